@@ -210,7 +210,7 @@ func TestEveryHandlerHasItsFiles(t *testing.T) {
 		if !folder.IsDir() || folder.Name() == "internal" {
 			continue
 		}
-		for _, name := range []string{"README.md", folder.Name() + ".go", "shape.go", "module.go", "*_test.go", "testdata/*"} {
+		for _, name := range []string{"README.md", folder.Name() + ".go", "module.go", "*_test.go", "testdata/*"} {
 			found, err := filepath.Glob(filepath.Join("handlers", folder.Name(), name))
 			require.NoError(t, err)
 			if len(found) == 0 {

@@ -35,7 +35,7 @@ func TestExampleOfThePageWorks(t *testing.T) {
 		write(t, filepath.Join(dir, file[1]), text)
 	}
 	require.ElementsMatch(t, []string{
-		"README.md", "shape.go", "describeclientquotas.go", "module.go", "describeclientquotas_test.go", "testdata/versions.txt",
+		"README.md", "describeclientquotas.go", "module.go", "describeclientquotas_test.go", "testdata/versions.txt",
 	}, names)
 
 	mod, err := os.ReadFile("../go.mod")

@@ -114,6 +114,8 @@ func (w *walk) field(f *Field) error {
 		return w.skip(n)
 	case kindStruct:
 		return w.optional(f)
+	case kindNested:
+		return w.fields(f.elem, w.flexible)
 	default:
 		return w.array(f)
 	}
@@ -236,6 +238,8 @@ func smallest(fields []Field, version int16, flexible, tagged bool) int {
 		switch {
 		case f.kind == kindFixed:
 			sum += int(f.size)
+		case f.kind == kindNested:
+			sum += smallest(f.elem, version, flexible, flexible)
 		case f.kind == kindStruct || flexible:
 			sum++
 		case f.kind == kindString:

@@ -3,8 +3,8 @@
 //
 // A small valid frame can decode to far more memory than its size: a 64 KiB
 // Metadata request becomes 6 MB of Go values. So each handler declares its
-// request schema as a [Shape], and [Shape.Check] walks a body without
-// allocating before the codec sees it. Every count must fit in the remaining
+// request schema as a [Shape], usually with [Of], and [Shape.Check] walks a body
+// without allocating before the codec sees it. Every count must fit in the remaining
 // bytes. Check also computes the exact memory needed for decoding, which is
 // then charged to the [Budget] or refused.
 //
@@ -39,6 +39,7 @@ const (
 	kindBytes              // length prefix and bytes; decoded as an alias
 	kindArray              // count and elements
 	kindStruct             // one presence byte and the fields
+	kindNested             // only the fields
 )
 
 // Field is one field of a Shape: a type from the constructors below, narrowed
@@ -58,6 +59,8 @@ const never = NeverFlexible
 func field(k kind, size int64, elem ...Field) Field {
 	return Field{kind: k, size: size, until: never, nullable: never, elem: elem}
 }
+
+func sizeOf(t reflect.Type) int64 { return int64(t.Size()) } // #nosec G115 -- the size of a type
 
 // The fixed-width types of the protocol, named by their width on the wire.
 func Bool() Field    { return field(kindFixed, 1) }
@@ -81,9 +84,10 @@ func Bytes() Field { return field(kindBytes, 0) }
 //	guard.Array[kmsg.MetadataRequestTopic](guard.UUID().Since(10), guard.String())
 //
 // Elements that are structures end in a tag section at flexible versions.
-func Array[E any](fields ...Field) Field {
-	e := reflect.TypeFor[E]()
-	f := field(kindArray, int64(e.Size()), fields...) // #nosec G115 -- the same bits, as the protocol has them
+func Array[E any](fields ...Field) Field { return array(reflect.TypeFor[E](), fields...) }
+
+func array(e reflect.Type, fields ...Field) Field {
+	f := field(kindArray, sizeOf(e), fields...)
 	f.tagged = e.Kind() == reflect.Struct
 	return f
 }
@@ -91,7 +95,11 @@ func Array[E any](fields ...Field) Field {
 // NullableStruct is a structure that is preceded by one byte, −1 for null, and
 // decodes to a pointer to E.
 func NullableStruct[E any](fields ...Field) Field {
-	f := field(kindStruct, int64(reflect.TypeFor[E]().Size()), fields...) // #nosec G115 -- the same bits, as the protocol has them
+	return nullableStruct(reflect.TypeFor[E](), fields...)
+}
+
+func nullableStruct(e reflect.Type, fields ...Field) Field {
+	f := field(kindStruct, sizeOf(e), fields...)
 	f.nullable, f.tagged = 0, true
 	return f
 }

@@ -19,8 +19,7 @@ import (
 func main() { app.Main(gateway.Plugins(), tokens) }
 
 // shape describes the request at every version.
-var shape = guard.Body(2, // flexible from v2 on
-	guard.Array[kmsg.DescribeDelegationTokenRequestOwner](guard.String(), guard.String()).Nullable()) // owners: type, name
+var shape = guard.Of(new(kmsg.DescribeDelegationTokenRequest))
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeDelegationTokenResponse, code int16) { r.ErrorCode = code })
 

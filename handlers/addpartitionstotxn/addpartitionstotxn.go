@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
@@ -37,7 +38,8 @@ const (
 func New(txns transaction.Coordinator, topics backend.Topics) handler.Handler {
 	id, topic, cluster := txnapi.IDCheck, topicadmin.TopicCheck(kmsg.ACLOperationWrite), topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	id.When, topic.When, cluster.When = "v0–3", "v0–3", "v4+"
-	return handler.New(0, 5, shape, handler.CloseConnection, adder{txns, topics}.handle, handler.RunsOn(handler.Coordinator), handler.FailsWith(fail),
+	return handler.New(0, 5, guard.Of(new(kmsg.AddPartitionsToTxnRequest)), handler.CloseConnection, adder{txns, topics}.handle,
+		handler.RunsOn(handler.Coordinator), handler.FailsWith(fail),
 		handler.HiddenIf(txns == nil), handler.Authorizes(id, topic, cluster))
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -25,7 +26,8 @@ import (
 // New returns the handler. Without quotas, nil, it is hidden and refuses every
 // change. A body that does not decode closes the connection: codes are per entity.
 func New(quotas security.QuotaList) handler.Handler {
-	return handler.New(0, 1, shape, handler.CloseConnection, alterer{quotas}.alter, handler.RunsOn(handler.Controller),
+	return handler.New(0, 1, guard.Of(new(kmsg.AlterClientQuotasRequest)), handler.CloseConnection, alterer{quotas}.alter,
+		handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlterConfigs)), handler.HiddenIf(quotas == nil))
 }
 

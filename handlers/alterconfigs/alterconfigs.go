@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -30,7 +31,7 @@ type Params struct {
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
 	a := topicadmin.Alterer{Topics: p.Topics, Catalog: p.Catalog, Node: p.Node.ID, Stored: p.Stored, Replace: true}
-	return handler.New(0, 2, shape, handler.CloseConnection, server{a}.alter, handler.RunsOn(handler.Controller),
+	return handler.New(0, 2, guard.Of(new(kmsg.AlterConfigsRequest)), handler.CloseConnection, server{a}.alter, handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ConfigChecks(kmsg.ACLOperationAlterConfigs)...))
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/topology"
@@ -26,7 +27,7 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store) handler.Handler {
-	return handler.New(1, 2, shape, handler.CloseConnection, mover{store, topology.LeadersOf(store)}.move,
+	return handler.New(1, 2, guard.Of(new(kmsg.AlterReplicaLogDirsRequest)), handler.CloseConnection, mover{store, topology.LeadersOf(store)}.move,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -18,7 +19,8 @@ const entryMemory = 512
 
 func newHandler(offsets shareapi.Offsets) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.AlterShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })
-	return handler.New(0, 0, shape, badRequest, alterer{offsets}.alter, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 0, guard.Of(new(kmsg.AlterShareGroupOffsetsRequest)), badRequest, alterer{offsets}.alter,
+		handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationRead))
 }
 

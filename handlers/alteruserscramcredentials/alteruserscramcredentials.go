@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -22,7 +23,8 @@ import (
 // New returns the handler. Without users, nil, it is hidden and refuses every
 // change. A body that does not decode closes the connection: codes are per user.
 func New(users security.ScramCredentials) handler.Handler {
-	return handler.New(0, 0, shape, handler.CloseConnection, alterer{users}.alter, handler.RunsOn(handler.Controller), handler.FailsWith(fail),
+	return handler.New(0, 0, guard.Of(new(kmsg.AlterUserSCRAMCredentialsRequest)), handler.CloseConnection, alterer{users}.alter,
+		handler.RunsOn(handler.Controller), handler.FailsWith(fail),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)), handler.HiddenIf(users == nil))
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/feature"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
@@ -37,7 +38,7 @@ type Params struct {
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
 	bad := handler.InvalidRequest(func(r *kmsg.ApiVersionsResponse, code int16) { r.ErrorCode = code })
-	return handler.New(minVersion, maxVersion, shape, bad, server(p).apiVersions,
+	return handler.New(minVersion, maxVersion, guard.Of(new(kmsg.ApiVersionsRequest)), bad, server(p).apiVersions,
 		handler.Unsupported(unsupported), handler.BeforeLogin(), handler.ClosesAfter(misdirected))
 }
 

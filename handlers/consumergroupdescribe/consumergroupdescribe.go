@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
@@ -28,7 +29,8 @@ const (
 // New returns the handler. If groups is nil, the API is not advertised and every
 // group gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ConsumerGroups) handler.Handler {
-	return handler.New(0, 1, shape, handler.CloseConnection, describer{groups}.describe, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 1, guard.Of(new(kmsg.ConsumerGroupDescribeRequest)), handler.CloseConnection, describer{groups}.describe,
+		handler.RunsOn(handler.Coordinator),
 		groupapi.DescribeChecks("each assigned topic"), handler.HiddenIf(groups == nil))
 }
 

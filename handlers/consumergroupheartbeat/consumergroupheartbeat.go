@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/common/topiccatalog"
@@ -40,7 +41,7 @@ type Topics interface {
 // request gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ConsumerGroups, topics Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics), patterns: newPatterns()}
-	return handler.New(0, 1, shape, badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 1, guard.Of(new(kmsg.ConsumerGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 

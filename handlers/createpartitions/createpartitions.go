@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -25,7 +26,8 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node, cfg settings.Topics) handler.Handler {
-	return handler.New(0, 3, shape, handler.CloseConnection, grower{topics, node, cfg}.grow, handler.RunsOn(handler.Controller),
+	return handler.New(0, 3, guard.Of(new(kmsg.CreatePartitionsRequest)), handler.CloseConnection, grower{topics, node, cfg}.grow,
+		handler.RunsOn(handler.Controller),
 		handler.Authorizes(check))
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -23,7 +24,8 @@ import (
 // there is no authorizer. No version has a top-level code, so what does not decode
 // closes the connection.
 func New(acls security.ACLs) handler.Handler {
-	return handler.New(1, 3, shape, handler.CloseConnection, deleter{acls}.delete, handler.RunsOn(handler.Controller),
+	return handler.New(1, 3, guard.Of(new(kmsg.DeleteACLsRequest)), handler.CloseConnection, deleter{acls}.delete,
+		handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

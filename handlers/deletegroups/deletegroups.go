@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -51,7 +52,8 @@ func New(groups coordinator.Remover, offsets backend.Offsets) handler.Handler {
 }
 
 func (d deleter) handler() handler.Handler {
-	return handler.New(0, 3, shape, handler.CloseConnection, d.delete, handler.RunsOn(handler.Coordinator), handler.Authorizes(check))
+	return handler.New(0, 3, guard.Of(new(kmsg.DeleteGroupsRequest)), handler.CloseConnection, d.delete,
+		handler.RunsOn(handler.Coordinator), handler.Authorizes(check))
 }
 
 var check = handler.Check{Operation: kmsg.ACLOperationDelete, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
@@ -20,7 +21,8 @@ var errNoOffsets = security.Refuse(kerr.UnknownTopicOrPartition, "the group has 
 
 func newHandler(offsets shareapi.Offsets) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.DeleteShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })
-	return handler.New(0, 0, shape, badRequest, deleter{offsets}.delete, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 0, guard.Of(new(kmsg.DeleteShareGroupOffsetsRequest)), badRequest, deleter{offsets}.delete,
+		handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationDelete))
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -24,7 +25,8 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, cfg settings.Topics) handler.Handler {
-	return handler.New(1, 6, shape, handler.CloseConnection, deleter{topics, cfg.DeleteEnable}.delete, handler.RunsOn(handler.Controller),
+	return handler.New(1, 6, guard.Of(new(kmsg.DeleteTopicsRequest)), handler.CloseConnection, deleter{topics, cfg.DeleteEnable}.delete,
+		handler.RunsOn(handler.Controller),
 		handler.Authorizes(checks...))
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -25,7 +26,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeACLsResponse, code 
 // New returns the handler over an authorizer's ACLs; nil where it has none, or where
 // there is no authorizer.
 func New(acls security.ACLs) handler.Handler {
-	return handler.New(1, 3, shape, badRequest, describer{acls}.describe,
+	return handler.New(1, 3, guard.Of(new(kmsg.DescribeACLsRequest)), badRequest, describer{acls}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 

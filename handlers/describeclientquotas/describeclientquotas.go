@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/encoded"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -25,7 +26,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeClientQuotasRespons
 
 // New returns the handler. Without quotas, nil, it is hidden and shows none.
 func New(quotas security.QuotaList) handler.Handler {
-	return handler.New(0, 1, shape, badRequest, describer{quotas}.describe,
+	return handler.New(0, 1, guard.Of(new(kmsg.DescribeClientQuotasRequest)), badRequest, describer{quotas}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribeConfigs)), handler.HiddenIf(quotas == nil))
 }
 

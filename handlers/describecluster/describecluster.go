@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/topology"
@@ -28,7 +29,7 @@ const (
 
 // New returns the handler for a cluster.
 func New(c *cluster.Cluster) handler.Handler {
-	return handler.New(0, 2, shape, handler.InvalidRequest(refuse), describer{c}.describe,
+	return handler.New(0, 2, guard.Of(new(kmsg.DescribeClusterRequest)), handler.InvalidRequest(refuse), describer{c}.describe,
 		handler.Authorizes(checks...))
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -36,7 +37,7 @@ import (
 func New(groups coordinator.Describer) handler.Handler {
 	p, ok := coordinator.As[coordinator.Persistent](groups)
 	d := describer{groups: groups, alwaysOperations: ok && p.PersistsGroups()}
-	return handler.New(0, 6, shape, handler.CloseConnection, d.describe, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 6, guard.Of(new(kmsg.DescribeGroupsRequest)), handler.CloseConnection, d.describe, handler.RunsOn(handler.Coordinator),
 		handler.Sized(size), handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",

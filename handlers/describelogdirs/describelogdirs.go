@@ -24,6 +24,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/topology"
@@ -38,7 +39,7 @@ type Store interface {
 // New returns the handler. A body that does not decode closes the connection:
 // below v3 there is no top-level error code.
 func New(store Store) handler.Handler {
-	return handler.New(1, 5, shape, handler.CloseConnection, describer{store, topology.LeadersOf(store)}.describe,
+	return handler.New(1, 5, guard.Of(new(kmsg.DescribeLogDirsRequest)), handler.CloseConnection, describer{store, topology.LeadersOf(store)}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicname"
@@ -42,7 +43,7 @@ func New(store Store) handler.Handler {
 	check.When = "the name is legal"
 	txns, _ := backend.As[backend.Transactions](store)
 	d := describer{store, topology.LeadersOf(store), txns}
-	return handler.New(0, 0, shape, handler.CloseConnection, d.describe, handler.Authorizes(check))
+	return handler.New(0, 0, guard.Of(new(kmsg.DescribeProducersRequest)), handler.CloseConnection, d.describe, handler.Authorizes(check))
 }
 
 // none is the coordinator epoch and the transaction start offset of a producer without

@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/encoded"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -46,7 +47,7 @@ func NewHandler(p Params) handler.Handler {
 	if p.Now == nil {
 		p.Now = time.Now
 	}
-	return handler.New(0, 2, shape, badRequest, describer(p).describe,
+	return handler.New(0, 2, guard.Of(new(kmsg.DescribeQuorumRequest)), badRequest, describer(p).describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 

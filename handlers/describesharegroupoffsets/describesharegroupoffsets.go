@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
@@ -26,7 +27,8 @@ type (
 )
 
 func newHandler(service *share.Service, topics backend.Topics) handler.Handler {
-	return handler.New(0, 1, shape, handler.CloseConnection, describer{service, topics}.describe, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 1, guard.Of(new(kmsg.DescribeShareGroupOffsetsRequest)), handler.CloseConnection, describer{service, topics}.describe,
+		handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(service == nil), handler.Authorizes(
 			handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code},
 			handler.Check{

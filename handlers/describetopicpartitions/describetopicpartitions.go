@@ -20,6 +20,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -32,7 +33,8 @@ import (
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node, cfg settings.Describe) handler.Handler {
 	d := describer{topics, topology.GatewaysOf(topics), leaderepoch.Current(topics), backend.ReplicasOf(topics), node, cfg.PartitionsMax}
-	return handler.New(0, 0, shape, handler.CloseConnection, d.describe, handler.Authorizes(checks()...))
+	return handler.New(0, 0, guard.Of(new(kmsg.DescribeTopicPartitionsRequest)), handler.CloseConnection, d.describe,
+		handler.Authorizes(checks()...))
 }
 
 // checks: a topic that is named is refused, of all those are listed that may be

@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/budget"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
@@ -36,7 +37,7 @@ type Params struct {
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(0, 0, shape, handler.CloseConnection, describer{p.Transactions, p.Topics, fallback}.describe,
+	return handler.New(0, 0, guard.Of(new(kmsg.DescribeTransactionsRequest)), handler.CloseConnection, describer{p.Transactions, p.Topics, fallback}.describe,
 		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{

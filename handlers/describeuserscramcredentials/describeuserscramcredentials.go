@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/encoded"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -26,7 +27,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeUserSCRAMCredential
 
 // New returns the handler. Without users, nil, it is hidden and shows none.
 func New(users security.ScramCredentials) handler.Handler {
-	return handler.New(0, 0, shape, badRequest, describer{users}.describe,
+	return handler.New(0, 0, guard.Of(new(kmsg.DescribeUserSCRAMCredentialsRequest)), badRequest, describer{users}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)), handler.HiddenIf(users == nil))
 }
 

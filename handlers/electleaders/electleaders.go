@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/encoded"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/budget"
@@ -26,7 +27,7 @@ import (
 // v0 has no top-level error code.
 func New(topics backend.Topics) handler.Handler {
 	losses, _ := backend.As[backend.LossRecovery](topics)
-	return handler.New(0, 2, shape, handler.CloseConnection, elector{topics, losses}.elect,
+	return handler.New(0, 2, guard.Of(new(kmsg.ElectLeadersRequest)), handler.CloseConnection, elector{topics, losses}.elect,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
@@ -68,7 +69,7 @@ func (h *fetchHandler) is(other handler.Handler) bool {
 }
 
 func (f fetcher) handler() handler.Handler {
-	return handler.New(4, 18, shape, handler.CloseConnection, f.fetch,
+	return handler.New(4, 18, guard.Of(new(kmsg.FetchRequest)), handler.CloseConnection, f.fetch,
 		handler.Sized(size), handler.Parts(records), handler.Uses(security.FetchedBytes),
 		handler.WhenReceived(noteFingerprint), handler.WhenThrottled(f.throttled), handler.Authorizes(
 			handler.Check{

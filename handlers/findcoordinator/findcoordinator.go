@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -49,7 +50,7 @@ type Params struct {
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(0, 6, shape, handler.CloseConnection, finder{p.Node, p.Gateways, p.Transactions != nil, fallback}.find, handler.Authorizes(
+	return handler.New(0, 6, guard.Of(new(kmsg.FindCoordinatorRequest)), handler.CloseConnection, finder{p.Node, p.Gateways, p.Transactions != nil, fallback}.find, handler.Authorizes(
 		handler.Check{
 			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each key",
 			Code: kerr.GroupAuthorizationFailed.Code, When: "the keys are groups",

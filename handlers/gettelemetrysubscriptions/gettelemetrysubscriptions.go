@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/telemetry"
@@ -26,7 +27,7 @@ var codecs = []int8{int8(record.Zstd), int8(record.LZ4), int8(record.Gzip), int8
 // New returns the handler. Its key is hidden from clients unless they are to push
 // something: they ask as soon as they see it, and say so in their logs.
 func New(store *telemetry.Store) handler.Handler {
-	return handler.New(0, 0, shape, badRequest, server{store}.subscribe,
+	return handler.New(0, 0, guard.Of(new(kmsg.GetTelemetrySubscriptionsRequest)), badRequest, server{store}.subscribe,
 		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))
 }
 

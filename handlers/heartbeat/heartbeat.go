@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
@@ -22,7 +23,8 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.HeartbeatResponse, code int
 
 // New returns the handler over the given coordinator.
 func New(groups coordinator.Heartbeater) handler.Handler {
-	return handler.New(0, 4, shape, badRequest, beater{groups}.beat, handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
+	return handler.New(0, 4, guard.Of(new(kmsg.HeartbeatRequest)), badRequest, beater{groups}.beat,
+		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 
 type beater struct{ groups coordinator.Heartbeater }

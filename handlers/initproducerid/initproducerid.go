@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
@@ -39,7 +40,7 @@ func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 	bad := handler.InvalidRequest(refuse)
-	return handler.New(0, 5, shape, bad, producers{p.Producers, p.Transactions, fallback}.init,
+	return handler.New(0, 5, guard.Of(new(kmsg.InitProducerIDRequest)), bad, producers{p.Producers, p.Transactions, fallback}.init,
 		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -37,7 +38,8 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.JoinGroupResponse, code int
 
 // New returns the handler over the given coordinator.
 func New(groups coordinator.Joiner) handler.Handler {
-	return handler.New(0, 9, shape, badRequest, joiner{groups}.join, handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
+	return handler.New(0, 9, guard.Of(new(kmsg.JoinGroupRequest)), badRequest, joiner{groups}.join,
+		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 
 type joiner struct{ groups coordinator.Joiner }

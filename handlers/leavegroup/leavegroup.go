@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
@@ -27,7 +28,8 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.LeaveGroupResponse, code in
 
 // New returns the handler over the given coordinator.
 func New(groups coordinator.Leaver) handler.Handler {
-	return handler.New(0, 5, shape, badRequest, leaver{groups}.leave, handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
+	return handler.New(0, 5, guard.Of(new(kmsg.LeaveGroupRequest)), badRequest, leaver{groups}.leave,
+		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 
 type leaver struct{ groups coordinator.Leaver }

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/budget"
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
@@ -32,7 +33,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.ListGroupsResponse, code in
 func New(groups coordinator.Lister) handler.Handler { return lister{groups: groups}.handler() }
 
 func (l lister) handler() handler.Handler {
-	return handler.New(0, 5, shape, badRequest, l.list, handler.RunsOn(handler.Coordinator), handler.Sized(size), handler.Authorizes(
+	return handler.New(0, 5, guard.Of(new(kmsg.ListGroupsRequest)), badRequest, l.list, handler.RunsOn(handler.Coordinator), handler.Sized(size), handler.Authorizes(
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster},
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", When: "the previous check is denied"},
 	))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/encoded"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
@@ -35,7 +36,8 @@ type Params struct {
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(0, 2, shape, badRequest, lister{p.Transactions, fallback}.list, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 2, guard.Of(new(kmsg.ListTransactionsRequest)), badRequest, lister{p.Transactions, fallback}.list,
+		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "each id"}))
 }

@@ -33,6 +33,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/cluster"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
@@ -43,7 +44,7 @@ import (
 // New returns the handler.
 func New(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics) handler.Handler {
 	s := server{topics, c.Gateways(), leaderepoch.Current(topics), backend.ReplicasOf(topics), c, cfg}
-	return handler.New(0, 13, shape, handler.CloseConnection, s.metadata, handler.Authorizes(checks...))
+	return handler.New(0, 13, guard.Of(new(kmsg.MetadataRequest)), handler.CloseConnection, s.metadata, handler.Authorizes(checks...))
 }
 
 // checks are what is asked of an authorizer.

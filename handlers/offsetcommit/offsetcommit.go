@@ -23,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -49,7 +50,8 @@ type Store interface {
 // does not decode closes the connection: codes are per partition, and one that
 // is left out reads as committed.
 func New(groups coordinator.CommitChecker, store Store, limits settings.Offsets) handler.Handler {
-	return handler.New(2, 10, shape, handler.CloseConnection, committer{groups, store, limits}.commit, handler.RunsOn(handler.Coordinator),
+	return handler.New(2, 10, guard.Of(new(kmsg.OffsetCommitRequest)), handler.CloseConnection, committer{groups, store, limits}.commit,
+		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(groupapi.MemberCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/lookup"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
@@ -69,7 +70,8 @@ func New(groups coordinator.Describer, store Store) handler.Handler {
 }
 
 func (d deleter) handler() handler.Handler {
-	return handler.New(0, 0, shape, badRequest, d.delete, handler.RunsOn(handler.Coordinator), handler.Authorizes(checks...))
+	return handler.New(0, 0, guard.Of(new(kmsg.OffsetDeleteRequest)), badRequest, d.delete,
+		handler.RunsOn(handler.Coordinator), handler.Authorizes(checks...))
 }
 
 var checks = []handler.Check{

@@ -28,6 +28,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
@@ -61,7 +62,8 @@ type Params struct {
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(1, 10, shape, handler.CloseConnection, fetcher{p, fallback}.fetch, handler.RunsOn(handler.Coordinator),
+	return handler.New(1, 10, guard.Of(new(kmsg.OffsetFetchRequest)), handler.CloseConnection, fetcher{p, fallback}.fetch,
+		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",

@@ -31,6 +31,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/distinct"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
@@ -81,7 +82,7 @@ func newHandler(params Params, fallback txnapi.Fallback, refused *refusals) hand
 		}
 		return p.order.observe(ctx, call, req, next)
 	}
-	h := handler.New(3, 13, shape, handler.CloseConnection, p.produce,
+	h := handler.New(3, 13, guard.Of(new(kmsg.ProduceRequest)), handler.CloseConnection, p.produce,
 		handler.AdvertiseFrom(0), handler.Uses(security.ProducedBytes), handler.Authorizes(checks...),
 		handler.Outermost(outermost))
 	if self = (&serial{h}); backend.ConcurrencyOf(store).Appends {

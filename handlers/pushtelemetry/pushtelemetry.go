@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/telemetry"
@@ -27,7 +28,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.PushTelemetryResponse, code
 // New returns the handler. Its key is hidden from clients unless they are to push
 // something: they ask as soon as they see it, and say so in their logs.
 func New(store *telemetry.Store) handler.Handler {
-	return handler.New(0, 0, shape, badRequest, receiver{store}.push,
+	return handler.New(0, 0, guard.Of(new(kmsg.PushTelemetryRequest)), badRequest, receiver{store}.push,
 		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
@@ -19,7 +20,8 @@ const noLogins = "SaslAuthenticate request received after successful authenticat
 
 // New returns the handler. The login of the connection decides; see handler.Login.
 func New() handler.Handler {
-	return handler.New(0, 2, shape, handler.CloseConnection, authenticate, handler.BeforeLogin(), handler.Unmetered())
+	return handler.New(0, 2, guard.Of(new(kmsg.SASLAuthenticateRequest)), handler.CloseConnection, authenticate,
+		handler.BeforeLogin(), handler.Unmetered())
 }
 
 func authenticate(ctx context.Context, call handler.Call, req *kmsg.SASLAuthenticateRequest) (*kmsg.SASLAuthenticateResponse, error) {

@@ -13,12 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
 // New returns the handler. The login of the connection decides; see handler.Login.
 func New() handler.Handler {
-	return handler.New(0, 1, shape, handler.CloseConnection, shake, handler.BeforeLogin(), handler.Unmetered())
+	return handler.New(0, 1, guard.Of(new(kmsg.SASLHandshakeRequest)), handler.CloseConnection, shake, handler.BeforeLogin(), handler.Unmetered())
 }
 
 func shake(_ context.Context, call handler.Call, req *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {

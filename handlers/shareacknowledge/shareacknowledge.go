@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/common/topology"
@@ -24,7 +25,7 @@ const entryMemory = 512
 func newHandler(service *share.Service, topics backend.Topics) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.ShareAcknowledgeResponse, code int16) { r.ErrorCode = code })
 	a := acknowledger{service, topics, topology.LeadersOf(topics)}
-	return handler.New(1, 2, shape, badRequest, a.acknowledge, handler.HiddenIf(service == nil), shareapi.ConsumeChecks)
+	return handler.New(1, 2, guard.Of(new(kmsg.ShareAcknowledgeRequest)), badRequest, a.acknowledge, handler.HiddenIf(service == nil), shareapi.ConsumeChecks)
 }
 
 type acknowledger struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
@@ -35,7 +36,7 @@ const partitionMemory = 768
 func newHandler(service *share.Service, topics backend.Topics, limits settings.Fetch) handler.Handler {
 	f := fetcher{service, topics, topology.LeadersOf(topics), limits}
 	badRequest := handler.InvalidRequest(func(r *kmsg.ShareFetchResponse, code int16) { r.ErrorCode = code })
-	return handler.New(1, 2, shape, badRequest, f.fetch, handler.HiddenIf(service == nil), shareapi.ConsumeChecks,
+	return handler.New(1, 2, guard.Of(new(kmsg.ShareFetchRequest)), badRequest, f.fetch, handler.HiddenIf(service == nil), shareapi.ConsumeChecks,
 		handler.Sized(shareapi.FetchResponseSize), handler.Parts(records), handler.Uses(security.FetchedBytes), handler.Outermost(f.deliver))
 }
 

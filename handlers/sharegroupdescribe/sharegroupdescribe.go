@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
@@ -26,7 +27,8 @@ const groupMemory = 256
 // New returns the handler. If groups is nil, the API is not advertised and every group
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ShareGroups, partitions coordinator.SharePartitions) handler.Handler {
-	return handler.New(1, 1, shape, handler.CloseConnection, describer{groups, partitions}.describe, handler.RunsOn(handler.Coordinator),
+	return handler.New(1, 1, guard.Of(new(kmsg.ShareGroupDescribeRequest)), handler.CloseConnection, describer{groups, partitions}.describe,
+		handler.RunsOn(handler.Coordinator),
 		groupapi.DescribeChecks("each assigned topic"), handler.HiddenIf(groups == nil))
 }
 

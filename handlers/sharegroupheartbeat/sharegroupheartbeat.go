@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/common/topiccatalog"
@@ -28,7 +29,7 @@ type Topics interface {
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ShareGroups, topics Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics)}
-	return handler.New(1, 1, shape, badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
+	return handler.New(1, 1, guard.Of(new(kmsg.ShareGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(groupapi.MemberCheck, groupapi.SubscriptionCheck), handler.HiddenIf(groups == nil))
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -34,7 +35,8 @@ const hiddenTopics = "The described group uses topics that the client is not aut
 // New returns the handler. If groups is nil, the API is not advertised and every group
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.StreamsGroups) handler.Handler {
-	return handler.New(0, 1, shape, handler.CloseConnection, describer{groups}.describe, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 1, guard.Of(new(kmsg.StreamsGroupDescribeRequest)), handler.CloseConnection, describer{groups}.describe,
+		handler.RunsOn(handler.Coordinator),
 		groupapi.DescribeChecks("each topic of a topology"), handler.HiddenIf(groups == nil))
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -46,7 +47,7 @@ var checks = []handler.Check{
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.StreamsGroups, topics backend.Topics, configs *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics), internal: internalTopics{topics, configs, node, cfg}}
-	return handler.New(0, 1, shape, badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 1, guard.Of(new(kmsg.StreamsGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 

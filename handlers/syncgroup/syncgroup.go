@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -27,7 +28,8 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.SyncGroupResponse, code int
 
 // New returns the handler over the given coordinator.
 func New(groups coordinator.Syncer) handler.Handler {
-	return handler.New(0, 5, shape, badRequest, syncer{groups}.sync, handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
+	return handler.New(0, 5, guard.Of(new(kmsg.SyncGroupRequest)), badRequest, syncer{groups}.sync,
+		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 
 type syncer struct{ groups coordinator.Syncer }

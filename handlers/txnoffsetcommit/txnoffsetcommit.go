@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -43,7 +44,7 @@ const partitionMemory = 512
 func New(txns transaction.Coordinator, groups coordinator.CommitChecker, topics backend.Topics, limits settings.Offsets) handler.Handler {
 	p, ok := coordinator.As[coordinator.Persistent](groups)
 	c := committer{txns: txns, groups: groups, topics: topics, limits: limits, volatile: !ok || !p.PersistsGroups()}
-	return handler.New(0, 6, shape, handler.CloseConnection, c.commit, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 6, guard.Of(new(kmsg.TxnOffsetCommitRequest)), handler.CloseConnection, c.commit, handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(txns == nil),
 		handler.Authorizes(txnapi.IDCheck, groupapi.MemberCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/topology"
@@ -24,7 +25,7 @@ func New(store backend.Topics) handler.Handler {
 	txns, capable := backend.As[backend.Transactions](store)
 	operator, broker := topicadmin.ClusterCheck(kmsg.ACLOperationAlter), topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	broker.When = "the previous check is denied"
-	return handler.New(1, 2, shape, handler.CloseConnection, writer{store, topology.LeadersOf(store), txns}.write,
+	return handler.New(1, 2, guard.Of(new(kmsg.WriteTxnMarkersRequest)), handler.CloseConnection, writer{store, topology.LeadersOf(store), txns}.write,
 		handler.Authorizes(operator, broker), handler.HiddenIf(!capable))
 }
 

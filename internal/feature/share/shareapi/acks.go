@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/feature/share/window"
@@ -22,11 +21,6 @@ type AckBatch interface {
 		AcknowledgeTypes []int8
 		UnknownTags      kmsg.Tags
 	}
-}
-
-// AckShape is the request schema of a partition's acknowledgement batches.
-func AckShape[B AckBatch]() guard.Field {
-	return guard.Array[B](guard.Int64(), guard.Int64(), guard.Array[int8](guard.Int8()))
 }
 
 // maxAcks bounds the runs of equal acknowledgements for one partition. No window has as many records.

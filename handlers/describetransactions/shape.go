@@ -1,8 +1,0 @@
-package describetransactions
-
-import "github.com/iggykafka/gateway/core/guard"
-
-// shape is the request body.
-var shape = guard.Body(0,
-	guard.Array[string](guard.String()), // transactional ids
-)

@@ -1,8 +1,0 @@
-package gettelemetrysubscriptions
-
-import "github.com/iggykafka/gateway/core/guard"
-
-// shape is the request body.
-var shape = guard.Body(0,
-	guard.UUID(), // client instance id
-)
