@@ -54,10 +54,16 @@ export IGGY_SERVER IGGY_SERVER_0_9 IGGY_SERVER_0_10
 # Without cgo, Go links the test binaries itself, which is much faster than the C linker.
 test test-iggy test-stress simulate: export CGO_ENABLED := 0
 
-test: ## unit, property, conformance and Go client tests, and the examples; needs only Go
-	$(TEST) ./...
-	@set -e; for example in $(EXAMPLES); do (cd $$example && $(TEST) ./...); done
+# In a workspace, the examples reuse the gateway's compiled packages. `make lint` checks each on its own.
+.cache/examples/go.work: go.mod $(EXAMPLES:=/go.mod)
+	@mkdir -p $(@D) && rm -f $@ && cd $(@D) && $(GO) work init ../.. $(EXAMPLES:%=../../%)
 
+test: .cache/examples/go.work ## unit, property, conformance and Go client tests, and the examples; needs only Go
+	$(TEST) ./...
+	GOWORK='$(CURDIR)/$<' $(TEST) $(EXAMPLES:%=./%/...)
+
+# The race detector otherwise sleeps for a second at the exit of every process.
+test-race: export GORACE := atexit_sleep_ms=0 $(GORACE)
 test-race: ## the same tests with the race detector; needs a C compiler
 	$(TEST) -timeout 1h -race -ldflags=-linkmode=internal ./...
 

@@ -38,8 +38,9 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 		configCommand(flags), apisCommand(flags), doctorCommand(ctx, flags), storageCommand(ctx, flags), p.scramCommand(ctx),
 	)
 	cli.AddCommands(root, p.environ)
+	clients := cli.Commands()
 	for _, c := range root.Commands() {
-		if slices.Contains(cli.Commands(), c.Name()) {
+		if slices.Contains(clients, c.Name()) {
 			c.PersistentPreRun = func(c *cobra.Command, _ []string) { c.SetContext(p.interruptible(ctx)) }
 		}
 		if c.Name() == "offsets" {

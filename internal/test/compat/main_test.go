@@ -28,15 +28,20 @@ func TestMain(m *testing.M) {
 // in any release's directory.
 func eachRecording(t *testing.T, pattern string, test func(t *testing.T, path string)) {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join("testdata", "*", pattern))
-	require.NoError(t, err)
-	require.NotEmpty(t, paths, "no recording matches %s", pattern)
-	for _, path := range paths {
+	for _, path := range recordings(t, pattern) {
 		t.Run(strings.TrimPrefix(filepath.ToSlash(path), "testdata/"), func(t *testing.T) {
 			t.Parallel()
 			test(t, path)
 		})
 	}
+}
+
+func recordings(t *testing.T, pattern string) []string {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join("testdata", "*", pattern))
+	require.NoError(t, err)
+	require.NotEmpty(t, paths, "no recording matches %s", pattern)
+	return paths
 }
 
 func readFile(t *testing.T, path ...string) string {

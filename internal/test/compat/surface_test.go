@@ -345,8 +345,8 @@ func (o *tour) scrape() {
 
 func TestSurface(t *testing.T) {
 	t.Parallel()
-	eachRecording(t, "surface", func(t *testing.T, dir string) {
-		o := takeTour(t, current())
+	o := takeTour(t, current())
+	for _, dir := range recordings(t, "surface") {
 		recorded := readLines(t, dir, outputFile)
 		// Some metrics appear a moment after the response that causes them.
 		for range 100 {
@@ -355,9 +355,9 @@ func TestSurface(t *testing.T) {
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
-		assert.Empty(t, missing(recorded, o.lines()), "the release showed these, and the current gateway does not")
+		assert.Empty(t, missing(recorded, o.lines()), "%s has these, and the current gateway does not", dir)
 		requireRoutes(t, dir, o.admins[0])
-	})
+	}
 }
 
 // A new command or flag must not first be noticed when a release is recorded.
