@@ -106,7 +106,7 @@ func (d *dataPath) warmUpKafka(ctx context.Context, address string) (err error) 
 	}
 	d.kafka.find()
 	for i := 0; i < d.warmup && err == nil; i++ {
-		err = d.round(ctx, fmt.Sprint("warm-up ", i+1), d.rows(false), []*target{d.kafka}, discard)
+		err = d.round(ctx, fmt.Sprint("warm-up ", i+1), d.rows(false), []*target{d.kafka}, 0, discard)
 	}
 	return err
 }
@@ -165,20 +165,18 @@ func (d dataPath) compare(ctx context.Context, rows []dataPathRow, iggy string, 
 	targets = append(targets, references...)
 	light := d
 	light.bytes, light.networkBytes, light.evict, light.duration = d.bytes/8, d.networkBytes/8, d.evict/8, d.duration/8
-	err := light.round(ctx, "warm-up", rows, targets, discard)
+	err := light.round(ctx, "warm-up", rows, targets, 0, discard)
 	for i := 0; i < d.rounds && err == nil; i++ {
-		err = d.round(ctx, fmt.Sprint("round ", i+1), rows, targets, rep.sink)
+		err = d.round(ctx, fmt.Sprint("round ", i+1), rows, targets, i, rep.sink)
 	}
 	return err
 }
 
 // round runs each row on all targets in turn, so that a drift in machine speed affects them alike.
-func (d dataPath) round(ctx context.Context, label string, rows []dataPathRow, targets []*target, sinkFor func(*target) sink) error {
+func (d dataPath) round(ctx context.Context, label string, rows []dataPathRow, targets []*target, number int, sinkFor func(*target) sink) error {
 	for _, row := range rows {
-		for _, t := range targets {
-			if t.iggy != nil && !row.native {
-				continue
-			}
+		targets := slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.iggy != nil && !row.native })
+		for _, t := range inTurn(targets, number) {
 			begin := time.Now()
 			if err := row.run(d, ctx, t, sinkFor(t)); err != nil {
 				return fmt.Errorf("%s against %s, %s: %w", row.name, t.name, label, err)

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 )
@@ -28,26 +29,26 @@ func (d dataPath) print(out io.Writer, rep *report) {
 				fmt.Fprint(tab, "\t–")
 			}
 		}
-		fmt.Fprintf(tab, "\t%s\n", ratioText(ratio(r.Values[gatewayName], r.Values[baselineName])))
+		fmt.Fprintf(tab, "\t%s\n", ratioText(ratios(r.Values[gatewayName], r.Values[baselineName])))
 	}
 
 	fmt.Fprintf(tab, "\nratio\t%s\t%s\n", gatewayName, baselineName)
-	line := func(label string, of func(name string) *float64) {
-		if v := of(gatewayName); v != nil {
+	line := func(label string, of func(name string) []float64) {
+		if v := of(gatewayName); len(v) > 0 {
 			fmt.Fprintf(tab, "%s\t%s\t%s\n", label, ratioText(v), ratioText(of(baselineName)))
 		}
 	}
 	for _, r := range rows {
 		to := func(label string, reference []float64) {
-			line(r.Figure+label, func(name string) *float64 { return ratio(r.Values[name], reference) })
+			line(r.Figure+label, func(name string) []float64 { return ratios(r.Values[name], reference) })
 		}
 		figure, isDelayed := strings.CutSuffix(r.Figure, delayed)
 		without := values[figure+undelayed]
 		switch {
 		case isDelayed && r.Unit == "ms":
-			line(figure+", round trips added by the delay", func(name string) *float64 { return d.roundTrips(r.Values[name], without[name]) })
+			line(figure+", round trips added by the delay", func(name string) []float64 { return d.roundTrips(r.Values[name], without[name]) })
 		case isDelayed:
-			line(figure+", with to without delay", func(name string) *float64 { return ratio(r.Values[name], without[name]) })
+			line(figure+", with to without delay", func(name string) []float64 { return ratios(r.Values[name], without[name]) })
 		case r.Unit == "MB/s":
 			to(", to native prepared", values[strings.Replace(r.Figure, libraryClient, preparedBatches, 1)][nativeName])
 			to(", to native behind the relay", r.Values[relayedName])
@@ -55,25 +56,29 @@ func (d dataPath) print(out io.Writer, rep *report) {
 		case strings.HasSuffix(r.Figure, serverRole+" CPU"):
 			to(", to the relay", r.Values[relayedName])
 			if rest, ten := strings.CutPrefix(r.Figure, tenGroupsZstd); ten {
-				line(r.Figure+", to one group", func(name string) *float64 { return ratio(r.Values[name], values[oneGroupZstd+rest][name]) })
+				line(r.Figure+", to one group", func(name string) []float64 { return ratios(r.Values[name], values[oneGroupZstd+rest][name]) })
 			}
 			to(", to Kafka", r.Values[kafkaName])
 		}
 	}
 }
 
-// roundTrips returns the median number of delays by which two times in milliseconds differ.
-func (d dataPath) roundTrips(with, without []float64) *float64 {
+// roundTrips returns for each round the number of delays by which two times in milliseconds differ.
+func (d dataPath) roundTrips(with, without []float64) []float64 {
 	var added, delays []float64
 	for i := range min(len(with), len(without)) {
 		added, delays = append(added, with[i]-without[i]), append(delays, d.delay.Seconds()*1e3)
 	}
-	return ratio(added, delays)
+	return ratios(added, delays)
 }
 
-func ratioText(r *float64) string {
-	if r == nil {
+// ratioText returns the median of the rounds' ratios, and their range.
+func ratioText(r []float64) string {
+	switch len(r) {
+	case 0:
 		return "–"
+	case 1:
+		return fmt.Sprintf("%.2f", r[0])
 	}
-	return fmt.Sprintf("%.2f", *r)
+	return fmt.Sprintf("%.2f (%.2f–%.2f)", median(r), slices.Min(r), slices.Max(r))
 }

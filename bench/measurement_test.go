@@ -17,10 +17,10 @@ func TestWarmupRoundsRunFirstAndAreNotReported(t *testing.T) {
 		order  string
 		a, b   []float64
 	}{
-		"default":  {warmup: defaults().warmup, order: "ABABAB", a: []float64{3, 5}, b: []float64{4, 6}},
-		"two":      {warmup: 2, order: "ABABABAB", a: []float64{5, 7}, b: []float64{6, 8}},
-		"disabled": {warmup: 0, order: "ABAB", a: []float64{1, 3}, b: []float64{2, 4}},
-		"cold":     {warmup: 2, cold: true, order: "ABAB", a: []float64{1, 3}, b: []float64{2, 4}},
+		"default":  {warmup: defaults().warmup, order: "ABABBA", a: []float64{3, 6}, b: []float64{4, 5}},
+		"two":      {warmup: 2, order: "ABABABBA", a: []float64{5, 8}, b: []float64{6, 7}},
+		"disabled": {warmup: 0, order: "ABBA", a: []float64{1, 4}, b: []float64{2, 3}},
+		"cold":     {warmup: 2, cold: true, order: "ABBA", a: []float64{1, 4}, b: []float64{2, 3}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var order strings.Builder

@@ -61,19 +61,22 @@ func (r *report) rows() []row {
 	return out
 }
 
-// ratio is the median of the ratios of a to b, nil where there is none.
-func ratio(a, b []float64) *float64 {
-	var ratios []float64
+// ratios returns the ratio of a to b in each round.
+func ratios(a, b []float64) (each []float64) {
 	for i := range min(len(a), len(b)) { // an interrupted round may lack a target
 		if b[i] != 0 {
-			ratios = append(ratios, a[i]/b[i])
+			each = append(each, a[i]/b[i])
 		}
 	}
-	if len(ratios) == 0 {
-		return nil
+	return each
+}
+
+// ratio is their median, or nil if there is none.
+func ratio(a, b []float64) *float64 {
+	if each := ratios(a, b); len(each) > 0 {
+		return new(median(each))
 	}
-	m := median(ratios)
-	return &m
+	return nil
 }
 
 // tableLabels rewords figure names for the table. The names themselves must not
