@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -177,4 +178,30 @@ func TestWriterGathersTheSuccessorsOfAnsweredBatches(t *testing.T) {
 		require.Len(t, arrived, 1, "a producer with one request in flight never waits")
 		answer(e)
 	})
+}
+
+func TestWriterGathersLongerAfterLargeBatches(t *testing.T) {
+	t.Parallel()
+	for size, sends := range map[int]int{1: 1, 16 << 10: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newWriterFakes(t, 1)
+			require.Equal(t, storedAt(0), f.append(0, recordtest.Values("first")))
+			arrived, let := f.hold()
+			next := func() *appending { return f.overlap(recordtest.Values(strings.Repeat("x", size)), false) }
+			next()
+			require.Equal(t, 1, <-arrived)
+			next()
+			next()
+			let(1)
+			require.Equal(t, 2, <-arrived)
+			last := next()
+			time.Sleep(4 * time.Millisecond)
+			let(1)
+			time.Sleep(3 * time.Millisecond)
+			require.Len(t, arrived, sends)
+			require.Equal(t, 1, <-arrived)
+			let(1)
+			require.NoError(t, last.wait(t).Err)
+		})
+	}
 }

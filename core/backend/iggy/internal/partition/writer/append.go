@@ -143,6 +143,8 @@ func (b *pending) dropRun() {
 
 func (b *pending) transactional() bool { return b.batch.Transactional() }
 
+func (b *pending) bulk() bool { return len(b.run.Bytes) >= bulkBytes }
+
 // resolve sets the result of a batch, unless it has one.
 func (b *pending) resolve(result backend.Appended) {
 	c := b.call

@@ -20,11 +20,13 @@ const (
 	maxSendMessages = 20_000
 	maxSendBatches  = 1_000
 	// After a send of at least minGatherSend, the writer gathers batches for 1/gatherShare of its
-	// duration, up to maxGather, or until gatherBytes are queued.
+	// duration, up to maxGather, or until gatherBytes are queued. Several batches, with one of
+	// bulkBytes, show a producer with a backlog, which gets the whole duration.
 	minGatherSend = time.Millisecond
 	gatherShare   = 4
 	maxGather     = 10 * time.Millisecond
 	gatherBytes   = 256 << 10
+	bulkBytes     = 8 << 10
 )
 
 // queue is the work for a partition's writer. It starts the writer's goroutine when there
@@ -158,13 +160,16 @@ func (q *queue) withdrawQuery(query producerQuery) {
 // gather waits briefly for the successors of the batches that a send has just answered. A producer
 // with several requests in flight sends them at once. If the next send left without them, they
 // would wait for all of it, and each send would carry only half of that producer's requests.
-func (q *queue) gather(answered int, took time.Duration) {
+func (q *queue) gather(answered int, bulk bool, took time.Duration) {
 	queued, bytes := q.size()
 	expected := answered + queued
 	if expected < 2 || took < minGatherSend {
 		return
 	}
-	for limit := time.After(min(took/gatherShare, maxGather)); queued < expected && bytes < gatherBytes; queued, bytes = q.size() {
+	if !bulk {
+		took /= gatherShare
+	}
+	for limit := time.After(min(took, maxGather)); queued < expected && bytes < gatherBytes; queued, bytes = q.size() {
 		select {
 		case <-q.pushed:
 		case <-limit:

@@ -90,7 +90,7 @@ func (w *Writer) run(ctx context.Context) {
 			return
 		}
 		w.answer(ctx, queries)
-		began := time.Now()
+		began, bulk := time.Now(), len(batches) > 1 && slices.ContainsFunc(batches, (*pending).bulk)
 		// Each element is attempted as one request.
 		for todo := [][]*pending{batches}; len(todo) > 0; {
 			locked := w.Gate.Attempt.Lock(ctx) == nil
@@ -104,7 +104,7 @@ func (w *Writer) run(ctx context.Context) {
 			w.queue.release(b)
 		}
 		w.sender.FinishFence(ctx)
-		w.queue.gather(len(batches), time.Since(began))
+		w.queue.gather(len(batches), bulk, time.Since(began))
 	}
 }
 
