@@ -247,6 +247,9 @@ func (f *fetch) acquire(ctx context.Context, i int, buf []byte) (needed int, err
 	if p == nil || full {
 		return 0, nil
 	}
+	if len(p.reading) > 0 {
+		backend.Waiting(ctx) // for another member's read
+	}
 	select {
 	case p.reading <- struct{}{}:
 		defer func() { <-p.reading }()

@@ -38,6 +38,7 @@ type Cache struct {
 		bytes   int64
 		entries list.List // of *entry, oldest first
 	}
+	reserved int64     // for loads in flight
 	sharedAt time.Time // when a batch last got another reader while it was Behind
 }
 
@@ -66,7 +67,23 @@ func (c *Cache) AheadRoom() int64 {
 	for e := c.oldest(Ahead); e != nil && time.Since(e.added) >= ttl; e = c.oldest(Ahead) {
 		c.demote(e)
 	}
-	return (c.budget-min(c.classes[Tail].bytes, c.budget/2))/4*3 - c.classes[Ahead].bytes
+	quarters := int64(3)
+	if time.Since(c.sharedAt) < ttl {
+		quarters = 1 // the rest is how far readers may drift apart
+	}
+	return (c.budget-min(c.classes[Tail].bytes, c.budget/2))/4*quarters - c.classes[Ahead].bytes - c.reserved
+}
+
+// Reserve frees n bytes of the budget for a load, until the first call of release.
+func (c *Cache) Reserve(n int64) (release func()) {
+	add := func(n int64) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.reserved += n
+		c.evict(time.Now())
+	}
+	add(n)
+	return sync.OnceFunc(func() { add(-n) })
 }
 
 // NewPartition returns an empty part of the cache.
@@ -94,7 +111,7 @@ func (c *Cache) oldest(class Class) *entry {
 
 // evict removes entries until the rest is within the budget.
 func (c *Cache) evict(now time.Time) {
-	for c.used() > c.budget {
+	for c.used() > max(c.budget-c.reserved, 0) {
 		e := c.victim(now)
 		e.owner.remove(e)
 	}

@@ -217,3 +217,33 @@ func TestOutdatedBatchesAreNotCached(t *testing.T) {
 	require.False(t, p.Has(View{LogAppendTime: true}, 1), "its timestamps are of the other kind")
 	require.Equal(t, []int64{0}, cached(p))
 }
+
+func TestReadersThatShareGetLessAhead(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := New(4000)
+		p := c.NewPartition()
+		add(p, Behind, 0)
+		p.AppendBatches(View{}, nil, 0, 1, 1000, false)
+		require.EqualValues(t, 1000, c.AheadRoom())
+		time.Sleep(ttl)
+		require.EqualValues(t, 3000, c.AheadRoom())
+	})
+}
+
+func TestLoadsCountTowardsTheBudget(t *testing.T) {
+	t.Parallel()
+	c := New(4000)
+	p := c.NewPartition()
+	for offset := range int64(4) {
+		add(p, Behind, offset)
+	}
+	release := c.Reserve(2000)
+	require.Equal(t, []int64{2, 3}, cached(p))
+	require.EqualValues(t, 1000, c.AheadRoom())
+	release()
+	release()
+	require.EqualValues(t, 3000, c.AheadRoom())
+	c.Reserve(5000)
+	require.Empty(t, cached(p))
+}

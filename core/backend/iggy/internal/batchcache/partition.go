@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"sync/atomic"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
@@ -18,7 +19,7 @@ type Partition struct {
 	view    View     // all batches are right for it
 	// generation counts the changes of the log that make earlier polls outdated.
 	generation int
-	readAt     time.Time // of the last reader
+	readAt     atomic.Int64 // the last call of ExpectReader, in Unix milliseconds; it needs no lock
 }
 
 // View is what a reader's batches depend on, apart from the log. A call with another view than
@@ -38,7 +39,6 @@ type Batch struct {
 // lock locks the cache for a reader.
 func (p *Partition) lock(v View) {
 	p.cache.mu.Lock()
-	p.readAt = time.Now()
 	if old := p.view; v != old {
 		compacted := max(v.Compacted.End(), old.Compacted.End())
 		p.drop(func(e *entry) bool { return e.first < compacted || e.rebuilt && v.LogAppendTime != old.LogAppendTime })
@@ -53,13 +53,16 @@ func (p *Partition) Len() int {
 	return len(p.batches)
 }
 
-// Wants reports whether a produced batch of n bytes is worth a copy. Without a recent reader, it
+// ExpectReader notes a reader that will get the next produced batches before they are evicted.
+func (p *Partition) ExpectReader() { p.readAt.Store(time.Now().UnixMilli()) }
+
+// Wants reports whether a produced batch of n bytes is worth a copy. Without such a reader, it
 // gets only memory that is free or has been unused for long.
 func (p *Partition) Wants(n int) bool {
 	c := p.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n < minPooled || time.Since(p.readAt) < ttl || c.used()+int64(n) <= c.budget {
+	if n < minPooled || time.Since(time.UnixMilli(p.readAt.Load())) < ttl || c.used()+int64(n) <= c.budget {
 		return true
 	}
 	oldest := cmp.Or(c.oldest(Behind), c.oldest(Tail))

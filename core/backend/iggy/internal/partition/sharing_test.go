@@ -17,6 +17,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
@@ -157,5 +158,49 @@ func TestCompressionRunsOnAllCoresDuringTheNextPoll(t *testing.T) {
 		synctest.Wait()
 		require.EqualValues(t, 2, stopped.Load())
 		require.Len(t, f.offsetPolls(), 2)
+	})
+}
+
+func TestGapAtTheEndOfACachedBatch(t *testing.T) {
+	t.Parallel()
+	f := newReaderFakes(t, 1, soleReader, compressing)
+	messages := events(11)
+	messages[10].UserHeaders = []byte("not headers")
+	f.records.add(0, 1, messages...)
+	got, _ := f.read(0, 0, manyBytes)
+	require.Len(t, got, 10)
+	batches, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: 10, MaxBytes: manyBytes})
+	require.NoError(t, err)
+	require.Equal(t, message.AppendGap(nil, 10, 10), batches)
+}
+
+func TestLaggingGroupDoesNotEvictANativeBurst(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const backlog, burst = 3000, 50
+		f := newReaderFakes(t, 2, soleReader, func(f *fakes) { f.cfg.CacheBytes = 500_000 })
+		f.records.add(1, 1, events(backlog)...)
+		f.read(0, f.bounds(0).End, manyBytes)
+		f.records.add(0, 1, events(burst)...)
+		require.NoError(t, f.part(0).log.PollEnd(t.Context()))
+		require.Len(t, f.consume(0, 0, 10_000), burst)
+		require.Len(t, f.consume(1, 0, 50_000), backlog)
+		f.records.polls()
+		require.Len(t, f.consume(0, 0, manyBytes), burst)
+		require.Zero(t, f.polledMessages())
+	})
+}
+
+// They would evict the tails of other partitions, and be gone before that group gets there.
+func TestProducedBatchesAreNotKeptForALaggingGroup(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const backlog, budget = 3000, 500_000
+		f := newReaderFakes(t, 1, soleReader, func(f *fakes) { f.cfg.CacheBytes = budget })
+		f.records.add(0, 1, events(backlog)...)
+		f.read(0, 0, 50_000)
+		require.False(t, f.part(0).cache.Wants(budget))
+		f.read(0, backlog-100, 50_000)
+		require.True(t, f.part(0).cache.Wants(budget))
 	})
 }

@@ -117,8 +117,9 @@ func (d *Driver) Up() bool { return d.nodes.Up() }
 func (d *Driver) Generation() uint64 { return d.generation.Load() }
 
 // pollBytes is the size of an efficient poll. The server reads 1 MiB at a time, or 5 MiB to
-// get a larger batch, and verifies every batch that a poll touches as a whole.
-const pollBytes = 8 << 20
+// get a larger batch, and verifies every batch that a poll touches as a whole. Larger polls
+// cost the gateway more CPU time.
+const pollBytes = 4 << 20
 
 // Capabilities implements driver.Driver.
 func (d *Driver) Capabilities() driver.Capabilities {

@@ -20,6 +20,8 @@ const (
 	maxAheadCount = 4 * maxPollCount
 	// FillBytes limits a response that is larger than the batches that it is to fill.
 	FillBytes = 2 << 20
+	// tailBursts is how many bursts of native messages the cache keeps for readers at the end, at least.
+	tailBursts = 4
 	// MinPrefetchBudget is the smallest cache that has room for reading ahead.
 	MinPrefetchBudget = 8 << 20
 )
@@ -102,7 +104,7 @@ func (r *read) keep(response polled, batches []batchcache.Batch, taken int64) {
 	tailed := p.tailed.Load()
 	for i := range batches {
 		switch b := &batches[i]; {
-		case tailed > 0 && batches[0].BaseOffset >= tailed-1 && response.next >= r.end:
+		case tailed > 0 && batches[0].BaseOffset >= tailed-1 && p.fitsTail(tailBursts*(r.end-response.next)):
 			b.Class = batchcache.Tail // it has arrived since a reader was at the end
 		case b.BaseOffset < taken:
 			b.Class = batchcache.Behind
@@ -130,10 +132,9 @@ func (r *read) readAhead(first, wanted int64) {
 		return
 	}
 	count := r.aheadCount(until - first)
-	reserved := count * p.Sizes.MeanSize()
-	p.reserved.Add(reserved)
+	unreserve := p.all.Reserve(count * p.Sizes.MeanSize())
 	release := func() {
-		p.reserved.Add(-reserved)
+		unreserve()
 		p.prefetches.Release(1)
 	}
 	if count == 0 {
@@ -150,7 +151,9 @@ func (r *read) readAhead(first, wanted int64) {
 		defer release()
 		// The read that needs the range deals with an error.
 		if response, err := p.poll(ctx, l, l.next); err == nil {
-			r.keep(response, r.rebuild(ctx, response, first, r.req.MaxBytes), 0)
+			batches := r.rebuild(ctx, response, first, r.req.MaxBytes)
+			unreserve()
+			r.keep(response, batches, 0)
 		}
 	}
 	if !p.Tasks.Go(run) {
@@ -185,7 +188,7 @@ func (r *read) aheadCount(available int64) int64 {
 	needed := int64(p.CountFor(r.req.MaxBytes, available))
 	// A reader with little room must not leave thousands of tiny batches to the others.
 	efficient := min(p.messagesIn(min(p.PollBytes, maxPieces*int64(pieceBytes(r.req.MaxBytes)))), maxAheadCount, available)
-	fits := (p.all.AheadRoom() - p.reserved.Load()) / 2 / p.Sizes.MeanSize()
+	fits := p.all.AheadRoom() / 2 / p.Sizes.MeanSize()
 	count := max(needed, efficient)
 	for count > max(fits, 0) {
 		count /= 2 // polls of few different sizes can reuse each other's buffers

@@ -114,6 +114,9 @@ func (r *read) prepareNext() {
 func (r *read) needsOne() bool { return len(r.out) == 0 && r.req.AtLeastOne }
 
 func (r *read) run(ctx context.Context) error {
+	// A cached batch may end with this gap, and has no record for the consumer then.
+	readable, _ := r.p.Hidden.Gaps.After(r.at)
+	r.at = min(readable, r.end)
 	for r.skipHidden(); r.at < r.end && (r.room() > 0 || r.needsOne()); r.skipHidden() {
 		nextCached := r.find(ctx)
 		if nextCached <= r.at {

@@ -27,7 +27,6 @@ type Shared struct {
 	batchers sync.Pool // of *message.Batcher
 	// The loads ahead of readers are limited in number, and reserve their bytes in the cache.
 	prefetches *semaphore.Weighted
-	reserved   atomic.Int64
 }
 
 // NewShared returns the shared state of readers.
@@ -144,8 +143,15 @@ func (p *Reader) boundsAround(ctx context.Context, offset int64) (backend.Bounds
 	if err == nil && offset == b.End {
 		p.tailed.Store(offset + 1)
 	}
+	if err == nil && p.fitsTail(b.End-offset) {
+		p.Cache.ExpectReader()
+	}
 	return b, err
 }
+
+// fitsTail reports whether a reader that lags by n messages is near enough to the end of the log
+// for the part of the cache that such readers can count on.
+func (p *Reader) fitsTail(n int64) bool { return n <= p.all.Budget()/2/p.Sizes.MeanSize() }
 
 // EpochAt implements backend.LeaderEpochs.
 func (p *Reader) EpochAt(ctx context.Context, offset int64) (int32, error) {
