@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
+	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/member"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
@@ -81,7 +82,7 @@ func newMembership(t *testing.T) membership {
 	second := member.New(member.Config{NodeID: 2, LeaseTime: time.Hour, Incarnation: uuid.New()}, deps)
 	for i, m := range []*member.Member{first, second} {
 		t.Cleanup(func() { m.Close(ctx) })
-		require.NoError(t, m.Join(ctx, uuid.Nil))
+		require.NoError(t, m.Join(ctx, leases.Predecessors{}))
 		require.NoError(t, m.Announce(ctx, []backend.Endpoint{{Host: fmt.Sprint("gateway", i), Port: 9092}}))
 	}
 
