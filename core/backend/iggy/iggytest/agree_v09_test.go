@@ -1,12 +1,15 @@
 package iggytest_test
 
 import (
+	"cmp"
 	"encoding/binary"
+	"fmt"
 	"os"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
@@ -80,15 +83,20 @@ func TestAgree09Session(t *testing.T) {
 func TestAgree09TopicOptions(t *testing.T) {
 	agree09(t, func(t *testing.T, server iggytest.Server) {
 		p := login09(t, server)
+		refusal := func(options vsrtest.Options) vsrtest.Reply {
+			reply := p.createTopic("t", options)
+			reply.Commit = 0 // it depends on all earlier writes, and no client of this version reads it
+			return reply
+		}
 		for status, options := range map[uint32]vsrtest.Options{
 			4041: {"unknown": vsrtest.Text("x")},
 			4042: {vsrtest.SegmentSize: vsrtest.Uint64(1<<20 - 512)},
 			1019: {vsrtest.MaxSize: vsrtest.Uint64(1 << 20)},
 		} {
-			require.Equal(t, vsrtest.Reply{Status: status, Body: []byte{}}, p.createTopic("t", options))
+			require.Equal(t, vsrtest.Reply{Status: status, Body: []byte{}}, refusal(options))
 		}
 		created := describe(p.createTopic("t", nil).Body)
-		require.Equal(t, vsrtest.Reply{Status: 2013, Committed: true}, p.createTopic("t", nil))
+		require.Equal(t, vsrtest.Reply{Status: 2013, Committed: true}, refusal(nil))
 		for status, options := range map[uint32]vsrtest.Options{4041: saveAll, 1019: {vsrtest.MaxSize: vsrtest.Uint64(1 << 20)}} {
 			require.Equal(t, status, p.call(wiretest.UpdateTopic, options.Append(wiretest.String8(names("s", "t"), "t"))).Status)
 		}
@@ -101,6 +109,26 @@ func TestAgree09TopicOptions(t *testing.T) {
 		p = login09(t, server)
 		require.Equal(t, created, describe(p.call(wiretest.GetTopic, names("s", "t")).Body), "the creation time is stable")
 		require.EqualValues(t, 1, p.send("next"))
+	})
+}
+
+// The server defers a write that arrives while it commits another. The SDK cannot repeat it, so the proxy does.
+func TestAgree09ConcurrentWritesOfSDKClients(t *testing.T) {
+	agree09(t, func(t *testing.T, server iggytest.Server) {
+		var clients errgroup.Group
+		for i, p := range []*peer{newPeer(t, server), newPeer(t, server), newPeer(t, server)} {
+			clients.Go(func() error {
+				for n := range 100 {
+					status, _, err := p.Call(wiretest.CreateStream, wiretest.String8(nil, fmt.Sprintf("s%d-%d", i, n)))
+					if err != nil || status != 0 {
+						return cmp.Or(err, fmt.Errorf("status %d", status))
+					}
+				}
+				return nil
+			})
+		}
+		newPeer(t, server) // a login is a write too
+		require.NoError(t, clients.Wait())
 	})
 }
 

@@ -33,13 +33,13 @@ func NewConnAt(socket net.Conn, protocol uint32) *Conn {
 func (c *Conn) is010() bool { return c.Protocol>>10 > Protocol>>10 }
 
 // Call sends a request and reads the reply. A request for a partition has Last's context.
-// With server 0.10, it repeats a metadata write for up to ten seconds while that is not committed.
+// It repeats a metadata write for up to ten seconds while that is not committed.
 func (c *Conn) Call(code uint32, body []byte) (Reply, error) {
 	const notCommitted, attempts = 57, 1000
 	r := c.Next(code, body)
 	for attempt := 1; ; attempt++ {
 		reply, err := c.Exchange(r)
-		if reply.Status != notCommitted || r.Stamp == [16]byte{} || attempt == attempts {
+		if reply.Status != notCommitted || !isMetadataWrite(code) || attempt == attempts {
 			return reply, err
 		}
 		time.Sleep(10 * time.Millisecond)
@@ -54,7 +54,7 @@ func (c *Conn) Next(code uint32, body []byte) Request {
 }
 
 func (c *Conn) stamp(code uint32) (stamp [16]byte) {
-	if c.is010() && IsWrite(code) && !IsPartitionWrite(code) {
+	if c.is010() && isMetadataWrite(code) {
 		_, _ = rand.Read(stamp[:])
 	}
 	return stamp

@@ -89,6 +89,8 @@ func IsWrite(code uint32) bool { return operations[code] != 0 }
 // IsPartitionWrite reports whether a partition orders a request, and not the metadata log.
 func IsPartitionWrite(code uint32) bool { return operations[code] >= operations[wiretest.SendMessages] }
 
+func isMetadataWrite(code uint32) bool { return IsWrite(code) && !IsPartitionWrite(code) }
+
 // hasResult reports whether the body of a reply starts with a list of errors.
 func hasResult(code uint32) bool {
 	return IsWrite(code) && code != wiretest.SendMessages && code != wiretest.LogoutUser
