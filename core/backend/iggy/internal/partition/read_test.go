@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -153,20 +154,30 @@ func TestPollsAreWorthTheirBytes(t *testing.T) {
 // Messages that are much larger than those before cost no endless memory.
 func TestRepliesThatAreTooLarge(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, soleReader)
-	f.records.maxReply = 200_000
-	small := make([]string, 1000)
-	for i := range small {
-		small[i] = "s"
+	for name, prepare := range map[string]func(*fakes){"cached": func(*fakes) {}, "not cached": noCache} {
+		t.Run(name, func(t *testing.T) {
+			f := newReaderFakes(t, 1, soleReader, prepare)
+			f.records.maxReply = 200_000
+			small := make([]string, 1000)
+			for i := range small {
+				small[i] = "s"
+			}
+			f.records.add(0, 1, natives(small...)...)
+			f.records.add(0, 1, natives(strings.Repeat("l", 90_000), strings.Repeat("m", 90_000), strings.Repeat("n", 90_000))...)
+			require.Len(t, f.consume(0, 0, manyBytes), 1003)
+			b, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: 1000, MaxBytes: 10, AtLeastOne: true})
+			require.NoError(t, err)
+			first, rest, err := record.Parse(b)
+			require.NoError(t, err)
+			require.Empty(t, rest)
+			require.EqualValues(t, 1000, slices.Max(offsets(backendtest.Records(t, b))), "the first comes whatever its size")
+			if f.cfg.CacheBytes == 0 { // a cached batch begins where its load did, and loads overlap
+				require.EqualValues(t, 1000, first.BaseOffset)
+			}
+			got, _ := f.read(0, 1000, 50_000)
+			require.Empty(t, got)
+		})
 	}
-	f.records.add(0, 1, natives(small...)...)
-	f.records.add(0, 1, natives(strings.Repeat("l", 90_000), strings.Repeat("m", 90_000), strings.Repeat("n", 90_000))...)
-	require.Len(t, f.consume(0, 0, manyBytes), 1003)
-	b, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: 1000, MaxBytes: 10, AtLeastOne: true})
-	require.NoError(t, err)
-	require.Equal(t, []int64{1000}, offsets(backendtest.Records(t, b)), "the first comes whatever its size")
-	got, _ := f.read(0, 1000, 50_000)
-	require.Empty(t, got)
 }
 
 // The first poll for many does not trust a small message at the start of a log.
