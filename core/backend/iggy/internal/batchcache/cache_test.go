@@ -247,3 +247,13 @@ func TestLoadsCountTowardsTheBudget(t *testing.T) {
 	c.Reserve(5000)
 	require.Empty(t, cached(p))
 }
+
+func TestReservedMemoryIsNotFree(t *testing.T) {
+	t.Parallel()
+	c := New(minPooled)
+	p := c.NewPartition()
+	release := c.Reserve(1)
+	require.False(t, p.Wants(minPooled))
+	release()
+	require.True(t, p.Wants(minPooled))
+}

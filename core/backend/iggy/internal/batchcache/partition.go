@@ -62,7 +62,7 @@ func (p *Partition) Wants(n int) bool {
 	c := p.cache
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n < minPooled || time.Since(time.UnixMilli(p.readAt.Load())) < ttl || c.used()+int64(n) <= c.budget {
+	if n < minPooled || time.Since(time.UnixMilli(p.readAt.Load())) < ttl || c.used()+c.reserved+int64(n) <= c.budget {
 		return true
 	}
 	oldest := cmp.Or(c.oldest(Behind), c.oldest(Tail))

@@ -101,10 +101,10 @@ func (p *Reader) poll(ctx context.Context, l *load, until int64) (response polle
 // keep is the last step of a load. A reader has got the offsets before taken.
 func (r *read) keep(response polled, batches []batchcache.Batch, taken int64) {
 	p := r.p
-	tailed := p.tailed.Load()
+	tailed, nearEnd := p.tailed.Load(), p.fitsTail(tailBursts*(r.end-response.next))
 	for i := range batches {
 		switch b := &batches[i]; {
-		case tailed > 0 && batches[0].BaseOffset >= tailed-1 && p.fitsTail(tailBursts*(r.end-response.next)):
+		case tailed > 0 && batches[0].BaseOffset >= tailed-1 && nearEnd:
 			b.Class = batchcache.Tail // it has arrived since a reader was at the end
 		case b.BaseOffset < taken:
 			b.Class = batchcache.Behind
@@ -128,27 +128,23 @@ func (r *read) readAhead(first, wanted int64) {
 		return
 	}
 	first, until := r.firstMissing(first, wanted)
-	if first >= until || !p.prefetches.TryAcquire(1) {
+	if first >= until {
 		return
 	}
 	count := r.aheadCount(until - first)
-	unreserve := p.all.Reserve(count * p.Sizes.MeanSize())
-	release := func() {
-		unreserve()
-		p.prefetches.Release(1)
-	}
-	if count == 0 {
-		release()
+	if count == 0 || !p.prefetches.TryAcquire(1) {
 		return
 	}
 	l, own := r.begin(first, first+count, true)
 	if !own {
-		release()
+		p.prefetches.Release(1)
 		return
 	}
+	unreserve := p.all.Reserve((l.next - first) * p.Sizes.MeanSize())
 	run := func(ctx context.Context) {
 		defer p.loads.end(l)
-		defer release()
+		defer p.prefetches.Release(1)
+		defer unreserve()
 		// The read that needs the range deals with an error.
 		if response, err := p.poll(ctx, l, l.next); err == nil {
 			batches := r.rebuild(ctx, response, first, r.req.MaxBytes)
