@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
@@ -43,7 +44,24 @@ func (s *slowStore) Read(ctx context.Context, r backend.Read) ([]byte, backend.B
 	return s.Backend.Read(ctx, r)
 }
 
-// Each of eight partitions has one batch of three records.
+// slowTopic returns a request for eight partitions, each with one batch of three records.
+func slowTopic(t *testing.T, maxRecords, maxBytes int64) (*Service, *slowStore, FetchRequest) {
+	store := &slowStore{Backend: embeddedtest.Open(t)}
+	topic, err := store.CreateTopic(t.Context(), backend.NewTopic{Name: "jobs", Partitions: 8})
+	require.NoError(t, err)
+	req := FetchRequest{Member: member, MaxBytes: maxBytes, MaxRecords: maxRecords, Exact: true}
+	for i := range topic.Partitions {
+		p := backend.Partition{Topic: topic.ID, Index: i}
+		require.NoError(t, store.Append(t.Context(), []backend.Append{{Partition: p, Batch: recordtest.Values("a", "b", "c").Batch(t)}})[0].Err)
+		req.Partitions = append(req.Partitions, p)
+	}
+	cfg := ConfigOf(groupconfig.Values{"share.auto.offset.reset": "earliest"})
+	s := New(Deps{Store: store, Log: zap.NewNop(), Config: func(string) Config { return cfg }})
+	require.NoError(t, s.Start(t.Context()))
+	t.Cleanup(s.Stop)
+	return s, store, req
+}
+
 func TestPartitionsAreReadInParallel(t *testing.T) {
 	for name, c := range map[string]struct {
 		maxRecords, maxBytes int64
@@ -58,23 +76,10 @@ func TestPartitionsAreReadInParallel(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				store := &slowStore{Backend: embeddedtest.Open(t)}
-				topic, err := store.CreateTopic(t.Context(), backend.NewTopic{Name: "jobs", Partitions: 8})
-				require.NoError(t, err)
-				req := FetchRequest{Member: member, MaxBytes: c.maxBytes, MaxRecords: c.maxRecords, Exact: true}
-				for i := range topic.Partitions {
-					p := backend.Partition{Topic: topic.ID, Index: i}
-					require.NoError(t, store.Append(t.Context(), []backend.Append{{Partition: p, Batch: recordtest.Values("a", "b", "c").Batch(t)}})[0].Err)
-					req.Partitions = append(req.Partitions, p)
-				}
+				s, store, req := slowTopic(t, c.maxRecords, c.maxBytes)
 				if c.firstUnreadable {
 					store.unreadable = req.Partitions[0]
 				}
-				cfg := ConfigOf(groupconfig.Values{"share.auto.offset.reset": "earliest"})
-				s := New(Deps{Store: store, Log: zap.NewNop(), Config: func(string) Config { return cfg }})
-				require.NoError(t, s.Start(t.Context()))
-				defer s.Stop()
-
 				fetched, err := s.Fetch(t.Context(), handler.Call{}, req)
 				require.NoError(t, err)
 				var records int64
@@ -90,4 +95,22 @@ func TestPartitionsAreReadInParallel(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReadOfAnotherMemberDelaysOnlyItsPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, store, req := slowTopic(t, 100, 1<<20)
+		other := req
+		other.ID, other.Partitions = "other", req.Partitions[:1]
+		var members errgroup.Group
+		for _, req := range []FetchRequest{other, req} {
+			members.Go(func() error {
+				_, err := s.Fetch(t.Context(), handler.Call{}, req)
+				return err
+			})
+			synctest.Wait()
+		}
+		require.NoError(t, members.Wait())
+		require.Equal(t, 8, store.most)
+	})
 }
