@@ -1,11 +1,13 @@
 package vsr
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
@@ -42,6 +44,58 @@ func TestTopics(t *testing.T) {
 		_, err = f.Stream(ctx, "missing")
 		require.True(f, driver.IsMissing(err))
 	})
+}
+
+// A healthy server defers a metadata write that arrives while it commits another, even a login.
+func TestConcurrentTopicChangesTakeEffectOnce(t *testing.T) {
+	each(t, func(f fixture) {
+		const clients, changes = 3, 20
+		var drivers [clients]*Driver
+		for i := range drivers {
+			var err error
+			drivers[i], err = start(f.T, config(f.server), optionsFor(f.server))
+			require.NoError(f, err)
+		}
+		var all errgroup.Group
+		for _, d := range drivers {
+			all.Go(func() (err error) {
+				for i := 0; i < changes && err == nil; i++ {
+					err = errors.Join(d.AddPartitions(f.Context(), topic, 1), d.UpdateTopic(f.Context(), topic, driver.KeepAll))
+				}
+				return err
+			})
+		}
+		require.NoError(f, all.Wait())
+		details, err := f.Topic(f.Context(), topic)
+		require.NoError(f, err)
+		require.Len(f, details.Partitions, 2+clients*changes)
+	})
+}
+
+func TestDeferredTopicChangesAreRepeatedOn09(t *testing.T) {
+	f, server := fake(t, iggytest.V09)
+	ctx, generation := t.Context(), f.Generation()
+	for _, code := range []uint32{wiretest.UpdateTopic, wiretest.CreatePartitions, wiretest.DeleteTopic, wiretest.CreateTopic} {
+		deferred := server.Inject(standintest.Fault{Code: code, Kind: standintest.Refuse, Status: 57, Times: 3})
+		defer func() { require.Equal(t, 3, deferred.Hits()) }()
+	}
+	require.NoError(t, f.UpdateTopic(ctx, topic, driver.KeepAll))
+	require.NoError(t, f.AddPartitions(ctx, topic, 1))
+	require.NoError(t, f.DeleteTopic(ctx, topic))
+	require.NoError(t, f.CreateTopic(ctx, topic, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll}))
+	require.Equal(t, generation, f.Generation(), "only the same session may repeat a request")
+}
+
+func TestRefusedRepetitionProvesNothingOn09(t *testing.T) {
+	f, server := fake(t, iggytest.V09)
+	for _, status := range []uint32{40, 41, 58} {
+		require.Eventually(t, func() bool { return f.UpdateTopic(t.Context(), topic, driver.KeepAll) == nil }, patience, tick)
+		server.Inject(standintest.Fault{Code: wiretest.UpdateTopic, Kind: standintest.RefuseAfter, Status: 57})
+		refusal := server.Inject(standintest.Fault{Code: wiretest.UpdateTopic, Kind: standintest.Refuse, Status: status, Times: -1})
+		require.NotNil(t, driver.AsUnanswered(f.UpdateTopic(t.Context(), topic, driver.KeepAll)), status)
+		require.Equal(t, 1, refusal.Hits())
+		refusal.Release()
+	}
 }
 
 func TestDurability(t *testing.T) {

@@ -20,7 +20,7 @@ func (p *Pool) Repeat(ctx context.Context, lost *pool.LostError, work time.Durat
 			return err
 		}
 		final = Response(response)
-		return final.finality()
+		return final.finality(p.dialect)
 	})
 	return final, err
 }

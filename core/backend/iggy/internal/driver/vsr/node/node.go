@@ -63,7 +63,7 @@ type Request struct {
 	Work   time.Duration
 }
 
-// Repeatable reports whether the driver relies on server 0.10 to execute a repeated request only
+// Repeatable reports whether the driver relies on a session to execute a repeated request only
 // once. If a deletion of segments were executed twice, it would delete live messages.
 func (r Request) Repeatable() bool { return r.ChangesMetadata() && r.Name != NameDeleteSegments }
 
@@ -71,7 +71,7 @@ func (r Request) Repeatable() bool { return r.ChangesMetadata() && r.Name != Nam
 func (p *Pool) Do(ctx context.Context, r Request) (Response, error) {
 	response, err := p.Pool.Do(ctx, pool.Request{
 		Frame: sealed(p.dialect.Stamp(r.Request)), Write: r.Command.Operation != frame.Read, Name: r.Name, Lane: r.Lane, Buffer: r.Buffer,
-		Repeatable: p.dialect == codec.V010 && r.Repeatable(),
+		Repeatable: r.Repeatable(),
 		Payload:    r.Payload, Work: r.Work, Async: true, // the server creates and deletes partitions after it has responded
 	})
 	return Response(response), err
@@ -114,20 +114,23 @@ func (r Response) Result() ([]byte, error) {
 	return payload, codec.StatusError(status)
 }
 
-// finality returns nil if a response of server 0.10 is the final result of a metadata write.
-func (r Response) finality() error {
+// finality returns nil if a response is the final result of a metadata write. Server 0.9 marks
+// none as final, so only its successes count.
+func (r Response) finality(dialect codec.Dialect) error {
 	_, err := r.Result()
 	switch proven, _ := r.Commit(); {
 	case driver.Code(err) == codec.NotCommitted:
 		return ErrPending
+	case err == nil && dialect != codec.V010:
+		return nil
 	case !proven || codec.Transient(driver.Code(err)):
 		return errNotFinal
 	}
 	return nil
 }
 
-// ErrPending means that the server has accepted a metadata write, and may still complete it. That
-// is the first response to every deletion, which waits for the affected partitions.
+// ErrPending means that the server may still complete a metadata write. Server 0.9 says so while it
+// commits another, and server 0.10 to every deletion, which waits for the affected partitions.
 var ErrPending = errors.New("the Iggy server has not completed the request yet")
 
 var errNotFinal = errors.New("the Iggy server does not prove that its result is final")
@@ -158,13 +161,13 @@ func (protocol) Unsolicited([]byte) error { return nil }
 
 func (p protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, error) {
 	if code := ierror.Code(response.Status); code == ierror.UnauthenticatedCode || code == ierror.StaleClientCode {
-		if r.Write && (p.dialect == codec.V010 || code == ierror.StaleClientCode) { // the write may have been admitted first
+		if r.Write && (p.dialect == codec.V010 || code == ierror.StaleClientCode || response.Repeated) { // the write may have been admitted first
 			return pool.Undecided, errDropped
 		}
 		return pool.Dropped, errDropped
 	}
 	if r.Repeatable {
-		switch err := Response(response).finality(); {
+		switch err := Response(response).finality(p.dialect); {
 		case errors.Is(err, ErrPending):
 			return pool.Pending, err
 		case err != nil && response.Repeated: // the refusal of a repetition does not undo the first request
