@@ -2,8 +2,12 @@ package iggytest
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
 func TestClusterReplacesItsLeader(t *testing.T) {
@@ -14,10 +18,36 @@ func TestClusterReplacesItsLeader(t *testing.T) {
 			begin, undo func(Node)
 		}{{"kill", Node.Kill, Node.Start}, {"cut off", Node.CutOff, Node.Rejoin}, {"pause", Node.Pause, Node.Resume}} {
 			old := c.Leader()
+			awaitReplicated(t, c, old, fault.name)
 			fault.begin(c.Nodes()[old])
 			require.NotEqual(t, old, c.Leader(), fault.name)
 			fault.undo(c.Nodes()[old])
 			c.AwaitHealthy()
 		}
 	})
+}
+
+// awaitReplicated creates a stream, and waits until every node has it. The 0.9 prerelease stops
+// committing if its leader fails while only one other node has the last write. Closing a
+// connection is a write too, so these stay open.
+func awaitReplicated(t *testing.T, c Cluster, leader int, stream string) {
+	var conns []*vsrtest.Conn
+	for _, n := range c.Nodes() {
+		socket, err := wiretest.Dial(n.Address(), nil, startTimeout)
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = socket.Close() })
+		require.NoError(t, socket.SetDeadline(time.Now().Add(startTimeout)))
+		conn := VersionOf(c).newConn(socket)
+		roster{t: t}.await("refuses logins", func() error { return conn.Login(Username, Password) })
+		conns = append(conns, conn)
+	}
+	reply, err := conns[leader].Call(wiretest.CreateStream, wiretest.String8(nil, stream))
+	require.NoError(t, err)
+	require.Zero(t, reply.Status)
+	for i, conn := range conns {
+		require.Eventually(t, func() bool {
+			reply, err := conn.Call(wiretest.GetStream, wiretest.Name(nil, stream))
+			return err == nil && len(reply.Body) > 0
+		}, startTimeout, probeInterval, "node %d", i)
+	}
 }
