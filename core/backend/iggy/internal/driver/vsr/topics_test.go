@@ -89,7 +89,7 @@ func TestDeferredTopicChangesAreRepeatedOn09(t *testing.T) {
 func TestRefusedRepetitionProvesNothingOn09(t *testing.T) {
 	f, server := fake(t, iggytest.V09)
 	for _, status := range []uint32{40, 41, 58} {
-		require.Eventually(t, func() bool { return f.UpdateTopic(t.Context(), topic, driver.KeepAll) == nil }, patience, tick)
+		f.retry(func() error { return f.UpdateTopic(t.Context(), topic, driver.KeepAll) })
 		server.Inject(standintest.Fault{Code: wiretest.UpdateTopic, Kind: standintest.RefuseAfter, Status: 57})
 		refusal := server.Inject(standintest.Fault{Code: wiretest.UpdateTopic, Kind: standintest.Refuse, Status: status, Times: -1})
 		require.NotNil(t, driver.AsUnanswered(f.UpdateTopic(t.Context(), topic, driver.KeepAll)), status)
