@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
 // tableOf returns the table of the composed gateway. The gateway is put together
@@ -41,7 +42,7 @@ func showAPIs(w io.Writer, l loaded, modules []fx.Option) error {
 		for i := range chain {
 			chain[i] = shortName(chain[i])
 		}
-		fmt.Fprintf(columns, "%d\t%s\t%d-%d\t%s\t%s\t%s\n", spec.Key, kmsg.NameForKey(spec.Key),
+		fmt.Fprintf(columns, "%d\t%s\t%d-%d\t%s\t%s\t%s\n", spec.Key, apikey.Name(spec.Key),
 			spec.Min, spec.Max, advertised, spec.BadRequest, strings.Join(chain, " > "))
 	}
 	if table.Handler(kmsg.Produce.Int16()) != nil {
@@ -82,7 +83,7 @@ func checkRows(table *dispatch.Table) [][]string {
 		rows[0] = append(rows[0], strings.ToUpper(column))
 	}
 	for _, spec := range table.Specs() {
-		key := []string{fmt.Sprint(spec.Key), kmsg.NameForKey(spec.Key)}
+		key := []string{fmt.Sprint(spec.Key), apikey.Name(spec.Key)}
 		for _, c := range spec.Checks {
 			rows = append(rows, slices.Concat(key, c.Row()))
 		}

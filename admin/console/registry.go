@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
 type livePage struct {
@@ -61,7 +61,7 @@ func (c *Console) apis(_ context.Context, r *http.Request) (any, error) {
 	for _, s := range c.APIs {
 		a := s.Advertised()
 		p.APIs = append(p.APIs, apiRow{
-			Key: s.Key, Name: kmsg.NameForKey(s.Key), Versions: versions(s.Min, s.Max), Advertised: versions(a.Min, a.Max),
+			Key: s.Key, Name: apikey.Name(s.Key), Versions: versions(s.Min, s.Max), Advertised: versions(a.Min, a.Max),
 			Policy: s.BadRequest.String(), Who: strings.TrimSuffix(strings.ReplaceAll(s.Origin, modulePath, ""), "-fm"),
 			Total: totals[s.Key],
 		})

@@ -278,6 +278,10 @@ type CommittedOffset struct {
 type Commit struct {
 	Partition Partition
 	CommittedOffset
+	// MirrorSource is set for a commit that is copied from a mirror's source; see [Mirrors]. If
+	// the topic is not a mirror of that source, CommitOffsets stores nothing and returns
+	// ErrNotMirror.
+	MirrorSource string
 }
 
 // Offsets stores the committed offsets of groups. Offsets are deleted with their topic or

@@ -7,7 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
-	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
 // Count is what was counted for one key since the start.
@@ -26,7 +27,7 @@ type Count struct {
 func (d *Dispatcher) Counts() []Count {
 	byName := make(map[string]*Count, len(d.routes))
 	for key := range d.routes {
-		name := kmsg.NameForKey(key)
+		name := apikey.Name(key)
 		byName[name] = &Count{Key: key, Name: name}
 	}
 	each := func(from prometheus.Collector, add func(*Count, *dto.Metric)) {

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
 // Reason says, in one word, why a request closes its connection. It is the
@@ -50,7 +50,7 @@ func (e *Error) Error() string {
 	if e.Reason == BadHeader {
 		return e.Err.Error()
 	}
-	return fmt.Sprintf("%s (key %d) v%d: %v", kmsg.NameForKey(e.Key), e.Key, e.Version, e.Err)
+	return fmt.Sprintf("%s (key %d) v%d: %v", apikey.Name(e.Key), e.Key, e.Version, e.Err)
 }
 
 // Unwrap returns the cause.

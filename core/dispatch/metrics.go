@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/internal/common/apikey"
 	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
@@ -76,7 +76,7 @@ type route struct {
 }
 
 func (m *metrics) route(e entry) *route {
-	name := kmsg.NameForKey(e.spec.Key)
+	name := apikey.Name(e.spec.Key)
 	return &route{
 		entry:       e,
 		name:        name,

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/apikey"
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
@@ -137,7 +138,7 @@ func (f faults) err() error {
 			lines = append(lines, x.text)
 			continue
 		}
-		lines = append(lines, fmt.Sprintf("key %d (%s): %s", x.key, kmsg.NameForKey(x.key), x.text))
+		lines = append(lines, fmt.Sprintf("key %d (%s): %s", x.key, apikey.Name(x.key), x.text))
 	}
 	return errors.New(strings.Join(lines, "\n  "))
 }

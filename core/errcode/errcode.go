@@ -80,6 +80,8 @@ var plain = []struct {
 	{backend.ErrInvalidTxnState, kerr.InvalidTxnState},
 	{backend.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
 	{backend.ErrTooLarge, kerr.MessageTooLarge},
+	{backend.ErrMirror, kerr.NotEnoughReplicas}, // producers retry it until the topic is promoted
+	{backend.ErrNotMirror, kerr.InvalidTopicException},
 }
 
 func code(err error, unavailable, unknown, storage *kerr.Error) int16 {

@@ -194,6 +194,23 @@ type Peer struct {
 	Port int
 	// SoftwareName and SoftwareVersion are set by the ApiVersions handler (KIP-511).
 	SoftwareName, SoftwareVersion string
+
+	seen *map[string]bool // a pointer keeps Peer comparable
+}
+
+// First reports whether the connection passes key for the first time. Use it to log something
+// once for each connection. The connection retains every key. A nil Peer always returns true.
+// An [Overlapping] handler must not call First after it has yielded.
+func (p *Peer) First(key string) bool {
+	if p == nil {
+		return true
+	}
+	if p.seen == nil {
+		p.seen = &map[string]bool{}
+	}
+	first := !(*p.seen)[key]
+	(*p.seen)[key] = true
+	return first
 }
 
 // Memory is one request's share of the process-wide memory budget.

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
 // The sections of a README whose text is compared with the handler's Spec.
@@ -54,7 +54,7 @@ func Readme(t *testing.T, h handler.Handler, path string) {
 // checkReadme returns the first way in which text breaks the rules of [Readme].
 func checkReadme(spec handler.Spec, text string) error {
 	title, _, _ := strings.Cut(text, "\n")
-	if want := fmt.Sprintf("# %s (%d)", kmsg.NameForKey(spec.Key), spec.Key); title != want {
+	if want := fmt.Sprintf("# %s (%d)", apikey.Name(spec.Key), spec.Key); title != want {
 		return fmt.Errorf("title is %q, want %q", title, want)
 	}
 

@@ -192,12 +192,7 @@ func (a Alterer) alterTopic(ctx context.Context, r Resource, validateOnly bool) 
 		return Refuse(kerr.InvalidTopicException, "%v", err)
 	}
 	changes := r.changes()
-	change := func(present map[string]string) (map[string]string, error) {
-		if a.Replace {
-			present = nil
-		}
-		return a.Catalog.Apply(present, changes)
-	}
+	change := func(present map[string]string) (map[string]string, error) { return a.apply(present, changes) }
 
 	topic, err := a.Topics.Topic(ctx, r.Name)
 	switch {
@@ -205,7 +200,7 @@ func (a Alterer) alterTopic(ctx context.Context, r Resource, validateOnly bool) 
 		return Failed(err)
 	case err != nil:
 		// As in Kafka a faulty value is found before the missing topic.
-		if _, refused := change(nil); refused != nil {
+		if _, refused := a.Catalog.Apply(nil, changes); refused != nil {
 			err = refused
 		}
 	case topic.Internal:
@@ -224,6 +219,23 @@ func (a Alterer) alterTopic(ctx context.Context, r Resource, validateOnly bool) 
 		return Refuse(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", r.Name)
 	}
 	return Failed(err)
+}
+
+// apply returns a topic's overrides after the changes.
+func (a Alterer) apply(present map[string]string, changes []topicconfig.Change) (map[string]string, error) {
+	kept := present
+	if a.Replace {
+		kept = nil
+	}
+	after, err := a.Catalog.Apply(kept, changes)
+	switch {
+	case err != nil:
+		return nil, err
+	case a.Replace && present[topicconfig.MirrorSource] != "" && after[topicconfig.MirrorSource] == "":
+		// A promotion cannot be undone, so leaving the config out must not cause one.
+		return nil, topicconfig.Error("The topic is a mirror. Include " + topicconfig.MirrorSource + ", or promote the topic first.")
+	}
+	return after, topicconfig.CheckMirrorChange(present, after)
 }
 
 // CostOfAlter returns the memory that the answer about the resources takes, for

@@ -31,6 +31,8 @@ type Config struct {
 	// codec that it names.
 	Recompress bool
 	Codec      record.Codec
+	// MirrorSource is mirror.source. It is empty unless the topic is a mirror.
+	MirrorSource string
 }
 
 // Flushes reports whether flush.messages or flush.ms asks for any flush.

@@ -50,6 +50,11 @@ func (c *Catalog) Entries(overrides map[string]string) []Entry {
 		own := Synonym{e.Name, e.Value, e.Source}
 		e.Synonyms = append([]Synonym{own}, e.Synonyms...)
 	}
+	if value, ok := overrides[MirrorSource]; ok {
+		own := Synonym{MirrorSource, value, kmsg.ConfigSourceDynamicTopicConfig}
+		at := slices.IndexFunc(entries, func(e Entry) bool { return e.Name > MirrorSource })
+		entries = slices.Insert(entries, at, Entry{own.Name, own.Value, text, own.Source, []Synonym{own}, mirrorSource.Documentation})
+	}
 	return entries
 }
 

@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
 // Audit implements security.Audit over a log.
@@ -79,14 +80,14 @@ func (a *Audit) LoginRefused(who security.Requester, mechanism, user string, why
 
 // Denied implements security.Audit.
 func (a *Audit) Denied(who security.Requester, key kmsg.Key, op kmsg.ACLOperation, on security.Resource) {
-	a.deniedOperations.WithLabelValues(kmsg.NameForKey(key.Int16())).Inc()
+	a.deniedOperations.WithLabelValues(apikey.Name(key.Int16())).Inc()
 	more, ok := a.denied.line(who.Host)
 	if !ok {
 		return
 	}
 	a.log.Info("an operation was denied", append(more,
 		text("principal", who.Principal.String()), zap.Stringer("operation", op),
-		zap.Stringer("resource_type", on.Type), text("resource", on.Name), zap.String("api", kmsg.NameForKey(key.Int16())),
+		zap.Stringer("resource_type", on.Type), text("resource", on.Name), zap.String("api", apikey.Name(key.Int16())),
 		zap.String("listener", who.Listener), text("host", who.Host), text("client_id", who.ClientID))...)
 }
 

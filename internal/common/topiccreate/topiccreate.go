@@ -121,6 +121,9 @@ func (c *Creator) configs(t *kmsg.CreateTopicsRequestTopic) (map[string]string, 
 	if err := c.catalog.ValidateAll(overrides); err != nil {
 		return nil, topicadmin.Refuse(kerr.InvalidConfig, "%v", err)
 	}
+	if _, ok := backend.As[backend.Mirrors](c.topics); !ok && overrides[topicconfig.MirrorSource] != "" {
+		return nil, topicadmin.Refuse(kerr.InvalidConfig, "This storage backend does not support mirror topics (%s). The embedded store does.", topicconfig.MirrorSource)
+	}
 	return overrides, topicadmin.Fault{}
 }
 

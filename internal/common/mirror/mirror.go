@@ -1,0 +1,79 @@
+package mirror
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/topicconfig"
+)
+
+// SourceConfig is the topic config that makes a new topic a mirror.
+const SourceConfig = topicconfig.MirrorSource
+
+// Software is the client software name (KIP-511) to which the import API is advertised.
+const Software = "kafka-gateway-migrate"
+
+// AppendBatch appends a copy of a source's batch to dst, without its producer, transaction and
+// leader epoch. The records are not decoded. It returns dst unchanged for a batch with a wrong
+// CRC, which the new CRC would hide, and for a control batch, whose offset belongs in a gap.
+func AppendBatch(dst []byte, b record.Batch) ([]byte, error) {
+	switch {
+	case !b.ValidCRC():
+		return dst, fmt.Errorf("%w: wrong CRC at offset %d", record.ErrCorrupt, b.BaseOffset)
+	case b.Control():
+		return dst, fmt.Errorf("%w: control batch at offset %d", record.ErrInvalid, b.BaseOffset)
+	}
+	at := len(dst)
+	dst = append(dst, b.Bytes...)
+	b.Bytes = dst[at:]
+	b.ClearProducer()
+	b.SetLeaderEpoch(0)
+	return dst, nil
+}
+
+// AppendGap appends batches without records that cover the offsets in [from, to). Each covers up
+// to 2^31 offsets.
+func AppendGap(dst []byte, from, to int64) []byte {
+	for from < to {
+		delta := min(to-from-1, math.MaxInt32)
+		dst = record.AppendEmpty(dst, record.Batch{
+			BaseOffset: from, LastOffsetDelta: int32(delta), // #nosec G115 -- at most math.MaxInt32
+			MaxTimestamp: -1, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1,
+		})
+		from += delta + 1
+	}
+	return dst
+}
+
+// sourceTag is the tagged field of an OffsetCommit topic that holds the source. Kafka numbers its
+// own from 0.
+const sourceTag = 20000
+
+// MarkCommit makes a topic's commits conditional on the topic being a mirror of source.
+func MarkCommit(t *kmsg.OffsetCommitRequestTopic, source string) {
+	t.UnknownTags.Set(sourceTag, []byte(source))
+}
+
+// CommitSource returns the source that [MarkCommit] has set, or "".
+func CommitSource(t *kmsg.OffsetCommitRequestTopic) (source string) {
+	t.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == sourceTag {
+			source = string(value)
+		}
+	})
+	return source
+}
+
+// KeepSource returns the change that makes a topic's other changes conditional on the topic being
+// a mirror of source.
+func KeepSource(source string) kmsg.IncrementalAlterConfigsRequestResourceConfig {
+	return kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: SourceConfig, Op: kmsg.IncrementalAlterConfigOpSet, Value: &source}
+}
+
+// Promote returns the change that promotes a mirror.
+func Promote() kmsg.IncrementalAlterConfigsRequestResourceConfig {
+	return kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: SourceConfig, Op: kmsg.IncrementalAlterConfigOpDelete}
+}
