@@ -38,9 +38,9 @@ func doctorCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 		Long: `Check the configured setup, or the cluster at --bootstrap as a client sees it, and report
 problems and how to fix them. The exit code is 1 if a check fails.
 
-Without --bootstrap, doctor connects to the listener that matches the TLS and
-authentication flags. If an authorizer is enabled, authenticate as a user who may
-DESCRIBE the cluster; otherwise doctor cannot check disk usage.
+Without --bootstrap, doctor connects to bootstrap.servers of --command-config, or else to
+the listener that matches the TLS and authentication flags. If an authorizer is enabled,
+authenticate as a user who may DESCRIBE the cluster; otherwise doctor cannot check disk usage.
 
 With --self-test, doctor instead checks that the configured Iggy server behaves as the
 gateway assumes. It writes to a scratch stream and removes it. No gateway needs to run.`,
@@ -49,13 +49,19 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 		if selfTest {
 			return p.selfTest(p.interruptible(ctx), l, json)
 		}
-		if _, _, err := connection.Settle(); err != nil {
+		named, err := connection.Brokers()
+		if err != nil {
 			return err
+		}
+		if len(bootstrap) == 0 && len(l.origin) == 0 { // no configuration describes a local gateway
+			bootstrap = named
 		}
 		l.shared = &iggy.SharedSettings{Values: l.sharedValues()}
 		_ = inspect(p.modules, func(plugins wiring.Plugins) { l.shared.Values["plugins"] = sortedList(plugins.Names) }) // examine reports the error
 		setup := l.setup(bootstrap)
-		setup.Connection = connection
+		if setup.Connection = connection; setup.Local {
+			setup.Bootstrap = named
+		}
 		return p.examine(p.interruptible(ctx), l, setup, json)
 	})
 	c.Flags().StringSliceVarP(&bootstrap, "bootstrap", "b", nil, "addresses of a cluster to check as a client (alias: --bootstrap-server)")

@@ -2,6 +2,8 @@ package app
 
 import (
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/test/porttest"
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
@@ -141,6 +144,21 @@ func TestDoctorOfAnAdminListenerForAll(t *testing.T) {
 	got := executeWith(nil, "doctor", "--listen=127.0.0.1:1", "--admin.listen=0.0.0.0:2")
 	require.Equal(t, exitFailed, got.code, "no gateway runs")
 	require.Contains(t, got.out, "the admin listener on 0.0.0.0:2 shows names")
+}
+
+func TestDoctorConnectsToTheServersOfCommandConfig(t *testing.T) {
+	t.Parallel()
+	named, given, listen := porttest.Address(t), porttest.Address(t), porttest.Address(t)
+	file := filepath.Join(t.TempDir(), "client.properties")
+	require.NoError(t, os.WriteFile(file, []byte("bootstrap.servers="+named), 0o600))
+	doctor := func(flags ...string) string {
+		return executeWith(nil, append([]string{"doctor", "--command-config", file}, flags...)...).out
+	}
+	require.Contains(t, doctor(), named)
+	require.NotContains(t, doctor("--bootstrap", given), named)
+	configured := doctor("--listen="+listen, "--storage.backend=memory", "--admin.listen=0.0.0.0:2")
+	require.Contains(t, configured, named)
+	require.Contains(t, configured, "the admin listener on 0.0.0.0:2", "the configuration is still checked")
 }
 
 // Where certificates last a few days, a fixed time would warn of every one.

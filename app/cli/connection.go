@@ -133,6 +133,12 @@ func (c Connection) Settle() (*tls.Config, sasl.Mechanism, error) {
 	return s.tls, s.login, err
 }
 
+// Brokers returns the bootstrap.servers of CommandConfig, or nil. Its errors are those of Settle.
+func (c Connection) Brokers() ([]string, error) {
+	s, err := c.settle()
+	return s.properties.brokers(), err
+}
+
 // settled is what flags and properties come to.
 type settled struct {
 	properties clientProperties // nil without a file
