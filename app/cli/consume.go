@@ -109,7 +109,7 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	if c.Context().Err() != nil || errors.Is(err, syscall.EPIPE) { // Ctrl-C and "| head" are normal ways to stop
 		err = nil
 	}
-	if k.group == "" {
+	if err = errors.Join(err, decoder.err()); k.group == "" {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), k.timeout)

@@ -30,6 +30,8 @@ type schemaDecoder struct {
 	keys     bool
 	notes    io.Writer
 	warned   map[string]bool
+	// undecoded counts the records with a key or a value that was printed raw.
+	undecoded int64
 }
 
 func newSchemaDecoder(registry *schemas.Registry, format string, notes io.Writer) *schemaDecoder {
@@ -48,7 +50,18 @@ func (d *schemaDecoder) decode(ctx context.Context, r *kgo.Record) (*kgo.Record,
 		result.KeySchema, result.KeyError, result.KeyWarning = d.field(ctx, r, "key", &r.Key, schemas.KeyHeader)
 	}
 	result.ValueSchema, result.ValueError, result.ValueWarning = d.field(ctx, r, "value", &r.Value, schemas.ValueHeader)
+	if result.KeyError != "" || result.ValueError != "" {
+		d.undecoded++
+	}
 	return r, result
+}
+
+// err reports the records that could not be decoded.
+func (d *schemaDecoder) err() error {
+	if d.undecoded == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s could not be decoded", counted(d.undecoded, "record"))
 }
 
 func (d *schemaDecoder) field(ctx context.Context, r *kgo.Record, name string, data *[]byte, headerName string) (_ *schemas.Schema, reason, warning string) {

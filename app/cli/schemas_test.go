@@ -56,10 +56,11 @@ func TestRecordsWithSchemas(t *testing.T) {
 
 	// consume decodes what it can, and explains the rest.
 	out, notes, err := run("", `consume mixed -o :end -f %k=%v\n REGISTRY`)
-	require.NoError(t, err)
+	require.EqualError(t, err, "2 records could not be decoded")
 	require.Equal(t, `"customer-1"={"id":1,"total":2.5}`+"\n"+`={"sku":"A-1","sizes":[38,40]}`+"\n=plain\n="+unknown+"\n="+unknown+"\n", out)
 	require.Regexp(t, `^kafka-gateway: warning: mixed/0 offset 3: the value is printed undecoded: schema 99: .*404 Not Found.*\n$`, notes)
-	out = must("", "consume mixed -o :end --json REGISTRY")
+	out, _, err = run("", "consume mixed -o :end --json REGISTRY")
+	require.Error(t, err)
 	require.Contains(t, out, `"key_schema":{"id":4,"type":"Avro"},"value_schema":{"id":9,"type":"JSON Schema"}}`)
 	require.Contains(t, out, `"value":"\u0000\u0000\u0000\u0000craw","headers":[],"value_error":"schema 99: `)
 
@@ -90,7 +91,7 @@ func TestRecordsWithSchemas(t *testing.T) {
 	// Without a working registry, every record is still printed.
 	fake.Intercept(func(http.ResponseWriter, *http.Request) bool { panic(http.ErrAbortHandler) })
 	out, notes, err = run("", "consume mixed -o :end REGISTRY")
-	require.NoError(t, err)
+	require.EqualError(t, err, "4 records could not be decoded")
 	require.Equal(t, must("", "consume mixed -o :end"), out)
 	require.Contains(t, notes, "the schema registry is unreachable")
 }
