@@ -30,7 +30,10 @@ func (r *run) finish(ctx context.Context) error {
 			r.findings.add(Warning, g.subject(), "it still has members on the source; once they have stopped, run finish again to copy its last offsets")
 		}
 	}
-	return r.addQuotas(ctx)
+	if err := r.addQuotas(ctx); err != nil {
+		return err
+	}
+	return r.storeQuotaProblem(ctx)
 }
 
 func (r *run) finishTopic(ctx context.Context, s, later *survey, t *topic) error {

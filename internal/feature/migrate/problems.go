@@ -26,6 +26,9 @@ func (r *run) storeProblems(ctx context.Context, jobs []*job) error {
 			current[subject] = state.Problem{Subject: subject, Message: err.Error(), Temporary: true}
 		}
 	}
+	if r.finishing && !r.options.SkipQuotas { // until finish has got that far
+		current[quotaSubject] = state.Problem{Subject: quotaSubject, Message: "finish has not set them; run it again", Temporary: true}
+	}
 	for key, f := range r.findings.set {
 		// The order keeps the choice among several errors stable.
 		chosen := current[f.Subject]
@@ -40,6 +43,20 @@ func (r *run) storeProblems(ctx context.Context, jobs []*job) error {
 		}
 	}
 	return r.log.Append(ctx, entries...)
+}
+
+// storeQuotaProblem stores the outcome of setting the last quotas.
+func (r *run) storeQuotaProblem(ctx context.Context) error {
+	p := state.Problem{Subject: quotaSubject}
+	for key, f := range r.findings.set {
+		if key.severity == Error && key.subject == quotaSubject {
+			p.Message = max(p.Message, f.Message)
+		}
+	}
+	if p.Message == r.state().Problems[quotaSubject].Message {
+		return nil
+	}
+	return r.log.Append(ctx, &p)
 }
 
 // covers reports whether the subject of a finding is within the scope.

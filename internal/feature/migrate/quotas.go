@@ -81,6 +81,16 @@ func (m *Migration) limitsCopy(entity kadm.ClientQuotaEntity) bool {
 	})
 }
 
+// unfinished reports whether a topic that a cluster has is still being copied.
+func (m *Migration) unfinished(on cluster.Metadata) bool {
+	for name, t := range m.state().Topics {
+		if _, exists := on.Topics[name]; exists && !t.Applied {
+			return true
+		}
+	}
+	return false
+}
+
 // copyQuotas sets the quotas that the target lacks. While a topic is unfinished, it leaves out those
 // that would throttle the copy.
 func (m *Migration) copyQuotas(ctx context.Context, source cluster.Metadata, f *findings) (accepted int, err error) {
@@ -89,11 +99,8 @@ func (m *Migration) copyQuotas(ctx context.Context, source cluster.Metadata, f *
 		return 0, err
 	}
 	all := len(quotas)
-	for name, t := range m.state().Topics {
-		if _, exists := source.Topics[name]; exists && !t.Applied {
-			quotas = slices.DeleteFunc(quotas, func(q kadm.AlterClientQuotaEntry) bool { return m.limitsCopy(q.Entity) })
-			break
-		}
+	if m.unfinished(source) {
+		quotas = slices.DeleteFunc(quotas, func(q kadm.AlterClientQuotaEntry) bool { return m.limitsCopy(q.Entity) })
 	}
 	if len(quotas) < all {
 		f.add(Warning, quotaSubject, "%d could throttle the migration, so finish sets them once every topic is finished", all-len(quotas))

@@ -130,7 +130,7 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	for _, g := range groups {
 		status.Groups = append(status.Groups, a.groupStatus(g))
 	}
-	if err := m.reportAccess(ctx, s.scope, &f); err != nil {
+	if err := m.reportAccess(ctx, s, &f); err != nil {
 		return nil, err
 	}
 	if len(s.topics) == 0 {
@@ -190,20 +190,20 @@ func (m *Migration) assessTopics(ctx context.Context, before, s *survey, gs *gro
 }
 
 // reportAccess reports ACLs that the target lacks, and a run's errors about ACLs and quotas that still have an effect.
-func (m *Migration) reportAccess(ctx context.Context, s scope, f *findings) error {
+func (m *Migration) reportAccess(ctx context.Context, s *survey, f *findings) error {
 	var now findings
-	acls, err := m.missingACLs(ctx, s, &now)
+	acls, err := m.missingACLs(ctx, s.scope, &now)
 	if p, stored := m.state().Problems[aclSubject]; stored && (len(acls) > 0 || now.failed(aclSubject)) {
 		f.add(Error, aclSubject, "%s", reported(p))
 	} else if len(acls) > 0 {
 		f.add(Warning, aclSubject, "the target lacks %d of the source's; a run without --skip-acls copies them", len(acls))
 	}
 	p, stored := m.state().Problems[quotaSubject]
-	if err != nil || !stored {
+	if err != nil || !stored || p.Temporary && m.unfinished(s.source) {
 		return err
 	}
 	quotas, err := m.missingQuotas(ctx, &now)
-	if len(quotas) > 0 || now.failed(quotaSubject) {
+	if p.Temporary = false; len(quotas) > 0 || now.failed(quotaSubject) {
 		f.add(Error, quotaSubject, "%s", reported(p))
 	}
 	return err
