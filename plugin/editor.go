@@ -25,7 +25,13 @@ const (
 	maxPooledRecord = 1 << 20
 	// noTimestamp is the timestamp of a record that has none.
 	noTimestamp = -1
+	// listingTime is how long a produced batch is searched for further rejections after its first.
+	listingTime = 3 * time.Second
 )
+
+// errListedEnough ends the filtering of a batch that has failed anyway. Otherwise slow rejections
+// could reach the request's timeout, and the producer would retry them forever.
+var errListedEnough = errors.New("the batch has been rejected")
 
 // editor calls a filter function for the records of one request, and rewrites their batches.
 type editor struct {
@@ -95,9 +101,12 @@ func (e filterError) Unwrap() error { return e.error }
 func (e *editor) edit(
 	ctx context.Context, topic string, partition int32, b record.Batch, rejected func(index int32, reason error),
 ) ([]byte, error) {
-	index := int32(-1)
+	index, firstRejection := int32(-1), time.Time{}
 	out, err := e.rewriter.Rewrite(ctx, b, func(r *record.Record) (record.Edit, error) {
 		index++
+		if !firstRejection.IsZero() && time.Since(firstRejection) > listingTime {
+			return 0, errListedEnough
+		}
 		if err := e.load(ctx, b, r); err != nil {
 			return 0, err
 		}
@@ -108,6 +117,9 @@ func (e *editor) edit(
 		}
 		if _, ok := errors.AsType[*rejection](err); ok {
 			rejected(index, err)
+			if e.produced && firstRejection.IsZero() {
+				firstRejection = time.Now()
+			}
 			return record.Removed, nil
 		}
 		return 0, filterError{fmt.Errorf("filter topic %q, partition %d: %w", topic, partition, err)}

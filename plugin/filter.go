@@ -32,6 +32,8 @@ type Filter struct {
 	// characters and ? matches one. It must not be empty if there is a function. Patterns
 	// also match __consumer_offsets, whose records do not pass through Produce.
 	Topics []string
+	// ExcludeTopics has patterns of the same form for topics that are not filtered after all.
+	ExcludeTopics []string
 	// Produce is called for each record before it is stored, if the caller may write to
 	// the topic. A rejection fails the record's whole batch with INVALID_RECORD.
 	Produce func(ctx context.Context, call handler.Call, r *Record) error
@@ -61,20 +63,15 @@ type Header struct {
 	Value []byte
 }
 
-// Reject returns the error with which a [Filter] rejects a record. A producer receives
-// the formatted reason.
-func Reject(format string, args ...any) error { return &rejection{fmt.Errorf(format, args...)} }
-
-type rejection struct{ error }
-
 // filter applies one plugin's Filter to Produce requests and Fetch responses.
 type filter struct {
 	Filter
-	plugin   string
-	store    backend.Backend
-	log      *zap.Logger
-	warnings *rate.Sometimes
-	rejected struct{ produce, fetch prometheus.Counter }
+	plugin     string
+	store      backend.Backend
+	log        *zap.Logger
+	warnings   *rate.Sometimes
+	rejections *rejectionLog
+	rejected   struct{ produce, fetch prometheus.Counter }
 }
 
 // validPattern refuses what can match no topic, such as most regular expressions.
@@ -88,7 +85,7 @@ func newFilter(plugin string, f Filter, store backend.Backend, log *zap.Logger, 
 	case !active && len(f.Topics) > 0:
 		return nil, errors.New("the filter has topics, but neither a Produce nor a Fetch function")
 	}
-	for _, pattern := range f.Topics {
+	for _, pattern := range slices.Concat(f.Topics, f.ExcludeTopics) {
 		if !validPattern.MatchString(pattern) || pattern == ".*" {
 			return nil, fmt.Errorf("invalid topic pattern %q: use a topic name with the wildcards * and ?, not a regular expression", pattern)
 		}
@@ -101,6 +98,7 @@ func newFilter(plugin string, f Filter, store backend.Backend, log *zap.Logger, 
 	if err != nil {
 		return nil, err
 	}
+	created.rejections = newRejectionLog(log.With(zap.String("plugin", plugin)))
 	created.rejected.produce = rejected.WithLabelValues(plugin, kmsg.Produce.Name())
 	created.rejected.fetch = rejected.WithLabelValues(plugin, kmsg.Fetch.Name())
 	return created, nil
@@ -150,7 +148,11 @@ func (f *filter) match(ctx context.Context, version int16, name string, id [16]b
 }
 
 func (f *filter) covers(topic string) bool {
-	return slices.ContainsFunc(f.Topics, func(pattern string) bool {
+	return matchesAny(f.Topics, topic) && !matchesAny(f.ExcludeTopics, topic)
+}
+
+func matchesAny(patterns []string, topic string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
 		ok, _ := path.Match(pattern, topic) // the patterns are valid
 		return ok
 	})

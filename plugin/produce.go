@@ -170,6 +170,8 @@ func (r *produceRun) filterPartition(ctx context.Context, editor *editor, topic 
 	edited, err := editor.edit(ctx, topic, p.Partition, batch, func(index int32, reason error) {
 		r.rejected.produce.Inc()
 		if failed == nil {
+			cause, _ := errors.AsType[*rejection](reason)
+			r.rejections.add(r.call, topic, p.Partition, cause)
 			failed = &failure{code: kerr.InvalidRecord.Code, message: fmt.Sprintf("Plugin %s rejected record %d: %s", r.plugin, index, shorten(reason))}
 		}
 		if r.listed < maxListed {
@@ -184,6 +186,9 @@ func (r *produceRun) filterPartition(ctx context.Context, editor *editor, topic 
 	}
 	if later, ok := errors.AsType[*postponement](err); ok { // after a rejection, a retry is useless
 		return cmp.Or(failed, &failure{code: kerr.NotEnoughReplicas.Code, message: fmt.Sprintf("Plugin %s: %s", r.plugin, shorten(later))}), nil
+	}
+	if errors.Is(err, errListedEnough) {
+		return failed, nil
 	}
 	if err != nil || failed != nil || edited == nil {
 		return failed, err

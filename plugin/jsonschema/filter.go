@@ -6,23 +6,18 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"runtime"
 	"slices"
-
-	"github.com/santhosh-tekuri/jsonschema/v6"
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/util/jsondoc"
 	"github.com/iggykafka/gateway/plugin"
+	"github.com/iggykafka/gateway/plugin/internal/validation"
 )
-
-// largeValue is the size in bytes above which validations take turns.
-const largeValue = 4 << 10
 
 type rule struct {
 	name   string
 	topics []string
-	schema *jsonschema.Schema
+	schema *jsondoc.Schema
 	framed bool
 }
 
@@ -36,9 +31,7 @@ func (r rule) covers(topic string) bool {
 type validator struct {
 	rules         []rule
 	maxValueBytes int
-	// slots limits how many large values are parsed at once, which bounds their memory.
-	// There is one for each CPU, so throughput does not suffer.
-	slots chan struct{}
+	slots         *validation.Slots
 }
 
 // newFilter compiles the schemas. Without rules, the filter does nothing.
@@ -46,8 +39,8 @@ func newFilter(s Settings) (plugin.Filter, error) {
 	if len(s.Rules) == 0 {
 		return plugin.Filter{}, nil
 	}
-	v := &validator{maxValueBytes: s.MaxValueBytes, slots: make(chan struct{}, runtime.GOMAXPROCS(0))}
-	filter := plugin.Filter{Produce: v.validate}
+	v := &validator{maxValueBytes: s.MaxValueBytes, slots: validation.NewSlots()}
+	filter := plugin.Filter{ExcludeTopics: validation.Excluded(s.ExcludeTopics), Produce: v.validate}
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(s.Rules)) {
 		r := s.Rules[name]
@@ -61,34 +54,31 @@ func newFilter(s Settings) (plugin.Filter, error) {
 	return filter, errors.Join(errs...)
 }
 
-func (v *validator) validate(ctx context.Context, _ handler.Call, r *plugin.Record) error {
+func (v *validator) validate(ctx context.Context, call handler.Call, r *plugin.Record) error {
 	switch {
 	case r.Value == nil: // a tombstone
 		return nil
 	case len(r.Value) > v.maxValueBytes:
-		return plugin.Reject("invalid value: %d bytes exceed plugins.jsonschema.max_value_bytes (%d)", len(r.Value), v.maxValueBytes)
-	case len(r.Value) > largeValue:
-		select {
-		case v.slots <- struct{}{}:
-			defer func() { <-v.slots }()
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+		return validation.Reject(fmt.Errorf("invalid value: %d bytes exceed plugins.jsonschema.max_value_bytes (%d)", len(r.Value), v.maxValueBytes))
 	}
+	return v.slots.Check(ctx, call, len(r.Value), func() error { return v.check(r) })
+}
+
+func (v *validator) check(r *plugin.Record) error {
 	text, framed := unframe(r.Value)
 	if i := slices.IndexFunc(v.rules, func(rule rule) bool { return framed && !rule.framed && rule.covers(r.Topic) }); i >= 0 {
-		return plugin.Reject("invalid value: it has a schema registry prefix, but rule %s does not set framed", v.rules[i].name)
+		return fmt.Errorf("invalid value: it has a schema registry prefix, but rule %s does not set framed", v.rules[i].name)
 	}
 	doc, err := jsondoc.Parse(text)
 	if err != nil {
-		return plugin.Reject("invalid value: %v", err)
+		return fmt.Errorf("invalid value: %w", err)
 	}
 	for _, rule := range v.rules {
 		if !rule.covers(r.Topic) {
 			continue
 		}
 		if err := rule.schema.Validate(doc); err != nil {
-			return plugin.Reject("value does not match schema %s: %s", rule.name, jsondoc.Describe(err))
+			return fmt.Errorf("value does not match schema %s: %w", rule.name, jsondoc.Describe(err))
 		}
 	}
 	return nil

@@ -33,7 +33,7 @@ func TestValues(t *testing.T) {
 	filter := orderFilter(t)
 	for _, c := range []struct{ topic, value, want string }{
 		{"orders", `{"id": 1, "total": 2.5, "state": "geöffnet"}`, ""},
-		{"orders", `{"id": 9007199254740993, "note": "` + strings.Repeat("x", 2*largeValue) + `"}`, ""},
+		{"orders", `{"id": 9007199254740993, "note": "` + strings.Repeat("x", 8<<10) + `"}`, ""},
 		{"prices", `2.5`, ""},
 		{"orders", `{}`, "value does not match schema order: missing property 'id'"},
 		{"orders", `{"id": 1, "total": -1}`, "value does not match schema order: at '/total': minimum: got -1, want 0"},
@@ -146,4 +146,10 @@ func FuzzValue(f *testing.F) {
 			require.IsType(t, plugin.Reject("a reason"), err)
 		}
 	})
+}
+
+func TestExcludedTopics(t *testing.T) {
+	filter, err := newFilter(Settings{ExcludeTopics: []string{"logs"}, Rules: map[string]Rule{"all": {Topics: []string{"*"}, Schema: "testdata/order.json"}}})
+	require.NoError(t, err)
+	require.Equal(t, []string{"logs", "_schemas", "__kafka_gateway_*"}, filter.ExcludeTopics)
 }

@@ -27,17 +27,14 @@ const (
 )
 
 // compile reads and compiles the schema in a file.
-func compile(file string) (*jsonschema.Schema, error) {
+func compile(file string) (*jsondoc.Schema, error) {
 	file, err := filepath.Abs(file)
 	if err != nil {
 		return nil, err
 	}
-	compiler := jsonschema.NewCompiler()
-	compiler.AssertFormat()
-	compiler.UseLoader(new(loader))
 	// As a URL, the name may contain # and %.
 	location := url.URL{Scheme: "file", Path: "/" + strings.TrimPrefix(filepath.ToSlash(file), "/")}
-	schema, err := compiler.Compile(location.String())
+	schema, err := jsondoc.Compile(location.String(), new(loader), (*jsonschema.Compiler).AssertFormat)
 	if load, ok := errors.AsType[*jsonschema.LoadURLError](err); ok {
 		return nil, load.Err
 	}
@@ -45,7 +42,7 @@ func compile(file string) (*jsonschema.Schema, error) {
 		if other, err := (jsonschema.FileLoader{}).ToFile(invalid.URL); err == nil {
 			file = other // possibly one that the schema refers to
 		}
-		return nil, fmt.Errorf("%s is not a valid JSON Schema: %s", file, jsondoc.Describe(invalid.Err))
+		return nil, fmt.Errorf("%s is not a valid JSON Schema: %w", file, jsondoc.Describe(invalid.Err))
 	}
 	return schema, err
 }

@@ -1,7 +1,5 @@
 // Package jsonschema is a plugin that validates produced record values against JSON Schemas
 // in local files. It does nothing until plugins.jsonschema.rules has an entry.
-//
-// It needs only the gateway's public plugin API, and can serve as a model for other filters.
 package jsonschema
 
 import (

@@ -10,6 +10,7 @@ import (
 // Settings is the configuration section plugins.jsonschema.
 type Settings struct {
 	Rules         map[string]Rule `config:"rules"`
+	ExcludeTopics []string        `config:"exclude_topics" help:"Topics that are not validated even if they match, with the same wildcards. _schemas and __kafka_gateway_* never are."`
 	MaxValueBytes int             `config:"max_value_bytes,size" help:"The largest record value that is validated. Larger values are rejected."`
 }
 

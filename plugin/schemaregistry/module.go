@@ -9,10 +9,11 @@ import (
 
 	"github.com/iggykafka/gateway/core/pluginconfig"
 	"github.com/iggykafka/gateway/plugin"
+	"github.com/iggykafka/gateway/plugin/internal/validation"
 )
 
 // Module is the plugin. gateway.Plugins includes it.
-var Module = plugin.New("schemaregistry", plugin.Concurrent, pluginconfig.Section("schemaregistry", Settings{}),
+var Module = plugin.New("schemaregistry", plugin.Concurrent, pluginconfig.Section("schemaregistry", Settings{SubjectStrategies: []string{"topic_name"}}),
 	func(s Settings, lifecycle fx.Lifecycle, log *zap.Logger) (plugin.Filter, error) {
 		if len(s.Topics) == 0 {
 			return plugin.Filter{}, nil
@@ -22,5 +23,7 @@ var Module = plugin.New("schemaregistry", plugin.Concurrent, pluginconfig.Sectio
 			return plugin.Filter{}, err
 		}
 		lifecycle.Append(fx.StopHook(registry.Close))
-		return plugin.Filter{Topics: s.Topics, Produce: newValidator(registry, log).validate}, nil
+		return plugin.Filter{
+			Topics: s.Topics, ExcludeTopics: validation.Excluded(s.ExcludeTopics), Produce: newValidator(registry, s.strategies(), log).validate,
+		}, nil
 	})

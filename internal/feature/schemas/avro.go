@@ -145,6 +145,8 @@ func attribute(n jsonNode, key string) int {
 	return int(value)
 }
 
+func (t *avroType) names([]byte) []string { return []string{t.name} }
+
 func (t *avroType) isDecimal() bool { return t.logical == avroDecimal || t.logical == avroBigDecimal }
 
 // isRaw reports whether serializers write a value of this root type without its length.

@@ -79,7 +79,7 @@ func TestAvroCopyKeepsValueAndType(t *testing.T) {
 	r, count := open(t, Settings{URL: server.URL}), 0
 	for schema, values := range types {
 		count++
-		subject, named := fmt.Sprint(count), schema
+		subject, named := fmt.Sprint(count, "-value"), schema
 		if strings.Contains(schema, `"name":"F"`) {
 			named = `"F"`
 		}

@@ -15,20 +15,24 @@ const (
 	maxCachedSchemas  = 1000
 	maxCachedMembers  = 100_000
 	maxCachedFailures = 1000
+	maxProducers      = 10_000
 	maxCachedBytes    = 16 << 20 // of sources
 	// retryAfter is how long a failure is remembered.
 	retryAfter = 10 * time.Second
-	// recheckAfter replaces it for a schema that is not in a subject, and may be added at any time.
+	// recheckAfter replaces it for a produced schema, which may be registered at any time.
 	recheckAfter = time.Second
-	// lookupRate and lookupBurst limit the lookups for one subject, which producers cause.
+	// lookupRate and lookupBurst limit the lookups for one topic by producers whose lookups have failed.
 	lookupRate, lookupBurst = 20, 100
 	// probeWait replaces the usual wait while the registry is known to be failing.
 	probeWait = 250 * time.Millisecond
 )
 
 // cache loads each schema once, in the background, so that a caller who stops waiting does not
-// cancel the load for later ones. During an outage it sends one request every retryAfter, and
-// fails other lookups at once. Loaded schemas never expire, because IDs are immutable.
+// cancel the load for later ones. Loaded schemas never expire, because IDs are immutable.
+//
+// After an outage, a producer causes one request every retryAfter, and its other lookups fail at
+// once. That state is kept for each producer: a record chooses the request, so no failure proves
+// that another producer's request would fail too.
 type cache struct {
 	load func(context.Context, schemaID) (compiled, error)
 	wait time.Duration
@@ -41,9 +45,16 @@ type cache struct {
 	entries *simplelru.LRU[schemaID, *entry]
 	bytes   int
 	// attempts has the loads that are running or have failed, so they never evict a schema.
-	attempts  *simplelru.LRU[schemaID, *entry]
-	limiters  *simplelru.LRU[string, *rate.Limiter] // by subject
-	outage    error                                 // nil while the registry responds
+	attempts *simplelru.LRU[schemaID, *entry]
+	limiters *simplelru.LRU[string, *rate.Limiter] // by topic
+	// limitedUntil has the producers whose lookups have recently failed.
+	limitedUntil *simplelru.LRU[Producer, time.Time]
+	// outages is emptied whenever the registry responds.
+	outages *simplelru.LRU[Producer, knownOutage]
+}
+
+type knownOutage struct {
+	err       error
 	nextProbe time.Time
 }
 
@@ -64,6 +75,8 @@ func newCache(load func(context.Context, schemaID) (compiled, error), wait time.
 	c.entries, _ = simplelru.NewLRU(size, func(_ schemaID, e *entry) { c.bytes -= e.size }) // the sizes are valid
 	c.attempts, _ = simplelru.NewLRU[schemaID, *entry](maxCachedFailures, nil)
 	c.limiters, _ = simplelru.NewLRU[string, *rate.Limiter](maxCachedFailures, nil)
+	c.limitedUntil, _ = simplelru.NewLRU[Producer, time.Time](maxProducers, nil)
+	c.outages, _ = simplelru.NewLRU[Producer, knownOutage](maxProducers, nil)
 	return c
 }
 
@@ -74,11 +87,11 @@ func (c *cache) close() {
 	c.loading.Wait()
 }
 
-func (c *cache) get(ctx context.Context, id schemaID) (compiled, error) {
+func (c *cache) get(ctx context.Context, from Origin, id schemaID) (compiled, error) {
 	if err := context.Cause(ctx); err != nil {
 		return compiled{}, err
 	}
-	e, err := c.entry(id)
+	e, err := c.entry(from, id)
 	if err != nil {
 		return compiled{}, err
 	}
@@ -93,12 +106,12 @@ func (c *cache) get(ctx context.Context, id schemaID) (compiled, error) {
 	case <-ctx.Done():
 		return compiled{}, context.Cause(ctx)
 	case <-time.After(time.Until(e.deadline)):
-		return c.giveUp(e)
+		return c.giveUp(from, e)
 	}
 }
 
 // entry returns the current load of a schema, or starts one.
-func (c *cache) entry(id schemaID) (*entry, error) {
+func (c *cache) entry(from Origin, id schemaID) (*entry, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e, ok := c.entries.Get(id); ok {
@@ -108,44 +121,54 @@ func (c *cache) entry(id schemaID) (*entry, error) {
 	if e, ok := c.attempts.Get(id); ok && (e.retryAt.IsZero() || now.Before(e.retryAt)) {
 		return e, nil
 	}
+	known, failing := c.outages.Get(from.Producer)
+	limitedUntil, _ := c.limitedUntil.Get(from.Producer)
 	switch {
 	case c.ctx.Err() != nil:
 		return nil, errors.New("the schema registry client is closed")
-	case c.outage != nil && now.Before(c.nextProbe):
-		return nil, c.outage
-	case id.subject != "" && !c.limiter(id.subject).Allow():
-		return nil, errors.New("too many unknown schemas have been looked up for the subject")
-	case c.outage != nil:
-		c.nextProbe, wait = now.Add(retryAfter), min(wait, probeWait)
+	case failing && now.Before(known.nextProbe):
+		return nil, known.err
+	case from.Topic != "" && !c.limiter(from.Topic).Allow() && now.Before(limitedUntil):
+		return nil, errors.New("too many unknown schemas have been looked up for the topic")
+	case failing:
+		c.outages.Add(from.Producer, knownOutage{known.err, now.Add(retryAfter)})
+		wait = min(wait, probeWait)
 	}
 	e := &entry{done: make(chan struct{}), deadline: now.Add(wait)}
 	c.attempts.Add(id, e)
 	c.loading.Go(func() {
 		loaded, err := c.load(c.ctx, id)
-		c.finish(id, e, loaded, err)
+		c.finish(from, id, e, loaded, err)
 	})
 	return e, nil
 }
 
-func (c *cache) limiter(subject string) *rate.Limiter {
-	limiter, ok := c.limiters.Get(subject)
+func (c *cache) limiter(topic string) *rate.Limiter {
+	limiter, ok := c.limiters.Get(topic)
 	if !ok {
 		limiter = rate.NewLimiter(lookupRate, lookupBurst)
-		c.limiters.Add(subject, limiter)
+		c.limiters.Add(topic, limiter)
 	}
 	return limiter
 }
 
-func (c *cache) finish(id schemaID, e *entry, loaded compiled, err error) {
+func (c *cache) finish(from Origin, id schemaID, e *entry, loaded compiled, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer close(e.done)
-	e.compiled, e.err, c.outage = loaded, err, nil
-	switch failure, isOutage := errors.AsType[outage](err); {
+	e.compiled, e.err = loaded, err
+	failure, isOutage := errors.AsType[outage](err)
+	if !isOutage {
+		c.outages.Purge()
+	}
+	if err != nil {
+		c.limitedUntil.Add(from.Producer, time.Now().Add(retryAfter))
+	}
+	switch {
 	case isOutage:
 		e.retryAt = time.Now().Add(retryAfter)
-		c.outage, c.nextProbe = failure, e.retryAt
-	case err != nil && id.subject != "":
+		c.outages.Add(from.Producer, knownOutage{failure, e.retryAt})
+	case errors.Is(err, errNoSuchSchema) && from.Topic != "", err != nil && id.subjects != "":
 		e.retryAt = time.Now().Add(recheckAfter)
 	case err != nil:
 		e.retryAt = time.Now().Add(retryAfter)
@@ -159,7 +182,7 @@ func (c *cache) finish(id schemaID, e *entry, loaded compiled, err error) {
 }
 
 // giveUp treats a load that is late as an outage, until some load succeeds.
-func (c *cache) giveUp(e *entry) (compiled, error) {
+func (c *cache) giveUp(from Origin, e *entry) (compiled, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	select {
@@ -167,8 +190,10 @@ func (c *cache) giveUp(e *entry) (compiled, error) {
 		return e.compiled, e.err
 	default:
 	}
-	if c.outage == nil {
-		c.outage, c.nextProbe = fmt.Errorf("the schema registry did not respond within %v", c.wait), time.Now().Add(retryAfter)
+	known, failing := c.outages.Get(from.Producer)
+	if !failing {
+		known = knownOutage{fmt.Errorf("the schema registry did not respond within %v", c.wait), time.Now().Add(retryAfter)}
+		c.outages.Add(from.Producer, known)
 	}
-	return compiled{}, c.outage
+	return compiled{}, known.err
 }

@@ -31,7 +31,8 @@ func (r *Registry) Encoder(ctx context.Context, subject string, version int, mes
 	if err != nil {
 		return nil, explain(err)
 	}
-	c, err := r.compile(ctx, found.Schema)
+	schemaContext, _ := splitContext(found.Subject)
+	c, err := r.compile(ctx, found.Schema, schemaContext)
 	if err != nil {
 		return nil, err
 	}

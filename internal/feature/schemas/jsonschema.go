@@ -16,20 +16,21 @@ import (
 )
 
 // jsonSchema is the codec of a JSON Schema. Decoding does not validate, so a record can be read
-// even if it does not match its schema, or if the schema has a pattern that Go does not support.
+// even if it does not match its schema, or if the schema is invalid.
 type jsonSchema struct {
 	text       string
 	references []source
-	compiled   func() (*jsonschema.Schema, error)
+	compiled   func() (*jsondoc.Schema, error)
+	title      string
 }
 
 func newJSONSchema(text string, references []source) codec {
 	s := &jsonSchema{text: text, references: references}
-	s.compiled = sync.OnceValues(func() (*jsonschema.Schema, error) {
-		compiler := jsonschema.NewCompiler()
-		compiler.DefaultDraft(jsonschema.Draft7) // as in the registry
-		compiler.UseLoader(s)
-		schema, err := compiler.Compile(rootURL)
+	if root, err := parseJSON([]byte(text)); err == nil {
+		s.title = root.get("title").text()
+	}
+	s.compiled = sync.OnceValues(func() (*jsondoc.Schema, error) {
+		schema, err := jsondoc.Compile(rootURL, s, func(c *jsonschema.Compiler) { c.DefaultDraft(jsonschema.Draft7) }) // as in the registry
 		if err != nil {
 			return nil, fmt.Errorf("invalid JSON Schema: %.300s", oneLine(err))
 		}
@@ -53,10 +54,12 @@ func (s *jsonSchema) validate(payload []byte) error {
 		return err
 	}
 	if err := schema.Validate(value); err != nil {
-		return errors.New(jsondoc.Describe(err))
+		return jsondoc.Describe(err)
 	}
 	return nil
 }
+
+func (s *jsonSchema) names([]byte) []string { return []string{s.title} }
 
 func compactJSON(text []byte) ([]byte, error) {
 	var out bytes.Buffer

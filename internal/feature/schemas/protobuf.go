@@ -79,6 +79,17 @@ func (s protobufSchema) read(payload []byte) (*protobufRecord, error) {
 	return r, nil
 }
 
+// names has a second result if the two numberings of read select different messages.
+func (s protobufSchema) names(payload []byte) (names []string) {
+	indexes, _, _ := wire.DecodeIndex(payload, maxDepth) // invalid ones select nothing
+	for _, skipEntries := range []bool{s.hidesEntries, !s.hidesEntries} {
+		if m := s.at(indexes, skipEntries); m != nil {
+			names = append(names, string(m.FullName()))
+		}
+	}
+	return slices.Compact(names)
+}
+
 func (s protobufSchema) decode(payload []byte) (d Decoded, err error) {
 	defer recoverConversion(&err)
 	r, err := s.read(payload)

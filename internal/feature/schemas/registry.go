@@ -1,11 +1,13 @@
 package schemas
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -21,10 +23,10 @@ const (
 
 // Registry is a client of a schema registry, with a cache. It is safe for concurrent use.
 type Registry struct {
-	client *sr.Client
-	http   *http.Client
-	cache  *cache
-	// members has an empty entry for each schema that is known to belong to a subject.
+	client    *sr.Client
+	transport *http.Transport
+	cache     *cache
+	// members has an entry without a codec for each schema that is known to belong to a subject.
 	members *cache
 }
 
@@ -42,12 +44,12 @@ func Open(s Settings) (*Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Registry{http: &http.Client{
-		Transport: limitedTransport{transport}, Timeout: s.Timeout,
+	r, client := &Registry{transport: transport}, &http.Client{
+		Transport: &failover{transport: transport, urls: urls}, Timeout: s.Timeout,
 		// A redirect could take the credentials to another port, or to plain HTTP.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
-	if r.client, err = sr.NewClient(sr.URLs(urls...), sr.HTTPClient(r.http), sr.UserAgent("kafka-gateway"), sr.PreReq(authenticate)); err != nil {
+	}
+	if r.client, err = sr.NewClient(sr.URLs(anyRegistry), sr.HTTPClient(client), sr.UserAgent("kafka-gateway"), sr.PreReq(authenticate)); err != nil {
 		return nil, &SettingError{"url", err}
 	}
 	r.cache, r.members = newCache(r.load, s.Wait, maxCachedSchemas), newCache(r.checkMember, s.Wait, maxCachedMembers)
@@ -58,17 +60,7 @@ func Open(s Settings) (*Registry, error) {
 func (r *Registry) Close() {
 	r.cache.close()
 	r.members.close()
-	r.http.CloseIdleConnections()
-}
-
-type limitedTransport struct{ *http.Transport }
-
-func (t limitedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
-	resp, err := t.Transport.RoundTrip(req)
-	if err == nil {
-		resp.Body = http.MaxBytesReader(nil, resp.Body, maxResponseBytes)
-	}
-	return resp, err
+	r.transport.CloseIdleConnections()
 }
 
 // compiled is a schema that is ready for use.
@@ -76,30 +68,44 @@ type compiled struct {
 	codec
 	format sr.SchemaType
 	size   int // of its sources, in bytes
+	// context is set instead of the other fields if an alias has led to another schema context.
+	context string
 }
 
 // source is the text of a schema, and the name by which others refer to it.
 type source struct{ name, text string }
 
 func (r *Registry) load(ctx context.Context, id schemaID) (compiled, error) {
-	var (
-		found sr.SubjectSchema
-		err   error
-	)
+	schema, err := r.schema(ctx, id)
+	if err != nil {
+		return compiled{}, err
+	}
+	return r.compile(ctx, schema, id.context)
+}
+
+var errNoSuchSchema = refusal{errors.New("the schema registry responded with 404 Not Found: no such schema")}
+
+func (r *Registry) schema(ctx context.Context, id schemaID) (_ sr.Schema, err error) {
+	var found sr.SubjectSchema
 	if id.guid != "" {
 		found, err = r.client.SchemaByGUID(ctx, id.guid)
 	} else {
-		found.Schema, err = r.client.SchemaByID(ctx, id.number)
+		found.Schema, err = r.client.SchemaByID(inContext(ctx, id.context), id.number)
 	}
-	if err != nil {
-		return compiled{}, explain(err)
+	switch {
+	case err == nil:
+		return found.Schema, nil
+	case hasCode(err, sr.ErrSchemaNotFound):
+		return sr.Schema{}, errNoSuchSchema
+	case id.guid != "" && statusOf(err) == http.StatusNotFound: // either the URL is wrong, or only this route is unknown
+		return sr.Schema{}, cmp.Or[error](r.ping(ctx), refusal{errors.New("the schema registry does not support GUIDs")})
 	}
-	return r.compile(ctx, found.Schema)
+	return sr.Schema{}, explain(err)
 }
 
-func (r *Registry) compile(ctx context.Context, schema sr.Schema) (c compiled, err error) {
+func (r *Registry) compile(ctx context.Context, schema sr.Schema, schemaContext string) (c compiled, err error) {
 	refs := references{client: r.client, seen: map[string]bool{}}
-	if err := refs.fetch(ctx, schema); err != nil {
+	if err := refs.fetch(ctx, schema, schemaContext); err != nil {
 		return c, err
 	}
 	switch c.format, c.size = schema.Type, refs.size; schema.Type {
@@ -124,7 +130,8 @@ type references struct {
 	size    int
 }
 
-func (r *references) fetch(ctx context.Context, schema sr.Schema) error {
+// fetch looks for a subject without a context in that of the schema that refers to it.
+func (r *references) fetch(ctx context.Context, schema sr.Schema, schemaContext string) error {
 	if r.size += len(schema.Schema); r.size > maxSchemaBytes {
 		return refusal{fmt.Errorf("the schema and its references exceed %d MiB", maxSchemaBytes>>20)}
 	}
@@ -135,12 +142,14 @@ func (r *references) fetch(ctx context.Context, schema sr.Schema) error {
 		if r.seen[ref.Name] = true; len(r.seen) > maxReferences {
 			return refusal{fmt.Errorf("the schema has more than %d references", maxReferences)}
 		}
+		own, name := splitContext(ref.Subject)
+		own = cmp.Or(own, schemaContext)
 		// Old records still need the versions that have been soft-deleted.
-		found, err := r.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
+		found, err := r.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), own+name, ref.Version)
 		if err != nil {
 			return fmt.Errorf("reference %.100q: %w", ref.Name, explain(err))
 		}
-		if err := r.fetch(ctx, found.Schema); err != nil {
+		if err := r.fetch(ctx, found.Schema, own); err != nil {
 			return err
 		}
 		r.sources = append(r.sources, source{ref.Name, found.Schema.Schema})
@@ -151,10 +160,24 @@ func (r *references) fetch(ctx context.Context, schema sr.Schema) error {
 // refusal is a failure that a retry would repeat.
 type refusal struct{ error }
 
-// outage is a failure that concerns the registry as a whole, and not one schema.
+// outage is a failure that seems to concern the registry as a whole, and not one schema.
 type outage struct{ error }
 
 func (o outage) Unwrap() error { return o.error }
+
+// statusOf returns the HTTP status of an error of the client, or 0 if there was no response.
+func statusOf(err error) int {
+	if response, ok := errors.AsType[*sr.ResponseError](err); ok {
+		return response.StatusCode
+	}
+	return 0
+}
+
+// hasCode reports whether the registry has responded with one of its own error codes.
+func hasCode(err error, codes ...*sr.Error) bool {
+	response, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && slices.ContainsFunc(codes, func(e *sr.Error) bool { return e.Code == response.ErrorCode })
+}
 
 // explain shortens an error of the client. It leaves out response bodies that are not the
 // registry's own, because a proxy's error page may repeat the request's credentials.
@@ -166,7 +189,7 @@ func explain(err error) error {
 			return outage{fmt.Errorf("the schema registry responded with %s; check the credentials", status)}
 		case response.ErrorCode == 0, response.ErrorCode == http.StatusNotFound: // a missing schema has a code of its own
 			return outage{fmt.Errorf("the schema registry responded with %s; check its URL", status)}
-		case response.StatusCode >= http.StatusInternalServerError, response.StatusCode == http.StatusTooManyRequests:
+		case isTransient(response.StatusCode):
 			return outage{fmt.Errorf("the schema registry responded with %s", status)}
 		}
 		return fmt.Errorf("the schema registry responded with %s: %.200s", status, response.Message)

@@ -125,7 +125,7 @@ func TestCache(t *testing.T) {
 				}, time.Second, maxCachedSchemas)
 				defer c.close()
 				run(t, func(id int) error {
-					_, err := c.get(t.Context(), schemaID{number: id})
+					_, err := c.get(t.Context(), Origin{}, schemaID{number: id})
 					return err
 				})
 			})
@@ -201,7 +201,7 @@ func TestLookupsForASubjectAreBounded(t *testing.T) {
 		}, time.Second, maxCachedMembers)
 		defer c.close()
 		get := func(id int, subject string) error {
-			_, err := c.get(t.Context(), schemaID{number: id, subject: subject})
+			_, err := c.get(t.Context(), Origin{Topic: subject}, schemaID{number: id, subjects: subject})
 			return err
 		}
 		for id := range 10 * lookupBurst {

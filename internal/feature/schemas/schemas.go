@@ -19,6 +19,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/sr"
@@ -72,8 +73,10 @@ func (s Schema) String() string {
 type schemaID struct {
 	number int
 	guid   string
-	// subject is set in the question whether the schema is one of a subject's versions.
-	subject string
+	// context is a schema context other than that of the registry's URL, as in ":.sales:".
+	context string
+	// subjects is set in the question whether the schema is a version of one of them.
+	subjects string
 }
 
 func (id schemaID) String() string {
@@ -89,6 +92,8 @@ type codec interface {
 	decode(payload []byte) (Decoded, error)
 	// validate fails unless every consumer can read the payload with the schema.
 	validate(payload []byte) error
+	// names returns what a serializer may have taken as the payload's record name.
+	names(payload []byte) []string
 	// encoder returns a function that appends the payload for a JSON text. name selects one of
 	// the schema's types, and may be empty.
 	encoder(name string) (encodeFunc, error)
@@ -114,7 +119,7 @@ func (r *Registry) Decode(ctx context.Context, data, header []byte) (*Decoded, e
 	if len(data) > maxInput {
 		return nil, fmt.Errorf("%v: %w", id, errInputTooLarge)
 	}
-	c, err := r.cache.get(ctx, id)
+	c, err := r.cache.get(ctx, Origin{}, id)
 	if err != nil {
 		return nil, fmt.Errorf("%v: %w", id, err)
 	}
@@ -151,6 +156,9 @@ func unframe(data, header []byte) (id schemaID, payload []byte, err error) {
 		if id.number, id.guid, _, err = wire.DecodeIDOrGUID(header); err != nil {
 			err = errors.New("the record's schema ID header is not valid")
 		}
+	}
+	if id.number < 0 || id.number > math.MaxInt32 { // Confluent's registry would respond as to a wrong URL
+		err = fmt.Errorf("%v cannot exist; was the record written without a schema registry's serializer?", id)
 	}
 	return id, payload, err
 }

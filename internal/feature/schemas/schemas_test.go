@@ -92,7 +92,7 @@ func copier(t *testing.T, r *Registry, subject string) func(require.TestingT, []
 	encoder, err := r.Encoder(ctx, subject, Latest, "")
 	require.NoError(t, err)
 	return func(t require.TestingT, data []byte) (string, []byte) {
-		check, err := r.Validator(ctx, subject, data, nil)
+		check, err := r.Validator(ctx, Origin{Topic: strings.TrimSuffix(subject, "-value")}, []Strategy{TopicName}, data, nil)
 		require.NoError(t, err)
 		require.NoError(t, check())
 		decoded, err := r.Decode(ctx, data, nil)
@@ -341,7 +341,7 @@ func FuzzDecode(f *testing.F) {
 		if len(header) == 0 {
 			header = nil
 		}
-		if check, err := r.Validator(t.Context(), "protobuf-value", data, header); err == nil {
+		if check, err := r.Validator(t.Context(), Origin{Topic: "protobuf"}, []Strategy{TopicName}, data, header); err == nil {
 			_ = check()
 		}
 		if decoded, _ := r.Decode(t.Context(), data, header); decoded != nil {

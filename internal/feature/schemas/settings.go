@@ -39,7 +39,7 @@ func (e *SettingError) Error() string { return e.Setting + ": " + e.Err.Error() 
 func invalid(setting, text string) error { return &SettingError{setting, errors.New(text)} }
 
 // urls does not quote an invalid URL, which may contain a password.
-func (s Settings) urls() (urls []string, err error) {
+func (s Settings) urls() (urls []*url.URL, err error) {
 	if strings.TrimSpace(s.URL) == "" {
 		return nil, invalid("url", "is required with the registry's other settings")
 	}
@@ -48,12 +48,12 @@ func (s Settings) urls() (urls []string, err error) {
 		switch {
 		case strings.Contains(text, "@"):
 			return nil, invalid("url", "must not contain credentials; set a user and a password file")
-		case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Host == "", u.RawQuery != "":
+		case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Host == "", u.RawQuery+u.Fragment != "", u.ForceQuery:
 			return nil, invalid("url", "must be a URL such as http://localhost:8081 or https://registry.example.com")
 		case u.Scheme == "http" && s.CA+s.Certificate != "":
 			return nil, invalid("url", "must begin with https:// to use certificates")
 		}
-		urls = append(urls, u.String())
+		urls = append(urls, u)
 	}
 	return urls, nil
 }

@@ -5,21 +5,32 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/sr"
+	"strings"
 )
 
 // ErrUnavailable marks an error of Registry.Validator that says nothing about the record.
 var ErrUnavailable = errors.New("the schema could not be looked up")
 
-var errNotInSubject = refusal{errors.New("not a version of the subject")}
-
-// A Validator checks one key or value whose schema has been found.
+// A Validator checks one value whose schema has been found.
 type Validator func() error
 
-// Validator finds the schema of a key or value, and fails unless that is a version of the subject.
-// header is as for Decode. The result checks the data without waiting for the registry.
-func (r *Registry) Validator(ctx context.Context, subject string, data, header []byte) (Validator, error) {
+// Origin says who has produced a value, and where to.
+type Origin struct {
+	Topic string
+	// Producer identifies a connection. Its failed lookups never affect another one.
+	Producer Producer
+}
+
+// Producer is the address of a client's connection.
+type Producer struct {
+	Host string
+	Port int
+}
+
+// Validator finds the schema of a value, and fails unless that is a version of a subject that one
+// of the strategies names. header is as for Decode. The result checks the data without waiting
+// for the registry.
+func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Strategy, data, header []byte) (Validator, error) {
 	id, payload, err := unframe(data, header)
 	switch {
 	case err != nil:
@@ -29,17 +40,32 @@ func (r *Registry) Validator(ctx context.Context, subject string, data, header [
 	case len(data) > maxInput:
 		return nil, errInputTooLarge
 	}
-	var c compiled
-	if _, err = r.members.get(ctx, schemaID{id.number, id.guid, subject}); err == nil {
-		c, err = r.cache.get(ctx, id)
+	var names, subjects []string
+	if slices.ContainsFunc(strategies, func(s Strategy) bool { return s != TopicName }) {
+		c, err := r.cache.get(ctx, from, id)
+		if err != nil {
+			return nil, lookupError(id, err)
+		}
+		names = slices.DeleteFunc(c.names(c.withIndexes(payload, header)), func(name string) bool { return strings.Trim(name, ".") == "" })
 	}
-	switch {
-	case errors.Is(err, errNotInSubject):
-		return nil, fmt.Errorf("%v is not a version of subject %s", id, subject)
-	case errors.As(err, new(refusal)):
-		return nil, fmt.Errorf("%v: %w", id, err)
-	case err != nil:
-		return nil, fmt.Errorf("%w: %v: %w", ErrUnavailable, id, err)
+	for _, strategy := range strategies {
+		subjects = append(subjects, strategy.subjects(from.Topic, names)...)
+	}
+	if len(subjects) == 0 {
+		return nil, fmt.Errorf("%v has no record name or title, from which its subject is derived", id)
+	}
+	c, err := r.members.get(ctx, from, schemaID{number: id.number, guid: id.guid, subjects: strings.Join(subjects, subjectSeparator)})
+	if errors.Is(err, errNotInSubject) || errors.Is(err, errNoSuchSchema) {
+		return nil, fmt.Errorf("%v is not a version of subject %s", id, strings.Join(subjects, " or "))
+	}
+	if id.context = c.context; err == nil {
+		c, err = r.cache.get(ctx, from, id)
+		if errors.Is(err, errNoSuchSchema) { // another server has just listed it
+			err = errors.New(err.Error())
+		}
+	}
+	if err != nil {
+		return nil, lookupError(id, err)
 	}
 	return func() error {
 		if err := c.validate(c.withIndexes(payload, header)); err != nil {
@@ -49,28 +75,9 @@ func (r *Registry) Validator(ctx context.Context, subject string, data, header [
 	}, nil
 }
 
-// checkMember also accepts soft-deleted versions: running producers still use them, and
-// consumers can still read them.
-func (r *Registry) checkMember(ctx context.Context, id schemaID) (_ compiled, err error) {
-	ctx = sr.WithParams(ctx, sr.ShowDeleted)
-	if id.guid != "" {
-		var found sr.SubjectSchema
-		if found, err = r.client.SchemaByGUID(ctx, id.guid); err == nil {
-			_, err = r.client.LookupSchema(ctx, id.subject, found.Schema)
-		}
-	} else {
-		var versions []sr.SubjectVersion
-		versions, err = r.client.SchemaVersionsByID(ctx, id.number)
-		if err == nil && !slices.ContainsFunc(versions, func(v sr.SubjectVersion) bool { return v.Subject == id.subject }) {
-			return compiled{}, errNotInSubject
-		}
+func lookupError(id schemaID, err error) error {
+	if errors.As(err, new(refusal)) {
+		return fmt.Errorf("%v: %w", id, err)
 	}
-	response, _ := errors.AsType[*sr.ResponseError](err)
-	switch {
-	case err == nil:
-		return compiled{}, nil
-	case response != nil && (response.ErrorCode == sr.ErrSchemaNotFound.Code || response.ErrorCode == sr.ErrSubjectNotFound.Code):
-		return compiled{}, errNotInSubject
-	}
-	return compiled{}, explain(err)
+	return fmt.Errorf("%w: %v: %w", ErrUnavailable, id, err)
 }

@@ -1,0 +1,54 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// Diagnose asks each server of a registry separately. It has a warning for each one that does not
+// work, and fails if none does.
+func Diagnose(ctx context.Context, s Settings) (warnings []string, err error) {
+	urls, err := s.urls()
+	if err != nil {
+		return nil, err
+	}
+	for _, u := range urls {
+		s.URL = u.String()
+		r, err := Open(s)
+		if err != nil {
+			return nil, err
+		}
+		if err := r.ping(ctx); err != nil {
+			warnings = append(warnings, fmt.Sprintf("%s: %v", s.URL, err))
+		}
+		r.Close()
+	}
+	if len(warnings) == len(urls) {
+		return nil, errors.New(strings.Join(warnings, "; "))
+	}
+	return warnings, nil
+}
+
+// ping fails unless the server responds as a registry does, and accepts the credentials. It needs
+// no permission beyond those for validation.
+func (r *Registry) ping(ctx context.Context) error {
+	if _, err := r.client.SchemaByID(ctx, math.MaxInt32); err != nil && !hasCode(err, sr.ErrSchemaNotFound) {
+		return explain(err)
+	}
+	return nil
+}
+
+// HasSubject reports whether the gateway can see a subject.
+func (r *Registry) HasSubject(ctx context.Context, subject string) (bool, error) {
+	_, err := r.client.SubjectVersions(sr.WithParams(ctx, sr.ShowDeleted), subject)
+	if err != nil && statusOf(err) != http.StatusNotFound {
+		return false, explain(err)
+	}
+	return err == nil, nil
+}

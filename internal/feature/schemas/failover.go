@@ -1,0 +1,90 @@
+package schemas
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// anyRegistry is the base URL of the client's requests, which failover replaces.
+	anyRegistry = "http://registry.invalid"
+	// hedgeAfter is how long a request waits for one server before it also asks the next.
+	hedgeAfter = 500 * time.Millisecond
+)
+
+// failover sends a request to the servers of a registry in turn, beginning with the one that
+// last responded. All requests only read, so they may be repeated.
+type failover struct {
+	transport http.RoundTripper
+	urls      []*url.URL
+	preferred atomic.Int64
+}
+
+// attempt is the result of a request to one server. Its response has been read completely.
+type attempt struct {
+	server int
+	resp   *http.Response
+	err    error
+}
+
+// isTransient reports whether another server, or a later request, may respond differently.
+func isTransient(status int) bool {
+	return status >= http.StatusInternalServerError || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
+}
+
+func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
+	ctx, cancel := context.WithCancel(req.Context())
+	defer cancel()
+	results, first := make(chan attempt, len(f.urls)), int(f.preferred.Load())
+	for started, failed := 0, 0; ; {
+		var hedge <-chan time.Time
+		if started < len(f.urls) {
+			server := (first + started) % len(f.urls)
+			go func() {
+				resp, err := f.send(req.Clone(ctx), f.urls[server])
+				results <- attempt{server, resp, err}
+			}()
+			started, hedge = started+1, time.After(hedgeAfter)
+		}
+		select {
+		case <-hedge:
+		case a := <-results:
+			if a.err == nil && !isTransient(a.resp.StatusCode) {
+				f.preferred.Store(int64(a.server))
+				return a.resp, nil
+			}
+			if failed++; failed == len(f.urls) {
+				return a.resp, a.err
+			}
+		}
+	}
+}
+
+// send reads the body too, because a server can also hang in the middle of it.
+func (f *failover) send(req *http.Request, base *url.URL) (resp *http.Response, err error) {
+	target := base.JoinPath(req.URL.EscapedPath())
+	if target, err = url.Parse(target.String() + "?" + req.URL.RawQuery); err != nil {
+		return nil, err
+	}
+	req.URL, req.Host, target.ForceQuery = target, "", false
+	if req.GetBody != nil {
+		if req.Body, err = req.GetBody(); err != nil {
+			return nil, err
+		}
+	}
+	if resp, err = f.transport.RoundTrip(req); err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(http.MaxBytesReader(nil, resp.Body, maxResponseBytes))
+	if err != nil {
+		return nil, err
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	return resp, nil
+}

@@ -1,0 +1,121 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sr"
+)
+
+// A Strategy derives the subject of a value's schema, as Confluent's serializers do.
+type Strategy string
+
+// The strategies, whose subjects are TOPIC-value, RECORD and TOPIC-RECORD.
+const (
+	TopicName       Strategy = "topic_name"
+	RecordName      Strategy = "record_name"
+	TopicRecordName Strategy = "topic_record_name"
+)
+
+// subjects returns the subjects for a topic and the names that a record's type may have.
+func (s Strategy) subjects(topic string, names []string) (subjects []string) {
+	if s == TopicName {
+		return []string{topic + "-value"}
+	}
+	for _, name := range names {
+		if s == TopicRecordName {
+			name = topic + "-" + name
+		}
+		subjects = append(subjects, name)
+	}
+	return subjects
+}
+
+// subjectSeparator joins subjects in a cache key. Registries allow no control character in one.
+const subjectSeparator = "\x00"
+
+var errNotInSubject = refusal{errors.New("not a version of the subject")}
+
+// checkMember fails unless the schema is a version of one of the subjects, or of the subject for
+// which one is an alias. It also accepts soft-deleted versions: running producers still use them,
+// and consumers can still read them.
+func (r *Registry) checkMember(ctx context.Context, id schemaID) (compiled, error) {
+	ctx, subjects := sr.WithParams(ctx, sr.ShowDeleted), strings.Split(id.subjects, subjectSeparator)
+	if id.guid != "" {
+		return compiled{}, r.checkGUID(ctx, id.guid, subjects)
+	}
+	if err := r.checkID(ctx, id.number, subjects); !errors.Is(err, errNotInSubject) {
+		return compiled{}, err
+	}
+	for _, subject := range subjects {
+		alias, err := r.alias(ctx, subject)
+		if err != nil {
+			return compiled{}, err
+		}
+		if alias == "" {
+			continue
+		}
+		schemaContext, name := splitContext(alias)
+		if err := r.checkID(inContext(ctx, schemaContext), id.number, []string{name}); !errors.Is(err, errNotInSubject) {
+			return compiled{context: schemaContext}, err
+		}
+	}
+	return compiled{}, errNotInSubject
+}
+
+// checkID ignores the contexts of the listed subjects, because an ID belongs to one context.
+func (r *Registry) checkID(ctx context.Context, id int, subjects []string) error {
+	versions, err := r.client.SchemaVersionsByID(ctx, id)
+	if err != nil && !hasCode(err, sr.ErrSchemaNotFound) { // Karapace returns an empty list instead
+		return explain(err)
+	}
+	for _, v := range versions {
+		if _, name := splitContext(v.Subject); slices.Contains(subjects, name) {
+			return nil
+		}
+	}
+	return errNotInSubject
+}
+
+// checkGUID leaves aliases and contexts to the registry, which resolves them in a path.
+func (r *Registry) checkGUID(ctx context.Context, guid string, subjects []string) error {
+	schema, err := r.schema(ctx, schemaID{guid: guid})
+	if err != nil {
+		return err
+	}
+	for _, subject := range subjects {
+		switch _, err := r.client.LookupSchema(ctx, subject, schema); {
+		case err == nil:
+			return nil
+		case !hasCode(err, sr.ErrSchemaNotFound, sr.ErrSubjectNotFound, sr.ErrInvalidSchema):
+			return explain(err)
+		}
+	}
+	return errNotInSubject
+}
+
+// alias returns "" if the subject has no config, or if the gateway may not read configs.
+func (r *Registry) alias(ctx context.Context, subject string) (string, error) {
+	config := r.client.Compatibility(ctx, subject)[0]
+	if status := statusOf(config.Err); config.Err == nil || status != 0 && !isTransient(status) {
+		return config.Alias, nil
+	}
+	return "", explain(config.Err)
+}
+
+// splitContext splits ":.sales:orders-value" into ":.sales:" and the rest.
+func splitContext(subject string) (schemaContext, name string) {
+	if rest, qualified := strings.CutPrefix(subject, ":."); qualified {
+		if _, name, found := strings.Cut(rest, ":"); found {
+			return strings.TrimSuffix(subject, name), name
+		}
+	}
+	return "", subject
+}
+
+// inContext makes a request for an ID refer to a schema context. "" is that of the registry's URL.
+func inContext(ctx context.Context, schemaContext string) context.Context {
+	return sr.WithParams(ctx, sr.Subject(schemaContext))
+}

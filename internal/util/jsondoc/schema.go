@@ -1,0 +1,152 @@
+package jsondoc
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+)
+
+// Limits on one validation. Patterns that backtrack and recursive alternatives both take
+// exponential time on some documents. A step applies one subschema to one value, and may
+// allocate an error, so the limit on steps also bounds memory.
+const (
+	timeLimit                = time.Second
+	baseSteps, stepsPerValue = 250_000, 1000
+	stepsPerClockReading     = 64
+)
+
+// ErrTooComplex is the error of a validation that has reached a limit.
+var ErrTooComplex = errors.New("checking it takes too long; simplify the schema's patterns or recursive alternatives")
+
+// Schema is a JSON Schema whose validations take bounded time. It is safe for concurrent use.
+//
+// The library cannot cancel a validation, and passes no context to patterns. Each concurrent
+// validation therefore uses its own compiled copy, whose hooks share a budget and panic when
+// that is spent.
+type Schema struct {
+	compile func() (*instance, error)
+	// first holds a copy that the garbage collector does not take, and others holds the rest.
+	first  atomic.Pointer[instance]
+	others sync.Pool
+}
+
+type instance struct {
+	schema *jsonschema.Schema
+	budget budget
+}
+
+// Compile compiles the schema at a URL. It loads each document once. configure sets the options
+// of a compiler.
+func Compile(url string, loader jsonschema.URLLoader, configure func(*jsonschema.Compiler)) (*Schema, error) {
+	documents := &cachedLoader{next: loader}
+	s := &Schema{compile: func() (_ *instance, err error) {
+		in, compiler := new(instance), jsonschema.NewCompiler()
+		configure(compiler)
+		compiler.UseLoader(documents)
+		compiler.UseRegexpEngine(in.budget.compilePattern)
+		if in.schema, err = compiler.Compile(url); err == nil {
+			in.budget.attach(reflect.ValueOf(in.schema), map[*jsonschema.Schema]bool{})
+		}
+		return in, err
+	}}
+	in, err := s.compile()
+	if err != nil {
+		return nil, err
+	}
+	s.first.Store(in)
+	return s, nil
+}
+
+// Validate returns a *jsonschema.ValidationError if the document does not match, or ErrTooComplex.
+func (s *Schema) Validate(doc any) (err error) {
+	in := s.first.Swap(nil)
+	if in == nil {
+		in, _ = s.others.Get().(*instance)
+	}
+	if in == nil {
+		if in, err = s.compile(); err != nil {
+			return fmt.Errorf("compile the schema again: %w", err)
+		}
+	}
+	defer func() {
+		if cause := recover(); cause == ErrTooComplex {
+			err = ErrTooComplex
+		} else if cause != nil {
+			panic(cause)
+		}
+		if !s.first.CompareAndSwap(nil, in) {
+			s.others.Put(in)
+		}
+	}()
+	values := 0
+	_ = checkLimits(doc, 0, &values) // only to count them
+	in.budget = budget{time.Now().Add(timeLimit), baseSteps + stepsPerValue*values}
+	return in.schema.Validate(doc)
+}
+
+// budget is what is left for the current validation.
+type budget struct {
+	deadline time.Time
+	steps    int
+}
+
+// attach makes every schema that v leads to charge the budget. It uses the format check, which
+// the library calls before it descends.
+func (b *budget) attach(v reflect.Value, seen map[*jsonschema.Schema]bool) {
+	switch v.Kind() {
+	case reflect.Pointer, reflect.Interface:
+		if s, ok := reflect.TypeAssert[*jsonschema.Schema](v); ok && s != nil {
+			if seen[s] {
+				return
+			}
+			seen[s], s.Format = true, b.charging(s.Format)
+			v = reflect.ValueOf(s)
+		}
+		b.attach(v.Elem(), seen)
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if field.IsExported() {
+				b.attach(value, seen)
+			}
+		}
+	case reflect.Slice, reflect.Map:
+		for _, element := range v.Seq2() {
+			b.attach(element, seen)
+		}
+	}
+}
+
+// charging returns a format that charges one step, and then checks next, which may be nil.
+func (b *budget) charging(next *jsonschema.Format) *jsonschema.Format {
+	if next == nil {
+		next = &jsonschema.Format{Validate: func(any) error { return nil }}
+	}
+	return &jsonschema.Format{Name: next.Name, Validate: func(value any) error {
+		if b.steps--; b.steps < 0 || b.steps%stepsPerClockReading == 0 && time.Now().After(b.deadline) {
+			panic(ErrTooComplex)
+		}
+		return next.Validate(value)
+	}}
+}
+
+// cachedLoader gives all copies of a schema the same documents, even if their files change.
+type cachedLoader struct {
+	next jsonschema.URLLoader
+	docs sync.Map // by URL
+}
+
+func (l *cachedLoader) Load(url string) (any, error) {
+	if doc, ok := l.docs.Load(url); ok {
+		return doc, nil
+	}
+	doc, err := l.next.Load(url)
+	if err == nil {
+		l.docs.Store(url, doc)
+	}
+	return doc, err
+}
