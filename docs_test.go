@@ -61,7 +61,7 @@ func anchors(page string) []string {
 func TestGoBlocksComeFromTestedCode(t *testing.T) {
 	for page, folders := range map[string][]string{
 		"README.md":             {"examples"},
-		"docs/plugins.md":       {"examples", "admin", "plugin"},
+		"docs/plugins.md":       {"examples", "admin", "plugin", "example_test.go", "internal/test/admin", "internal/test/plugins"},
 		"coordinator/README.md": {"coordinator"},
 	} {
 		var source strings.Builder

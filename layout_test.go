@@ -2,9 +2,11 @@ package gateway_test
 
 import (
 	"bytes"
+	"compress/gzip"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -148,6 +150,80 @@ func TestOnlyTestsImportTestSupport(t *testing.T) {
 			}
 		}
 	}
+}
+
+// mayLinkGateway lists the folders whose tests may import the whole gateway, as the root's may.
+var mayLinkGateway = []string{"app", "bench", "clienttest", "core/backend/iggy/internal/deploymenttest", "examples", "internal/test"}
+
+// One such test makes go test compile every package above its own again, and moves its package out of `make test`.
+func TestOrdinaryTestsDoNotLinkTheGateway(t *testing.T) {
+	importers, testFiles := map[string][]string{}, map[string][]string{} // by import path
+	for _, file := range goFiles(t) {
+		for _, imported := range importsOf(t, file) {
+			if strings.HasSuffix(file, "_test.go") {
+				testFiles[imported] = append(testFiles[imported], file)
+			} else {
+				importers[imported] = append(importers[imported], path.Join(modulePath, path.Dir(file)))
+			}
+		}
+	}
+	seen := map[string]bool{}
+	for queue := []string{modulePath, modulePath + "/app"}; len(queue) > 0; queue = queue[1:] {
+		whole := queue[0]
+		if seen[whole] {
+			continue
+		}
+		seen[whole], queue = true, append(queue, importers[whole]...)
+		for _, file := range testFiles[whole] {
+			if path.Dir(file) != "." && !slices.ContainsFunc(mayLinkGateway, func(folder string) bool { return within(file, folder) }) {
+				t.Errorf("%s links the whole gateway through %s: move it to a package in internal/test", file, whole)
+			}
+		}
+	}
+}
+
+// newPublicPackages has the reason why each public package that no release has is not internal.
+var newPublicPackages = map[string]string{
+	"plugin/schemaregistry": "programs that compose their own gateway add this plugin",
+}
+
+// A released package can never be changed or removed. Handlers are public so that programs can choose among them.
+func TestNewPublicPackagesHaveAReason(t *testing.T) {
+	released := releasedPackages(t)
+	for _, file := range goFiles(t) {
+		folder := path.Dir(file)
+		hidden := slices.ContainsFunc(strings.Split(folder, "/"), func(name string) bool { return name == "internal" || name == "testdata" })
+		if hidden || strings.HasSuffix(file, "_test.go") || within(folder, "examples") || path.Dir(folder) == "handlers" {
+			continue
+		}
+		if released[path.Join(modulePath, folder)] || newPublicPackages[folder] != "" {
+			continue
+		}
+		// A command, or a comment on a directory of tests, has no API.
+		if source := parse(t, file, parser.SkipObjectResolution); source.Name.Name != "main" && len(source.Decls) > 0 {
+			t.Errorf("%s is in a new public package: move it below an internal directory, or give the reason in newPublicPackages", file)
+		}
+	}
+}
+
+// releasedPackages returns the import paths in the recorded APIs. In their export data, a string follows its length.
+func releasedPackages(t *testing.T) map[string]bool {
+	recorded, err := filepath.Glob("internal/test/compat/testdata/*/api.gz")
+	require.NoError(t, err)
+	require.NotEmpty(t, recorded)
+	released := map[string]bool{}
+	for _, file := range recorded {
+		unzipped, err := gzip.NewReader(strings.NewReader(read(t, file)))
+		require.NoError(t, err)
+		api, err := io.ReadAll(unzipped)
+		require.NoError(t, err)
+		for _, at := range regexp.MustCompile(regexp.QuoteMeta(modulePath)).FindAllIndex(api, -1) {
+			if start := at[0]; start > 0 {
+				released[string(api[start:min(start+int(api[start-1]), len(api))])] = true
+			}
+		}
+	}
+	return released
 }
 
 func TestFilesStayShort(t *testing.T) {

@@ -21,7 +21,7 @@ func TestLoginsAgainstKafka(t *testing.T) {
 			if addr == "" {
 				t.Skip("the broker was given without this address")
 			}
-			datadriven.Walk(t, "../../core/sasl/testdata/"+name, func(t *testing.T, path string) {
+			datadriven.Walk(t, "../../internal/test/security/testdata/sasl/"+name, func(t *testing.T, path string) {
 				datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 					return sasltest.Flow(t, addr, strings.ReplaceAll(d.Input, "alice", user))
 				})

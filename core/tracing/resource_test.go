@@ -8,10 +8,12 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+
+	"github.com/iggykafka/gateway/internal/test/tracetest"
 )
 
 func TestEnvironmentDescribesTheService(t *testing.T) {
-	url, _ := Collector(t)
+	url, _ := tracetest.Collector(t, "/v1/traces")
 	for _, c := range []struct {
 		name, attributes string
 		want             map[string]string

@@ -1,16 +1,13 @@
 package tracing
 
 import (
-	"compress/gzip"
 	"context"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/trace"
-	collectortrace "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"go.uber.org/fx"
 	"go.uber.org/fx/fxtest"
@@ -18,46 +15,11 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
-	"google.golang.org/protobuf/proto"
+
+	"github.com/iggykafka/gateway/internal/test/tracetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// collector takes OTLP over HTTP.
-func collector(t *testing.T, path string) (url string, spans <-chan *otlp.Span) {
-	t.Helper()
-	out := make(chan *otlp.Span, 10_000)
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != path {
-			http.NotFound(w, r)
-			return
-		}
-		body := io.Reader(r.Body)
-		if r.Header.Get("Content-Encoding") == "gzip" {
-			body, _ = gzip.NewReader(body)
-		}
-		raw, err := io.ReadAll(body)
-		if err != nil {
-			t.Error(err)
-		}
-		var got collectortrace.ExportTraceServiceRequest
-		if err := proto.Unmarshal(raw, &got); err != nil {
-			t.Error(err)
-		}
-		for _, resource := range got.ResourceSpans {
-			for _, scope := range resource.ScopeSpans {
-				for _, span := range scope.Spans {
-					out <- span
-				}
-			}
-		}
-	}))
-	t.Cleanup(s.Close)
-	return s.URL, out
-}
-
-// Collector takes what is sent to /v1/traces.
-func Collector(t *testing.T) (url string, spans <-chan *otlp.Span) { return collector(t, "/v1/traces") }
 
 // graph composes the module as a gateway does.
 func graph(t *testing.T, c Config, log *zap.Logger) (*Tracer, *fxtest.App) {
@@ -77,7 +39,7 @@ func TestSpansAreDelivered(t *testing.T) {
 		if len(path) < 2 {
 			want = "/v1/traces"
 		}
-		url, spans := collector(t, want)
+		url, spans := tracetest.Collector(t, want)
 		tracer, app := graph(t, Config{Endpoint: url + path, SampleRatio: 1}, zap.NewNop())
 		ctx, request := tracer.Start(context.Background(), "Fetch", trace.SpanKindServer)
 		_, call := tracer.Start(ctx, "backend read", trace.SpanKindInternal)
@@ -105,7 +67,7 @@ func TestSampling(t *testing.T) {
 // A collector that refuses is one line in the log, however often it does.
 func TestCollectorThatFails(t *testing.T) {
 	t.Parallel()
-	url, _ := collector(t, "/elsewhere")
+	url, _ := tracetest.Collector(t, "/elsewhere")
 	core, logs := observer.New(zapcore.DebugLevel)
 	e, err := NewExporter(Config{Endpoint: url, SampleRatio: 1}, zap.New(core))
 	require.NoError(t, err)

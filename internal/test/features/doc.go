@@ -1,0 +1,2 @@
+// Package features tests share groups, several active gateways and gaps in a log through whole gateways. It has tests only.
+package features

@@ -1,0 +1,2 @@
+// Package migration tests migrations between two whole gateways. It has tests only.
+package migration

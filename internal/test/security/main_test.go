@@ -1,0 +1,18 @@
+package security
+
+import (
+	"testing"
+	"time"
+
+	"go.uber.org/goleak"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+)
+
+func TestMain(m *testing.M) {
+	// Sarama's metrics library never stops its ticker.
+	iggytest.Main(m, goleak.IgnoreAnyFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick"))
+}
+
+// patience only ends tests that would otherwise hang.
+const patience = time.Minute
