@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 )
@@ -36,6 +37,7 @@ func (s *Store) startCleanup() {
 	c, e := s.newCleaner(), retention.New(s.opts.Now, s.log)
 	s.tasks.Repeat(cmp.Or(s.cfg.Compaction.Interval, defaultCompaction().Interval), func(ctx context.Context) { s.compact(ctx, c) })
 	s.tasks.Repeat(retention.Interval, func(ctx context.Context) { s.retain(ctx, e) })
+	s.tasks.Repeat(clock.Interval, func(ctx context.Context) { _ = s.clock.Sync(ctx) }) // after an error, the old estimate stays
 }
 
 func (s *Store) newCleaner() *cleaner.Cleaner {
@@ -46,15 +48,15 @@ func (s *Store) newCleaner() *cleaner.Cleaner {
 	})
 }
 
-// readyForCleanup reports whether any topic is managed and the topics' configs are current.
-// A native client may have changed a topic's retention.
+// readyForCleanup reports whether any topic is managed, the server's time is known, and the topics'
+// configs are current. A native client may have changed a topic's retention.
 func (s *Store) readyForCleanup(ctx context.Context) bool {
 	if s.Healthy(ctx) != nil {
 		return false
 	}
 	for t := range s.logs.Topics() {
 		if t.Managed && len(t.Partitions) > 0 {
-			return s.refreshTotals(ctx) == nil
+			return (s.clock.Reliable() || s.clock.Sync(ctx) == nil && s.clock.Reliable()) && s.refreshTotals(ctx) == nil
 		}
 	}
 	return false

@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/agreement"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
@@ -49,6 +50,7 @@ type environment struct {
 	names     catalog.Names
 	gate      *agreement.Gate
 	server    driver.Driver
+	clock     *clock.Clock
 	cluster   atomic.Pointer[driver.Cluster] // nil unless the server is one
 	connected bool
 
@@ -74,6 +76,9 @@ func (e *environment) connect(ctx context.Context) (err error) {
 	if err := e.server.Start(ctx); err != nil {
 		return err
 	}
+	e.clock = clock.New(e.opts.Now, func(ctx context.Context) (clock.Write, error) {
+		return journal.LastWrite(ctx, e.server, e.cfg.InternalStream)
+	})
 	if cluster := e.server.Capabilities().Cluster; cluster != nil {
 		e.cluster.Store(&cluster)
 	}
@@ -100,7 +105,7 @@ func (e *environment) partitionConfig() partition.Config {
 		SendBytes: e.cfg.SendBytes, MaxReplyBytes: e.cfg.MaxReplyBytes,
 		Codec: e.cfg.codec(), ProducerCodec: e.cfg.FetchCompression == compressionProducer,
 		PollInterval: e.cfg.PollInterval, Prefetches: min(e.cfg.Connections.Poll, maxPrefetches),
-		RequestTimeout: e.cfg.RequestTimeout, ProducerExpiration: e.opts.ProducerExpiration,
+		RequestTimeout: e.cfg.RequestTimeout, ProducerExpiration: e.opts.ProducerExpiration, Clock: e.clock,
 	}
 }
 

@@ -56,6 +56,7 @@ func (e *environment) checkServer(running context.Context) {
 	i.CheckCluster()
 	i.CheckAddress(ctx)
 	if o != nil {
+		i.CheckClock(ctx)
 		i.CheckRetention(o.catalog.Cached())
 		i.CheckDurability(ctx)
 	}
@@ -92,6 +93,7 @@ func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *Shar
 		i.CheckUsers(ctx)
 	}
 	i.CheckDurability(ctx)
+	i.CheckClock(ctx)
 	i.CheckTopics(ctx)
 	i.CheckStreams(ctx)
 	i.CheckSettings(ctx, newGate(cfg, names, shared, log))

@@ -132,6 +132,8 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if s.parts, err = s.mode.open(ctx); err != nil {
 		return err
 	}
+	// The lease has just been written, so the journal shows the server's time. Cleanup waits until this succeeds.
+	_ = retry(ctx, func() error { return s.clock.Sync(ctx) })
 	return s.registerMetrics()
 }
 

@@ -25,6 +25,7 @@ type options struct {
 	readErrors     bool
 	sessionTimeout time.Duration
 	network        network.Network
+	skew           time.Duration
 }
 
 // Env sets one more variable of the environment of a real server.

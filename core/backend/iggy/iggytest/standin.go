@@ -47,6 +47,7 @@ func StandIn(t testing.TB, opts ...Option) *Standin {
 		}
 	})
 	s := &Standin{t: t, options: &o, Server: server}
+	s.SetClock(o.skew)
 	s.Start()
 	return s
 }

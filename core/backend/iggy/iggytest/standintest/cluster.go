@@ -284,5 +284,5 @@ func (cl *cluster) locate(c *conn, t target) (*partition, uint32) {
 	case t.consumer.kind == groupConsumer:
 		return nil, errGroupNotFound
 	}
-	return p.seenAt(cl.nodes(), c.node), cl.checkContext(c, p, t.context)
+	return p.seenAt(cl.nodes(), c.node, cl.disk.skew), cl.checkContext(c, p, t.context)
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"time"
 )
 
 // change does something to a partition, whether the server runs or not.
@@ -46,7 +45,7 @@ func (d *disk) Tear(streamName, topicName string, id uint32) error {
 	return d.change(streamName, topicName, id, func(p *partition) {
 		torn := make([]byte, headerSize, headerSize+4)
 		binary.LittleEndian.PutUint64(torn[offsetAt:], p.next)
-		binary.LittleEndian.PutUint64(torn[timestampAt:], uint64(time.Now().UnixMicro()))
+		binary.LittleEndian.PutUint64(torn[timestampAt:], d.appendTime(p))
 		binary.LittleEndian.PutUint32(torn[payloadLengthAt:], 4)
 		p.tear(append(torn, "torn"...))
 	})

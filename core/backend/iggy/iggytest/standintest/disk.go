@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 	"sync"
+	"time"
 )
 
 // pageSize is the unit in which the disk is allocated.
@@ -16,7 +17,8 @@ type disk struct {
 
 	streams slab[stream]
 	full    bool
-	spared  string // the stream for which it is never full
+	spared  string        // the stream for which it is never full
+	skew    time.Duration // of the clock that stamps messages
 }
 
 // FillDisk makes every send fail that does not fit in the last page of its segment.

@@ -2,7 +2,6 @@ package standintest
 
 import (
 	"encoding/binary"
-	"time"
 )
 
 // logs serves sends, polls and consumer offsets. The server's mu is held in all of its methods.
@@ -38,7 +37,7 @@ func (l *logs) append(r *send) uint32 {
 	if p == nil {
 		return errPartitionNotFound
 	}
-	return p.write(r.messages, uint64(time.Now().UnixMicro()), l.options.SegmentSize, l.disk.full && stream.name != l.disk.spared)
+	return p.write(r.messages, l.disk.appendTime(p), l.options.SegmentSize, l.disk.full && stream.name != l.disk.spared)
 }
 
 // poll answers with the partition, CurrentOffset, the number of messages and the

@@ -136,7 +136,7 @@ func (cat *catalog) describeTopic010(c *conn, t *topic) []byte {
 	t.describe(&w)
 	nodes := cat.cluster.nodes()
 	for id, p := range t.partitions {
-		seen := p.seenAt(nodes, c.node)
+		seen := p.seenAt(nodes, c.node, cat.disk.skew)
 		w.u32(uint32(id))
 		w.u64(p.created.now)
 		w.u32(uint32(len(p.segments)))

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
@@ -46,11 +47,11 @@ func (p *partition) context(c *conn) vsrtest.Context {
 }
 
 // seenAt returns the partition with the messages that a node has applied.
-func (p *partition) seenAt(nodes []Node, node int) *partition {
+func (p *partition) seenAt(nodes []Node, node int, skew time.Duration) *partition {
 	if node == anyNode || node == p.committer {
 		return p
 	}
-	horizon := uint64(nodes[node].Horizon.UnixMicro())
+	horizon := uint64(nodes[node].Horizon.Add(skew).UnixMicro())
 	n := sort.Search(len(p.messages), func(i int) bool { return p.time(i) > horizon })
 	if n == len(p.messages) {
 		return p

@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 	"sort"
-	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
@@ -87,7 +86,7 @@ func (l *logs) appendBatch(t *topic, p *partition, messages [][]byte) (base uint
 
 	p.next = max(p.next, p.resumeAt)
 	base, bytesBefore := p.next, p.last().bytes
-	p.append(messages, uint64(time.Now().UnixMicro()), func() (id [16]byte) { return id })
+	p.append(messages, l.disk.appendTime(p), func() (id [16]byte) { return id })
 	p.last().bytes = bytesBefore + size
 	if l.options.Build >= Build09Release && !l.options.Clustered && p.next > p.reserved {
 		p.reserved = p.next + reservedOffsets

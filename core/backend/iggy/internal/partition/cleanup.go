@@ -156,7 +156,7 @@ func (l *retentionLog) DeleteBefore(ctx context.Context, offset int64) error {
 	return err
 }
 
-// appendTimes looks up when the server stored messages, in ms since the epoch.
+// appendTimes looks up when the server stored messages, in ms since the epoch by the gateway's clock.
 type appendTimes struct{ p *Partition }
 
 func (a appendTimes) FirstAppended(ctx context.Context, from, to int64) (ms int64, found bool, err error) {
@@ -164,11 +164,12 @@ func (a appendTimes) FirstAppended(ctx context.Context, from, to int64) (ms int6
 	if m == nil {
 		return 0, false, err
 	}
-	return int64(m.Header.Timestamp / 1000), true, nil
+	return a.p.env.cfg.Clock.LocalMs(m.Header.Timestamp), true, nil
 }
 
 func (a appendTimes) AppendedSince(ctx context.Context, ms int64) (int64, error) {
 	b := a.p.CachedBounds()
 	b.Start = min(max(b.Start, a.p.bounds.Stored().Start), b.End)
-	return a.p.AppendedSince(ctx, b, ms)
+	b.End = max(b.Start, min(b.End, a.p.Appends.Since(ms)))
+	return a.p.AppendedSince(ctx, b, ms+a.p.env.cfg.Clock.Skew().Milliseconds())
 }

@@ -122,7 +122,7 @@ func New(cfg Config, deps Deps) *Logs {
 		},
 		readers:       reader.NewShared(cfg, deps.Cache),
 		writers:       writer.NewShared(cfg, deps.Now),
-		txns:          &txn.Settings{Now: deps.Now, Expiration: cfg.ProducerExpiration, MaxAborted: cmp.Or(cfg.MaxAborted, txn.MaxAborted)},
+		txns:          &txn.Settings{Now: deps.Now, Clock: cfg.Clock, Expiration: cfg.ProducerExpiration, MaxAborted: cmp.Or(cfg.MaxAborted, txn.MaxAborted)},
 		checkpointing: semaphore.NewWeighted(1),
 	}
 	l := &Logs{env: env}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/record"
@@ -42,6 +43,8 @@ type Config struct {
 	Prefetches         int
 	RequestTimeout     time.Duration
 	ProducerExpiration time.Duration
+	// Clock relates append times to the gateway's time. It may be nil.
+	Clock *clock.Clock
 	// MaxAborted replaces txn.MaxAborted, unless it is 0.
 	MaxAborted int64
 }

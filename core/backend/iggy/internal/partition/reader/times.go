@@ -37,7 +37,9 @@ func (p *Reader) FindMaxTime(ctx context.Context) (backend.Found, error) {
 
 func (p *Reader) lookUp(ctx context.Context, find func(timeLookup) (backend.Found, error)) (found backend.Found, err error) {
 	for range lookupTries {
-		l := timeLookup{p: p, skew: p.Bounds.Skew.Get(), appendTime: p.LogAppendTime(), compacted: p.Hidden.Compacted.Load()}
+		// The stored skew does not cover native clients and earlier releases.
+		skew := max(p.Bounds.Skew.Get(), bounds.AssumedSkew+p.Clock.BehindMs())
+		l := timeLookup{p: p, skew: skew, appendTime: p.LogAppendTime(), compacted: p.Hidden.Compacted.Load()}
 		if l.Bounds, err = p.CurrentBounds(ctx); err != nil {
 			return NotFound, err
 		}
@@ -130,8 +132,8 @@ func (l timeLookup) scan(ctx context.Context, at, end int64, count int, visit fu
 }
 
 // AppendedSince returns the first offset within the bounds that the server appended at a
-// time, in ms, or later. The server's own lookup is only the starting point, because its
-// result can lie within a batch of that time, or before it.
+// time, in ms by its own clock, or later. The server's own lookup is only the starting point,
+// because its result can lie within a batch of that time, or before it.
 func (p *Reader) AppendedSince(ctx context.Context, b backend.Bounds, ms int64) (int64, error) {
 	if ms <= 0 || b.Start >= b.End {
 		return b.Start, nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
@@ -30,7 +31,8 @@ import (
 
 // Settings are what the indexes of all partitions have in common.
 type Settings struct {
-	Now func() time.Time
+	Now   func() time.Time
+	Clock *clock.Clock
 	// Expiration is how long an idle producer is remembered.
 	Expiration time.Duration
 	// No transaction can begin while Aborted, the number of aborted ones in all indexes as of
@@ -129,7 +131,7 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner) error {
 	defer t.bounds.Watchers.Wake()
 	err := log.ScanToTornTail(ctx, max(from, t.bounds.Stored().Start), to, func(m *message.Message) bool {
 		if b, ok := message.Transactional(m); ok {
-			return cover(b.BaseOffset+1, &b, int64(m.Header.Timestamp/1000))
+			return cover(b.BaseOffset+1, &b, t.Clock.LocalMs(m.Header.Timestamp))
 		}
 		return cover(stored.Offset(m)+1, nil, 0)
 	})

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
@@ -61,7 +62,7 @@ func (s *appendState) coverEnd(ctx context.Context) error {
 			return err
 		}
 	}
-	t := tailReader{from: from, to: s.next, oldest: s.Now().Add(-expiration), done: from >= s.next}
+	t := tailReader{from: from, to: s.next, oldest: s.Now().Add(-expiration), clock: s.Clock, done: from >= s.next}
 	if s.recovered < 0 {
 		t.inherited, s.inherited = s.inherited, false
 		s.tail, s.recovered = t, s.next
@@ -120,6 +121,7 @@ func (b *foundBatch) extend(next *foundBatch) bool {
 type tailReader struct {
 	from, to int64     // the offsets that it has not read
 	oldest   time.Time // the producers of earlier messages have expired
+	clock    *clock.Clock
 	// inherited is true if no message can have a producer id that this gateway has issued.
 	inherited bool
 
@@ -169,7 +171,7 @@ func (t *tailReader) readChunk(ctx context.Context, s *stored.Scanner, from, to 
 		t.bytes += message.Size(m)
 		t.count++
 		id, epoch, sequence, first, ok := message.ParseID(m.Header.Id)
-		if at := time.UnixMicro(int64(m.Header.Timestamp)); at.Before(t.oldest) {
+		if at := time.UnixMicro(int64(m.Header.Timestamp)).Add(-t.clock.Skew()); at.Before(t.oldest) {
 			t.expired = true
 		} else if ok && message.FromGateway(m) {
 			found := foundBatch{

@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -61,6 +62,9 @@ type Deps struct {
 // that one is known. Batches therefore reach the log in the order of the queue.
 type Writer struct {
 	Deps
+	// Appends has the times of the writer's sends.
+	Appends clock.Appends
+
 	queue  *queue
 	state  *appendState
 	sender *recovery.Sender
@@ -234,9 +238,9 @@ func (w *Writer) beforeSend(ctx context.Context, r *request) error {
 	if err := w.Bounds.History.Save(ctx, w.Bounds.Visible().Start); err != nil {
 		return err
 	}
-	now, skew := w.Now().UnixMilli(), int64(0)
+	appendTime, skew := w.Now().UnixMilli()-w.Clock.BehindMs(), int64(0)
 	for _, b := range r.batches {
-		skew = max(skew, b.batch.MaxTimestamp-now)
+		skew = max(skew, b.batch.MaxTimestamp-appendTime)
 	}
 	if err := w.Bounds.Skew.Raise(ctx, skew); err != nil {
 		return err
@@ -256,6 +260,7 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	w.state.foreign = at.End > at.Base+r.Count
 	w.state.advance(at.End)
 	w.Bounds.Checkpoint.Observe(at.End)
+	w.Appends.Add(at.Base, w.Now().UnixMilli())
 	start := int64(-1)
 	if w.Stored.StoredStart(ctx) >= 0 {
 		start = w.Bounds.Visible().Start

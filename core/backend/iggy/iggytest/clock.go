@@ -1,0 +1,26 @@
+package iggytest
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+// Skew puts the server's clock ahead by whole seconds, or behind if d is negative. A real server
+// needs libfaketime for that, and the test is skipped without it.
+func Skew(d time.Duration) Option {
+	return func(o *options) { o.skew = d }
+}
+
+// clockEnvironment returns the variables that give a real server its skew.
+func (o options) clockEnvironment(t testing.TB) []string {
+	if o.skew == 0 {
+		return nil
+	}
+	libraries, _ := filepath.Glob("/usr/lib/*/faketime/libfaketimeMT.so.1") // the pattern is valid
+	if len(libraries) == 0 {
+		t.Skip("iggytest: a real server with a skewed clock needs libfaketime")
+	}
+	return []string{"LD_PRELOAD=" + libraries[0], fmt.Sprintf("FAKETIME=%+d", o.skew/time.Second), "FAKETIME_DONT_FAKE_MONOTONIC=1"}
+}

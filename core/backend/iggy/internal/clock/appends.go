@@ -1,0 +1,53 @@
+package clock
+
+import (
+	"math"
+	"slices"
+	"sync"
+)
+
+// Appends keeps marks at least minMarkGap ms apart, and older ones a markShare of their age. A month
+// takes fewer than 150.
+const (
+	minMarkGap = 1000
+	markShare  = 8
+)
+
+// Appends remembers when the gateway wrote to a partition, by its own clock. That proves records
+// young where the append times mislead: when the server's clock has been set forward since, or the
+// nodes of a cluster disagree. The zero value is empty. It is safe for concurrent use.
+type Appends struct {
+	mu    sync.Mutex
+	marks []mark // ascending
+}
+
+// mark says that a send at an offset was confirmed at a time in ms.
+type mark struct{ offset, ms int64 }
+
+// Add records a send.
+func (a *Appends) Add(offset, ms int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if n := len(a.marks); n > 0 && offset > a.marks[n-1].offset && ms-a.marks[n-1].ms < minMarkGap {
+		return
+	}
+	kept := a.marks[:0]
+	for _, m := range a.marks {
+		// A mark at a later offset is from before a truncation.
+		if n := len(kept); m.offset < offset && (n == 0 || m.ms-kept[n-1].ms >= (ms-m.ms)/markShare) {
+			kept = append(kept, m)
+		}
+	}
+	a.marks = append(kept, mark{offset, ms})
+}
+
+// Since returns the first offset that is known to have been written at or after a time in ms, or
+// math.MaxInt64.
+func (a *Appends) Since(ms int64) int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if i := slices.IndexFunc(a.marks, func(m mark) bool { return m.ms >= ms }); i >= 0 {
+		return a.marks[i].offset
+	}
+	return math.MaxInt64
+}

@@ -1,0 +1,103 @@
+// Package clock relates the Iggy server's clock to the gateway's.
+//
+// Iggy stamps messages with its own time, and has no request that returns it. The journal's owner
+// writes every few seconds, so the last message of the journal shows what Iggy's clock read a
+// moment ago. Every comparison of an append time with the gateway's time goes through Clock.Skew.
+package clock
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+const (
+	// Interval is the time between two calls of Sync, and the longest between two journal writes.
+	Interval = 5 * time.Second
+	// precision hides the difference between readings of the wall clock and the monotonic one.
+	precision = 100 * time.Millisecond
+)
+
+// Write is a message with the time at which it was sent, by its writer's clock, and the time at
+// which it was appended, by the server's.
+type Write struct{ Sent, Appended time.Time }
+
+// Clock estimates the server's time. It is safe for concurrent use. A nil Clock has no skew.
+type Clock struct {
+	now    func() time.Time
+	latest func(context.Context) (Write, error)
+
+	mu     sync.Mutex
+	synced time.Time // when the last successful Sync began
+	write  Write
+	// at is when write was appended, by the gateway's clock. It has a monotonic reading, so setting
+	// that clock does not move the estimate of the server's time.
+	at time.Time
+	// running is true if the server's clock has advanced between the last two writes.
+	running bool
+}
+
+// New returns a clock. latest returns a recent write, or the zero value if there is none.
+func New(now func() time.Time, latest func(context.Context) (Write, error)) *Clock {
+	return &Clock{now: now, latest: latest}
+}
+
+// Sync updates the estimate.
+func (c *Clock) Sync(ctx context.Context) error {
+	began := c.now()
+	w, err := c.latest(ctx)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.synced.IsZero() {
+		c.synced = began
+	}
+	if now := c.now(); !w.Appended.Equal(c.write.Appended) || !w.Sent.Equal(c.write.Sent) {
+		// The append happened between the send and now. Take the moment that needs the least skew,
+		// so that clocks that agree have none. If the writer's clock is not ours, take now: records
+		// then seem up to an Interval younger than they are, but never older.
+		var age time.Duration
+		if w.Sent.After(c.synced.Add(-Interval)) {
+			age = max(0, min(now.Sub(w.Sent), now.Sub(w.Appended)))
+		}
+		c.running = !c.at.IsZero() && w.Appended.Sub(c.write.Appended) >= w.Sent.Sub(c.write.Sent)/2
+		c.write, c.at = w, now.Add(-age)
+	}
+	c.synced = began
+	return nil
+}
+
+// Skew returns how far the server's clock is ahead. It is negative if that is behind.
+func (c *Clock) Skew() time.Duration {
+	if c == nil {
+		return 0
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.skew()
+}
+
+func (c *Clock) skew() time.Duration {
+	if c.at.IsZero() {
+		return 0
+	}
+	now := c.now()
+	return c.write.Appended.Add(now.Sub(c.at)).Sub(now).Truncate(precision)
+}
+
+// Reliable reports whether records may be hidden because of their age. A clock that seems ahead
+// must be seen to run first. After Iggy 0.9's clock is set back, the journal's append times stand
+// still until it has caught up, while other partitions get the new time.
+func (c *Clock) Reliable() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.synced.IsZero() && (c.running || c.skew() <= 0)
+}
+
+// BehindMs returns how far the server's clock is behind in ms, or 0 if it is not.
+func (c *Clock) BehindMs() int64 { return max(0, -c.Skew().Milliseconds()) }
+
+// LocalMs converts an append time in µs to the gateway's time in ms.
+func (c *Clock) LocalMs(appended uint64) int64 { return int64(appended/1000) - c.Skew().Milliseconds() }
