@@ -71,21 +71,27 @@ func crash(t target) effect {
 func always(plan) bool         { return true }
 func active(p plan) bool       { return p.Mode == sim.Active }
 func cluster(p plan) bool      { return p.Cluster }
-func singleServer(p plan) bool { return !p.Cluster }
+func onIggy(p plan) bool       { return !p.Embedded }
+func onDisk(p plan) bool       { return p.Embedded }
+func onSyncedDisk(p plan) bool { return p.Embedded && p.Sync }
+func singleServer(p plan) bool { return onIggy(p) && !p.Cluster }
 func threeOrMore(p plan) bool  { return active(p) && p.Gateways > 2 }
 
 var faults = []fault{
 	{"crash", always, crash},
 	{"SIGTERM", always, terminate},
 	{"pause", always, func(t target) effect { return effect{t.Pause(), t.takeover(silent), t.hitsGateway()} }},
+	{"crash while writing", onDisk, crashWhileWriting},
+	{"power failure", onSyncedDisk, powerFailure},
 	{"join", active, join},
-	{"link to Iggy cut", always, func(t target) effect { return t.cut(sim.IggyIP, t.takeover(silent)) }},
-	{"link to Iggy slow", always, func(t target) effect { return t.slow(sim.IggyIP) }},
+	{"partitions reassigned", active, reassign},
+	{"link to Iggy cut", onIggy, func(t target) effect { return t.cut(sim.IggyIP, t.takeover(silent)) }},
+	{"link to Iggy slow", onIggy, func(t target) effect { return t.slow(sim.IggyIP) }},
 	{"link to the controller cut", active, func(t target) effect { return t.cut(t.peer(), silent) }},
 	{"link to the controller slow", active, func(t target) effect { return t.slow(t.peer()) }},
 	{"link between members cut", threeOrMore, cutMembers},
 	{"link to clients cut", always, func(t target) effect { return t.cut(sim.ClientIP, afterHealing(atOnce)) }},
-	{"responses of Iggy lost", always, func(t target) effect { return t.loseResponses(sim.IggyIP, t.IP, silent) }},
+	{"responses of Iggy lost", onIggy, func(t target) effect { return t.loseResponses(sim.IggyIP, t.IP, silent) }},
 	{"responses to clients lost", always, func(t target) effect { return t.loseResponses(t.IP, sim.ClientIP, atOnce) }},
 	{"responses of a gateway lost", active, func(t target) effect { return t.loseResponses(t.peer(), t.IP, silent) }},
 	{"sends fail", singleServer, failSends},

@@ -4,6 +4,7 @@ package simulation
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/app"
@@ -23,9 +24,16 @@ type plan struct {
 	Latency, Jitter time.Duration
 
 	Copiers, Compaction, Queue, IdleProducer bool
+
+	// Embedded replaces Iggy with the embedded store. Sync is storage.sync.
+	Embedded, Sync bool
+	// CompactJournal makes the journal compact itself often, and times some faults to hit that.
+	CompactJournal bool
+	Extras         []string
 }
 
-func newPlan(random *rand.Rand) plan {
+func newPlan(seed uint64) plan {
+	random := rand.New(rand.NewPCG(seed, seed))
 	p := plan{
 		Mode:        pick(random, sim.Single, sim.Standby, sim.Active, sim.Active),
 		Iggy:        pick(random, iggytest.V08, iggytest.V09, iggytest.V09Release, iggytest.V010),
@@ -42,12 +50,27 @@ func newPlan(random *rand.Rand) plan {
 	if random.IntN(16) == 0 { // rarely, because longer faults cost more CPU time
 		p.Lease = app.DefaultConfig().Iggy.LeaseTime
 	}
+	if p.Mode == sim.Single && random.IntN(2) == 0 {
+		p.Embedded, p.Sync, p.Iggy, p.Cluster, p.CacheBytes = true, random.IntN(3) > 0, "", false, 0
+	}
+	p.CompactJournal = onIggy(p) && random.IntN(3) == 0
+	for _, e := range extras {
+		if random.IntN(3) == 0 && e.applies(p) {
+			p.Extras = append(p.Extras, e.name)
+		}
+	}
 	return p
 }
+
+func (p plan) has(extra string) bool { return slices.Contains(p.Extras, extra) }
 
 func (p plan) configure(c *app.Config) {
 	c.Iggy.LeaseTime, c.Iggy.RequestTimeout, c.Iggy.CacheBytes = p.Lease, p.Lease/2, p.CacheBytes // the default ratio
 	c.Iggy.Compaction.Interval, c.Iggy.PollInterval = time.Second, 500*time.Millisecond
+	c.Storage.Sync, c.Storage.Compaction.Interval, c.Storage.RetentionInterval = p.Sync, time.Second, time.Second
+	if p.has("ACLs") {
+		c.Authorization.Authorizer, c.Authorization.AllowIfNoACL = "acls", true
+	}
 	c.Groups.Coordinator = p.Coordinator
 	c.Groups.ConsumerHeartbeatInterval, c.Groups.ConsumerSessionTimeout = 500*time.Millisecond, 6*time.Second
 }

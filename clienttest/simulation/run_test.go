@@ -54,17 +54,19 @@ type run struct {
 }
 
 func simulate(t *testing.T, seed uint64, dir string) {
-	random := rand.New(rand.NewPCG(seed, seed))
-	p := newPlan(random)
+	p := newPlan(seed)
 	fmt.Printf("seed %d: %+v\n", seed, p)
 	spec := sim.Spec{
-		Mode: p.Mode, Gateways: p.Gateways, Iggy: p.Iggy, Cluster: p.Cluster,
+		Mode: p.Mode, Gateways: p.Gateways, Iggy: p.Iggy, Cluster: p.Cluster, Embedded: p.Embedded,
 		Seed: seed, Latency: p.Latency, Jitter: p.Jitter, Configure: p.configure, Log: os.Stdout,
+	}
+	if p.CompactJournal {
+		spec.Modules = append(spec.Modules, compactOften)
 	}
 	if *debug {
 		spec.LogLevel = zapcore.DebugLevel
 	}
-	r := &run{Deployment: sim.Start(t, spec), t: t, plan: p, random: random}
+	r := &run{Deployment: sim.Start(t, spec), t: t, plan: p, random: rand.New(rand.NewPCG(seed, 1))}
 	r.log = r.Log.Named("simulator").Sugar()
 	if p.Mode == sim.Active {
 		r.Add() // it joins later
@@ -82,9 +84,14 @@ func simulate(t *testing.T, seed uint64, dir string) {
 	}
 	r.workload = history.Start(t, history.Config{
 		Brokers: r.Brokers(), Topic: topic, Transactions: true, Copiers: p.Copiers, Compaction: p.Compaction,
-		Pause: clientPause, Options: options,
+		Varied: true, Pause: clientPause, Options: options,
 	})
 	defer r.saveHistory(dir)
+	for _, e := range extras {
+		if p.has(e.name) {
+			e.start(r)
+		}
+	}
 	verify := r.workload.Verify
 	if p.Queue {
 		verify = r.workload.StartQueue(t).Verify
@@ -119,6 +126,9 @@ func (r *run) round() {
 	r.pair, r.hit = random.IntN(3) == 0, nil
 	long := random.IntN(2) == 0
 	time.Sleep(upTo(time.Second))
+	if r.plan.CompactJournal && random.IntN(2) == 0 {
+		r.awaitCompaction(random)
+	}
 
 	effects := []effect{r.inject(random, controller)}
 	promised := effects[0].resumes

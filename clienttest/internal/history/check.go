@@ -31,7 +31,7 @@ type Anomaly struct {
 	Detail string
 }
 
-func (a Anomaly) String() string { return string(a.Kind) + ": " + a.Detail }
+func (a Anomaly) Error() string { return string(a.Kind) + ": " + a.Detail }
 
 // Check returns the anomalies of a history. Consumers must have used read_committed if
 // it has transactions.
@@ -48,6 +48,8 @@ func (h History) Check() []Anomaly {
 	c.checkPositions()
 	c.checkSends()
 	c.checkReads()
+	c.checkContents()
+	c.checkLookups()
 	c.checkProducerOrder()
 	c.checkConsumerOrder()
 	c.checkAtomicity()

@@ -42,6 +42,9 @@ func correct() History {
 		Commits:      []Commit{commit(1, 3, 4, true), commit(3, 7, 8, true)},
 		OffsetReads:  []OffsetRead{read(-1, 1, 2), read(1, 5, 6), read(3, 9, 10)},
 		Log:          log,
+		Sent:         []Content{{Value{0, 0}, "a", 20}, {Value{0, 1}, "b", 10}, {Value{0, 2}, "c", 30}},
+		Read:         []Content{{Value{0, 0}, "a", 20}, {Value{0, 1}, "b", 10}, {Value{0, 2}, "c", 30}},
+		Lookups:      []Lookup{{10, Position{0, 0}, 20}, {30, Position{0, 2}, 30}, {40, Position{0, 6}, 40}},
 		Copies:       []Copy{{"copiers", []Record{at(0, 0, 0), at(0, 1, 2)}, map[int32]int64{0: 2}}},
 		Updates: []Update{
 			{"a", "1", Committed}, {"b", "2", Committed}, {"a", "3", Committed}, {"b", "", Committed}, {"a", "5", Aborted}, {"a", "6", Undecided},
@@ -77,6 +80,12 @@ func TestCheck(t *testing.T) {
 		{"half of an undecided transaction is stored", func(h *History) {
 			h.Runs, h.Log, h.Transactions[0].Outcome = nil, slices.Delete(h.Log, 3, 4), Undecided
 		}, []Kind{PartialTransaction}},
+		{"a header changes", func(h *History) { h.Read[1].Fields = "x" }, []Kind{Altered}},
+		{"a timestamp changes", func(h *History) { h.Read[1].Timestamp++ }, []Kind{Altered}},
+		{"a lookup passes over a record", func(h *History) { h.Lookups[0] = Lookup{10, Position{0, 1}, 10} }, []Kind{WrongLookup}},
+		{"a lookup stops early", func(h *History) { h.Lookups[1] = Lookup{30, Position{0, 0}, 20} }, []Kind{WrongLookup}},
+		{"a lookup finds nothing", func(h *History) { h.Lookups[1] = Lookup{30, Position{0, -1}, -1} }, []Kind{WrongLookup}},
+		{"a lookup returns another time", func(h *History) { h.Lookups[0].Timestamp = 10 }, []Kind{WrongLookup}},
 		{"an earlier commit returns", func(h *History) { h.OffsetReads[2].Offset = 1 }, []Kind{CommitWentBack}},
 		{"all commits are gone", func(h *History) { h.OffsetReads[2].Offset = -1 }, []Kind{CommitWentBack}},
 		{"an unacknowledged commit is read and then gone", func(h *History) {

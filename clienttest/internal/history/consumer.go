@@ -50,7 +50,7 @@ func (c *consumer) run(ctx context.Context, newClient func(...kgo.Opt) *kgo.Clie
 		fetches.EachError(c.checkError)
 		next := map[int32]kgo.EpochOffset{}
 		fetches.EachRecord(func(r *kgo.Record) {
-			c.runs[r.Partition] = append(c.runs[r.Partition], decode(r))
+			c.runs[r.Partition] = append(c.runs[r.Partition], c.recorder.addRead(r))
 			next[r.Partition] = kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset + 1}
 		})
 		if len(next) > 0 {

@@ -4,7 +4,8 @@
 // A Workload runs producers and group consumers against one topic, and records every
 // request and its result in a History. Every record has a unique value, so Check can
 // compare all observations with each other and with a final read of the topic. Further
-// clients copy that topic exactly once, and keep a table in a compacted topic.
+// clients copy that topic exactly once, and keep a table in a compacted topic. Optional
+// clients, which the Start methods add, check each response at once: see Action.
 //
 // The check is strict about errors too: see Failure. Unless Config names another runtime, the
 // workload uses no process or file, and connects only with the dialer of Config.Options.
@@ -119,6 +120,9 @@ type History struct {
 	OffsetReads []OffsetRead
 	// Log is the whole topic after the last fault, with each partition in offset order.
 	Log []Record
+	// Sent holds the records of franz-go's producers, and Read each different record that was read.
+	Sent, Read []Content
+	Lookups    []Lookup
 
 	Copies   []Copy
 	Updates  []Update

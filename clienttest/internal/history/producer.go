@@ -37,16 +37,22 @@ type producer struct {
 	topic     string
 	recorder  *recorder
 	newClient func(...kgo.Opt) *kgo.Client
+	varied    bool
 	sequence  int
 }
 
 // send produces the next record, and calls done with the result after recording it.
 func (p *producer) send(client *kgo.Client, done func(error)) Value {
 	value, partition, start := Value{p.id, p.sequence}, int32(p.sequence%partitions), p.recorder.now()
-	record := &kgo.Record{Partition: partition, Key: key(partition, value), Value: []byte(value.String())}
+	record := &kgo.Record{Partition: partition, Key: key(partition, value), Value: []byte(value.String()), Timestamp: time.Now()}
+	if p.varied {
+		vary(record, value)
+	}
+	content := contentOf(value, record)
 	p.sequence++
 	client.Produce(context.Background(), record, func(r *kgo.Record, err error) {
 		p.recorder.addSend(Send{Record{value, Position{r.Partition, r.Offset}}, err == nil})
+		p.recorder.addSent(content, partition, err == nil)
 		if err == nil {
 			p.recorder.addStored(partition, start)
 		}

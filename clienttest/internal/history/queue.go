@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,7 +16,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const deliveryLimit = 3
+const (
+	deliveryLimit = 3
+	lockDuration  = 5 * time.Second
+)
 
 // Queue is a share group that consumes a workload's topic. Its members release some records once,
 // and some always. They send raw requests, because a client that prefetches hides when a delivery began.
@@ -37,7 +41,7 @@ func (w *Workload) StartQueue(t testing.TB) *Queue {
 	q.letters = w.createTopic(t, "dlq."+q.group, partitions, map[string]*string{"errors.deadletterqueue.group.enable": new("true")})
 	q.configure(t, map[string]string{
 		"share.auto.offset.reset": "earliest", "share.isolation.level": "read_committed",
-		"share.record.lock.duration.ms": "5000", "share.delivery.count.limit": strconv.Itoa(deliveryLimit),
+		"share.record.lock.duration.ms": strconv.FormatInt(lockDuration.Milliseconds(), 10), "share.delivery.count.limit": strconv.Itoa(deliveryLimit),
 		"errors.deadletterqueue.topic.name": q.letters.name, "errors.deadletterqueue.copy.record.enable": "true",
 	})
 	ctx, stop := context.WithCancel(context.Background())
@@ -49,6 +53,7 @@ func (w *Workload) StartQueue(t testing.TB) *Queue {
 	for i := range consumers {
 		m := &queueMember{queue: q, id: fmt.Sprint("member-", i), client: w.newClient(), sessions: map[int32]*queueSession{}}
 		q.members.Go(func() { m.run(ctx) })
+		w.Repeat(q.group+" "+m.id, m.heartbeat)
 	}
 	w.AwaitProgress(t)
 	return q
@@ -131,6 +136,28 @@ type queueMember struct {
 	id       string
 	client   *kgo.Client
 	sessions map[int32]*queueSession // by node ID
+	epoch    int32                   // belongs to heartbeat
+}
+
+// heartbeat keeps the member in the group, and counts as progress if it has an assignment. The
+// member fetches all partitions nevertheless, so that it competes for records.
+func (m *queueMember) heartbeat(ctx context.Context, client *kgo.Client) error {
+	request := kmsg.ShareGroupHeartbeatRequest{
+		GroupID: m.queue.group, MemberID: m.id, MemberEpoch: m.epoch, SubscribedTopicNames: []string{m.queue.workload.input.name},
+	}
+	response, err := request.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	switch err = kerr.ErrorForCode(response.ErrorCode); err {
+	case nil:
+		if m.epoch = response.MemberEpoch; response.Assignment == nil || len(response.Assignment.TopicPartitions) == 0 {
+			return errors.New("the member has no partitions")
+		}
+	case kerr.UnknownMemberID, kerr.FencedMemberEpoch, kerr.GroupIDNotFound:
+		m.epoch = 0
+	}
+	return err
 }
 
 // run visits the leaders in turn.
@@ -145,7 +172,7 @@ func (m *queueMember) run(ctx context.Context) {
 		}
 		for leader, partitions := range led {
 			if m.sessions[leader] == nil {
-				m.sessions[leader] = &queueSession{queue: m.queue, member: m.id, broker: m.client.Broker(int(leader))}
+				m.sessions[leader] = &queueSession{queue: m.queue, member: m.id, node: leader, broker: m.client.Broker(int(leader))}
 			}
 			m.sessions[leader].consume(ctx, partitions)
 		}
@@ -156,14 +183,19 @@ func (m *queueMember) run(ctx context.Context) {
 type queueSession struct {
 	queue  *Queue
 	member string
+	node   int32
 	broker *kgo.Broker
 	epoch  int32
 }
 
 func (s *queueSession) consume(ctx context.Context, partitions []int32) {
+	expiry := time.Now().Add(lockDuration)
 	deliveries, err := s.fetch(ctx, partitions)
 	if err == nil && len(deliveries) > 0 {
-		err = s.acknowledge(ctx, deliveries)
+		if deliveries[0].Offset%3 == 0 { // Let the other member fetch meanwhile.
+			time.Sleep(longPause + s.queue.workload.config.Pause)
+		}
+		err = s.acknowledge(ctx, deliveries, expiry)
 	}
 	if err != nil {
 		s.epoch = 0
@@ -184,6 +216,7 @@ func (s *queueSession) fetch(ctx context.Context, partitions []int32) (deliverie
 	if s.epoch++; err != nil {
 		return nil, err
 	}
+	interval := Interval{start, w.recorder.now()}
 	for _, t := range response.Topics {
 		for _, p := range t.Partitions {
 			options := kgo.ProcessFetchPartitionOpts{Topic: w.input.name, Partition: p.Partition}
@@ -191,7 +224,7 @@ func (s *queueSession) fetch(ctx context.Context, partitions []int32) (deliverie
 			for _, r := range fetched.Records {
 				for _, a := range p.AcquiredRecords {
 					if a.FirstOffset <= r.Offset && r.Offset <= a.LastOffset {
-						deliveries = append(deliveries, Delivery{decode(r), a.DeliveryCount, start})
+						deliveries = append(deliveries, Delivery{w.recorder.addRead(r), a.DeliveryCount, interval, s.node})
 					}
 				}
 			}
@@ -203,7 +236,7 @@ func (s *queueSession) fetch(ctx context.Context, partitions []int32) (deliverie
 
 func accepts(d Delivery) bool { return d.Sequence%50 != 7 && (d.Sequence%10 != 3 || d.Count > 1) }
 
-func (s *queueSession) acknowledge(ctx context.Context, deliveries []Delivery) error {
+func (s *queueSession) acknowledge(ctx context.Context, deliveries []Delivery, expiry time.Time) error {
 	const accept, release = 1, 2
 	w := s.queue.workload
 	acks := make([]kmsg.ShareAcknowledgeRequestTopicPartition, partitions)
@@ -223,6 +256,7 @@ func (s *queueSession) acknowledge(ctx context.Context, deliveries []Delivery) e
 		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: w.input.id, Partitions: acks}},
 	}
 	start := w.recorder.now()
+	locked := time.Now().Before(expiry)
 	response, err := request.RequestWith(ctx, s.broker)
 	s.epoch++
 	end, confirmed := w.recorder.now(), map[int32]bool{}
@@ -236,6 +270,9 @@ func (s *queueSession) acknowledge(ctx context.Context, deliveries []Delivery) e
 	}
 	s.queue.record(func(h *QueueHistory) {
 		for _, d := range deliveries {
+			if locked && err == nil {
+				h.Locks = append(h.Locks, Lock{d, start, confirmed[d.Partition]})
+			}
 			if accepts(d) {
 				h.Acceptances = append(h.Acceptances, Acceptance{d.Position, confirmed[d.Partition], end})
 			}

@@ -20,17 +20,41 @@ func TestQueueSurvivesCutConnections(t *testing.T) {
 
 func TestQueueAnomalies(t *testing.T) {
 	at := func(n int) Record { return Record{Value{0, n}, Position{0, int64(n)}} }
+	deliver := func(n int, count int16, start int64) Delivery {
+		return Delivery{at(n), count, Interval{start, start}, 1}
+	}
 	h := QueueHistory{
 		Limit: 2, Log: []Record{at(0), at(1), at(2)}, DeadLetters: []Record{at(2)},
-		Deliveries:  []Delivery{{at(0), 1, 1}, {at(1), 1, 1}, {at(1), 2, 3}},
+		Deliveries:  []Delivery{deliver(0, 1, 1), deliver(1, 1, 1), deliver(1, 2, 3)},
 		Acceptances: []Acceptance{{at(0).Position, true, 2}, {at(1).Position, false, 2}},
 	}
 	require.Empty(t, h.Check())
 	h.Log = append(h.Log, at(3))
-	h.Deliveries = append(h.Deliveries, Delivery{at(0), 2, 3}, Delivery{at(2), 3, 3}, Delivery{at(9), 1, 3})
+	h.Deliveries = append(h.Deliveries, deliver(0, 2, 3), deliver(2, 3, 3), deliver(9, 1, 3))
 	var kinds []Kind
 	for _, a := range h.Check() {
 		kinds = append(kinds, a.Kind)
 	}
 	require.Equal(t, []Kind{Unprocessed, Redelivered, Redelivered, Misdelivered}, kinds)
+}
+
+func TestLockExcludesOtherDeliveries(t *testing.T) {
+	held := Delivery{Count: 1, Interval: Interval{1, 2}, Broker: 1}
+	for _, tc := range []struct {
+		name                string
+		other               Delivery
+		confirmed, excluded bool
+	}{
+		{"taken from its member", Delivery{Count: 2, Interval: Interval{3, 4}, Broker: 1}, false, true},
+		{"acquired twice", Delivery{Count: 1, Interval: Interval{3, 4}, Broker: 2}, true, true},
+		{"perhaps after the release", Delivery{Count: 2, Interval: Interval{3, 6}, Broker: 1}, true, false},
+		{"after a move", Delivery{Count: 2, Interval: Interval{3, 4}, Broker: 2}, false, false},
+		{"after a move and back", Delivery{Count: 1, Interval: Interval{3, 4}, Broker: 1}, false, false},
+	} {
+		h := QueueHistory{
+			Limit: 2, Log: []Record{{}}, Acceptances: []Acceptance{{}},
+			Deliveries: []Delivery{held, tc.other}, Locks: []Lock{{held, 5, tc.confirmed}},
+		}
+		require.Equal(t, tc.excluded, len(h.Check()) > 0, tc.name)
+	}
 }

@@ -1,6 +1,9 @@
 package history
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // The anomalies of a queue.
 const (
@@ -12,11 +15,26 @@ const (
 	Misdelivered Kind = "misdelivered"
 )
 
-// Delivery is a record that a member acquired, by a request that began at Start.
+// Delivery is a record that a member acquired from a broker, by a request in an interval.
 type Delivery struct {
 	Record
 	Count int16
-	Start int64
+	Interval
+	Broker int32
+}
+
+// Lock is a delivery that its member acknowledged before the lock expired, in the same share session.
+type Lock struct {
+	Delivery
+	// Until is when the member began to acknowledge it.
+	Until     int64
+	Confirmed bool
+}
+
+// excludes reports whether another delivery of the same record violates the lock. A partition
+// that moves loses its locks, but then their deliveries do not count and cannot be acknowledged.
+func (l Lock) excludes(d Delivery) bool {
+	return l.End < d.Start && d.End < l.Until && (l.Confirmed || d.Broker == l.Broker && d.Count > l.Count)
 }
 
 // Acceptance is an attempt to accept a record, by a request that ended at End.
@@ -30,6 +48,7 @@ type Acceptance struct {
 type QueueHistory struct {
 	Limit       int16
 	Deliveries  []Delivery
+	Locks       []Lock
 	Acceptances []Acceptance
 	// DeadLetters prove that records reached the limit, even if a fault hid their last delivery.
 	DeadLetters []Record
@@ -57,7 +76,14 @@ func (h QueueHistory) Check() (anomalies []Anomaly) {
 			report(Unprocessed, "%v was not accepted and has no dead letter", r)
 		}
 	}
+	locks := map[Position][]Lock{}
+	for _, l := range h.Locks {
+		locks[l.Position] = append(locks[l.Position], l)
+	}
 	for _, d := range h.Deliveries {
+		if slices.ContainsFunc(locks[d.Position], func(l Lock) bool { return l.excludes(d) }) {
+			report(TwoOwners, "%v was delivered while another member held it", d.Record)
+		}
 		switch end, ok := confirmed[d.Position]; {
 		case ok && d.Start > end:
 			report(Redelivered, "%v came back after its acceptance was confirmed", d.Record)

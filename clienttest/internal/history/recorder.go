@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // forever is the progress of a client that has finished.
@@ -29,12 +31,18 @@ type recorder struct {
 	// stored holds, by partition, when the latest acknowledged send began.
 	stored [partitions]int64
 	errs   []error
+	// read is history.Read as a set.
+	read map[Content]bool
+	// dated has the partition and the timestamp of each acknowledged record in history.Sent.
+	dated []Lookup
+	// obstacles holds, by client, why its last Action made no progress.
+	obstacles map[string]error
 
 	produceStall, commitStall stallTimer
 }
 
 func newRecorder(pause time.Duration) *recorder {
-	return &recorder{pause: pause, progress: map[string]int64{}}
+	return &recorder{pause: pause, progress: map[string]int64{}, read: map[Content]bool{}, obstacles: map[string]error{}}
 }
 
 // now returns a time that is later than all that it returned before.
@@ -44,6 +52,44 @@ func (r *recorder) addSend(send Send) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.history.Sends = append(r.history.Sends, send)
+}
+
+func (r *recorder) addSent(content Content, partition int32, acknowledged bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.history.Sent = append(r.history.Sent, content)
+	if acknowledged {
+		r.dated = append(r.dated, Lookup{Time: content.Timestamp, Position: Position{Partition: partition}})
+	}
+}
+
+// addRead notes the content of a record of the workload's topic, and decodes it.
+func (r *recorder) addRead(record *kgo.Record) Record {
+	decoded := decode(record)
+	content := contentOf(decoded.Value, record)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.read[content] {
+		r.read[content], r.history.Read = true, append(r.history.Read, content)
+	}
+	return decoded
+}
+
+// nextLookup returns a lookup without its result. Every other one is for a recent record.
+func (r *recorder) nextLookup(n int) Lookup {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	among := len(r.dated)
+	if n%2 == 0 {
+		among = min(among, 20)
+	}
+	return r.dated[len(r.dated)-1-n*7919%among]
+}
+
+func (r *recorder) addLookup(lookup Lookup) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.history.Lookups = append(r.history.Lookups, lookup)
 }
 
 func (r *recorder) addTransaction(transaction Transaction) {
@@ -101,6 +147,15 @@ func (r *recorder) addProgress(client string, start int64) {
 	r.progress[client] = max(r.progress[client], start)
 }
 
+// addResult notes the result of an Action that began at start.
+func (r *recorder) addResult(client string, start int64, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.obstacles[client] = err; err == nil {
+		r.progress[client] = start
+	}
+}
+
 // addStored notes that a partition has acknowledged a send that began at start.
 func (r *recorder) addStored(partition int32, start int64) {
 	r.mu.Lock()
@@ -141,6 +196,9 @@ func (r *recorder) stalled(since int64) (clients []string) {
 	defer r.mu.Unlock()
 	for client, start := range r.progress {
 		if start <= since {
+			if err := r.obstacles[client]; err != nil {
+				client = fmt.Sprintf("%s (%v)", client, err)
+			}
 			clients = append(clients, client)
 		}
 	}

@@ -90,7 +90,7 @@ func (w *Workload) StartReader(partition int32) {
 		for w.ctx.Err() == nil && (len(run) == 0 || run[len(run)-1].Offset <= start) {
 			fetches := client.PollFetches(w.ctx)
 			fetches.EachError(c.checkError)
-			fetches.EachRecord(func(r *kgo.Record) { run = append(run, decode(r)) })
+			fetches.EachRecord(func(r *kgo.Record) { run = append(run, w.recorder.addRead(r)) })
 		}
 		w.recorder.addRun(run)
 		w.recorder.addProgress(name, forever)
@@ -119,9 +119,12 @@ func (w *Workload) readLog(t testing.TB, tp topic) []Record {
 		fetches := client.PollFetches(ctx)
 		require.NoError(t, fetches.Err(), "final read of %s", tp.name)
 		for _, r := range fetches.Records() {
-			if r.Value == nil {
+			switch {
+			case r.Value == nil:
 				unfinished--
-			} else {
+			case tp == w.input:
+				log = append(log, w.recorder.addRead(r))
+			default:
 				log = append(log, decode(r))
 			}
 		}

@@ -41,6 +41,8 @@ type Config struct {
 	Copiers bool
 	// Compaction adds a writer and reader of a compacted topic. The broker must compact often.
 	Compaction bool
+	// Varied gives records headers, and timestamps that are out of order.
+	Varied bool
 	// Python is an interpreter that has confluent-kafka. It adds librdkafka's producers and copiers.
 	Python string
 	// Java is a command that takes a source file, with the libraries of Kafka's tools on its class path.
@@ -182,8 +184,9 @@ func (w *Workload) Stop(t testing.TB) History {
 			w.restoreWithLibrdkafka(t)
 		}
 	}
+	log := w.readLog(t, w.input)
 	h := w.History()
-	h.Log = w.readLog(t, w.input)
+	h.Log = log
 	for _, job := range w.copies {
 		h.Copies = append(h.Copies, w.readCopy(t, job))
 	}
@@ -224,7 +227,7 @@ func (w *Workload) shutDown() {
 func (w *Workload) newProducer(kind string) *producer {
 	id := w.producers
 	w.producers++
-	return &producer{id: id, name: fmt.Sprint(kind, " producer ", id), topic: w.config.Topic, recorder: w.recorder, newClient: w.newClient}
+	return &producer{id: id, name: fmt.Sprint(kind, " producer ", id), topic: w.config.Topic, recorder: w.recorder, newClient: w.newClient, varied: w.config.Varied}
 }
 
 // clientOptions make a client notice a fault soon and retry often.

@@ -93,7 +93,7 @@ func (e *environment) journalOptions() journal.Options {
 	sends, _ := e.server.Capabilities().Peers.(driver.SendGate)
 	return journal.Options{
 		Stream: e.cfg.InternalStream, Log: e.log, AcceptLoss: e.cfg.AcceptTruncation, Patience: e.opts.journalPatience,
-		Unsaved: &e.guard.JournalUnsaved, Fsync: e.cfg.Durability == durabilityFsync,
+		Unsaved: &e.guard.JournalUnsaved, Fsync: e.cfg.Durability == durabilityFsync, FloorRecords: e.opts.JournalFloorRecords,
 		LeaseTime: e.timedLease(), Standby: e.cfg.Standby, Follower: &e.follower, Sends: sends, Gate: e.gate,
 		Grace: lease.Grace(e.cfg.leaseTime()), ID: e.id, Predecessors: e.former,
 	}

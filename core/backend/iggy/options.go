@@ -43,6 +43,8 @@ type Options struct {
 	// ScaleOut makes the store one of several active gateways, and implies Config.Standby.
 	// Nil means that it is the only active one.
 	ScaleOut *ScaleOutOptions
+	// JournalFloorRecords is journal.Options.FloorRecords. A low value makes a test compact the journal.
+	JournalFloorRecords int64
 
 	// The rest is for tests.
 

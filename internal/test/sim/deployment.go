@@ -52,6 +52,8 @@ type Spec struct {
 	Iggy     iggytest.Version
 	// Cluster gives Iggy three nodes.
 	Cluster bool
+	// Embedded replaces Iggy with the embedded store, on a disk in memory. It needs the mode Single.
+	Embedded bool
 	// Server replaces the fake with a real server or cluster. Such a deployment runs outside Run,
 	// in real time, and the Network has no link to Iggy.
 	Server iggytest.Addressed
@@ -73,7 +75,7 @@ type Spec struct {
 // may add gateways.
 type Deployment struct {
 	Network *simnet.Network
-	// Iggy has the data. With Spec.Cluster, gateways reach it only through Cluster.
+	// Iggy has the data. With Spec.Cluster, gateways reach it only through Cluster. It is nil with Spec.Embedded.
 	Iggy     *iggytest.Standin
 	Cluster  *iggytest.FakeNodes
 	Gateways []*Gateway
@@ -111,7 +113,10 @@ func New(t testing.TB, spec Spec) *Deployment {
 	d.Clients = d.Network.Process(ClientIP)
 	c := &d.config
 	options := []iggytest.Option{iggytest.At(cmp.Or(spec.Iggy, iggytest.DefaultVersion())), iggytest.On(d.Network.Process(IggyIP))}
+	c.Storage.Backend, c.Iggy.Username, c.Iggy.Password = string(chosen.Iggy), iggytest.Username, iggytest.Password
 	switch {
+	case spec.Embedded:
+		c.Storage.Backend, c.Storage.Dir = string(chosen.Embedded), "/data"
 	case spec.Server != nil:
 		c.Iggy.Address, c.Iggy.Token = spec.Server.Address(), iggytest.Token(t, spec.Server)
 	case spec.Cluster:
@@ -121,7 +126,6 @@ func New(t testing.TB, spec Spec) *Deployment {
 		d.Iggy = iggytest.StandIn(t, options...)
 		c.Iggy.Address = d.Iggy.Address()
 	}
-	c.Storage.Backend, c.Iggy.Username, c.Iggy.Password = string(chosen.Iggy), iggytest.Username, iggytest.Password
 	c.Admin.Listen, c.Groups.InitialRebalanceDelay, c.Iggy.Standby = "", 0, spec.Mode == Standby
 	if spec.Mode == Active {
 		c.ScaleOut.Enabled, c.ScaleOut.SecretFile = true, filepath.Join(t.TempDir(), "secret")

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
@@ -29,6 +30,7 @@ type Gateway struct {
 	deployment *Deployment
 	log        *zap.Logger
 	warnings   logLines
+	disk       *disk
 	current    atomic.Pointer[process]
 	// processes includes killed ones, whose goroutines have to end too.
 	processes sync.WaitGroup
@@ -56,6 +58,7 @@ func newProcess(g *Gateway, terminate context.CancelFunc) *process {
 
 func newGateway(d *Deployment, id byte) *Gateway {
 	g := &Gateway{ID: int32(id), IP: netip.AddrFrom4([4]byte{10, 0, 1, id}), Config: d.config, Modules: slices.Clone(d.spec.Modules), deployment: d}
+	g.disk = &disk{files: vfs.NewCrashableMem()}
 	g.log = d.Log.Named(g.String()).WithOptions(zap.WrapCore(func(c zapcore.Core) zapcore.Core { return zapcore.NewTee(c, g.warnings.core()) }))
 	g.Config.NodeID, g.Config.Server.Listen = g.ID, g.Address()
 	if d.spec.Configure != nil {
@@ -104,7 +107,7 @@ func (g *Gateway) Stop() {
 	<-g.current.Load().exited
 }
 
-// Kill is kill -9. The goroutines of the process shut down unheard, without a network.
+// Kill is kill -9. The goroutines of the process shut down unheard, without a network or a disk.
 func (g *Gateway) Kill() {
 	p := g.current.Load()
 	p.killed.Store(true)
