@@ -72,14 +72,11 @@ func runChild(t *testing.T, seed uint64) error {
 	if err != nil {
 		return err
 	}
-	command := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestSeeds$", "-test.timeout=15m", "-child",
-		fmt.Sprint("-first=", seed), fmt.Sprint("-debug=", *debug), "-save="+dir)
-	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=all")
-	log, err := command.CombinedOutput()
-	if command.ProcessState == nil {
+	log, state, err := runProcess(t, os.Args[0], seed, dir)
+	if state == nil {
 		return err
 	}
-	faults, cpu := bytes.Count(log, []byte(struck)), command.ProcessState.UserTime()+command.ProcessState.SystemTime()
+	faults, cpu := bytes.Count(log, []byte(struck)), state.UserTime()+state.SystemTime()
 	totals.seeds.Add(1)
 	totals.faults.Add(int64(faults))
 	totals.cpu.Add(int64(cpu))
@@ -98,13 +95,27 @@ func runChild(t *testing.T, seed uint64) error {
 	return os.WriteFile(filepath.Join(dir, logFile), log, 0o600)
 }
 
-// verdict returns the beginning of the failure that ends a log.
-func verdict(log []byte) []byte {
+// runProcess runs one seed with a binary of this package. The state is nil if it could not start.
+func runProcess(t *testing.T, binary string, seed uint64, dir string) (log []byte, _ *os.ProcessState, _ error) {
+	command := exec.CommandContext(t.Context(), binary, "-test.run=^TestSeeds$", "-test.timeout=15m", "-child",
+		fmt.Sprint("-first=", seed), fmt.Sprint("-debug=", *debug), "-save="+dir)
+	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=all")
+	log, err := command.CombinedOutput()
+	return log, command.ProcessState, err
+}
+
+// failure returns the failure that ends a log.
+func failure(log []byte) []byte {
 	for _, start := range []string{"--- FAIL", "panic: ", "fatal error: ", "goleak: "} {
 		if i := bytes.Index(log, []byte(start)); i >= 0 {
-			log = log[i:]
-			break
+			return log[i:]
 		}
 	}
+	return log
+}
+
+// verdict returns the beginning of the failure.
+func verdict(log []byte) []byte {
+	log = failure(log)
 	return log[:min(len(log), 1000)]
 }

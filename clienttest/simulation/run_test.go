@@ -82,10 +82,11 @@ func simulate(t *testing.T, seed uint64, dir string) {
 	if p.IdleProducer {
 		r.idle = startIdleProducer(t, r.Deployment)
 	}
-	r.workload = history.Start(t, history.Config{
+	config := history.Config{
 		Brokers: r.Brokers(), Topic: topic, Transactions: true, Copiers: p.Copiers, Compaction: p.Compaction,
 		Varied: true, Pause: clientPause, Options: options,
-	})
+	}
+	r.workload = history.Start(t, config)
 	defer r.saveHistory(dir)
 	for _, e := range extras {
 		if p.has(e.name) {
@@ -103,6 +104,9 @@ func simulate(t *testing.T, seed uint64, dir string) {
 		r.idle.finish(t)
 	}
 	verify(t)
+	if p.Embedded && !p.Sync {
+		r.loseUnsyncedWrites(config)
+	}
 	r.checkErrors()
 }
 

@@ -100,7 +100,7 @@ func (q *Queue) Stop(t testing.TB) (History, QueueHistory) {
 func (q *Queue) Verify(t testing.TB) {
 	t.Helper()
 	h, queue := q.Stop(t)
-	require.Empty(t, slices.Concat(h.Check(), queue.Check()))
+	fail(t, slices.Concat(h.Check(), queue.Check()))
 }
 
 func (q *Queue) finished(ctx context.Context, client *kgo.Client) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime/pprof"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -211,6 +212,25 @@ func (w *Workload) Verify(t testing.TB) {
 	}
 	t.Logf("%d sends, %d transactions, %d commits, %d records in the log, %d copied, %d restores, %d anomalies, failures by reason: %v",
 		len(h.Sends), len(h.Transactions), len(h.Commits), len(h.Log), copied, len(h.Restores), len(anomalies), h.countReasons())
+	fail(t, anomalies)
+}
+
+// VerifyAfterLoss is Verify for a broker that is down, and may have lost its latest writes. It
+// stops the clients before it calls restart. What is left of the topic must be as it was acknowledged.
+func (w *Workload) VerifyAfterLoss(t testing.TB, restart func()) {
+	t.Helper()
+	w.shutDown()
+	restart()
+	log := w.readLog(t, w.input)
+	h := w.History()
+	h.Log = log
+	t.Logf("%d records are left of %d sends", len(log), len(h.Sends))
+	fail(t, slices.DeleteFunc(h.Check(), func(a Anomaly) bool { return a.Kind == Lost || a.Kind == PartialTransaction || a.Kind == ClientFailed }))
+}
+
+// fail fails the test if there are anomalies, and shows the first ones of each kind.
+func fail(t testing.TB, anomalies []Anomaly) {
+	t.Helper()
 	shown := map[Kind]int{}
 	for _, anomaly := range anomalies {
 		if shown[anomaly.Kind]++; shown[anomaly.Kind] <= 10 {

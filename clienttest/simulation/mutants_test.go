@@ -1,0 +1,105 @@
+//go:build synctests
+
+package simulation
+
+// mutant is a planted bug that the simulator must find.
+type mutant struct {
+	name string
+	// file is relative to the repository. It must contain old exactly once. A replacement
+	// with the same number of lines spares compiling most of the gateway again.
+	file, old, new string
+	// needs selects the seeds that can find the bug.
+	needs func(plan) bool
+	// finding matches the failure, so that a seed that fails for another reason does not count.
+	finding string
+}
+
+func with(extra string) func(plan) bool { return func(p plan) bool { return p.has(extra) } }
+
+func both(a, b func(plan) bool) func(plan) bool { return func(p plan) bool { return a(p) && b(p) } }
+
+func uncached(p plan) bool { return onIggy(p) && p.CacheBytes == 0 }
+
+var mutants = []mutant{
+	{
+		"partition handed over before its revocation", "coordinator/consumer/reconcile.go",
+		"if h.owned.mayInclude(h.m, isRevoking) {", "if h.owned == nil {",
+		with("owners"), "two owners: partition",
+	},
+	{
+		"share lock ignored", "internal/feature/share/window/acquire.go",
+		"return s.state == available && ", "return (s.state == available || s.state == acquired && s.member != c.Member) && ",
+		func(p plan) bool { return p.Queue }, "delivered while another member held it",
+	},
+	{
+		"InitProducerId keeps the epoch", "coordinator/transaction/internal/state/init.go",
+		"Epoch: s.Producer.Epoch + 1}", "Epoch: s.Producer.Epoch}",
+		with("zombies"), "unfenced: ",
+	},
+	{
+		"transactions never time out", "coordinator/transaction/internal/state/state.go",
+		"return s.prepare(env, transaction.PrepareAbort, true)", "next := *s; next.Started = env.Now; return &next",
+		with("abandoner"), "an abandoned transaction is open",
+	},
+	{
+		"timestamps from Iggy are the append time", "core/backend/iggy/message/decode.go",
+		"if m.Header.OriginTimestamp == 0 {", "if m.Header.Timestamp != 0 {",
+		uncached, "altered: ",
+	},
+	{
+		"DeleteRecords not stored in Iggy", "core/backend/iggy/internal/partition/trim.go",
+		"metastore.SetNumber(key, before)", "metastore.SetNumber(key, 1)",
+		both(onIggy, with("deleter")), "undeleted: ",
+	},
+	{
+		"DeleteRecords not stored on disk", "core/backend/embedded/logstart.go",
+		"encodeStart(before), acknowledged)", "encodeStart(0), acknowledged)",
+		both(onDisk, with("deleter")), "undeleted: ",
+	},
+	{
+		"segments not synced", "core/backend/embedded/files.go",
+		"return fsyncError(h.SyncData())", "return nil",
+		onSyncedDisk, "lost: |conflict: |consumer of partition .*(lost records|OFFSET_OUT_OF_RANGE)",
+	},
+	{
+		"retention by size keeps one segment", "core/backend/embedded/retention.go",
+		"total-g.size >= cfg.RetentionBytes", "total > g.size",
+		both(onDisk, with("retention")), "must be kept",
+	},
+	{
+		"journal compaction drops aborted transactions", "core/backend/iggy/journal/generation.go",
+		"j.copy(ctx, next, j.content.snapshot())",
+		`j.copy(ctx, next, func(m *pairs.Map) *pairs.Map { for key := range m.Clone().Scan("a/") { m.Set(key, nil) }; return m }(j.content.snapshot()))`,
+		func(p plan) bool { return p.CompactJournal }, "aborted read: ",
+	},
+	{
+		"lookup by time ignores early timestamps", "core/backend/iggy/internal/partition/reader/times.go",
+		"max(ms, l.skew)-l.skew", "ms",
+		both(onIggy, with("lookups")), "wrong lookup: ",
+	},
+	{
+		"deletion of an ACL not stored", "security/acls/list.go",
+		"value = nil", "_ = value",
+		with("ACLs"), "wrong access: ",
+	},
+	{
+		"late writes visible", "core/backend/iggy/internal/fence/fence.go",
+		"return n > 0 && message.WrittenBefore(", "return n < 0 && message.WrittenBefore(",
+		func(p plan) bool { return p.Gateways > 1 }, "duplicated: |reordered: |skipped: |aborted read: ",
+	},
+	{
+		"retried batch stored again", "core/backend/producerstate/producerstate.go",
+		"return s.Offset, true, nil", "return 0, false, nil",
+		always, "duplicated: ",
+	},
+	{
+		"aborted transactions not indexed", "core/backend/internal/txnindex/index.go",
+		"if !commit {", "if !commit && marker < 0 {",
+		always, "aborted read: ",
+	},
+	{
+		"offsets of a transaction not committed", "coordinator/transaction/host/advance.go",
+		"!found || !o.SupersededBy(current)", "!found || o.SupersededBy(current)",
+		func(p plan) bool { return p.Copiers }, "duplicated: |partial transaction: ",
+	},
+}
