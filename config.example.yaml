@@ -863,3 +863,9 @@ audit:
   # 120; 0: unlimited). The next line that is logged reports how many were
   # suppressed.
   rate: 120
+
+mirror:
+  # Lists the plugins that "migrate --offsets same" may bypass (default none).
+  # Its records pass no Produce filter or middleware, so they are refused for
+  # the topics that any other such plugin covers.
+  exempt_plugins: []

@@ -74,6 +74,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/findcoordinator"
 	"github.com/iggykafka/gateway/handlers/gettelemetrysubscriptions"
 	"github.com/iggykafka/gateway/handlers/heartbeat"
+	"github.com/iggykafka/gateway/handlers/importrecords"
 	"github.com/iggykafka/gateway/handlers/incrementalalterconfigs"
 	"github.com/iggykafka/gateway/handlers/initproducerid"
 	"github.com/iggykafka/gateway/handlers/joingroup"
@@ -235,6 +236,7 @@ func Handlers(opts ...Option) fx.Option {
 		api{90, describesharegroupoffsets.Module},
 		api{91, altersharegroupoffsets.Module},
 		api{92, deletesharegroupoffsets.Module},
+		api{20000, importrecords.Module},
 	)
 }
 

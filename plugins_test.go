@@ -25,6 +25,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
+	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -62,7 +63,7 @@ func TestEveryHandlerConforms(t *testing.T) {
 	_, handlers, err := compose(t, gateway.Plugins())
 	require.NoError(t, err)
 	for _, h := range handlers {
-		name := kmsg.NameForKey(h.Spec().Key)
+		name := apikey.Name(h.Spec().Key)
 		t.Run(name, func(t *testing.T) {
 			handlertest.Conform(t, h)
 			handlertest.Readme(t, h, path.Join("handlers", strings.ToLower(name), "README.md"))
@@ -77,7 +78,7 @@ func TestListIsInKeyOrder(t *testing.T) {
 	list := read(t, "plugins.go")
 	last := 0
 	for _, spec := range table.Specs() {
-		line := fmt.Sprintf("api{%d, %s.Module},", spec.Key, strings.ToLower(kmsg.NameForKey(spec.Key)))
+		line := fmt.Sprintf("api{%d, %s.Module},", spec.Key, strings.ToLower(apikey.Name(spec.Key)))
 		at := strings.Index(list, line)
 		require.Greater(t, at, last, "plugins.go: %s", line)
 		last = at
@@ -95,7 +96,7 @@ func TestCompatibilityListsEveryAPI(t *testing.T) {
 		if spec.Min == spec.Max {
 			versions = fmt.Sprint(spec.Min)
 		}
-		name := kmsg.NameForKey(spec.Key)
+		name := apikey.Name(spec.Key)
 		fmt.Fprintf(&want, "| %d | [%s](../handlers/%s) | %s |\n", spec.Key, name, strings.ToLower(name), versions)
 	}
 	rows := regexp.MustCompile(`(?m)^\| \d+ \|.*\n`).FindAllString(section(t, "docs/compatibility.md", "APIs"), -1)

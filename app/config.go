@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/telemetry"
 	"github.com/iggykafka/gateway/core/tracing"
+	"github.com/iggykafka/gateway/internal/feature/importguard"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/security/audit"
 	"github.com/iggykafka/gateway/security/authorizer"
@@ -69,6 +70,8 @@ type Config struct {
 	Quotas quotas.Config `koanf:"quotas"`
 	// Audit configures the audit log.
 	Audit audit.Config `koanf:"audit"`
+	// Mirror configures imports into mirror topics.
+	Mirror importguard.Config `koanf:"mirror"`
 }
 
 // Storage is the section "storage".

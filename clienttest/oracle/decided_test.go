@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
 // decision is what an authorizer has said to a request of a key.
@@ -45,6 +46,8 @@ func (d *decided) reportMissing(t *testing.T) {
 		spec := h.Spec()
 		switch kmsg.Key(spec.Key) {
 		case kmsg.DescribeACLs, kmsg.CreateACLs, kmsg.DeleteACLs: // see TestACLsOfAUserAgainstKafka
+			continue
+		case kmsg.Key(apikey.ImportRecords): // Kafka does not have it
 			continue
 		}
 		for _, c := range spec.Checks {

@@ -19,7 +19,7 @@ var (
 // Mirrors is the optional capability to copy another cluster's logs with their offsets. A mirror
 // is a topic that was created with the config topicconfig.MirrorSource. For such a topic:
 //
-//   - Append, DeleteRecords, GuardAppend and WriteMarkers return ErrMirror.
+//   - Append, DeleteRecords and GuardAppend return ErrMirror. WriteMarkers writes nothing.
 //   - Retention does not apply. Compaction does.
 //   - AlterTopic returns a *ConfigError for a change that topicconfig.CheckMirrorChange refuses.
 //   - Removing the config promotes the topic. When AlterTopic returns, the promotion and the

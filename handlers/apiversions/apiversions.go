@@ -24,6 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 )
 
 const minVersion, maxVersion = 0, 5
@@ -33,6 +34,8 @@ type Params struct {
 	Cluster *cluster.Cluster
 	// Features are the features of the cluster, if it has any.
 	Features []feature.Feature
+
+	imports mirror.Served
 }
 
 // NewHandler returns the handler.
@@ -63,6 +66,9 @@ func (s server) apiVersions(ctx context.Context, call handler.Call, req *kmsg.Ap
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if resp.ErrorCode = s.check(ctx, req); resp.ErrorCode == 0 {
 		resp.ApiKeys = rows(call.APIs)
+		if bool(s.imports) && req.ClientSoftwareName == mirror.Software { // other clients never see the private API
+			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: mirror.ImportKey})
+		}
 		s.addFeatures(resp, req.Version)
 		if call.Peer != nil && len(req.ClientSoftwareName)+len(req.ClientSoftwareVersion) <= maxSoftware {
 			call.Peer.SoftwareName, call.Peer.SoftwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion

@@ -8,10 +8,14 @@ import (
 	"github.com/iggykafka/gateway/core/feature"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
 // Module serves ApiVersions.
-var Module = fx.Module("apiversions", fx.Provide(func(b backend.Backend, node *settings.Node, in feature.In) (handler.Out, error) {
+var Module = fx.Module("apiversions", fx.Provide(func(
+	b backend.Backend, node *settings.Node, in feature.In, imports optional.Dep[mirror.Served],
+) (handler.Out, error) {
 	features, err := feature.List(in.Features)
-	return handler.Out{Handler: NewHandler(Params{Cluster: cluster.New(b, node), Features: features})}, err
+	return handler.Out{Handler: NewHandler(Params{Cluster: cluster.New(b, node), Features: features, imports: imports.Value})}, err
 }))

@@ -109,7 +109,7 @@ func (d deleter) one(ctx context.Context, topics *topicadmin.Finder, topic strin
 	switch {
 	case err != nil:
 		return none, errcode.Log(err)
-	case found.Config.Compact && !found.Config.Delete:
+	case found.Config.Compact && !found.Config.Delete, found.Config.MirrorSource != "":
 		return none, kerr.PolicyViolation.Code
 	case offset < end:
 		return none, kerr.OffsetOutOfRange.Code

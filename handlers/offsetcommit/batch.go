@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/lookup"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -87,7 +88,7 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 		if err == nil {
 			topic, err = lookup.Topic(ctx, call, c.store, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDs)
 		}
-		code := lookup.Code(err, errcode.Offsets)
+		code, source := lookup.Code(err, errcode.Offsets), mirror.CommitSource(from)
 		for j := range from.Partitions {
 			p, result := &from.Partitions[j], &to.Partitions[j]
 			result.Partition = p.Partition
@@ -97,8 +98,13 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 			case p.Partition < 0 || p.Partition >= topic.Partitions:
 				result.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			default:
-				b.commits = append(b.commits, commitOf(&topic, p, now))
-				b.codes = append(b.codes, &result.ErrorCode)
+				commit := commitOf(&topic, p, now)
+				if source != "" {
+					result.ErrorCode = c.markCopied(ctx, &commit, &topic, source)
+				}
+				if result.ErrorCode == 0 {
+					b.commits, b.codes = append(b.commits, commit), append(b.codes, &result.ErrorCode)
+				}
 			}
 		}
 	}

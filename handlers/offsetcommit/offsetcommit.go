@@ -22,7 +22,6 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
@@ -86,7 +85,7 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.Offs
 		kerr.OffsetMetadataTooLarge.Code)
 	if len(b.commits) > 0 {
 		if err := c.store.CommitOffsets(ctx, req.Group, b.commits); err != nil {
-			b.refuse(errcode.Offsets(err))
+			b.refuse(storeCode(err))
 		}
 	}
 	return resp, nil

@@ -181,6 +181,9 @@ func (p producer) append(ctx context.Context, version int16, entries []entry) {
 				e.appended.Err = backend.ErrNotLeader
 			}
 			e.code = topicCode(version, e.appended.Err, errcode.Log(e.appended.Err))
+			if errors.Is(e.appended.Err, backend.ErrMirror) {
+				e.message = "The topic is a mirror, and is read-only until it is promoted."
+			}
 		}
 	}
 }
@@ -306,7 +309,7 @@ func (w *work) firstFailure() error {
 	for i := range w.entries {
 		switch e := &w.entries[i]; {
 		case e.code == 0:
-		case slices.Contains(faults, e.code) && !errors.Is(e.appended.Err, backend.ErrNotLeader):
+		case slices.Contains(faults, e.code) && !errors.Is(e.appended.Err, backend.ErrNotLeader) && !errors.Is(e.appended.Err, backend.ErrMirror):
 			return e.failure()
 		case refusal == nil:
 			refusal = &handler.Refusal{Err: e.failure()}

@@ -104,6 +104,14 @@ func (a *Audit) ConnectionRefused(who security.Requester, why error) {
 		because(why), zap.String("listener", who.Listener), text("host", who.Host))...)
 }
 
+// Imported records that a client imports records into a mirror. Such lines are not rate limited,
+// because only a client that may alter the cluster can cause them.
+func (a *Audit) Imported(who security.Requester, topic, source string) {
+	a.log.Info("records are being imported",
+		text("principal", who.Principal.String()), text("topic", topic), text("source", source),
+		zap.String("listener", who.Listener), text("host", who.Host), text("client_id", who.ClientID))
+}
+
 func because(why error) zap.Field {
 	if why == nil {
 		return zap.Skip()

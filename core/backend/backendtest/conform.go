@@ -126,6 +126,12 @@ func ConformWithin(t *testing.T, open func(t testing.TB) Setup, run func(*testin
 		{"transactions and deleted records", transactionsAndDeleteRecords},
 		{"transactions and compaction", transactionsAndCompaction},
 		{"transactional writes race with markers", concurrentTransactions},
+		{"an import keeps offsets and timestamps", importKeepsOffsets},
+		{"an import needs the log end and the source", importIsConditional},
+		{"a mirror refuses other writes", mirrorRefusesOtherWrites},
+		{"a mirror is compacted", mirrorIsCompacted},
+		{"a promotion fences imports and commits", promotionFences},
+		{"leader epochs of a mirror", mirrorEpochs},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

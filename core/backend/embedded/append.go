@@ -67,20 +67,27 @@ func (p *partition) appendBatch(b *record.Batch, now int64) (backend.Appended, *
 		}
 	}
 	out := backend.Appended{LogStart: p.start, AppendTime: -1, BaseOffset: p.next}
-	cfg := &p.topic.info.Load().Config
-	if cfg.LogAppendTime {
+	if p.topic.info.Load().Config.LogAppendTime {
 		b.SetLogAppendTime(now)
 		out.AppendTime = now
 	}
 	b.SetBaseOffset(p.next)
-	b.SetLeaderEpoch(p.topic.epoch)
-	size := int64(len(b.Bytes))
+	b.SetLeaderEpoch(p.topic.epoch.Load())
+	if err := p.store(b, now); err != nil {
+		return refused(err), nil
+	}
+	return out, p.needsSync(p.last())
+}
+
+// store adds a batch that begins at the next offset to the log; w is held.
+func (p *partition) store(b *record.Batch, now int64) error {
+	cfg, size := &p.topic.info.Load().Config, int64(len(b.Bytes))
 	g, err := p.writable(b, now, cfg.SegmentBytes, compaction.SegmentMs(cfg))
 	if err == nil {
 		err = p.write(g, b.Bytes)
 	}
 	if err != nil {
-		return refused(p.disk.writeError(err)), nil
+		return p.disk.writeError(err)
 	}
 	if b.ProducerID >= 0 && !b.Control() {
 		p.producers.Add(b, now, p.producerExpiration)
@@ -101,7 +108,7 @@ func (p *partition) appendBatch(b *record.Batch, now int64) (backend.Appended, *
 	}
 	p.mu.Unlock()
 	p.checkpoints.note(p, size)
-	return out, p.needsSync(g)
+	return nil
 }
 
 // write puts bytes at the end of a segment; w is held.

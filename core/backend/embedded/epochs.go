@@ -18,6 +18,8 @@ import (
 // The segments are the epoch history: each batch has the epoch in which it was
 // appended, and epochs never fall along a log. So the history always agrees with
 // the records, and retention trims it. A lookup is a binary search over offsets.
+//
+// Imported batches have epoch 0, so all of a mirror's log is in that epoch, and no lookup is needed.
 
 // beginEpoch starts a new epoch at the end of every log. It runs after each recovery,
 // also when a running store is reopened. A full disk may not have taken the last epoch.
@@ -35,12 +37,34 @@ func (i *identity) beginEpoch(m *meta, topics []*topic, now clock) error {
 	}
 	i.epoch = leaderepoch.Next(max(int32(previous), i.epoch), now())
 	for _, t := range topics {
-		t.epoch = i.epoch
-		for _, p := range *t.partitions.Load() {
-			p.epochStart = p.next
-		}
+		t.beginEpoch(i.epoch)
 	}
+	return i.storeEpoch(m)
+}
+
+func (i *identity) storeEpoch(m *meta) error {
 	return m.set(plainKey(keyEpoch), appendNumbers(nil, int64(i.epoch)), durable)
+}
+
+// epochAfter returns an epoch for one topic that is above its previous one and not behind the
+// clock. Topics share it where they can, so that many promotions do not run ahead of the clock.
+func (i *identity) epochAfter(m *meta, previous int32, now clock) (int32, error) {
+	epoch := leaderepoch.Next(previous, now())
+	if epoch <= i.epoch {
+		return i.epoch, nil
+	}
+	i.epoch = epoch
+	return epoch, i.storeEpoch(m)
+}
+
+// beginEpoch starts an epoch at the end of each log. Nothing is appended meanwhile.
+func (t *topic) beginEpoch(epoch int32) {
+	t.epoch.Store(epoch)
+	for _, p := range *t.partitions.Load() {
+		p.mu.Lock()
+		p.epochStart = p.next
+		p.mu.Unlock()
+	}
 }
 
 // epochCache holds the results of lookups in the part of a log that earlier epochs
@@ -80,6 +104,7 @@ func (c *epochCache) boundary(epoch int32) (epochBoundary, bool) {
 }
 
 func (p *partition) epochAt(offset int64) (int32, error) {
+	mirror := p.topic.mirrorSource() != ""
 	p.mu.Lock()
 	bounds, err, cache := p.bounds(), p.usable(), epochCache{offset: -1}
 	if p.epochs != nil {
@@ -91,8 +116,10 @@ func (p *partition) epochAt(offset int64) (int32, error) {
 		return -1, err
 	case offset < bounds.Start || offset > bounds.End:
 		return -1, backend.ErrOffsetOutOfRange
+	case mirror: // also at the end, where the next import continues
+		return 0, nil
 	case offset >= p.epochStart:
-		return p.topic.epoch, nil
+		return p.topic.epoch.Load(), nil
 	case offset == cache.offset:
 		return cache.epoch, nil
 	}
@@ -107,6 +134,7 @@ func (p *partition) epochAt(offset int64) (int32, error) {
 }
 
 func (p *partition) epochEnd(ctx context.Context, epoch int32) (backend.EpochEnd, error) {
+	mirror := p.topic.mirrorSource() != ""
 	p.mu.Lock()
 	bounds, err := p.bounds(), p.usable()
 	b, cached := p.cachedEpochs().boundary(epoch)
@@ -114,10 +142,12 @@ func (p *partition) epochEnd(ctx context.Context, epoch int32) (backend.EpochEnd
 	switch {
 	case err != nil:
 		return backend.EpochEnd{}, err
-	case epoch >= p.topic.epoch:
-		return backend.EpochEnd{Epoch: p.topic.epoch, Offset: bounds.End}, nil
+	case epoch >= p.topic.epoch.Load():
+		return backend.EpochEnd{Epoch: p.topic.epoch.Load(), Offset: bounds.End}, nil
 	case epoch < 0:
 		return backend.EpochEnd{Epoch: epoch, Offset: bounds.Start}, nil
+	case mirror:
+		return backend.EpochEnd{Epoch: 0, Offset: bounds.End}, nil
 	case !cached:
 		if b, err = p.searchBoundary(ctx, epoch, bounds.Start); err != nil {
 			return backend.EpochEnd{}, err
@@ -141,7 +171,7 @@ func (p *partition) epochEnd(ctx context.Context, epoch int32) (backend.EpochEnd
 // the gap. A consumer may have read the missing records, and has lost nothing. Damaged
 // batches count for the requested epoch, so that they hold up no consumer of others.
 func (p *partition) searchBoundary(ctx context.Context, epoch int32, start int64) (epochBoundary, error) {
-	found := epochBoundary{offset: p.epochStart, before: -1, after: p.topic.epoch}
+	found := epochBoundary{offset: p.epochStart, before: -1, after: p.topic.epoch.Load()}
 	low, high := start, p.epochStart
 	for probe := high - 1; low < high; probe = low + (high-low)/2 {
 		if err := ctx.Err(); err != nil {
@@ -171,7 +201,7 @@ func (p *partition) batchFrom(offset int64) (header, error) {
 	for {
 		at, bounds, err := p.seek(offset)
 		if err != nil || at.segment == nil {
-			return header{base: bounds.End, last: bounds.End, epoch: p.topic.epoch}, err
+			return header{base: bounds.End, last: bounds.End, epoch: p.topic.epoch.Load()}, err
 		}
 		h, err := p.headerAt(at.segment, at.pos)
 		if !errors.Is(err, errGone) {

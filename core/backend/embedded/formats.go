@@ -127,7 +127,7 @@ func (m *meta) checkValue(key, value []byte) error {
 	}
 	switch kind := key[0]; kind {
 	case keyTopic:
-		if err := format.TopicEntry.Check(value); err != nil {
+		if err := format.EmbeddedTopic.Check(value); err != nil {
 			return fmt.Errorf("%s: %w", m.describeTopic(key), err)
 		}
 	case keyOffset:

@@ -1,15 +1,17 @@
 package embedded
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// deleteRecords moves the log start, and drops the segments below it.
-func (r *retention) deleteRecords(id backend.Partition, before int64) (int64, error) {
-	p, start, err := r.moveStart(id, before)
+// deleteRecords moves the log start, and drops the segments below it. source is empty except for
+// an import.
+func (r *retention) deleteRecords(id backend.Partition, before int64, source string) (int64, error) {
+	p, start, err := r.moveStart(id, before, source)
 	if p == nil {
 		return start, err
 	}
@@ -21,7 +23,7 @@ func (r *retention) deleteRecords(id backend.Partition, before int64) (int64, er
 
 // moveStart moves the start of a log, durably, and returns where it is, or −1 with
 // an error. It returns the partition only if the start has moved.
-func (r *retention) moveStart(id backend.Partition, before int64) (_ *partition, start int64, _ error) {
+func (r *retention) moveStart(id backend.Partition, before int64, source string) (_ *partition, start int64, _ error) {
 	r.topics.committing.RLock() // the key must not outlive the topic
 	defer r.topics.committing.RUnlock()
 	p, err := r.topics.partition(id)
@@ -31,7 +33,7 @@ func (r *retention) moveStart(id backend.Partition, before int64) (_ *partition,
 	p.w.Lock()
 	defer p.w.Unlock()
 	p.mu.Lock()
-	bounds, err := p.bounds(), p.usable()
+	bounds, err := p.bounds(), cmp.Or(p.usable(), p.topic.checkSource(source))
 	p.mu.Unlock()
 	switch {
 	case err != nil:

@@ -32,6 +32,14 @@ func (o *offsetStore) commit(ctx context.Context, group string, commits []backen
 	lock := o.groupLocks.of(group)
 	lock.RLock()
 	defer lock.RUnlock()
+	for _, c := range commits {
+		if c.MirrorSource == "" {
+			continue
+		}
+		if t, err := o.topics.get(c.Partition.Topic); err == nil && t.checkSource(c.MirrorSource) != nil {
+			return backend.ErrNotMirror
+		}
+	}
 	changes := o.offsetChanges(group, commits)
 	if err := o.admit(ctx, changes); err != nil {
 		return err

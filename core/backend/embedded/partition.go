@@ -18,7 +18,8 @@ type partition struct {
 	*logStorage
 	topic *topic
 	index int32
-	// epochStart is the first offset of the topic's leader epoch; constant after the start.
+	// epochStart is the first offset of the topic's leader epoch. It is not used while the topic
+	// is a mirror, and is constant otherwise.
 	epochStart int64
 
 	w         sync.Mutex

@@ -58,7 +58,7 @@ func (p *partition) expired(cfg topicconfig.Config, now int64) int {
 	for i, g := range p.segments {
 		old := cfg.RetentionMs >= 0 && now-g.stamp() > cfg.RetentionMs
 		large := cfg.RetentionBytes >= 0 && total-g.size >= cfg.RetentionBytes
-		goes := cfg.Delete && (old || large) || p.passed(g)
+		goes := cfg.Delete && cfg.MirrorSource == "" && (old || large) || p.passed(g)
 		if !goes || !g.droppable() {
 			return i
 		}

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -26,7 +27,7 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 		a := &batches[i]
 		p, err := s.topics.partition(a.Partition)
 		if err == nil {
-			err = ctx.Err()
+			err = cmp.Or(ctx.Err(), p.topic.checkSource(""))
 		}
 		if err == nil {
 			err = s.disk.room()
@@ -190,7 +191,7 @@ func (s *Store) LeaderEpoch(id uuid.UUID) int32 {
 	if err != nil {
 		return 0
 	}
-	return t.epoch
+	return t.epoch.Load()
 }
 
 // EpochAt implements backend.LeaderEpochs.
@@ -280,5 +281,5 @@ func (s *Store) DeleteRecords(_ context.Context, id backend.Partition, before in
 		return -1, err
 	}
 	defer s.life.RUnlock()
-	return s.retention.deleteRecords(id, before)
+	return s.retention.deleteRecords(id, before, "")
 }

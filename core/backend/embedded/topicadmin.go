@@ -69,7 +69,14 @@ func (a *topicAdmin) create(n backend.NewTopic) (backend.Topic, error) {
 	}
 	v := topicValue{Name: n.Name, Partitions: n.Partitions, Overrides: maps.Clone(n.Overrides)}
 	t := a.topics.newTopic(uuid.New(), v)
-	t.epoch = a.identity.epoch
+	epoch := a.identity.epoch
+	if t.mirrorSource() != "" {
+		var err error
+		if epoch, err = a.identity.epochAfter(a.meta, 0, a.clock); err != nil {
+			return backend.Topic{}, err
+		}
+	}
+	t.epoch.Store(epoch)
 	if err := a.storeTopic(t, v); err != nil {
 		return backend.Topic{}, err
 	}
@@ -136,9 +143,15 @@ func (a *topicAdmin) alter(id uuid.UUID, change func(map[string]string) (map[str
 		if maps.Equal(overrides, info.Overrides) {
 			return nil
 		}
+		if err := topicconfig.CheckMirrorChange(info.Overrides, overrides); err != nil {
+			return &backend.ConfigError{Name: topicconfig.MirrorSource, Reason: err.Error()}
+		}
 		// It is accepted on a full disk, because it may lower the retention.
 		defer a.disk.hurryIfFull()
 		v := topicValue{Name: t.name, Partitions: info.Partitions, Overrides: maps.Clone(overrides)}
+		if t.mirrorSource() != overrides[topicconfig.MirrorSource] {
+			return a.promote(t, v)
+		}
 		if err := a.storeTopic(t, v); err != nil {
 			return err
 		}

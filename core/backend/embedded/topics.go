@@ -22,8 +22,8 @@ const partitionsMax = 200_000
 type topic struct {
 	name       string
 	id         uuid.UUID
-	dir        string // of its segments
-	epoch      int32  // leader epoch; constant after the start
+	dir        string       // of its segments
+	epoch      atomic.Int32 // leader epoch; after the start, only a promotion changes it
 	made       atomic.Bool
 	info       atomic.Pointer[backend.Topic]
 	partitions atomic.Pointer[[]*partition]

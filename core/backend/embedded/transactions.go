@@ -1,6 +1,8 @@
 package embedded
 
 import (
+	"cmp"
+
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
 	"github.com/iggykafka/gateway/core/record"
@@ -59,7 +61,7 @@ func (p *partition) guardAppend(w backend.TransactionalWrite) (backend.Guard, er
 	defer p.w.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.usable(); err != nil {
+	if err := cmp.Or(p.usable(), p.topic.checkSource("")); err != nil {
 		return backend.Guard{}, err
 	}
 	return p.ensureTransactions().Guard(w, p.clock.ms())
@@ -76,6 +78,10 @@ func (p *partition) appendMarker(m backend.Marker) (backend.Appended, *pendingSy
 	b, err := p.txnIndex().CheckMarker(m, now)
 	if err != nil {
 		return refused(err), nil
+	}
+	if p.topic.mirrorSource() != "" {
+		// The transaction has no records here, and an error would keep it open until the promotion.
+		return backend.Appended{}, nil
 	}
 	return p.appendBatch(&b, now)
 }

@@ -1,10 +1,12 @@
 package embedded
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 
+	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
@@ -23,10 +25,20 @@ type topicValue struct {
 	Overrides  map[string]string `json:"configs,omitempty"`
 }
 
-func (v topicValue) encode() ([]byte, error) { return json.Marshal(v) }
+// mirrorMarker begins the entry of a mirror. Releases that know no mirrors would let producers and
+// retention change the topic, so they must refuse the store. Promotion removes the marker.
+const mirrorMarker = "v2:"
+
+func (v topicValue) encode() ([]byte, error) {
+	b, err := json.Marshal(v)
+	if v.Overrides[topicconfig.MirrorSource] != "" {
+		b = append([]byte(mirrorMarker), b...)
+	}
+	return b, err
+}
 
 func decodeTopic(b []byte) (v topicValue, err error) {
-	err = json.Unmarshal(b, &v)
+	err = json.Unmarshal(bytes.TrimPrefix(b, []byte(mirrorMarker)), &v)
 	return v, err
 }
 

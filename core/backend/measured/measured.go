@@ -93,6 +93,8 @@ var causes = []struct {
 	{backend.ErrInvalidTxnState, "invalid_txn_state"},
 	{backend.ErrCoordinatorFenced, "coordinator_fenced"},
 	{backend.ErrTooLarge, "too_large"},
+	{backend.ErrMirror, "mirror"},
+	{backend.ErrNotMirror, "not_mirror"},
 	{backend.ErrUnavailable, "unavailable"},
 	{backend.ErrOutcomeUnknown, "outcome_unknown"},
 	{backend.ErrStorage, "storage"},

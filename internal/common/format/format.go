@@ -30,6 +30,7 @@ type Format struct {
 var (
 	EmbeddedLayout   = Format{"embedded layout", 3, nil}
 	EmbeddedValue    = Format{"embedded value", 1, firstByte}
+	EmbeddedTopic    = Format{"topic entry", 2, textPrefix}
 	JournalRecord    = Format{"journal record", 3, nil}
 	Offset           = Format{"committed offset", 1, firstByte}
 	GroupSnapshot    = Format{"group snapshot", 3, firstByte}

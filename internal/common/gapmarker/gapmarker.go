@@ -7,6 +7,7 @@
 package gapmarker
 
 import (
+	"bytes"
 	"context"
 	"math"
 
@@ -79,6 +80,27 @@ func For(ctx context.Context, fetchVersion int16, batches []byte, offset int64) 
 	placeholder := AppendPlaceholder(nil, offset, last.LastOffset())
 	leaderepoch.Stamp(placeholder, func(record.Batch) int32 { return last.LeaderEpoch })
 	return placeholder
+}
+
+// TrimTrailing removes the batches without records from the end of batches, unless there are no
+// others. The consumer then asks for the gap, and gets the result of [For]. If the log ended
+// with those batches, librdkafka's position would otherwise stay before the log end offset.
+func TrimTrailing(batches []byte) []byte {
+	// An empty batch ends with its record count. That spares most responses the walk.
+	if !bytes.HasSuffix(batches, []byte{0, 0, 0, 0}) {
+		return batches
+	}
+	end := len(batches)
+	for rest := batches; len(rest) > 0; {
+		b, after, err := record.Parse(rest)
+		if err != nil {
+			return batches
+		}
+		if rest = after; b.Count > 0 {
+			end = len(batches) - len(rest)
+		}
+	}
+	return batches[:end]
 }
 
 // lacksRecords reports whether a batch is known to have no record at or after an offset.

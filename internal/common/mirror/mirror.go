@@ -16,6 +16,9 @@ const SourceConfig = topicconfig.MirrorSource
 // Software is the client software name (KIP-511) to which the import API is advertised.
 const Software = "kafka-gateway-migrate"
 
+// Served reports whether the gateway has the import API and a backend with mirrors.
+type Served bool
+
 // AppendBatch appends a copy of a source's batch to dst, without its producer, transaction and
 // leader epoch. The records are not decoded. It returns dst unchanged for a batch with a wrong
 // CRC, which the new CRC would hide, and for a control batch, whose offset belongs in a gap.

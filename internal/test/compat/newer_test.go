@@ -126,7 +126,7 @@ func TestNewerEmbeddedMetadata(t *testing.T) {
 	for fixture, cases := range map[string][]newerCase{
 		embeddedFixture: {
 			{"layout", "f", nextLayout, "storage.dir"},
-			{"topic entry", "t", newerText(format.TopicEntry), "topic [0-9a-f-]{36}"},
+			{"topic entry", "t", newerText(format.EmbeddedTopic), "topic [0-9a-f-]{36}"},
 			{"partition state", "s", value, `state of topic "[a-z-]+", partition \d`},
 			{"log start", "b", value, `log start offset of topic "trimmed", partition 0`},
 			{"segment", "g", value, `segment of topic "trimmed", partition 0`},

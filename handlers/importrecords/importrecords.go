@@ -1,0 +1,172 @@
+// Package importrecords handles ImportRecords (key 20000), the gateway's own API that fills mirror
+// topics. Package internal/common/mirror defines the messages and the contract.
+package importrecords
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/core/guard"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/lookup"
+	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/feature/importguard"
+)
+
+// The memory that a request takes beside its frame, in bytes.
+const (
+	partitionMemory = 1024 // the import, its result and an error message
+	batchMemory     = 96   // a record.Batch
+)
+
+// audit is the optional capability of a security.Audit to record imports.
+type audit interface {
+	Imported(who security.Requester, topic, source string)
+}
+
+type importer struct {
+	topics  backend.Topics
+	mirrors backend.Mirrors // nil if the backend has none
+	readers *readers
+	guards  importguard.Guards
+	audit   audit // may be nil
+}
+
+func (im importer) handler() handler.Handler {
+	return handler.New(0, 0, guard.Of(new(mirror.ImportRequest)), handler.CloseConnection, im.importRecords,
+		handler.HiddenIf(true), handler.Uses(security.ProducedBytes),
+		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter), topicadmin.TopicCheck(kmsg.ACLOperationWrite)))
+}
+
+func (im importer) importRecords(ctx context.Context, call handler.Call, req *mirror.ImportRequest) (*mirror.ImportResponse, error) {
+	if err := call.Reserve(ctx, cost(req)); err != nil {
+		return nil, err
+	}
+	resp := &mirror.ImportResponse{Partitions: make([]mirror.ImportResult, len(req.Partitions))}
+	var denied error
+	if !call.AllowedCluster(ctx, kmsg.ACLOperationAlter) {
+		denied = refusal{kerr.ClusterAuthorizationFailed, "importing needs ALTER on the cluster"}
+	}
+	var imports []backend.Import
+	var results []*mirror.ImportResult
+	for i := range req.Partitions {
+		in, err := backend.Import{}, denied
+		if err == nil {
+			in, err = im.admit(ctx, call, &req.Partitions[i])
+		}
+		if err != nil {
+			resp.Partitions[i] = failed(err)
+			continue
+		}
+		imports, results = append(imports, in), append(results, &resp.Partitions[i])
+	}
+	if len(imports) == 0 {
+		return resp, ctx.Err()
+	}
+	im.readers.limitLogStarts(ctx, imports)
+	for i, imported := range im.mirrors.Import(ctx, imports) {
+		if imported.Err != nil {
+			*results[i] = failed(imported.Err)
+		}
+		if imported.Err == nil || errors.Is(imported.Err, backend.ErrOffsetOutOfRange) {
+			results[i].LogStart, results[i].End = imported.Bounds.Start, imported.Bounds.End
+		}
+	}
+	return resp, ctx.Err()
+}
+
+// cost is the memory that a request takes. Batches are decompressed one at a time.
+func cost(req *mirror.ImportRequest) int64 {
+	var sum, decoder int64
+	for _, p := range req.Partitions {
+		sum += partitionMemory
+		for b, rest, err := record.Parse(p.Batches); err == nil; b, rest, err = record.Parse(rest) {
+			sum, decoder = sum+2*batchMemory, max(decoder, b.DecoderMemory()) // their slice grows
+		}
+	}
+	return sum + decoder
+}
+
+// admit makes every check that does not need the partition's log.
+func (im importer) admit(ctx context.Context, call handler.Call, p *mirror.Import) (backend.Import, error) {
+	in := backend.Import{
+		Partition: backend.Partition{Topic: p.TopicID, Index: p.Partition}, Source: p.Source, ExpectedEnd: p.ExpectedEnd, LogStart: p.LogStart,
+	}
+	topic, err := lookup.ByID(ctx, call, im.topics, kmsg.ACLOperationWrite, p.TopicID)
+	switch {
+	case err != nil:
+		return in, err
+	case im.mirrors == nil || p.Source == "" || p.Source != topic.Config.MirrorSource:
+		return in, backend.ErrNotMirror
+	}
+	if plugins := im.guards.Covering(topic.Name); len(plugins) > 0 {
+		return in, refusal{kerr.PolicyViolation, fmt.Sprintf(
+			"an import would bypass the Produce filter or middleware of %s; to allow that, add the plugin to the gateway's mirror.exempt_plugins",
+			strings.Join(plugins, ", "))}
+	}
+	if in.Batches, err = parseBatches(ctx, p, topic.Config.MaxDecompressedBytes); err != nil {
+		return in, err
+	}
+	if im.audit != nil && call.Peer.First("import "+topic.ID.String()) {
+		who := security.Requester{Principal: call.Principal, Host: strings.TrimPrefix(call.Host, "/"), Listener: call.Listener.Name, ClientID: call.ClientID}
+		im.audit.Imported(who, topic.Name, p.Source)
+	}
+	return in, nil
+}
+
+// parseBatches validates an import's batches. It corrects a header's largest timestamp, as Produce
+// does, because searches by time rely on it.
+func parseBatches(ctx context.Context, p *mirror.Import, maxRecordBytes int32) (batches []record.Batch, _ error) {
+	for next, rest := p.ExpectedEnd, p.Batches; len(rest) > 0; {
+		b, after, err := record.Parse(rest)
+		if err == nil && b.BaseOffset != next {
+			err = fmt.Errorf("%w: its base offset is %d", record.ErrInvalid, b.BaseOffset)
+		}
+		var newest int64
+		if err == nil {
+			newest, err = record.CheckCopied(ctx, b, maxRecordBytes)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("batch at offset %d: %w", next, err)
+		}
+		if newest != b.MaxTimestamp {
+			b.SetCreateTime(newest)
+		}
+		batches, next, rest = append(batches, b), b.LastOffset()+1, after
+	}
+	return batches, nil
+}
+
+// refusal is an error code with a message.
+type refusal struct {
+	code    *kerr.Error
+	message string
+}
+
+func (r refusal) Error() string { return r.message }
+func (r refusal) Unwrap() error { return r.code }
+
+// failed returns the result for an error.
+func failed(err error) mirror.ImportResult {
+	result := mirror.ImportResult{ErrorCode: lookup.Code(err, errcode.Log), LogStart: -1, End: -1}
+	switch {
+	case errors.Is(err, record.ErrCorrupt):
+		result.ErrorCode = kerr.CorruptMessage.Code
+	case errors.Is(err, record.ErrInvalid):
+		result.ErrorCode = kerr.InvalidRecord.Code
+	case result.ErrorCode == kerr.UnknownServerError.Code, errors.Is(err, backend.ErrStorage), errors.Is(err, backend.ErrOutcomeUnknown):
+		return result // the text may name files
+	}
+	result.ErrorMessage = new(err.Error())
+	return result
+}

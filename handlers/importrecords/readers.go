@@ -1,0 +1,111 @@
+package importrecords
+
+import (
+	"context"
+	"time"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// rejoinTime is how long after the gateway's start a group counts as active without members.
+const rejoinTime = time.Minute
+
+// readerStore is what readers needs of a backend.
+type readerStore interface {
+	backend.Offsets
+	Bounds(context.Context, backend.Partition) (backend.Bounds, error)
+}
+
+// readers finds the records that the active groups of this gateway have yet to process.
+type readers struct {
+	store   readerStore
+	groups  coordinator.Lister          // may be nil
+	shares  coordinator.SharePartitions // may be nil
+	started time.Time
+}
+
+// limitLogStarts lowers each import's log start offset to the commits of the active groups. If
+// those cannot be read, no log start offset moves, and a later import catches up.
+func (r *readers) limitLogStarts(ctx context.Context, imports []backend.Import) {
+	var moving []backend.Partition
+	for _, in := range imports {
+		if bounds, err := r.store.Bounds(ctx, in.Partition); err != nil || in.LogStart > bounds.Start {
+			moving = append(moving, in.Partition)
+		}
+	}
+	if len(moving) == 0 {
+		return
+	}
+	lowest, err := r.lowestCommits(ctx, moving)
+	for i := range imports {
+		in := &imports[i]
+		if offset, ok := lowest[in.Partition]; err != nil {
+			in.LogStart = 0
+		} else if ok {
+			in.LogStart = min(in.LogStart, offset)
+		}
+	}
+}
+
+// lowestCommits returns the lowest commit of an active group in those partitions that have one.
+func (r *readers) lowestCommits(ctx context.Context, ps []backend.Partition) (map[backend.Partition]int64, error) {
+	lowest := map[backend.Partition]int64{}
+	note := func(p backend.Partition, offset int64) {
+		if known, ok := lowest[p]; offset >= 0 && (!ok || offset < known) {
+			lowest[p] = offset
+		}
+	}
+	noteCommits := func(group string, counts func(backend.CommittedOffset) bool) error {
+		commits, err := r.store.FetchOffsets(ctx, group, ps)
+		for p, c := range commits {
+			if counts(c) {
+				note(p, c.Offset)
+			}
+		}
+		return err
+	}
+	for _, g := range r.withMembers(ctx) {
+		if g.Type != coordinator.TypeShare {
+			if err := noteCommits(g.Group, func(backend.CommittedOffset) bool { return true }); err != nil {
+				return nil, err
+			}
+		} else if r.shares != nil {
+			offsets, err := r.shares.Offsets(ctx, g.Group)
+			if err != nil {
+				return nil, err
+			}
+			for _, o := range offsets {
+				note(backend.Partition{Topic: o.TopicID, Index: o.Partition}, o.StartOffset)
+			}
+		}
+	}
+	if time.Since(r.started) >= rejoinTime {
+		return lowest, nil
+	}
+	// Members may not have rejoined since a restart. A commit with a leader epoch was made by a
+	// consumer of this gateway, because copied ones have none.
+	ownBeforeRestart := func(c backend.CommittedOffset) bool { return c.LeaderEpoch >= 0 && c.CommitTime.Before(r.started) }
+	groups, err := r.store.OffsetGroups(ctx)
+	for i := 0; i < len(groups) && err == nil; i++ {
+		err = noteCommits(groups[i], ownBeforeRestart)
+	}
+	return lowest, err
+}
+
+// withMembers returns the groups that have a member whose session has not expired.
+func (r *readers) withMembers(ctx context.Context) (active []coordinator.Listing) {
+	if r.groups == nil {
+		return nil
+	}
+	var abandoned map[string]coordinator.Abandoned
+	if finder, ok := coordinator.As[coordinator.AbandonedFinder](r.groups); ok {
+		abandoned = finder.FindAbandoned()
+	}
+	for _, g := range r.groups.List(ctx, coordinator.Filter{}) {
+		if _, expired := abandoned[g.Group]; !expired && g.State != coordinator.Empty && g.State != coordinator.Dead {
+			active = append(active, g)
+		}
+	}
+	return active
+}

@@ -1,0 +1,65 @@
+// Package importguard finds the code around or in place of the Produce handler. An import into a
+// mirror would bypass that code, and is refused unless the operator has exempted it.
+package importguard
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/chain"
+)
+
+// Config is the section "mirror".
+type Config struct {
+	// ExemptPlugins lists the plugins that "migrate --offsets same" may bypass (default
+	// none). Its records pass no Produce filter or middleware, so they are refused for
+	// the topics that any other such plugin covers.
+	ExemptPlugins []string `koanf:"exempt_plugins"`
+}
+
+// Guard is code that checks or changes what is produced.
+type Guard struct {
+	// Name is the plugin's name. Code outside plugins goes by the name of its type.
+	Name string
+	// Covers is nil if the code may concern any topic.
+	Covers func(topic string) bool
+}
+
+// Guards is a list of guards.
+type Guards []Guard
+
+// Find returns the guards that are not exempt.
+func Find(in In) (guards Guards) {
+	var probe handler.Handler = &produceProbe{}
+	for _, link := range chain.InnermostFirst(in.Plugins.Links) {
+		if link.Wrap(probe) != probe {
+			guards = append(guards, Guard{link.Plugin, link.Filters})
+		}
+	}
+	if len(in.Middleware) > 0 {
+		guards = append(guards, Guard{Name: "dispatch.Middleware"})
+	}
+	if slices.ContainsFunc(in.Replacements, func(h handler.Handler) bool { return h != nil && h.Spec().Key == kmsg.Produce.Int16() }) {
+		guards = append(guards, Guard{Name: "handler.Replacement"})
+	}
+	return slices.DeleteFunc(guards, func(g Guard) bool { return slices.Contains(in.Config.ExemptPlugins, g.Name) })
+}
+
+// Covering returns the names of the guards that cover a topic.
+func (guards Guards) Covering(topic string) (names []string) {
+	for _, g := range guards {
+		if (g.Covers == nil || g.Covers(topic)) && !slices.Contains(names, g.Name) {
+			names = append(names, g.Name)
+		}
+	}
+	return names
+}
+
+// produceProbe stands for the Produce handler, to find the links that wrap it.
+type produceProbe struct{ handler.Handler }
+
+func (*produceProbe) Spec() handler.Spec {
+	return handler.Spec{Range: handler.Range{Key: kmsg.Produce.Int16()}}
+}

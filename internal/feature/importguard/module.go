@@ -1,0 +1,18 @@
+package importguard
+
+import (
+	"go.uber.org/fx"
+
+	"github.com/iggykafka/gateway/core/dispatch"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/chain"
+)
+
+// In collects what [Find] needs.
+type In struct {
+	fx.In
+	Config       Config `optional:"true"`
+	Plugins      chain.In[handler.Handler]
+	Middleware   []dispatch.Middleware `group:"gateway.middleware"`
+	Replacements []handler.Handler     `group:"gateway.replacements"`
+}
