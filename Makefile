@@ -16,13 +16,19 @@ TEST = $(GO) test -vet=off -toolexec 'env GOGC=400' -p $(shell echo $$((2 * $$(g
 # With -trimpath, all checkouts share one build cache.
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 
+# Only the race detector and confluent-kafka-go need cgo, which recompiles every package above net and slows linking.
+export CGO_ENABLED := 0
+test-race test-race-short test-clients test-scale-out lint-cgo: CGO_ENABLED := 1
+
 # All checks, and the programs that tests build, have the same tags, so nothing is compiled twice.
 # synctests lets franz-go run in virtual time, and pebblegozstd spares compiling zstd's C code.
+# `make build` has neither: it builds what is released, and only franz-go's client and its few importers differ.
 TAGS := synctests,pebblegozstd
-test test-race test-clients test-iggy test-rust test-stress test-scale-out test-compat simulate lint: GOFLAGS += -tags=$(TAGS)
+test test-system test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out \
+	test-compat simulate lint lint-cgo generate: GOFLAGS += -tags=$(TAGS)
 
-# select names the tests that a target adds to `make test`.
-select = $(or $(shell $(GO) run ./internal/test/selecttests $(1)),$(error cannot select the tests))
+# select names the tests that a target adds to `make test`, or the packages of a tier.
+select = $(or $(shell CGO_ENABLED=0 GOFLAGS='$(GOFLAGS)' $(GO) run ./internal/test/selecttests $(1)),$(error cannot select the tests))
 
 # Property tests draw the same cases in every run. RAPID_SEED=0 picks a random seed.
 export RAPID_SEED ?= 1
@@ -31,13 +37,14 @@ export RAPID_SEED ?= 1
 packages-with = $(sort $(dir $(shell grep -lE '$(1)' $(filter %_test.go,$(SOURCES)))))
 
 .DEFAULT_GOAL := help
-.PHONY: help build dist run test test-race test-clients test-iggy test-rust test-stress test-scale-out test-compat simulate lint generate tidy fuzz bench clean
+.PHONY: test test-system test-full test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out
+.PHONY: help build dist run test-compat simulate lint lint-cgo generate tidy fuzz bench clean
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build bin/kafka-gateway
-	$(GO) build -trimpath -o bin/kafka-gateway ./app/kafka-gateway
+	$(GO) build -o bin/kafka-gateway ./app/kafka-gateway
 
 dist: ## build archives, Debian packages and checksums in dist/; VERSION names the version
 	GO=$(GO) scripts/dist.sh
@@ -46,30 +53,49 @@ run: build ## run a gateway on 127.0.0.1:9092 with its data in ./data
 	./bin/kafka-gateway
 
 # A name that is no program keeps these targets from starting real Iggy servers.
-test test-race: override IGGY_SERVER := no-iggy-server
-test test-race: override IGGY_SERVER_0_9 := no-iggy-server
-test test-race: override IGGY_SERVER_0_10 := no-iggy-server
+FAKE_ONLY := test test-system test-race test-race-short test-clients-short
+$(FAKE_ONLY): override IGGY_SERVER := no-iggy-server
+$(FAKE_ONLY): override IGGY_SERVER_0_9 := no-iggy-server
+$(FAKE_ONLY): override IGGY_SERVER_0_10 := no-iggy-server
 export IGGY_SERVER IGGY_SERVER_0_9 IGGY_SERVER_0_10
-
-# Without cgo, Go links the test binaries itself, which is much faster than the C linker.
-test test-iggy test-stress simulate: export CGO_ENABLED := 0
 
 # In a workspace, the examples reuse the gateway's compiled packages. `make lint` checks each on its own.
 .cache/examples/go.work: go.mod $(EXAMPLES:=/go.mod)
 	@mkdir -p $(@D) && rm -f $@ && cd $(@D) && $(GO) work init ../.. $(EXAMPLES:%=../../%)
 
-test: .cache/examples/go.work ## unit, property, conformance and Go client tests, and the examples; needs only Go
-	$(TEST) ./...
+# The root package has the smoke test, and the checks of the layout and the manual.
+test: ## the packages that do not link the whole gateway, shortened; a smoke test; two simulator seeds; needs only Go
+	$(TEST) -short . $(call select,unit)
+	$(TEST) -run '^TestSeeds$$' ./clienttest/simulation -seeds 2
+
+test-system: .cache/examples/go.work ## the packages that link the whole gateway, the shortened tests in full, and the examples; needs only Go
+	$(TEST) $(call select,system)
+	$(TEST) $(call select,long)
 	GOWORK='$(CURDIR)/$<' $(TEST) $(EXAMPLES:%=./%/...)
 
+test-full: ## every check for a change to storage or leases; needs the real Iggy servers of test-iggy
+	$(MAKE) -j1 --keep-going test test-system lint lint-cgo test-compat test-race test-clients test-iggy simulate
+
 # The race detector otherwise sleeps for a second at the exit of every process.
-test-race: export GORACE := atexit_sleep_ms=0 $(GORACE)
-test-race: ## the same tests with the race detector; needs a C compiler
-	$(TEST) -timeout 1h -race -ldflags=-linkmode=internal ./...
+test-race test-race-short: export GORACE := atexit_sleep_ms=0 $(GORACE)
+RACE = $(TEST) -timeout 1h -race -ldflags=-linkmode=internal
+
+test-race: ## all Go tests with the race detector; needs a C compiler
+	$(RACE) ./...
+
+test-race-short: ## the race detector on the concurrent packages of `make test`, and on one simulator seed
+	$(RACE) -short $(call select,concurrent)
+	$(RACE) -run '^TestSeeds$$' ./clienttest/simulation -seeds 1
 
 # With CI=true a missing runtime fails its tests instead of skipping them.
 test-clients: ## other languages' clients, Kafka's tools, a browser; see scripts/install-test-clients.sh
 	CI=true $(SERVERS) $(TEST) -tags $(TAGS),clients $(call select,clients)
+
+test-clients-short: ## one or two scenarios for each client in another language, and the console in a browser
+	CI=true $(TEST) -tags $(TAGS),clients -run '^(TestConfluent|TestKafkaPython|TestAioKafka|TestKafkaJS|TestPlatformatic)$$/^embedded$$/^(records|groups)$$' \
+		./clienttest/python ./clienttest/javascript
+	CI=true $(TEST) -tags $(TAGS),clients -run '^(TestRecords|TestGroup|TestPagesInABrowser)$$|^TestJavaTransactions$$/^4\.4$$/^embedded$$' \
+		./clienttest/kcat ./clienttest/cli ./internal/test/console
 
 # program returns the absolute path of a program, or nothing.
 program = $(abspath $(shell command -v '$(1)'))
@@ -93,7 +119,7 @@ test-iggy: ## tests against the real Iggy servers that IGGY_SERVER (0.8), IGGY_S
 	KAFKA_GATEWAY_TEST_GATEWAYS=3 IGGY_SERVER=$(or $(IGGY_0_8),no-iggy-server) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10) \
 		$(TEST) -run '^Test(Franz|Transactions|Admin)$$/^iggy' ./clienttest/franz
 
-# `make test` has their subtests for the embedded store and the fake server, by default that of 0.8.
+# `make test` and `make test-system` have their subtests for the embedded store and the fake server, by default that of 0.8.
 NOT_REAL := ^(stand-in|embedded)$$
 IGGY_TESTS = -skip '/$(NOT_REAL)|//$(NOT_REAL)|///$(NOT_REAL)' $(call select,iggy)
 
@@ -138,6 +164,10 @@ lint: .cache/gosec ## gofmt, go vet, staticcheck and gosec, on the tests of all 
 	$(GO) vet -tags $(TAGS),clients,stress,rust ./...
 	@set -e; for example in $(EXAMPLES); do (cd $$example && $(GO) vet ./...); done
 	$(GO) run $(STATICCHECK) -tags $(TAGS),clients,stress,rust ./...
+
+lint-cgo: ## go vet and staticcheck on the tests that need a C compiler
+	$(GO) vet -tags $(TAGS),clients $(call packages-with,^//go:build .*cgo)
+	$(GO) run $(STATICCHECK) -tags $(TAGS),clients $(call packages-with,^//go:build .*cgo)
 
 generate: ## regenerate config.example.yaml, the --help text and the tables of docs/reference.md
 	$(GO) generate ./...

@@ -195,8 +195,26 @@ func TestPagesNameRealMakeTargets(t *testing.T) {
 	}
 }
 
+// go test passes if -run matches nothing.
+func TestMakefileNamesRealTests(t *testing.T) {
+	var source strings.Builder
+	for _, file := range goFiles(t) {
+		if strings.HasSuffix(file, "_test.go") {
+			source.WriteString(read(t, file))
+		}
+	}
+	for _, name := range regexp.MustCompile(`\bTest[A-Z]\w*`).FindAllString(read(t, "Makefile"), -1) {
+		if !strings.Contains(source.String(), "\nfunc "+name) {
+			t.Errorf("the Makefile names the unknown test %s", name)
+		}
+	}
+}
+
 // TestPagesMatchBinary builds the binary once, and runs it with what the pages show.
 func TestPagesMatchBinary(t *testing.T) {
+	if testing.Short() {
+		t.Skip("links the binary")
+	}
 	t.Parallel()
 	binary := string(processtest.Build(t))
 

@@ -24,12 +24,14 @@ type graph struct {
 	tests map[name]bool
 	// tagged are the declarations in files whose build constraint has the tag.
 	tagged []name
+	// packages are by directory.
+	packages map[string]*pkg
 }
 
 var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 
 func load(ctx build.Context, root, tag string) (*graph, error) {
-	g := &graph{users: map[name][]name{}, tests: map[name]bool{}}
+	g := &graph{users: map[name][]name{}, tests: map[name]bool{}, packages: map[string]*pkg{}}
 	constraint := regexp.MustCompile(`(?m)^//go:build .*\b` + tag + `\b`)
 	return g, fs.WalkDir(os.DirFS(root), ".", func(file string, entry fs.DirEntry, err error) error {
 		if err != nil || file == "." {
@@ -58,6 +60,10 @@ func (g *graph) add(file string, source []byte, tagged bool) error {
 		return err
 	}
 	dir, imported := path.Dir(file), importsOf(parsed)
+	if g.packages[dir] == nil {
+		g.packages[dir] = &pkg{}
+	}
+	g.packages[dir].add(file, parsed)
 	for identifier, node := range declarations(parsed) {
 		user := name{dir, identifier}
 		if tagged {
@@ -88,20 +94,26 @@ func (g *graph) add(file string, source []byte, tagged bool) error {
 	return nil
 }
 
-// importsOf returns the directories of the module's packages, by their names in a file.
+// importsOf returns the directories of a file's imports, by their names in the file.
 func importsOf(file *ast.File) map[string]string {
 	dirs := map[string]string{}
 	for _, spec := range file.Imports {
-		importPath := strings.Trim(spec.Path.Value, `"`)
-		if rest, ok := strings.CutPrefix(importPath, module); ok {
-			local := path.Base(importPath)
-			if spec.Name != nil {
-				local = spec.Name.Name
-			}
-			dirs[local] = path.Join(".", rest)
+		local := path.Base(strings.Trim(spec.Path.Value, `"`))
+		if spec.Name != nil {
+			local = spec.Name.Name
 		}
+		dirs[local] = dirOf(spec)
 	}
 	return dirs
+}
+
+// dirOf returns the directory of an imported package, or outside/PATH for one of another module.
+func dirOf(spec *ast.ImportSpec) string {
+	importPath := strings.Trim(spec.Path.Value, `"`)
+	if rest, ok := strings.CutPrefix(importPath, module); ok {
+		return path.Join(".", rest)
+	}
+	return outside + importPath
 }
 
 func declarations(file *ast.File) iter.Seq2[string, ast.Node] {

@@ -13,9 +13,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestSelection(t *testing.T) {
-	root := t.TempDir()
-	files := fstest.MapFS{}
-	for file, source := range map[string]string{
+	root := write(t, map[string]string{
 		"core/backend/iggy/iggytest/real.go": "package iggytest\nfunc findOrSkip() {}\nfunc Real() { findOrSkip() }\nfunc StandIn() {}",
 		"helper/helper.go": `package helper
 			import servers "` + module + `/core/backend/iggy/iggytest"
@@ -36,10 +34,7 @@ func TestSelection(t *testing.T) {
 		"b/b_test.go":        "package b\nfunc TestOtherPackage() { java(); _ = cases }",
 		"example/go.mod":     "module example",
 		"example/ex_test.go": "//go:build clients\n\npackage example\nfunc TestOtherModule() {}",
-	} {
-		files[file] = &fstest.MapFile{Data: []byte(source)}
-	}
-	require.NoError(t, os.CopyFS(root, files))
+	})
 	for target, want := range map[string]string{
 		"iggy":    "-run '^(TestThroughTable)$' ./a\n",
 		"clients": "-run '^(TestTagged|TestWithJava)$' ./a\n",
@@ -49,4 +44,42 @@ func TestSelection(t *testing.T) {
 		require.Equal(t, want, got.String())
 	}
 	require.ErrorContains(t, run(new(strings.Builder), root, "client"), `no test belongs to "client"`)
+}
+
+func TestTiers(t *testing.T) {
+	root := write(t, map[string]string{
+		"plugins.go":        "package gateway",
+		"docs_test.go":      `package gateway; import "testing"; func TestSkipped() { testing.Short() }`,
+		"app/app.go":        "package app",
+		"support/start.go":  `package support; import "` + module + `"`,
+		"whole/w.go":        "package whole; func f() { go f() }",
+		"whole/w_test.go":   `package whole; import ("pgregory.net/rapid"; "` + module + `/support"); func TestWhole() { rapid.Check() }`,
+		"above/a.go":        `package above; import "` + module + `/whole"`,
+		"locked/l.go":       `package locked; import "sync"`,
+		"locked/l_test.go":  `package locked; import "pgregory.net/rapid"; func model() { rapid.Check() }; func TestModel() { model() }`,
+		"started/s.go":      "package started; func f() { go f() }",
+		"started/s_test.go": "package started; func TestOtherCheck() { other.Check() }",
+		"pure/p_test.go":    `package pure; import "sync"; func TestPure() { go f() }`,
+		"tagged/t_test.go":  "//go:build clients\n\npackage tagged",
+	})
+	for target, want := range map[string]string{
+		"unit":       "./above ./locked ./pure ./started\n",
+		"concurrent": "./locked ./started\n",
+		"system":     "./app ./support ./whole\n",
+		"long":       "-run '^(TestModel|TestSkipped)$' ./. ./locked\n",
+	} {
+		var got strings.Builder
+		require.NoError(t, run(&got, root, target))
+		require.Equal(t, want, got.String(), target)
+	}
+}
+
+// write returns a new directory with the given files.
+func write(t *testing.T, sources map[string]string) string {
+	root, files := t.TempDir(), fstest.MapFS{}
+	for file, source := range sources {
+		files[file] = &fstest.MapFile{Data: []byte(source)}
+	}
+	require.NoError(t, os.CopyFS(root, files))
+	return root
 }
