@@ -19,6 +19,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/gate"
 	"github.com/iggykafka/gateway/internal/util/network"
+	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )
 
 const (
@@ -48,6 +49,7 @@ type Listener struct {
 	tls     *tls.Config
 	auth    *basicAuth
 	network network.Network
+	proxies proxyheader.Networks
 
 	addr   atomic.Pointer[net.TCPAddr]
 	server *http.Server
@@ -125,6 +127,9 @@ func (l *Listener) Start(ctx context.Context) error {
 		return explain(l.cfg.Listen, err)
 	}
 	addr := ln.Addr().(*net.TCPAddr)
+	if len(l.proxies) > 0 {
+		ln = proxiedListener{ln, l.proxies}
+	}
 	if l.tls != nil {
 		ln = tls.NewListener(ln, l.tls)
 	}

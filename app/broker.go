@@ -31,13 +31,19 @@ func (l loaded) broker(topics *topicconfig.Catalog) settings.Broker {
 		definition, _ := topics.Lookup(name)
 		b.Values[definition.Broker] = definition.Default
 	}
-	return b
+	return b.Broker
 }
 
-func brokerConfigs(c Config, isSet func(key string) bool) settings.Broker {
-	b := settings.Broker{Values: map[string]string{}, Set: map[string]bool{}}
+// brokerView is a configuration under Kafka's names.
+type brokerView struct {
+	settings.Broker
+	keys map[string]string // the key that each name comes from
+}
+
+func brokerConfigs(c Config, isSet func(key string) bool) brokerView {
+	b := brokerView{settings.Broker{Values: map[string]string{}, Set: map[string]bool{}}, map[string]string{}}
 	show := func(name, key, value string) {
-		b.Values[name] = value
+		b.Values[name], b.keys[name] = value, key
 		if isSet(key) {
 			b.Set[name] = true
 		}

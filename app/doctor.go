@@ -78,7 +78,7 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, json
 	var report doctor.Report
 	if setup.Local {
 		report = append(l.otherBackendSettings(), apacheVariables(p.environ)...)
-		report = append(report, trailingBlanks(setup.Files)...)
+		report = slices.Concat(report, kafkaVariables(p.environ), trailingBlanks(setup.Files), l.diagnoseDependencies(ctx))
 		_, err := tableOf(l, p.modules)
 		if files := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); files != nil { // which only the start reads
 			err = errors.Join(err, l.cause(files))
@@ -162,6 +162,7 @@ func (l loaded) listeners() (all []doctor.Listener) {
 			var ends ssl.Ends
 			ends, listener.Err = l.TLS.Ends(at)
 			listener.Certificate, listener.Expires, listener.ClientCA = ends.Certificate, ends.Expires, ends.ClientCA
+			listener.ExpiredIssuer = ends.ExpiredIssuer
 			for _, a := range ends.Authorities {
 				listener.Authorities = append(listener.Authorities, doctor.Authority(a))
 			}
@@ -192,6 +193,8 @@ func (l loaded) files() (all []doctor.File) {
 	add("scale_out.secret_file", l.ScaleOut.SecretFile, true)
 	add("scale_out.second_secret_file", l.ScaleOut.SecondSecretFile, true)
 	add("sasl.users_file", l.SASL.Users.UsersFile, true)
+	add("sasl.oauthbearer.jwks_ca", l.SASL.OAuthBearer.JWKSCA, false)
+	add("sasl.oauthbearer.jwks_token_file", l.SASL.OAuthBearer.JWKSTokenFile, true)
 	if !strings.Contains(l.SASL.OAuthBearer.JWKS, "://") {
 		add("sasl.oauthbearer.jwks", l.SASL.OAuthBearer.JWKS, false)
 	}

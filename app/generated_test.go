@@ -14,7 +14,9 @@ import (
 	"unicode"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/fx"
 
+	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/internal/test/generatedtest"
 	"github.com/iggykafka/gateway/internal/util/config"
 )
@@ -28,7 +30,7 @@ func TestGenerated(t *testing.T) {
 
 	docFile = docs.String()
 	var yaml bytes.Buffer
-	writeExample(&yaml, *defaults())
+	writeExample(&yaml, *withStandardPlugins(t))
 	generatedtest.File(t, "../config.example.yaml", yaml.String())
 }
 
@@ -115,6 +117,12 @@ func TestEveryKeySaysItsDefault(t *testing.T) {
 			require.Equal(t, want, k.String(), k.Name)
 		}
 	}
+}
+
+func withStandardPlugins(t *testing.T) *loaded {
+	sections, err := pluginSections([]fx.Option{gateway.Plugins()})
+	require.NoError(t, err)
+	return &loaded{Config: DefaultConfig(), plugins: sections}
 }
 
 func defaults() *loaded { return &loaded{Config: DefaultConfig()} }

@@ -19,6 +19,7 @@ the file, and flags override both. Every key can be set in all three ways:
   flag         --storage.dir /data
 
 Write durations as 500ms, 30s, 24h or 7d, and sizes in bytes or as 64KiB, 1.5GiB or 1GB.
+Write a list as a,b or, if an item has a comma, as ["a,b", "c"].
 Zero is invalid unless the key's description gives it a meaning. An unknown key prevents
 startup. NAME is a name that you choose: --listeners.external.listen adds a listener
 named external.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway"
 )
 
 // write puts text into a file of its own and returns the path.
@@ -40,7 +42,7 @@ func TestDefaultsAreValid(t *testing.T) {
 
 func TestExampleFileIsTheDefaults(t *testing.T) {
 	t.Parallel()
-	l, err := load("../config.example.yaml", nil, nil)
+	l, err := load("../config.example.yaml", nil, nil, gateway.Plugins())
 	require.NoError(t, err)
 	require.Equal(t, DefaultConfig(), l.Config)
 	for _, k := range l.tree().Keys() {

@@ -20,7 +20,7 @@ const referencePage = "../docs/reference.md"
 
 // This runs after TestGenerated, which refreshes the keys' texts.
 func TestGeneratedReferenceOfKeys(t *testing.T) {
-	groups := groupKeys(defaults().tree().Reference())
+	groups := groupKeys(withStandardPlugins(t).tree().Reference())
 	generatedtest.Part(t, referencePage, "common keys", keyTable(groups.common))
 	generatedtest.Part(t, referencePage, "other keys", keyTable(groups.other))
 

@@ -39,6 +39,7 @@ func (p program) serve(ctx context.Context, l loaded) error {
 	l.warnOfOpenness(log)
 	l.warnOfOtherBackend(log)
 	warn(log, apacheVariables(p.environ))
+	warn(log, kafkaVariables(p.environ))
 	l.logLimits(log)
 	return p.runGateway(ctx, l, log)
 }

@@ -29,6 +29,8 @@ type Listener struct {
 	ClientCA    string
 	Authorities []Authority // the first to end first
 	Err         error
+	// ExpiredIssuer describes an expired certificate of the chain that clients may not need.
+	ExpiredIssuer string
 }
 
 // Authority is an authority of clients, and when it ends.
@@ -155,6 +157,9 @@ func (s Setup) certificates(now time.Time) (findings []Finding) {
 			continue
 		}
 		seen[what] = true
+		if l.ExpiredIssuer != "" {
+			findings = append(findings, found(check, Warn, l.ExpiredIssuer, "renew or remove it"))
+		}
 		left := l.Expires.Sub(now)
 		switch {
 		case l.Err != nil:

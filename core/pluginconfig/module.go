@@ -37,6 +37,9 @@ import (
 //
 // If T has a method Validate() error, an error from it prevents startup. A line of the form
 // "name: problem" is reported with the full key and the origin of its value.
+//
+// If T has a method Diagnose(context.Context) (warnings []string, err error), doctor calls it to
+// check the servers that the plugin uses. It returns errors.ErrUnsupported if there are none.
 func Section[T any](name string, defaults T) fx.Option {
 	declare := func(p params[T]) (config.Plugin, error) {
 		section, err := config.NewPlugin(name, defaults)

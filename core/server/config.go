@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )
 
 // Config holds the top-level configuration keys for connections and requests.
@@ -117,7 +119,7 @@ func (c Config) Validate() error {
 	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 
 	c.checkListeners(fault)
-	if _, err := parseNetworks(c.ProxyProtocol.Trusted); err != nil {
+	if _, err := proxyheader.ParseNetworks(c.ProxyProtocol.Trusted); err != nil {
 		fault("proxy_protocol.trusted: %w", err)
 	}
 	if c.MaxFrameSize < minFrameSize || int64(c.MaxFrameSize) > math.MaxInt32 {

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/choice"
 	"github.com/iggykafka/gateway/internal/util/lists"
+	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )
 
 // The built-in protocols.
@@ -33,8 +34,8 @@ type listener struct {
 	transport Transport // nil: plaintext
 	ln        net.Listener
 	at        handler.Listener
-	rate      *rate.Limiter // nil: unlimited
-	proxies   networks      // may send a PROXY header
+	rate      *rate.Limiter        // nil: unlimited
+	proxies   proxyheader.Networks // may send a PROXY header
 
 	// Guarded by the server's mu.
 	places int
@@ -86,7 +87,7 @@ func (s *Server) choose() error {
 		if len(trusted) == 0 {
 			trusted = s.cfg.ProxyProtocol.Trusted
 		}
-		proxies, _ := parseNetworks(trusted) // Validate reports the error
+		proxies, _ := proxyheader.ParseNetworks(trusted) // Validate reports the error
 		s.listeners = append(s.listeners, &listener{
 			s: s, cfg: cfg, protocol: p, rate: newRate(cfg.ConnectionRate, 1), proxies: proxies, silent: newSilent(),
 		})
@@ -201,7 +202,7 @@ func (l *listener) accept() {
 func (l *listener) admit(nc net.Conn) {
 	s := l.s
 	exact, counted := remote(nc)
-	proxied := l.proxies.contains(exact)
+	proxied := l.proxies.Contains(exact)
 	if proxied {
 		counted = netip.Addr{} // until conn.identify knows the client
 	} else if err := s.takeRate(exact, counted); err != nil {

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+
+	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )
 
 // DefaultListener is the name of the listener defined by the top-level keys
@@ -128,7 +130,7 @@ func (l NamedListener) check(fault func(format string, args ...any)) {
 		fault("%smax_connections: %d is negative", l.Section, l.MaxConnections)
 	}
 	checkRate(fault, l.Section+"connection_rate", l.ConnectionRate)
-	if _, err := parseNetworks(l.ProxyProtocol.Trusted); err != nil {
+	if _, err := proxyheader.ParseNetworks(l.ProxyProtocol.Trusted); err != nil {
 		fault("%sproxy_protocol.trusted: %w", l.Section, err)
 	}
 }

@@ -2,23 +2,15 @@ package server
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
-	"slices"
 	"time"
 
-	"github.com/pires/go-proxyproto"
+	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )
 
-const (
-	// proxyHeaderTimeout is how long a PROXY header may take, from its first byte.
-	proxyHeaderTimeout = 5 * time.Second
-	// maxProxyLine is the maximum size of a version 1 header, in bytes.
-	maxProxyLine = 107
-)
+// proxyHeaderTimeout is how long a PROXY header may take, from its first byte.
+const proxyHeaderTimeout = 5 * time.Second
 
 var (
 	errProxyHeader    = errors.New("invalid PROXY protocol header")
@@ -42,36 +34,10 @@ type ListenerProxyProtocolConfig struct {
 	Trusted []string `koanf:"trusted"`
 }
 
-// networks is a set of IP addresses.
-type networks []netip.Prefix
-
-// parseNetworks parses IP addresses and CIDR networks.
-func parseNetworks(texts []string) (networks, error) {
-	var all networks
-	for _, text := range texts {
-		network, err := netip.ParsePrefix(text)
-		if addr, addrErr := netip.ParseAddr(text); addrErr == nil && addr.Zone() == "" {
-			network, err = addr.Prefix(addr.BitLen())
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%q is not an IP address or a CIDR network, such as 10.0.0.0/24", text)
-		}
-		if addr := network.Masked().Addr(); addr.Is4In6() { // peers are compared as IPv4
-			network = netip.PrefixFrom(addr.Unmap(), network.Bits()-96)
-		}
-		all = append(all, network)
-	}
-	return all, nil
-}
-
-func (n networks) contains(addr netip.Addr) bool {
-	return slices.ContainsFunc(n, func(p netip.Prefix) bool { return p.Contains(addr.WithZone("")) })
-}
-
 // identify finds the client of a connection from a trusted proxy, and then applies the limits
 // of the client's address. Without a header, the peer itself is the client.
 func (c *conn) identify() error {
-	in := bufio.NewReaderSize(readerFunc(c.socket.fromConn), maxProxyLine)
+	in := bufio.NewReaderSize(readerFunc(c.socket.fromConn), proxyheader.MaxLine)
 	c.socket.readBy = c.opened.Add(c.s.cfg.FirstRequestTimeout)
 	if _, err := in.Peek(1); err != nil {
 		return timeout(err, errFirstRequestTimeout)
@@ -79,7 +45,7 @@ func (c *conn) identify() error {
 	if by := time.Now().Add(proxyHeaderTimeout); by.Before(c.socket.readBy) {
 		c.socket.readBy = by
 	}
-	client, err := readProxyHeader(in)
+	client, err := proxyheader.Read(in)
 	if err != nil {
 		return fmt.Errorf("%w: %w", errProxyHeader, err)
 	}
@@ -98,40 +64,6 @@ func (c *conn) identify() error {
 		c.listener.reportRefusal(c.socket.RemoteAddr(), err)
 	}
 	return err
-}
-
-// readProxyHeader returns the client's address. It returns nil if there is no header, or if the
-// proxy has connected on its own behalf, as it does for a health check.
-func readProxyHeader(in *bufio.Reader) (*net.TCPAddr, error) {
-	// The library rejects a version 1 header that arrives in pieces, so wait for the whole line.
-	for n := 1; n <= maxProxyLine; n++ {
-		line, err := in.Peek(n)
-		if err != nil {
-			return nil, err
-		}
-		if line[0] != proxyproto.SIGV1[0] || line[n-1] == '\n' {
-			break
-		}
-	}
-	header, err := proxyproto.Read(in)
-	switch {
-	case errors.Is(err, proxyproto.ErrNoProxyProtocol):
-		return nil, nil
-	case err != nil:
-		return nil, err
-	case header.Command.IsLocal():
-		return nil, nil
-	}
-	client, _, ok := header.TCPAddrs()
-	if !ok {
-		return nil, errors.New("it does not describe a TCP connection")
-	}
-	return client, nil
-}
-
-// startsWithProxyHeader reports whether b begins with the signature of either version.
-func startsWithProxyHeader(b []byte) bool {
-	return bytes.HasPrefix(b, proxyproto.SIGV1) || bytes.HasPrefix(b, proxyproto.SIGV2)
 }
 
 type readerFunc func([]byte) (int, error)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/dispatch/dispatchtest"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )
 
 const (
@@ -32,9 +33,11 @@ func v1Header(client string) string { return "PROXY TCP4 " + client + " 10.0.0.1
 
 // proxyHeaders maps valid headers to the host that handlers see.
 var proxyHeaders = map[string]string{
-	v1Header("192.0.2.7"):                           "/192.0.2.7",
-	"PROXY TCP6 2001:db8::7 ::1 4000 9092\r\n":      "/2001:db8:0:0:0:0:0:7",
-	"PROXY TCP6 ::ffff:192.0.2.7 ::1 4000 9092\r\n": "/192.0.2.7",
+	v1Header("192.0.2.7"):                            "/192.0.2.7",
+	"PROXY TCP4 192.0.2.7 2001:db8::1 4000 9092\r\n": "/192.0.2.7",
+	"PROXY TCP6 2001:db8::7 10.0.0.1 4000 9092\r\n":  "/2001:db8:0:0:0:0:0:7",
+	"PROXY TCP6 2001:db8::7 ::1 4000 9092\r\n":       "/2001:db8:0:0:0:0:0:7",
+	"PROXY TCP6 ::ffff:192.0.2.7 ::1 4000 9092\r\n":  "/192.0.2.7",
 	v2Header: "/192.0.2.7",
 	v2Signature + "\x21\x11\x01\x0f" + v2Addresses + "\x04\x01\x00" + strings.Repeat("\x00", 256):               "/192.0.2.7", // a padding TLV
 	v2Signature + "\x21\x21\x00\x24\x20\x01\x0d\xb8" + strings.Repeat("\x00", 27) + "\x01" + "\x0f\xa0\x23\x84": "/2001:db8:0:0:0:0:0:0",
@@ -47,6 +50,8 @@ var proxyHeaders = map[string]string{
 
 var malformedProxyHeaders = []string{
 	"PROXY TCP4 192.0.2.7\r\n",
+	"PROXY TCP4 192.0.2.7 gateway 4000 9092\r\n",
+	"PROXY TCP4 2001:db8::7 10.0.0.1 4000 9092\r\n",
 	"PROXY TCP4 client.example.com 10.0.0.1 4000 9092\r\n",
 	"PROXY TCP4 192.0.2.7 10.0.0.1 70000 9092\r\n",
 	"PROXY TCP4 192.0.2.7 10.0.0.1 4000 9092\n",
@@ -207,12 +212,12 @@ func TestListenersHaveTheirOwnProxies(t *testing.T) {
 
 func TestTrustedNetworks(t *testing.T) {
 	t.Parallel()
-	trusted, err := parseNetworks([]string{"10.0.0.1", "10.1.0.0/16", "::ffff:10.2.0.0/112", "::ffff:10.3.0.1", "fe80::/64"})
+	trusted, err := proxyheader.ParseNetworks([]string{"10.0.0.1", "10.1.0.0/16", "::ffff:10.2.0.0/112", "::ffff:10.3.0.1", "fe80::/64"})
 	require.NoError(t, err)
 	for addr, want := range map[string]bool{
 		"10.0.0.1": true, "10.0.0.2": false, "10.1.2.3": true, "10.2.3.4": true, "10.3.0.1": true, "10.3.0.2": false, "fe80::1%eth0": true, "::1": false,
 	} {
-		require.Equal(t, want, trusted.contains(netip.MustParseAddr(addr)), addr)
+		require.Equal(t, want, trusted.Contains(netip.MustParseAddr(addr)), addr)
 	}
 
 	cfg := DefaultConfig()
@@ -228,10 +233,10 @@ func FuzzProxyHeader(f *testing.F) {
 		f.Add([]byte(header + "rest"))
 	}
 	f.Fuzz(func(t *testing.T, stream []byte) {
-		in := bufio.NewReaderSize(bytes.NewReader(stream), maxProxyLine)
-		client, err := readProxyHeader(in)
+		in := bufio.NewReaderSize(bytes.NewReader(stream), proxyheader.MaxLine)
+		client, err := proxyheader.Read(in)
 		rest, _ := io.ReadAll(in)
-		if !startsWithProxyHeader(stream) {
+		if !proxyheader.Starts(stream) {
 			require.Nil(t, client)
 			require.Equal(t, string(stream), string(rest))
 		} else if err == nil && client != nil {

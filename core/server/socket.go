@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/wire"
+	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )
 
 // socket reads and writes with lazy deadlines. Setting a deadline is expensive, so
@@ -78,7 +79,7 @@ func (s *socket) read(p []byte) (n int, err error) {
 		n, err = s.notAhead(p)
 	}
 	if !s.started && n > 0 {
-		s.started, s.strayHeader = true, startsWithProxyHeader(p[:n])
+		s.started, s.strayHeader = true, proxyheader.Starts(p[:n])
 	}
 	return n, err
 }

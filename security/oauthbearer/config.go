@@ -21,6 +21,12 @@ type Config struct {
 	// token signatures (default "": OAUTHBEARER is disabled). A URL must use HTTPS
 	// unless it points to the local machine.
 	JWKS string `koanf:"jwks,path"`
+	// JWKSCA is a PEM file with the CA certificates to trust for the key set's URL
+	// (default "": the system's). It is reread for each request.
+	JWKSCA string `koanf:"jwks_ca,path"`
+	// JWKSTokenFile is a file with a bearer token for the key set's URL (default "":
+	// none). It is reread for each request.
+	JWKSTokenFile string `koanf:"jwks_token_file,path"`
 	// JWKSRefresh is the interval at which the key set is reloaded (default 1h). A
 	// file is also checked every 10s. A token with an unknown key ID triggers a reload
 	// of the file or URL, at most once every 10s.
@@ -95,6 +101,11 @@ func (c Config) Validate() error {
 		}
 	} else if strings.Contains(c.JWKS, "://") { // not shown: it may have a password in it
 		fault("jwks", "is not a valid URL; set it to a URL such as https://HOST/PATH, or to a file path")
+	}
+	if u, isURL := c.url(); c.JWKSCA != "" && (!isURL || u.Scheme != "https") {
+		fault("jwks_ca", "needs an https URL in sasl.oauthbearer.jwks")
+	} else if c.JWKSTokenFile != "" && !isURL {
+		fault("jwks_token_file", "needs a URL in sasl.oauthbearer.jwks")
 	}
 	if c.JWKS != "" {
 		c.checkExpected(fault)

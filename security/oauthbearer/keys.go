@@ -65,7 +65,7 @@ func NewKeys(c Config, log *zap.Logger) *Keys {
 		refresh: c.JWKSRefresh, log: log.Named("oauthbearer"), watcher: tasks.New(),
 	}
 	if u, isURL := c.url(); isURL {
-		k.source, k.place = newRemote(u), u.Redacted()
+		k.source, k.place = &remote{u, c.JWKSCA, c.JWKSTokenFile}, u.Redacted()
 	} else {
 		k.source, k.place = &file{path: c.JWKS}, c.JWKS
 	}
@@ -75,6 +75,9 @@ func NewKeys(c Config, log *zap.Logger) *Keys {
 // Start reads the keys and looks for new ones until Stop. A file that cannot be read
 // is an error; of a server that does not answer now only the log is told.
 func (k *Keys) Start(ctx context.Context) error {
+	if err := k.checkRemote(); err != nil {
+		return err
+	}
 	if err := k.look(ctx); err != nil {
 		if k.inFile() {
 			return unusable(err)
@@ -85,6 +88,14 @@ func (k *Keys) Start(ctx context.Context) error {
 	k.watcher = tasks.New() // Start may follow Stop
 	k.watcher.Go(k.watch)
 	return nil
+}
+
+// checkRemote reports an unusable CA or token file.
+func (k *Keys) checkRemote() (err error) {
+	if r, ok := k.source.(*remote); ok {
+		_, _, err = r.prepare()
+	}
+	return err
 }
 
 // inFile reports whether the set is in a file.
@@ -98,7 +109,7 @@ func (k *Keys) inFile() bool {
 func (c Config) Check() error {
 	k := NewKeys(c, zap.NewNop())
 	if c.JWKS == "" || !k.inFile() {
-		return nil
+		return k.checkRemote()
 	}
 	if err := k.look(context.Background()); err != nil {
 		return unusable(err)

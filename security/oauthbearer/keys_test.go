@@ -328,7 +328,7 @@ func TestRemote(t *testing.T) {
 	get := func(ctx context.Context, path string) ([]byte, error) {
 		u, err := url.Parse(srv.URL + path)
 		require.NoError(t, err)
-		return newRemote(u).read(ctx)
+		return (&remote{url: u}).read(ctx)
 	}
 	for _, path := range []string{"/keys", "/moved"} {
 		raw, err := get(t.Context(), path)
@@ -356,8 +356,8 @@ func TestRemoteOfAStranger(t *testing.T) {
 	defer srv.Close()
 	u, err := url.Parse(srv.URL)
 	require.NoError(t, err)
-	_, err = newRemote(u).read(t.Context())
-	require.ErrorContains(t, err, "signed by unknown authority; add the JWKS endpoint's CA certificate to this machine's trust store")
+	_, err = (&remote{url: u}).read(t.Context())
+	require.ErrorContains(t, err, "signed by unknown authority; set sasl.oauthbearer.jwks_ca")
 }
 
 func TestRedirect(t *testing.T) {

@@ -329,3 +329,16 @@ func TestOff(t *testing.T) {
 	t.Parallel()
 	require.EqualError(t, oauthbearer.New(nil).Ready(), "no JWKS is configured; set sasl.oauthbearer.jwks")
 }
+
+func TestRepeatedKeyID(t *testing.T) {
+	t.Parallel()
+	signer, other := newIssuer(t, "shared", jwt.SigningMethodES256), newIssuer(t, "shared", jwt.SigningMethodES256)
+	encrypting, otherAlgorithm := signer, signer
+	encrypting.set.USE, otherAlgorithm.set.ALG = jwkset.UseEnc, jwkset.AlgES384
+	unfit := []issuer{encrypting, otherAlgorithm, other, newIssuer(t, "shared", jwt.SigningMethodEdDSA)}
+	token := message(signer.token(t, jwt.MapClaims{"sub": "alice"}))
+	_, err := login(t, open(t, file(t, set(unfit...)), nil), token)
+	require.Error(t, err)
+	_, err = login(t, open(t, file(t, set(append(unfit, signer)...)), nil), token)
+	require.NoError(t, err)
+}

@@ -1,7 +1,9 @@
 package oauthbearer
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -9,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/iggykafka/gateway/internal/util/smallfile"
@@ -40,21 +43,43 @@ func (f *file) read(context.Context) ([]byte, error) {
 
 // remote is a key set behind a URL.
 type remote struct {
-	url    *url.URL
-	client *http.Client
+	url *url.URL
+	// ca and tokenFile are optional. They are read for each request, so that they can be rotated.
+	ca, tokenFile string
 }
 
 // maxRedirects is how often a server may send on to another place.
 const maxRedirects = 3
 
-func newRemote(u *url.URL) *remote {
+// prepare reads the files, and returns a client and the headers for one request.
+func (r *remote) prepare() (*http.Client, http.Header, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.DisableKeepAlives = true // looks are rare
-	return &remote{url: u, client: &http.Client{Transport: transport, CheckRedirect: redirect}}
+	if r.ca != "" {
+		pem, err := smallfile.Read(r.ca, maxSet)
+		roots := x509.NewCertPool()
+		if !roots.AppendCertsFromPEM(smallfile.PEM(pem)) {
+			return nil, nil, fmt.Errorf("sasl.oauthbearer.jwks_ca: %s %w", r.ca, cmp.Or(err, errors.New("contains no PEM certificate")))
+		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
+	}
+	header := http.Header{"Accept": {"application/jwk-set+json, application/json"}}
+	if r.tokenFile != "" {
+		content, err := smallfile.Read(r.tokenFile, maxSet)
+		words := strings.Fields(string(smallfile.Text(content)))
+		if len(words) != 1 {
+			return nil, nil, fmt.Errorf("sasl.oauthbearer.jwks_token_file: %s %w", r.tokenFile, cmp.Or(err, errors.New("must contain only the token")))
+		}
+		header.Set("Authorization", "Bearer "+words[0])
+	}
+	return &http.Client{Transport: transport, CheckRedirect: redirect}, header, nil
 }
 
 // redirect says why a server may not send on to another place.
 func redirect(to *http.Request, via []*http.Request) error {
+	if to.URL.Host != via[0].URL.Host { // net/http would pass it to subdomains and other ports
+		to.Header.Del("Authorization")
+	}
 	switch {
 	case len(via) > maxRedirects:
 		return errors.New("JWKS endpoint redirected too many times")
@@ -71,10 +96,14 @@ func (r *remote) read(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	ask.Header.Set("Accept", "application/jwk-set+json, application/json")
-	answer, err := r.client.Do(ask)
+	client, header, err := r.prepare()
+	if err != nil {
+		return nil, err
+	}
+	ask.Header = header
+	answer, err := client.Do(ask)
 	if stranger := (x509.UnknownAuthorityError{}); errors.As(err, &stranger) {
-		err = fmt.Errorf("%w; add the JWKS endpoint's CA certificate to this machine's trust store", err)
+		err = fmt.Errorf("%w; set sasl.oauthbearer.jwks_ca to the JWKS endpoint's CA certificate", err)
 	}
 	if err != nil {
 		return nil, err

@@ -11,7 +11,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/MicahParks/jwkset"
-	"github.com/MicahParks/keyfunc/v3"
 	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/iggykafka/gateway/core/sasl"
@@ -35,7 +34,6 @@ const maxUser = 1 << 10
 type Tokens struct {
 	cfg    Config
 	keys   *Keys
-	find   keyfunc.Keyfunc
 	parser *jwt.Parser
 	// lacksScope is the answer to a token without the required scopes.
 	lacksScope string
@@ -49,13 +47,6 @@ type claims struct {
 
 // NewTokens returns a judge of tokens that are signed with keys.
 func NewTokens(c Config, keys *Keys) (*Tokens, error) {
-	find, err := keyfunc.New(keyfunc.Options{
-		Storage:      keys,
-		UseWhitelist: []jwkset.USE{jwkset.UseSig, ""}, // no key that is there to encrypt
-	})
-	if err != nil {
-		return nil, err
-	}
 	options := []jwt.ParserOption{
 		jwt.WithValidMethods(c.Algorithms), jwt.WithExpirationRequired(), jwt.WithLeeway(c.ClockSkew), jwt.WithStrictDecoding(),
 	}
@@ -72,7 +63,7 @@ func NewTokens(c Config, keys *Keys) (*Tokens, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Tokens{cfg: c, keys: keys, find: find, parser: jwt.NewParser(options...), lacksScope: string(lacks)}, nil
+	return &Tokens{cfg: c, keys: keys, parser: jwt.NewParser(options...), lacksScope: string(lacks)}, nil
 }
 
 // verify returns what a token says. With errScope the user is known, too; with
@@ -113,11 +104,11 @@ func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 
 // parse checks a token's signature and standard claims, and stores its claims in read.
 func (t *Tokens) parse(ctx context.Context, token string, read jwt.MapClaims) (*jwt.Token, error) {
-	find, unnamed := t.find.KeyfuncCtx(ctx), false
+	unnamed := false
 	keyOf := func(parsed *jwt.Token) (any, error) {
 		_, named := parsed.Header[jwkset.HeaderKID]
 		unnamed = !named
-		return find(parsed)
+		return t.keysFor(ctx, parsed)
 	}
 	// A token that names no key is tried with all of them. If none fits, its key may be new.
 	keyUnknown := func(err error) bool {
@@ -137,6 +128,27 @@ func (t *Tokens) parse(ctx context.Context, token string, read jwt.MapClaims) (*
 		return nil, fmt.Errorf("%w: %w", errToken, reason(err))
 	}
 	return parsed, nil
+}
+
+// keysFor returns every key that may have signed a token. A key set can list one key ID several
+// times, for different uses, algorithms or key types.
+func (t *Tokens) keysFor(ctx context.Context, token *jwt.Token) (set jwt.VerificationKeySet, _ error) {
+	header, named := token.Header[jwkset.HeaderKID]
+	id, isText := header.(string)
+	if named && !isText {
+		return set, errKey
+	} else if named {
+		if _, err := t.keys.KeyRead(ctx, id); err != nil {
+			return set, err
+		}
+	}
+	all, err := t.keys.KeyReadAll(ctx)
+	for _, key := range all {
+		if k := key.Marshal(); (!named || k.KID == id) && (k.USE == "" || k.USE == jwkset.UseSig) && (k.ALG == "" || k.ALG.String() == token.Method.Alg()) {
+			set.Keys = append(set.Keys, key.Key())
+		}
+	}
+	return set, err
 }
 
 // reasons are the library's errors that may be told: they name a fault, and nothing

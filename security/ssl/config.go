@@ -128,6 +128,8 @@ type Ends struct {
 	Expires     time.Time // the certificate, or one of its chain that ends earlier
 	ClientCA    string    // its file; "" where no client is asked
 	Authorities []Authority
+	// ExpiredIssuer describes an expired certificate of the chain that clients may not need.
+	ExpiredIssuer string
 }
 
 // Ends reads the files of a listener and returns when what is in them ends. The error
@@ -143,6 +145,6 @@ func (c Config) Ends(l server.NamedListener) (Ends, error) {
 	if err != nil {
 		return ends, err
 	}
-	ends.Expires, ends.Authorities = m.ends, m.authorities
+	ends.Expires, ends.Authorities, ends.ExpiredIssuer = m.ends, m.authorities, m.expiredIssuer
 	return ends, nil
 }

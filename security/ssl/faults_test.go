@@ -1,8 +1,10 @@
 package ssl
 
 import (
+	"crypto/x509"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -95,6 +97,25 @@ func TestExpired(t *testing.T) {
 	clock := "; renew it, or correct this machine's clock, which shows " + now.UTC().Format(time.RFC3339)
 	_, err := f.parse(raw{certificate: old.Certificate, key: old.Key}, now)
 	require.EqualError(t, err, "tls.certificate: cert has expired at 2020-01-02T03:04:05Z"+clock)
-	_, err = f.parse(raw{certificate: append(good.Certificate, old.Certificate...), key: good.Key}, now)
+
+	ended := ssltest.Until(time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC))
+	parse := func(issuers ...*ssltest.Authority) (*material, error) {
+		chain := slices.Clone(good.Certificate)
+		for _, issuer := range issuers {
+			pem, err := os.ReadFile(issuer.Write(t, t.TempDir()))
+			require.NoError(t, err)
+			chain = append(chain, pem...)
+		}
+		return f.parse(raw{certificate: chain, key: good.Key}, now)
+	}
+	intermediate := ca.Renew(t, ended, func(c *x509.Certificate) { c.MaxPathLenZero = true })
+	_, err = parse(intermediate)
 	require.EqualError(t, err, "tls.certificate: cert contains a certificate (number 2) that has expired at 2020-01-02T03:04:05Z"+clock)
+	m, err := parse(intermediate, ca)
+	require.NoError(t, err, "the chain also has its renewal")
+	require.Empty(t, m.warnings)
+	m, err = parse(ca.Renew(t, ended))
+	require.NoError(t, err, "it may be a cross-signature of the clients' root")
+	require.Contains(t, m.warnings[0], "(number 2) that has expired")
+	require.True(t, m.ends.After(now))
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/permissions"
@@ -31,7 +32,9 @@ type material struct {
 	clients     *x509.CertPool // nil without client_ca
 	authorities []Authority    // those in clients that no later one renews, the first to end first
 	warnings    []string
-	sum         [sha256.Size]byte
+	// expiredIssuer is the warning about an expired certificate that ends leaves out.
+	expiredIssuer string
+	sum           [sha256.Size]byte
 }
 
 // fault is what is wrong with the file that a key names.
@@ -116,18 +119,11 @@ func (m *material) readCertificate(f files, r raw, now time.Time) error {
 	if m.certificate, err = keyPair(f, r, chain); err != nil {
 		return err
 	}
-	first := 0 // to expire
-	for i, c := range chain {
-		if c.NotAfter.Before(chain[first].NotAfter) {
-			first = i
-		}
+	if err := m.checkExpiry(f.certificate, chain, now); err != nil {
+		return err
 	}
 	leaf := chain[0]
-	m.ends = chain[first].NotAfter
-	switch {
-	case now.After(m.ends):
-		return f.certificate.expired(first, m.ends, now)
-	case now.Before(leaf.NotBefore):
+	if now.Before(leaf.NotBefore) {
 		m.warn("%s is not valid before %s; clients reject it until then", f.certificate.value, leaf.NotBefore.UTC().Format(time.RFC3339))
 	}
 	if len(leaf.DNSNames)+len(leaf.IPAddresses) == 0 {
@@ -135,6 +131,29 @@ func (m *material) readCertificate(f files, r raw, now time.Time) error {
 	}
 	if !serves(leaf) {
 		m.warn("%s is not a server certificate (extendedKeyUsage); clients reject it", f.certificate.value)
+	}
+	return nil
+}
+
+// checkExpiry sets m.ends. Whether clients need an expired CA certificate depends on what they trust:
+// a root's cross-signature looks like an intermediate. So it is an error only for the last issuer
+// of a chain (path length 0), which no client has as a root.
+func (m *material) checkExpiry(file choice, chain []*x509.Certificate, now time.Time) error {
+	m.ends = chain[0].NotAfter
+	for i, c := range chain {
+		switch {
+		case i > 0 && slices.ContainsFunc(chain, func(next *x509.Certificate) bool { return renews(next, c, now) }):
+		case !now.After(c.NotAfter):
+			if c.NotAfter.Before(m.ends) {
+				m.ends = c.NotAfter
+			}
+		case i == 0, c.MaxPathLenZero && chain[0].CheckSignatureFrom(c) == nil:
+			return file.expired(i, c.NotAfter, now)
+		default:
+			m.expiredIssuer = fmt.Sprintf("%s contains a certificate (number %d) that has expired at %s; clients that need it to reach their root reject the chain",
+				file.value, i+1, c.NotAfter.UTC().Format(time.RFC3339))
+			m.warn("%s", m.expiredIssuer)
+		}
 	}
 	return nil
 }

@@ -30,8 +30,29 @@ func Getenv(environ []string, name string) string {
 // notAKey matches the variables, without the prefix, that have another purpose: those of
 // the commands and the tests, and those that Kubernetes injects for a Service whose name
 // begins with kafka-gateway.
-var notAKey = regexp.MustCompile(`^(CONFIG|BOOTSTRAP|TEST_\w*|PORT(_\d+_\w*)?)=` +
-	`|^(\w+_)?(SERVICE_(HOST|PORT(_\w*)?)=|PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?=|PORT=(tcp|udp|sctp)://)`)
+var notAKey = regexp.MustCompile(`^(CONFIG|BOOTSTRAP|TEST_\w*|PORT(_\d+_\w*)?)=|` + serviceVariable.String())
+
+var serviceVariable = regexp.MustCompile(`^(\w+_)?(SERVICE_(HOST|PORT(_\w*)?)=|PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?=|PORT=(tcp|udp|sctp)://)`)
+
+// IsServiceVariable reports whether NAME=VALUE has a form that Kubernetes sets for Services.
+func IsServiceVariable(entry string) bool { return serviceVariable.MatchString(entry) }
+
+// asSpelled gives the sections of a variable's key the names that they have in other settings. A
+// shell cannot put a hyphen in a variable's name, and upper case hides how an entry is written.
+func asSpelled(key string, others []setting) string {
+	own := key[:strings.LastIndexByte(key, '.')+1]
+	if slices.ContainsFunc(others, func(s setting) bool { return strings.HasPrefix(s.key, own) }) {
+		return key
+	}
+	for _, s := range others {
+		section := s.key[:strings.LastIndexByte(s.key, '.')+1]
+		if len(section) <= len(key) && section != strings.ToLower(strings.ReplaceAll(section, "-", "_")) &&
+			strings.EqualFold(strings.ReplaceAll(section, "-", "_"), key[:len(section)]) {
+			return section + key[len(section):]
+		}
+	}
+	return key
+}
 
 func fromEnv(environ []string, reference []Key) (settings []setting) {
 	for _, entry := range environ {

@@ -35,7 +35,11 @@ func (t Tree) Load(from Sources) *Report {
 	for key, value := range from.Flags {
 		flags = append(flags, setting{key: key, text: value, origin: "flag --" + key})
 	}
-	for _, source := range [][]setting{l.readFile(from), fromEnv(from.Environ, l.reference), flags} {
+	file, env := l.readFile(from), fromEnv(from.Environ, l.reference)
+	for i := range env {
+		env[i].key = asSpelled(env[i].key, file)
+	}
+	for _, source := range [][]setting{file, env, flags} {
 		slices.SortStableFunc(source, func(a, b setting) int { return strings.Compare(a.key, b.key) })
 		settings = append(settings, source...)
 	}
@@ -139,6 +143,13 @@ func set(k Key, s setting) error {
 		return errors.New("has no value; set one or remove the key")
 	case s.items != nil:
 		return k.SetStrings(s.items)
+	}
+	if k.Kind() == List || k.Joined {
+		if items, isList, err := flowList(s.text); err != nil {
+			return err
+		} else if isList {
+			return k.SetStrings(items)
+		}
 	}
 	return k.Set(s.text)
 }

@@ -111,7 +111,7 @@ func (k Key) shown() string {
 			return strconv.Quote(u.Redacted())
 		}
 	}
-	if k.Kind() == List && k.String() != "" {
+	if k.Kind() == List && k.String() != "" && !strings.Contains(strings.Join(k.Strings(), ""), ",") {
 		return k.String()
 	}
 	return k.yaml()

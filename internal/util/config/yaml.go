@@ -257,3 +257,21 @@ func scalar(n *yaml.Node) (string, error) {
 }
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
+
+// flowList reads a text such as ["a,b", "c"], with which a variable or flag can put a comma in an
+// item. Other texts with brackets, such as [a-z] and [::1]:9092,[::2]:9092, are not lists.
+func flowList(text string) (items []string, isList bool, err error) {
+	text = strings.TrimSpace(text)
+	if !strings.HasPrefix(text, "[") || text != "[]" && !strings.ContainsAny(text, `,"'`) {
+		return nil, false, nil
+	}
+	top, err := onlyDocument([]byte(text))
+	if err == nil && top.Kind == yaml.SequenceNode {
+		items, err = new(flattener).list(top)
+		return items, true, err
+	}
+	if strings.ContainsAny(text, `"'`) {
+		return nil, true, errors.New(`is not a valid list; write it as ["first", "second"]`)
+	}
+	return nil, false, nil
+}

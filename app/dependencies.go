@@ -1,0 +1,47 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/iggykafka/gateway/app/doctor"
+	"github.com/iggykafka/gateway/internal/feature/schemas"
+)
+
+// diagnosisTimeout bounds doctor's check of one plugin or registry.
+const diagnosisTimeout = time.Minute
+
+// diagnoseDependencies checks the servers that plugins and the console use.
+func (l loaded) diagnoseDependencies(ctx context.Context) (findings doctor.Report) {
+	run := func(section string, failure doctor.Status, diagnose func(context.Context) ([]string, error)) {
+		ctx, cancel := context.WithTimeout(ctx, diagnosisTimeout)
+		defer cancel()
+		warnings, err := diagnose(ctx)
+		remedy := "start what " + section + " refers to, or correct that section"
+		for _, text := range warnings {
+			findings = append(findings, doctor.Finding{Check: section, Status: doctor.Warn, Text: text, Remedy: remedy})
+		}
+		if err != nil && !errors.Is(err, errors.ErrUnsupported) {
+			findings = append(findings, doctor.Finding{Check: section, Status: failure, Text: err.Error(), Remedy: remedy})
+		} else if err == nil && warnings == nil {
+			findings = append(findings, doctor.Finding{Check: section, Status: doctor.OK, Text: "its servers respond as expected"})
+		}
+	}
+	for _, p := range l.plugins {
+		if settings, ok := p.Value().(interface {
+			Diagnose(context.Context) ([]string, error)
+		}); ok {
+			run("plugins."+p.Name, doctor.Fail, settings.Diagnose)
+		}
+	}
+	if c := l.Admin.SchemaRegistry; c.URL != "" { // the console works without it
+		run("admin.schema_registry", doctor.Warn, func(ctx context.Context) ([]string, error) {
+			return schemas.Diagnose(ctx, schemas.Settings{
+				URL: c.URL, User: c.User, PasswordFile: c.PasswordFile, TokenFile: c.TokenFile, CA: c.CA, Certificate: c.Certificate, Key: c.Key,
+				Timeout: 10 * time.Second,
+			})
+		})
+	}
+	return findings
+}

@@ -1,0 +1,90 @@
+package app
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/iggykafka/gateway/app/doctor"
+	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/util/config"
+)
+
+// kafkaKeys maps patterns of Kafka's broker settings to keys, beyond those that brokerConfigs shows.
+// It includes settings that Bitnami's image has added.
+var kafkaKeys = [][2]string{
+	{"listeners", "listen"}, {"advertised.listeners", "advertise"}, {"listener.security.protocol.map", "protocol"},
+	{"log.dir", "storage.dir"}, {"log.dirs", "storage.dir"}, {"max.connection.creation.rate", "connection_rate"},
+	{"ssl.keystore.key", "tls.key"}, {"ssl.keystore.*", "tls.certificate"}, {"ssl.truststore.*", "tls.client_ca"}, {"ssl.client.auth", "tls.client_auth"},
+	{"ssl.principal.mapping.rules", "tls.principal_mapping_rules"}, {"ssl.enabled.protocols", "tls.min_version"},
+	{"sasl.enabled.mechanisms", "sasl.mechanisms"}, {"sasl.jaas.config", "sasl.users_file"}, {"client.users", "sasl.users_file"},
+	{"client.passwords", "sasl.users_file"}, {"sasl.server.max.receive.size", "sasl.max_token_size"},
+	{"connections.max.reauth.ms", "sasl.max_reauth"}, {"connection.failed.authentication.delay.ms", "sasl.failure_delay"},
+	{"sasl.oauthbearer.jwks.endpoint.url", "sasl.oauthbearer.jwks"}, {"sasl.oauthbearer.jwks.endpoint.refresh.ms", "sasl.oauthbearer.jwks_refresh"},
+	{"sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.expected_issuer"}, {"sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected_audience"},
+	{"sasl.oauthbearer.sub.claim.name", "sasl.oauthbearer.principal_claim"}, {"sasl.oauthbearer.scope.claim.name", "sasl.oauthbearer.scope_claim"},
+	{"sasl.oauthbearer.clock.skew.seconds", "sasl.oauthbearer.clock_skew"}, {"authorizer.class.name", "authorization.authorizer"},
+	{"super.users", "authorization.super_users"}, {"allow.everyone.if.no.acl.found", "authorization.allow_if_no_acl"},
+	{"quota.window.num", "quotas.windows"}, {"quota.window.size.seconds", "quotas.window_size"},
+	{"default.replication.factor", "topics.accept_any_replication_factor"},
+}
+
+var (
+	// brokerSetting matches the first words of broker settings, but not KAFKA_OPTS, KAFKA_HOME and the like.
+	brokerSetting = regexp.MustCompile(`^(advertised|alter|auto|background|broker|compression|connections?|controlled|controller|create|delegation|` +
+		`early|fetch|group|inter|leader|listener|log|max|metadata|metrics?|min|num|offsets|principal|process|producer|queued|quota|remote|replica|` +
+		`request|sasl|security|share|socket|ssl|transaction|unclean|zookeeper)\.`)
+	// ofListener matches the prefix with which a security setting applies to one listener.
+	ofListener = regexp.MustCompile(`^listener\.name\..*\.((?:sasl|ssl)\.)`)
+	// coarseTime matches the settings that Kafka also has in milliseconds.
+	coarseTime = regexp.MustCompile(`^(log\.(?:retention|roll|roll\.jitter))\.(?:hours|minutes)$`)
+)
+
+// kafkaVariables has findings if the environment configures a Kafka broker, as the images of Apache,
+// Confluent and Bitnami expect. It shows no values, because some are passwords.
+func kafkaVariables(environ []string) (findings doctor.Report) {
+	var others []string
+	for _, variable := range slices.Sorted(slices.Values(environ)) {
+		name, _, _ := strings.Cut(variable, "=")
+		rest, found := strings.CutPrefix(name, "KAFKA_")
+		if !found || strings.HasPrefix(name, config.EnvPrefix) || config.IsServiceVariable(variable) {
+			continue
+		}
+		rest, certain := strings.CutPrefix(rest, "CFG_")
+		setting := strings.ReplaceAll(strings.ToLower(rest), "_", ".")
+		if remedy := replacementOf(setting); remedy != "" {
+			findings = append(findings, doctor.Finding{Check: "configuration", Status: doctor.Warn, Text: name + " is a setting of Kafka, and is ignored", Remedy: remedy})
+		} else if certain || brokerSetting.MatchString(setting) {
+			others = append(others, name)
+		}
+	}
+	if others != nil {
+		findings = append(findings, doctor.Finding{
+			Check: "configuration", Status: doctor.Warn,
+			Text: "these settings of Kafka are ignored, and the gateway has no key for them: " + strings.Join(others, ", "), Remedy: "remove them",
+		})
+	}
+	return findings
+}
+
+// replacementOf says what to use instead of a broker setting, or returns "".
+func replacementOf(setting string) string {
+	setting = coarseTime.ReplaceAllString(ofListener.ReplaceAllString(setting, "$1"), "$1.ms")
+	use := func(key string) string { return fmt.Sprintf("use the key %s (%s)", key, config.EnvName(key)) }
+	for _, pair := range kafkaKeys {
+		if matched, _ := path.Match(pair[0], setting); matched { // the patterns are valid
+			return use(pair[1])
+		}
+	}
+	if key, ok := brokerConfigs(DefaultConfig(), func(string) bool { return false }).keys[setting]; ok {
+		return use(key)
+	}
+	if catalog, err := topicconfig.NewCatalog(nil); err == nil {
+		if _, ok := catalog.LookupBroker(setting); ok {
+			return fmt.Sprintf("store it once with: kafka-gateway cluster alter --set %s=VALUE", setting)
+		}
+	}
+	return ""
+}
