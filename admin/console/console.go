@@ -34,6 +34,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
@@ -106,6 +107,7 @@ type Console struct {
 	// These are nil if this gateway is the only active one.
 	gateways backend.Gateways
 	leaders  *browse.Leaders
+	peers    *router.Router
 }
 
 // New returns the pages. They are served under [Root].
@@ -230,7 +232,11 @@ func (c *Console) render(r *http.Request, view string, data any, buildErr error)
 		status = withStatus.status()
 	}
 	var out bytes.Buffer
-	err := c.views.render(&out, shown, view, viewer.From(r.Context()), data)
+	topic := ""
+	if view == "topic" || view == "messages" || view == "message" {
+		topic = r.URL.Query().Get("name")
+	}
+	err := c.views.render(&out, shown, view, viewer.From(r.Context()), openableBy(r.Context(), topic), data)
 	return response{status, http.Header{"Content-Type": {"text/html; charset=utf-8"}}, out.Bytes()}, err
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // functions returns the template functions.
-func functions(now func() time.Time) template.FuncMap {
+func functions(now func() time.Time, links openable) template.FuncMap {
 	return template.FuncMap{
 		"count":      func(n any) string { return humanize.Comma(integer(n)) },
 		"plural":     plural,
@@ -25,7 +25,8 @@ func functions(now func() time.Time) template.FuncMap {
 		"took":       tookText,
 		"visible":    visible,
 		"link":       link,
-		"tabs":       tabs,
+		"tabs":       links.tabs,
+		"may":        links.may,
 		"words":      func(s fmt.Stringer) string { return strings.ReplaceAll(strings.ToLower(s.String()), "_", " ") },
 		"iso":        func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 		"utc":        func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") },
@@ -130,15 +131,19 @@ func link(page, name string) string {
 }
 
 // tabs returns the links between the pages of a topic, or between the security pages.
-func tabs(view, topic string) []choice {
+func (o openable) tabs(view, topic string) []choice {
 	if view == "topic" || view == "messages" || view == "message" {
-		return []choice{{"Details", link("topic", topic), view == "topic"}, {"Messages", link("messages", topic), view != "topic"}}
+		all := []choice{{"Details", link("topic", topic), view == "topic"}}
+		if o.may("messages") {
+			all = append(all, choice{"Messages", link("messages", topic), view != "topic"})
+		}
+		return all
 	}
 	var all []choice
-	for _, label := range []string{"Security", "ACLs", "Users", "Quotas"} {
-		page := strings.ToLower(label)
-		all = append(all, choice{label, Root + page, view == page})
+	for _, tab := range [][2]string{{"security", "Summary"}, {"acls", "ACLs"}, {"users", "Users"}, {"quotas", "Quotas"}} {
+		if page, label := tab[0], tab[1]; o.may(page) {
+			all = append(all, choice{label, Root + page, view == page})
+		}
 	}
-	all[0].Label = "Summary"
 	return all
 }

@@ -58,10 +58,11 @@ func addressOf(e backend.Endpoint) string { return net.JoinHostPort(e.Host, strc
 type onController struct {
 	ID      int32 // or backend.NoGateway
 	Address string
+	Link    string // to a page of its console; empty if that is not known
 }
 
-// elsewhere returns nil if this gateway hosts the coordinators.
-func (c *Console) elsewhere() *onController {
+// elsewhere returns nil if this gateway hosts the coordinators. page is the path to link to.
+func (c *Console) elsewhere(ctx context.Context, page string) *onController {
 	if c.gateways == nil {
 		return nil
 	}
@@ -72,6 +73,9 @@ func (c *Console) elsewhere() *onController {
 	at := &onController{ID: m.Controller}
 	if g, ok := m.Gateway(m.Controller); ok && len(g.Endpoints) > 0 {
 		at.Address = addressOf(g.Endpoints[0])
+		if base := c.consoleOf(ctx, g.ID, g.Endpoints[0].Host); base != "" {
+			at.Link = base + page
+		}
 	}
 	return at
 }
@@ -87,7 +91,7 @@ func (p *elsewherePage) Error() string { return fmt.Sprintf("%s are on gateway %
 // coordinated wraps a page that needs the coordinators.
 func (c *Console) coordinated(what string, build builder) builder {
 	return func(ctx context.Context, r *http.Request) (any, error) {
-		if at := c.elsewhere(); at != nil {
+		if at := c.elsewhere(ctx, r.URL.RequestURI()); at != nil {
 			return nil, &elsewherePage{at, what}
 		}
 		return build(ctx, r)

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"net/http"
 	"runtime/debug"
@@ -25,6 +26,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/release"
 	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 	"github.com/iggykafka/gateway/security/authorizer"
@@ -61,6 +63,10 @@ var Module = fx.Module("console", fx.Provide(
 		pages.registry = registry
 		if r, fetch := roles.Of(b), pages.Sensitive.Fetch; r != nil && opt.Peers != nil && fetch != nil {
 			pages.leaders = browse.NewLeaders(r, opt.Peers, fetch, viewer.Policy{Authorizer: s.Authorizer, Audit: s.Audit})
+		}
+		if r := roles.Of(b); r != nil && opt.Peers != nil && s.Listener != nil {
+			adminURL.Handle(opt.Peers, func(context.Context, struct{}) (string, error) { return s.Listener.URL(), nil })
+			pages.peers = &router.Router{Roles: r, Peers: opt.Peers, Timeout: linkTimeout}
 		}
 		return admin.Out{Route: admin.Route{Pattern: "GET " + Root, Handler: pages, Audience: admin.Users}}, nil
 	},

@@ -88,7 +88,7 @@ var nodeColumns = columns[backend.StorageNode]{
 
 // overview shows the gateway's own data even if the store is unreachable.
 func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
-	p := overviewPage{NodeID: c.Node.ID, Version: c.Version, Go: runtime.Version(), Mix: c.Mix.recent(), APIs: len(c.APIs), Elsewhere: c.elsewhere()}
+	p := overviewPage{NodeID: c.Node.ID, Version: c.Version, Go: runtime.Version(), Mix: c.Mix.recent(), APIs: len(c.APIs), Elsewhere: c.elsewhere(ctx, Root+"groups")}
 	if p.Cluster = mayDescribeCluster(ctx); p.Cluster {
 		p.Nodes = slices.Clone(backend.StorageNodesOf(c.Store))
 	}

@@ -38,17 +38,28 @@ func asset(w http.ResponseWriter, r *http.Request) {
 // views are the templates of the pages.
 type views struct {
 	now func() time.Time
-	// byName parses them when the first page is requested.
-	byName func() (map[string]*template.Template, error)
+
+	mu sync.Mutex
+	// parsed has templates for each combination of permissions that has been seen, by view.
+	parsed map[openable]map[string]*template.Template
 }
 
 func newViews(now func() time.Time) *views {
-	return &views{now, sync.OnceValues(func() (map[string]*template.Template, error) { return parseViews(now) })}
+	return &views{now: now, parsed: map[openable]map[string]*template.Template{}}
 }
 
-func parseViews(now func() time.Time) (map[string]*template.Template, error) {
+func (v *views) byName(links openable) (_ map[string]*template.Template, err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.parsed[links] == nil {
+		v.parsed[links], err = parseViews(v.now, links)
+	}
+	return v.parsed[links], err
+}
+
+func parseViews(now func() time.Time, links openable) (map[string]*template.Template, error) {
 	byName := map[string]*template.Template{}
-	frame, err := template.New("frame").Funcs(functions(now)).ParseFS(pages, "pages/frame.html", "pages/parts.html", "pages/records.html")
+	frame, err := template.New("frame").Funcs(functions(now, links)).ParseFS(pages, "pages/frame.html", "pages/parts.html", "pages/records.html")
 	if err != nil {
 		return nil, err
 	}
@@ -77,8 +88,8 @@ type framed struct {
 
 // render writes a page; live-part is the part of the live page that changes. The navigation
 // marks the requested view, which differs from the rendered one after an error.
-func (v *views) render(w io.Writer, view, requested string, user *viewer.Viewer, data any) error {
-	byName, err := v.byName()
+func (v *views) render(w io.Writer, view, requested string, user *viewer.Viewer, links openable, data any) error {
+	byName, err := v.byName(links)
 	if err != nil {
 		return err
 	}

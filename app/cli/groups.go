@@ -17,8 +17,8 @@ import (
 )
 
 func groups(o *options) *cobra.Command {
-	return family("groups", "List, describe, reset and delete groups",
-		groupsList(o), groupsDescribe(o), groupsReset(o), groupsDelete(o), groupsForget(o))
+	return family("groups", "List, describe, configure, reset and delete groups",
+		groupsList(o), groupsDescribe(o), groupsReset(o), groupsDelete(o), groupsForget(o), groupsConfigs(o), groupsAlter(o))
 }
 
 // groupRow is a group in a list.

@@ -60,6 +60,7 @@ func groupsReset(o *options) *cobra.Command {
 		to      target
 		from    []string
 		execute bool
+		asShare bool
 	)
 	c := &cobra.Command{
 		Use:   "reset GROUP",
@@ -78,6 +79,9 @@ func groupsReset(o *options) *cobra.Command {
 		committed, share, err := positions(ctx, admin, args[0])
 		if err != nil {
 			return nil, err
+		}
+		if asShare && !share {
+			committed, share = nil, true
 		}
 		moves, err := plan(ctx, admin, c, args[0], committed, from, to)
 		if err != nil {
@@ -99,6 +103,7 @@ func groupsReset(o *options) *cobra.Command {
 	f.DurationVar(&to.by, "by-duration", 0, "reset to the first record that is no older than this duration, such as 90m or 7d")
 	f.Int64Var(&to.shift, "shift-by", 0, "move forward by this many offsets, or backward if negative")
 	f.BoolVar(&execute, "execute", false, "commit the new offsets instead of only showing them")
+	f.BoolVar(&asShare, "share", false, "create a missing group as a share group")
 	goals := []string{"to-earliest", "to-latest", "to-offset", "to-time", "by-duration", "shift-by"}
 	c.MarkFlagsMutuallyExclusive(goals...)
 	c.MarkFlagsOneRequired(goals...)

@@ -47,6 +47,12 @@ var rights = map[string]string{
 	"quotas list":       "DESCRIBE_CONFIGS on the cluster",
 	"quotas alter":      "ALTER_CONFIGS on the cluster",
 
+	"cluster describe":   "DESCRIBE on each topic to count",
+	"cluster configs":    "DESCRIBE_CONFIGS on the cluster",
+	"cluster alter":      "ALTER_CONFIGS on the cluster",
+	"groups configs":     "DESCRIBE_CONFIGS on the group",
+	"groups alter":       "ALTER_CONFIGS on the group",
+	"topics move":        "DESCRIBE on the topic, and ALTER on the cluster",
 	"topics accept-loss": "DESCRIBE on the topic, and ALTER on the cluster",
 
 	"transactions list":     "DESCRIBE on each transactional ID to show",

@@ -18,8 +18,8 @@ import (
 )
 
 func topics(o *options) *cobra.Command {
-	return family("topics", "List, describe, create, alter, delete and trim topics",
-		topicsList(o), topicsDescribe(o), topicsCreate(o), topicsAlter(o), topicsDelete(o), topicsTrim(o), topicsAcceptLoss(o))
+	return family("topics", "List, describe, create, alter, move, delete and trim topics",
+		topicsList(o), topicsDescribe(o), topicsCreate(o), topicsAlter(o), topicsDelete(o), topicsTrim(o), topicsMove(o), topicsAcceptLoss(o))
 }
 
 // topicRow is a topic in a list.

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"crypto/tls"
+	"html"
 	"io"
 	"net/http"
 	"os"
@@ -218,6 +219,32 @@ func TestUsersSeeWhatTheirACLsAllow(t *testing.T) {
 	}
 }
 
+func TestEveryLinkCanBeOpened(t *testing.T) {
+	t.Parallel()
+	g := runWithLogin(t)
+	g.create(t, "orders", 1, kgo.StringRecord("value"))
+	for _, step := range []struct {
+		on   *kadm.ACLBuilder
+		op   kadm.ACLOperation
+		adds string
+	}{
+		{kadm.NewACLs().Topics("orders"), kadm.OpDescribe, "topic"},
+		{kadm.NewACLs().Clusters(), kadm.OpDescribeConfigs, "quotas"},
+		{kadm.NewACLs().Topics("orders"), kadm.OpRead, "messages"},
+		{kadm.NewACLs().Clusters(), kadm.OpDescribe, "users"},
+	} {
+		g.allow(t, "alice", step.on, step.op)
+		seen := map[string]bool{}
+		for links := []string{"/console/"}; len(links) > 0; links = links[1:] {
+			if page, _, _ := strings.Cut(links[0], "?"); !seen[page] {
+				seen[page] = true
+				links = append(links, matches(`<a href="(/console/[^"#]*)`, g.as(t, "alice", html.UnescapeString(links[0]), http.StatusOK))...)
+			}
+		}
+		require.Contains(t, seen, "/console/"+step.adds)
+	}
+}
+
 func TestTransactionsCountOnlyVisibleGroups(t *testing.T) {
 	t.Parallel()
 	g := runWithLogin(t)
@@ -265,7 +292,11 @@ func TestRecordFiltersSeeTheUser(t *testing.T) {
 	g := runWithLogin(t, mask, iggy, node(1), setting(admin.SensitiveOn))
 	g.allow(t, "alice", kadm.NewACLs().Topics("orders"), kadm.OpRead)
 	g.allow(t, "bob", kadm.NewACLs().Topics("orders"), kadm.OpRead, kadm.OpAlter)
-	gatewaytest.Start(t, gatewaytest.ACLs(), mask, iggy, node(2))
+	member := run(t, gatewaytest.ACLs(), mask, iggy, node(2))
+	require.Eventually(t, func() bool { // a slow controller gets no link
+		_, page := withLogin{running: member, ca: g.ca}.send(t, "", "", "/console/group?name=billing")
+		return strings.Contains(page, `<a href="`+g.url+`/console/group?name=billing">Open its console</a>`)
+	}, time.Minute, 10*time.Millisecond)
 	g.create(t, "orders", 2, &kgo.Record{Value: []byte("secret")}, &kgo.Record{Partition: 1, Value: []byte("secret")})
 	require.Equal(t, []string{"1", "1"}, matches(`<td class="number">(\d)</td></tr>`, g.as(t, "root", "/console/", http.StatusOK)), "each gateway leads a partition")
 

@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func clusterCommands(o *options) *cobra.Command {
+	return family("cluster", "Describe the cluster, and show or change broker configs", clusterDescribe(o), clusterConfigs(o), clusterAlter(o))
+}
+
+type clusterFull struct {
+	ID         string      `json:"id"`
+	Controller int32       `json:"controller"` // −1: none
+	Brokers    []brokerRow `json:"brokers"`
+	Leaderless int         `json:"leaderless_partitions"`
+}
+
+type brokerRow struct {
+	ID      int32  `json:"id"`
+	Address string `json:"address"`
+	Rack    string `json:"rack,omitempty"`
+	Leads   int    `json:"leads"` // partitions of the topics that the caller may describe
+}
+
+func (c clusterFull) table(t *table) {
+	t.row("id", c.ID)
+	t.row("controller", number(int64(c.Controller)))
+	t.row("partitions without a leader", c.Leaderless)
+	t.gap()
+	t.row("BROKER", "ADDRESS", "RACK", "LEADS")
+	for _, b := range c.Brokers {
+		t.row(b.ID, b.Address, b.Rack, b.Leads)
+	}
+}
+
+func clusterDescribe(o *options) *cobra.Command {
+	return &cobra.Command{Use: "describe", Short: "Show the cluster ID, the controller, and how many partitions each broker leads", Args: none,
+		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+			m, err := admin.Metadata(ctx)
+			if err != nil {
+				return nil, err
+			}
+			leads := map[int32]int{}
+			m.Topics.EachPartition(func(p kadm.PartitionDetail) { leads[p.Leader]++ })
+			full := clusterFull{m.Cluster, m.Controller, []brokerRow{}, leads[-1]}
+			for _, b := range m.Brokers {
+				full.Brokers = append(full.Brokers, brokerRow{b.NodeID, net.JoinHostPort(b.Host, fmt.Sprint(b.Port)), orEmpty(b.Rack), leads[b.NodeID]})
+			}
+			return full, nil
+		})}
+}
+
+func clusterConfigs(o *options) *cobra.Command {
+	c := &cobra.Command{Use: "configs", Short: "Show the configs of a broker", Args: none}
+	id := c.Flags().Int32("broker", -1, "node ID of the broker; -1 takes the first")
+	return o.showsConfigs(c, func(ctx context.Context, admin cluster, _ []string) (configResource, error) {
+		return findBroker(ctx, admin, *id)
+	})
+}
+
+func clusterAlter(o *options) *cobra.Command {
+	c := &cobra.Command{
+		Use: "alter", Short: "Change broker configs, such as the defaults of topics", Args: none,
+		Example: "  kafka-gateway cluster alter --set log.retention.ms=30d",
+	}
+	id := c.Flags().Int32("broker", -1, "node ID of the broker; -1 changes the default for all brokers")
+	return o.altersConfigs(c, func(ctx context.Context, admin cluster, _ []string) (configResource, error) {
+		if *id == -1 {
+			return configResource{kmsg.ConfigResourceTypeBroker, "", "cluster"}, nil
+		}
+		return findBroker(ctx, admin, *id)
+	})
+}
+
+// findBroker returns the first broker for the ID −1.
+func findBroker(ctx context.Context, admin cluster, id int32) (configResource, error) {
+	brokers, err := admin.ListBrokers(ctx)
+	if err != nil {
+		return configResource{}, err
+	}
+	ids := brokers.NodeIDs()
+	if id == -1 && len(ids) > 0 {
+		id = ids[0]
+	}
+	if !slices.Contains(ids, id) {
+		return configResource{}, fmt.Errorf("there is no broker %d; the cluster has %v", id, ids)
+	}
+	return configResource{kmsg.ConfigResourceTypeBroker, fmt.Sprint(id), fmt.Sprint("broker ", id)}, nil
+}

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// configResource is a broker or a group. name is empty for the defaults of all brokers.
+type configResource struct {
+	kind        kmsg.ConfigResourceType
+	name, label string
+}
+
+// configTarget returns the resource that a command's arguments name.
+type configTarget func(ctx context.Context, admin cluster, args []string) (configResource, error)
+
+func groupTarget(_ context.Context, _ cluster, args []string) (configResource, error) {
+	return configResource{kmsg.ConfigResourceTypeGroupConfig, args[0], args[0]}, nil
+}
+
+type configRow struct {
+	Name   string  `json:"name"`
+	Value  *string `json:"value"` // null: not set, or a secret
+	Source string  `json:"source"`
+}
+
+type configRows []configRow
+
+func (rows configRows) table(t *table) {
+	t.row("NAME", "VALUE", "SOURCE")
+	for _, r := range rows {
+		t.row(r.Name, orEmpty(r.Value), r.Source)
+	}
+}
+
+// showsConfigs makes c print the configs of a resource.
+func (o *options) showsConfigs(c *cobra.Command, target configTarget) *cobra.Command {
+	all := c.Flags().Bool("all", false, "also show the configs that have their default")
+	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+		of, err := target(ctx, admin, args)
+		if err != nil {
+			return nil, err
+		}
+		req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: of.kind, ResourceName: of.name}}}
+		resp, err := req.RequestWith(ctx, admin.raw)
+		if err != nil {
+			return nil, err
+		}
+		rows := configRows{}
+		for _, r := range resp.Resources {
+			if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+				return nil, about(because(err, orEmpty(r.ErrorMessage)), of.label)
+			}
+			for _, config := range r.Configs {
+				if *all || config.Source != kmsg.ConfigSourceDefaultConfig {
+					rows = append(rows, configRow{config.Name, config.Value, config.Source.String()})
+				}
+			}
+		}
+		slices.SortFunc(rows, func(a, b configRow) int { return strings.Compare(a.Name, b.Name) })
+		return rows, nil
+	})
+	return c
+}
+
+// altersConfigs makes c change the configs of a resource.
+func (o *options) altersConfigs(c *cobra.Command, target configTarget) *cobra.Command {
+	set := c.Flags().StringArray("set", nil, "config to set, as NAME=VALUE; may be repeated")
+	unset := c.Flags().StringArray("unset", nil, "config to reset to its default; may be repeated")
+	dryRun := c.Flags().Bool("dry-run", false, "validate the request without changing anything")
+	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+		if len(*set)+len(*unset) == 0 {
+			return nil, UsageError{errors.New(nameOf(c) + " needs --set or --unset")}
+		}
+		values, invalid := settings(*set)
+		of, err := target(ctx, admin, args)
+		if err = cmp.Or(invalid, err); err != nil {
+			return nil, err
+		}
+		var changes []kmsg.IncrementalAlterConfigsRequestResourceConfig
+		for _, name := range slices.Sorted(maps.Keys(values)) {
+			changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: values[name]})
+		}
+		for _, name := range *unset {
+			changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
+		}
+		resp, err := (&kmsg.IncrementalAlterConfigsRequest{
+			ValidateOnly: *dryRun, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: of.kind, ResourceName: of.name, Configs: changes}},
+		}).RequestWith(ctx, admin.raw)
+		if err != nil {
+			return nil, err
+		}
+		changed := "configs changed"
+		if *dryRun {
+			changed = "configs would be changed"
+		}
+		var d done
+		for _, r := range resp.Resources {
+			d.note(of.label, changed, because(kerr.ErrorForCode(r.ErrorCode), orEmpty(r.ErrorMessage)))
+		}
+		return d.outcome()
+	})
+	return c
+}
+
+func groupsConfigs(o *options) *cobra.Command {
+	return o.showsConfigs(&cobra.Command{Use: "configs GROUP", Short: "Show the configs of a group", Args: one("group")}, groupTarget)
+}
+
+func groupsAlter(o *options) *cobra.Command {
+	return o.altersConfigs(&cobra.Command{
+		Use: "alter GROUP", Short: "Change the configs of a group, which need not exist", Args: one("group"),
+		Example: "  kafka-gateway groups alter jobs --set share.auto.offset.reset=earliest",
+	}, groupTarget)
+}

@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func topicsMove(o *options) *cobra.Command {
+	c := &cobra.Command{
+		Use: "move TOPIC...", Short: "Assign partitions to a gateway, or remove their assignment", Args: named("topic"),
+		Long: "Assign partitions to a gateway. Write TOPIC:0,1,2 for some of a topic's partitions. With --cancel,\n" +
+			"the controller places them again; on Kafka, that cancels a reassignment in progress.",
+		Example: "  kafka-gateway topics move orders:0,1 --to 2\n  kafka-gateway topics move orders --cancel",
+	}
+	to := c.Flags().Int32Slice("to", nil, "node ID of the gateway; on Kafka, those of all replicas")
+	cancel := c.Flags().Bool("cancel", false, "remove the assignment")
+	c.MarkFlagsMutuallyExclusive("to", "cancel")
+	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+		if len(*to) == 0 && !*cancel {
+			return nil, UsageError{errors.New("topics move needs --to or --cancel")}
+		}
+		req, err := planMove(ctx, admin, args, *to)
+		if err != nil {
+			return nil, err
+		}
+		answers, err := admin.AlterPartitionAssignments(ctx, req)
+		if err != nil {
+			return nil, about(err, args...)
+		}
+		var d done
+		for _, a := range answers.Sorted() {
+			switch name, err := fmt.Sprintf("%s/%d", a.Topic, a.Partition), because(a.Err, a.ErrMessage); {
+			case errors.Is(err, kerr.NoReassignmentInProgress):
+				d.note(name, "has no assignment", nil)
+			case *cancel:
+				d.note(name, "assignment removed", err)
+			default:
+				d.note(name, fmt.Sprint("assigned to ", *to), err)
+			}
+		}
+		return d.outcome()
+	})
+	return c
+}
+
+// planMove refuses to change the number of replicas, because Kafka would delete the others. Nil
+// replicas cancel.
+func planMove(ctx context.Context, admin cluster, args []string, replicas []int32) (req kadm.AlterPartitionAssignmentsReq, _ error) {
+	found, err := existing(ctx, admin, topicsOf(args)...)
+	if err != nil {
+		return nil, err
+	}
+	chosen, err := choose(args, func(topic string) []int32 { return found[topic].Partitions.Numbers() })
+	if errors.As(err, new(UsageError)) { // it names another command's flag
+		return nil, UsageError{errors.New("write each argument as TOPIC or TOPIC:0,1,2")}
+	} else if err != nil {
+		return nil, err
+	}
+	for _, topic := range chosen.Sorted() {
+		for _, p := range topic.Partitions {
+			// A gateway is listed once for each copy that Iggy keeps.
+			now := slices.Compact(found[topic.Topic].Partitions[p].Replicas)
+			if replicas != nil && len(now) > 0 && len(now) != len(replicas) {
+				return nil, fmt.Errorf("%s/%d is on %v, so --to must name exactly as many brokers", topic.Topic, p, now)
+			}
+			req.Assign(topic.Topic, p, replicas)
+		}
+	}
+	return req, nil
+}
