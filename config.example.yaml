@@ -734,6 +734,14 @@ sasl:
     # HTTPS unless it points to the local machine.
     jwks: ""
 
+    # A PEM file with the CA certificates to trust for the key set's URL
+    # (default "": the system's). It is reread for each request.
+    jwks_ca: ""
+
+    # A file with a bearer token for the key set's URL (default "": none). It is
+    # reread for each request.
+    jwks_token_file: ""
+
     # The interval at which the key set is reloaded (default 1h). A file is also
     # checked every 10s. A token with an unknown key ID triggers a reload of the
     # file or URL, at most once every 10s.
@@ -869,3 +877,68 @@ mirror:
   # Its records pass no Produce filter or middleware, so they are refused for
   # the topics that any other such plugin covers.
   exempt_plugins: []
+
+plugins:
+  jsonschema:
+    rules:
+      # NAME:
+        # # The topics whose record values must match the schema. In a name, *
+        # # matches any characters and ? matches one (default []).
+        # topics: []
+
+        # # The JSON Schema file. It may refer to other local files, but not to
+        # # URLs (default "").
+        # schema: ""
+
+        # # Also accept values that begin with the five-byte prefix of a schema
+        # # registry's serializers. The schema ID in it is not checked (default
+        # # false).
+        # framed: false
+
+    # Topics that are not validated even if they match, with the same wildcards.
+    # _schemas and __kafka_gateway_* never are (default []).
+    exclude_topics: []
+
+    # The largest record value that is validated. Larger values are rejected
+    # (default 1MiB).
+    max_value_bytes: 1MiB
+
+  schemaregistry:
+    # The topics whose record values must match a schema in the registry. In a
+    # name, * matches any characters and ? matches one (default []).
+    topics: []
+
+    # Topics that are not validated even if they match, with the same wildcards.
+    # _schemas and __kafka_gateway_* never are (default []).
+    exclude_topics: []
+
+    # The subjects that may hold a value's schema: topic_name (TOPIC-value),
+    # record_name (RECORD) or topic_record_name (TOPIC-RECORD). One match is
+    # enough (default topic_name).
+    subject_strategies: topic_name
+
+    # The address of a Confluent-compatible schema registry, or several with
+    # commas between them (default "").
+    url: ""
+
+    # The user name for basic authentication at the registry (default "").
+    user: ""
+
+    # A file that contains only the user's password. It is reread for each
+    # request (default "").
+    password_file: ""
+
+    # A file that contains a bearer token for the registry. It is reread for
+    # each request (default "").
+    token_file: ""
+
+    # A PEM file with the CA certificates to trust for the registry, instead of
+    # the system's (default "").
+    ca: ""
+
+    # A PEM file with the client certificate for the registry (default "").
+    certificate: ""
+
+    # A PEM file with the private key, if it is not in the certificate's file
+    # (default "").
+    key: ""

@@ -40,7 +40,7 @@ problems and how to fix them. The exit code is 1 if a check fails.
 
 Without --bootstrap, doctor connects to bootstrap.servers of --command-config, or else to
 the listener that matches the TLS and authentication flags. If an authorizer is enabled,
-authenticate as a user who may DESCRIBE the cluster; otherwise doctor cannot check disk usage.
+authenticate as a user who may DESCRIBE the cluster, so that doctor can check disk usage.
 
 With --self-test, doctor instead checks that the configured Iggy server behaves as the
 gateway assumes. It writes to a scratch stream and removes it. No gateway needs to run.`,

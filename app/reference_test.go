@@ -35,7 +35,7 @@ func TestGeneratedReferenceOfKeys(t *testing.T) {
 	generatedtest.Part(t, referencePage, "advanced keys", strings.TrimSuffix(list.String(), ",\n")+".\n")
 }
 
-var endOfSummary = regexp.MustCompile(` \(default|\. `)
+var endOfSummary = regexp.MustCompile(` \(default|\. |\.$`)
 
 func keyTable(keys []config.Key) string {
 	rows := [][]string{{"Key", "Default", "Meaning"}}

@@ -41,7 +41,7 @@ func (c clusterFull) table(t *table) {
 }
 
 func clusterDescribe(o *options) *cobra.Command {
-	return &cobra.Command{Use: "describe", Short: "Show the cluster ID, the controller, and how many partitions each broker leads", Args: none,
+	return &cobra.Command{Use: "describe", Short: "Show the cluster ID, the controller and the brokers", Args: none,
 		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
 			m, err := admin.Metadata(ctx)
 			if err != nil {

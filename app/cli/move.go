@@ -14,8 +14,8 @@ import (
 func topicsMove(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use: "move TOPIC...", Short: "Assign partitions to a gateway, or remove their assignment", Args: named("topic"),
-		Long: "Assign partitions to a gateway. Write TOPIC:0,1,2 for some of a topic's partitions. With --cancel,\n" +
-			"the controller places them again; on Kafka, that cancels a reassignment in progress.",
+		Long: "Assign partitions to a gateway. Write TOPIC:0,1,2 for some of a topic's partitions.\n" +
+			"With --cancel, the controller places them again. On Kafka, that cancels a reassignment\nin progress.",
 		Example: "  kafka-gateway topics move orders:0,1 --to 2\n  kafka-gateway topics move orders --cancel",
 	}
 	to := c.Flags().Int32Slice("to", nil, "node ID of the gateway; on Kafka, those of all replicas")

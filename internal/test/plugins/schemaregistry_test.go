@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/pluginconfig"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/feature/schemas"
 	"github.com/iggykafka/gateway/internal/feature/schemas/schemastest"
 	"github.com/iggykafka/gateway/plugin/schemaregistry"
@@ -44,7 +45,9 @@ type validatingGateway struct {
 }
 
 func start(t *testing.T, url string) (g validatingGateway) {
-	addr := gatewaytest.Start(t, fx.Populate(&g.store), pluginconfig.Override(func(s *schemaregistry.Settings) { s.URL, s.Topics = url, []string{"*"} }))
+	addr := gatewaytest.Start(t, fx.Populate(&g.store), pluginconfig.Override(func(s *schemaregistry.Settings) {
+		s.URL, s.Topics, s.ExcludeTopics = url, []string{"*"}, []string{"*.raw"}
+	}))
 	var err error
 	g.client, err = kgo.NewClient(kgo.SeedBrokers(addr))
 	require.NoError(t, err)
@@ -122,7 +125,9 @@ func TestValuesAreValidated(t *testing.T) {
 	}
 	require.Zero(t, g.produce(t, server.Prefix+"avro", good["avro"][:5], good["avro"][5:]).ErrorCode)
 	require.Zero(t, g.produce(t, server.Prefix+"json", nil, framed("json", `{"id":"`+strings.Repeat("a", 100_000)+`"}`)).ErrorCode)
-	require.Zero(t, g.produce(t, "_schemas", nil, []byte("{}")).ErrorCode)
+	for _, excluded := range []string{"_schemas", migrate.DefaultStateTopic, "logs.raw"} {
+		require.Zero(t, g.produce(t, excluded, nil, []byte("{}")).ErrorCode, excluded)
+	}
 }
 
 func TestSchemaGUIDInAHeader(t *testing.T) {
