@@ -25,7 +25,7 @@ test-race test-race-short test-clients test-scale-out lint-cgo: CGO_ENABLED := 1
 # `make build` has neither: it builds what is released, and only franz-go's client and its few importers differ.
 TAGS := synctests,pebblegozstd
 test test-system test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out \
-	test-compat simulate lint lint-cgo generate: GOFLAGS += -tags=$(TAGS)
+	test-compat simulate mutants lint lint-cgo generate: GOFLAGS += -tags=$(TAGS)
 
 # select names the tests that a target adds to `make test`, or the packages of a tier.
 select = $(or $(shell CGO_ENABLED=0 GOFLAGS='$(GOFLAGS)' $(GO) run ./internal/test/selecttests $(1)),$(error cannot select the tests))
@@ -38,7 +38,7 @@ packages-with = $(sort $(dir $(shell grep -lE '$(1)' $(filter %_test.go,$(SOURCE
 
 .DEFAULT_GOAL := help
 .PHONY: test test-system test-full test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out
-.PHONY: help build dist run test-compat simulate lint lint-cgo generate tidy fuzz bench clean
+.PHONY: help build dist run test-compat simulate mutants lint lint-cgo generate tidy fuzz bench clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -66,7 +66,7 @@ export IGGY_SERVER IGGY_SERVER_0_9 IGGY_SERVER_0_10
 # The root package has the smoke test, and the checks of the layout and the manual.
 test: ## the packages that do not link the whole gateway, shortened; a smoke test; two simulator seeds; needs only Go
 	$(TEST) -short . $(call select,unit)
-	$(TEST) -run '^TestSeeds$$' ./clienttest/simulation -seeds 2
+	$(TEST) -run '^Test(Seeds|MutantsApply)$$' ./clienttest/simulation -seeds 2
 
 test-system: .cache/examples/go.work ## the packages that link the whole gateway, the shortened tests in full, and the examples; needs only Go
 	$(TEST) $(call select,system)
@@ -74,7 +74,7 @@ test-system: .cache/examples/go.work ## the packages that link the whole gateway
 	GOWORK='$(CURDIR)/$<' $(TEST) $(EXAMPLES:%=./%/...)
 
 test-full: ## every check for a change to storage or leases; needs the real Iggy servers of test-iggy
-	$(MAKE) -j1 --keep-going test test-system lint lint-cgo test-compat test-race test-clients test-iggy simulate
+	$(MAKE) -j1 --keep-going test test-system lint lint-cgo test-compat test-race test-clients test-iggy simulate mutants
 
 # The race detector otherwise sleeps for a second at the exit of every process.
 test-race test-race-short: export GORACE := atexit_sleep_ms=0 $(GORACE)
@@ -138,6 +138,9 @@ test-scale-out: ## the client tests against three gateways, on the fake server a
 simulate: ## run SEEDS seeds (default 200) of the simulator from FIRST on; failures are saved in .cache/simulation
 	$(GO) test -vet=off -c -o .cache/simulation/run ./clienttest/simulation
 	@.cache/simulation/run -test.run '^TestSeeds$$' -first $(FIRST) -seeds $(SEEDS) -save .cache/simulation $(SIMFLAGS)
+
+mutants: ## plant each bug whose name matches MUTANT (default: all), and fail unless the simulator finds it
+	$(GO) test -vet=off -timeout 2h -run '^TestMutantsAreFound$$/$(MUTANT)' -v ./clienttest/simulation -mutants -first $(FIRST) $(SIMFLAGS)
 
 test-compat: ## compare the exported Go API with the last release
 	scripts/check-api.sh

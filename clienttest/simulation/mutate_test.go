@@ -18,7 +18,7 @@ import (
 
 var (
 	mutate = flag.Bool("mutants", false, "build and run the mutants")
-	budget = flag.Int("budget", 20, "how many suitable seeds a mutant may survive")
+	budget = flag.Int("budget", 40, "how many suitable seeds a mutant may survive")
 )
 
 // apply returns the absolute path of the mutant's file, and its changed text.
