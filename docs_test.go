@@ -252,7 +252,7 @@ func checkCommandsExist(t *testing.T, binary string) {
 // checkManagementExamples runs the examples of docs/cli.md in order against a gateway.
 func checkManagementExamples(t *testing.T, binary string) {
 	commands := indentedLines(section(t, "docs/cli.md", "Manage a cluster"))
-	require.Len(t, commands, 9)
+	require.Len(t, commands, 10)
 	addr := gatewaytest.Start(t)
 	for _, command := range commands {
 		args := strings.Fields(strings.ReplaceAll(command, "127.0.0.1:9092", addr))[1:]
