@@ -15,6 +15,8 @@ import (
 var (
 	// ErrReplyTooLarge means that the caller has to ask for fewer messages.
 	ErrReplyTooLarge = errors.New("reply of the Iggy server is larger than iggy.max_reply_bytes")
+	// ErrTimeout means that a server accepted a connection but did not respond.
+	ErrTimeout = errors.New("timed out waiting for the Iggy server")
 	// ErrBadReply means that a response is malformed.
 	ErrBadReply = errors.New("unreadable reply of the Iggy server")
 	// ErrPartialMessage means that a complete response ends within a message, because

@@ -40,6 +40,7 @@ const (
 	KeyIncarnation = "u/" // topic, partition → the incarnation in Iggy that the other keys describe
 	KeyStart       = "s/" // topic, partition → log start offset for Kafka clients
 	KeySkew        = "l/" // topic, partition → timestamp skew in ms
+	KeyProfile     = "y/" // topic, partition → sizes of offset ranges; only a hint
 	KeyFailedSend  = "f/" // topic, partition → the send that Iggy failed to save
 	KeyDiscarded   = "x/" // topic, partition → discarded offset ranges
 	KeyFences      = "w/" // topic, partition → writer fences; topic → those of partitions without their own
@@ -57,7 +58,7 @@ const (
 
 // topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
 // with their topic.
-var topicPrefixes = []string{KeyDescription, KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions, KeyAssignment, KeyPin}
+var topicPrefixes = []string{KeyDescription, KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyProfile, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions, KeyAssignment, KeyPin}
 
 // TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
 func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }

@@ -56,6 +56,7 @@ func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], en
 		end := endOf(&p.bounds.Checkpoint)
 		if end > p.bounds.Checkpoint.Saved.Load() {
 			changes = append(changes, p.bounds.EndChange(end))
+			changes = append(changes, p.bounds.UnsavedProfile()...)
 			changes = append(changes, p.loss.UnsavedIncarnation()...)
 			confirmations = append(confirmations, func() { p.bounds.Checkpoint.Saved.Store(end) })
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reader"
@@ -46,6 +47,8 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Log: env.Log.WithLazy(zap.String("stream", at.Stream), zap.String("topic", at.Name), zap.Uint32("partition", index)),
 	}
 	b := bounds.New(who, stats.Stats, t.term, func() int32 { return t.epochs.Of(id.Topic) })
+	profile, _ := env.Meta.Get(who.Key(metastore.KeyProfile))
+	b.Sizes.Profile.Load(profile)
 	p := &Partition{
 		Identity: who, env: env, bounds: b, hidden: b.Hidden, txns: txn.Load(b, env.txns),
 		gate: &part.Gate{Attempt: part.NewMutex()}, cache: env.Cache.NewPartition(), stats: stats, trimming: part.NewMutex(),

@@ -118,7 +118,7 @@ func (d Dialer) Ask(ctx context.Context, request []byte, n int) ([]byte, error) 
 }
 
 // ErrTimeout means that a server accepted a connection but did not respond.
-var ErrTimeout = errors.New("timed out waiting for the Iggy server")
+var ErrTimeout = driver.ErrTimeout
 
 // The errors for a connection on which only one side uses TLS.
 var (

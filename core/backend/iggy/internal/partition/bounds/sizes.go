@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
@@ -20,11 +22,16 @@ const (
 // Sizes is the running mean of a message's size in a response. Polls are limited by
 // count and not by bytes, so the count is derived from it.
 type Sizes struct {
+	Profile Profile
+
 	mu    sync.Mutex
 	bytes float64 // 0 if unknown
 	// batched is the bytes that a message last took in a batch, or 0 if unknown.
 	batched float64
 	seeded  bool // the server's statistics have been requested
+	// described is true once they have arrived. The whole log before smallEnd has at most SafePollBytes.
+	described bool
+	smallEnd  int64
 }
 
 func (s *Sizes) Mean() float64 {
@@ -84,33 +91,52 @@ func (s *Sizes) Raise(size float64) {
 	s.bytes = max(s.bytes, size)
 }
 
-// markSeeded reports whether this is the first call.
-func (s *Sizes) markSeeded() bool {
+func (s *Sizes) swapSeeded(seeded bool) (old bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	first := !s.seeded
-	s.seeded = true
-	return first
+	old, s.seeded = s.seeded, seeded
+	return old
+}
+
+// seed adds the server's statistics of the partition.
+func (s *Sizes) seed(d *iggcon.PartitionContract) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.described = true; d.MessagesCount > 0 {
+		s.bytes = max(s.bytes, float64(d.SizeBytes)/float64(d.MessagesCount))
+	}
+	if d.SizeBytes <= SafePollBytes {
+		s.smallEnd = reportOf(d, 0).end
+	}
+}
+
+// MayBeLarge reports whether the server's statistics leave room for a harmful response from the
+// offsets before next.
+func (s *Sizes) MayBeLarge(next int64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.described && next > s.smallEnd
 }
 
 // SeedSizes asks the server for the mean size before the first poll for many messages,
 // because the server would read too many of them too. One response serves all partitions
-// of the topic. Without it, the first message has to do.
-func (t *Stats) SeedSizes(ctx context.Context, p *Tracker) {
-	if !p.Sizes.markSeeded() || p.Deleted() {
+// of the topic. After an error, the first message has to do until the next call.
+func (b *Tracker) SeedSizes(ctx context.Context) {
+	if b.Sizes.swapSeeded(true) || b.Deleted() {
 		return
 	}
 	backend.Waiting(ctx)
-	details, err := t.Server.Topic(ctx, t.At)
+	details, err := b.stats.Server.Topic(ctx, b.At)
 	if err != nil {
+		b.Sizes.swapSeeded(false)
 		return
 	}
-	partitions := t.partitions()
+	partitions := b.stats.partitions()
 	for _, d := range details.Partitions {
-		// Zeros mean nothing: the server may not have loaded the partition yet.
+		// The zeros of another partition mean nothing: the server may not have loaded it yet.
 		i, ok := part.Search(partitions, int64(d.Id))
-		if ok && d.MessagesCount > 0 && d.SizeBytes > 0 && (partitions[i] == p || partitions[i].Sizes.markSeeded()) {
-			partitions[i].Sizes.Raise(float64(d.SizeBytes) / float64(d.MessagesCount))
+		if ok && (partitions[i] == b || d.MessagesCount > 0 && d.SizeBytes > 0 && !partitions[i].Sizes.swapSeeded(true)) {
+			partitions[i].Sizes.seed(&d)
 		}
 	}
 }

@@ -214,7 +214,7 @@ func (r *read) load(ctx context.Context, until int64) (more bool, err error) {
 	if r.exhausted() {
 		return false, nil
 	}
-	p.Stats.SeedSizes(ctx, p.Bounds)
+	p.Bounds.SeedSizes(ctx)
 	count := p.CountFor(r.room(), until-r.at)
 	if count == 0 && len(r.out) > 0 {
 		return false, nil

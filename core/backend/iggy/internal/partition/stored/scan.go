@@ -47,6 +47,8 @@ type Scanner struct {
 	Stored        *Log
 	Damage        Damage
 	MaxReplyBytes int64
+
+	limiter limiter
 }
 
 // Fetch returns at most count messages from at up to, but excluding, until. It passes over
@@ -67,7 +69,9 @@ func (s *Scanner) Fetch(ctx context.Context, at, until int64, count int) (respon
 			}
 		}
 		budget--
+		n = s.limiter.limit(ctx, s.Stored, at, n)
 		polled, err := s.Stored.PollAt(ctx, at, n)
+		s.limiter.observe(n, err)
 		switch {
 		case errors.Is(err, driver.ErrReplyTooLarge) && n > 1:
 			s.Sizes.Raise(float64(s.MaxReplyBytes) / float64(n))

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
@@ -265,6 +266,11 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	if w.Stored.StoredStart(ctx) >= 0 {
 		start = w.Bounds.Visible().Start
 	}
+	sent := bounds.Span{First: at.Base, Next: at.Base + r.Count}
+	for _, run := range r.Runs {
+		sent.Bytes += int64(len(run.Bytes))
+	}
+	w.Bounds.Sizes.Profile.Add(sent, start)
 	offset, batches, buffers := at.Base, make([]record.Batch, len(r.batches)), make([]*batchcache.Buffer, len(r.batches))
 	for i, b := range r.batches {
 		b.batch.SetBaseOffset(offset)

@@ -1,0 +1,141 @@
+package bounds
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+const (
+	// SafePollBytes is the size of a response that does no harm, whatever its caller has expected.
+	SafePollBytes = 8 << 20
+	// A span grows until it has spanBytes. It then joins a neighbor if that misplaces less than half
+	// as much, or if there are more than maxSpans.
+	spanBytes = 2 << 20
+	maxSpans  = 32
+	// profileVersion is the first byte of a stored profile. Each span follows as three varints.
+	profileVersion = 1
+)
+
+// Span is a range of offsets, and the bytes that its messages take in a response.
+type Span struct{ First, Next, Bytes int64 }
+
+func (s Span) meanSize() float64 { return float64(s.Bytes) / float64(s.Next-s.First) }
+
+func (s Span) overlap(first, next int64) int64 { return max(0, min(s.Next, next)-max(s.First, first)) }
+
+// Fit returns how many of count offsets from at on can be polled before the span's messages exceed
+// room, and the room that is left. It allows at least one.
+func (s Span) Fit(at, count, room int64) (fit, left int64) {
+	n := s.overlap(at, at+count)
+	if n == 0 {
+		return count, room
+	}
+	if size := int64(float64(n) * s.meanSize()); size <= room {
+		return count, room - size
+	}
+	return max(1, max(s.First-at, 0)+int64(float64(room)/s.meanSize())), 0
+}
+
+func (s Span) join(later Span) Span { return Span{s.First, later.Next, s.Bytes + later.Bytes} }
+
+// joinError returns how many bytes joining two spans would attribute to the wrong one.
+func (s Span) joinError(later Span) float64 {
+	mean := s.join(later).meanSize()
+	misplaced := func(s Span) float64 { return math.Abs(float64(s.Bytes) - mean*float64(s.Next-s.First)) }
+	return max(misplaced(s), misplaced(later))
+}
+
+// Profile is how the bytes that gateways have written are spread over a log's offsets. A mean size
+// cannot warn a reader of small messages that large ones follow. A wrong profile costs only speed
+// or memory. It is safe for concurrent use.
+type Profile struct {
+	mu    sync.Mutex
+	spans []Span // ascending
+}
+
+// Add records a send, and forgets what lies before the log start offset.
+func (p *Profile) Add(sent Span, start int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	// A span that reaches into the send is from before a truncation.
+	spans := slices.DeleteFunc(p.spans, func(s Span) bool { return s.Next <= start || s.Next > sent.First })
+	if last := len(spans) - 1; last >= 0 && spans[last].Bytes < spanBytes {
+		spans, sent = spans[:last], spans[last].join(sent)
+	}
+	if p.spans = append(spans, sent); sent.Bytes < spanBytes {
+		return
+	}
+	best, least := 0, math.Inf(1)
+	for i := range len(p.spans) - 1 {
+		if e := p.spans[i].joinError(p.spans[i+1]); e < least {
+			best, least = i, e
+		}
+	}
+	if least < spanBytes/2 || len(p.spans) > maxSpans {
+		p.spans = slices.Replace(p.spans, best, best+2, p.spans[best].join(p.spans[best+1]))
+	}
+}
+
+// Fit is that of a Span for all of them. known is true if the profile covers the offsets that fit.
+func (p *Profile) Fit(at, count, room int64) (fit int64, known bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var covered int64
+	for _, s := range p.spans {
+		count, room = s.Fit(at, count, room)
+		covered += s.overlap(at, at+count)
+	}
+	return count, covered >= count
+}
+
+// Encode returns the spans that are complete, or nil if there are none.
+func (p *Profile) Encode() []byte {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var b []byte
+	for _, s := range p.spans {
+		if s.Bytes >= spanBytes {
+			b = binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(b, s.First), s.Next), s.Bytes)
+		}
+	}
+	if b == nil {
+		return nil
+	}
+	return slices.Insert(b, 0, profileVersion)
+}
+
+// UnsavedProfile returns the change that stores the partition's profile, if the journal lacks it.
+func (b *Tracker) UnsavedProfile() []journal.Change {
+	change := journal.Change{Key: b.Key(metastore.KeyProfile), Value: b.Sizes.Profile.Encode()}
+	if stored, _ := b.Meta.Get(change.Key); bytes.Equal(stored, change.Value) {
+		return nil
+	}
+	return []journal.Change{change}
+}
+
+// Load restores a profile that is not in use yet. It ignores another version, and stops at the first
+// invalid span.
+func (p *Profile) Load(b []byte) {
+	if len(b) == 0 || b[0] != profileVersion {
+		return
+	}
+	b = b[1:]
+	number := func() int64 {
+		v, n := binary.Varint(b)
+		b = b[max(n, 0):]
+		return v // 0 after an error
+	}
+	for end := int64(0); len(p.spans) <= maxSpans; {
+		s := Span{number(), number(), number()}
+		if s.First < end || s.Next <= s.First || s.Bytes <= 0 || s.Bytes > math.MaxInt64/2 {
+			return
+		}
+		p.spans, end = append(p.spans, s), s.Next
+	}
+}
