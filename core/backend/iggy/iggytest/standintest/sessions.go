@@ -32,6 +32,7 @@ type sessions struct {
 
 	clients    map[uint32]*conn
 	lastClient uint32
+	omitted    []string // addresses that lists of clients lack
 	sessionTable
 }
 
@@ -270,10 +271,20 @@ func (s *sessions) getMe(c *conn, _ *reader) (uint32, []byte) {
 	return 0, w
 }
 
+// OmitClients leaves the connections with the given addresses out of the list of clients, as server
+// 0.9 does with those of a shard whose inbox is full. It replaces the addresses of the last call.
+func (s *sessions) OmitClients(addresses ...string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.omitted = addresses
+}
+
 func (s *sessions) getClients(*conn, *reader) (uint32, []byte) {
 	var w writer
 	for _, c := range s.clients {
-		c.describe(&w)
+		if !slices.Contains(s.omitted, c.RemoteAddr().String()) {
+			c.describe(&w)
+		}
 	}
 	return 0, w
 }

@@ -25,6 +25,8 @@ type session struct {
 	// These need the cluster's mu.
 	storage *vsrtest.Conn
 	closed  bool
+	// entry describes it in the node's list of clients, once it has asked for that.
+	entry []byte
 }
 
 // close needs the cluster's mu.
@@ -201,8 +203,15 @@ func (s *session) read(r vsrtest.Request) *vsrtest.Reply {
 			leader = n
 		}
 		reply.Body = describeCluster(c.nodes, leader)
-	case wiretest.GetClients:
-		reply.Body = nil // a real list proves nothing about writes in flight either
+	case wiretest.GetMe:
+		s.entry = reply.Body
+	case wiretest.GetClients: // a real list proves nothing about writes in flight either
+		reply.Body = nil
+		for other := range n.sessions {
+			if !other.closed {
+				reply.Body = append(reply.Body, other.entry...)
+			}
+		}
 	case wiretest.GetTopics:
 		reply.Body = c.history.topicList(n, target(r).stream, reply.Body)
 	case wiretest.GetTopic:

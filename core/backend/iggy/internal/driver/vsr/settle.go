@@ -3,6 +3,7 @@ package vsr
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -98,16 +99,29 @@ func (d server09) awaitDisconnect(ctx context.Context, target partition, peer st
 	return d.settler.Await(ctx, func(ctx context.Context) ([]string, error) { return d.clientsAt(ctx, target) }, peer, false)
 }
 
+// errPartialList means that a list of clients proves nothing about those that it lacks.
+var errPartialList = driver.Unavailable(errors.New("the Iggy server's list of clients may be incomplete"))
+
 // clientsAt lists the connections of a target's likely primary. The server silently omits
-// those of a shard that is too slow, and such a shard may still execute their requests.
-// A list that took that long is therefore rejected.
+// those of a shard that is too slow or whose inbox is full, and such a shard may still execute
+// their requests. A list is therefore rejected if it took that long, or lacks one of the driver's
+// own connections.
 func (d server09) clientsAt(ctx context.Context, target partition) ([]string, error) {
-	began := time.Now()
-	body, err := d.exchange(ctx, target, node.Request{Request: codec.GetClients(), Lane: pool.Admin, Name: pool.NameGetClients})
-	if err == nil && time.Since(began) >= shardTimeout {
-		err = driver.Unavailable(errors.New("the Iggy server's list of clients may be incomplete"))
+	began, before := time.Now(), []string(nil)
+	for _, n := range d.nodes.Nodes() {
+		before = append(before, n.Locals()...)
 	}
-	return decoded(d.Driver, body, err, codec.DecodeClients, nil)
+	body, from, err := d.route(ctx, target, node.Request{Request: codec.GetClients(), Lane: pool.Admin, Name: pool.NameGetClients})
+	clients, err := decoded(d.Driver, body, err, codec.DecodeClients, nil)
+	if err != nil {
+		return nil, err
+	}
+	// Only a connection that was open throughout the request has to be listed.
+	omitted := func(own string) bool { return slices.Contains(before, own) && !slices.Contains(clients, own) }
+	if time.Since(began) >= shardTimeout || slices.ContainsFunc(from.Locals(), omitted) {
+		return nil, errPartialList
+	}
+	return clients, nil
 }
 
 // metadataBarrier logs in. That is a metadata write without a lasting effect or a required

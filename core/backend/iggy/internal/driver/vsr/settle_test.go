@@ -35,6 +35,22 @@ func TestSlowClientListIsRejected(t *testing.T) {
 	}, time.Minute, tick)
 }
 
+// A shard whose inbox is full is omitted at once. It may still have the request of a closed connection.
+func TestListWithoutOwnConnectionIsRejected(t *testing.T) {
+	f, server := fake(t, iggytest.V09)
+	peers := f.Capabilities().Peers
+	server.OmitClients(peers.Locals()[0])
+	_, err := peers.Clients(t.Context())
+	require.ErrorIs(t, err, errPartialList)
+
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	require.ErrorIs(t, server09{f.Driver}.awaitDisconnect(ctx, metadata, "closed"), context.DeadlineExceeded)
+
+	server.OmitClients()
+	require.NoError(t, server09{f.Driver}.awaitDisconnect(t.Context(), metadata, "closed"))
+}
+
 // The journal keeps sends off a new connection until its lease names it.
 func TestSendsWaitForTheGate(t *testing.T) {
 	t.Parallel()
