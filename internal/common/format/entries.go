@@ -9,6 +9,7 @@ const (
 	KindClientMetrics    = "client-metrics"
 	KindCoordinatorEpoch = "coordinator-epoch"
 	KindGroupConfigs     = "group-configs"
+	KindOffsetsRetention = "offsets-retention"
 	KindQuota            = "quota"
 	KindSCRAM            = "scram"
 	KindSharePartition   = "share-partition"
@@ -23,6 +24,7 @@ var entryFormats = map[string]Format{
 	KindACL: ACL, KindQuota: Quota, KindSCRAM: Credential, KindTransaction: Transaction,
 	KindBrokerConfigs: Configs, KindClientMetrics: Configs, KindGroupConfigs: Configs,
 	KindSharePartition: SharePartition, KindCoordinatorEpoch: Transaction,
+	KindOffsetsRetention: {"start of offset retention", 1, textPrefix},
 }
 
 // CheckEntry checks a value of backend.Entries and names the entry in its error.

@@ -15,11 +15,11 @@ import (
 // controller, so a coordinator that ignores [coordinator.Promotion] could load groups that are
 // outdated by its turn, or expire the offsets of a group whose members it does not know.
 func Ledger(b backend.Backend) coordinator.Ledger {
-	r := roles.Of(b)
+	r, store := roles.Of(b), &retainingLedger{Ledger: b, entries: b}
 	if r == nil {
-		return b
+		return store
 	}
-	return ledger{b, promoted(r)}
+	return ledger{store, promoted(r)}
 }
 
 type ledger struct {

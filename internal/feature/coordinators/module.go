@@ -16,8 +16,9 @@ import (
 )
 
 // Module provides the coordinator.Promotion, and wraps the handlers of the coordinators' APIs.
-// It does neither if the gateway is the only active one.
-var Module = fx.Module("coordinators", fx.Provide(provide))
+// It does neither if the gateway is the only active one. With any number of gateways, it notes a
+// switch to a coordinator that does not persist groups.
+var Module = fx.Module("coordinators", fx.Provide(provide), fx.Invoke(resetRetention))
 
 type params struct {
 	fx.In
