@@ -17,6 +17,7 @@ type plan struct {
 	Mode            sim.Mode
 	Gateways        int
 	Iggy            iggytest.Version
+	IggySkew        time.Duration
 	Cluster         bool
 	Coordinator     string
 	Lease           time.Duration
@@ -52,6 +53,9 @@ func newPlan(seed uint64) plan {
 	}
 	if p.Mode == sim.Single && random.IntN(2) == 0 {
 		p.Embedded, p.Sync, p.Iggy, p.Cluster, p.CacheBytes = true, random.IntN(3) > 0, "", false, 0
+	}
+	if onIggy(p) {
+		p.IggySkew = drawSkew(seed)
 	}
 	p.CompactJournal = onIggy(p) && random.IntN(3) == 0
 	for _, e := range extras {

@@ -57,7 +57,7 @@ func simulate(t *testing.T, seed uint64, dir string) {
 	p := newPlan(seed)
 	fmt.Printf("seed %d: %+v\n", seed, p)
 	spec := sim.Spec{
-		Mode: p.Mode, Gateways: p.Gateways, Iggy: p.Iggy, Cluster: p.Cluster, Embedded: p.Embedded,
+		Mode: p.Mode, Gateways: p.Gateways, Iggy: p.Iggy, IggySkew: p.IggySkew, Cluster: p.Cluster, Embedded: p.Embedded,
 		Seed: seed, Latency: p.Latency, Jitter: p.Jitter, Configure: p.configure, Log: os.Stdout,
 	}
 	if p.CompactJournal {

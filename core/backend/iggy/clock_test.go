@@ -110,6 +110,7 @@ func TestGatewayClockIsAhead(t *testing.T) {
 		b.sendNative("t")
 		b.ahead = 2 * time.Hour
 		b.reopen()
+		b.set(p, "segment.ms", hourMs) // a second journal write shows that the server's clock runs
 		require.Zero(t, b.startIn(b.ahead, p))
 		require.EqualValues(t, 1, b.startIn(b.ahead+70*time.Minute, p))
 	})

@@ -50,6 +50,8 @@ type Spec struct {
 	Mode     Mode
 	Gateways int
 	Iggy     iggytest.Version
+	// IggySkew is how far the fake's clock is ahead.
+	IggySkew time.Duration
 	// Cluster gives Iggy three nodes.
 	Cluster bool
 	// Embedded replaces Iggy with the embedded store, on a disk in memory. It needs the mode Single.
@@ -112,7 +114,7 @@ func New(t testing.TB, spec Spec) *Deployment {
 	}
 	d.Clients = d.Network.Process(ClientIP)
 	c := &d.config
-	options := []iggytest.Option{iggytest.At(cmp.Or(spec.Iggy, iggytest.DefaultVersion())), iggytest.On(d.Network.Process(IggyIP))}
+	options := []iggytest.Option{iggytest.At(cmp.Or(spec.Iggy, iggytest.DefaultVersion())), iggytest.On(d.Network.Process(IggyIP)), iggytest.Skew(spec.IggySkew)}
 	c.Storage.Backend, c.Iggy.Username, c.Iggy.Password = string(chosen.Iggy), iggytest.Username, iggytest.Password
 	switch {
 	case spec.Embedded:

@@ -14,6 +14,8 @@ import (
 const (
 	// Interval is the time between two calls of Sync, and the longest between two journal writes.
 	Interval = 5 * time.Second
+	// negligible is a skew that needs no confirmation.
+	negligible = 2 * time.Second
 	// precision hides the difference between readings of the wall clock and the monotonic one.
 	precision = 100 * time.Millisecond
 )
@@ -87,13 +89,13 @@ func (c *Clock) skew() time.Duration {
 	return c.write.Appended.Add(now.Sub(c.at)).Sub(now).Truncate(precision)
 }
 
-// Reliable reports whether records may be hidden because of their age. A clock that seems ahead
-// must be seen to run first. After Iggy 0.9's clock is set back, the journal's append times stand
-// still until it has caught up, while other partitions get the new time.
+// Reliable reports whether records may be hidden because of their age. A clock that differs from
+// the gateway's must be seen to run first. After Iggy 0.9's clock is set back, the journal's append
+// times stand still until it has caught up, while new partitions get the new time.
 func (c *Clock) Reliable() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !c.synced.IsZero() && (c.running || c.skew() <= 0)
+	return !c.synced.IsZero() && (c.running || c.skew().Abs() < negligible)
 }
 
 // BehindMs returns how far the server's clock is behind in ms, or 0 if it is not.

@@ -67,7 +67,7 @@ func TestOutageIsNoSkew(t *testing.T) {
 	})
 }
 
-func TestClockThatIsAheadMustRun(t *testing.T) {
+func TestClockThatDiffersMustRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newJournal()
 		require.False(t, j.Reliable())
@@ -79,6 +79,9 @@ func TestClockThatIsAheadMustRun(t *testing.T) {
 		require.False(t, j.Reliable())
 		j.write(t, 0, 0)
 		require.True(t, j.Reliable())
+		j.write(t, 0, -2*time.Second+time.Microsecond)
+		j.write(t, 0, -4*time.Second+2*time.Microsecond)
+		require.False(t, j.Reliable(), "it was right, and has been set back")
 	})
 }
 
