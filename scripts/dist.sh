@@ -24,7 +24,7 @@ mkdir dist
 debian() {
 	local root=$work/deb-$2
 	install -D -m 755 "$1" "$root/usr/bin/kafka-gateway"
-	install -D -m 644 deploy/debian/kafka-gateway.service "$root/usr/lib/systemd/system/kafka-gateway.service"
+	install -D -m 644 -t "$root/usr/lib/systemd/system" deploy/debian/*.service
 	install -D -m 640 deploy/debian/config.yaml "$root/etc/kafka-gateway/config.yaml"
 	install -D -m 644 -t "$root/usr/share/doc/kafka-gateway" README.md LICENSE config.example.yaml
 	install -D -m 755 -t "$root/DEBIAN" deploy/debian/{postinst,prerm,postrm}

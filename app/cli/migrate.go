@@ -23,7 +23,7 @@ import (
 
 const (
 	migrateReads  = "READ and DESCRIBE_CONFIGS on the topics, and DESCRIBE on the groups and on the cluster"
-	migrateWrites = migrateReads + "; on the target also CREATE, ALTER, ALTER_CONFIGS and WRITE on the topics, and READ on the groups (migrate plan names what is missing)"
+	migrateWrites = migrateReads + "; on the target also CREATE, ALTER, ALTER_CONFIGS and WRITE on the topics, READ on the groups, and for --offsets same ALTER on the cluster (migrate plan names what is missing)"
 )
 
 // migrateOptions are the flags that all subcommands of migrate have.
@@ -36,12 +36,12 @@ type migrateOptions struct {
 func migration() *cobra.Command {
 	o := &migrateOptions{from: side{flag: "from", name: "source"}, to: side{flag: "to", name: "target"}}
 	c := family("migrate", "Copy a Kafka cluster or a gateway to another",
-		migratePlan(o), migrateRun(o), migrateStatus(o), migrateVerify(o), migrateFinish(o), migrateTranslate(o))
+		migratePlan(o), migrateRun(o), migrateStatus(o), migrateVerify(o), migrateFinish(o), migratePromote(o), migrateTranslate(o))
 	c.Long = "Copy topics, records, committed offsets, ACLs and quotas from one cluster to another.\n" +
 		"Either can be Kafka or a gateway. The source is only read. The progress is stored on the\n" +
 		"target, so a run can be killed, and resumed from any machine."
-	c.Example = "  kafka-gateway migrate plan --from kafka:9092 --to gateway:9092\n" +
-		"  kafka-gateway migrate run --from kafka:9092 --to gateway:9092 --follow\n" +
+	c.Example = "  kafka-gateway migrate plan --from kafka:9092 --to gateway:9092 --offsets same\n" +
+		"  kafka-gateway migrate run --from kafka:9092 --to gateway:9092 --offsets same --follow\n" +
 		"  # Stop the clients.\n" +
 		"  kafka-gateway migrate status --from kafka:9092 --to gateway:9092 --ready-for finish\n" +
 		"  kafka-gateway migrate finish --from kafka:9092 --to gateway:9092\n" +
@@ -62,10 +62,16 @@ func (o *migrateOptions) addSelection(c *cobra.Command, byDefault string) {
 	s, flags := &o.Selection, c.Flags()
 	flags.StringSliceVar(&s.Topics, "topics", nil, "topic `patterns`, in which * stands for any characters (default: "+byDefault+")")
 	flags.StringSliceVar(&s.ExcludeTopics, "exclude-topics", nil, "`patterns` of topics to leave out")
-	if c.Name() != "verify" {
+	if c.Name() != "verify" && c.Name() != "promote" {
 		flags.StringSliceVar(&s.Groups, "groups", nil, "group `patterns` (default: "+byDefault+")")
 		flags.StringSliceVar(&s.ExcludeGroups, "exclude-groups", nil, "`patterns` of groups to leave out")
 	}
+}
+
+// addOffsets adds the flag that chooses the mode of a new migration.
+func (o *migrateOptions) addOffsets(c *cobra.Command) {
+	c.Flags().Var(command.Enum((*string)(&o.Offsets), string(migrate.Same), string(migrate.Translated)), "offsets",
+		"the `mode`: same keeps each record's offset, translated lets the target assign them (default: that of earlier runs, or translated)")
 }
 
 // addCreation adds the flags that say what is created on the target.
@@ -157,7 +163,7 @@ func (s *side) user() string {
 
 // do connects to the sides, runs the action and prints its result.
 func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateAction) error {
-	needsSource := c.Name() != "translate"
+	needsSource := c.Name() != "translate" && c.Name() != "promote"
 	o.tidyLists()
 	switch {
 	case c.Flags().Changed("topics") && len(o.Selection.Topics) == 0, c.Flags().Changed("groups") && len(o.Selection.Groups) == 0:

@@ -3,8 +3,11 @@ package cli_test
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -33,7 +36,8 @@ func TestMigrate(t *testing.T) {
 	sides := " --from " + source.Addr + " --to " + target
 
 	for _, step := range []struct{ line, input, out, err string }{
-		{line: "plan", out: "billing  copy    1           3\n\nA run would copy up to 6 records"},
+		{line: "plan", out: "--offsets same keeps them"},
+		{line: "plan --offsets translated", out: "billing  copy    1           3\n\nA run would copy up to 6 records"},
 		{line: "status --observe 0 --check", out: "orders  no    not started  0       6", err: "not safe"},
 		{line: "status --observe 0 --ready-for consumers", err: "not ready for consumers: the group billing"},
 		{line: "verify", err: "no migration has been started"},
@@ -72,6 +76,45 @@ func TestMigrate(t *testing.T) {
 	require.Contains(t, out, "orders: partition 0: source offset 10 has not been copied yet")
 }
 
+func TestMigrateWithTheSameOffsets(t *testing.T) {
+	t.Parallel()
+	source, target, admin := migratetest.Connect(t, gatewaytest.Start(t)), gatewaytest.Start(t), porttest.Address(t)
+	source.Create(t, "orders", 1)
+	source.Produce(t, migratetest.Numbered("orders", 0, 0, 10)...)
+	source.Trim(t, "orders", 0, 4)
+	sides := " --from " + source.Addr + " --to " + target
+
+	unit, err := os.ReadFile("../../deploy/debian/kafka-gateway-replica.service")
+	require.NoError(t, err)
+	service := regexp.MustCompile(`ExecStart=\S+ migrate (.*) \$OPTIONS`).FindSubmatch(unit)[1]
+	ended := make(chan string)
+	go func() {
+		out, err := migrateLine(t, string(service)+sides+" --admin-listen "+admin, "")
+		ended <- fmt.Sprint(out, err)
+	}()
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	migratetest.Await(t, "/readyz", func() bool {
+		resp, err := client.Get("http://" + admin + "/readyz")
+		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
+	})
+	out, err := migrateLine(t, "promote --to "+target, "")
+	require.NoError(t, err)
+	require.Regexp(t, `orders +promoted +20\S+ \(.* ago\)`, out)
+	require.Regexp(t, `(?s)6 copied.*<nil>$`, <-ended)
+
+	out, err = migrateLine(t, "translate orders:0:7 --to "+target, "")
+	require.NoError(t, err)
+	require.Contains(t, out, "orders  0          7       7\n")
+	_, err = migrateLine(t, "status --observe 0"+sides, "")
+	require.NoError(t, err)
+	source.Produce(t, migratetest.Numbered("orders", 0, 10, 1)...)
+	out, err = migrateLine(t, "status --observe 0"+sides, "")
+	require.ErrorContains(t, err, "that the promoted topics lack")
+	require.Contains(t, out, "offsets 10 to 10 of partition 0")
+	_, err = migrateLine(t, "run --admin-listen "+admin+sides, "")
+	require.ErrorContains(t, err, "--admin-listen needs --follow")
+}
+
 func TestMigrateListsWithSpaces(t *testing.T) {
 	t.Parallel()
 	source := migratetest.Connect(t, gatewaytest.Start(t))
@@ -85,7 +128,7 @@ func TestMigrateListsWithSpaces(t *testing.T) {
 		err := cli.RunWithInput(t.Context(), args, nil, strings.NewReader(""), &out, &bytes.Buffer{})
 		return out.String(), err
 	}
-	out, err := run("--topics", "a, b c,", "--exclude-topics", " c", "--groups", "reads a , reads b")
+	out, err := run("--offsets", "translated", "--topics", "a, b c,", "--exclude-topics", " c", "--groups", "reads a , reads b")
 	require.NoError(t, err)
 	var summary migrate.Summary
 	require.NoError(t, json.Unmarshal([]byte(out), &summary))

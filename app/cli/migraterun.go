@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
+	"sync"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -18,34 +21,66 @@ import (
 
 func migrateRun(o *migrateOptions) *cobra.Command {
 	var run migrate.RunOptions
+	var listen string
 	c := &cobra.Command{
 		Use: "run", Short: "Copy to the target, or resume the copy", Args: none,
 		Long: "Copy topics, records, committed offsets, ACLs and quotas, and end when the target has\n" +
 			"caught up. A run resumes where the last one was, and stops it if it is still going.\n" +
-			"The copies have no retention or compaction until \"migrate finish\".",
-		Example: "  kafka-gateway migrate run --from kafka:9092 --to gateway:9092 --follow --rate 50MB",
+			"With --offsets same, the copies are read-only mirrors until \"migrate finish\" or\n" +
+			"\"migrate promote\". Otherwise they have no retention or compaction until finish.",
+		Example: "  kafka-gateway migrate run --from kafka:9092 --to gateway:9092 --offsets same --follow --rate 50MB",
 		RunE: func(c *cobra.Command, _ []string) error {
+			run.Progress = &migrate.Progress{}
+			if listen != "" {
+				if !run.Follow {
+					return UsageError{errors.New("--admin-listen needs --follow")}
+				}
+				stop, err := serveProgress(listen, run.Progress)
+				if err != nil {
+					return err
+				}
+				defer stop()
+			}
 			return o.do(c, "copying", copying(run, (*migrate.Migration).Run))
 		},
 	}
 	c.Flags().BoolVarP(&run.Follow, "follow", "f", false, "go on with new records, topics, partitions and offsets until stopped")
+	c.Flags().StringVar(&listen, "admin-listen", "", "with --follow, serve /metrics and /readyz on this `address`, without authentication")
+	o.addOffsets(c)
 	o.addRunFlags(c, &run, "all")
 	return c
 }
 
+func serveProgress(address string, p *migrate.Progress) (stop func(), err error) {
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("--admin-listen: %w", err)
+	}
+	const timeout = 30 * time.Second
+	server := &http.Server{Handler: p.Handler(), ReadTimeout: timeout, WriteTimeout: timeout}
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(listener) })
+	return func() {
+		_ = server.Close()
+		serving.Wait()
+	}, nil
+}
+
 func migrateFinish(o *migrateOptions) *cobra.Command {
-	var run migrate.RunOptions
+	run := migrate.RunOptions{Progress: &migrate.Progress{}}
 	c := &cobra.Command{
-		Use: "finish", Short: "Copy the rest, and apply the source's retention and compaction", Args: none,
-		Long: "Stop a run that is still going, copy what is left, and give each topic the source's\n" +
-			"retention, compaction, timestamp and size configs. Stop the producers first: a topic that\n" +
-			"still receives records is not finished. The offset map stays on the target.",
+		Use: "finish", Short: "Copy the rest, and open the topics to producers", Args: none,
+		Long: "Stop a run that is still going, and copy what is left. Then promote the mirrors or, with\n" +
+			"translated offsets, give each topic the source's retention, compaction, timestamp and size\n" +
+			"configs. Stop the clients first: a topic that still receives records is not finished, and\n" +
+			"neither is a mirror with an active group on the source. The state stays on the target.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.do(c, "finishing", copying(run, (*migrate.Migration).Finish))
 		},
 	}
 	o.addRunFlags(c, &run, "those of the runs")
 	addObserve(c, &run.Observe)
+	c.Flags().BoolVar(&run.Wait, "wait", false, "keep copying until the source's producers and groups have stopped, and then promote (needs --offsets same)")
 	return c
 }
 
@@ -58,13 +93,12 @@ func (o *migrateOptions) addRunFlags(c *cobra.Command, run *migrate.RunOptions, 
 			err = errors.New("must not be negative")
 		}
 		return rate, err
-	}), "rate", "bytes per second before compression, as in 50MB (default: no limit)")
+	}), "rate", "bytes per second, as in 50MB; with translated offsets, before compression (default: no limit)")
 }
 
 // copying returns the action that runs an operation and shows its progress.
 func copying(run migrate.RunOptions, operation func(*migrate.Migration, context.Context, migrate.RunOptions) (*migrate.Summary, error)) migrateAction {
 	return func(ctx context.Context, m *migrate.Migration, d display) (result, error) {
-		run.Progress = &migrate.Progress{}
 		run.Found = func(f migrate.Finding) { d.say("%s: %s: %s", f.Severity, f.Subject, f.Message) }
 		stop := showProgress(d, run.Progress)
 		summary, err := operation(m, ctx, run)
@@ -141,7 +175,9 @@ func (s migrateSummary) table(t *table) {
 	if len(s.Finished) > 0 {
 		t.row("finished", list(s.Finished))
 	}
-	if s.Unfinished > 0 {
+	if s.Unfinished > 0 && s.Offsets == migrate.Same {
+		t.row("unfinished", counted(s.Unfinished, "mirror")+`, read-only until "migrate finish" or "migrate promote"`)
+	} else if s.Unfinished > 0 {
 		t.row("unfinished", counted(s.Unfinished, "topic")+`, without retention or compaction until "migrate finish"`)
 	}
 }

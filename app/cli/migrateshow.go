@@ -18,7 +18,7 @@ func migratePlan(o *migrateOptions) *cobra.Command {
 		Use: "plan", Short: "List what a run would copy, and what will not fit", Args: none,
 		Long: "List what a run would copy, and everything that will not fit or will behave differently\n" +
 			"on the target. This changes nothing, and exits with 1 if it finds an error.",
-		Example: "  kafka-gateway migrate plan --from kafka:9092 --to gateway:9092 --topics 'shop.*'",
+		Example: "  kafka-gateway migrate plan --from kafka:9092 --to gateway:9092 --offsets same --topics 'shop.*'",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.do(c, "planning", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {
 				plan, err := m.Plan(ctx, scan)
@@ -33,6 +33,7 @@ func migratePlan(o *migrateOptions) *cobra.Command {
 		},
 	}
 	o.addSelection(c, "all")
+	o.addOffsets(c)
 	o.addCreation(c)
 	c.Flags().BoolVar(&scan, "scan", false, "check the records of all topics, not only of those whose max.message.bytes exceeds the target's limit")
 	return c
@@ -85,7 +86,9 @@ func migrateStatus(o *migrateOptions) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				if step != "" {
+				if status.Diverged {
+					err = errors.New("the source has received records or commits that the promoted topics lack")
+				} else if step != "" {
 					if err = status.Ready(step); err != nil {
 						err = fmt.Errorf("not ready for %s: %w", step, err)
 					}
@@ -143,7 +146,8 @@ func migrateVerify(o *migrateOptions) *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify", Short: "Compare both sides record by record", Args: none,
 		Long: "Compare the order, key, value, headers and timestamp of every committed record on both\n" +
-			"sides, and exit with 1 on a difference. A record that is not copied yet is one.",
+			"sides, and with --offsets same its offset. Exit with 1 on a difference. A record that is\n" +
+			"not copied yet is one.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.do(c, "verifying", func(ctx context.Context, m *migrate.Migration, d display) (result, error) {
 				verification, err := m.Verify(ctx, &d.Records)
@@ -167,9 +171,13 @@ func (v migrateVerified) table(t *table) {
 	}
 	showFindings(t, v.Findings)
 	t.gap()
+	remover := "since finish, the target"
+	if v.Offsets == migrate.Same {
+		remover = "the target's compaction or retention"
+	}
 	for _, topic := range v.Topics {
 		if topic.SourceOnly > 0 {
-			t.row(fmt.Sprintf("%s: since finish, the target has removed %s that the source still has", topic.Name, counted(topic.SourceOnly, "record")))
+			t.row(fmt.Sprintf("%s: %s has removed %s that the source still has", topic.Name, remover, counted(topic.SourceOnly, "record")))
 		}
 		for _, example := range topic.Examples {
 			t.row(topic.Name + ": " + example)

@@ -41,6 +41,7 @@ var rights = map[string]string{
 	"migrate plan":      migrateReads,
 	"migrate run":       migrateWrites,
 	"migrate finish":    migrateWrites,
+	"migrate promote":   "DESCRIBE_CONFIGS and ALTER_CONFIGS on the topics, READ and WRITE on the state topic, READ on the groups, and ALTER and ALTER_CONFIGS on the cluster",
 	"migrate status":    migrateReads,
 	"migrate verify":    migrateReads,
 	"migrate translate": "READ on the state topic",

@@ -47,7 +47,7 @@ var (
 	TransactionIndex = Format{"transaction index", 1, firstByte}
 	SharePartition   = Format{"share partition", 1, firstByte}
 	OffsetExport     = Format{"offset export", 1, nil}
-	MigrationState   = Format{"migration state", 2, firstByte}
+	MigrationState   = Format{"migration state", 3, firstByte}
 )
 
 // CheckVersion returns an error that wraps ErrNewer if version is above Latest.

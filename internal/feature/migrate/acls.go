@@ -30,45 +30,65 @@ func (a acl) String() string {
 
 // missingACLs returns the ACLs that the target lacks. A migration never deletes any.
 func (m *Migration) missingACLs(ctx context.Context, s scope, f *findings) ([]acl, error) {
-	if m.options.SkipACLs {
-		return nil, nil
-	}
-	missing, err := m.compareACLs(ctx, s, f)
-	if err != nil && !fatal(ctx, err) {
-		f.add(Error, aclSubject, "they cannot be copied: %v; --skip-acls leaves them out", needing(err, "DESCRIBE on the cluster"))
-		return nil, nil
+	missing, extra, err := m.diffACLs(ctx, s, f)
+	if m.same() {
+		reportExtraACLs(extra, f)
+	} else if len(extra) > 0 {
+		f.add(Warning, aclSubject, "the target keeps %d that the source does not have", len(extra))
 	}
 	return missing, err
 }
 
-func (m *Migration) compareACLs(ctx context.Context, s scope, f *findings) ([]acl, error) {
+func reportExtraACLs(extra []string, f *findings) {
+	for _, a := range extra {
+		f.add(Warning, aclSubject, "the target keeps one that the source does not have: %s", a)
+	}
+}
+
+// diffACLs returns the ACLs that the target lacks, and describes those that the source lacks.
+func (m *Migration) diffACLs(ctx context.Context, s scope, f *findings) (missing []acl, extra []string, err error) {
+	if m.options.SkipACLs {
+		return nil, nil, nil
+	}
+	only := map[acl]bool{}
+	missing, err = m.compareACLs(ctx, s, only, f)
+	if err != nil && !fatal(ctx, err) {
+		f.add(Error, aclSubject, "they cannot be copied: %v; --skip-acls leaves them out", needing(err, "DESCRIBE on the cluster"))
+		return nil, nil, nil
+	}
+	for a := range only {
+		extra = append(extra, a.String())
+	}
+	slices.Sort(extra)
+	return missing, extra, err
+}
+
+// compareACLs adds the ACLs that only the target has to only.
+func (m *Migration) compareACLs(ctx context.Context, s scope, only map[acl]bool, f *findings) ([]acl, error) {
 	wanted, err := describeACLs(ctx, m.source)
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return nil, nil
 	}
-	if wanted = slices.DeleteFunc(wanted, s.excludes); err != nil || len(wanted) == 0 {
+	if wanted = slices.DeleteFunc(wanted, s.excludes); err != nil || len(wanted) == 0 && !m.same() {
 		return nil, err
 	}
 	present, err := describeACLs(ctx, m.target)
 	if errors.Is(err, kerr.SecurityDisabled) {
-		f.add(Warning, aclSubject, "%d are not copied, because the target has no authorizer: every client may do everything there", len(wanted))
+		if len(wanted) > 0 {
+			f.add(Warning, aclSubject, "%d are not copied, because the target has no authorizer: every client may do everything there", len(wanted))
+		}
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	only := map[acl]bool{} // on the target
 	for _, a := range slices.DeleteFunc(present, s.excludes) {
 		only[a] = true
 	}
-	wanted = slices.DeleteFunc(wanted, func(a acl) bool {
+	return slices.DeleteFunc(wanted, func(a acl) bool {
 		defer delete(only, a)
 		return only[a]
-	})
-	if len(only) > 0 {
-		f.add(Warning, aclSubject, "the target keeps %d that the source does not have", len(only))
-	}
-	return wanted, nil
+	}), nil
 }
 
 // excludes reports whether an ACL names exactly one topic or group, which is not selected.

@@ -51,6 +51,9 @@ func changelogsOf(s *survey, listed kadm.ListedGroups, group string) (topics []s
 
 // reportStreams says how to move each Kafka Streams application. It reports the topics of one whose group is not among the given.
 func reportStreams(s *survey, groups []*group, f *findings) {
+	if s.same { // its local state stays valid
+		return
+	}
 	for _, g := range groups {
 		if g.streams {
 			f.add(Warning, g.subject(), "it is a Kafka Streams application: "+streamsAdvice)
@@ -65,9 +68,18 @@ func reportStreams(s *survey, groups []*group, f *findings) {
 
 const (
 	connectAdvice = "Kafka Connect and schema registries refuse their topics until these are compacted; start them on the target after finish"
+	// connectMirrorAdvice takes its place for mirrors, which are compacted from the start.
+	connectMirrorAdvice = "Kafka Connect and schema registries write to their topics when they start; start them on the target after finish"
 	// sinkPrefix begins the group name of a sink connector.
 	sinkPrefix = "connect-"
 )
+
+func (s *survey) connectAdvice() string {
+	if s.same {
+		return connectMirrorAdvice
+	}
+	return connectAdvice
+}
 
 // The usual names of Connect's config, offset and status topics, and the keys in them.
 var (

@@ -85,7 +85,7 @@ func (m *Migration) checkRetention(ctx context.Context, s *survey, t *topic, c c
 func (m *Migration) findExpired(ctx context.Context, s *survey, t *topic, starts map[cluster.Partition]int64) error {
 	for _, name := range t.source.Partitions() {
 		p, start := t.partition(name), s.to[name].Start
-		if p == nil || p.Records == 0 || start <= p.First() {
+		if p == nil || !s.same && (p.Records == 0 || start <= p.First()) {
 			continue
 		}
 		first, reached, err := m.log.Translate(ctx, name, s.from[name].Start)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 )
 
@@ -161,7 +162,7 @@ type topicConfigs struct {
 func (p *profile) configsFor(ctx context.Context, source kadm.ResourceConfig, f *findings) (topicConfigs, error) {
 	t := topicConfigs{effective: configs{}, final: configs{}}
 	for _, c := range source.Configs {
-		if c.Value == nil || namesBrokers(c.Key) {
+		if c.Value == nil || local(c.Key) {
 			continue
 		}
 		t.effective[c.Key] = *c.Value
@@ -201,7 +202,7 @@ func (m *Migration) setConfigs(ctx context.Context, topic string, wanted configs
 	}
 	var changes []kadm.AlterConfig
 	for _, c := range present.Configs {
-		if _, set := wanted[c.Key]; !set && c.Source == kmsg.ConfigSourceDynamicTopicConfig && !namesBrokers(c.Key) {
+		if _, set := wanted[c.Key]; !set && c.Source == kmsg.ConfigSourceDynamicTopicConfig && !local(c.Key) {
 			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: c.Key})
 		}
 	}
@@ -211,9 +212,49 @@ func (m *Migration) setConfigs(ctx context.Context, topic string, wanted configs
 	return m.alterTopic(ctx, topic, changes)
 }
 
-// namesBrokers reports whether a config belongs to one cluster.
-func namesBrokers(config string) bool {
-	return strings.HasSuffix(config, ".replication.throttled.replicas")
+// local reports whether a config belongs to one cluster.
+func local(config string) bool {
+	return strings.HasSuffix(config, ".replication.throttled.replicas") || config == mirror.SourceConfig
+}
+
+// description is a topic's configs, or why they cannot be read.
+type description struct {
+	configs configs
+	err     error
+}
+
+// describeTopics returns the named configs of many topics, or all of them. It retries.
+func describeTopics(ctx context.Context, c *cluster.Cluster, topics []string, names ...string) (map[string]description, error) {
+	all := map[string]description{}
+	for chunk := range slices.Chunk(topics, topicsPerRequest) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, topic := range chunk {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names})
+			all[topic] = description{err: errors.New("the response omits the topic")}
+		}
+		if err := c.Retry(ctx, func() error {
+			resp, err := req.RequestWith(ctx, c.Client)
+			if err != nil {
+				return err
+			}
+			for _, r := range resp.Resources {
+				d := description{configs{}, cluster.Refusal(r.ErrorCode, r.ErrorMessage)}
+				if cluster.Temporary(d.err) && !errors.Is(d.err, kerr.UnknownTopicOrPartition) {
+					return d.err
+				}
+				for _, config := range r.Configs {
+					if config.Value != nil {
+						d.configs[config.Name] = *config.Value
+					}
+				}
+				all[r.ResourceName] = d
+			}
+			return nil
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
 }
 
 // describeConfigs returns a topic's configs. It retries.
@@ -231,10 +272,16 @@ func describeConfigs(ctx context.Context, c *cluster.Cluster, name string) (conf
 	return config, err
 }
 
-func (m *Migration) configsOf(ctx context.Context, p *profile, name string, f *findings) (topicConfigs, error) {
-	source, err := describeConfigs(ctx, m.source, name)
+func (m *Migration) configsOf(ctx context.Context, p *profile, t *topic, f *findings) (topicConfigs, error) {
+	source, err := describeConfigs(ctx, m.source, t.name)
 	if err != nil {
 		return topicConfigs{}, err
 	}
-	return p.configsFor(ctx, source, f)
+	c, err := p.configsFor(ctx, source, f)
+	if t.mirror != "" && err == nil {
+		// Retention and limits do not apply to a mirror. The target refuses this config, and so all of them, after the promotion.
+		c.copying = maps.Clone(c.final)
+		c.copying[mirror.SourceConfig] = t.mirror
+	}
+	return c, err
 }

@@ -11,8 +11,28 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// finish applies the source's configs to the topics that are complete, and then its quotas.
+// finish finishes the topics that are complete, and then sets the source's quotas.
 func (r *run) finish(ctx context.Context) error {
+	finishTopics := r.applyConfigs
+	if r.same() {
+		finishTopics = r.finishMirrors
+	}
+	if err := finishTopics(ctx); err != nil {
+		return err
+	}
+	if err := r.addQuotas(ctx); err != nil {
+		return err
+	}
+	if r.same() { // so that promote does not set them again
+		if err := r.storeSource(ctx, r.last); err != nil {
+			return err
+		}
+	}
+	return r.storeQuotaProblem(ctx)
+}
+
+// applyConfigs gives the topics with translated offsets the source's configs.
+func (r *run) applyConfigs(ctx context.Context) error {
 	s := r.last
 	if err := backoff.Sleep(ctx, r.Observe); err != nil {
 		return err
@@ -30,10 +50,7 @@ func (r *run) finish(ctx context.Context) error {
 			r.findings.add(Warning, g.subject(), "it still has members on the source; once they have stopped, run finish again to copy its last offsets")
 		}
 	}
-	if err := r.addQuotas(ctx); err != nil {
-		return err
-	}
-	return r.storeQuotaProblem(ctx)
+	return nil
 }
 
 func (r *run) finishTopic(ctx context.Context, s, later *survey, t *topic) error {
@@ -52,7 +69,7 @@ func (r *run) finishTopic(ctx context.Context, s, later *survey, t *topic) error
 	case !later.complete(t):
 		return errors.New("not finished: the source is still receiving records; stop its producers first")
 	}
-	c, err := r.configsOf(ctx, r.preparer.profile, t.name, &r.findings)
+	c, err := r.configsOf(ctx, r.preparer.profile, t, &r.findings)
 	if err == nil {
 		err = r.checkRetention(ctx, s, t, c.effective.cleanup(), &r.findings)
 	}

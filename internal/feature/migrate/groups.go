@@ -45,6 +45,17 @@ type groupOffset struct {
 	beyondEnd  bool // of the source's log
 	begun      bool // the partition is being copied
 	given      bool // a run has committed an offset for the group here
+	promoted   bool // so no run commits it
+	late       bool // the source's offset was unknown at the promotion
+}
+
+// copied reports whether a run has nothing to commit.
+func (o groupOffset) copied() bool {
+	return o.promoted || o.inSync() && o.given && o.source.Metadata == o.target.Metadata
+}
+
+func (g *group) copied() bool {
+	return g.waitingFor() == "" && !slices.ContainsFunc(g.offsets, func(o groupOffset) bool { return !o.copied() })
 }
 
 func (o groupOffset) inSync() bool { return o.translated >= 0 && o.target.At == o.translated }
@@ -63,6 +74,7 @@ func (g *group) waitingFor() string {
 	}
 	for _, o := range g.offsets {
 		switch {
+		case o.promoted:
 		case o.beyondEnd:
 			return fmt.Sprintf("its offset %d is beyond the end of %s on the source; reset it there", o.source.At, o.partition)
 		case o.translated < 0:
@@ -185,11 +197,12 @@ func (g *group) compare(s *survey, topics map[string]*topic, from, to kadm.Offse
 		if !exists {
 			target.At = -1
 		}
-		copied := topics[p.Topic].partition(p)
+		copied, promoted := topics[p.Topic].partition(p), topics[p.Topic].promoted()
 		// An active group may have committed since the survey.
 		g.offsets = append(g.offsets, groupOffset{
 			partition: p, source: o.Offset, target: target.Offset, translated: -1,
 			beyondEnd: !g.onSource && o.At > s.from[p].End, begun: copied != nil, given: copied != nil && copied.Committed(g.name),
+			promoted: promoted, late: promoted && (copied == nil || !copied.Knew(g.name, o.At)),
 		})
 	}
 	to.Each(func(o kadm.OffsetResponse) {
@@ -264,7 +277,7 @@ func withMembers(ctx context.Context, c *cluster.Cluster, listed kadm.ListedGrou
 
 // names returns the selected groups that are listed, in __consumer_offsets or named in full.
 func (gs *groups) names(ctx context.Context, s *survey) ([]string, error) {
-	if err := gs.scanOffsetsTopic(ctx, s.source.Topics[offsetsTopic]); fatal(ctx, err) {
+	if err := gs.scanOffsetsTopic(ctx, gs.source, s.source.Topics[offsetsTopic]); fatal(ctx, err) {
 		return nil, err
 	} else if err != nil {
 		gs.findings.add(Warning, "groups", "%s cannot be read, so groups without members may be missed; name them with --groups: %v", offsetsTopic, errors.Unwrap(err))
@@ -286,12 +299,12 @@ const offsetsTopic = "__consumer_offsets"
 
 // scanOffsetsTopic finds the groups that a gateway with the memory coordinator does not list. Its
 // __consumer_offsets has one partition. Kafka's has many and can be large, but Kafka lists all groups.
-func (gs *groups) scanOffsetsTopic(ctx context.Context, topic cluster.Topic) error {
+func (gs *groups) scanOffsetsTopic(ctx context.Context, c *cluster.Cluster, topic cluster.Topic) error {
 	if len(topic.Leaders) != 1 {
 		return nil
 	}
 	gs.position.Partition = topic.Partitions()[0]
-	bounds, err := gs.source.Bounds(ctx, topic.Partitions())
+	bounds, err := c.Bounds(ctx, topic.Partitions())
 	if err != nil {
 		return err
 	}
@@ -299,7 +312,7 @@ func (gs *groups) scanOffsetsTopic(ctx context.Context, topic cluster.Topic) err
 	if gs.position.Offset < b.Start || gs.position.Offset > b.End {
 		gs.position.Offset = b.Start
 	}
-	if err := gs.source.Scan(ctx, gs.position, b.End, cluster.Uncommitted, func(r *cluster.Record) bool {
+	if err := c.Scan(ctx, gs.position, b.End, cluster.Uncommitted, func(r *cluster.Record) bool {
 		var key kmsg.OffsetCommitKey
 		if len(r.Key) >= 2 && binary.BigEndian.Uint16(r.Key) <= 1 && key.ReadFrom(r.Key) == nil {
 			gs.seen[key.Group] = true

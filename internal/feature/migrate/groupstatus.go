@@ -36,10 +36,15 @@ func markCommitting(groups, earlier []*group) {
 
 func (a *assessment) groupStatus(g *group) GroupStatus {
 	status := g.status()
+	status.blocksFinish = a.state.Claim.Same && g.onSource
 	stored, failed := a.state.Problems[g.subject()]
 	switch loss := a.loss(g); {
+	case g.divergence() != "":
+		status.State, status.Safe, status.Detail = "diverged", false, g.divergence()
 	case failed && status.State == "behind":
 		status.Detail = reported(stored)
+	case a.state.Claim.Same && status.State == "behind":
+		status.Detail += ", which it does once all topics have caught up"
 	case !status.Safe:
 	case loss != "":
 		status.State, status.Safe, status.Detail = "incomplete", false, loss
@@ -51,7 +56,9 @@ func (a *assessment) groupStatus(g *group) GroupStatus {
 		status.State, status.Safe, status.Detail = "waiting", false, "it is a sink connector of Kafka Connect; start the workers on the target after finish"
 	case g.streams:
 		status.needsFinish = a.unfinished(g, slices.DeleteFunc(slices.Collect(maps.Keys(a.state.Topics)), func(name string) bool { return !strings.HasPrefix(name, g.name+"-") }))
-		status.Detail = "Kafka Streams: start it after finish, and without its local state"
+		if status.Detail = "Kafka Streams: start it after finish"; !a.state.Claim.Same {
+			status.Detail += ", and without its local state"
+		}
 	case g.share != nil:
 		status.Detail = "share group: records that it has acknowledged beyond its start offsets are delivered again"
 	}

@@ -23,6 +23,8 @@ type groupSync struct {
 	// ahead holds source offsets that the copy had not reached. A consumer at the end of a live
 	// topic is always ahead, so it gets such an earlier offset once that is reached.
 	ahead map[groupPartition]kadm.Offset
+	// gate takes the place of ahead for mirrors.
+	gate commitGate
 
 	// The outcome of the last sync.
 	last   []*group
@@ -39,7 +41,11 @@ func (y *groupSync) sync(ctx context.Context, s *survey) error {
 	if err != nil {
 		return err
 	}
-	y.groups.reportUnmatched(Warning)
+	if y.groups.reportUnmatched(Warning); s.same {
+		if err := y.gate.admit(ctx, y.groups, s, all); err != nil {
+			return err
+		}
+	}
 	var (
 		announced, done []state.Entry
 		commits         = map[*group][]groupOffset{}
@@ -50,7 +56,9 @@ func (y *groupSync) sync(ctx context.Context, s *survey) error {
 			y.leave(g)
 			continue
 		}
-		if commits[g], err = y.due(ctx, g, ahead); err != nil {
+		if s.same {
+			commits[g] = y.gate.due(s, g)
+		} else if commits[g], err = y.due(ctx, g, ahead); err != nil {
 			return err
 		}
 		announced = append(announced, commitEntries(g, commits[g], false)...)
@@ -60,7 +68,7 @@ func (y *groupSync) sync(ctx context.Context, s *survey) error {
 	}
 	inSync := 0
 	for _, g := range slices.DeleteFunc(slices.Clone(all), (*group).active) {
-		switch err := y.commit(ctx, g, commits[g]); {
+		switch err := y.commit(ctx, s, g, commits[g]); {
 		case fatal(ctx, err):
 			return err
 		case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.NonEmptyGroup):
@@ -69,13 +77,24 @@ func (y *groupSync) sync(ctx context.Context, s *survey) error {
 		case err != nil:
 			y.groups.findings.update("commit", Finding{Error, g.subject(), fmt.Sprintf("its offsets cannot be committed: %v", err)})
 			continue
-		case g.waitingFor() == "":
+		}
+		if g.noteCommitted(commits[g]); g.copied() {
 			inSync++
 		}
 		done = append(done, commitEntries(g, commits[g], true)...)
 	}
 	y.ahead, y.inSync, y.last = ahead, inSync, all
 	return y.groups.log.Append(ctx, done...)
+}
+
+// noteCommitted updates the group's offsets on the target.
+func (g *group) noteCommitted(committed []groupOffset) {
+	for i := range g.offsets { // both are in the same order
+		if o := &g.offsets[i]; len(committed) > 0 && committed[0].partition == o.partition {
+			o.target.At, o.target.Metadata, o.given = committed[0].translated, committed[0].source.Metadata, true
+			committed = committed[1:]
+		}
+	}
 }
 
 func (y *groupSync) leave(g *group) {
@@ -100,7 +119,7 @@ func (y *groupSync) due(ctx context.Context, g *group, ahead map[groupPartition]
 			}
 			o.source, o.translated = earlier, translated
 		}
-		if !o.inSync() || !o.given || o.source.Metadata != o.target.Metadata {
+		if !o.copied() {
 			due = append(due, o)
 		}
 	}
@@ -115,18 +134,23 @@ func commitEntries(g *group, offsets []groupOffset, done bool) (entries []state.
 }
 
 // commit commits as an admin tool does, which the target refuses while the group has members.
-func (y *groupSync) commit(ctx context.Context, g *group, due []groupOffset) error {
+func (y *groupSync) commit(ctx context.Context, s *survey, g *group, due []groupOffset) error {
 	if len(due) == 0 && g.share == nil {
 		return nil
 	}
-	var offsets kadm.Offsets
+	offsets, mirrors := kadm.Offsets{}, map[string]cluster.Mirror{}
 	for _, o := range due {
+		t := s.topic(o.partition.Topic)
+		mirrors[t.name] = cluster.Mirror{ID: t.target.ID, Source: t.mirror}
 		// The source's leader epoch means nothing on the target.
 		offsets.Add(kadm.Offset{Topic: o.partition.Topic, Partition: o.partition.Index, At: o.translated, LeaderEpoch: -1, Metadata: o.source.Metadata})
 	}
 	return y.groups.target.Retry(ctx, func() error {
 		if g.share != nil {
 			return copyShareGroup(ctx, y.groups.target, g, offsets)
+		}
+		if s.same {
+			return y.groups.target.CommitToMirrors(ctx, g.name, offsets, mirrors)
 		}
 		committed, err := y.groups.target.Admin.CommitOffsets(ctx, g.name, offsets)
 		return cmp.Or(err, committed.Error())

@@ -1,10 +1,13 @@
 // Package migrate copies topics, records, committed offsets, ACLs and quotas from one Kafka
 // cluster to another. It is an ordinary client of both, and never writes to the source.
 //
-// Each batch is copied in three steps: announce it in the state topic, send it, and store the
-// offset that the target gave it. Package state has the invariants that make this exact across
-// kills, late writes and concurrent runs. Whenever the outcome of a send is in doubt, readTail
-// compares the end of the target's log with the announced batches.
+// With the same offsets, the target's topics are mirrors, and batches are imported as they are. The
+// target refuses an import that does not begin at its log end offset, so that is all the progress.
+//
+// With translated offsets, each batch is copied in three steps: announce it in the state topic, send
+// it, and store the offset that the target gave it. Package state has the invariants that make this
+// exact across kills, late writes and concurrent runs. Whenever the outcome of a send is in doubt,
+// readTail compares the end of the target's log with the announced batches.
 package migrate
 
 import (
@@ -27,6 +30,8 @@ const DefaultStateTopic = "__kafka_gateway_migration"
 type Options struct {
 	// StateTopic defaults to DefaultStateTopic.
 	StateTopic string
+	// Offsets is the mode. If it is empty, a new migration is Translated, and any other keeps its mode.
+	Offsets Offsets
 	// Selection chooses the topics and groups. If it is empty, Plan and Run take all, and the
 	// other operations take those of earlier runs.
 	Selection Selection
@@ -50,11 +55,11 @@ type Migration struct {
 	clones         []*cluster.Cluster
 }
 
-// New returns a Migration that connects as the clients do. Translate needs no source.
+// New returns a Migration that connects as the clients do. Translate and Promote need no source.
 func New(source, target *kgo.Client, o Options) (m *Migration, err error) {
 	o.StateTopic, o.ReplicationFactor = cmp.Or(o.StateTopic, DefaultStateTopic), cmp.Or(o.ReplicationFactor, -1)
 	m = &Migration{options: o}
-	if m.target, err = cluster.New(target, cluster.Options{Name: "target", Timeout: o.Timeout, Waiting: o.Waiting}); err != nil {
+	if m.target, err = cluster.New(target, cluster.Options{Name: "target", Timeout: o.Timeout, Waiting: o.Waiting}, cluster.ImportOptions()...); err != nil {
 		return nil, err
 	}
 	if source != nil {
@@ -126,7 +131,30 @@ func (m *Migration) open(ctx context.Context) (source, target cluster.Metadata, 
 		return source, target, fmt.Errorf("the state topic %s belongs to a migration from cluster %s, but the source is cluster %s; "+
 			"choose another --state-topic for another source", m.options.StateTopic, s.Claim.Source, source.ID)
 	}
+	if given := m.options.Offsets; given != "" && given != m.offsets() {
+		return source, target, fmt.Errorf("the migration in the state topic %s was started with --offsets %s, which cannot be changed; "+
+			"to start over, delete that topic and the copies on the target", m.options.StateTopic, m.offsets())
+	}
 	return source, target, nil
+}
+
+// openTarget reads the state of a migration that has been started.
+func (m *Migration) openTarget(ctx context.Context) (target cluster.Metadata, err error) {
+	if target, err = m.target.Metadata(ctx); err != nil {
+		return target, err
+	}
+	if err := m.readState(ctx, target); err != nil {
+		return target, err
+	}
+	return target, m.requireStarted()
+}
+
+// copyOf returns the state of a target topic, or nil if it is not a copy.
+func (m *Migration) copyOf(target cluster.Topic) *state.Topic {
+	if known := m.state().Topics[target.Name]; known != nil && known.Target == target.ID {
+		return known
+	}
+	return nil
 }
 
 // sameCluster also compares topic IDs, because a new cluster may have been given the old one's ID.

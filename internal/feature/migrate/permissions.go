@@ -143,7 +143,7 @@ func (p *planner) clusterPermissions(ctx context.Context, plan *Plan) error {
 	if len(allowed(p.source).lacks(kmsg.ACLOperationDescribe)) > 0 {
 		p.findings.add(Warning, "cluster", "missing permission on the source: DESCRIBE; groups that the user may not describe are invisible, and not copied")
 	}
-	if plan.ACLs > 0 {
+	if plan.ACLs > 0 || p.same() { // imports need it too
 		p.reportMissing("cluster", p.target, allowed(p.target).lacks(kmsg.ACLOperationAlter))
 	}
 	return ctx.Err()

@@ -19,6 +19,8 @@ type Plan struct {
 	ACLs     int       `json:"acls"`
 	Quotas   int       `json:"quotas"`
 	Findings []Finding `json:"findings"`
+	// Offsets is the migration's mode.
+	Offsets Offsets `json:"offsets"`
 }
 
 // PlannedTopic is a topic of the source.
@@ -71,8 +73,11 @@ func (m *Migration) Plan(ctx context.Context, scanAll bool) (plan *Plan, err err
 	if p.catalog, err = topicconfig.NewCatalog(nil); err != nil {
 		return nil, err
 	}
+	if err := m.checkOffsets(ctx, p.profile, &p.findings); err != nil {
+		return nil, err
+	}
 	p.survey.report(&p.findings)
-	plan = &Plan{Topics: []PlannedTopic{}, Groups: []PlannedGroup{}}
+	plan = &Plan{Topics: []PlannedTopic{}, Groups: []PlannedGroup{}, Offsets: m.offsets()}
 	for _, step := range []func(context.Context, *Plan) error{p.topicPermissions, p.topics, p.applications, p.groups, p.access, p.clusterPermissions, p.users} {
 		if err := step(ctx, plan); err != nil {
 			return nil, err
@@ -128,7 +133,7 @@ func (p *planner) check(ctx context.Context, t *topic, planned *PlannedTopic) er
 	if planned.Action == "blocked" {
 		return nil
 	}
-	c, err := p.configsOf(ctx, p.profile, t.name, &p.findings)
+	c, err := p.configsOf(ctx, p.profile, t, &p.findings)
 	if err != nil {
 		return err
 	}
@@ -149,7 +154,7 @@ func (p *planner) check(ctx context.Context, t *topic, planned *PlannedTopic) er
 	if n := len(t.target.Leaders); n > planned.Partitions {
 		p.findings.add(Warning, t.name, "the target topic has %d partitions, not %d, so producers will map keys to other partitions", n, planned.Partitions)
 	}
-	if limit := c.effective.cleanup().bytes; limit >= 0 && (p.profile.iggy || planned.Bytes/int64(max(1, planned.Partitions)) > limit) {
+	if limit := c.effective.cleanup().bytes; limit >= 0 && !p.same() && (p.profile.iggy || planned.Bytes/int64(max(1, planned.Partitions)) > limit) {
 		p.findings.add(Warning, t.name, "the records may take more than retention.bytes=%d on the target; finish then refuses until you raise it on the source", limit)
 	}
 	if p.survey.inTransaction(t) {
@@ -214,7 +219,7 @@ func (p *planner) scan(ctx context.Context, t *topic) error {
 func (p *planner) applications(ctx context.Context, _ *Plan) error {
 	connect, err := p.connectTopics(ctx, p.survey)
 	for _, name := range connect {
-		p.findings.add(Warning, name, connectAdvice)
+		p.findings.add(Warning, name, "%s", p.survey.connectAdvice())
 	}
 	return err
 }
@@ -232,7 +237,7 @@ func (p *planner) groups(ctx context.Context, plan *Plan) error {
 		for _, o := range g.offsets {
 			b := p.survey.from[o.partition]
 			if planned.Lag += max(0, b.End-max(b.Start, o.source.At)); o.beyondEnd {
-				p.findings.add(Warning, g.subject(), "its offset %d is beyond the end of %s, and cannot be translated", o.source.At, o.partition)
+				p.findings.add(Warning, g.subject(), "its offset %d is beyond the end of %s, and cannot be copied", o.source.At, o.partition)
 			}
 		}
 		if g.active() {

@@ -22,6 +22,7 @@ type preparer struct {
 	created    map[string]bool    // topics that this run has created, and not yet adopted
 	failed     map[string]bool    // topics with an error since prepare last began
 	cleanups   map[string]cleanup // of the source's topics
+	copied     map[string]configs // the source's configs when those of a topic were last set
 	jobs       map[*state.Partition]*job
 }
 
@@ -58,7 +59,7 @@ func (p *preparer) prepare(ctx context.Context, scope scope) (s *survey, jobs []
 // waiting reports whether a partition that can be copied has not begun, because a broker does not show it yet.
 func (p *preparer) waiting(s *survey) bool {
 	return slices.ContainsFunc(s.topics, func(t *topic) bool {
-		return t.obstacle == "" && !p.failed[t.name] && (t.state == nil || len(t.state.Partitions) < len(t.source.Leaders))
+		return t.obstacle == "" && !p.failed[t.name] && !t.promoted() && (t.state == nil || len(t.state.Partitions) < len(t.source.Leaders))
 	})
 }
 
@@ -80,10 +81,13 @@ func (p *preparer) each(ctx context.Context, s *survey, do func(*topic) error) e
 
 // shape gives a target topic its partitions and the configs for the copy.
 func (p *preparer) shape(ctx context.Context, t *topic, grown map[string]int) error {
+	if t.promoted() {
+		return nil
+	}
 	partitions := len(t.source.Leaders)
 	if !t.exists() {
 		created := false
-		c, err := p.configsOf(ctx, p.profile, t.name, p.findings)
+		c, err := p.configsOf(ctx, p.profile, t, p.findings)
 		if err == nil {
 			created, err = p.createTopic(ctx, t.name, partitions, c.copying)
 		}
@@ -92,7 +96,7 @@ func (p *preparer) shape(ctx context.Context, t *topic, grown map[string]int) er
 		}
 		// If something else has created the topic meanwhile, the next survey finds it.
 		if p.configured[t.name], p.created[t.name] = created, created; created {
-			grown[t.name] = partitions
+			grown[t.name], p.copied[t.name] = partitions, c.effective
 		}
 		return nil
 	}
@@ -111,14 +115,14 @@ func (p *preparer) shape(ctx context.Context, t *topic, grown map[string]int) er
 }
 
 func (p *preparer) hold(ctx context.Context, t *topic) error {
-	c, err := p.configsOf(ctx, p.profile, t.name, p.findings)
+	c, err := p.configsOf(ctx, p.profile, t, p.findings)
 	if err == nil {
 		err = p.setConfigs(ctx, t.name, c.copying)
 	}
 	if err != nil {
 		return fmt.Errorf("the configs cannot be set: %w", err)
 	}
-	p.configured[t.name] = true
+	p.configured[t.name], p.copied[t.name] = true, c.effective
 	return nil
 }
 
@@ -127,7 +131,7 @@ func (p *preparer) begin(ctx context.Context, s *survey) error {
 	var entries []state.Entry
 	var adopted []*topic
 	for _, t := range s.topics {
-		if t.obstacle != "" || p.failed[t.name] || !t.exists() || t.state == nil && !p.configured[t.name] {
+		if t.obstacle != "" || p.failed[t.name] || !t.exists() || t.promoted() || t.state == nil && !p.configured[t.name] {
 			continue
 		}
 		if t.state == nil || p.created[t.name] && t.target.ID == (cluster.TopicID{}) {
@@ -138,7 +142,11 @@ func (p *preparer) begin(ctx context.Context, s *survey) error {
 		for _, name := range t.source.Partitions() {
 			from, onSource := s.from[name]
 			// Beginning at the target's log start offset makes any records there foreign.
-			if to, onTarget := s.to[name]; onSource && onTarget && t.partition(name) == nil {
+			switch to, onTarget := s.to[name]; {
+			case !onSource || !onTarget || t.partition(name) != nil:
+			case s.same:
+				entries = append(entries, &state.Begin{Partition: name, Next: to.End, End: to.End, Time: time.Now().UnixMilli()}, &state.Trimmed{Partition: name, Start: from.Start})
+			default:
 				entries = append(entries, &state.Begin{Partition: name, Next: from.Start, End: to.Start, Producer: p.producer, Time: time.Now().UnixMilli()})
 			}
 		}
@@ -154,7 +162,7 @@ func (p *preparer) begin(ctx context.Context, s *survey) error {
 
 // resume reconciles a topic's partitions with the target, and returns their jobs.
 func (p *preparer) resume(ctx context.Context, s *survey, t *topic) (jobs []*job, err error) {
-	if t.state == nil || t.state.Finished && s.complete(t) {
+	if t.state == nil || t.promoted() || t.state.Finished && s.complete(t) {
 		return nil, nil
 	}
 	if _, known := p.cleanups[t.name]; !known {
@@ -170,9 +178,10 @@ func (p *preparer) resume(ctx context.Context, s *survey, t *topic) (jobs []*job
 		}
 		j := p.jobs[copied]
 		if j == nil {
-			j = &job{source: t.sourceRef(name), target: t.targetRef(name), state: copied, end: s.from[name].End, checked: -1}
-			j.cleanup, p.jobs[copied] = p.cleanups[t.name], j
+			j = &job{source: t.sourceRef(name), target: t.targetRef(name), state: copied, mirror: t.mirror, end: s.from[name].End, checked: -1}
+			p.jobs[copied] = j
 		}
+		j.cleanup = p.cleanups[t.name]
 		j.aim(s)
 		if err := p.reconcile(ctx, s, j); err != nil {
 			return nil, err
@@ -205,6 +214,21 @@ func (p *preparer) reconcile(ctx context.Context, s *survey, j *job) error {
 		j.stop(errors.New(j.state.Stopped))
 		return nil
 	}
+	if !s.same { // nothing else can write to a mirror, and what it loses is copied again
+		if err := p.reconcileTail(ctx, to, j); err != nil {
+			return err
+		}
+	}
+	switch from, exists := s.from[j.source.Partition]; {
+	case exists && from.End < j.state.Next:
+		return p.log.Append(ctx, j.abandon(errSourceTruncated(from.End, j.state.Next)))
+	case exists && from.Stable <= j.state.Next: // otherwise a worker does it
+		return j.confirm(ctx, p.source, p.target, p.log, from.Stable)
+	}
+	return nil
+}
+
+func (p *preparer) reconcileTail(ctx context.Context, to cluster.Bounds, j *job) error {
 	if err := lostHead(j.state, to); err != nil {
 		j.stop(err)
 		return nil
@@ -218,16 +242,8 @@ func (p *preparer) reconcile(ctx context.Context, s *survey, j *job) error {
 			return nil // it may be a part of the batch, which the worker finds out
 		}
 		if j.checked, j.stopped = to.End, t.problem; t.copied != nil {
-			if err := p.log.Append(ctx, t.copied); err != nil {
-				return err
-			}
+			return p.log.Append(ctx, t.copied)
 		}
-	}
-	switch from, exists := s.from[j.source.Partition]; {
-	case exists && from.End < j.state.Next:
-		return p.log.Append(ctx, j.abandon(errSourceTruncated(from.End, j.state.Next)))
-	case exists && from.Stable <= j.state.Next: // otherwise a worker does it
-		return j.confirm(ctx, p.source, p.log, from.Stable)
 	}
 	return nil
 }

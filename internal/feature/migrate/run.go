@@ -21,7 +21,9 @@ import (
 type RunOptions struct {
 	// Follow keeps Run going until its context ends.
 	Follow bool
-	// Rate limits the bytes per second, before compression. Zero is no limit.
+	// Wait makes Finish wait until the source's clients have stopped. It needs the same offsets.
+	Wait bool
+	// Rate limits the bytes per second; with translated offsets, before compression. Zero is no limit.
 	Rate int64
 	// Interval is the time between checks for new topics, partitions and committed offsets (default 2s).
 	Interval time.Duration
@@ -39,6 +41,8 @@ type Progress struct {
 	Records, Bytes atomic.Int64
 	// Remaining estimates the source offsets that are left. It can be negative.
 	Remaining atomic.Int64
+	// Lag is nil until the run has compared both sides.
+	Lag atomic.Pointer[Lag]
 }
 
 // Summary is what a run has done.
@@ -56,9 +60,11 @@ type Summary struct {
 	// Deleted counts the offsets that the source deleted before any run copied them.
 	Deleted  int64    `json:"deleted_before_copy"`
 	Finished []string `json:"finished"`
-	// Unfinished counts the topics that have no retention or compaction yet.
+	// Unfinished counts the topics that are mirrors, or have no retention or compaction yet.
 	Unfinished int       `json:"unfinished"`
 	Findings   []Finding `json:"findings"`
+	// Offsets is the migration's mode.
+	Offsets Offsets `json:"offsets"`
 }
 
 // ErrIncomplete says that a run has done what it could, and that its findings include errors.
@@ -78,6 +84,7 @@ type run struct {
 	findings findings
 	preparer *preparer
 	groups   *groupSync
+	readers  *groups // those of the target
 	workers  []*worker
 	summary  Summary
 
@@ -88,6 +95,9 @@ type run struct {
 	// caughtUp says that the run has at some time copied all that it can of what the source held at its start.
 	caughtUp                 bool
 	aclsCopied, quotasCopied bool
+	settingsAt               time.Time // when configs, ACLs and quotas were last compared
+	recent                   map[*state.Topic]*recency
+	waiting                  map[string]error // what Finish waits for, by topic
 }
 
 // Run copies until it has reached what the source held at its start. With Follow, it goes on until
@@ -97,7 +107,7 @@ func (m *Migration) Run(ctx context.Context, o RunOptions) (*Summary, error) {
 	return (&run{Migration: m, RunOptions: o}).do(ctx)
 }
 
-// Finish copies what is left, and gives each topic that is then complete the source's configs.
+// Finish copies what is left, and gives each topic that is then complete the source's configs, or promotes it.
 func (m *Migration) Finish(ctx context.Context, o RunOptions) (*Summary, error) {
 	o.Follow = false
 	return (&run{Migration: m, RunOptions: o, finishing: true}).do(ctx)
@@ -108,7 +118,12 @@ func (r *run) do(ctx context.Context) (*Summary, error) {
 	if err := r.start(ctx); err != nil {
 		return nil, err
 	}
-	err := r.copy(ctx)
+	var err error
+	if r.Follow && r.same() {
+		err = r.untilSuperseded(ctx, r.copy)
+	} else {
+		err = r.copy(ctx)
+	}
 	if err == nil && r.finishing {
 		err = r.finish(ctx)
 	}
@@ -116,12 +131,13 @@ func (r *run) do(ctx context.Context) (*Summary, error) {
 		err = nil
 	}
 	// A service manager would restart a run that fails, and that run would stop finish.
-	if r.Follow && errors.Is(err, state.ErrSuperseded) && r.state().Claim.Finishing {
-		r.findings.add(Warning, "run", "it ends, because finish was started on %s", r.state().Claim.Host)
+	ended := r.Follow && errors.Is(err, state.ErrSuperseded) && r.state().Claim.Finishing
+	if ended {
+		r.findings.add(Warning, "run", "it ends, because finish or promote was started on %s", r.state().Claim.Host)
 		err = nil
 	}
 	r.summarize(time.Since(began))
-	if err == nil && HasErrors(r.summary.Findings) {
+	if err == nil && HasErrors(r.summary.Findings) && !(ended && r.same()) {
 		err = ErrIncomplete
 	}
 	return &r.summary, err
@@ -139,7 +155,7 @@ func (r *run) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	claim := state.Claim{Source: source.ID, Selection: r.options.Selection, Finishing: r.finishing}
+	claim := state.Claim{Source: source.ID, Selection: r.options.Selection, Finishing: r.finishing, Same: r.same()}
 	claim.Host, _ = os.Hostname()
 	if r.scope = r.givenScope(); r.finishing {
 		if err := r.requireStarted(); err != nil {
@@ -148,10 +164,16 @@ func (r *run) start(ctx context.Context) error {
 		if err := r.requireTopics(source); err != nil {
 			return err
 		}
+		if r.Wait && !r.same() {
+			return errors.New("--wait needs a migration with --offsets same, because only a mirror makes its producers wait")
+		}
 		r.scope, claim.Selection = r.runsScope(), r.state().Claim.Selection
 	}
 	profile, err := r.profile(ctx, target)
 	if err != nil {
+		return err
+	}
+	if err := r.checkOffsets(ctx, profile, &r.findings); err != nil {
 		return err
 	}
 	if err := r.createState(ctx); err != nil {
@@ -167,9 +189,9 @@ func (r *run) start(ctx context.Context) error {
 	r.preparer = &preparer{
 		Migration: r.Migration, profile: profile, findings: &r.findings, producer: producer,
 		configured: map[string]bool{}, created: map[string]bool{}, failed: map[string]bool{},
-		cleanups: map[string]cleanup{}, jobs: map[*state.Partition]*job{},
+		cleanups: map[string]cleanup{}, copied: map[string]configs{}, jobs: map[*state.Partition]*job{},
 	}
-	r.groups = &groupSync{groups: r.newGroups(&r.findings)}
+	r.groups, r.readers = &groupSync{groups: r.newGroups(&r.findings)}, r.newGroups(&r.findings)
 	return r.addWorkers(ctx, profile)
 }
 
@@ -184,7 +206,7 @@ func (r *run) addWorkers(ctx context.Context, profile *profile) error {
 		limiter = rate.NewLimiter(rate.Limit(r.Rate), batcher.roundBytes)
 	}
 	for range workers {
-		w := &worker{log: r.log, batcher: batcher, limiter: limiter, progress: r.Progress, follow: r.Follow}
+		w := &worker{log: r.log, batcher: batcher, limiter: limiter, progress: r.Progress, follow: r.Follow, same: r.same()}
 		if w.source, err = r.clone(r.source); err != nil {
 			return err
 		}
@@ -198,6 +220,9 @@ func (r *run) addWorkers(ctx context.Context, profile *profile) error {
 
 // copyAccess copies the quotas and then the ACLs, which can take permissions from the run. It repeats what has failed.
 func (r *run) copyAccess(ctx context.Context, caughtUp bool) error {
+	if r.same() && !r.finishing && len(r.state().Topics) > 0 && !r.unfinished(r.last.target) {
+		return nil // the target is on its own, and a source that has come back is out of date
+	}
 	if caughtUp && !r.finishing && !r.quotasCopied {
 		if err := r.addQuotas(ctx); err != nil {
 			return err
@@ -224,8 +249,16 @@ func (r *run) copy(ctx context.Context) error {
 		if err := r.findings.recheck(func() error { return r.refresh(ctx) }); err != nil {
 			return err
 		}
+		if err := r.publishLag(ctx, r.last); err != nil {
+			return err
+		}
 		if err := r.storeProblems(ctx, r.jobs); err != nil || r.caughtUp && !r.Follow {
 			return err
+		}
+		for _, j := range r.jobs {
+			if r.Follow && r.same() && j.state.Stopped == "" { // nobody restarts a replica when the cause has gone
+				j.stopped = nil
+			}
 		}
 		// Spend most of the time on records, however many topics and groups there are.
 		if err := r.copyRecords(ctx, r.jobs, time.Now().Add(max(r.Interval, min(5*time.Since(began), 15*r.Interval)))); err != nil {
@@ -236,6 +269,13 @@ func (r *run) copy(ctx context.Context) error {
 
 // refresh does everything but copy records, and finds each error that still exists.
 func (r *run) refresh(ctx context.Context) error {
+	settingsDue := r.settingsDue()
+	if settingsDue && r.last != nil {
+		r.aclsCopied, r.quotasCopied = false, false
+		if err := r.preparer.noticeConfigs(ctx, r.last); err != nil {
+			return err
+		}
+	}
 	s, jobs, err := r.preparer.prepare(ctx, r.scope)
 	if err != nil {
 		return err
@@ -244,6 +284,11 @@ func (r *run) refresh(ctx context.Context) error {
 	r.reportJobs(s, jobs)
 	if err := r.groups.sync(ctx, s); err != nil {
 		return err
+	}
+	if s.same {
+		if err := r.maintainMirrors(ctx, s); err != nil {
+			return err
+		}
 	}
 	waiting := r.preparer.waiting(s)
 	if !waiting {
@@ -254,7 +299,9 @@ func (r *run) refresh(ctx context.Context) error {
 	copying := slices.ContainsFunc(jobs, func(j *job) bool { return j.stopped == nil && j.state.Next < j.goal })
 	waiting = waiting || !copying && slices.ContainsFunc(jobs, func(j *job) bool { return j.stopped == nil && j.state.Next < j.end && !j.heldUp(s) })
 	caughtUp := r.caughtUp || !copying && !waiting
-	err = r.copyAccess(ctx, caughtUp)
+	if err = r.copyAccess(ctx, caughtUp); err == nil && s.same && (settingsDue || caughtUp != r.caughtUp) {
+		r.settingsAt, err = time.Now(), r.storeSource(ctx, s)
+	}
 	if r.caughtUp = caughtUp; err != nil || !waiting {
 		return err
 	}
@@ -318,6 +365,7 @@ func (r *run) reportJobs(s *survey, jobs []*job) {
 
 func (r *run) summarize(elapsed time.Duration) {
 	s := &r.summary
+	s.Offsets = r.offsets()
 	s.Records, s.Bytes, s.Seconds, s.Groups = r.Progress.Records.Load(), r.Progress.Bytes.Load(), elapsed.Seconds(), r.groups.inSync
 	for _, g := range r.groups.last {
 		switch why := g.waitingFor(); {

@@ -22,6 +22,10 @@ type Status struct {
 	Findings []Finding     `json:"findings"`
 	// Unselected counts the source's topics that the status does not cover.
 	Unselected int `json:"unselected_topics"`
+	// Offsets is the migration's mode.
+	Offsets Offsets `json:"offsets"`
+	// Diverged says that the source has records or commits that a promoted topic never gets.
+	Diverged bool `json:"diverged"`
 }
 
 // The steps of a cut-over that Status.Ready knows.
@@ -42,7 +46,7 @@ func (s *Status) Ready(step string) error {
 		}
 	}
 	for _, g := range s.Groups {
-		if step != StepFinish && (!g.Safe || g.needsFinish) {
+		if step != StepFinish && (!g.Safe || g.needsFinish) || g.blocksFinish {
 			return fmt.Errorf("the group %s is in the state %q: %s", g.Name, g.State, g.Detail)
 		}
 	}
@@ -57,7 +61,7 @@ func (s *Status) Ready(step string) error {
 // TopicStatus says whether a topic's producers can switch.
 type TopicStatus struct {
 	Name string `json:"name"`
-	// State is "not started", "blocked", "stopped", "stale", "copying", "live", "copied", "finishing" or "finished".
+	// State is "not started", "blocked", "stopped", "stale", "copying", "live", "copied", "finishing", "finished" or "diverged".
 	State   string `json:"state"`
 	Safe    bool   `json:"safe"`
 	Records int64  `json:"records"`
@@ -70,7 +74,7 @@ type TopicStatus struct {
 // GroupStatus says whether a group's consumers can switch.
 type GroupStatus struct {
 	Name string `json:"name"`
-	// State is "active on source", "waiting", "behind", "incomplete", "copied" or "active on target".
+	// State is "active on source", "waiting", "behind", "incomplete", "copied", "active on target" or "diverged".
 	State   string         `json:"state"`
 	Safe    bool           `json:"safe"`
 	Detail  string         `json:"detail"`
@@ -78,6 +82,8 @@ type GroupStatus struct {
 
 	// needsFinish says that it is a Kafka Streams application, and that a topic is unfinished.
 	needsFinish bool
+	// blocksFinish says that it is active on the source, so that its topics cannot be promoted.
+	blocksFinish bool
 }
 
 // OffsetStatus is a group's position in a partition. An offset that is not there is -1.
@@ -121,7 +127,7 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	if err != nil {
 		return nil, err
 	}
-	status := &Status{Topics: []TopicStatus{}, Groups: []GroupStatus{}}
+	status := &Status{Topics: []TopicStatus{}, Groups: []GroupStatus{}, Offsets: m.offsets(), Diverged: reportDivergence(s, groups, &f)}
 	a, err := m.assessTopics(ctx, before, s, gs, status)
 	if err != nil {
 		return nil, err
@@ -178,7 +184,7 @@ func (m *Migration) assessTopics(ctx context.Context, before, s *survey, gs *gro
 		case workers != "":
 			topic.State, topic.Safe, topic.Detail = "live", false, "the Connect workers of the group "+workers+" still run on the source"
 		case topic.State != "finished":
-			topic.Safe, topic.Detail = false, connectAdvice
+			topic.Safe, topic.Detail = false, s.connectAdvice()
 		}
 		if err := m.findExpired(ctx, s, t, a.starts); err != nil {
 			return nil, err
@@ -192,7 +198,10 @@ func (m *Migration) assessTopics(ctx context.Context, before, s *survey, gs *gro
 // reportAccess reports ACLs that the target lacks, and a run's errors about ACLs and quotas that still have an effect.
 func (m *Migration) reportAccess(ctx context.Context, s *survey, f *findings) error {
 	var now findings
-	acls, err := m.missingACLs(ctx, s.scope, &now)
+	acls, extra, err := m.diffACLs(ctx, s.scope, &now)
+	if s.same {
+		reportExtraACLs(extra, f)
+	}
 	if p, stored := m.state().Problems[aclSubject]; stored && (len(acls) > 0 || now.failed(aclSubject)) {
 		f.add(Error, aclSubject, "%s", reported(p))
 	} else if len(acls) > 0 {
@@ -249,6 +258,8 @@ func (m *Migration) topicStatus(ctx context.Context, before, s *survey, t *topic
 	}
 	stored, failed := m.state().Problems[t.name]
 	switch {
+	case s.divergence(t) != "":
+		status.State, status.Detail = "diverged", s.divergence(t)
 	case t.obstacle != "":
 		status.State, status.Detail = "blocked", t.obstacle
 	case problem != nil:
@@ -285,6 +296,12 @@ func (m *Migration) problemOf(ctx context.Context, s *survey, t *topic, name clu
 	}
 	if s.from[name].End < p.Next {
 		return errSourceTruncated(s.from[name].End, p.Next), nil
+	}
+	if t.promoted() {
+		return nil, nil
+	}
+	if s.same {
+		return mirrorReplaced(ctx, m.source, m.target, t.sourceRef(name), t.targetRef(name), p, s.from[name].Stable)
 	}
 	if problem := lostHead(p, s.to[name]); problem != nil {
 		return problem, nil

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
@@ -17,6 +18,7 @@ import (
 // is within them. The source's bounds are newer than the state, so the copy is not beyond them.
 type survey struct {
 	scope          scope
+	same           bool // the migration keeps offsets
 	began          time.Time
 	source, target cluster.Metadata
 	topics         []*topic // by name
@@ -33,6 +35,16 @@ type topic struct {
 	state *state.Topic
 	// obstacle says why the topic cannot be copied.
 	obstacle string
+	// mirror is the mirror.source of its copy, or empty if offsets are translated.
+	mirror string
+}
+
+// topic returns a selected topic, or nil.
+func (s *survey) topic(name string) *topic {
+	if i, found := slices.BinarySearchFunc(s.topics, name, func(t *topic, name string) int { return strings.Compare(t.name, name) }); found {
+		return s.topics[i]
+	}
+	return nil
 }
 
 func (t *topic) exists() bool { return t.target.Name != "" }
@@ -73,9 +85,10 @@ func (m *Migration) survey(ctx context.Context, scope scope) (s *survey, err err
 	if s.from, err = m.source.Bounds(ctx, from); err != nil {
 		return nil, err
 	}
+	s.same = m.same()
 	for _, t := range s.topics {
-		if known := m.state().Topics[t.name]; known != nil && t.exists() && known.Target == t.target.ID {
-			t.state = known
+		if t.state = m.copyOf(t.target); s.same {
+			t.mirror = sourceName(s.source.ID, t.name, t.source.ID)
 		}
 		t.obstacle = s.obstacle(t)
 	}
@@ -84,17 +97,23 @@ func (m *Migration) survey(ctx context.Context, scope scope) (s *survey, err err
 			s.gone = append(s.gone, name)
 		}
 	}
-	return s, nil
+	if s.same {
+		err = m.observeMirrors(ctx, s)
+	}
+	return s, err
 }
 
 const startOver = "delete the topic on the target to copy it again"
 
 func (s *survey) obstacle(t *topic) string {
 	if t.state != nil {
-		if t.state.Source != t.source.ID {
-			return "the source topic was deleted and recreated; " + startOver
+		switch {
+		case t.state.Source == t.source.ID:
+			return ""
+		case t.promoted():
+			return s.divergence(t)
 		}
-		return ""
+		return "the source topic was deleted and recreated; " + startOver
 	}
 	var held int64
 	for _, p := range t.target.Partitions() {
@@ -161,6 +180,10 @@ func (s *survey) warn(f *findings) {
 		f.add(Warning, "topics", "the exclusion %q matches no topic", pattern)
 	}
 	for _, name := range s.gone {
-		f.add(Warning, name, "the source no longer has this topic; unless it was finished, its copy has no retention or compaction")
+		if s.same {
+			f.add(Warning, name, "the source no longer has this topic; its copy stays a mirror until you delete it, or run promote")
+		} else {
+			f.add(Warning, name, "the source no longer has this topic; unless it was finished, its copy has no retention or compaction")
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -78,7 +79,13 @@ func (m *Migration) createState(ctx context.Context) error {
 		return nil
 	}
 	name := m.options.StateTopic
-	if _, err := m.createTopic(ctx, name, 1, configs{cleanupPolicy: "delete", "retention.ms": "-1", "retention.bytes": "-1"}); err != nil {
+	c := configs{cleanupPolicy: "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+	if m.same() {
+		// A snapshot is one record, and the space before it is freed in whole segments.
+		c[maxMessageBytes], c["segment.bytes"] = held[maxMessageBytes], strconv.Itoa(128<<20)
+		c["flush.messages"] = "1" // promote needs the state after a power failure of both sides
+	}
+	if _, err := m.createTopic(ctx, name, 1, c); err != nil {
 		return fmt.Errorf("creating the state topic %s: %w", name, err)
 	}
 	target, err := m.awaitTopics(ctx, map[string]int{name: 1})

@@ -17,14 +17,8 @@ type Translation struct {
 
 // Translate sets the target offsets. It needs only the target, and fails unless all can be translated.
 func (m *Migration) Translate(ctx context.Context, offsets []Translation) error {
-	target, err := m.target.Metadata(ctx)
+	target, err := m.openTarget(ctx)
 	if err != nil {
-		return err
-	}
-	if err := m.readState(ctx, target); err != nil {
-		return err
-	}
-	if err := m.requireStarted(); err != nil {
 		return err
 	}
 	for i, o := range offsets {
@@ -33,13 +27,13 @@ func (m *Migration) Translate(ctx context.Context, offsets []Translation) error 
 		if p == nil {
 			return fmt.Errorf("%s is not part of the migration", name)
 		}
-		if t, exists := target.Topics[o.Topic]; !exists || t.ID != m.state().Topics[o.Topic].Target {
+		if m.copyOf(target.Topics[o.Topic]) == nil {
 			return fmt.Errorf("the copy of %s was deleted", o.Topic)
 		}
 		if p.Stopped != "" {
 			return fmt.Errorf("the offsets of %s cannot be trusted: %s", name, p.Stopped)
 		}
-		if offsets[i].Target = o.Source; o.Source < 0 { // the latest or the earliest
+		if offsets[i].Target = o.Source; m.same() || o.Source < 0 { // a negative one is the latest or the earliest
 			continue
 		}
 		var reached bool

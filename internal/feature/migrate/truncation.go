@@ -41,11 +41,17 @@ func sourceReplaced(ctx context.Context, source *cluster.Cluster, ref cluster.Re
 }
 
 // confirm stops the job if the source has replaced records while nothing was reading it.
-func (j *job) confirm(ctx context.Context, source *cluster.Cluster, log *state.Log, stable int64) error {
+func (j *job) confirm(ctx context.Context, source, target *cluster.Cluster, log *state.Log, stable int64) error {
 	if j.confirmed {
 		return nil
 	}
-	switch problem, err := sourceReplaced(ctx, source, j.source, j.state, stable); {
+	var problem, err error
+	if j.mirror != "" {
+		problem, err = mirrorReplaced(ctx, source, target, j.source, j.target, j.state, stable)
+	} else {
+		problem, err = sourceReplaced(ctx, source, j.source, j.state, stable)
+	}
+	switch {
 	case fatal(ctx, err):
 		return err
 	case err != nil:

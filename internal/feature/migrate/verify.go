@@ -18,6 +18,8 @@ type Verification struct {
 	Equal    bool            `json:"equal"`
 	Topics   []VerifiedTopic `json:"topics"`
 	Findings []Finding       `json:"findings"`
+	// Offsets is the migration's mode.
+	Offsets Offsets `json:"offsets"`
 }
 
 // VerifiedTopic counts a topic's records.
@@ -27,7 +29,7 @@ type VerifiedTopic struct {
 	Equal int64 `json:"equal"`
 	// Removed records were copied, and retention or compaction has since removed them on the source.
 	Removed int64 `json:"removed"`
-	// SourceOnly records are still on the source, but the target has removed their copies since finish.
+	// SourceOnly records are still on the source, but the target has removed their copies since finish, or compacted a mirror.
 	SourceOnly int64 `json:"source_only"`
 	// Newer records were written to the target after the topic was finished.
 	Newer int64 `json:"newer"`
@@ -49,7 +51,7 @@ func (v *VerifiedTopic) differ(format string, args ...any) {
 var ErrDifferent = errors.New("the target differs from the source")
 
 // Verify changes nothing. It compares the source's committed records with the target's, one by one
-// along the offset map, and counts them in compared.
+// at the same offsets or along the offset map, and counts them in compared.
 func (m *Migration) Verify(ctx context.Context, compared *atomic.Int64) (*Verification, error) {
 	if _, _, err := m.open(ctx); err != nil {
 		return nil, err
@@ -69,7 +71,7 @@ func (m *Migration) Verify(ctx context.Context, compared *atomic.Int64) (*Verifi
 	}
 	var f findings
 	s.warn(&f)
-	result := &Verification{Equal: true, Topics: []VerifiedTopic{}}
+	result := &Verification{Equal: true, Topics: []VerifiedTopic{}, Offsets: m.offsets()}
 	for _, t := range s.topics {
 		verified, err := m.verifyTopic(ctx, s, t, compared)
 		if err != nil {
@@ -120,7 +122,12 @@ func (m *Migration) verifyTopic(ctx context.Context, s *survey, t *topic, compar
 			source: &cursor{cluster: m.source, ref: t.sourceRef(name), start: s.from[name].Start, end: s.from[name].Stable, cleanup: sourceCleanup},
 			target: &cursor{cluster: m.target, ref: t.targetRef(name), start: now[name].Start, end: min(now[name].End, max(s.to[name].End, p.End)), cleanup: targetCleanup},
 		}
-		if err := c.run(ctx, m.log); err != nil {
+		if s.same {
+			err = c.runMirror(ctx)
+		} else {
+			err = c.run(ctx, m.log)
+		}
+		if err != nil {
 			return v, err
 		}
 	}

@@ -19,6 +19,8 @@ import (
 type job struct {
 	source, target cluster.Ref
 	state          *state.Partition
+	// mirror is the target topic's mirror.source, or empty if offsets are translated.
+	mirror string
 	// end is the source's log end offset when the run first saw the partition. goal is as much of that as is stable.
 	end, goal int64
 	// blocked is the source's last stable offset while a transaction is open there, and since when.
@@ -89,6 +91,8 @@ type worker struct {
 	source, target *cluster.Cluster
 	log            *state.Log
 	batcher        batcher
+	batches        cluster.Batches // in place of the batcher's, for mirrors
+	same           bool
 	limiter        *rate.Limiter // nil: no limit
 	progress       *Progress
 	follow         bool
@@ -107,6 +111,10 @@ func (w *worker) copy(ctx context.Context, jobs []*job, deadline time.Time) erro
 			j.chunk = nil
 		}
 	}(slices.Clone(jobs))
+	round := w.round
+	if w.same {
+		round = w.importRound
+	}
 	for idle := false; ; {
 		jobs = slices.DeleteFunc(jobs, func(j *job) bool { return j.stopped != nil || !w.follow && j.state.Next >= j.goal })
 		if len(jobs) == 0 {
@@ -119,7 +127,7 @@ func (w *worker) copy(ctx context.Context, jobs []*job, deadline time.Time) erro
 		}
 		behind, err := w.fetch(ctx, jobs)
 		for err == nil && slices.ContainsFunc(jobs, func(j *job) bool { return j.chunk != nil }) {
-			if err = w.round(ctx, jobs); w.limiter != nil && time.Now().After(deadline) {
+			if err = round(ctx, jobs); w.limiter != nil && time.Now().After(deadline) {
 				break
 			}
 		}
@@ -159,7 +167,7 @@ func (w *worker) fetch(ctx context.Context, jobs []*job) (behind []backlog, err 
 			throttled = 1
 		} else if got.Err != nil {
 			j.confirmed = false
-		} else if err := j.confirm(ctx, w.source, w.log, got.Chunk.End); err != nil {
+		} else if err := j.confirm(ctx, w.source, w.target, w.log, got.Chunk.End); err != nil {
 			return nil, err
 		}
 		switch {
@@ -201,6 +209,8 @@ func (w *worker) skipDeleted(ctx context.Context, jobs []*job) (behind []backlog
 	var entries []state.Entry
 	for _, j := range jobs {
 		switch b, exists := bounds[j.source.Partition]; {
+		case b.Start > j.state.Next && w.same:
+			entries, behind = append(entries, j.skipTo(b.Start)), append(behind, backlog{j, j.state.Next, b.Stable})
 		case b.Start > j.state.Next:
 			entries = append(entries, &state.Skip{Partition: j.source.Partition, Next: b.Start, Deleted: true})
 			behind = append(behind, backlog{j, j.state.Next, b.Stable})

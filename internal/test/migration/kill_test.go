@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
 )
@@ -37,10 +38,11 @@ const (
 
 // tap passes the requests that change the target to a function, which says whether to send them.
 type tap struct {
-	mu     sync.Mutex
-	seen   int
-	dead   bool
-	decide func(step int, request []byte) bool
+	mu      sync.Mutex
+	seen    int
+	dead    bool
+	configs bool // changes of configs count too
+	decide  func(step int, request []byte) bool
 }
 
 type tappedConn struct {
@@ -53,6 +55,7 @@ func (c tappedConn) Write(request []byte) (int, error) {
 	defer c.mu.Unlock()
 	send := !c.dead
 	if key := kmsg.Key(binary.BigEndian.Uint16(request[4:])); send && (key == kmsg.Produce || key == kmsg.OffsetCommit ||
+		key.Int16() == mirror.ImportKey || key == kmsg.IncrementalAlterConfigs && c.configs ||
 		key == kmsg.CreateTopics && !validatesOnly(request)) {
 		c.seen++
 		send = c.decide(c.seen, slices.Clone(request))
@@ -70,7 +73,7 @@ func validatesOnly(request []byte) bool { return request[len(request)-2] == 1 }
 func (p *pair) tapped(decide func(step int, request []byte, kill func()) bool) (*migrate.Summary, error) {
 	ctx, cancel := context.WithCancel(p.t.Context())
 	defer cancel()
-	tap := &tap{}
+	tap := &tap{configs: p.options.Offsets == migrate.Same}
 	tap.decide = func(step int, request []byte) bool {
 		return decide(step, request, func() { tap.dead = true; cancel() })
 	}
@@ -83,6 +86,9 @@ func (p *pair) tapped(decide func(step int, request []byte, kill func()) bool) (
 	}))
 	defer client.Close()
 	return with(p, client, func(m *migrate.Migration) (*migrate.Summary, error) {
+		if p.tapFinish {
+			return m.Finish(ctx, migrate.RunOptions{})
+		}
 		return m.Run(ctx, migrate.RunOptions{Rate: p.rate})
 	})
 }
@@ -137,7 +143,7 @@ func scenes(t *testing.T, target *migratetest.Side) func(name string, test func(
 			p := newPair(t, source, target)
 			p.options = migrate.Options{
 				StateTopic: "__" + name, Selection: migrate.Selection{Topics: []string{name}, Groups: []string{name, name + "-lagging"}},
-				SkipACLs: true, SkipQuotas: true, Timeout: migratetest.Patience,
+				Offsets: migrate.Translated, SkipACLs: true, SkipQuotas: true, Timeout: migratetest.Patience,
 			}
 			source.Create(t, name, 1)
 			source.Produce(t, migratetest.Numbered(name, 0, 0, 20)...)

@@ -49,10 +49,12 @@ type pair struct {
 	source, target *migratetest.Side
 	options        migrate.Options
 	rate           int64
+	progress       migrate.Progress // of follow
+	tapFinish      bool             // tapped runs finish
 }
 
 func newPair(t *testing.T, source, target *migratetest.Side) *pair {
-	return &pair{t: t, source: source, target: target, options: migrate.Options{Timeout: migratetest.Patience}}
+	return &pair{t: t, source: source, target: target, options: migrate.Options{Offsets: migrate.Translated, Timeout: migratetest.Patience}}
 }
 
 // orders returns a pair whose source has ten records in the topic orders.
@@ -110,7 +112,7 @@ func (p *pair) follow() (wait func() error, stop func()) {
 	go func() {
 		defer close(done)
 		_, err = with(p, p.target.Client, func(m *migrate.Migration) (*migrate.Summary, error) {
-			return m.Run(ctx, migrate.RunOptions{Follow: true, Rate: p.rate, Interval: 30 * time.Millisecond})
+			return m.Run(ctx, migrate.RunOptions{Follow: true, Progress: &p.progress, Rate: p.rate, Interval: 30 * time.Millisecond})
 		})
 	}()
 	wait = func() error { <-done; return err }

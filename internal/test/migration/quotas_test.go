@@ -9,10 +9,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
 	"github.com/iggykafka/gateway/plugin"
 )
@@ -87,6 +89,28 @@ func TestThrottledSource(t *testing.T) {
 	p.options.Timeout = time.Millisecond
 	require.EqualValues(t, 10, p.run().Records)
 	require.EqualValues(t, 3<<20/16, smallest.Load())
+}
+
+func TestStatusAfterFinishHasNotSetAQuota(t *testing.T) {
+	t.Parallel()
+	var refuse atomic.Bool
+	p := ordersBetween(t, start(t), start(t, plugin.New("refuse", plugin.Around(func(ctx context.Context, _ handler.Call,
+		_ *kmsg.AlterClientQuotasRequest, next plugin.Next[*kmsg.AlterClientQuotasResponse],
+	) (*kmsg.AlterClientQuotasResponse, error) {
+		if refuse.Load() {
+			return &kmsg.AlterClientQuotasResponse{Entries: []kmsg.AlterClientQuotasResponseEntry{{ErrorCode: kerr.PolicyViolation.Code}}}, nil
+		}
+		return next(ctx)
+	}))))
+	setQuota(t, p.source, "user", "", "producer_byte_rate", 1e6)
+	p.run()
+	refuse.Store(true)
+	_, err := p.finish()
+	require.ErrorIs(t, err, migrate.ErrIncomplete)
+	require.ErrorContains(t, p.status().Ready(migrate.StepProducers), "quotas: the last run reported")
+	refuse.Store(false)
+	p.mustFinish()
+	require.NoError(t, p.status().Ready(migrate.StepProducers))
 }
 
 func TestQuotasThatWouldThrottleTheCopyComeLast(t *testing.T) {

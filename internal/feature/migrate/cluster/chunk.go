@@ -82,20 +82,28 @@ var errDeclined = errors.New("declined")
 // false, Each returns, and the next call begins with that record.
 func (c *Chunk) Each(ctx context.Context, visit func(*Record) bool) error {
 	for raw := c.first(); raw != nil; raw = c.first() {
-		read := c.readBatch
-		if raw[atMagic] < 2 {
-			read = c.readMessageSet
+		if more, err := c.eachOfFirst(ctx, raw, visit); !more {
+			return err
 		}
-		switch err := read(ctx, raw, visit); {
-		case errors.Is(err, errDeclined):
-			return nil
-		case err != nil:
-			return fmt.Errorf("the batch at offset %d (message format %d) cannot be read: %w", c.Next, raw[atMagic], err)
-		}
-		c.batches = c.batches[len(raw):]
 	}
 	c.batches = nil
 	return nil
+}
+
+// eachOfFirst is Each for the first batch. It reports whether it has visited all of that.
+func (c *Chunk) eachOfFirst(ctx context.Context, raw []byte, visit func(*Record) bool) (bool, error) {
+	read := c.readBatch
+	if raw[atMagic] < 2 {
+		read = c.readMessageSet
+	}
+	switch err := read(ctx, raw, visit); {
+	case errors.Is(err, errDeclined):
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("the batch at offset %d (message format %d) cannot be read: %w", c.Next, raw[atMagic], err)
+	}
+	c.batches = c.batches[len(raw):]
+	return true, nil
 }
 
 // EachToEnd is Each, but fetches more of the partition until it has reached End.

@@ -90,8 +90,8 @@ type Cluster struct {
 const maxResponse = 256 << 20
 
 // New returns a Cluster with its own connections and the settings of a client.
-func New(like *kgo.Client, o Options) (*Cluster, error) {
-	client, err := kgo.NewClient(append(slices.Clone(like.Opts()), kgo.BrokerMaxReadBytes(maxResponse))...)
+func New(like *kgo.Client, o Options, opts ...kgo.Opt) (*Cluster, error) {
+	client, err := kgo.NewClient(slices.Concat(like.Opts(), opts, []kgo.Opt{kgo.BrokerMaxReadBytes(maxResponse)})...)
 	if err != nil {
 		return nil, err
 	}

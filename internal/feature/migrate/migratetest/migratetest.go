@@ -198,3 +198,33 @@ func RequireCopy(t testing.TB, source, target *Side, topic string, groups ...str
 		}
 	}
 }
+
+// RequireMirror is RequireCopy, and checks that records, log bounds and groups have the same offsets on both sides.
+func RequireMirror(t testing.TB, source, target *Side, topic string, groups ...string) {
+	t.Helper()
+	RequireCopy(t, source, target, topic, groups...)
+	require.Equal(t, source.offsets(t, topic, groups), target.offsets(t, topic, groups), topic)
+}
+
+func (s *Side) offsets(t testing.TB, topic string, groups []string) map[string][]int64 {
+	starts, err := s.Admin.ListStartOffsets(t.Context(), topic)
+	require.NoError(t, err)
+	ends, err := s.Admin.ListEndOffsets(t.Context(), topic)
+	require.NoError(t, err)
+	all := map[string][]int64{}
+	for partition, log := range s.Read(t, topic) {
+		add := func(what string, offset int64) {
+			key := fmt.Sprint(what, " of partition ", partition)
+			all[key] = append(all[key], offset)
+		}
+		add("start", starts[topic][partition].Offset)
+		add("end", ends[topic][partition].Offset)
+		for _, r := range log {
+			add("records", r.Offset)
+		}
+		for _, group := range groups {
+			add(group, s.Committed(t, group, topic, partition).At)
+		}
+	}
+	return all
+}

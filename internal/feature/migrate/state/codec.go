@@ -11,7 +11,7 @@ import (
 
 // A record of the state topic has the key recordKey. Its value is the format's version (one byte),
 // the generation of the run that wrote it, and entries: each a kind (one byte) and its fields.
-// Integers and lengths are zigzag varints. Version 2 adds Problem, and only records with one have it.
+// Integers and lengths are zigzag varints. A record has the lowest version that has all its entries.
 const recordKey = "kafka-gateway migrate"
 
 var errMalformed = errors.New("malformed entry")
@@ -21,9 +21,7 @@ func encode(generation int64, entries []Entry, limit int) (value []byte, rest []
 	c := codec{data: []byte{1}}
 	c.int(&generation)
 	for len(entries) > 0 && len(c.data) < limit {
-		if _, ok := entries[0].(*Problem); ok {
-			c.data[0] = 2
-		}
+		c.data[0] = max(c.data[0], versionOf(entries[0]))
 		c.data = append(c.data, entries[0].kind())
 		entries[0].fields(&c)
 		entries = entries[1:]
@@ -52,6 +50,12 @@ func decode(value []byte) (generation int64, entries []Entry, err error) {
 		return 0, nil, errMalformed
 	}
 	return generation, entries, nil
+}
+
+// generationOf returns the generation of a record's value, or 0.
+func generationOf(value []byte) int64 {
+	generation, _ := binary.Varint(value[min(1, len(value)):])
+	return generation
 }
 
 // codec appends fields to data, or takes them from it.

@@ -18,12 +18,26 @@ type Entry interface {
 
 // newEntry returns an empty entry of a kind, or nil. The numbers are stored.
 func newEntry(kind byte) Entry {
-	for _, e := range []Entry{&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &CaughtUp{}, &Stale{}, &Problem{}} {
+	for _, e := range []Entry{
+		&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &CaughtUp{}, &Stale{}, &Problem{},
+		&Claim{Same: true}, &Trimmed{}, &Promoted{}, &Seen{}, &Complete{}, &Source{}, &snapshot{},
+	} {
 		if e.kind() == kind {
 			return e
 		}
 	}
 	return nil
+}
+
+// versionOf returns the format version that introduced an entry.
+func versionOf(e Entry) byte {
+	switch problem := new(Problem).kind(); {
+	case e.kind() < problem:
+		return 1
+	case e.kind() == problem:
+		return 2
+	}
+	return 3
 }
 
 // Selection holds the patterns that choose topics and groups.
@@ -36,11 +50,20 @@ type Claim struct {
 	// Host is where the run was started.
 	Host      string
 	Selection Selection
-	// Finishing says that the run is that of finish.
+	// Finishing says that the run is that of finish or promote.
 	Finishing bool
+	// Same says that the migration keeps the source's offsets. Such a claim is of another kind, which
+	// earlier releases refuse.
+	Same bool
 }
 
-func (*Claim) kind() byte { return 1 }
+func (e *Claim) kind() byte {
+	if e.Same {
+		return 13
+	}
+	return 1
+}
+
 func (e *Claim) fields(c *codec) {
 	c.string(&e.Source)
 	c.string(&e.Host)

@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/util/backoff"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 // ErrSuperseded says that a later run has claimed the migration.
@@ -26,7 +27,7 @@ type Log struct {
 	target *cluster.Cluster
 	ref    cluster.Ref
 
-	mu       sync.Mutex
+	mu       iolock.Mutex
 	end      int64 // State has the records below
 	own      position
 	producer int64
@@ -42,24 +43,53 @@ func Open(ctx context.Context, target *cluster.Cluster, topic cluster.Topic) (*L
 
 // Refresh reads what others have appended. After Claim, it returns ErrSuperseded if that is a claim.
 func (l *Log) Refresh(ctx context.Context) error {
-	var end int64
-	if err := l.target.Retry(ctx, func() error {
-		bounds, err := l.target.Bounds(ctx, []cluster.Partition{l.ref.Partition})
-		b, exists := bounds[l.ref.Partition]
-		if end = b.End; err == nil && !exists {
+	b, err := l.bounds(ctx, l.target)
+	if err != nil {
+		return err
+	}
+	switch err := l.readTo(ctx, b.End); {
+	case err != nil && !errors.Is(err, errMissing):
+		return err
+	case l.superseded() != nil:
+		return l.superseded()
+	case b.Start > l.State.lastSnapshot.offset, err != nil && b.Start > 0:
+		return fmt.Errorf("the first %d records of the state topic %s were deleted", b.Start, l.ref.Topic)
+	default:
+		return err
+	}
+}
+
+func (l *Log) bounds(ctx context.Context, target *cluster.Cluster) (b cluster.Bounds, err error) {
+	err = target.Retry(ctx, func() error {
+		bounds, err := target.Bounds(ctx, []cluster.Partition{l.ref.Partition})
+		var exists bool
+		if b, exists = bounds[l.ref.Partition]; err == nil && !exists {
 			return fmt.Errorf("%s: %w", l.ref.Topic, cluster.ErrNoTopic)
 		}
-		if err == nil && b.Start > 0 {
-			return fmt.Errorf("the first %d records of the state topic %s were deleted", b.Start, l.ref.Topic)
+		return err
+	})
+	return b, err
+}
+
+// AwaitSuccessor polls through another client until a later run has claimed the migration. After
+// Claim, it may be called concurrently with all other methods.
+func (l *Log) AwaitSuccessor(ctx context.Context, target *cluster.Cluster, interval time.Duration) error {
+	for from, found := (cluster.Read{Ref: l.ref, Offset: l.own.offset}), false; !found; {
+		if err := backoff.Sleep(ctx, interval); err != nil {
+			return err
 		}
-		return err
-	}); err != nil {
-		return err
+		b, err := l.bounds(ctx, target)
+		if err == nil {
+			err = target.Scan(ctx, from, b.End, cluster.Uncommitted, func(r *cluster.Record) bool {
+				from.Offset, found = r.Offset+1, generationOf(r.Value) > l.own.generation
+				return !found
+			})
+		}
+		if err != nil {
+			return err
+		}
 	}
-	if err := l.readTo(ctx, end); err != nil {
-		return err
-	}
-	return l.superseded()
+	return nil
 }
 
 func (l *Log) superseded() error {
@@ -73,8 +103,10 @@ func (l *Log) readTo(ctx context.Context, end int64) error {
 	if end < l.end {
 		return fmt.Errorf("the target has lost acknowledged records of the state topic %s", l.ref.Topic)
 	}
+	next := l.end
 	err := l.scan(ctx, l.end, end, func(r *cluster.Record) (bool, error) {
-		err := l.State.fold(r.Offset, r.Value)
+		err := l.State.fold(r.Offset, r.Value, r.Offset > next)
+		next = r.Offset + 1
 		return l.superseded() == nil, err // the next run's entries would change partitions that are in use
 	})
 	if err == nil {
@@ -124,6 +156,9 @@ func (l *Log) Claim(ctx context.Context, claim Claim) (err error) {
 		return err
 	}
 	for { // until no other claim of the same generation comes first
+		if l.State.Started() && l.State.Claim.Same != claim.Same {
+			return fmt.Errorf("%w with other --offsets, on %s", ErrSuperseded, l.State.Claim.Host)
+		}
 		generation := l.State.claimed.generation + 1
 		value, _ := encode(generation, []Entry{&claim}, maxRecord)
 		offset, err := l.write(ctx, value)
@@ -143,11 +178,23 @@ const maxRecord = 256 << 10
 // Append stores entries and applies them to State. If it fails, a prefix may be stored, and the
 // Log cannot be appended to again.
 func (l *Log) Append(ctx context.Context, entries ...Entry) error {
+	return l.append(ctx, entries, maxRecord)
+}
+
+// Note is Append for entries that anyone can derive from the target. Before Claim, it only applies them to State.
+func (l *Log) Note(ctx context.Context, entries ...Entry) error {
+	if l.own.generation == 0 {
+		return l.State.apply(l.State.claimed, entries)
+	}
+	return l.Append(ctx, entries...)
+}
+
+func (l *Log) append(ctx context.Context, entries []Entry, recordLimit int) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for len(entries) > 0 && l.failed == nil {
 		var value []byte
-		value, entries = encode(l.own.generation, entries, maxRecord)
+		value, entries = encode(l.own.generation, entries, recordLimit)
 		if _, l.failed = l.write(ctx, value); l.failed == nil {
 			l.failed = l.superseded()
 		}
@@ -178,5 +225,5 @@ func (l *Log) write(ctx context.Context, value []byte) (offset int64, err error)
 		return 0, err
 	}
 	l.end = offset + 1
-	return offset, l.State.fold(offset, value)
+	return offset, l.State.fold(offset, value, false)
 }

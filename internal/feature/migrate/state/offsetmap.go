@@ -102,6 +102,9 @@ func (l *Log) Translate(ctx context.Context, name cluster.Partition, offset int6
 	if p == nil || offset > p.Next {
 		return 0, false, nil
 	}
+	if l.State.Claim.Same {
+		return offset, true, nil
+	}
 	target = p.End
 	err = l.Spans(ctx, name, offset, func(s Span) bool {
 		target = s.Target + max(0, offset-s.Source)

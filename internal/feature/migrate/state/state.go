@@ -14,9 +14,13 @@
 //  4. Every committed source record below a partition's Next is on the target below its End,
 //     once and in order, unless the source deleted it first. If the source replaces records
 //     below Next, as after an unclean leader election, a [Stop] ends the partition's copy.
+//
+// A migration with the same offsets has no pending batches. The target itself refuses an import
+// that does not begin at its log end offset, which gives invariant 4.
 package state
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -31,8 +35,12 @@ type State struct {
 	Topics map[string]*Topic
 	// Problems are those that no run has withdrawn, by subject.
 	Problems map[string]Problem
+	// Source is the last such entry.
+	Source Source
 
-	claimed position // where Claim is; generation 0 before the first run
+	claimed      position // where Claim is; generation 0 before the first run
+	lastSnapshot struct{ offset, size int64 }
+	growth       int64 // bytes since the last snapshot
 }
 
 // position is a place in the state topic, with the generation that is in effect there.
@@ -66,13 +74,15 @@ type Topic struct {
 	// Finished and Applied are those of the last Finish.
 	Finished, Applied bool
 	Partitions        map[int32]*Partition
+	// Complete is the time of the last such entry, or 0.
+	Complete int64
 }
 
 // Partition is the state of a partition.
 type Partition struct {
 	// Next is the source offset to copy next. End is the target offset after the last copied record.
 	Next, End int64
-	// Records is the number of copied records.
+	// Records is the number of copied records. For a mirror, it is the number of offsets that it holds.
 	Records  int64
 	Producer int64
 	// Pending are the batches that were announced since the last one was copied.
@@ -90,6 +100,8 @@ type Partition struct {
 	Stale bool
 	// Released says that the topic was finished at some time, so the target may have removed records.
 	Released bool
+	// SourceStart is that of the last Trimmed, and TargetStart a mirror's log start offset.
+	SourceStart, TargetStart int64
 
 	lastDeleted Run
 	offsets     offsetMap
@@ -100,10 +112,25 @@ type Partition struct {
 type commits struct {
 	done    int64 // -1: none
 	unknown []int64
+	seen    int64 // of a Seen; -1: none
 }
 
-// maxUnknownCommits bounds the commits of killed runs that are remembered.
+func (p *Partition) commitsOf(group string) *commits {
+	if p.commits == nil {
+		p.commits = map[string]*commits{}
+	}
+	if p.commits[group] == nil {
+		p.commits[group] = &commits{done: -1, seen: -1}
+	}
+	return p.commits[group]
+}
+
+// maxUnknownCommits bounds the commits that are remembered beside the last, because the target may have them.
 const maxUnknownCommits = 8
+
+func (c *commits) remember(offset int64) {
+	c.unknown = append(c.unknown[max(0, len(c.unknown)+1-maxUnknownCommits):], offset)
+}
 
 // Wrote reports whether a group's offset on the target comes from the migration.
 func (p *Partition) Wrote(group string, offset int64) bool {
@@ -127,19 +154,41 @@ func (p *Partition) Announced(b Batch) bool {
 	})
 }
 
-// fold applies a record of the state topic, unless it is void.
-func (s *State) fold(offset int64, value []byte) error {
+var errMissing = errors.New("is missing")
+
+// fold applies a record of the state topic, unless it is void. missed says that records before it were not folded.
+func (s *State) fold(offset int64, value []byte, missed bool) error {
 	generation, entries, err := decode(value)
 	if err != nil {
 		return err
 	}
-	at := position{offset, s.claimed.generation}
-	if generation > at.generation+1 || generation > at.generation && len(entries) > 0 && entries[0].kind() != new(Claim).kind() {
-		return fmt.Errorf("the beginning of run %d is missing", generation)
+	at, isSnapshot := position{offset, s.claimed.generation}, beginsWith[*snapshot](entries)
+	if isSnapshot && missed {
+		at.generation = max(at.generation, generation)
 	}
-	if !at.admits(generation, entries) {
+	if generation > at.generation+1 || generation > at.generation && len(entries) > 0 && !beginsWith[*Claim](entries) {
+		return fmt.Errorf("the beginning of run %d %w", generation, errMissing)
+	}
+	if s.growth += int64(len(value)); !at.admits(generation, entries) {
 		return nil
 	}
+	if missed || !isSnapshot {
+		err = s.apply(at, entries)
+	}
+	if isSnapshot {
+		s.lastSnapshot.offset, s.lastSnapshot.size, s.growth = offset, int64(len(value)), 0
+	}
+	return err
+}
+
+func beginsWith[E Entry](entries []Entry) (ok bool) {
+	if len(entries) > 0 {
+		_, ok = entries[0].(E)
+	}
+	return ok
+}
+
+func (s *State) apply(at position, entries []Entry) error {
 	for _, e := range entries {
 		if err := e.apply(s, at); err != nil {
 			return err
@@ -151,7 +200,7 @@ func (s *State) fold(offset int64, value []byte) error {
 func (s *State) update(name cluster.Partition, change func(*Partition)) error {
 	p := s.Partition(name)
 	if p == nil {
-		return fmt.Errorf("the beginning of %s is missing", name)
+		return fmt.Errorf("the beginning of %s %w", name, errMissing)
 	}
 	change(p)
 	return nil
@@ -160,7 +209,7 @@ func (s *State) update(name cluster.Partition, change func(*Partition)) error {
 func (s *State) updateTopic(name string, change func(*Topic)) error {
 	t := s.Topics[name]
 	if t == nil {
-		return fmt.Errorf("the beginning of %s is missing", name)
+		return fmt.Errorf("the beginning of %s %w", name, errMissing)
 	}
 	change(t)
 	return nil
@@ -246,18 +295,15 @@ func (e *Skip) apply(s *State, _ position) error {
 
 func (e *Commit) apply(s *State, _ position) error {
 	return s.update(e.Partition, func(p *Partition) {
-		if p.commits == nil {
-			p.commits = map[string]*commits{}
+		c := p.commitsOf(e.Group)
+		c.unknown = slices.DeleteFunc(c.unknown, func(o int64) bool { return o == e.Offset })
+		if !e.Done {
+			c.remember(e.Offset)
+			return
 		}
-		c := p.commits[e.Group]
-		if c == nil {
-			c = &commits{done: -1}
-			p.commits[e.Group] = c
+		if s.Claim.Same && 0 <= c.done && c.done < e.Offset { // a power failure can bring it back
+			c.remember(c.done)
 		}
-		if c.unknown = slices.DeleteFunc(c.unknown, func(o int64) bool { return o == e.Offset }); e.Done {
-			c.done = e.Offset
-		} else {
-			c.unknown = append(c.unknown[max(0, len(c.unknown)+1-maxUnknownCommits):], e.Offset)
-		}
+		c.done = e.Offset
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -66,7 +67,7 @@ func TestVersion1(t *testing.T) {
 		require.Equal(t, history[i].entries, entries)
 		written, _ := encode(generation, entries, maxRecord)
 		require.Equal(t, value, written)
-		require.NoError(t, s.fold(int64(i), value))
+		require.NoError(t, s.fold(int64(i), value, false))
 	}
 	p := s.Partition(orders)
 	require.Equal(t, "b", s.Claim.Host)
@@ -82,7 +83,7 @@ func TestVersion1(t *testing.T) {
 func TestVersion2(t *testing.T) {
 	var s State
 	for i, value := range append(fixture(t, "v1"), fixture(t, "v2")...) {
-		require.NoError(t, s.fold(int64(i), value))
+		require.NoError(t, s.fold(int64(i), value, false))
 		generation, entries, err := decode(value)
 		require.NoError(t, err)
 		written, _ := encode(generation, entries, maxRecord)
@@ -93,9 +94,9 @@ func TestVersion2(t *testing.T) {
 
 func TestDamagedState(t *testing.T) {
 	values := fixture(t, "v1")
-	require.ErrorIs(t, new(State).fold(0, []byte{3}), format.ErrNewer)
-	require.ErrorIs(t, new(State).fold(0, values[0][:9]), errMalformed)
-	require.ErrorContains(t, new(State).fold(0, values[1]), "the beginning of run 1 is missing")
+	require.ErrorIs(t, new(State).fold(0, []byte{4}, false), format.ErrNewer)
+	require.ErrorIs(t, new(State).fold(0, values[0][:9], false), errMalformed)
+	require.ErrorContains(t, new(State).fold(0, values[1], false), "the beginning of run 1 is missing")
 }
 
 func TestHashTellsFieldsApart(t *testing.T) {
@@ -126,7 +127,7 @@ func TestOffsetMapIsBounded(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	for _, value := range append(fixture(f, "v1"), fixture(f, "v2")...) {
+	for _, value := range slices.Concat(fixture(f, "v1"), fixture(f, "v2"), fixture(f, "v3")) {
 		f.Add(value)
 	}
 	f.Fuzz(func(t *testing.T, value []byte) {

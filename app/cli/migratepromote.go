@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/util/parse"
+)
+
+func migratePromote(o *migrateOptions) *cobra.Command {
+	c := &cobra.Command{
+		Use: "promote", Short: "Open the mirrors to producers when the source is lost", Args: none,
+		Long: "Make the mirrors ordinary topics, whatever they still lack, and stop any run. This needs\n" +
+			"only --to, and can be repeated but not undone. While the source works, use \"migrate finish\".",
+		Example: "  kafka-gateway migrate promote --to replica:9092",
+		RunE: func(c *cobra.Command, _ []string) error {
+			return o.do(c, "promoting", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {
+				promotion, err := m.Promote(ctx)
+				if promotion == nil {
+					return nil, err
+				}
+				return migratePromoted{promotion}, err
+			})
+		},
+	}
+	o.addSelection(c, "those of the runs")
+	c.Flags().BoolVar(&o.SkipQuotas, "skip-quotas", false, "do not set the quotas that the runs have left out")
+	return c
+}
+
+type migratePromoted struct{ *migrate.Promotion }
+
+func (p migratePromoted) table(t *table) {
+	t.row("TOPIC", "ACTION", "COMPLETE UNTIL", "DETAIL")
+	for _, topic := range p.Topics {
+		complete := "never"
+		if !topic.Complete.IsZero() {
+			complete = fmt.Sprintf("%s (%s ago)", topic.Complete.Format(time.RFC3339), parse.FormatDuration(time.Since(topic.Complete).Round(time.Second)))
+		}
+		var details []string
+		if topic.Stale {
+			details = append(details, "stale: it may keep keys that the source had deleted")
+		}
+		if topic.Deleted {
+			details = append(details, "deleted on the source")
+		}
+		t.row(topic.Name, topic.Action, complete, strings.Join(details, "; "))
+	}
+	showFindings(t, p.Findings)
+	if p.Quotas > 0 {
+		t.gap()
+		t.row(counted(p.Quotas, "quota") + " set")
+	}
+}
