@@ -78,9 +78,9 @@ func (s Settings) Diagnose(ctx context.Context) (warnings []string, err error) {
 		if strings.ContainsAny(topic, "*?") {
 			continue
 		}
-		if found, err := registry.HasSubject(ctx, topic+"-value"); err != nil {
+		if missing, err := registry.LacksSubject(ctx, topic+"-value"); err != nil {
 			return append(warnings, fmt.Sprintf("subject %s-value: %v", topic, err)), nil
-		} else if !found {
+		} else if missing {
 			warnings = append(warnings, fmt.Sprintf("subject %s-value does not exist or may not be read, so every value for the topic is rejected", topic))
 		}
 	}

@@ -44,11 +44,12 @@ func (r *Registry) ping(ctx context.Context) error {
 	return nil
 }
 
-// HasSubject reports whether the gateway can see a subject.
-func (r *Registry) HasSubject(ctx context.Context, subject string) (bool, error) {
+// LacksSubject reports whether the registry says that it has no such subject. Karapace also says
+// that about subjects which the gateway may not read.
+func (r *Registry) LacksSubject(ctx context.Context, subject string) (bool, error) {
 	_, err := r.client.SubjectVersions(sr.WithParams(ctx, sr.ShowDeleted), subject)
 	if err != nil && statusOf(err) != http.StatusNotFound {
 		return false, explain(err)
 	}
-	return err == nil, nil
+	return hasCode(err, sr.ErrSubjectNotFound), nil
 }

@@ -249,3 +249,11 @@ func TestDiagnose(t *testing.T) {
 	_, err = Diagnose(t.Context(), Settings{URL: url + "/wrong"})
 	require.EqualError(t, err, warnings[0])
 }
+
+func TestUnknownRouteIsNoMissingSubject(t *testing.T) {
+	for url, want := range map[string]bool{schemastest.Registry(t).URL(): true, confluent{}.start(t): false} {
+		missing, err := open(t, Settings{URL: url}).LacksSubject(t.Context(), "absent")
+		require.NoError(t, err)
+		require.Equal(t, want, missing)
+	}
+}
