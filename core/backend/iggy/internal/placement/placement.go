@@ -1,12 +1,15 @@
 // Package placement decides which gateway leads each partition.
 //
-// In a placement, the numbers of partitions of any two gateways differ by at most one, both in
-// total and within each topic. Of all such placements, Place returns one with the fewest moves.
+// A pinned partition stays with its leader. For the others, a placement has three goals, in this order:
 //
-// With k gateways, each gets n/k of a topic's n partitions, and n%k of them get one extra. The
-// only choice is who gets the extras, which is a minimum-cost flow problem (extras.go).
+//  1. All gateways lead the same number of partitions, as nearly as possible.
+//  2. So they do within each topic.
+//  3. As few partitions as possible move.
 //
-// A pinned partition counts toward the share of its leader, and stays there even beyond that share.
+// Without pins, the numbers of any two gateways differ by at most one, both in total and within
+// each topic. Pins that crowd a gateway push the partitions of other topics away from it.
+//
+// The number of each topic's partitions on each gateway is a minimum-cost flow problem (shares.go).
 package placement
 
 import "slices"
@@ -45,21 +48,18 @@ func place(load []int, current [][]int, pinned []Slot, balance bool) (placed [][
 	for _, s := range pinned {
 		pins[s.Topic] = append(pins[s.Topic], s.Index)
 	}
-	extras := chooseExtras(load, current, pins)
+	shares := spreadTopics(load, current, pins)
 	if balance {
-		extras.balance()
+		shares.balance()
 	}
 	quota := make([]int, gateways)
 	for t, leaders := range current {
 		for g := range quota {
-			quota[g] = len(leaders) / gateways
-			if extras.of(t, g).taken {
-				quota[g]++
-			}
+			quota[g] = shares.of(t, g).planned
 		}
 		placed[t] = fill(leaders, pins[t], quota)
 	}
-	return placed, slices.Max(extras.load)-slices.Min(extras.load) <= 1
+	return placed, shares.even()
 }
 
 // fill keeps a topic's pinned leaders, and the others within their quotas. It deals out the

@@ -154,6 +154,65 @@ func TestOtherPartitionsMakeRoomForPins(t *testing.T) {
 	}
 }
 
+func TestOtherTopicsMakeRoomForPins(t *testing.T) {
+	var pins []placement.Slot
+	for i := range 6 {
+		pins = append(pins, placement.Slot{Index: i})
+	}
+	placed := placement.Place(3, [][]int{{1, 1, 1, 1, 1, 1}, {0, 1, 2, 0, 1, 2}}, pins...)
+	require.Equal(t, [][]int{{1, 1, 1, 1, 1, 1}, {0, 0, 2, 0, 2, 2}}, placed)
+}
+
+// goals rates a placement by the package's three goals. Lower is better.
+func goals(gateways int, current, placed [][]int) []int {
+	squares := func(counts []int) (sum int) {
+		for _, n := range counts {
+			sum += n * n
+		}
+		return sum
+	}
+	spread := 0
+	for _, leaders := range placed {
+		spread += squares(count(gateways, leaders))
+	}
+	return []int{squares(count(gateways, placed...)), spread, changes(current, placed)}
+}
+
+// bestGoals tries every leader for each of the free partitions.
+func bestGoals(gateways int, current, placed [][]int, free []placement.Slot) (best []int) {
+	if len(free) == 0 {
+		return goals(gateways, current, placed)
+	}
+	for g := range gateways {
+		placed[free[0].Topic][free[0].Index] = g
+		if found := bestGoals(gateways, current, placed, free[1:]); best == nil || slices.Compare(found, best) < 0 {
+			best = found
+		}
+	}
+	return best
+}
+
+func TestPlacementWithPinsIsTheBest(t *testing.T) {
+	r := rand.New(rand.NewPCG(4, 4))
+	for range 300 {
+		gateways := 2 + r.IntN(2)
+		current := random(r, gateways, 4, 5)
+		var pins, free []placement.Slot
+		for topic, leaders := range current {
+			for i := range leaders {
+				if slot := (placement.Slot{Topic: topic, Index: i}); len(free) < 6 && r.IntN(2) == 0 {
+					free = append(free, slot)
+				} else {
+					leaders[i], pins = r.IntN(1+r.IntN(gateways)), append(pins, slot)
+				}
+			}
+		}
+		placed := placement.Place(gateways, current, pins...)
+		got := goals(gateways, current, placed)
+		require.Equal(t, bestGoals(gateways, current, placed, free), got, "%d gateways, pins %v: %v", gateways, pins, current)
+	}
+}
+
 func TestJoinsMoveOnlyTheNewShare(t *testing.T) {
 	const total = 10_000
 	for _, partitions := range []int{1, 100, total} {
