@@ -4,12 +4,15 @@
 // forbid a change of the replication factor.
 //
 // A partition moves to one of several active gateways without copying data. The
-// response waits for the new leader, so there is never a move to cancel.
+// response waits for the new leader, so there is never a move to cancel. A
+// cancellation removes the stored assignment instead.
 package alterpartitionassignments
 
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -64,18 +67,61 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterParti
 	}
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	topics, leaders := topicadmin.NewFinder(m.topics), topicadmin.Reassignment{}
-	resp.Topics = results(req, func(topic string, p *partition) topicadmin.Fault { return m.one(ctx, topics, topic, p, leaders) })
+	cancelled := map[backend.Partition]bool{}
+	var ids []backend.Partition // in the order of the request
+	resp.Topics = results(req, func(topic string, p *partition) topicadmin.Fault {
+		id, fault := m.check(ctx, topics, topic, p)
+		if ids = append(ids, id); fault.OK() && p.Replicas == nil {
+			cancelled[id] = true
+			delete(leaders, id) // the last entry for a partition decides
+		} else if fault.OK() {
+			leaders.Add(id, p.Replicas)
+		}
+		return fault
+	})
 	moving, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
-	fault := leaders.Apply(moving, m.topics)
-	for _, t := range resp.Topics {
-		for i := range t.Partitions {
-			if p := &t.Partitions[i]; p.ErrorCode == 0 {
+	unassigned := m.unassign(moving, slices.Collect(maps.Keys(cancelled)))
+	moved := leaders.Apply(moving, m.topics)
+	for t, topic := range resp.Topics {
+		for i := range topic.Partitions {
+			fault := moved
+			if req.Topics[t].Partitions[i].Replicas == nil {
+				fault = unassigned(ids[i])
+			}
+			if p := &topic.Partitions[i]; p.ErrorCode == 0 {
 				p.ErrorCode, p.ErrorMessage = fault.Code, fault.Message
 			}
 		}
+		ids = ids[len(topic.Partitions):]
 	}
 	return resp, ctx.Err()
+}
+
+// unassign removes the assignments of partitions, and returns a function that reports each result.
+func (m mover) unassign(ctx context.Context, partitions []backend.Partition) func(backend.Partition) topicadmin.Fault {
+	var (
+		removed []backend.Partition
+		err     error
+	)
+	if unassigner, ok := backend.As[backend.Unassigner](m.topics); ok && len(partitions) > 0 {
+		removed, err = unassigner.Unassign(ctx, partitions)
+	}
+	wasAssigned := make(map[backend.Partition]bool, len(removed))
+	for _, p := range removed {
+		wasAssigned[p] = true
+	}
+	return func(p backend.Partition) topicadmin.Fault {
+		switch {
+		case errors.Is(err, errors.ErrUnsupported):
+			return topicadmin.Refuse(kerr.InvalidReplicaAssignment, "Assignments cannot be removed until the controller is upgraded.")
+		case err != nil:
+			return topicadmin.Refuse(kerr.RequestTimedOut, "The controller has not confirmed that the assignment is removed.")
+		case !wasAssigned[p]:
+			return topicadmin.Fault{Code: kerr.NoReassignmentInProgress.Code}
+		}
+		return topicadmin.Fault{}
+	}
 }
 
 // refuse answers every partition alike.
@@ -98,22 +144,18 @@ func results(req *kmsg.AlterPartitionAssignmentsRequest, of func(topic string, p
 	return topics
 }
 
-// one checks a partition in Kafka's order, and adds it to leaders if it passes.
-func (m mover) one(ctx context.Context, topics *topicadmin.Finder, topic string, p *partition, leaders topicadmin.Reassignment) topicadmin.Fault {
+// check looks a partition up and validates its replica list, in Kafka's order.
+func (m mover) check(ctx context.Context, topics *topicadmin.Finder, topic string, p *partition) (backend.Partition, topicadmin.Fault) {
 	id, _, err := topics.Partition(ctx, topic, p.Partition)
 	switch {
 	case errors.Is(err, backend.ErrUnknownTopic):
-		return topicadmin.Refuse(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", topic)
+		return id, topicadmin.Refuse(kerr.UnknownTopicOrPartition, "Unable to find a topic named %s.", topic)
 	case errors.Is(err, backend.ErrUnknownPartition):
-		return topicadmin.Refuse(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", topic, p.Partition)
+		return id, topicadmin.Refuse(kerr.UnknownTopicOrPartition, "Unable to find partition %s:%d.", topic, p.Partition)
 	case err != nil:
-		return topicadmin.Failed(err)
+		return id, topicadmin.Failed(err)
 	case p.Replicas == nil:
-		return topicadmin.Fault{Code: kerr.NoReassignmentInProgress.Code}
+		return id, topicadmin.Fault{}
 	}
-	fault := topicadmin.CheckReassignment(m.topics, m.node.ID, id, p.Replicas)
-	if fault.OK() {
-		leaders.Add(id, p.Replicas)
-	}
-	return fault
+	return id, topicadmin.CheckReassignment(m.topics, m.node.ID, id, p.Replicas)
 }

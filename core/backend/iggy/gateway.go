@@ -113,6 +113,10 @@ func (g *gateway) reassign(ctx context.Context, leaders map[backend.Partition]in
 	return g.member.Pin(ctx, leaders)
 }
 
+func (g *gateway) unassign(ctx context.Context, partitions []backend.Partition) ([]backend.Partition, error) {
+	return g.member.Unpin(ctx, partitions)
+}
+
 func (g *gateway) acquiredJournal() bool { return g.controller.acquired() }
 
 func (g *gateway) holdsJournal() bool { return g.controller.holds() }

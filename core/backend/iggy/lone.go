@@ -117,7 +117,11 @@ func (l *lone) close() error {
 func (*lone) ready() error                                                { return nil }
 func (*lone) Sync(context.Context) error                                  { return nil }
 func (*lone) reassign(context.Context, map[backend.Partition]int32) error { return nil }
-func (*lone) handOver()                                                   {}
+
+func (*lone) unassign(context.Context, []backend.Partition) ([]backend.Partition, error) {
+	return nil, nil
+}
+func (*lone) handOver() {}
 
 // logsWithEpochs gives new topics their leader epoch along with their partitions.
 type logsWithEpochs struct {

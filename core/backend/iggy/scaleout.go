@@ -38,6 +38,14 @@ func (s *Store) Reassign(ctx context.Context, leaders map[backend.Partition]int3
 	return s.mode.reassign(ctx, leaders)
 }
 
+// Unassign implements backend.Unassigner.
+func (s *Store) Unassign(ctx context.Context, partitions []backend.Partition) ([]backend.Partition, error) {
+	if err := s.serving(); err != nil {
+		return nil, err
+	}
+	return s.mode.unassign(ctx, partitions)
+}
+
 // The calls between stores. Packages member and control have their own.
 const (
 	// refreshCall is catalog.Catalog.ForMirror on the controller.

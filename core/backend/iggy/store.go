@@ -42,6 +42,7 @@ type mode interface {
 	// Sync returns when the parts show every change that the journal had at the time of the call.
 	Sync(context.Context) error
 	reassign(ctx context.Context, leaders map[backend.Partition]int32) error
+	unassign(ctx context.Context, partitions []backend.Partition) ([]backend.Partition, error)
 	// acquiredJournal reports whether the gateway has ever had the journal's lease.
 	acquiredJournal() bool
 	// holdsJournal reports whether the journal's lease is still the gateway's to release.

@@ -14,5 +14,6 @@ var Settings = Format{"gateway settings", 1, textPrefix}
 var (
 	Member     = Format{"gateway membership", 1, textPrefix}
 	Assignment = Format{"partition assignment", 1, firstByte}
+	Choice     = Format{"chosen leader", 1, firstByte}
 	Pin        = Format{"partition pin", 1, firstByte}
 )

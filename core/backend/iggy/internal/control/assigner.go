@@ -94,7 +94,7 @@ func (a *assigner) round(ctx context.Context) error {
 		err := a.take(ctx, steps)
 		if err == nil {
 			a.assigned.Store(counts)
-			return errors.Join(a.sweep(ctx), a.dropPins(ctx))
+			return errors.Join(a.sweep(ctx), a.tidyPins(ctx))
 		}
 		if !errors.Is(err, errOutdated) || a.feed.end() == position {
 			return err

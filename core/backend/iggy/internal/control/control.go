@@ -20,8 +20,8 @@
 // decided within Journal.Amend, from what the journal shows. A commit with an unknown outcome or a
 // failover in the middle of a move thus needs no recovery, and a deposed controller changes nothing.
 //
-// A pin names the member that an operator has chosen for a partition. It only changes the plan, so
-// a pinned partition moves like any other.
+// An operator may pin a partition to a node ID. That only changes the plan, and only while the node
+// takes partitions, so a pinned partition moves like any other.
 //
 // # Delayed calls
 //
@@ -216,6 +216,7 @@ func (c *Controller) serve() {
 	protocol.Released.Handle(c.Peers, c.released)
 	protocol.RaiseEpoch.Handle(c.Peers, c.raiseEpoch)
 	protocol.Pin.Handle(c.Peers, c.pin)
+	protocol.Unpin.Handle(c.Peers, c.unpin)
 	protocol.Sync.Handle(c.Peers, c.sync)
 	protocol.Snapshot.Handle(c.Peers, c.snapshot)
 	protocol.Fetch.Handle(c.Peers, c.fetch)

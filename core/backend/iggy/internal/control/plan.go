@@ -40,6 +40,9 @@ type planner struct {
 	open    map[uuid.UUID]bool
 	settled map[uuid.UUID][]int
 	load    []int
+	// skewed is true if pins have made a settled topic uneven. Any change may then allow a better
+	// placement of that topic.
+	skewed bool
 }
 
 // plan returns the steps that can be taken now, and the position that they are based on. Pins come
@@ -47,12 +50,12 @@ type planner struct {
 func (p *planner) plan(counts map[uuid.UUID]int32) ([]step, protocol.Position) {
 	view, position := p.feed.latest()
 	p.catchUp(position, counts)
-	if p.open != nil {
+	if p.open != nil && !p.skewed {
 		if steps, even := p.place(view, false); even {
 			return steps, position
 		}
 	}
-	p.open, p.settled = map[uuid.UUID]bool{}, map[uuid.UUID][]int{}
+	p.open, p.settled, p.skewed = map[uuid.UUID]bool{}, map[uuid.UUID][]int{}, false
 	for id := range counts {
 		p.open[id] = true
 	}
@@ -110,7 +113,13 @@ func (p *planner) place(view journal.View, allOpen bool) (steps []step, even boo
 	gateway := func(incarnation uuid.UUID) int {
 		return slices.IndexFunc(eligible, func(m protocol.Member) bool { return m.Incarnation == incarnation })
 	}
-	pins := maps.Collect(protocol.Pins(view))
+	pins := map[backend.Partition]int{}
+	for partition := range protocol.Chosen(view) {
+		node, _ := protocol.ChosenLeader(view, members, partition)
+		if g := slices.IndexFunc(eligible, func(m protocol.Member) bool { return m.Node == node }); g >= 0 {
+			pins[partition] = g
+		}
+	}
 	var pinned []placement.Slot
 	for t, id := range ids {
 		topics[t] = readTopic(view, id, p.counts[id])
@@ -121,7 +130,7 @@ func (p *planner) place(view journal.View, allOpen bool) (steps []step, even boo
 			} else if g := gateway(a.Incarnation); g >= 0 {
 				current[t][i] = g
 			}
-			if g := gateway(pins[backend.Partition{Topic: id, Index: int32(i)}]); g >= 0 { // #nosec G115 -- below an int32 count
+			if g, ok := pins[backend.Partition{Topic: id, Index: int32(i)}]; ok { // #nosec G115 -- below an int32 count
 				current[t][i], pinned = g, append(pinned, placement.Slot{Topic: t, Index: i})
 			}
 		}
@@ -163,6 +172,7 @@ func (p *planner) settle(id uuid.UUID, leaders []int) {
 		p.load[g]++
 	}
 	p.settled[id] = led
+	p.skewed = p.skewed || len(leaders) > 0 && slices.Max(led)-slices.Min(led) > 1
 	delete(p.open, id)
 }
 

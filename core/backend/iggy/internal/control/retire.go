@@ -36,7 +36,7 @@ func Retire(ctx context.Context, j metastore.Journal, log *zap.Logger) error {
 			return fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
 		}
 	}
-	changes := metastore.Deletions(j, metastore.KeyMember, metastore.KeyAssignment, metastore.KeyPin, metastore.KeyDescription, metastore.KeyUnsaved)
+	changes := metastore.Deletions(j, metastore.KeyMember, metastore.KeyAssignment, metastore.KeyChoice, metastore.KeyPin, metastore.KeyDescription, metastore.KeyUnsaved)
 	for batch := range slices.Chunk(changes, metastore.MaxChanges) {
 		if err := retry(ctx, j, func() error { return j.Commit(ctx, batch) }); err != nil {
 			return err

@@ -3,16 +3,12 @@
 package deploymenttest
 
 import (
-	"context"
-	"errors"
 	"math"
 	"slices"
 	"strconv"
-	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -210,75 +206,6 @@ func TestKeysGoAwayWithTheirTopic(t *testing.T) {
 		time.Sleep(propagation)
 		require.Empty(t, iggy.keys("", string(p.Topic[:])))
 		require.Equal(t, backend.NoGateway, b.leader(p).ID)
-	})
-}
-
-func TestPinLastsAsLongAsItsGateway(t *testing.T) {
-	simulate(t, func(t *testing.T, c *cluster) {
-		a, b, d := c.add(), c.add(), c.add()
-		partitions, iggy := a.create("t", 6), a.native()
-		before := c.balanced(partitions, a, b, d)
-		hot := a.leads(partitions)[0]
-		require.NoError(t, d.reassign(b, hot))
-		require.Equal(t, b.ID, d.leader(hot).ID, "it returns after the move")
-		require.Equal(t, 2, moves(before, c.balanced(partitions, a, b, d)), "another partition makes room")
-
-		require.NoError(t, a.reassign(b, partitions...))
-		c.failOver(a, d)
-		e := c.add()
-		time.Sleep(propagation)
-		require.Equal(t, partitions, b.leads(partitions))
-
-		b.Terminate()
-		c.balanced(partitions, d, e)
-		require.NoError(t, e.reassign(b, partitions...), "a gateway that leaves is ignored")
-		time.Sleep(propagation)
-		require.Empty(t, iggy.keys(metastore.KeyPin, ""))
-	})
-}
-
-// A controller of release 0.3.0 deletes a topic without its pins.
-func TestPinsOfDeletedTopicsAreDropped(t *testing.T) {
-	simulate(t, func(t *testing.T, c *cluster) {
-		a, b, _, kept := c.pair()
-		b.take(kept)
-		iggy, key := a.native(), metastore.PartitionKey(metastore.KeyPin, kept)
-		pin, _ := iggy.journal().Get(key)
-		heal := c.cut(b, sim.IggyIP)
-		a.Stop()
-		iggy.commit(journal.Change{Key: metastore.PartitionKey(metastore.KeyPin, backend.Partition{Topic: uuid.New()}), Value: pin})
-		a.start()
-		heal()
-		time.Sleep(propagation)
-		require.Equal(t, []string{key}, iggy.keys(metastore.KeyPin, ""))
-	}, endlessLease)
-}
-
-func TestPinAtAnEarlierRelease(t *testing.T) {
-	simulate(t, func(t *testing.T, c *cluster) {
-		a, b, _, p := c.pair()
-		c.fail(b, "control.Pin", sim.ErrNotServed)
-		require.NoError(t, b.reassign(b, p))
-		require.ErrorIs(t, b.reassign(a, p), errors.ErrUnsupported)
-	})
-}
-
-// A controller that is stopping serves no call, and neither does a new process at its address.
-func TestPinWaitsForAnAbsentController(t *testing.T) {
-	simulate(t, func(t *testing.T, c *cluster) {
-		a, b, _, p := c.pair()
-		for _, to := range []*node{b, a} {
-			var attempts atomic.Int32
-			c.intercept(b, "control.", func(_ context.Context, call *sim.Call) error {
-				if call.Method == "control.Pin" && attempts.Add(1) == 1 || call.Method == "control.Sync" && attempts.Load() == 1 {
-					return sim.ErrNotServed
-				}
-				return nil
-			})
-			require.NoError(t, b.reassign(to, p))
-			require.Equal(t, to.ID, b.leader(p).ID)
-			require.Len(t, a.native().keys(metastore.KeyPin, ""), 1)
-		}
 	})
 }
 

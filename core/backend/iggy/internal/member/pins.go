@@ -33,10 +33,33 @@ func (m *Member) Pin(ctx context.Context, leaders map[backend.Partition]int32) e
 			return nil
 		}
 	}
-	// A pin ends early with its topic or its gateway, or if another one replaces it.
+	// The wait ends early if the topic is deleted, the gateway leaves, or another one is chosen.
 	moving := func(p backend.Partition) bool {
 		to, live := m.View().members[protocol.ReadPin(m.mirror, p)]
-		return live && to.Node == leaders[p] && elsewhere(p)
+		return live && to.Eligible() && to.Node == leaders[p] && elsewhere(p)
 	}
 	return unknown(m.client.until(ctx, func() bool { return !slices.ContainsFunc(partitions, moving) }))
+}
+
+// Unpin implements backend.Unassigner.
+func (m *Member) Unpin(ctx context.Context, partitions []backend.Partition) (removed []backend.Partition, _ error) {
+	if err := m.Sync(ctx); err != nil {
+		return nil, err
+	}
+	for _, p := range partitions {
+		if _, ok := protocol.ChosenLeader(m.mirror, m.View().members, p); ok {
+			removed = append(removed, p)
+		}
+	}
+	for batch := range slices.Chunk(removed, metastore.MaxChanges) {
+		err := insist(ctx, m.writer, protocol.Unpin, func(h protocol.Header) protocol.UnpinRequest {
+			return protocol.UnpinRequest{Header: h, Partitions: batch}
+		})
+		if errors.Is(err, errors.ErrUnsupported) {
+			return nil, err
+		} else if err != nil {
+			return nil, unknown(err)
+		}
+	}
+	return removed, nil
 }

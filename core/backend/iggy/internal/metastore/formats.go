@@ -26,6 +26,7 @@ var formats = map[string]format.Format{
 	KeyMember:       format.Member,
 	KeyAssignment:   format.Assignment,
 	KeySettings:     format.Settings,
+	KeyChoice:       format.Choice,
 	KeyPin:          format.Pin,
 }
 

@@ -46,7 +46,8 @@ const (
 	KeyFences      = "w/" // topic, partition → writer fences; topic → those of partitions without their own
 	KeyHistory     = "h/" // topic, partition → leader epoch history
 	KeyAssignment  = "b/" // topic, partition → the gateway that leads it
-	KeyPin         = "q/" // topic, partition → the gateway that an operator has chosen to lead it
+	KeyChoice      = "z/" // topic, partition → the node id that an operator has chosen to lead it
+	KeyPin         = "q/" // topic, partition → the running gateway with that node id, for release 0.4.0
 
 	KeyTransactions = "i/" // topic, partition → TransactionCheckpoint
 	KeyAborted      = "a/" // topic, partition, first offset → producer id and marker offset
@@ -58,7 +59,7 @@ const (
 
 // topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
 // with their topic.
-var topicPrefixes = []string{KeyDescription, KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyProfile, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions, KeyAssignment, KeyPin}
+var topicPrefixes = []string{KeyDescription, KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyProfile, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions, KeyAssignment, KeyChoice, KeyPin}
 
 // TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
 func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }

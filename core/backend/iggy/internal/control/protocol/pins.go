@@ -1,7 +1,7 @@
 package protocol
 
 import (
-	"iter"
+	"encoding/binary"
 
 	"github.com/google/uuid"
 
@@ -11,17 +11,71 @@ import (
 	"github.com/iggykafka/gateway/internal/common/peer"
 )
 
-// A pin names the leader that an operator has chosen for a partition. It is stored as a version
-// byte and the member's incarnation, so it ends with that member. Release 0.3.0 ignores pins.
-const pinVersion = 1
+// The leader that an operator has chosen for a partition is stored under two keys.
+//
+// The choice is a version byte and a node ID. It lasts until an operator changes or removes it.
+//
+// The pin is a version byte and the incarnation of that node's member, and ends with the member.
+// Release 0.4.0 reads and writes only pins, and would not start with a pin of a newer version. Where
+// the two differ, the pin is therefore the later one.
+const (
+	choiceVersion = 1
+	pinVersion    = 1
+)
 
-// Pin is an ordered call that stores pins. A controller of release 0.3.0 does not serve it.
-const Pin peer.Method[PinRequest, Position] = "control.Pin"
+// The ordered calls that store and remove the chosen leaders. A controller of release 0.3.0 serves
+// neither, and one of 0.4.0 only Pin.
+const (
+	Pin   peer.Method[PinRequest, Position]   = "control.Pin"
+	Unpin peer.Method[UnpinRequest, Position] = "control.Unpin"
+)
 
-// PinRequest is the request of Pin. Gateways that take no partitions are ignored.
+// PinRequest is the request of Pin.
 type PinRequest struct {
 	Header
 	Leaders map[backend.Partition]int32
+}
+
+// UnpinRequest is the request of Unpin.
+type UnpinRequest struct {
+	Header
+	Partitions []backend.Partition
+}
+
+// SetChoice returns the change that stores the node ID that is chosen for a partition.
+func SetChoice(p backend.Partition, node int32) journal.Change {
+	value := binary.BigEndian.AppendUint32([]byte{choiceVersion}, uint32(node)) // #nosec G115 -- not negative
+	return journal.Change{Key: metastore.PartitionKey(metastore.KeyChoice, p), Value: value}
+}
+
+// ReadChoice returns the node ID that is chosen for a partition. A corrupt choice counts as none.
+func ReadChoice(view journal.View, p backend.Partition) (node int32, ok bool) {
+	value, _ := view.Get(metastore.PartitionKey(metastore.KeyChoice, p))
+	if len(value) != 1+4 || value[0] != choiceVersion {
+		return backend.NoGateway, false
+	}
+	return int32(binary.BigEndian.Uint32(value[1:])), true // #nosec G115 -- a negative number names no member
+}
+
+// ChosenLeader returns the node ID that an operator has last chosen for a partition, through a
+// controller of any release. members is the result of ByIncarnation.
+func ChosenLeader(view journal.View, members map[uuid.UUID]Member, p backend.Partition) (node int32, ok bool) {
+	if m, ok := members[ReadPin(view, p)]; ok {
+		return m.Node, true
+	}
+	return ReadChoice(view, p)
+}
+
+// Chosen returns the partitions that have a choice or a pin.
+func Chosen(view journal.View) map[backend.Partition]bool {
+	chosen := map[backend.Partition]bool{}
+	for _, prefix := range []string{metastore.KeyChoice, metastore.KeyPin} {
+		for key := range view.Scan(prefix) {
+			p, _ := metastore.SplitTopicKey(key)
+			chosen[p] = true
+		}
+	}
+	return chosen
 }
 
 // SetPin returns the change that pins a partition to an incarnation.
@@ -29,27 +83,12 @@ func SetPin(p backend.Partition, incarnation uuid.UUID) journal.Change {
 	return journal.Change{Key: metastore.PartitionKey(metastore.KeyPin, p), Value: append([]byte{pinVersion}, incarnation[:]...)}
 }
 
-// decodePin returns uuid.Nil, which is no member, for a missing or corrupt pin.
-func decodePin(value []byte) uuid.UUID {
+// ReadPin returns the incarnation that a partition is pinned to. For a missing or corrupt pin it
+// returns uuid.Nil, which is no member.
+func ReadPin(view journal.View, p backend.Partition) uuid.UUID {
+	value, _ := view.Get(metastore.PartitionKey(metastore.KeyPin, p))
 	if len(value) != 1+len(uuid.Nil) || value[0] != pinVersion {
 		return uuid.Nil
 	}
 	return uuid.UUID(value[1:])
-}
-
-// ReadPin returns the incarnation that a partition is pinned to, or uuid.Nil.
-func ReadPin(view journal.View, p backend.Partition) uuid.UUID {
-	value, _ := view.Get(metastore.PartitionKey(metastore.KeyPin, p))
-	return decodePin(value)
-}
-
-// Pins yields all pins, including those of members that have left.
-func Pins(view journal.View) iter.Seq2[backend.Partition, uuid.UUID] {
-	return func(yield func(backend.Partition, uuid.UUID) bool) {
-		for key, value := range view.Scan(metastore.KeyPin) {
-			if p, _ := metastore.SplitTopicKey(key); !yield(p, decodePin(value)) {
-				return
-			}
-		}
-	}
 }

@@ -128,9 +128,13 @@ func Check(key string, value []byte) error {
 	return nil
 }
 
-// IsLeadership reports whether a key is that of a member, an assignment or a pin.
+// IsLeadership reports whether a key is that of a member, an assignment, a choice or a pin.
 func IsLeadership(key string) bool {
-	return strings.HasPrefix(key, metastore.KeyMember) || strings.HasPrefix(key, metastore.KeyAssignment) || strings.HasPrefix(key, metastore.KeyPin)
+	switch key[:min(len(key), len(metastore.KeyMember))] {
+	case metastore.KeyMember, metastore.KeyAssignment, metastore.KeyChoice, metastore.KeyPin:
+		return true
+	}
+	return false
 }
 
 // ReadMember returns the member that has a node id.
