@@ -26,6 +26,7 @@ var _ machine.Machine = (*Group)(nil)
 type either interface {
 	Step(now time.Time, e group.Event) []group.Effect
 	Tick(now time.Time) []group.Effect
+	Postpone(d time.Duration)
 	Next() time.Time
 	AllExpired(now time.Time) bool
 	Mark() group.Mark
@@ -52,6 +53,9 @@ func (g *Group) current() either {
 
 // Classic returns the classic group, or nil if g is a consumer group.
 func (g *Group) Classic() *group.Group { return g.classic }
+
+// Postpone moves every session and rebalance timeout later by d.
+func (g *Group) Postpone(d time.Duration) { g.current().Postpone(d) }
 
 // Step applies a request of the classic protocol.
 func (g *Group) Step(now time.Time, e group.Event) []group.Effect {

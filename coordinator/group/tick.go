@@ -52,3 +52,22 @@ func (g *Group) expire(now time.Time) {
 		g.watch(m.expiry())
 	}
 }
+
+// Postpone moves every session and rebalance timeout later by d. A host calls it for the time in
+// which it could not receive the members' requests.
+func (g *Group) Postpone(d time.Duration) {
+	later := func(deadlines ...*time.Time) {
+		for _, deadline := range deadlines {
+			if !deadline.IsZero() {
+				*deadline = deadline.Add(d)
+			}
+		}
+	}
+	later(&g.due, &g.start, &g.joinDeadline, &g.syncDeadline)
+	for _, m := range g.members {
+		later(&m.deadline, &m.joinBy)
+	}
+	for id, expiry := range g.pending {
+		g.pending[id] = expiry.Add(d)
+	}
+}

@@ -152,7 +152,7 @@ func (c *Host) wait(ctx context.Context, t ticket) (group.Effect, bool) {
 	case <-ctx.Done():
 	}
 	e := t.entry
-	e.mu.Lock()
+	c.acquire(e)
 	if _, waits := e.waiting[t.call]; !waits { // answered in the same moment
 		e.mu.Unlock()
 		return <-t.answer, true

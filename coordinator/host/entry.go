@@ -23,6 +23,8 @@ type entry struct {
 	saves   *saves      // nil while there is nothing to save
 	timer   func() bool // stops it; nil if none runs
 	wakeAt  time.Time
+	// downtime is the part of the host's downtime that the timeouts already leave out.
+	downtime time.Duration
 }
 
 // lookup returns the entry of a group, locked, or nil.
@@ -31,15 +33,15 @@ func (c *Host) lookup(id string) *entry {
 		c.mu.RLock()
 		e := c.groups[id]
 		c.mu.RUnlock()
-		if e == nil || e.lock() {
+		if e == nil || c.lock(e) {
 			return e
 		}
 	}
 }
 
 // lock locks an entry, unless it is gone.
-func (e *entry) lock() bool {
-	e.mu.Lock()
+func (c *Host) lock(e *entry) bool {
+	c.acquire(e)
 	if e.gone {
 		e.mu.Unlock()
 		return false
@@ -50,7 +52,7 @@ func (e *entry) lock() bool {
 // relock locks the entry that was found for a group before; or, if that is gone
 // or there was none, returns what lookup does.
 func (c *Host) relock(id string, e *entry) *entry {
-	if e != nil && e.lock() {
+	if e != nil && c.lock(e) {
 		return e
 	}
 	return c.lookup(id)
@@ -63,7 +65,7 @@ func (c *Host) create(id string) *entry {
 		if e := c.lookup(id); e != nil {
 			return e
 		}
-		e := &entry{id: id, machine: c.machine(id)}
+		e := &entry{id: id, machine: c.machine(id), downtime: c.downtime()}
 		e.mu.Lock() // before anybody can find it, so that nobody sees it empty
 		c.mu.Lock()
 		_, taken := c.groups[id]
@@ -171,7 +173,7 @@ func (c *Host) watches(e *entry) bool {
 
 // wake ticks a group whose deadline has come.
 func (c *Host) wake(e *entry) {
-	e.mu.Lock()
+	c.acquire(e)
 	if !c.watches(e) {
 		e.mu.Unlock()
 		return

@@ -45,6 +45,7 @@ type Host struct {
 	env      consumer.Env
 	settings coordinator.GroupSettings // may be nil
 	clock    Clock
+	downtime Downtime
 	newID    func(coordinator.JoinRequest) string
 	keeper   *keeper // nil: groups go with their last member
 	totals   totals
@@ -78,10 +79,11 @@ func WithMemberIDs(next func(coordinator.JoinRequest) string) Option {
 func New(cfg coordinator.Config, opts ...Option) *Host {
 	cfg.RetainClientIdentity = cfg.RetainClientIdentity.Or(coordinator.Off)
 	c := &Host{
-		cfg:    cfg.WithDefaults(),
-		clock:  systemClock{},
-		newID:  func(r coordinator.JoinRequest) string { return group.MemberID(r, uuid.New()) },
-		groups: make(map[string]*entry),
+		cfg:      cfg.WithDefaults(),
+		clock:    systemClock{},
+		downtime: noDowntime,
+		newID:    func(r coordinator.JoinRequest) string { return group.MemberID(r, uuid.New()) },
+		groups:   make(map[string]*entry),
 	}
 	c.env = consumer.Env{
 		Config:         &c.cfg,

@@ -82,7 +82,7 @@ func (c *Host) Restore(id string, state []byte) error {
 	c.totals.settle(group.Usage{}, before, g.Mark())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.groups[id] = &entry{id: id, machine: g, stored: len(state) > 0}
+	c.groups[id] = &entry{id: id, machine: g, stored: len(state) > 0, downtime: c.downtime()}
 	c.moved()
 	c.listings.changed()
 	return err
@@ -109,7 +109,7 @@ func (c *Host) Run() { c.setRunning(true) }
 func (c *Host) setRunning(running bool) {
 	c.keeper.running.Store(running)
 	for _, e := range c.entries() {
-		e.mu.Lock()
+		c.acquire(e)
 		c.arm(e)
 		e.mu.Unlock()
 	}

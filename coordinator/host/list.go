@@ -84,7 +84,7 @@ func (c *Host) list() []coordinator.Listing {
 	entries := c.sorted()
 	all := make([]coordinator.Listing, 0, len(entries))
 	for _, e := range entries {
-		e.mu.Lock()
+		c.acquire(e)
 		listing, gone := e.machine.List(), e.gone
 		e.mu.Unlock()
 		if !gone && listing.State != coordinator.Dead {

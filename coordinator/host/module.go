@@ -18,6 +18,7 @@ type Plugins struct {
 	fx.In
 	Assignors []assignor.Assignor       `group:"gateway.assignors"`
 	Settings  coordinator.GroupSettings `optional:"true"`
+	Downtime  Downtime                  `optional:"true"`
 	Log       *zap.Logger               `optional:"true"`
 }
 
@@ -35,6 +36,9 @@ func (p Plugins) Options(cfg coordinator.Config) ([]Option, error) {
 		return nil, fmt.Errorf("groups.consumer_assignor: %q is not one of %s", name, strings.Join(slices.Sorted(maps.Keys(all)), ", "))
 	}
 	options := []Option{WithAssignors(p.Assignors...), WithGroupSettings(p.Settings)}
+	if p.Downtime != nil {
+		options = append(options, WithDowntime(p.Downtime))
+	}
 	if p.Log != nil {
 		options = append(options, func(h *Host) { h.env.AssignorFailed = p.logFailure })
 	}

@@ -120,7 +120,7 @@ func (c *Host) sweep() {
 		}
 		c.swept = now
 		for _, e := range c.entries() {
-			if e.lock() {
+			if c.lock(e) {
 				c.tick(e)
 			}
 		}
@@ -163,7 +163,7 @@ func (c *Host) Count() coordinator.Counts { return c.totals.count() }
 func (c *Host) FindAbandoned() map[string]coordinator.Abandoned {
 	found, now := map[string]coordinator.Abandoned{}, c.clock.Now()
 	for _, e := range c.entries() {
-		e.mu.Lock()
+		c.acquire(e)
 		if !e.gone && !e.machine.Idle() && e.machine.AllExpired(now) {
 			mark := e.machine.Mark()
 			found[e.id] = coordinator.Abandoned{State: mark.State, Members: mark.Usage.Members}

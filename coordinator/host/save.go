@@ -136,7 +136,7 @@ func (c *Host) enqueue(e *entry, state []byte, unsaved group.Unsaved) *save {
 // saver saves what there is to save of an entry, until there is no more.
 func (c *Host) saver(e *entry) {
 	for {
-		e.mu.Lock()
+		c.acquire(e)
 		s := e.saves.next
 		if s == nil {
 			e.saves = nil
@@ -150,7 +150,7 @@ func (c *Host) saver(e *entry) {
 		e.stored = true // or not, when it fails: nobody knows
 		e.mu.Unlock()
 		err := c.keeper.save(c.keeper.ctx, e.id, s.state)
-		e.mu.Lock()
+		c.acquire(e)
 		e.saves.now = nil
 		for _, done := range s.heartbeats {
 			done <- err == nil

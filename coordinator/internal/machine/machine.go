@@ -25,6 +25,8 @@ type Machine interface {
 	CheckFetch(memberID string, epoch int32) coordinator.Code
 	// Tick applies the timeouts that have passed by now.
 	Tick(now time.Time) []group.Effect
+	// Postpone moves every session and rebalance timeout later by d.
+	Postpone(d time.Duration)
 	// Next returns a time before which no timeout passes, or zero if there is none.
 	Next() time.Time
 	// AllExpired reports whether Tick would leave no member. It changes nothing.

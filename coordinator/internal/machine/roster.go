@@ -112,6 +112,18 @@ func (r *Roster[M]) Expire(now time.Time, remove func(M)) bool {
 	return true
 }
 
+// Postpone implements [Machine]. The time of the next timeout stays, because it is only a lower bound.
+func (r *Roster[M]) Postpone(d time.Duration) {
+	for _, entry := range r.Members {
+		m := entry.AsMember()
+		for _, deadline := range []*time.Time{&m.sessionEnd, &m.rebalanceEnd} {
+			if !deadline.IsZero() {
+				*deadline = deadline.Add(d)
+			}
+		}
+	}
+}
+
 // AllExpired implements [Machine].
 func (r *Roster[M]) AllExpired(now time.Time) bool {
 	return !slices.ContainsFunc(r.Members, func(m M) bool { return m.AsMember().expired(now) == "" })

@@ -45,6 +45,9 @@ func (h *Host) settle(ctx context.Context, e *entry) transaction.Code {
 }
 
 func (h *Host) install(e *entry, next *state.State) {
+	if s := e.state.Load(); s == nil || s.Phase != transaction.Ongoing {
+		h.startTimeout(e)
+	}
 	h.table.count(e, next)
 	h.pending.replace(e.id, e.state.Swap(next), next)
 }

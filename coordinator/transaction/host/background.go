@@ -22,7 +22,7 @@ func (h *Host) release(e *entry) {
 	case e.saved != saveDone:
 		wait = retryInterval
 	case !s.Prepared():
-		wait = time.Until(s.Deadline(h.cfg.IDExpiration))
+		wait = time.Until(h.deadline(e, s))
 	}
 	wait = max(wait, time.Until(e.retryAt))
 	if e.timer == nil {
@@ -58,7 +58,7 @@ func (h *Host) tick(ctx context.Context, e *entry) bool {
 	if h.settle(ctx, e) != transaction.None {
 		return false
 	}
-	if s := e.state.Load(); s != nil && !s.Prepared() {
+	if s := e.state.Load(); s != nil && !s.Prepared() && !time.Now().Before(h.deadline(e, s)) {
 		env, err := h.env(ctx, s)
 		if err != nil {
 			h.warn(ctx, "cannot allocate a producer ID; retrying", e, err)

@@ -50,9 +50,10 @@ const (
 
 // Host implements transaction.Coordinator.
 type Host struct {
-	cfg   transaction.Config
-	store Store
-	log   *zap.Logger
+	cfg     transaction.Config
+	store   Store
+	log     *zap.Logger
+	outages Outages
 
 	table   *table
 	pending pendingOffsets
@@ -86,7 +87,8 @@ func New(cfg transaction.Config, store Store, log *zap.Logger) *Host {
 	background := tasks.New()
 	return &Host{
 		cfg: cfg, store: store, log: log, table: newTable(cfg),
-		tasks: background, ctx: background.Context(), workers: make(chan struct{}, backgroundWorkers),
+		outages: Outages{Downtime: func() time.Duration { return 0 }},
+		tasks:   background, ctx: background.Context(), workers: make(chan struct{}, backgroundWorkers),
 	}
 }
 
@@ -178,6 +180,7 @@ func (h *Host) load(ctx context.Context) error {
 		s := states[id]
 		e, _ := h.table.lock(context.WithoutCancel(ctx), id) // fails only when the context ends
 		h.install(e, s)
+		h.resumeTimeout(e, s)
 		h.pending.markLoaded(id, s)
 		e.input = loadedInputAge(s)
 		h.release(e)

@@ -47,7 +47,9 @@ type entry struct {
 	timer   *time.Timer
 	// retryAt is the earliest time for more background work, after some has failed.
 	retryAt time.Time
-	removed bool
+	// downtimeBefore is the part of the host's downtime that does not extend the open transaction.
+	downtimeBefore time.Duration
+	removed        bool
 }
 
 func (e *entry) tryLock() bool {

@@ -30,6 +30,14 @@ func (s *Store) Roles() roles.Roles {
 	return r
 }
 
+var _ roles.Remote = (*Store)(nil)
+
+// Reachable reports whether the store serves requests, and Iggy responds.
+func (s *Store) Reachable() bool { return s.serving() == nil && s.server.Up() }
+
+// FailsOver reports whether there may be standbys or other active gateways.
+func (s *Store) FailsOver() bool { return s.cfg.Standby }
+
 // Reassign implements backend.Reassigner. The only active gateway leads all partitions already.
 func (s *Store) Reassign(ctx context.Context, leaders map[backend.Partition]int32) error {
 	if err := s.serving(); err != nil {

@@ -44,3 +44,20 @@ func Of(b backend.Backend) Roles {
 	r, _ := backend.As[Roles](b)
 	return r
 }
+
+// Coordinates reports whether a gateway may serve groups and transactions now. r may be nil.
+func Coordinates(r Roles) bool {
+	if r == nil {
+		return true
+	}
+	m := r.Membership()
+	return m.Controller == m.Self
+}
+
+// Remote is a capability of a backend whose data is on another server.
+type Remote interface {
+	// Reachable reports whether that server responds. It does not block.
+	Reachable() bool
+	// FailsOver reports whether other gateways may take this one's place.
+	FailsOver() bool
+}

@@ -9,16 +9,18 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/host"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/util/chain"
+	"github.com/iggykafka/gateway/internal/util/downtime"
 )
 
 // Module provides the coordinator.Promotion, and wraps the handlers of the coordinators' APIs.
 // It does neither if the gateway is the only active one. With any number of gateways, it notes a
-// switch to a coordinator that does not persist groups.
-var Module = fx.Module("coordinators", fx.Provide(provide), fx.Invoke(resetRetention))
+// switch to a coordinator that does not persist groups, and provides the host.Downtime.
+var Module = fx.Module("coordinators", fx.Provide(provide, measureDowntime), fx.Invoke(resetRetention))
 
 type params struct {
 	fx.In
@@ -41,4 +43,13 @@ func provide(p params) results {
 	link := chain.Link[handler.Handler]{Plugin: "coordinators", Wrap: newGate(r).wrap, Concurrent: true, ShareGroups: true}
 	onStop := func(stop func(context.Context) error) { p.Lifecycle.Append(fx.StopHook(stop)) }
 	return results{Promotion: promotion{r, onStop}, Links: []chain.Link[handler.Handler]{link}}
+}
+
+// measureDowntime counts the time in which the gate is closed. An outage of the store alone does not
+// count, because heartbeats and rebalances go on without it.
+func measureDowntime(p params) host.Downtime {
+	r := roles.Of(p.Backend)
+	meter := downtime.New(func() bool { return roles.Coordinates(r) })
+	p.Lifecycle.Append(fx.StartStopHook(meter.Start, meter.Stop))
+	return meter.Total
 }

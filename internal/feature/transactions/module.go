@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/txnapi"
+	"github.com/iggykafka/gateway/internal/util/downtime"
 )
 
 // Module provides the transaction.Coordinator. It is nil if the backend cannot store
@@ -50,10 +51,20 @@ func provide(p params) transaction.Coordinator {
 		p.Config = transaction.DefaultConfig()
 	}
 	h := host.New(p.Config, store, p.Log.Named("transactions"))
+	h.Exclude(measureOutages(p))
 	if p.Promotion == nil {
 		p.Lifecycle.Append(fx.StartStopHook(h.Start, h.Stop))
 		return h
 	}
 	p.Promotion.Run(h.TakeOver, h.Stop)
 	return newForwarder(h, roles.Of(p.Backend), p.Peers)
+}
+
+// measureOutages counts the time in which the coordinator or its store does not serve.
+func measureOutages(p params) host.Outages {
+	r := roles.Of(p.Backend)
+	remote, isRemote := backend.As[roles.Remote](p.Backend)
+	meter := downtime.New(func() bool { return (!isRemote || remote.Reachable()) && roles.Coordinates(r) })
+	p.Lifecycle.Append(fx.StartStopHook(meter.Start, meter.Stop))
+	return host.Outages{Downtime: meter.Total, AfterFailover: isRemote && remote.FailsOver()}
 }
