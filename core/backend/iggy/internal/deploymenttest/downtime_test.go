@@ -31,7 +31,8 @@ func TestTransactionOutlastsAnOutageOfIggy(t *testing.T) {
 		heal := c.cut(a, sim.IggyIP)
 		time.Sleep(6 * timeout)
 		heal()
-		if !a.Running() { // a standby exits when it loses its lease
+		time.Sleep(slack)
+		if !a.Running() { // without scale-out, a gateway exits when it loses its lease
 			a.start()
 		}
 		require.NoError(t, client.ProduceSync(t.Context(), kgo.StringRecord("after")).FirstErr())

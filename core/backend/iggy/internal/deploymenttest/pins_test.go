@@ -64,6 +64,7 @@ func TestOtherTopicsMakeRoomUntilPinsAreRemoved(t *testing.T) {
 		c.Await("the other topic to move away", func() bool { return len(a.leads(others)) == 3 && len(d.leads(others)) == 3 })
 
 		client := c.Client()
+		defer client.Close()
 		cancel := func(topic string) (codes []int16) {
 			request := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: topic}
 			for i := range int32(6) {
