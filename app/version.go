@@ -25,7 +25,7 @@ func readBuild() *debug.BuildInfo {
 
 // buildVersion returns the version that the linker set, or else that of the gateway's module.
 func buildVersion(info *debug.BuildInfo) string {
-	return cmp.Or(version, release.Version(info), "unknown")
+	return cmp.Or(version, release.Version(info))
 }
 
 // writeVersion prints the gateway's version, a custom binary's own, and the build's details.

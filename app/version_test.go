@@ -18,12 +18,13 @@ func TestVersionNamesGatewayAndCustomBinary(t *testing.T) {
 			Deps: []*debug.Module{{Path: "go.uber.org/fx", Version: "v1.24.0"}, {Path: release.Module, Version: "v0.3.0", Replace: replace}},
 		}
 	}
+	const devel = "kafka-gateway v" + release.Latest + "+devel"
 	for want, info := range map[string]debug.BuildInfo{
-		"kafka-gateway v0.3.0\ngo1.26\n":                                  {Main: debug.Module{Path: release.Module, Version: "v0.3.0"}},
-		"kafka-gateway unknown\ngo1.26\n":                                 {},
-		"kafka-gateway v0.3.0\ngo1.26\nmodule example.com/mine v7.0.0\n":  custom(nil),
-		"kafka-gateway v0.3.1\ngo1.26\nmodule example.com/mine v7.0.0\n":  custom(&debug.Module{Path: "example.com/fork", Version: "v0.3.1"}),
-		"kafka-gateway (devel)\ngo1.26\nmodule example.com/mine v7.0.0\n": custom(&debug.Module{Path: "../gateway"}),
+		"kafka-gateway v0.3.0\ngo1.26\n": {Main: debug.Module{Path: release.Module, Version: "v0.3.0"}},
+		devel + "\ngo1.26\n":             {},
+		"kafka-gateway v0.3.0\ngo1.26\nmodule example.com/mine v7.0.0\n": custom(nil),
+		"kafka-gateway v0.3.1\ngo1.26\nmodule example.com/mine v7.0.0\n": custom(&debug.Module{Path: "example.com/fork", Version: "v0.3.1"}),
+		devel + "\ngo1.26\nmodule example.com/mine v7.0.0\n":             custom(&debug.Module{Path: "../gateway"}),
 	} {
 		info.GoVersion = "go1.26"
 		var got strings.Builder

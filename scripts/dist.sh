@@ -2,13 +2,14 @@
 # Builds the release files in dist/: an archive for each platform, a Debian package for
 # each Linux platform, and their checksums.
 #
-#   VERSION    the version to build; default: what `git describe` prints
+#   VERSION    the version to build; default: what `git describe` prints, or the latest release and the commit
 #   PLATFORMS  default: linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
 
-version=${VERSION:-$(git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || echo "0.0.0-$(git describe --always --dirty --exclude '*')")}
+latest=$(sed -n 's/^const Latest = "\(.*\)"$/\1/p' internal/common/release/release.go)
+version=${VERSION:-$(git describe --tags --match 'v[0-9]*' --dirty 2>/dev/null || echo "$latest+g$(git describe --always --dirty --exclude '*')")}
 version=${version#v}
 if [[ ! $version =~ ^[0-9]+\.[0-9]+\.[0-9]+([-+][0-9A-Za-z.+-]+)?$ ]]; then
 	echo "VERSION must look like 1.2.3 or 1.2.3-rc.1, not \"$version\"" >&2

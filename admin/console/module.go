@@ -136,20 +136,11 @@ func (s secured) security() Security {
 	return out
 }
 
-// version returns the gateway's version, or else the commit of the build.
+// version returns the gateway's version.
 func version() string {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return "unknown"
 	}
-	v := release.Version(info)
-	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" && (v == "" || v == "(devel)") {
-			return s.Value[:min(len(s.Value), 12)]
-		}
-	}
-	if v == "" || v == "(devel)" {
-		return "development"
-	}
-	return v
+	return release.Version(info)
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/iggykafka/gateway/clienttest/internal/history"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
@@ -16,13 +15,10 @@ import (
 	"github.com/iggykafka/gateway/internal/test/releasetest"
 )
 
-// bugsOf030 are the errors that release 0.3.0 can give to a correct producer when a partition moves.
-var bugsOf030 = []int16{kerr.InvalidTxnState.Code, kerr.OutOfOrderSequenceNumber.Code}
-
 // The manual replaces the controller last, which has new gateways call an old controller.
 // The other order has old gateways call a new one.
 func TestRollingUpgrade(t *testing.T) {
-	old := processtest.Program(releasetest.Build(t, releasetest.V030))
+	old := processtest.Program(releasetest.Build(t, releasetest.Latest))
 	iggytest.EachOf(t, versions(iggytest.V09), func(t *testing.T, start iggytest.Start) {
 		t.Run("controller last", func(t *testing.T) { testRollingUpgrade(t, start(t, iggytest.NoFsync()), old, false) })
 		t.Run("new controller", func(t *testing.T) { testRollingUpgrade(t, start(t, iggytest.NoFsync()), old, true) })
@@ -55,9 +51,7 @@ func testRollingUpgrade(t *testing.T, server iggytest.Server, old processtest.Pr
 			s.run(fault{"old gateways join", func(*scene) { d.start(order[1:]...) }})
 		}
 	}
-	upgraded := time.Now()
 	s.run(terminateNode.ofController())
 	h, q := queue.Stop(t)
-	h.Failures = slices.DeleteFunc(h.Failures, func(f history.Failure) bool { return slices.Contains(bugsOf030, f.Code) && f.At.Before(upgraded) })
 	require.Empty(t, slices.Concat(h.Check(), q.Check()))
 }

@@ -4,18 +4,26 @@ package release
 import (
 	"cmp"
 	"runtime/debug"
+	"strings"
 )
 
 // Module is the path of the gateway's module.
 const Module = "github.com/iggykafka/gateway"
 
-// Version returns the version of [Module], which is a dependency in a custom
-// binary and the main module otherwise. That of a local checkout is "(devel)".
+// Latest is the newest release that this source includes. The changelog and the Helm chart name it too.
+const Latest = "0.4.0"
+
+// Version returns the version of [Module], which is a dependency in a custom binary and the main
+// module otherwise. A checkout without a version tag is the latest release, followed by "+devel".
 func Version(info *debug.BuildInfo) string {
+	version := info.Main.Version
 	for _, dep := range info.Deps {
 		if dep.Path == Module {
-			return cmp.Or(cmp.Or(dep.Replace, dep).Version, "(devel)")
+			version = cmp.Or(dep.Replace, dep).Version
 		}
 	}
-	return info.Main.Version
+	if version == "" || version == "(devel)" || strings.HasPrefix(version, "v0.0.0-") {
+		return "v" + Latest + "+devel"
+	}
+	return version
 }

@@ -14,12 +14,12 @@ import (
 // migrationSides are the directories of a migration fixture's archive, each with an embedded store.
 var migrationSides = [2]string{"source", "target"}
 
-func serveMigration(t *testing.T, p program, dir string) (source, target *server) {
-	serve := func(side string) *server {
-		return p.serve(t, "--storage.dir="+filepath.Join(dir, side), "--groups.coordinator=durable",
-			"--groups.offsets_retention="+century, "--transactions.id_expiration="+century, "--producer.id_expiration="+century)
+func serveMigration(t *testing.T, p program, dir string, targetFlags ...string) (source, target *server) {
+	serve := func(side string, flags ...string) *server {
+		return p.serve(t, append(flags, "--storage.dir="+filepath.Join(dir, side), "--groups.coordinator=durable",
+			"--groups.offsets_retention="+century, "--transactions.id_expiration="+century, "--producer.id_expiration="+century)...)
 	}
-	return serve(migrationSides[0]), serve(migrationSides[1])
+	return serve(migrationSides[0]), serve(migrationSides[1], targetFlags...)
 }
 
 // recordMigration records an unfinished migration. The source's log starts at offset 2, so the sides' offsets differ.

@@ -61,6 +61,15 @@ func TestNewerScaleOutAndShareState(t *testing.T) {
 	})
 }
 
+// Release 0.4.0 added these keys.
+func TestNewerSettingsAndPins(t *testing.T) {
+	t.Parallel()
+	refusesNewerValues(t, "testdata/258142ec/iggy-0.9-scale-out", []newerCase{
+		{"gateway settings", "j/", newerText(format.Settings), `key "j/`},
+		{"pin", "q/", newerByte(format.Pin, 0), `key "q/`},
+	})
+}
+
 func refusesNewerValues(t *testing.T, fixture string, cases []newerCase) {
 	// A start normally removes this key: it belongs to a topic that was never created.
 	pending := journal.Change{Key: "p/" + dataStream + "\x00unfinished", Value: []byte(`{"retention.ms":"-1"}`)}

@@ -36,6 +36,7 @@ func TestRecord(t *testing.T) {
 		"iggy-0.8-scale-out": recordIggyScaleOut,
 		"iggy-0.9-scale-out": recordIggyScaleOut,
 		"migration":          recordMigration,
+		"migration-problem":  recordMigrationProblem,
 		"peers":              recordCalls,
 		"surface":            recordSurface,
 	} {

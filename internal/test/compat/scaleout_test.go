@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
@@ -35,6 +36,7 @@ func recordIggyScaleOut(t *testing.T, p program, fixture string) {
 			topics, err := c.admin.ListTopics(t.Context(), "spread")
 			return err == nil && topics["spread"].Partitions[0].Leader*topics["spread"].Partitions[1].Leader == 2
 		}, timeout, 50*time.Millisecond, "each gateway leads a partition")
+		c.pinLeaders("spread")
 		producer := newTransactionalClient(t, member.address(), "spread", "spread", kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		for _, commit := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
 			require.NoError(t, producer.BeginTransaction())
@@ -46,6 +48,19 @@ func recordIggyScaleOut(t *testing.T, p program, fixture string) {
 		member.kill()
 	})
 	recordServer(t, p, fixture, iggy)
+}
+
+// pinLeaders assigns a topic's partitions to the gateways that lead them.
+func (c *client) pinLeaders(topic string) {
+	topics, err := c.admin.ListTopics(c.t.Context(), topic)
+	require.NoError(c.t, err)
+	var request kadm.AlterPartitionAssignmentsReq
+	for _, p := range topics[topic].Partitions {
+		request.Assign(topic, p.Partition, []int32{p.Leader})
+	}
+	responses, err := c.admin.AlterPartitionAssignments(c.t.Context(), request)
+	require.NoError(c.t, err)
+	require.NoError(c.t, responses.Error())
 }
 
 var (

@@ -13,8 +13,13 @@ import (
 	"github.com/iggykafka/gateway/clienttest"
 )
 
-// V030 is the commit of the first release with several active gateways.
-const V030 = "6c5973b8"
+// The commits of releases.
+const (
+	// V030 is the first release with several active gateways.
+	V030 = "6c5973b8"
+	// Latest is the commit of release.Latest.
+	Latest = "258142ec"
+)
 
 // Build returns the path of a commit's gateway, which it builds unless the cache has it.
 func Build(t *testing.T, commit string) string {

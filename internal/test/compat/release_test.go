@@ -1,0 +1,20 @@
+package compat_test
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/internal/common/release"
+	"github.com/iggykafka/gateway/internal/test/releasetest"
+)
+
+func TestAllNameTheSameRelease(t *testing.T) {
+	t.Parallel()
+	newest := regexp.MustCompile(`(?m)^## (\d.*)\n\nCommit (\w+)\.$`).FindStringSubmatch(readFile(t, "../../../CHANGELOG.md"))
+	require.Equal(t, []string{release.Latest, releasetest.Latest}, newest[1:])
+	require.Contains(t, readFile(t, "../../../deploy/helm/kafka-gateway/Chart.yaml"), "version: "+release.Latest+"\nappVersion: "+release.Latest+"\n")
+	require.Contains(t, current().run(t, "version"), "kafka-gateway v"+release.Latest)
+	require.FileExists(t, "testdata/"+releasetest.Latest+"/api.gz")
+}
