@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/internal/test/processtest"
+	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
 // These tests check the documentation against the code.
@@ -212,9 +213,7 @@ func TestMakefileNamesRealTests(t *testing.T) {
 
 // TestPagesMatchBinary builds the binary once, and runs it with what the pages show.
 func TestPagesMatchBinary(t *testing.T) {
-	if testing.Short() {
-		t.Skip("links the binary")
-	}
+	tier.Long(t)
 	t.Parallel()
 	binary := string(processtest.Build(t))
 

@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
 // Simulated clients of both protocols join, leave, crash, lose responses and change
@@ -23,7 +24,7 @@ import (
 // must converge to a complete and balanced assignment.
 func TestOneOwnerAndConvergence(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(120) {
+	for seed := range tier.Seeds(120) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 848))
 			s := &simulation{world: newWorld(t, seed%2 == 0), rng: rng, mixed: seed%4 >= 2, parked: map[group.Call]*client{}}

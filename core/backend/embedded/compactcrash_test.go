@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
 // snapshots takes a snapshot of a file system before each change of it, while it is
@@ -46,6 +47,7 @@ func (s *snapshots) inject(op errorfs.Op) error {
 // Whenever a compaction is cut short, and whatever the disk has of it, each key has
 // its latest value, the log has its ends, and no file is left over.
 func TestCompactCutShort(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, sync := range []bool{false, true} {
 		t.Run(fmt.Sprint("sync=", sync), func(t *testing.T) {

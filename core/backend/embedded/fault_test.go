@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
 // TestFaults runs a random workload on a disk with ENOSPC, EIO, short writes,
@@ -31,7 +32,7 @@ import (
 // operations, so a failing seed may need several runs to fail again.
 func TestFaults(t *testing.T) {
 	t.Parallel()
-	testFaults(t, 12)
+	testFaults(t, tier.Seeds(12))
 }
 
 func testFaults(t *testing.T, seeds uint64) {

@@ -11,12 +11,14 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
 // The store crashes before each write of transactions, checkpoints and compactions. After
 // the open transactions are aborted, consumers must get no aborted value. They must get the
 // last acknowledged commit or a later one, unless power failed without storage.sync.
 func TestTransactionsCutShort(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	for _, sync := range []bool{false, true} {
 		t.Run(fmt.Sprint("sync=", sync), func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/internal/test/tier"
 	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
@@ -117,7 +118,7 @@ func (m *txnModel) check() {
 
 func TestTransactionModel(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(12) {
+	for seed := range tier.Seeds(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			cfg := embedded.DefaultConfig()

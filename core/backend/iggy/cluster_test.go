@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
 // seeds lets a box use a cluster. Only Address can be called.
@@ -115,11 +116,13 @@ func (b *box) awaitPartitions() {
 }
 
 func TestConformOnFakeCluster(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	conformOn(t, func(t testing.TB) iggytest.Cluster { return iggytest.FakeCluster(t) })
 }
 
 func TestConformOnFakeCluster010(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	conformOn(t, func(t testing.TB) iggytest.Cluster {
 		c := iggytest.FakeClusterAt(t, iggytest.V010)

@@ -3,6 +3,7 @@ package iggy
 import (
 	"context"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
 // box is a store over a server, both of which can be ended in several ways.
@@ -168,6 +170,9 @@ func (b *box) crash() backend.Backend {
 func TestConform(t *testing.T) {
 	t.Parallel()
 	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
+		if !strings.HasPrefix(t.Name(), "TestConform/"+string(iggytest.V08)) {
+			tier.Long(t)
+		}
 		backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
 			b := newBox(t, start(t, iggytest.NoFsync()))
 			setup := backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: b.crash, Retain: b.retain, Compact: b.compact, KeepsProducers: true}

@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
 // The first producer of a gateway whose internal stream is another one, or was lost,
@@ -39,6 +40,7 @@ func TestProducersOfTwoGateways(t *testing.T) {
 // Long names of groups make long keys: what a topic has left goes in several
 // commits, as one would be above the limit of the internal log, now and ever.
 func TestDeleteTopicOfLongGroups(t *testing.T) {
+	tier.Long(t)
 	deleteTopicOfLongGroups(t, strings.Repeat("g", 1<<15-1), 1200)
 }
 
