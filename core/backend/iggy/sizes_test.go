@@ -84,6 +84,22 @@ func TestLargeRecordsBetweenSmallOnes(t *testing.T) {
 	})
 }
 
+// The profile spares a sequential reader the small first poll, and splits none of the others.
+func TestUniformSizesKeepPollsLarge(t *testing.T) {
+	t.Parallel()
+	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
+		b := newBox(t, start(t, iggytest.NoFsync()))
+		const count, size = 1200, 10_000
+		p := b.create("t")
+		b.fill(p, false, count, size)
+		polls := b.reopenWithPollLog()
+		require.Len(t, b.visible(p), count)
+		b.close()
+		require.Greater(t, polls.bulk()[0], uint32(100))
+		require.LessOrEqual(t, len(polls.bulk()), count*size>>20+3)
+	})
+}
+
 func TestLargeNativeMessagesAfterSmallOnes(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {

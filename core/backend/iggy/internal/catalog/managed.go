@@ -66,11 +66,19 @@ func (t *Topic) Limits() retention.Limits {
 // segments, and 0 otherwise. Segments are deleted by count, which is not safe while the
 // server's cleaner deletes them too.
 func (c *Reader) DeletableSegmentSize(t *Topic) int64 {
-	if !t.Managed || c.caps.Segments == nil || c.caps.StaleReads || !sameRetention(t.Retention, driver.KeepAll) {
+	if !t.Managed || !DeletesSegments(c.caps) || !Unlimited(t.Retention) {
 		return 0
 	}
 	return signed(t.segmentSize)
 }
+
+// DeletesSegments reports whether the gateway deletes any segments of a server. On a cluster, the
+// count would mean the segments of whichever node gets the request, which may not be those that
+// the gateway has read.
+func DeletesSegments(caps driver.Capabilities) bool { return caps.Segments != nil && !caps.StaleReads }
+
+// Unlimited reports whether the server's cleaner leaves a topic alone.
+func Unlimited(r driver.Retention) bool { return sameRetention(r, driver.KeepAll) }
 
 // totals is what all partitions of a topic store together.
 type totals struct{ messages, bytes int64 }

@@ -16,6 +16,9 @@ const (
 	Interval = 5 * time.Second
 	// negligible is a skew that needs no confirmation.
 	negligible = 2 * time.Second
+	// A clock stands still if it advances by less than this share of the time. Iggy then adds 1 µs
+	// for each write.
+	stalledShare = 50
 	// precision hides the difference between readings of the wall clock and the monotonic one.
 	precision = 100 * time.Millisecond
 )
@@ -64,7 +67,7 @@ func (c *Clock) Sync(ctx context.Context) error {
 		if w.Sent.After(c.synced.Add(-Interval)) {
 			age = max(0, min(now.Sub(w.Sent), now.Sub(w.Appended)))
 		}
-		c.running = !c.at.IsZero() && w.Appended.Sub(c.write.Appended) >= w.Sent.Sub(c.write.Sent)/2
+		c.running = !c.at.IsZero() && w.Appended.Sub(c.write.Appended) >= w.Sent.Sub(c.write.Sent)/stalledShare
 		c.write, c.at = w, now.Add(-age)
 	}
 	c.synced = began
