@@ -37,6 +37,8 @@ func (s *Server) handlers08() map[uint32]handler {
 		wiretest.CreateStream:       {false, s.catalog.createStream},
 		wiretest.UpdateStream:       {false, s.catalog.updateStream},
 		wiretest.DeleteStream:       {false, s.catalog.deleteStream},
+		wiretest.PurgeStream:        {false, s.catalog.purgeStream},
+		wiretest.PurgeTopic:         {false, s.catalog.purgeTopic},
 		wiretest.GetTopic:           {false, s.catalog.getTopic},
 		wiretest.GetTopics:          {false, s.catalog.getTopics},
 		wiretest.CreateTopic:        {false, s.catalog.createTopic},
@@ -100,11 +102,11 @@ func (r *request) identifiers() (stream, topic identifier) {
 		body.u8()
 		body.identifier()
 		fallthrough
-	case wiretest.GetTopic, wiretest.UpdateTopic, wiretest.DeleteTopic, wiretest.CreatePartitions, wiretest.DeletePartitions,
+	case wiretest.GetTopic, wiretest.UpdateTopic, wiretest.DeleteTopic, wiretest.PurgeTopic, wiretest.CreatePartitions, wiretest.DeletePartitions,
 		vsrtest.DeleteSegments, vsrtest.GetRoute, vsrtest.GetGroups, vsrtest.CreateGroup:
 		stream = body.identifier()
 		topic = body.identifier()
-	case wiretest.GetStream, wiretest.UpdateStream, wiretest.DeleteStream, wiretest.GetTopics:
+	case wiretest.GetStream, wiretest.UpdateStream, wiretest.DeleteStream, wiretest.PurgeStream, wiretest.GetTopics:
 		stream = body.identifier()
 	case wiretest.CreateTopic:
 		stream = body.identifier()

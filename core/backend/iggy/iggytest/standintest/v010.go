@@ -28,6 +28,8 @@ func (s *Server) handlers010() map[uint32]handler {
 	for _, code := range retired {
 		delete(all, code)
 	}
+	delete(all, wiretest.PurgeStream)
+	delete(all, wiretest.PurgeTopic)
 	maps.Copy(all, map[uint32]handler{
 		vsrtest.DescribeOptions:     {false, s.catalog.describeOptions010},
 		vsrtest.UpdateResource:      {false, s.catalog.updateResource},

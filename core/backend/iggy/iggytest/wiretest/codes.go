@@ -28,11 +28,13 @@ const (
 	CreateStream       = 202
 	DeleteStream       = 203
 	UpdateStream       = 204
+	PurgeStream        = 205
 	GetTopic           = 300
 	GetTopics          = 301
 	CreateTopic        = 302
 	DeleteTopic        = 303
 	UpdateTopic        = 304
+	PurgeTopic         = 305
 	CreatePartitions   = 402
 	DeletePartitions   = 403
 )

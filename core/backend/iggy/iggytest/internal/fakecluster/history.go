@@ -2,6 +2,7 @@ package fakecluster
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 	"time"
 
@@ -107,6 +108,20 @@ func (h *history) topicList(n *Node, stream string, current []byte) []byte {
 		}
 	}
 	return nil
+}
+
+// forgetEmptied drops the ends of the logs that a successful write may have emptied or removed.
+func (h *history) forgetEmptied(request vsrtest.Request) {
+	var stream, topic string
+	switch r := reader(request.Body); request.Code {
+	case wiretest.PurgeTopic, wiretest.DeletePartitions:
+		stream, topic = r.identifier(), r.identifier()
+	case wiretest.PurgeStream, wiretest.UpdateStream:
+		stream = r.identifier()
+	}
+	maps.DeleteFunc(h.ends, func(p partition, _ versions[uint64]) bool {
+		return p.stream == stream && (topic == "" || p.topic == topic)
+	})
 }
 
 // created records a new topic, whose logs are empty. Call it after adding the revision.

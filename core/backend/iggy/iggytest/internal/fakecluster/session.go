@@ -133,6 +133,7 @@ func (s *session) writeMetadata(r vsrtest.Request) *vsrtest.Reply {
 	}
 	if reply != nil && reply.Status == 0 && reply.Evicted == 0 {
 		h.addSecret(r, reply.Body)
+		h.forgetEmptied(r)
 	}
 	return reply
 }

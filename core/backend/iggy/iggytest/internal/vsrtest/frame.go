@@ -74,8 +74,8 @@ const read = 2
 
 var operations = map[uint32]uint8{
 	Register: 1, wiretest.LogoutUser: 3,
-	wiretest.CreateStream: 128, wiretest.UpdateStream: 129, wiretest.DeleteStream: 130,
-	wiretest.CreateTopic: 132, wiretest.UpdateTopic: 133, wiretest.DeleteTopic: 134,
+	wiretest.CreateStream: 128, wiretest.UpdateStream: 129, wiretest.DeleteStream: 130, wiretest.PurgeStream: 131,
+	wiretest.CreateTopic: 132, wiretest.UpdateTopic: 133, wiretest.DeleteTopic: 134, wiretest.PurgeTopic: 135,
 	wiretest.CreatePartitions: 136, wiretest.DeletePartitions: 137, DeleteSegments: 138,
 	wiretest.CreateUser: 141, wiretest.UpdateUser: 142, wiretest.DeleteUser: 143, wiretest.ChangePassword: 144,
 	wiretest.UpdatePermissions: 145, wiretest.CreateToken: 146, wiretest.DeleteToken: 147, UpdateResource: 150,
