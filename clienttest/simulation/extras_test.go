@@ -26,6 +26,7 @@ var extras = []extra{
 	{"growth", always, clients((*history.Workload).StartGrowth)},
 	{"lookups", always, clients((*history.Workload).StartLookups)},
 	{"ACLs", always, clients((*history.Workload).StartACLs)},
+	{"native client", onIggy, startNativeClient},
 }
 
 func clients(start func(*history.Workload, testing.TB)) func(*run) {

@@ -72,6 +72,9 @@ func (p plan) configure(c *app.Config) {
 	c.Iggy.LeaseTime, c.Iggy.RequestTimeout, c.Iggy.CacheBytes = p.Lease, p.Lease/2, p.CacheBytes // the default ratio
 	c.Iggy.Compaction.Interval, c.Iggy.PollInterval = time.Second, 500*time.Millisecond
 	c.Storage.Sync, c.Storage.Compaction.Interval, c.Storage.RetentionInterval = p.Sync, time.Second, time.Second
+	if p.has("native client") {
+		c.Iggy.TopicMap = nativeMap
+	}
 	if p.has("ACLs") {
 		c.Authorization.Authorizer, c.Authorization.AllowIfNoACL = "acls", true
 	}

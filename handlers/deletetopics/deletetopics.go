@@ -9,6 +9,7 @@ package deletetopics
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -25,14 +26,26 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, cfg settings.Topics) handler.Handler {
-	return handler.New(1, 6, guard.Of(new(kmsg.DeleteTopicsRequest)), handler.CloseConnection, deleter{topics, cfg.DeleteEnable}.delete,
+	kept, _ := backend.As[backend.KeptTopics](topics)
+	return handler.New(1, 6, guard.Of(new(kmsg.DeleteTopicsRequest)), handler.CloseConnection, deleter{topics, kept, cfg.DeleteEnable}.delete,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(checks...))
 }
 
 type deleter struct {
 	topics  backend.Topics
+	kept    backend.KeptTopics // nil if the backend has none
 	enabled bool
+}
+
+// keptID returns the topic whose kept state an entry names, if it does.
+func (d deleter) keptID(it item) (uuid.UUID, bool) {
+	text, ok := strings.CutPrefix(it.topic(), backend.KeptPrefix)
+	if !ok || d.kept == nil {
+		return uuid.Nil, false
+	}
+	id, err := uuid.Parse(text)
+	return id, err == nil
 }
 
 // item is one entry of a request, and of its answer.
@@ -66,6 +79,12 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 	items = d.resolve(ctx, &rights{call: call}, once(items))
 	for i := range items {
 		it := &items[i]
+		if id, ok := d.keptID(*it); ok {
+			if it.fault.OK() {
+				it.fault = failed(d.kept.DiscardTopic(ctx, id, call.Principal.String()), false)
+			}
+			continue
+		}
 		if it.fault.OK() {
 			it.fault = topicadmin.Expired(ctx)
 		}

@@ -35,13 +35,18 @@ type rights struct {
 	asked, any bool
 }
 
-// of reports whether the caller may describe and delete a topic. Nothing is audited
-// for an entry that is refused anyway.
-func (r *rights) of(ctx context.Context, name string, quiet bool) (describe, remove bool) {
+// overAll reports whether the caller may delete any topic.
+func (r *rights) overAll(ctx context.Context) bool {
 	if !r.asked {
 		r.asked, r.any = true, r.call.ShownCluster(ctx, kmsg.ACLOperationDelete)
 	}
-	if r.any {
+	return r.any
+}
+
+// of reports whether the caller may describe and delete a topic. Nothing is audited
+// for an entry that is refused anyway.
+func (r *rights) of(ctx context.Context, name string, quiet bool) (describe, remove bool) {
+	if r.overAll(ctx) {
 		return true, true
 	}
 	ask := r.call.Allowed
@@ -59,6 +64,13 @@ func (d deleter) resolve(ctx context.Context, may *rights, items []item) []item 
 	kept, at := items[:0], map[uuid.UUID]int{}
 	for _, it := range items {
 		if _, ok := it.identity(); !ok {
+			kept = append(kept, it)
+			continue
+		}
+		if _, ok := d.keptID(it); ok { // it has no name that an ACL could cover
+			if it.fault.OK() && !may.overAll(ctx) {
+				it.fault = topicadmin.TopicDenied
+			}
 			kept = append(kept, it)
 			continue
 		}

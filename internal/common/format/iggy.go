@@ -7,6 +7,12 @@ var (
 	RetentionMarker = Format{"retention marker", 1, firstByte}
 )
 
+// The formats that follow a partition through the changes of native clients. Release 0.4.0 ignores them.
+var (
+	Lineage        = Format{"partition lineage", 1, textPrefix}
+	DeferredMarker = Format{"deferred transaction marker", 1, textPrefix}
+)
+
 // Settings is the format of the settings that the gateways of a journal compare.
 var Settings = Format{"gateway settings", 1, textPrefix}
 

@@ -238,10 +238,14 @@ func (s *Service) dropDeletedTopics(ctx context.Context) {
 // up each topic once.
 func deletedTopics(ctx context.Context, topics backend.Topics) func(uuid.UUID) bool {
 	known := map[uuid.UUID]bool{}
+	keeper, _ := backend.As[backend.KeptTopics](topics)
 	return func(id uuid.UUID) bool {
 		if _, ok := known[id]; !ok {
 			_, err := topics.TopicByID(ctx, id)
-			known[id] = errors.Is(err, backend.ErrUnknownTopic)
+			if known[id] = errors.Is(err, backend.ErrUnknownTopic); known[id] && keeper != nil {
+				kept, err := keeper.KeepsTopic(ctx, id)
+				known[id] = !kept && err == nil
+			}
 		}
 		return known[id]
 	}

@@ -101,6 +101,9 @@ func (c *Catalog) checkNew(n backend.NewTopic, stream string) error {
 	if err := c.deps.Names.CheckNew(n.Name); err != nil {
 		return &backend.ConfigError{Name: "iggy.topic_map", Reason: "leaves no place for this topic: " + err.Error()}
 	}
+	if reason := c.hidden[c.deps.Names.Locate(n.Name)]; reason != nil {
+		return fmt.Errorf("%w in Iggy, but %w", backend.ErrTopicExists, reason)
+	}
 	if c.deps.Guard.Failed() { // a partly written entry in its state log keeps the server from starting
 		return diskguard.ErrUnsaved
 	}

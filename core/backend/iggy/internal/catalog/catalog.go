@@ -2,7 +2,8 @@
 //
 // The catalog caches the server's list of topics. A known topic is served from the cache,
 // also while Iggy is unreachable. An unknown one causes a refresh, because native clients
-// can create, change and delete topics at any time.
+// can create, change and delete topics at any time. What the journal stores about a topic follows
+// its identity (identity.go), and is kept while the topic is merely absent (kept.go).
 //
 // Among several active gateways, only the controller has a [Catalog]. Its [Publisher] stores the
 // topics in the journal, and every gateway reads them from there through a [Mirror].
@@ -10,6 +11,7 @@ package catalog
 
 import (
 	"context"
+	"time"
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
@@ -20,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
@@ -98,9 +101,9 @@ type Catalog struct {
 	// admin is held during a topic change or a refresh, and guards the fields below.
 	admin   *semaphore.Weighted
 	entries map[metastore.Slot]entry
-	hidden  map[driver.Topic]bool // topics that Kafka clients do not see
-	// replaced has the topics whose slots other topics have taken, until their journal keys are removed.
-	replaced []uuid.UUID
+	hidden  map[driver.Topic]error // why Kafka clients do not see these topics
+	// reviewAt is when review is due.
+	reviewAt time.Time
 }
 
 // New returns an empty catalog. Load fills it.
@@ -117,17 +120,14 @@ func New(deps Deps) *Catalog {
 }
 
 // Load reads the topics for the first time, and removes what deleted topics have left in
-// the journal. It returns the ids of all topics that the journal knows, including those in
-// streams that are not served now. It can be repeated after an error.
+// the journal. It returns the ids of all topics that the journal knows, including those whose
+// state is only kept. It can be repeated after an error.
 func (c *Catalog) Load(ctx context.Context, partitions Partitions) ([]uuid.UUID, error) {
-	stored, err := metastore.ReadTopicEntries(c.deps.Meta)
+	entries, err := readEntries(c.deps.Meta)
 	if err != nil {
 		return nil, err
 	}
-	c.partitions, c.entries = partitions, make(map[metastore.Slot]entry, len(stored))
-	for slot, e := range stored {
-		c.entries[slot] = entry{TopicEntry: e}
-	}
+	c.partitions, c.entries, c.reviewAt = partitions, entries, time.Time{}
 	if err := c.refreshLocked(ctx); err != nil {
 		return nil, err
 	}
@@ -140,6 +140,15 @@ func (c *Catalog) Load(ctx context.Context, partitions Partitions) ([]uuid.UUID,
 		c.deps.Log.Info("removed the journal keys of deleted topics", zap.Int("keys", removed))
 	}
 	return ids, err
+}
+
+func readEntries(view journal.View) (map[metastore.Slot]entry, error) {
+	stored, err := metastore.ReadTopicEntries(view)
+	entries := make(map[metastore.Slot]entry, len(stored))
+	for slot, e := range stored {
+		entries[slot] = entry{TopicEntry: e}
+	}
+	return entries, err
 }
 
 func (c *Catalog) lock(ctx context.Context) error { return c.admin.Acquire(ctx, 1) }

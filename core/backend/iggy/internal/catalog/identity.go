@@ -1,9 +1,11 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
-	"sync"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -14,16 +16,22 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// A topic's id is derived from its stream, its number and its created_at, so a recreated
-// topic gets a new one. Some servers keep one created_at in memory and write another, later
-// by as long as the creation took, to the log that they restart from. The journal's entry
-// for the slot then preserves the id.
+// Iggy reuses names and numbers, and a native client can change any name. A topic is therefore
+// identified by its number in its stream together with its created_at, in µs. It gets its id when it
+// is first seen, and its entry in the journal carries that id to wherever the topic appears later.
+//
+// Some servers keep one created_at in memory and write another, later by as long as the creation
+// took, to the log that they restart from. A topic whose time may have drifted in that way needs
+// further evidence. Without enough, Kafka clients do not get it: with the wrong state or with none,
+// they would see aborted records or skip others.
 
 // maxDrift is the largest difference between the two values of a topic's created_at, if the
-// server is known to have restarted. maxDriftUnverified applies if it does not tell.
+// server is known to have restarted. usualDrift, plus driftPerPartition, is what a creation
+// normally takes at most. usualDrift alone applies if the server does not tell of restarts.
 const (
-	maxDrift           = uint64(time.Minute / time.Microsecond)
-	maxDriftUnverified = uint64(time.Second / time.Microsecond)
+	maxDrift          = uint64(time.Minute / time.Microsecond)
+	usualDrift        = uint64(time.Second / time.Microsecond)
+	driftPerPartition = uint64(40 * time.Millisecond / time.Microsecond)
 )
 
 // namespace is the UUID namespace of topic ids.
@@ -32,9 +40,11 @@ var namespace = uuid.MustParse("6e9b6a5e-8f0b-4f56-9b5c-5d1d4ab9f6a1")
 // entry is a stored entry, with what only this process knows about its topic.
 type entry struct {
 	metastore.TopicEntry
-	// deleted is true if the topic is certainly gone, although the journal still has it.
-	// Any later topic in the slot is another one, even after a restart of the server.
+	// deleted is true if the topic is certainly gone or its state is discarded, although the journal
+	// still has it. Any later topic in the slot is another one, even after a restart of the server.
 	deleted bool
+	// reported is true if the log says that the topic's state is kept.
+	reported bool
 	// altered is true if the stored overrides have changed since the topic was published.
 	altered bool
 	// inDoubt is true if the outcome of the last change of the overrides is unknown. The
@@ -42,38 +52,98 @@ type entry struct {
 	inDoubt bool
 }
 
-// identify sets the entries of a survey, and the changes that store the new ones.
+// stream returns the name that the stream of the entry in a slot last had.
+func (e entry) stream(slot metastore.Slot) string { return cmp.Or(e.KeptFrom, slot.Stream) }
+
+// asKept returns the slot and the content of an entry whose topic has left its slot.
+func (e entry) asKept(slot metastore.Slot) (metastore.Slot, entry) {
+	e.KeptFrom = e.stream(slot)
+	return metastore.KeptSlot(e.ID, slot.Number), e
+}
+
+// identify sets the entries of a survey, and the changes that store them. It removes the listings
+// whose identity is ambiguous.
 func (c *Catalog) identify(ctx context.Context, s *survey) error {
-	runID := sync.OnceValues(func() (string, error) { return driver.RunID(ctx, c.deps.Server) })
-	s.entries = make([]entry, len(s.listings))
-	for i, l := range s.listings {
-		e, known := c.entries[l.Slot]
-		if known && e.Created == l.created {
-			e.deleted = false
-			s.entries[i] = e
+	m := newMatcher(ctx, c.deps.Server, c.entries)
+	matches, err := m.match(s.found)
+	if err != nil {
+		return err
+	}
+	s.entries = c.entries
+	moved := map[metastore.Slot]entry{} // by their new slots
+	var left []metastore.Slot
+	ordinals := map[string]uint64{} // a new topic is in the same stream as the known ones beside it
+	for i, f := range s.found {
+		if e := c.entries[f.Slot]; matches[i].from == f.Slot && e.StreamOrdinal != 0 {
+			ordinals[f.Slot.Stream] = e.StreamOrdinal
+		}
+	}
+	for i, f := range s.found {
+		e, known := c.entries[matches[i].from]
+		if rivals := matches[i].rivals; rivals != nil {
+			s.hidden[driver.Topic{Stream: f.At.Stream, Name: f.At.Name}] = m.ambiguity(rivals)
 			continue
 		}
-		// Without the run id, a recreated topic could be mistaken for the old one, or the
-		// reverse. So an unreachable server fails the refresh.
-		run, err := runID()
-		if err != nil {
-			return err
+		if matches[i].from == f.Slot && e.Created == f.created {
+			continue
 		}
-		isNew := !known || e.deleted || !c.caps.CreationTimeDrifts || !e.driftedTo(l.created, run)
-		if isNew {
-			e = entry{TopicEntry: metastore.TopicEntry{ID: newID(l)}}
-		}
-		e.Created, e.Run = l.created, run
-		s.entries[i], s.changes = e, append(s.changes, metastore.SetTopicEntry(l.Slot, e.TopicEntry))
-		if isNew {
-			adopted, err := c.adoptPending(l.At, e.ID)
+		if known {
+			left = append(left, matches[i].from)
+		} else {
+			e.ID, e.StreamOrdinal = newID(f.Listing), ordinals[f.Slot.Stream]
+			adopted, err := c.adoptPending(f.At, e.ID)
 			if err != nil {
 				return err
 			}
 			s.changes = append(s.changes, adopted...)
 		}
+		// Without the run id, a recreated topic could be mistaken for the old one, or the
+		// reverse. So an unreachable server fails the refresh.
+		if e.Run, err = m.runID(); err != nil {
+			return err
+		}
+		e.Created, e.Name, e.KeptFrom = f.created, f.At.Name, ""
+		moved[f.Slot] = e
+	}
+	s.found = slices.DeleteFunc(s.found, func(f found) bool { return s.hidden[driver.Topic{Stream: f.At.Stream, Name: f.At.Name}] != nil })
+	if len(moved) > 0 {
+		s.entries = rearranged(c.entries, left, moved)
+		s.changes = append(entryChanges(c.entries, s.entries), s.changes...)
 	}
 	return nil
+}
+
+// rearranged returns entries after some have left their slots, and some have moved in. An entry that
+// loses its slot to another is kept.
+func rearranged(entries map[metastore.Slot]entry, left []metastore.Slot, moved map[metastore.Slot]entry) map[metastore.Slot]entry {
+	next := maps.Clone(entries)
+	for _, slot := range left {
+		delete(next, slot)
+	}
+	for slot, e := range moved {
+		if displaced, ok := next[slot]; ok {
+			keptSlot, kept := displaced.asKept(slot)
+			next[keptSlot] = kept
+		}
+		next[slot] = e
+	}
+	return next
+}
+
+// entryChanges returns the changes that turn one set of entries into another. Deletions come last, so
+// that no topic is without an entry if the changes take several commits.
+func entryChanges(before, after map[metastore.Slot]entry) (changes []journal.Change) {
+	for slot, e := range after {
+		if e.TopicEntry != before[slot].TopicEntry {
+			changes = append(changes, metastore.SetTopicEntry(slot, e.TopicEntry))
+		}
+	}
+	for slot := range before {
+		if _, ok := after[slot]; !ok {
+			changes = append(changes, metastore.DeleteTopicEntry(slot))
+		}
+	}
+	return changes
 }
 
 func newID(l Listing) uuid.UUID {
@@ -89,7 +159,7 @@ func (e entry) driftedTo(created uint64, run string) bool {
 		return false
 	}
 	if e.Run == "" || run == "" {
-		return created-e.Created <= maxDriftUnverified
+		return created-e.Created <= usualDrift
 	}
 	return created-e.Created <= maxDrift
 }
@@ -110,20 +180,6 @@ func (c *Catalog) adoptPending(at driver.Topic, id uuid.UUID) ([]journal.Change,
 		changes = append(changes, journal.Change{Key: metastore.TopicKey(metastore.KeyFences, id), Value: fences.Encode()})
 	}
 	return changes, err
-}
-
-// remember keeps the entries of a survey. It returns the ids of the topics whose slots
-// other topics have taken.
-func (c *Catalog) remember(s *survey) (replaced []uuid.UUID) {
-	for i, l := range s.listings {
-		e := s.entries[i]
-		if old, ok := c.entries[l.Slot]; ok && old.ID != e.ID {
-			replaced = append(replaced, old.ID)
-		}
-		e.altered = false
-		c.entries[l.Slot] = e
-	}
-	return replaced
 }
 
 // changeEntry changes the entry of a slot, if it has one; admin is held.

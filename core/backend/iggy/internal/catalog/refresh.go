@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -23,11 +22,18 @@ const maxSurveys = 20
 
 // survey is the topics that the server has now.
 type survey struct {
-	listings []Listing      // of the topics that Kafka clients see
-	entries  []entry        // of each listing
-	totals   []totals       // of each listing
-	counts   map[string]int // of all topics, by stream
-	changes  []journal.Change
+	found  []found                // the topics that Kafka clients see
+	hidden map[driver.Topic]error // why they do not see others
+	counts map[string]int         // of all topics, by stream
+	// entries are those of the catalog once changes are stored.
+	entries map[metastore.Slot]entry
+	changes []journal.Change
+}
+
+// found is a topic in a survey.
+type found struct {
+	Listing
+	totals totals
 }
 
 // refreshLocked reads all topics and publishes them; admin is held. A new topic is
@@ -47,30 +53,32 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 			return err
 		}
 	}
-	topics := make([]*Topic, len(s.listings))
+	c.entries = s.entries
+	c.warnOfHidden(s.hidden)
+	topics := make([]*Topic, len(s.found))
 	changes := Changes{}
-	for _, e := range c.entries {
-		if c.cache.get(e.ID) != nil {
-			changes[e.ID] = nil
-		}
+	for _, t := range c.cache.all() {
+		changes[t.Info.ID] = nil
 	}
-	for i, l := range s.listings {
-		cached := c.cache.get(s.entries[i].ID)
-		if topics[i], err = c.update(cached, l, s.entries[i]); err != nil {
+	for i, f := range s.found {
+		e := c.entries[f.Slot]
+		cached := c.cache.get(e.ID)
+		if topics[i], err = c.update(cached, f.Listing, e); err != nil {
 			return err
 		}
-		if changes[s.entries[i].ID] = topics[i]; topics[i] == cached {
-			delete(changes, cached.Info.ID)
+		if changes[e.ID] = topics[i]; topics[i] == cached {
+			delete(changes, e.ID)
 		}
 	}
 	for i, t := range topics {
-		t.totals.Store(&s.totals[i])
+		t.totals.Store(new(s.found[i].totals))
+		c.changeEntry(t.Slot, func(e *entry) { e.deleted, e.altered, e.reported = false, false, false })
 	}
-	c.replaced = append(c.replaced, c.remember(s)...)
 	if len(changes) > 0 {
 		c.warnOfFlushSettings(topics)
 		c.partitions.Update(changes)
 		c.cache.apply(changes)
+		c.reviewAt = time.Time{}
 	}
 	if publisher, ok := c.partitions.(*Publisher); ok {
 		if err := publisher.publish(ctx); err != nil {
@@ -78,7 +86,19 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 		}
 	}
 	c.cache.confirm(began, s.counts)
-	return c.removeDeleted(ctx, s.listings)
+	c.review(ctx)
+	return c.removeDeleted(ctx)
+}
+
+// warnOfHidden names the topics that Kafka clients have just ceased to see, or never saw.
+func (c *Catalog) warnOfHidden(hidden map[driver.Topic]error) {
+	for at, reason := range hidden {
+		if c.hidden[at] == nil {
+			c.deps.Log.Warn("an Iggy topic is hidden from Kafka clients",
+				zap.String("stream", at.Stream), zap.String("topic", at.Name), zap.String("reason", reason.Error()))
+		}
+	}
+	c.hidden = hidden
 }
 
 // survey lists the topics and identifies them. A new entry combines two responses: the
@@ -101,9 +121,9 @@ func (c *Catalog) survey(ctx context.Context) (*survey, error) {
 	return nil, fmt.Errorf("%w: connections to Iggy keep breaking", backend.ErrUnavailable)
 }
 
-// list returns a survey with listings and counts.
+// list returns a survey without entries.
 func (c *Catalog) list(ctx context.Context) (*survey, error) {
-	s, hidden := &survey{counts: map[string]int{}}, map[driver.Topic]bool{}
+	s := &survey{counts: map[string]int{}, hidden: map[driver.Topic]error{}}
 	for _, stream := range c.deps.Names.Streams() {
 		topics, err := c.deps.Server.Topics(ctx, stream)
 		if err != nil && !driver.IsMissing(err) {
@@ -116,24 +136,19 @@ func (c *Catalog) list(ctx context.Context) (*survey, error) {
 			switch {
 			case errors.Is(err, ErrNotMapped):
 			case err != nil:
-				if hidden[at] = true; !c.hidden[at] {
-					c.deps.Log.Warn("an Iggy topic is hidden from Kafka clients",
-						zap.String("stream", at.Stream), zap.String("topic", at.Name), zap.String("reason", err.Error()))
-				}
+				s.hidden[at] = err
 			default:
 				if c.caps.Incarnations != nil {
 					at.Created = t.CreatedAt
 				}
-				s.listings = append(s.listings, Listing{
+				s.found = append(s.found, found{Listing{
 					At: at, Slot: metastore.Slot{Stream: stream, Number: t.Id},
 					Retention: driver.Retention{Expiry: t.MessageExpiry, MaxSize: t.MaxTopicSize}, Durability: t.Durability,
 					name: name, created: t.CreatedAt, partitions: int32(t.PartitionsCount), minSize: t.MinSize, segmentSize: t.SegmentSize, replicas: t.Replicas,
-				})
-				s.totals = append(s.totals, totals{signed(t.MessagesCount), signed(t.Size)})
+				}, totals{signed(t.MessagesCount), signed(t.Size)}})
 			}
 		}
 	}
-	c.hidden = hidden
 	return s, nil
 }
 
@@ -193,62 +208,4 @@ func (c *Catalog) warnOfFlushSettings(topics []*Topic) {
 		c.deps.Log.Warn("flush.messages and flush.ms have no effect with Iggy; set system.partition.enforce_fsync = true and messages_required_to_save = 1 in the Iggy server instead",
 			zap.Strings("topics", names))
 	}
-}
-
-// removeDeleted removes the journal keys of deleted topics; admin is held, and the topics
-// are not in the cache any more. After an error, the next refresh or start tries again.
-func (c *Catalog) removeDeleted(ctx context.Context, listings []Listing) error {
-	vacant, err := c.vacantSlots(ctx, listings)
-	if err != nil || len(vacant)+len(c.replaced) == 0 {
-		return err
-	}
-	ids := map[uuid.UUID]bool{}
-	for _, slot := range vacant {
-		c.changeEntry(slot, func(e *entry) { e.deleted = true })
-		ids[c.entries[slot].ID] = true
-	}
-	for _, id := range c.replaced {
-		ids[id] = true
-	}
-	if err := c.deps.Meta.RemoveTopics(ctx, ids, vacant); err != nil {
-		return fmt.Errorf("remove the journal keys of deleted topics: %w", err)
-	}
-	for _, slot := range vacant {
-		delete(c.entries, slot)
-	}
-	c.replaced = nil
-	return nil
-}
-
-// vacantSlots returns the slots that have an entry but no topic. Committed offsets depend
-// on the answer, so it lists the topics a second time, including hidden ones: the server
-// also returns an empty list for a stream that it does not find.
-func (c *Catalog) vacantSlots(ctx context.Context, listings []Listing) ([]metastore.Slot, error) {
-	if len(listings) == len(c.entries) {
-		return nil, nil
-	}
-	streams := c.deps.Names.Streams()
-	vacant := map[metastore.Slot]bool{}
-	for slot := range c.entries {
-		// Entries of other streams are kept, in case those are served again.
-		if slices.Contains(streams, slot.Stream) {
-			vacant[slot] = true
-		}
-	}
-	for _, l := range listings {
-		delete(vacant, l.Slot)
-	}
-	if len(vacant) == 0 {
-		return nil, nil
-	}
-	for _, stream := range streams {
-		topics, err := c.deps.Server.Topics(ctx, stream)
-		if err != nil && !driver.IsMissing(err) {
-			return nil, err
-		}
-		for _, t := range topics {
-			delete(vacant, metastore.Slot{Stream: stream, Number: t.Id})
-		}
-	}
-	return slices.Collect(maps.Keys(vacant)), nil
 }

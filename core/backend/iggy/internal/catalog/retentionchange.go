@@ -36,7 +36,7 @@ func (r *retentionChange) confirm(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
 	}
-	for _, l := range s.listings {
+	for _, l := range s.found {
 		if wanted, ok := r.wanted[l.At]; ok && !sameRetention(l.Retention, wanted) {
 			return fmt.Errorf("%w: Iggy does not show the requested retention for topic %s", backend.ErrOutcomeUnknown, l.name)
 		}

@@ -22,6 +22,7 @@ type Server struct {
 
 	mu      sync.Mutex
 	Streams map[string]map[string]*iggcon.Topic
+	numbers map[string]uint32        // of streams
 	later   map[*iggcon.Topic]uint64 // created_at after the next start
 	freed   map[string][]uint32      // numbers to use again, by stream
 	clock   uint64                   // µs
@@ -31,8 +32,10 @@ type Server struct {
 	Errs    map[string]error // by method
 	Silent  chan struct{}    // while set, nothing is answered
 	calls   map[string]int
-	Strict  bool   // UpdateTopic checks the size too
-	Listed  func() // called once, after the next list of topics
+	Strict  bool // UpdateTopic checks the size too
+	// Unlisted makes lists of topics empty.
+	Unlisted bool
+	Listed   func() // called once, after the next list of topics
 }
 
 // Admin is the part of a client that moves no messages.
@@ -58,7 +61,7 @@ func (*Client) Up() bool { return true }
 func NewServer() *Server {
 	return &Server{
 		Streams: map[string]map[string]*iggcon.Topic{}, later: map[*iggcon.Topic]uint64{}, clock: 1_700_000_000_000_000,
-		freed: map[string][]uint32{}, run: 1, segment: 1 << 30, Errs: map[string]error{}, calls: map[string]int{},
+		numbers: map[string]uint32{}, freed: map[string][]uint32{}, run: 1, segment: 1 << 30, Errs: map[string]error{}, calls: map[string]int{},
 	}
 }
 
@@ -133,9 +136,30 @@ func (f *Server) EnsureStream(ctx context.Context, name string) (iggcon.Stream, 
 	}
 	defer f.mu.Unlock()
 	if f.Streams[name] == nil {
-		f.Streams[name] = map[string]*iggcon.Topic{}
+		f.Streams[name], f.numbers[name] = map[string]*iggcon.Topic{}, uint32(len(f.numbers))
 	}
-	return iggcon.Stream{Name: name}, nil
+	return iggcon.Stream{Id: f.numbers[name], Name: name}, nil
+}
+
+func (f *Server) Stream(ctx context.Context, name string) (iggcon.Stream, error) {
+	if err := f.enter(ctx, "Stream"); err != nil {
+		return iggcon.Stream{}, err
+	}
+	defer f.mu.Unlock()
+	if f.Streams[name] == nil {
+		return iggcon.Stream{}, ierror.ErrStreamIdNotFound
+	}
+	return iggcon.Stream{Id: f.numbers[name], Name: name, TopicsCount: uint32(len(f.Streams[name]))}, nil
+}
+
+// RenameStream gives a stream a name that no other has.
+func (f *Server) RenameStream(from, to string) {
+	f.Set(func() {
+		f.Streams[to], f.numbers[to], f.freed[to] = f.Streams[from], f.numbers[from], f.freed[from]
+		delete(f.Streams, from)
+		delete(f.numbers, from)
+		delete(f.freed, from)
+	})
 }
 
 // Topics gives an empty list for a stream that is not there, as the server does.
@@ -145,7 +169,9 @@ func (f *Server) Topics(ctx context.Context, stream string) ([]iggcon.Topic, err
 	}
 	var all []iggcon.Topic
 	for _, t := range f.Streams[stream] {
-		all = append(all, *t)
+		if !f.Unlisted {
+			all = append(all, *t)
+		}
 	}
 	listed := f.Listed
 	f.Listed = nil

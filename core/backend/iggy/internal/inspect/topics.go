@@ -57,6 +57,9 @@ func (i Inspector) surveyTopics(ctx context.Context) (found survey, err error) {
 	if err != nil {
 		return survey{}, err
 	}
+	if err := i.reportKept(ctx, view); err != nil {
+		return survey{}, err
+	}
 	for _, stream := range i.Names.Streams() {
 		topics, err := i.Server.Topics(ctx, stream)
 		if err != nil && !driver.IsMissing(err) {

@@ -30,6 +30,9 @@ var formats = map[string]format.Format{
 	KeyPin:          format.Pin,
 }
 
+// suffixFormats has those whose keys continue a partition's key of KeyIncarnation.
+var suffixFormats = map[string]format.Format{suffixLineage: format.Lineage, suffixMarker: format.DeferredMarker}
+
 // CheckFormat returns an error that names the value if a newer version has written it.
 // Group states are opaque here. The coordinator that saved them checks them.
 func CheckFormat(key string, value []byte) error {
@@ -38,7 +41,11 @@ func CheckFormat(key string, value []byte) error {
 		entryKind, name, _ := strings.Cut(rest, "\x00")
 		return format.CheckEntry(entryKind, name, value)
 	}
-	if f, ok := formats[kind+"/"]; ok {
+	f, ok := formats[kind+"/"]
+	if at := len(uuid.UUID{}) + 4; kind+"/" == KeyIncarnation && len(rest) > at {
+		f, ok = suffixFormats[rest[at:at+1]]
+	}
+	if ok {
 		if err := f.Check(value); err != nil {
 			return fmt.Errorf("%s: %w", describe(key), err)
 		}

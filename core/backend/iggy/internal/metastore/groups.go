@@ -46,6 +46,12 @@ func (g *Groups) exists(p backend.Partition) bool {
 	return exists
 }
 
+// kept reports whether a partition's topic has disappeared, and may return. A transaction that
+// commits meanwhile must not lose its offsets.
+func (g *Groups) kept(p backend.Partition) bool {
+	return p.Index >= 0 && !g.exists(backend.Partition{Topic: p.Topic}) && g.store.HasTopic(p.Topic)
+}
+
 // CommitOffsets stores all commits atomically. If the journal is full, it returns
 // backend.ErrTooLarge for a new partition or for longer metadata.
 func (g *Groups) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
@@ -72,7 +78,7 @@ func (g *Groups) offsetChanges(ctx context.Context, group string, commits []back
 	full := g.store.Size() >= backend.OffsetLimitFor(ctx, g.maxBytes)
 	changes := make([]journal.Change, 0, len(commits))
 	for _, c := range commits {
-		if !g.exists(c.Partition) {
+		if !g.exists(c.Partition) && !g.kept(c.Partition) {
 			continue
 		}
 		key := offsetKey(group, c.Partition)

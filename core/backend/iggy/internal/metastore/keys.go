@@ -69,6 +69,16 @@ func PartitionKey(prefix string, p backend.Partition) string {
 	return string(binary.BigEndian.AppendUint32([]byte(TopicKey(prefix, p.Topic)), uint32(p.Index)))
 }
 
+// These follow a partition's key of KeyIncarnation. Release 0.4.0 does not know them, but it removes
+// such keys with their topic, and takes them only from the partition's leader.
+const (
+	suffixLineage = "l" // → the messages by which the log is recognized, and a loss that nobody has accepted
+	suffixMarker  = "m" // producer id → a transaction marker that waits for the topic to return
+)
+
+// LineageKey returns the key of a partition's bounds.Lineage.
+func LineageKey(p backend.Partition) string { return PartitionKey(KeyIncarnation, p) + suffixLineage }
+
 // SplitTopicKey returns the topic that a key is removed with, and its partition, whose Index is
 // -1 for a key of the whole topic. ok is false for other keys, and for committed offsets.
 func SplitTopicKey(key string) (p backend.Partition, ok bool) {

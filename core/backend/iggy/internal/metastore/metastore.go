@@ -8,7 +8,10 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"sync/atomic"
 	"time"
+
+	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
@@ -46,6 +49,8 @@ type Store struct {
 	// committing is held shared while offsets are committed. RemoveTopics uses it to
 	// wait for commits that began before a topic was deleted.
 	committing iolock.Mutex
+	// removing has the topics that RemoveTopics is working on, or is nil.
+	removing atomic.Pointer[map[uuid.UUID]bool]
 }
 
 // Open checks that this version can read every value in the journal. Call it before any

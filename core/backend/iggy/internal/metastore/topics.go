@@ -1,6 +1,7 @@
 package metastore
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -25,6 +26,13 @@ func (s Slot) key() string {
 	return string(binary.BigEndian.AppendUint32([]byte(KeyTopic+s.Stream+"\x00"), s.Number))
 }
 
+// keptStream begins the Stream of a KeptSlot. It is not UTF-8, so no stream has such a name.
+const keptStream = "\xff"
+
+// KeptSlot is where the entry of a topic waits that is no longer in its slot. Every release keeps
+// the state of topics in streams that it does not serve.
+func KeptSlot(id uuid.UUID, number uint32) Slot { return Slot{keptStream + id.String(), number} }
+
 // TopicEntry ties a Kafka topic id to the Iggy topic in a Slot.
 type TopicEntry struct {
 	ID uuid.UUID `json:"id"`
@@ -33,6 +41,16 @@ type TopicEntry struct {
 	Created uint64 `json:"created"`
 	// Run is the driver.RunID of the server process that reported Created.
 	Run string `json:"run,omitempty"`
+
+	// Release 0.4.0 ignores the rest, and drops it when it rewrites an entry.
+
+	// Name is the topic's name in Iggy as last seen.
+	Name string `json:"name,omitempty"`
+	// StreamOrdinal is 1 more than the number of the topic's stream, or 0 if that is unknown. Unlike
+	// the stream's name, it never changes.
+	StreamOrdinal uint64 `json:"stream_ordinal,omitempty"`
+	// KeptFrom is the name that the stream last had, if the entry is in a KeptSlot.
+	KeptFrom string `json:"kept_from,omitempty"`
 }
 
 // ReadTopicEntries returns all entries.
@@ -52,11 +70,23 @@ func ReadTopicEntries(view journal.View) (map[Slot]TopicEntry, error) {
 	return all, nil
 }
 
-// TopicStreams yields the stream of each entry.
+// HasTopic reports whether an entry has the id. It reads all of them.
+func (s *Store) HasTopic(id uuid.UUID) bool {
+	text := []byte(`"id":"` + id.String())
+	for _, value := range s.Scan(KeyTopic) {
+		if bytes.Contains(value, text) {
+			removing := s.removing.Load()
+			return removing == nil || !(*removing)[id]
+		}
+	}
+	return false
+}
+
+// TopicStreams yields the stream of each entry that is not in a KeptSlot.
 func TopicStreams(view journal.View) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for key := range view.Scan(KeyTopic) {
-			if stream, _, ok := strings.Cut(key[len(KeyTopic):], "\x00"); ok && !yield(stream) {
+			if stream, _, ok := strings.Cut(key[len(KeyTopic):], "\x00"); ok && !strings.HasPrefix(stream, keptStream) && !yield(stream) {
 				return
 			}
 		}
@@ -68,6 +98,9 @@ func SetTopicEntry(slot Slot, e TopicEntry) journal.Change {
 	b, _ := json.Marshal(e) // all fields encode
 	return journal.Change{Key: slot.key(), Value: b}
 }
+
+// DeleteTopicEntry returns the change that deletes an entry, and nothing that is stored under its id.
+func DeleteTopicEntry(slot Slot) journal.Change { return journal.Change{Key: slot.key()} }
 
 // Overrides returns the topic config overrides under a key.
 func (s *Store) Overrides(key string) (map[string]string, error) {
@@ -115,14 +148,15 @@ func SetManaged(id uuid.UUID) journal.Change {
 func (s *Store) RemoveTopics(ctx context.Context, ids map[uuid.UUID]bool, slots []Slot) error {
 	// Wait for offset commits that still saw the topics.
 	s.committing.Lock()
-	//lint:ignore SA2001 the lock is a barrier
+	s.removing.Store(&ids)
 	s.committing.Unlock()
+	defer s.removing.Store(nil)
 	changes := s.offsetDeletions(func(id uuid.UUID) bool { return ids[id] })
 	for id := range ids {
 		changes = append(changes, TopicDeletions(s, id)...)
 	}
 	for _, slot := range slots { // last, because a retry finds the rest through them
-		changes = append(changes, journal.Change{Key: slot.key()})
+		changes = append(changes, DeleteTopicEntry(slot))
 	}
 	return s.CommitAll(ctx, changes)
 }

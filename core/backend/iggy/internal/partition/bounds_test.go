@@ -98,6 +98,7 @@ func TestTruncatedLogIsRefused(t *testing.T) {
 			f := newReaderFakes(t, 1)
 			f.records.add(0, 1, natives(numbers(10)...)...)
 			require.EqualValues(t, 10, f.bounds(0).End)
+			require.Len(t, f.consume(0, 0, manyBytes), 10)
 			var whole fakeLog
 			f.records.change(0, func(l *fakeLog) { whole, l.last = *l, 4 })
 			notice(f)

@@ -39,9 +39,14 @@ func (l *Logs) CheckpointEvery(ctx context.Context, interval time.Duration) {
 func (l *Logs) Checkpoint(ctx context.Context) { l.saveAll(ctx, l.all()) }
 
 func (l *Logs) saveAll(ctx context.Context, partitions iter.Seq[*Partition]) {
-	l.saveEnds(ctx, partitions, func(c *bounds.Checkpoint) int64 { return c.Seen.Load() })
+	for p := range partitions {
+		p.bounds.MarkLast()
+	}
+	l.saveEnds(ctx, partitions, latestEnd)
 	l.eachTransactional(partitions, func(p *Partition) { p.txns.Save(ctx) })
 }
+
+func latestEnd(c *bounds.Checkpoint) int64 { return c.Seen.Load() }
 
 // saveEnds stores the ends and the epoch histories that the journal lacks. After an error,
 // the next call tries again.
@@ -57,8 +62,10 @@ func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], en
 		if end > p.bounds.Checkpoint.Saved.Load() {
 			changes = append(changes, p.bounds.EndChange(end))
 			changes = append(changes, p.bounds.UnsavedProfile()...)
-			changes = append(changes, p.loss.UnsavedIncarnation()...)
+			changes = append(changes, p.loss.UnsavedIdentity()...)
 			confirmations = append(confirmations, func() { p.bounds.Checkpoint.Saved.Store(end) })
+		} else if end > 0 {
+			changes = append(changes, p.bounds.UnsavedLineage()...)
 		}
 		if h := p.bounds.History.Unsaved(p.bounds.Visible().Start); h != nil && end > h.Latest().Offset {
 			changes = append(changes, p.bounds.History.Change(h))

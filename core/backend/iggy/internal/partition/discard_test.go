@@ -34,10 +34,10 @@ func TestVoidsAreForgotten(t *testing.T) {
 	field[sync.Mutex](p.bounds, "mu").Unlock()
 	require.NoError(t, p.sender().Discard(ctx, gaps.Range{First: 10, Next: 12}))
 	require.Equal(t, []gaps.Range{{First: 8, Next: 9}, {First: 10, Next: 12}}, voids())
-	require.NoError(t, f.journal.Commit(ctx, p.hidden.Truncate(11)))
+	require.NoError(t, f.journal.Commit(ctx, p.hidden.Truncate(11, 11)))
 	require.Equal(t, []gaps.Range{{First: 8, Next: 9}, {First: 10, Next: 11}}, voids())
-	require.Equal(t, []journal.Change{{Key: p.Key(metastore.KeyCompacted)}}, p.hidden.Truncate(11), "the ranges are not stored again")
-	require.NoError(t, f.journal.Commit(ctx, p.hidden.Truncate(3)))
+	require.Equal(t, []journal.Change{{Key: p.Key(metastore.KeyCompacted)}}, p.hidden.Truncate(11, 11), "the ranges are not stored again")
+	require.NoError(t, f.journal.Commit(ctx, p.hidden.Truncate(3, 3)))
 	require.Empty(t, voids())
 	for i := range int64(recovery.MaxDiscarded + 10) {
 		require.NoError(t, p.sender().Discard(ctx, gaps.Range{First: 2*i + 20, Next: 2*i + 21}))

@@ -68,7 +68,7 @@ func (f *fencer) fence(ctx context.Context, another bool) error {
 	f.bounds.Truncating.Lock()
 	defer f.bounds.Truncating.Unlock()
 	list := f.pending.Truncate(f.bounds.Stored().End)
-	changes := append(f.loss.UnsavedIncarnation(), journal.Change{Key: f.Key(metastore.KeyFences), Value: list.Encode()})
+	changes := append(f.loss.UnsavedIdentity(), journal.Change{Key: f.Key(metastore.KeyFences), Value: list.Encode()})
 	if err := f.Meta.Commit(ctx, changes); err != nil {
 		return part.NotSent(err)
 	}

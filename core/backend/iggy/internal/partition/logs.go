@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -186,6 +187,11 @@ func (l *Logs) update(changed catalog.Changes, open openFunc) {
 				p.close(gone || p.ID.Index >= t.Info.Partitions)
 			}
 		}
+		if !gone && t.Info.Partitions < old.Info.Partitions {
+			// If they are added again, the journal has to show that groups have read other records there.
+			first, _ := part.Search(old.Partitions, int64(t.Info.Partitions))
+			l.env.Tasks.Go(func(ctx context.Context) { l.saveEnds(ctx, slices.Values(old.Partitions[first:]), latestEnd) })
+		}
 	}
 }
 
@@ -228,6 +234,9 @@ func (l *Logs) Get(ctx context.Context, id backend.Partition) (*Partition, error
 	if err := p.fencer.fence(ctx, false); err != nil {
 		return nil, cmp.Or(p.NotServed(), err)
 	}
+	if err := p.writeDeferredMarkers(ctx); err != nil {
+		return nil, cmp.Or(p.NotServed(), err)
+	}
 	return p, nil
 }
 
@@ -256,7 +265,7 @@ func (l *Logs) Resent() int64 { return l.env.resent.Load() }
 // Truncated returns the number of partitions that are not served because they lost records.
 func (l *Logs) Truncated() (n int64) {
 	for p := range l.all() {
-		if p.bounds.Snapshot().Loss != nil {
+		if p.bounds.Lineage().Lost || p.bounds.Snapshot().Loss != nil {
 			n++
 		}
 	}

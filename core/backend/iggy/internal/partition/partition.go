@@ -37,6 +37,7 @@ type Partition struct {
 	stats   *topicStats
 
 	trimming part.Mutex // held while DeleteRecords moves the log start offset
+	deferred deferredMarkers
 }
 
 // newPartition builds the parts from the bottom up, and loads their state from the journal.
@@ -56,11 +57,17 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.loss = &recovery.Loss{
 		Identity: who, Bounds: b, Txns: p.txns, Incarnations: caps.Incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
 		Checkpointing: env.checkpointing, ForgetRecords: func() { p.ForgetRecords() },
+		Confirm: func(ctx context.Context) error {
+			who.Invalidate()
+			return env.Catalog.CheckPartition(ctx, id)
+		},
 		RaiseEpoch: func(ctx context.Context) error {
 			return t.During(ctx, func(ctx context.Context) error { return t.epochs.Raise(ctx, env.Meta, env.Now(), id.Topic) })
 		},
 	}
 	p.loss.LoadIncarnation()
+	p.deferred.writing = part.NewMutex()
+	p.deferred.unchecked.Store(1)
 	p.log = &stored.Log{Identity: who, Server: env.Server, Barrier: caps.Barrier, StaleReads: caps.StaleReads, Bounds: b, Loss: p.loss}
 	damage := &recovery.Damage{
 		Identity: who, Bounds: b, Hidden: b.Hidden, Stored: p.log, TornWrites: caps.TornWrites, SparseOffsets: caps.SparseOffsets,

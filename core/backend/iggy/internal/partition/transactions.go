@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -13,13 +14,23 @@ import (
 
 // WriteMarkers implements backend.Transactions. A marker is queued and sent like a batch.
 func (l *Logs) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
-	now, batches := l.env.Now().UnixMilli(), make([]backend.Append, len(markers))
+	errs := appendMarkers(ctx, l.writerOf, markers, l.env.Now())
+	for i, err := range errs {
+		if errors.Is(err, backend.ErrUnknownTopic) {
+			errs[i] = l.deferMarker(ctx, markers[i], err)
+		}
+	}
+	return errs
+}
+
+func appendMarkers(ctx context.Context, writerOf func(context.Context, backend.Partition) (*writer.Writer, error), markers []backend.Marker, at time.Time) []error {
+	now, batches := at.UnixMilli(), make([]backend.Append, len(markers))
 	for i, m := range markers {
 		batches[i] = backend.Append{Partition: m.Partition, Batch: record.Marker{
 			ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit,
 		}.Batch(now)}
 	}
-	results := writer.Append(ctx, l.writerOf, batches, slices.Clone(markers))
+	results := writer.Append(ctx, writerOf, batches, slices.Clone(markers))
 	errs := make([]error, len(results))
 	for i := range results {
 		errs[i] = results[i].Err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
@@ -64,16 +65,17 @@ func (p *Partition) trimAndUnlock(ctx context.Context, before int64, truncations
 // given count. The caller did not mean the records that were appended after that.
 func (p *Partition) trim(ctx context.Context, before int64, truncations int) error {
 	key := p.Key(metastore.KeyStart)
-	if err := p.Meta.Commit(ctx, []journal.Change{metastore.SetNumber(key, before)}); err != nil {
+	// With the lineage, the start cannot pass to a log that replaces this one.
+	if err := p.Meta.Commit(ctx, append([]journal.Change{metastore.SetNumber(key, before)}, p.bounds.UnsavedLineage()...)); err != nil {
 		return err
 	}
 	p.bounds.Truncating.Lock() // a truncation in progress comes first
 	valid := p.bounds.TruncationCount() == truncations
-	if valid {
+	deleted := p.Deleted()
+	if valid && !deleted {
 		p.hidden.Trimmed.Store(before)
 	}
 	p.bounds.Truncating.Unlock()
-	deleted := p.Deleted()
 	if valid && !deleted {
 		p.cache.DropBefore(before)
 		p.bounds.Watchers.Wake()
@@ -81,10 +83,13 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 	}
 	// Undo the commit. If that fails, the next start or the next truncation does it.
 	err := p.Meta.Amend(ctx, func() []journal.Change {
-		if trimmed := p.hidden.Trimmed.Load(); trimmed > 0 && !deleted {
-			return []journal.Change{metastore.SetNumber(key, trimmed)}
+		switch trimmed := p.hidden.Trimmed.Load(); {
+		case deleted && !p.Meta.HasTopic(p.ID.Topic): // otherwise the topic may return
+			return []journal.Change{{Key: key}, p.bounds.LineageChange(bounds.Lineage{})}
+		case trimmed > 0:
+			return append(p.bounds.UnsavedLineage(), metastore.SetNumber(key, trimmed))
 		}
-		return []journal.Change{{Key: key}}
+		return append(p.bounds.UnsavedLineage(), journal.Change{Key: key})
 	})
 	if deleted {
 		return errors.Join(backend.ErrUnknownTopic, err)

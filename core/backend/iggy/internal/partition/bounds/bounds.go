@@ -52,11 +52,14 @@ type Tracker struct {
 
 	mu  sync.Mutex
 	pos Position
+	// lineage is stored in the journal. latest, the last message that is known, is not.
+	lineage Lineage
+	latest  Landmark
 }
 
 // New loads a partition's state from the journal. epoch returns its current leader epoch.
 func New(who *part.Identity, stats *Stats, term *fence.Term, epoch func() int32) *Tracker {
-	return &Tracker{Identity: who, Hidden: loadHidden(who, term), History: loadHistory(who, epoch), Skew: Skew{Identity: who}, stats: stats}
+	return &Tracker{Identity: who, Hidden: loadHidden(who, term), History: loadHistory(who, epoch), Skew: Skew{Identity: who}, stats: stats, lineage: loadLineage(who)}
 }
 
 // Position is the state of Tracker.
@@ -73,7 +76,7 @@ type Position struct {
 	floor       int64
 	floorLoaded bool
 	Truncations int // accepted ones
-	// Loss is set while the log ends below floor, as last seen at lossAt.
+	// Loss is the error for a loss that nobody has accepted, as last seen at lossAt.
 	Loss   error
 	lossAt time.Time
 
@@ -132,14 +135,17 @@ func (b *Tracker) VisibleAt(s Position) backend.Bounds {
 }
 
 // KnownEnd returns the highest end that this process or the journal knows, or 0.
-func (b *Tracker) KnownEnd() int64 {
-	return max(b.StoredNumber(metastore.KeyEnd, "log end offset"), b.Checkpoint.Seen.Load(), b.Hidden.reach())
+func (b *Tracker) KnownEnd() int64 { return b.knownEnd(b.Lineage()) }
+
+func (b *Tracker) knownEnd(l Lineage) int64 {
+	return max(b.StoredNumber(metastore.KeyEnd, "log end offset"), b.Checkpoint.Seen.Load(), b.Hidden.reach(), l.First.end())
 }
 
 // PollStart is what was known about the log when a request began.
 type PollStart struct {
 	Floor       int64
 	Truncations int
+	Lineage     Lineage
 	began       time.Time
 	// Synced is true if a barrier has ruled out a stale response.
 	Synced bool
@@ -149,19 +155,19 @@ func (b *Tracker) BeginPoll() PollStart {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !b.pos.floorLoaded {
-		b.pos.floorLoaded, b.pos.floor = true, max(b.pos.End, b.KnownEnd())
+		b.pos.floorLoaded, b.pos.floor = true, max(b.pos.End, b.knownEnd(b.lineage))
 	}
-	return PollStart{Floor: b.pos.floor, Truncations: b.pos.Truncations, began: time.Now()}
+	return PollStart{Floor: b.pos.floor, Truncations: b.pos.Truncations, Lineage: b.lineage, began: time.Now()}
 }
 
 // MinEnd returns the offset below which the log cannot end.
 func (b *Tracker) MinEnd() int64 { return b.BeginPoll().Floor }
 
 // ObserveEnd records a log end offset that the server has shown. It returns false instead
-// if a truncation was accepted since the request began.
+// if a loss was found or accepted since the request began.
 func (b *Tracker) ObserveEnd(before PollStart, end int64, certain bool) bool {
 	b.mu.Lock()
-	if b.pos.Truncations != before.Truncations {
+	if b.pos.Truncations != before.Truncations || b.lineage.Lost {
 		b.mu.Unlock()
 		return false
 	}
@@ -209,7 +215,7 @@ func (b *Tracker) ObserveStart(start, firstSize int64, polledAt time.Time) backe
 	return bounds
 }
 
-// ObserveLoss records that the log ends below the floor. With a nil error, the truncation is
+// ObserveLoss records that the log has lost records. With a nil error, the truncation is
 // accepted and the log continues at end. It reports whether that is news.
 func (b *Tracker) ObserveLoss(end int64, err error) (changed bool) {
 	b.mu.Lock()
@@ -220,6 +226,7 @@ func (b *Tracker) ObserveLoss(end int64, err error) (changed bool) {
 		b.pos.End, b.pos.floor, b.pos.StartAt, b.pos.endAt = end, end, time.Time{}, time.Time{}
 		b.Checkpoint.Rewind(end) // again, because another poll may have raised it
 		b.pos.Truncations++
+		b.lineage, b.latest = b.lineage.Truncated(end), Landmark{}
 		b.History.enter(end)
 	}
 	return changed
@@ -349,7 +356,8 @@ func (b *Tracker) reconcile(r report, now time.Time) (settled bool) {
 	if r.end > b.pos.End || r.unexplained {
 		b.pos.endMarkedAt = now
 	}
-	if r.unexplained {
+	// Only the first message tells whether native messages continue the log, or have refilled it.
+	if r.unexplained || r.end > b.pos.End && b.pos.Sending == nil && now.Sub(b.pos.StartAt) >= b.pos.startTTL {
 		b.pos.startMarkedAt = now
 	}
 	known := !b.pos.endAt.IsZero()

@@ -85,10 +85,10 @@ func (h *Hidden) storedDiscarded() ([]gaps.Range, error) {
 	return gaps.Decode(b)
 }
 
-// Truncate limits everything to a log that now ends at end, and returns the changes for the
-// journal. The journal may hide more than memory does, if an earlier commit failed.
-// Tracker.Truncating is held.
-func (h *Hidden) Truncate(end int64) (changes []journal.Change) {
+// Truncate limits everything to a log that has lost its records from end on, and returns the changes
+// for the journal. Fences are limited to length, which includes the messages written since.
+// The journal may hide more than memory does, if an earlier commit failed. Tracker.Truncating is held.
+func (h *Hidden) Truncate(end, length int64) (changes []journal.Change) {
 	key, trimmed := h.Key(metastore.KeyStart), h.Trimmed.Load()
 	if stored, _ := h.Meta.Number(key); max(trimmed, stored) > end {
 		h.Trimmed.Store(min(trimmed, end))
@@ -97,7 +97,7 @@ func (h *Hidden) Truncate(end int64) (changes []journal.Change) {
 	if stored, _ := h.storedDiscarded(); h.Gaps.Truncate(end) || gaps.ReachPast(stored, end) {
 		changes = append(changes, h.DiscardedChange()...)
 	}
-	if list := h.FenceList().Truncate(end); len(list) > 0 {
+	if list := h.FenceList().Truncate(length); len(list) > 0 {
 		h.Fences.Store(&list)
 		changes = append(changes, journal.Change{Key: h.Key(metastore.KeyFences), Value: list.Encode()})
 	}

@@ -20,10 +20,11 @@ import (
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
-// Loss handles a log that has lost records: it was truncated, or recreated.
+// Loss handles a log that has lost records: it was truncated, purged or recreated.
 //
 // Invariant: an offset that a client has seen never gets another record, unless the operator has
-// accepted that loss or set iggy.accept_truncation. Until then, every use of the partition fails.
+// accepted that loss or set iggy.accept_truncation. Until then, every use of the partition fails,
+// however long the log grows again. The journal says so to later leaders.
 type Loss struct {
 	*part.Identity
 	Bounds           *bounds.Tracker
@@ -34,35 +35,46 @@ type Loss struct {
 	// accepted. An end offset from before a truncation must not be stored after it.
 	Checkpointing *semaphore.Weighted
 	RaiseEpoch    func(context.Context) error
+	// Confirm returns nil if the topic's name has not passed to another topic.
+	Confirm       func(context.Context) error
 	ForgetRecords func() // drops what is cached about the log's content
 
 	recreating iolock.Mutex // held while a new incarnation is handled, before Bounds.Truncating
 }
 
-// HandleTruncation handles a log that ends below an offset that it has reached. It acts
-// once, however many polls have seen that. Unless the truncation is accepted, it returns
-// a backend.ErrStorage, which every use of the partition then gets.
-func (r *Loss) HandleTruncation(ctx context.Context, before bounds.PollStart, end int64) error {
+// HandleTruncation handles a log that lacks records that it has had. It acts once, however many
+// polls have seen that. Unless the loss is accepted, it returns a backend.ErrStorage, which every
+// use of the partition then gets.
+func (r *Loss) HandleTruncation(ctx context.Context, before bounds.PollStart, s stored.Shortfall) error {
+	accepting := r.AcceptTruncation || consentFor(ctx, r.ID) != nil
+	if accepting {
+		if err := r.Confirm(ctx); err != nil {
+			return err
+		}
+	}
 	r.Bounds.Truncating.Lock()
 	defer r.Bounds.Truncating.Unlock()
-	if r.AcceptTruncation || consentFor(ctx, r.ID) != nil {
+	if accepting {
 		if err := r.Checkpointing.Acquire(ctx, 1); err != nil {
 			return errors.Join(backend.ErrUnavailable, err)
 		}
 		defer r.Checkpointing.Release(1)
 	}
-	if r.Bounds.TruncationCount() != before.Truncations {
+	if r.Bounds.TruncationCount() != before.Truncations || before.Lineage.Lost && !r.Bounds.Lineage().Lost {
 		return stored.ErrTruncatedMeanwhile
 	}
 	if err := r.NotServed(); err != nil { // the poll may have reached a new topic of the same name
 		return err
 	}
 	r.Bounds.Checkpoint.Observe(before.Floor)
-	err := r.CheckEnd(ctx, end)
-	if err == nil {
-		err = r.fenceReaders(ctx, end)
+	if s.From < r.Bounds.KnownEnd() {
+		s.From = r.Bounds.MarkLost(s.From)
 	}
-	changed := r.Txns.ObserveLoss(end, err)
+	err := r.CheckLoss(ctx, s)
+	if err == nil {
+		err = r.fenceReaders(ctx, s.From)
+	}
+	changed := r.Txns.ObserveLoss(s.From, err)
 	if changed {
 		r.ForgetRecords()
 		r.Invalidate()
@@ -70,13 +82,52 @@ func (r *Loss) HandleTruncation(ctx context.Context, before bounds.PollStart, en
 	if changed && err != nil {
 		r.Log.Error("a partition is not served", zap.Error(err))
 	}
+	if !accepting {
+		r.saveLoss(ctx)
+	}
+	if err == nil && s.From < s.End {
+		return stored.ErrTruncatedMeanwhile // the next poll finds the new messages
+	}
 	return err
 }
 
-// CheckEnd compares the log end offset that Iggy reports with the known one. If it is
-// lower, CheckEnd either returns a backend.ErrStorage or accepts and stores it.
-func (r *Loss) CheckEnd(ctx context.Context, end int64) error {
-	known := r.Bounds.KnownEnd()
+// saveLoss stores a loss that the journal lacks; Truncating is held. After an error, the next poll
+// or checkpoint tries again.
+func (r *Loss) saveLoss(ctx context.Context) {
+	if r.Bounds.UnsavedLineage() == nil {
+		return
+	}
+	ctx, cancel := r.Meta.WithTimeout(ctx)
+	defer cancel()
+	if r.Checkpointing.Acquire(ctx, 1) == nil {
+		defer r.Checkpointing.Release(1)
+		_ = r.Meta.Commit(ctx, append(r.Bounds.UnsavedLineage(), r.Bounds.EndChange(r.Bounds.KnownEnd())))
+	}
+}
+
+// HandleRestoration ends the refusal of a log whose lost records are back. It returns
+// stored.ErrTruncatedMeanwhile, so that the caller polls again.
+func (r *Loss) HandleRestoration(ctx context.Context, before bounds.PollStart) error {
+	r.Bounds.Truncating.Lock()
+	defer r.Bounds.Truncating.Unlock()
+	if err := r.Checkpointing.Acquire(ctx, 1); err != nil {
+		return errors.Join(backend.ErrUnavailable, err)
+	}
+	defer r.Checkpointing.Release(1)
+	if known := r.Bounds.Lineage(); known == before.Lineage {
+		if err := r.Meta.CommitInTime(ctx, r.Bounds.LineageChange(known.Restored())); err != nil {
+			return part.NotSent(err)
+		}
+		r.Bounds.MarkRestored()
+		r.Log.Info("a partition is served again, because its records are back")
+	}
+	return stored.ErrTruncatedMeanwhile
+}
+
+// CheckLoss compares what is left of a log with its known end. If records are missing, it either
+// returns a backend.ErrStorage or accepts and stores their loss.
+func (r *Loss) CheckLoss(ctx context.Context, s stored.Shortfall) error {
+	end, known := s.From, r.Bounds.KnownEnd()
 	if end >= known {
 		return nil
 	}
@@ -89,12 +140,13 @@ func (r *Loss) CheckEnd(ctx context.Context, end int64) error {
 	case r.AcceptTruncation:
 		r.Log.Warn("a partition has lost records; their offsets are reused because iggy.accept_truncation is set", fields...)
 	default:
-		return r.refusal(loss)
+		return r.refusal(loss, s.End)
 	}
 	r.Bounds.Checkpoint.Rewind(end)
 	r.Bounds.Checkpoint.Saved.Store(end)
 	// Nothing that hides offsets may apply to the records that will get them.
-	return r.Meta.Commit(ctx, slices.Concat(r.Bounds.Hidden.Truncate(end), r.Txns.Invalidation(), []journal.Change{r.Bounds.EndChange(end)}))
+	changes := slices.Concat(r.Bounds.Hidden.Truncate(end, s.End), r.Txns.Invalidation())
+	return r.Meta.Commit(ctx, append(changes, r.Bounds.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Bounds.EndChange(end)))
 }
 
 // LossError is the backend.ErrStorage of a partition whose loss has not been accepted.
@@ -105,13 +157,19 @@ type LossError struct {
 
 func (e LossError) Unwrap() error { return e.error }
 
-func (r *Loss) refusal(loss backend.Loss) error {
+func (r *Loss) refusal(loss backend.Loss, end int64) error {
 	name := "TOPIC"
 	if t := r.Topic(); t != nil {
 		name = t.Info.Name // the name in Iggy may differ
 	}
+	if end > loss.From {
+		return LossError{Loss: loss, error: fmt.Errorf(
+			"%w: partition %d of topic %s has lost its records from offset %d on, and Iggy has given their offsets to other messages: it was purged, recreated or truncated; "+
+				"consumers would skip those messages; run `kafka-gateway topics accept-loss %s --partition %d` to serve them",
+			backend.ErrStorage, r.ID.Index, r.At.Name, loss.From, name, r.ID.Index)}
+	}
 	return LossError{Loss: loss, error: fmt.Errorf(
-		"%w: partition %d of topic %s ends at offset %d in Iggy but had reached %d: records were lost, or all had expired when Iggy restarted; "+
+		"%w: partition %d of topic %s ends at offset %d in Iggy but had reached %d: records were lost or purged, or all had expired when Iggy restarted; "+
 			"the gateway does not reuse their offsets; run `kafka-gateway topics accept-loss %s --partition %d` to continue at %d, "+
 			"or, if all had expired, recreate the topic, because Iggy does not recover from that",
 		backend.ErrStorage, r.ID.Index, r.At.Name, loss.From, loss.To, name, r.ID.Index, loss.From)}
@@ -151,8 +209,8 @@ func (r *Loss) fenceReaders(ctx context.Context, end int64) error {
 }
 
 // A native client can remove a topic's last partitions and add them again. The topic keeps its
-// id, and a new log may soon be longer than the old one. Only the server's incarnation tells
-// them apart, so it is stored with the first fence or log end offset.
+// id, and a new log may soon be longer than the old one. If the server has incarnations, they
+// tell the two apart even without a bounds.Lineage. Both are stored with a fence or a log end offset.
 
 // HandleRecreation treats a recreated partition as one that has lost all its records. After nil,
 // the caller polls again.
@@ -162,7 +220,7 @@ func (r *Loss) HandleRecreation(ctx context.Context, before bounds.PollStart, re
 	if r.Incarnations.Incarnation(r.At, r.Index) == recreated.Incarnation {
 		return nil // another poll has handled it
 	}
-	switch err := r.HandleTruncation(ctx, before, 0); {
+	switch err := r.HandleTruncation(ctx, before, stored.Shortfall{}); {
 	case err != nil && !errors.Is(err, stored.ErrTruncatedMeanwhile):
 		return fmt.Errorf("%w: %w", recreated, err)
 	case err == nil:
@@ -203,10 +261,12 @@ func (r *Loss) incarnationChange(incarnation uint64) journal.Change {
 	return metastore.SetNumber(r.Key(metastore.KeyIncarnation), int64(incarnation))
 }
 
-// UnsavedIncarnation returns the change that stores the incarnation, if the journal has none.
-func (r *Loss) UnsavedIncarnation() []journal.Change {
+// UnsavedIdentity returns the changes that let later leaders recognize the log, unless the journal
+// has them. Truncating or Checkpointing is held.
+func (r *Loss) UnsavedIdentity() []journal.Change {
+	changes := r.Bounds.UnsavedLineage()
 	if r.Incarnations == nil || r.storedIncarnation() != 0 {
-		return nil
+		return changes
 	}
-	return []journal.Change{r.incarnationChange(r.Incarnations.Incarnation(r.At, r.Index))}
+	return append(changes, r.incarnationChange(r.Incarnations.Incarnation(r.At, r.Index)))
 }

@@ -81,6 +81,7 @@ func (s *Sender) sendError(err error) error {
 func (s *Sender) reportVanished(end, expected int64) error {
 	s.Log.Error("records that the Iggy server has acknowledged are not in its log", zap.Int64("end", end), zap.Int64("expected", expected))
 	s.Invalidate()
+	s.Bounds.ForgetStart() // the log may have been purged
 	s.state.Resync()
 	s.verified = 0
 	return backend.ErrOutcomeUnknown

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/google/uuid"
+
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
@@ -49,6 +51,13 @@ func (r *Request) messages() (all []message.Message) {
 		all = append(all, run.Messages()...)
 	}
 	return all
+}
+
+// Landmarks returns the first and the last message of a request that is stored from an offset on.
+func (r *Request) Landmarks(base int64) (first, last bounds.Landmark) {
+	run := r.Runs[len(r.Runs)-1]
+	return bounds.Landmark{Offset: base, ID: uuid.UUID(r.Runs[0].ID(0))},
+		bounds.Landmark{Offset: base + r.Count - 1, ID: uuid.UUID(run.ID(len(run.Entries) - 1))}
 }
 
 // scanFunc is Scanner.Scan or Scanner.ScanBackward.
@@ -188,12 +197,13 @@ func (s *Sender) fence(ctx context.Context) error {
 
 // store is Method.Store for a request that needs no verification.
 func (s *Sender) store(ctx context.Context, r *Request, transmit func() (driver.Receipt, error)) (Placement, error) {
+	before := s.Bounds.BeginPoll()
 	receipt, err := s.send(r, r.Base, transmit)
 	if err != nil {
 		return s.afterError(ctx, r, err)
 	}
 	s.denied = false
-	return s.locate(ctx, r, receipt)
+	return s.locate(ctx, r, receipt, before)
 }
 
 // send calls transmit, unless the topic is being deleted or is gone. base is the lowest offset
@@ -228,9 +238,9 @@ func (s *Sender) send(r *Request, base int64, transmit func() (driver.Receipt, e
 }
 
 // locate finds the offsets of an acknowledged send. It polls if the server does not return them.
-func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt) (at Placement, err error) {
-	// An offset below the expected one means that the log has shrunk, which a poll reports.
-	if base := int64(receipt.BaseOffset); receipt.HasOffset && base >= r.Base {
+func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt, before bounds.PollStart) (at Placement, err error) {
+	base := int64(receipt.BaseOffset)
+	if receipt.HasOffset && base >= r.Base {
 		return Placement{base, base + r.Count}, nil
 	}
 	expected := r.Base + r.Count
@@ -238,6 +248,12 @@ func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt)
 		return Placement{r.Base, expected}, nil
 	}
 	err = s.resolve(ctx, nil, func() (err error) {
+		// The log has shrunk. A poll would not show that if this send has filled it again.
+		if receipt.HasOffset && base < before.Floor {
+			if err := s.Stored.ObserveReuse(ctx, before, base, base+r.Count); err != nil {
+				return err
+			}
+		}
 		at.Base = r.Base
 		if at.End, err = s.Stored.RefreshEnd(ctx); err == nil && (at.End > expected || r.Foreign || receipt.HasOffset || s.sparse) {
 			// Another client has written too. If that write failed, ours cannot be read. Or the

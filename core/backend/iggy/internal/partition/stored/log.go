@@ -28,14 +28,15 @@ var errBehind = fmt.Errorf("%w: the Iggy server has not caught up", backend.ErrU
 
 // Loss handles a log that has lost records. See recovery.Loss.
 type Loss interface {
-	HandleTruncation(ctx context.Context, before bounds.PollStart, end int64) error
+	HandleTruncation(ctx context.Context, before bounds.PollStart, s Shortfall) error
+	HandleRestoration(ctx context.Context, before bounds.PollStart) error
 	HandleRecreation(ctx context.Context, before bounds.PollStart, recreated *driver.Recreated) error
 }
 
 // Log polls the log in Iggy, including the offsets that readers do not see.
 //
 // Invariant: every response updates the bounds before its caller gets it. A response that shows
-// less than the log has reached goes to Loss, and never counts as the end.
+// less than the log has reached, or another log, goes to Loss and never counts as the end.
 type Log struct {
 	*part.Identity
 	Server     driver.Storage
@@ -114,11 +115,7 @@ func (l *Log) PollError(err error) error {
 func (l *Log) observe(ctx context.Context, polled driver.Polled, before bounds.PollStart, fromStart bool) error {
 	end, certain := endOf(polled, before.Floor)
 	if end >= before.Floor {
-		if !l.Bounds.ObserveEnd(before, end, certain || fromStart) {
-			return ErrTruncatedMeanwhile
-		}
-		l.denied.Store(false)
-		return nil
+		return l.observeFullLength(ctx, polled, before, end, certain, fromStart)
 	}
 	if l.StaleReads && !before.Synced {
 		return fmt.Errorf("%w with partition %d of %s", errBehind, l.Index, l.At.Name)
@@ -131,7 +128,44 @@ func (l *Log) observe(ctx context.Context, polled driver.Polled, before bounds.P
 			return err
 		}
 	}
-	return l.Loss.HandleTruncation(ctx, before, end)
+	s, err := l.assess(ctx, before.Lineage, end)
+	if err != nil {
+		return err
+	}
+	return l.Loss.HandleTruncation(ctx, before, s)
+}
+
+// observeFullLength is observe for a log that is as long as it has ever been.
+func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, before bounds.PollStart, end int64, certain, fromStart bool) error {
+	first, last := landmarks(polled)
+	if known := before.Lineage; known.Lost {
+		if back, err := l.restored(ctx, known.Witness()); err != nil {
+			return err
+		} else if back {
+			return l.Loss.HandleRestoration(ctx, before)
+		}
+		s, err := l.assess(ctx, known, end)
+		if err != nil {
+			return err
+		}
+		s.From = min(s.From, known.From)
+		return l.Loss.HandleTruncation(ctx, before, s)
+	}
+	if fromStart {
+		if replaced, err := l.replaced(ctx, before.Lineage.First, first, end); err != nil {
+			return err
+		} else if replaced {
+			return l.Loss.HandleTruncation(ctx, before, Shortfall{End: end})
+		}
+	}
+	if !l.Bounds.ObserveEnd(before, end, certain || fromStart) {
+		return ErrTruncatedMeanwhile
+	}
+	if first.Known() {
+		l.Bounds.ObserveMessages(before.Truncations, first, last, fromStart)
+	}
+	l.denied.Store(false)
+	return nil
 }
 
 // endOf returns the log end offset in the response to a poll that began at the given floor,

@@ -280,6 +280,8 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	}
 	w.Txns.ApplyRequest(batches)
 	w.Publish(batches, at.End, buffers...)
+	first, last := r.Landmarks(at.Base)
+	w.Bounds.ObserveMessages(w.state.truncations, first, last, false)
 	for i, b := range r.batches {
 		result := backend.Appended{BaseOffset: batches[i].BaseOffset, LogStart: start, AppendTime: -1}
 		if batches[i].LogAppendTime() {

@@ -1,0 +1,162 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+)
+
+// likeness says whether a listed topic is the topic of an entry.
+type likeness int
+
+const (
+	different likeness = iota
+	unsure
+	same
+)
+
+// match is the entry of a listed topic. The zero value means that the topic is new.
+type match struct {
+	from metastore.Slot
+	// rivals are the slots of the entries that may be the topic's, if that cannot be decided.
+	rivals []metastore.Slot
+}
+
+// matcher compares listed topics with entries. It asks the server only if created_at does not decide.
+type matcher struct {
+	entries map[metastore.Slot]entry
+	drifts  bool // driver.Capabilities.CreationTimeDrifts
+	runID   func() (string, error)
+	// ordinal returns the TopicEntry.StreamOrdinal of a stream.
+	ordinal func(stream string) (uint64, error)
+}
+
+func newMatcher(ctx context.Context, server driver.Driver, entries map[metastore.Slot]entry) matcher {
+	ordinals := map[string]uint64{}
+	return matcher{
+		entries: entries, drifts: server.Capabilities().CreationTimeDrifts,
+		runID: sync.OnceValues(func() (string, error) { return driver.RunID(ctx, server) }),
+		ordinal: func(name string) (uint64, error) {
+			if _, asked := ordinals[name]; !asked {
+				switch stream, err := server.Stream(ctx, name); {
+				case err == nil:
+					ordinals[name] = uint64(stream.Id) + 1
+				case driver.Code(err) == 0:
+					return 0, err
+				default:
+					ordinals[name] = 0
+				}
+			}
+			return ordinals[name], nil
+		},
+	}
+}
+
+// match returns a match for each topic. No entry goes to two topics.
+func (m matcher) match(topics []found) ([]match, error) {
+	matches := make([]match, len(topics))
+	taken := make(map[uuid.UUID]bool, len(topics))
+	var others []int
+	// A topic that is still in its slot keeps that entry, whatever other entries resemble it.
+	for i, t := range topics {
+		switch like, err := m.compare(t.Slot, t.Listing); {
+		case err != nil:
+			return nil, err
+		case like == same:
+			matches[i].from, taken[m.entries[t.Slot].ID] = t.Slot, true
+		default:
+			others = append(others, i)
+		}
+	}
+	if others == nil {
+		return matches, nil
+	}
+	free := map[uint32][]metastore.Slot{} // by number
+	for slot, e := range m.entries {
+		if !taken[e.ID] && !e.deleted {
+			// After release 0.4.0, one id can have two entries.
+			free[slot.Number], taken[e.ID] = append(free[slot.Number], slot), true
+		}
+	}
+	claims := map[metastore.Slot]int{}
+	for _, i := range others {
+		var err error
+		if matches[i], err = m.choose(free[topics[i].Slot.Number], topics[i].Listing); err != nil {
+			return nil, err
+		}
+		claims[matches[i].from]++
+	}
+	for _, i := range others {
+		if from := matches[i].from; from != (metastore.Slot{}) && claims[from] > 1 {
+			matches[i] = match{rivals: []metastore.Slot{from}}
+		}
+	}
+	return matches, nil
+}
+
+// choose returns the match of a topic among some entries.
+func (m matcher) choose(slots []metastore.Slot, l Listing) (match, error) {
+	var by [same + 1][]metastore.Slot
+	for _, slot := range slots {
+		like, err := m.compare(slot, l)
+		if err != nil {
+			return match{}, err
+		}
+		by[like] = append(by[like], slot)
+	}
+	if len(by[same]) == 1 {
+		return match{from: by[same][0]}, nil
+	}
+	return match{rivals: append(by[same], by[unsure]...)}, nil
+}
+
+// compare compares a topic with the entry in a slot of the same number.
+func (m matcher) compare(slot metastore.Slot, l Listing) (likeness, error) {
+	e, ok := m.entries[slot]
+	if ok && e.Created == l.created {
+		return same, nil
+	}
+	if possible, err := m.mayBe(e, l.created); !ok || !possible {
+		return different, err
+	}
+	ordinal, err := m.ordinal(l.Slot.Stream)
+	known := ordinal != 0 && e.StreamOrdinal != 0
+	switch {
+	case err != nil, known && ordinal != e.StreamOrdinal:
+		return different, err
+	case e.Name != "" && e.Name != l.At.Name:
+		return unsure, nil
+	case slot == l.Slot:
+		return same, nil
+	case (known || e.stream(slot) == l.Slot.Stream) && l.created-e.Created <= usualDrift+driftPerPartition*uint64(max(l.partitions, 0)):
+		return same, nil
+	}
+	return unsure, nil
+}
+
+// mayBe reports whether an entry's topic can have a created_at.
+func (m matcher) mayBe(e entry, created uint64) (bool, error) {
+	if e.Created == created || e.deleted || !m.drifts || created-e.Created > maxDrift {
+		return e.Created == created, nil
+	}
+	run, err := m.runID()
+	return err == nil && e.driftedTo(created, run), err
+}
+
+// ambiguity explains why a topic is not served.
+func (m matcher) ambiguity(rivals []metastore.Slot) error {
+	var names []string
+	for _, slot := range rivals {
+		names = append(names, m.entries[slot].describe(slot))
+	}
+	slices.Sort(names)
+	return fmt.Errorf("%w: it may or may not be %s; if it is, give it and its stream those names again until the gateway has served it, and otherwise %s",
+		ErrAmbiguous, strings.Join(names, " or "), DiscardAdvice)
+}

@@ -1,0 +1,168 @@
+package bounds
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// The length of a log does not show that it is still the same log. A native client can purge a topic,
+// or delete a partition and add it again, and then write past the old end. The server gives no sign
+// of either, so the gateway remembers messages that it has sent or polled anyway, and compares them.
+
+// Landmark identifies one message of a log. The zero value stands for none.
+type Landmark struct {
+	Offset int64     `json:"offset"`
+	ID     uuid.UUID `json:"id"`
+	// Appended is the server's time in µs, or 0 for a message that has not been polled. Native
+	// clients may use the same ids again.
+	Appended uint64 `json:"appended,omitempty"`
+}
+
+// LandmarkOf returns the landmark of a polled message.
+func LandmarkOf(m *message.Message) Landmark {
+	return Landmark{Offset: int64(m.Header.Offset), ID: uuid.UUID(m.Header.Id), Appended: m.Header.Timestamp} // #nosec G115 -- drivers check offsets
+}
+
+// Known reports whether the landmark stands for a message.
+func (l Landmark) Known() bool { return l != Landmark{} }
+
+// Is reports whether a polled message is this one.
+func (l Landmark) Is(polled Landmark) bool {
+	return l.Offset == polled.Offset && l.ID == polled.ID && (l.Appended == 0 || l.Appended == polled.Appended)
+}
+
+// end returns the offset that a log has reached if it has the message.
+func (l Landmark) end() int64 {
+	if !l.Known() {
+		return 0
+	}
+	return l.Offset + 1
+}
+
+// Lineage is what the journal stores to recognize a log.
+type Lineage struct {
+	// First is the message with which the log began when it was last seen intact.
+	First Landmark `json:"first,omitzero"`
+	// Last is the latest message that was known at the last handover, shutdown or loss. Storing it
+	// more often would multiply the size of a checkpoint.
+	Last Landmark `json:"last,omitzero"`
+	// Lost is true from the detection of a loss until it is accepted, or until its Witness is back.
+	Lost bool `json:"lost,omitempty"`
+	// From is the first lost offset.
+	From int64 `json:"from,omitempty"`
+}
+
+// Witness returns one of the lost messages, if any is known. Last comes second, because it may be
+// from the log that has replaced the lost one.
+func (l Lineage) Witness() Landmark {
+	for _, m := range []Landmark{l.First, l.Last} {
+		if m.Known() && m.Offset >= l.From {
+			return m
+		}
+	}
+	return Landmark{}
+}
+
+// Restored returns the lineage of a log whose lost records are back.
+func (l Lineage) Restored() Lineage { return Lineage{First: l.First, Last: l.Last} }
+
+func loadLineage(who *part.Identity) (l Lineage) {
+	if b, ok := who.Meta.Get(metastore.LineageKey(who.ID)); ok {
+		if err := json.Unmarshal(b, &l); err != nil || l.From < 0 {
+			who.Log.Error("ignoring what is stored to recognize the log of a partition; a purge may go unnoticed", zap.Error(err))
+			return Lineage{}
+		}
+	}
+	return l
+}
+
+// Lineage returns the current one.
+func (b *Tracker) Lineage() Lineage {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.lineage
+}
+
+// ObserveMessages notes the first and the last of some messages that the log has. leading is true if
+// the log begins with them. Messages beyond the known end do not count, as they may be unsaved.
+func (b *Tracker) ObserveMessages(truncations int, first, last Landmark, leading bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.pos.Truncations != truncations || b.lineage.Lost {
+		return
+	}
+	if first.Offset < b.pos.End && (leading || !b.lineage.First.Known() && !b.pos.StartAt.IsZero() && first.Offset == b.pos.Start) {
+		b.lineage.First = first
+	}
+	if last.Offset < b.pos.End && last.Offset >= max(b.latest.Offset, b.lineage.Last.Offset) {
+		b.latest = last
+	}
+}
+
+// ForgetStart makes the next reader poll the first message, and so compare it.
+func (b *Tracker) ForgetStart() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.pos.StartAt = time.Time{}
+}
+
+// MarkLast adds the latest message to the lineage.
+func (b *Tracker) MarkLast() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.latest.Known() {
+		b.lineage.Last = b.latest
+	}
+}
+
+// MarkLost records a loss from an offset on, and returns where all that is lost so far begins.
+func (b *Tracker) MarkLost(from int64) int64 {
+	b.MarkLast()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if l := &b.lineage; !l.Lost || from < l.From {
+		l.Lost, l.From = true, from
+	}
+	return b.lineage.From
+}
+
+// MarkRestored ends a loss whose records are back.
+func (b *Tracker) MarkRestored() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.lineage, b.pos.Loss = b.lineage.Restored(), nil
+}
+
+// Truncated returns the lineage of a log that continues at an offset.
+func (l Lineage) Truncated(end int64) Lineage {
+	if l.First.Offset >= end {
+		return Lineage{}
+	}
+	return Lineage{First: l.First}
+}
+
+// LineageChange returns the change that stores a lineage.
+func (b *Tracker) LineageChange(l Lineage) journal.Change {
+	change := journal.Change{Key: metastore.LineageKey(b.ID)}
+	if l != (Lineage{}) {
+		change.Value, _ = json.Marshal(l) // all fields encode
+	}
+	return change
+}
+
+// UnsavedLineage returns the change that stores the current lineage, unless the journal has it.
+func (b *Tracker) UnsavedLineage() []journal.Change {
+	change := b.LineageChange(b.Lineage())
+	if stored, _ := b.Meta.Get(change.Key); string(stored) == string(change.Value) {
+		return nil
+	}
+	return []journal.Change{change}
+}

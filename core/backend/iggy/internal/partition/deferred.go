@@ -1,0 +1,67 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
+)
+
+// A transaction can end while one of its topics has disappeared. To wait for the topic would block
+// the producer, perhaps for ever. To drop the marker would let the producer's next marker decide these
+// records, if the topic returns. So the journal keeps the marker, and the partition writes it before
+// it serves anything else.
+
+// deferredMarkers is a partition's knowledge of such markers.
+type deferredMarkers struct {
+	// unchecked is not 0 while the journal may have some.
+	unchecked atomic.Int64
+	writing   part.Mutex
+}
+
+// deferMarker handles a marker whose topic was not found. It returns cause if the topic is deleted.
+func (l *Logs) deferMarker(ctx context.Context, m backend.Marker, cause error) error {
+	if !l.env.Meta.HasTopic(m.Partition.Topic) {
+		return cause
+	}
+	err := l.env.Meta.DeferMarker(ctx, m)
+	if p := l.find(m.Partition); p != nil { // the topic has returned, or is about to go
+		p.deferred.unchecked.Add(1)
+	}
+	return part.NotSent(err)
+}
+
+// writeDeferredMarkers returns nil if the partition has none left, or takes no writes because of a loss.
+func (p *Partition) writeDeferredMarkers(ctx context.Context) error {
+	if p.deferred.unchecked.Load() == 0 {
+		return nil
+	}
+	if err := p.deferred.writing.Lock(ctx); err != nil {
+		return err
+	}
+	defer p.deferred.writing.Unlock()
+	seen := p.deferred.unchecked.Load()
+	markers, deletions, err := metastore.DeferredMarkers(p.Meta, p.ID)
+	if err != nil {
+		return err
+	}
+	own := func(context.Context, backend.Partition) (*writer.Writer, error) { return p.Writer, nil }
+	for _, err := range appendMarkers(ctx, own, markers, p.env.Now()) {
+		switch {
+		case errors.As(err, new(recovery.LossError)):
+			return nil // the caller may be about to accept it
+		case err != nil && !errors.Is(err, backend.ErrInvalidProducerEpoch) && !errors.Is(err, backend.ErrCoordinatorFenced):
+			return part.NotSent(err)
+		}
+	}
+	if err := p.Meta.CommitAll(ctx, deletions); err != nil {
+		return part.NotSent(err)
+	}
+	p.deferred.unchecked.CompareAndSwap(seen, 0)
+	return nil
+}

@@ -1,0 +1,92 @@
+package stored
+
+import (
+	"context"
+	"errors"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+)
+
+// Shortfall is what a poll has found out about a log that has lost records.
+type Shortfall struct {
+	// From is the first lost offset. End is where the log ends now, which new messages may have
+	// moved beyond From.
+	From, End int64
+}
+
+// ObserveReuse handles a send that has got the offsets from base to end, although the log had
+// reached base before. It returns nil if that loss is accepted.
+func (l *Log) ObserveReuse(ctx context.Context, before bounds.PollStart, base, end int64) error {
+	s, err := l.assess(ctx, before.Lineage, end)
+	if s.From = min(s.From, base); err == nil {
+		err = l.Loss.HandleTruncation(ctx, before, s)
+	}
+	if errors.Is(err, ErrTruncatedMeanwhile) {
+		return nil
+	}
+	return err
+}
+
+// assess finds out where the loss of a log begins that now ends at an offset.
+func (l *Log) assess(ctx context.Context, known bounds.Lineage, end int64) (Shortfall, error) {
+	d := Shortfall{From: end, End: end}
+	if end == 0 || !known.First.Known() || known.Lost && known.From == 0 {
+		return d, nil
+	}
+	first, err := l.peek(ctx, iggcon.FirstPollingStrategy())
+	if err != nil {
+		return d, err
+	}
+	replaced, err := l.replaced(ctx, known.First, first, end)
+	if replaced {
+		d.From = 0
+	}
+	return d, err
+}
+
+// replaced reports whether a log that began with one message is another log, now that it begins
+// with first. Retention explains a later message. A replica that has deleted less explains an earlier
+// one, if the known message still follows.
+func (l *Log) replaced(ctx context.Context, known, first bounds.Landmark, end int64) (bool, error) {
+	if !known.Known() || !first.Known() || first.Offset > known.Offset {
+		return false, nil
+	}
+	if first.Offset == known.Offset || end <= known.Offset {
+		return !known.Is(first), nil
+	}
+	present, err := l.peek(ctx, iggcon.OffsetPollingStrategy(uint64(known.Offset))) // #nosec G115 -- above first.Offset
+	return present.Offset == known.Offset && !known.Is(present), err
+}
+
+// restored reports whether a log that has reached its former end again has its former records too.
+// A server can show a log as empty while it loads it, and an operator can put files back.
+func (l *Log) restored(ctx context.Context, witness bounds.Landmark) (bool, error) {
+	if !witness.Known() {
+		return false, nil
+	}
+	present, err := l.peek(ctx, iggcon.OffsetPollingStrategy(uint64(witness.Offset))) // #nosec G115 -- a wrong offset only finds nothing
+	return witness.Is(present), err
+}
+
+// peek returns the first message of a poll, or none if it is missing or unreadable. The response
+// does not affect the bounds.
+func (l *Log) peek(ctx context.Context, from iggcon.PollingStrategy) (bounds.Landmark, error) {
+	polled, err := l.Server.Poll(ctx, l.At, l.Index, from, 1)
+	defer polled.Release()
+	if err != nil && !driver.Unreadable(err) {
+		return bounds.Landmark{}, l.PollError(err)
+	}
+	first, _ := landmarks(polled)
+	return first, nil
+}
+
+// landmarks returns the first and the last message of a response, if it has any.
+func landmarks(polled driver.Polled) (first, last bounds.Landmark) {
+	if n := len(polled.Messages); n > 0 {
+		return bounds.LandmarkOf(&polled.Messages[0]), bounds.LandmarkOf(&polled.Messages[n-1])
+	}
+	return first, last
+}
