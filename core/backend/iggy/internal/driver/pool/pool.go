@@ -51,6 +51,8 @@ type Options struct {
 	Priority bool
 	// LoginsBlock extends the timeouts of requests while one of the pool's logins runs.
 	LoginsBlock bool
+	// OnlyPingsCount is true if the server takes no other request for a heartbeat.
+	OnlyPingsCount bool
 	// Diagnose optionally looks for a wrong setting behind a failure to connect at startup.
 	// It returns a better error, or the given one.
 	Diagnose func(context.Context, transport.Dialer, error) error

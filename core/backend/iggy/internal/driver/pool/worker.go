@@ -22,8 +22,8 @@ const (
 	stableAfter = time.Second
 	// firstRepeat and maxRepeat limit the pause before a Pending request is repeated.
 	firstRepeat, maxRepeat = 2 * time.Millisecond, 200 * time.Millisecond
-	// pingInterval is the time between two pings of a connection, idle or not. A server that
-	// verifies heartbeats counts only pings, and by default drops a client after 6 s.
+	// pingInterval is how long a connection is idle before a ping. A server that verifies heartbeats
+	// may drop a client after 6 s.
 	pingInterval = 2 * time.Second
 )
 
@@ -146,7 +146,7 @@ func (w *worker) backOff(ctx context.Context, failure error) {
 func (w *worker) serve(ctx context.Context, c *Conn, allowed <-chan struct{}) {
 	p := w.pool
 	timer := newWatchdog(p.timeouts, &p.state.silent, c)
-	pings := time.NewTicker(pingInterval)
+	pings := newPings(p.opts.OnlyPingsCount)
 	defer pings.Stop()
 	var shared, pinned chan *call
 	for !c.isClosed() && ctx.Err() == nil {
@@ -156,10 +156,14 @@ func (w *worker) serve(ctx context.Context, c *Conn, allowed <-chan struct{}) {
 			w.ready.Store(true)
 		case call := <-shared:
 			w.answer(c, timer, call)
+			pings.postpone()
 		case call := <-pinned:
 			w.answer(c, timer, call)
+			pings.postpone()
 		case <-pings.C:
+			began := time.Now()
 			_, _ = w.execute(c, timer, &Request{Frame: p.protocol.Ping(), Name: NamePing})
+			pings.sent(began)
 		case <-c.closed:
 		case <-ctx.Done():
 		}

@@ -24,6 +24,14 @@ func (d *Driver) lane(t driver.Topic, usual pool.Lane) pool.Lane {
 	return usual
 }
 
+// pollLane keeps polls for the last message off the priority lane. The journal never waits for one.
+func (d *Driver) pollLane(t driver.Topic, from iggcon.PollingStrategy) pool.Lane {
+	if from.Kind == iggcon.POLLING_LAST {
+		return pool.Poll
+	}
+	return d.lane(t, pool.Poll)
+}
+
 // Send implements driver.Messages. The server does not return the offset.
 func (d *Driver) Send(ctx context.Context, t driver.Topic, partition uint32, runs ...*driver.Run) (driver.Receipt, error) {
 	_, err := d.SendOn(ctx, 0, t, partition, runs...)
@@ -59,7 +67,7 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, partition uint32, fro
 	var polled driver.Polled
 	var damaged error
 	response, err := d.do(ctx, pool.Request{
-		Frame: pollFrame(t, partition, from, count), Name: pool.NamePoll, Lane: d.lane(t, pool.Poll), Buffer: buf.Bytes,
+		Frame: pollFrame(t, partition, from, count), Name: pool.NamePoll, Lane: d.pollLane(t, from), Buffer: buf.Bytes,
 		Decode: func(body []byte) error {
 			if polled, damaged = parsePolled(buf.Messages, body); errors.Is(damaged, driver.ErrPartialMessage) {
 				return nil // the connection is intact

@@ -21,6 +21,14 @@ func (d *Driver) lane(t driver.Topic, usual pool.Lane) pool.Lane {
 	return usual
 }
 
+// pollLane keeps polls for the last message off the priority lane. The journal never waits for one.
+func (d *Driver) pollLane(t driver.Topic, from iggcon.PollingStrategy) pool.Lane {
+	if from.Kind == iggcon.POLLING_LAST {
+		return pool.Poll
+	}
+	return d.lane(t, pool.Poll)
+}
+
 // Send implements driver.Messages.
 func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, runs ...*driver.Run) (driver.Receipt, error) {
 	if err := checkNames(t.Stream, t.Name); err != nil {
@@ -103,7 +111,7 @@ func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.Polli
 }
 
 func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	request := node.Request{Request: codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count), Lane: d.lane(p.topic, pool.Poll), Name: pool.NamePoll}
+	request := node.Request{Request: codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count), Lane: d.pollLane(p.topic, from), Name: pool.NamePoll}
 	buf := driver.PollBuffer(count)
 	request.Buffer = buf.Bytes
 	body, err := d.exchange(ctx, p, request)
