@@ -62,8 +62,8 @@ func (c *controller) holds() bool {
 	return own != nil && own.Confirmed()
 }
 
-// current reports whether the coordinators run, within the journal's lease.
-func (c *controller) current() bool { return c.coordinating.Load() && c.holds() }
+// inOffice reports whether the coordinators run, and requests may wait for the journal's lease.
+func (c *controller) inOffice() bool { return c.coordinating.Load() && c.journal.Load().Awaitable() }
 
 // start serves the members, and then reads the topics. Their leases cannot wait for that.
 func (c *controller) start(ctx context.Context) error {
@@ -76,7 +76,7 @@ func (c *controller) start(ctx context.Context) error {
 	c.member.Promote(own)
 	scaleOut := c.opts.ScaleOut
 	c.control, err = control.Start(ctx, control.Config{NodeID: scaleOut.NodeID, Incarnation: c.id, LeaseTime: c.cfg.leaseTime()},
-		control.Deps{Journal: own, Peers: scaleOut.Peers, Log: c.log, Now: c.opts.Now})
+		control.Deps{Journal: own, Peers: scaleOut.Peers, Log: c.log, Now: c.opts.Now, Clients: c.server.Capabilities().Peers})
 	if err != nil {
 		return c.journalError(err)
 	}

@@ -95,8 +95,16 @@ func (e *environment) journalOptions() journal.Options {
 		Stream: e.cfg.InternalStream, Log: e.log, AcceptLoss: e.cfg.AcceptTruncation, Patience: e.opts.journalPatience,
 		Unsaved: &e.guard.JournalUnsaved, Fsync: e.cfg.Durability == durabilityFsync, FloorRecords: e.opts.JournalFloorRecords,
 		LeaseTime: e.timedLease(), Standby: e.cfg.Standby, Follower: &e.follower, Sends: sends, Gate: e.gate,
-		Grace: lease.Grace(e.cfg.leaseTime()), ID: e.id, Predecessors: e.former,
+		Grace: lease.Grace(e.cfg.leaseTime()), ID: e.id, Predecessors: e.former, StoreSlowWrites: true,
 	}
+}
+
+// connections returns the gateway's connections as Iggy lists them, if it does.
+func (e *environment) connections() []string {
+	if peers := e.server.Capabilities().Peers; peers != nil {
+		return peers.Locals()
+	}
+	return nil
 }
 
 func (e *environment) partitionConfig() partition.Config {

@@ -8,15 +8,18 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/member"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 )
@@ -57,7 +60,7 @@ func newGateway(e *environment) *gateway {
 	g.alive, g.lose = context.WithCancelCause(context.Background())
 	g.rejoin, g.reportLoss = context.WithCancel(context.Background())
 	g.member = member.New(member.Config{NodeID: opts.NodeID, LeaseTime: e.cfg.leaseTime(), Incarnation: e.id},
-		member.Deps{Peers: g.peers, Follower: &e.follower, Log: e.log, Changed: g.changed})
+		member.Deps{Peers: g.peers, Follower: &e.follower, Log: e.log, Changed: g.changed, Connections: e.connections})
 	g.leader = newLeader(e, g.member, g.refreshTopics)
 	g.controller = newController(e, g.member)
 	return g
@@ -249,17 +252,35 @@ func (g *gateway) drain(ctx context.Context, topic uuid.UUID) (peer.Empty, error
 }
 
 // Membership implements roles.Roles. It names this gateway as the controller only while that holds
-// the journal. The journal may still name a former process with the same node ID.
+// the journal, or waits for a confirmation. The journal may still name a former process with the same node ID.
 func (g *gateway) Membership() backend.Membership {
 	m := g.leader.currentView().Membership()
-	if m.Controller == m.Self && (g.alive.Err() != nil || !g.controller.current()) {
+	if m.Controller == m.Self && (g.alive.Err() != nil || !g.controller.inOffice()) {
 		m.Controller = backend.NoGateway
 	}
 	return m
 }
 
+// Coordinating implements roles.Roles.
+func (g *gateway) Coordinating() bool { return g.isController() && g.controller.holds() }
+
+// AwaitCoordinating implements roles.Roles.
+func (g *gateway) AwaitCoordinating(ctx context.Context) bool {
+	return g.isController() && g.controller.journal.Load().Current(ctx) == nil
+}
+
+func (g *gateway) isController() bool {
+	m := g.Membership()
+	return m.Controller == m.Self
+}
+
 // Leader implements roles.Roles.
 func (g *gateway) Leader(p backend.Partition) backend.Leader { return g.leader.currentView().Leader(p) }
+
+// Allowance implements roles.Roles.
+func (g *gateway) Allowance() time.Duration {
+	return lease.Allowance(journal.SlowWrite(g.member.Journal()))
+}
 
 // PeerAddress implements roles.Roles.
 func (g *gateway) PeerAddress(node int32) string { return g.leader.currentView().PeerAddress(node) }

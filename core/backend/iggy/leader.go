@@ -14,7 +14,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/member"
@@ -41,8 +40,6 @@ type leader struct {
 
 	// view is the one that logs have. Nobody hears of an assignment before that.
 	view atomic.Pointer[member.View]
-	// run is the driver.RunID of the server when the lease was last proved.
-	run atomic.Pointer[string]
 	// moved tells handOver of new assignments. It has capacity 1.
 	moved chan struct{}
 
@@ -71,7 +68,8 @@ func (l *leader) currentView() *member.View {
 
 // start builds the parts on the mirror of a member that has joined.
 func (l *leader) start(ctx context.Context) error {
-	held := &lease.Connected{Held: l.member.Journal().Current, Prove: l.proveLease, Generation: l.server.Generation}
+	// Only the controller can confirm that a restarted server has kept this gateway's assignments.
+	held := &lease.Connected{Held: l.member.Journal().Current, Prove: lease.UnlessSameRun(l.server, l.member.Confirm), Generation: l.server.Generation}
 	if err := l.assemble(held); err != nil {
 		return l.journalError(err)
 	}
@@ -105,22 +103,6 @@ func (l *leader) assemble(held fence.Lease) (err error) {
 	l.logs = partition.NewAssigned(l.partitionConfig(), l.partitionDeps(held, l.meta, l.topics),
 		partition.AssignedDeps{ClusterID: l.clusterID, RaiseEpoch: l.member.RaiseEpoch})
 	return l.applyLocked(nil)
-}
-
-// proveLease is called after a new connection to Iggy. A server that has restarted may have lost
-// the end of the journal, with this gateway's assignments. The controller then has to confirm
-// that they still hold. The same server process has lost nothing, so partitions do not wait for a
-// controller that is being replaced.
-func (l *leader) proveLease(ctx context.Context) error {
-	run, err := driver.RunID(ctx, l.server)
-	if last := l.run.Load(); err != nil || run != "" && last != nil && *last == run {
-		return err
-	}
-	if err := l.member.Confirm(ctx); err != nil {
-		return err
-	}
-	l.run.Store(&run)
-	return nil
 }
 
 // apply follows the changes of some keys in the mirror, or of any if keys is nil. It does no I/O.

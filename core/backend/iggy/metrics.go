@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
 // registerMetrics registers the store's metrics until it is closed. The driver registers
@@ -29,6 +30,9 @@ func (s *Store) registerMetrics() error {
 		gauge("aborted_transactions", "Aborted transactions that still have records in the logs. At 1,000,000, new transactions are rejected.", s.logs.Aborted),
 		gauge("refused_partitions", "Partitions that are not served because they lost records: they end before the last offset that the gateway saw.", s.logs.Truncated),
 		gauge("compaction_state_bytes", "Memory used by the lists of offsets that compaction hides, limited to a quarter of iggy.compaction.memory.", s.logs.CompactionStateBytes),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("slow_write_seconds",
+			"Time that a write to Iggy takes, if writes have taken over half a second in the last 30 seconds. Otherwise 0.")),
+			func() float64 { return journal.SlowWrite(s.meta).Seconds() }),
 		topicCollector{s.logs},
 	)
 }

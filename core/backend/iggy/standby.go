@@ -41,10 +41,14 @@ func (e *environment) holderLease(meta *metastore.Store) fence.Lease {
 	if e.timedLease() == 0 {
 		return fence.Unfenced{}
 	}
-	return journalLease(meta, e.server.Generation)
+	held := journalLease(meta, e.server.Generation)
+	if !e.server.Capabilities().Unordered() { // one node does not speak for a cluster
+		held.Prove = lease.UnlessSameRun(e.server, held.Prove)
+	}
+	return held
 }
 
-func journalLease(meta *metastore.Store, generation func() uint64) fence.Lease {
+func journalLease(meta *metastore.Store, generation func() uint64) *lease.Connected {
 	return &lease.Connected{Held: meta.Current, Generation: generation, Prove: func(ctx context.Context) error {
 		return meta.CommitInTime(ctx, journal.Change{Key: metastore.KeyProbe})
 	}}

@@ -7,6 +7,7 @@ package roles
 
 import (
 	"context"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -20,6 +21,12 @@ type Roles interface {
 	Announce(ctx context.Context, endpoints []backend.Endpoint) error
 	// Leave hands all partitions over to other gateways, and returns when they have them.
 	Leave(ctx context.Context) error
+
+	// Coordinating reports whether the coordinators serve now: this gateway is the controller, and
+	// its lease is confirmed. Membership also names a controller that waits for a confirmation.
+	Coordinating() bool
+	// AwaitCoordinating is Coordinating, but waits for a confirmation that is late.
+	AwaitCoordinating(ctx context.Context) bool
 
 	// OnPromotion registers start to be called when this gateway has become the controller.
 	// Callbacks run in the order of their registration, and Membership names the controller
@@ -35,6 +42,8 @@ type Roles interface {
 	// time of the call, and has called the OnEntries callbacks for them.
 	Sync(ctx context.Context) error
 
+	// Allowance returns what to add to the timeout of a call that writes. It is 0 unless storage is slow.
+	Allowance() time.Duration
 	// PeerAddress returns the address of a gateway for package peer, or "" if it is no member.
 	PeerAddress(node int32) string
 }

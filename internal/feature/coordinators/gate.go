@@ -17,7 +17,8 @@ import (
 // controller's offsets without the checks of its coordinators.
 //
 // The code is NOT_COORDINATOR also while the coordinators start. FindCoordinator does not name
-// the gateway yet, and clients do not expect COORDINATOR_LOAD_IN_PROGRESS from every API.
+// the gateway yet, and clients do not expect COORDINATOR_LOAD_IN_PROGRESS from every API. On a
+// controller whose lease is not confirmed, requests wait for the confirmation.
 type gate struct {
 	roles    roles.Roles
 	promoted *atomic.Bool
@@ -40,19 +41,17 @@ type gated struct {
 }
 
 func (g *gated) Handle(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
-	m, code := g.roles.Membership(), kerr.NotCoordinator.Code
-	serves := m.Controller == m.Self && g.promoted.Load()
-	switch req := req.(type) {
-	case *kmsg.InitProducerIDRequest:
-		serves = serves || req.TransactionalID == nil // an idempotent producer needs no coordinator
+	idempotent, _ := req.(*kmsg.InitProducerIDRequest) // without a transactional ID, it needs no coordinator
+	if idempotent != nil && idempotent.TransactionalID == nil || g.promoted.Load() && g.roles.AwaitCoordinating(ctx) {
+		return g.Handler.Handle(ctx, call, req)
+	}
+	code := kerr.NotCoordinator.Code
+	switch m := g.roles.Membership(); req.(type) {
 	case *kmsg.ListGroupsRequest, *kmsg.ListTransactionsRequest:
 		// Clients merge the lists of all brokers. An empty one is right only if another has it all.
 		if code = 0; m.Controller == backend.NoGateway || m.Controller == m.Self {
 			code = kerr.CoordinatorLoadInProgress.Code
 		}
-	}
-	if serves {
-		return g.Handler.Handle(ctx, call, req)
 	}
 	return g.spec.Fail(ctx, call, req, handler.Failure{Code: code})
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/router"
-	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
 const (
@@ -71,7 +70,7 @@ func (f *forwarder) fail(ctx context.Context, call handler.Call, req kmsg.Reques
 
 // Forward implements dispatch.Forwarder.
 func (f *forwarder) Forward(ctx context.Context, call handler.Call, req kmsg.Request, raw dispatch.Forwarded) (kmsg.Response, error) {
-	if topology.IsController(f.router.Roles) {
+	if f.router.Roles.Coordinating() {
 		return nil, nil
 	}
 	if err := call.Reserve(ctx, int64(len(raw.Body))); err != nil { // for its copy in the call
@@ -89,7 +88,7 @@ func (f *forwarder) Forward(ctx context.Context, call handler.Call, req kmsg.Req
 	}
 }
 
-// errPromoted means that this gateway has become the controller while a request waited for one.
+// errPromoted means that this gateway has become the controller, or has confirmed its lease, while a request waited.
 var errPromoted = errors.New("this gateway is the controller")
 
 // send calls the controller. timeout is that of the request, or 0.
@@ -101,11 +100,10 @@ func (f *forwarder) send(ctx context.Context, call handler.Call, raw dispatch.Fo
 	account, release := f.accounts.share(call.Account)
 	defer release()
 	attempt := func() (err error) {
-		m := route.Roles.Membership()
-		if m.Controller == m.Self {
+		if route.Roles.AwaitCoordinating(ctx) {
 			return errPromoted
 		}
-		r, err = router.Send(ctx, route, m.Controller, forward, envelope{raw, account})
+		r, err = router.Send(ctx, route, route.Roles.Membership().Controller, forward, envelope{raw, account})
 		return err
 	}
 	if err = attempt(); router.Refused(err) {

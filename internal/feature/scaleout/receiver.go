@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/roles"
 )
 
 // freeMemory is what a request holds without being charged, so that a small one never waits.
@@ -19,7 +20,7 @@ const freeMemory = 64 << 10
 
 // receiver serves forwarded requests while this gateway is the controller.
 type receiver struct {
-	gateways   backend.Gateways
+	roles      roles.Roles
 	peers      *peer.Node
 	dispatcher *dispatch.Dispatcher
 	budget     *guard.Budget
@@ -32,15 +33,15 @@ type receiver struct {
 	abandon context.CancelFunc
 }
 
-func newReceiver(gateways backend.Gateways, peers *peer.Node, d *dispatch.Dispatcher, budget *guard.Budget, log *zap.Logger) *receiver {
-	r := &receiver{gateways: gateways, peers: peers, dispatcher: d, budget: budget, log: log, running: semaphore.NewWeighted(math.MaxInt64)}
+func newReceiver(own roles.Roles, peers *peer.Node, d *dispatch.Dispatcher, budget *guard.Budget, log *zap.Logger) *receiver {
+	r := &receiver{roles: own, peers: peers, dispatcher: d, budget: budget, log: log, running: semaphore.NewWeighted(math.MaxInt64)}
 	r.live, r.abandon = context.WithCancel(context.Background())
 	forward.Handle(peers, r.serve)
 	return r
 }
 
 func (r *receiver) serve(ctx context.Context, e envelope) (result, error) {
-	if m := r.gateways.Membership(); m.Controller != m.Self || r.live.Err() != nil || !r.running.TryAcquire(1) {
+	if !r.roles.AwaitCoordinating(ctx) || r.live.Err() != nil || !r.running.TryAcquire(1) {
 		return result{}, backend.ErrNotController
 	}
 	defer r.running.Release(1)

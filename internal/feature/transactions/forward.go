@@ -78,7 +78,7 @@ func (f *forwarder) Verify(ctx context.Context, id string, p transaction.Produce
 // Describe converts Started to this gateway's clock, with which Produce compares it. The result
 // errs on the early side.
 func (f *forwarder) Describe(ctx context.Context, id string) (transaction.Description, transaction.Code) {
-	if topology.IsController(f.roles) {
+	if f.roles.AwaitCoordinating(ctx) {
 		return f.host.Describe(ctx, id)
 	}
 	asked := time.Now()
@@ -94,23 +94,23 @@ func (f *forwarder) Describe(ctx context.Context, id string) (transaction.Descri
 
 func (f *forwarder) describeHere(ctx context.Context, id string) (description, error) {
 	d, code := f.host.Describe(ctx, id)
-	return description{d, code, time.Since(d.Started)}, f.stillController()
+	return description{d, code, time.Since(d.Started)}, f.stillController(ctx)
 }
 
 // addHere can make the router repeat an Add that has run. Like the producer's own retry, that
 // changes nothing: the partitions are in the transaction, or it has ended and fenced the epoch.
 func (f *forwarder) addHere(ctx context.Context, r transaction.AddRequest) (transaction.Code, error) {
-	return f.host.Add(ctx, r), f.stillController()
+	return f.host.Add(ctx, r), f.stillController(ctx)
 }
 
 func (f *forwarder) verifyHere(ctx context.Context, r verifyRequest) ([]transaction.Code, error) {
-	return f.host.Verify(ctx, r.ID, r.Producer, r.Partitions), f.stillController()
+	return f.host.Verify(ctx, r.ID, r.Producer, r.Partitions), f.stillController(ctx)
 }
 
 // stillController is checked after the host has responded. It may do so from memory, which is
 // outdated if the gateway has lost its lease.
-func (f *forwarder) stillController() error {
-	if !topology.IsController(f.roles) {
+func (f *forwarder) stillController(ctx context.Context) error {
+	if !f.roles.AwaitCoordinating(ctx) {
 		return backend.ErrNotController
 	}
 	return nil
@@ -123,7 +123,9 @@ func onController[Request, Response any](
 	if topology.IsController(f.roles) {
 		return here(ctx, r)
 	}
-	return router.ToController(ctx, f.router, method, r)
+	route := f.router
+	route.Timeout += f.roles.Allowance()
+	return router.ToController(ctx, route, method, r)
 }
 
 func (f *forwarder) Init(ctx context.Context, r transaction.InitRequest) (transaction.Producer, transaction.Code) {

@@ -21,7 +21,7 @@ type remoteStore struct {
 }
 
 func newRemoteStore(s *store, r roles.Roles) *remoteStore {
-	s.logs = boundedLogs{s.logs}
+	s.logs = boundedLogs{s.logs, r}
 	return &remoteStore{s, r, newCoordinatorEpoch(s, r)}
 }
 
@@ -91,16 +91,19 @@ func (s *remoteStore) StillOpen(ctx context.Context, t host.OpenTransaction) (bo
 }
 
 // boundedLogs keeps a leader that hangs from holding an ID's lock and a background worker for long.
-type boundedLogs struct{ backend.Transactions }
+type boundedLogs struct {
+	backend.Transactions
+	roles roles.Roles
+}
 
 func (l boundedLogs) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout+l.roles.Allowance())
 	defer cancel()
 	return l.Transactions.WriteMarkers(ctx, markers)
 }
 
 func (l boundedLogs) TransactionalProducers(ctx context.Context, p backend.Partition) ([]backend.TransactionalProducer, error) {
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout+l.roles.Allowance())
 	defer cancel()
 	return l.Transactions.TransactionalProducers(ctx, p)
 }

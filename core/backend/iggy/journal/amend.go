@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/google/uuid"
+
 	"github.com/iggykafka/gateway/core/backend"
 )
 
@@ -13,7 +15,31 @@ import (
 // read from View, and be quick, because all commits wait for it. It may return no
 // changes. Errors are those of Commit; after one, decide may have been called.
 func (j *Journal) Amend(ctx context.Context, decide func() []Change) error {
-	return j.submit(ctx, nil, decide)
+	return j.submit(ctx, &commit{decide: decide}, nil)
+}
+
+// AmendFor is Amend for changes of at most size bytes that depend neither on concurrent commits nor on
+// those of other writers, so that all of them can share a send. decide sees every earlier Amend, and
+// every earlier call for the same writer.
+func (j *Journal) AmendFor(ctx context.Context, writer uuid.UUID, size int, decide func() []Change) error {
+	return j.submit(ctx, &commit{decide: decide, writer: writer, size: size}, nil)
+}
+
+// alone reports whether a commit is an Amend, which depends on all of the stored content.
+func (c *commit) alone() bool { return c.decide != nil && c.writer == uuid.Nil }
+
+// decideAll returns the commits of a group that have anything to write. Amendments come first, because
+// they have not seen the others.
+func decideAll(group []*commit) []*commit {
+	var amendments, others []*commit
+	for _, c := range group {
+		if c.decide == nil {
+			others = append(others, c)
+		} else if c.decided() {
+			amendments = append(amendments, c)
+		}
+	}
+	return append(amendments, others...)
 }
 
 // decided calls decide and reports whether there is anything to write. If not,

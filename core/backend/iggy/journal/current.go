@@ -22,11 +22,14 @@ func (j *Journal) Current(ctx context.Context) error {
 	case j.held.Lasts():
 		return j.Err()
 	}
-	return j.submit(ctx, appendChanges(nil, nil), nil)
+	return j.submit(ctx, &commit{}, appendChanges(nil, nil))
 }
 
 // Confirmed reports whether Current would return nil at once.
 func (j *Journal) Confirmed() bool { return j.held.Confirmed() && j.Err() == nil }
+
+// Awaitable reports whether Current would return nil or wait for a renewal.
+func (j *Journal) Awaitable() bool { return j.held.Awaitable() && j.Err() == nil }
 
 // expired reports whether an open journal with Options.Standby has outlived its lease, and
 // ends the journal then. An owner that cannot reach the server cannot learn of its successor,

@@ -18,6 +18,9 @@ import (
 const (
 	// growth is the maximum ratio of log size to content size, above the floors.
 	growth = 4
+	// slowPostponement is how many times larger the log may grow while writes are slow, because
+	// commits wait for the ten writes of a cut.
+	slowPostponement = 4
 	// chunkSize is the approximate size of the content in one message.
 	chunkSize = 1 << 20
 	// retryAfter is the delay before retrying a failed cut or a failed deletion of
@@ -33,7 +36,12 @@ func (j *Journal) cutDue() bool {
 	}
 	count, bytes := j.content.size()
 	s := j.log.state
-	return s.lost > 0 || j.log.misread || j.log.obsolete || s.bytes > j.opts.FloorBytes+growth*bytes || s.records > j.opts.FloorRecords+growth*count
+	limit := int64(1)
+	if j.slowWrite() > 0 {
+		limit = slowPostponement
+	}
+	return s.lost > 0 || j.log.misread || j.log.obsolete ||
+		s.bytes/limit > j.opts.FloorBytes+growth*bytes || s.records/limit > j.opts.FloorRecords+growth*count
 }
 
 // cut compacts the log into a new generation that starts with the current
@@ -52,7 +60,10 @@ func (j *Journal) cut(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := j.append(ctx, j.log, newEntry(record{kind: kindSeal, number: next.state.number})); err != nil {
+	if err = j.keepLease(ctx); err == nil {
+		err = j.grant(ctx, j.log, newEntry(record{kind: kindSeal, number: next.state.number}))
+	}
+	if err != nil {
 		j.discard(next)
 		switch {
 		case errors.Is(err, errShort):
@@ -63,7 +74,7 @@ func (j *Journal) cut(ctx context.Context) error {
 		return err
 	}
 	for attempt := 0; !next.state.marked; attempt++ {
-		err := j.append(ctx, next, newEntry(record{kind: kindMark}))
+		err := j.grant(ctx, next, newEntry(record{kind: kindMark}))
 		switch {
 		case errors.Is(err, errShort):
 			j.adopt(next)
@@ -115,6 +126,9 @@ func (j *Journal) begin(ctx context.Context) (*topicLog, error) {
 			continue
 		}
 		if err == nil {
+			err = j.keepLease(ctx)
+		}
+		if err == nil {
 			err = j.append(ctx, next, newEntry(record{kind: kindBegin, number: j.highest,
 				previous: generationOf(j.log.at.Name), lease: j.lease(ctx)}))
 		}
@@ -130,12 +144,10 @@ func (j *Journal) begin(ctx context.Context) (*topicLog, error) {
 func (j *Journal) copy(ctx context.Context, to *topicLog, content *pairs.Map) error {
 	var chunk []Change
 	size := 0
-	flush := func() (err error) {
-		if len(chunk) > 0 {
+	flush := func() error {
+		err := j.keepLease(ctx)
+		if err == nil && len(chunk) > 0 {
 			err = j.append(ctx, to, newEntry(record{kind: kindChanges, changes: appendChanges(make([]byte, 0, size), chunk)}))
-		}
-		if err == nil && j.opts.LeaseTime > 0 && j.renewDue() {
-			err = j.keepLease(ctx, j.log) // standbys still follow the old generation
 		}
 		chunk, size = chunk[:0], 0
 		return err
@@ -152,6 +164,9 @@ func (j *Journal) copy(ctx context.Context, to *topicLog, content *pairs.Map) er
 	if err := flush(); err != nil {
 		return err
 	}
+	if err := j.keepLease(ctx); err != nil {
+		return err
+	}
 	return j.append(ctx, to, newEntry(record{kind: kindComplete, pairs: uint64(content.Len()), sum: sum(content)}))
 }
 
@@ -160,8 +175,11 @@ func (j *Journal) discard(l *topicLog) {
 	j.garbage = append(j.garbage, generationOf(l.at.Name))
 }
 
-// collect deletes one discarded generation.
+// collect deletes one discarded generation, if that is due.
 func (j *Journal) collect(ctx context.Context) {
+	if len(j.garbage) == 0 || !time.Now().After(j.retryDelete) {
+		return
+	}
 	number := j.garbage[0]
 	err := j.server.DeleteTopic(ctx, driver.Topic{Stream: j.opts.Stream, Name: topicName(number)})
 	if err != nil && !notFound(err) {

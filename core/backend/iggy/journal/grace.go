@@ -1,93 +1,116 @@
 package journal
 
 import (
-	"context"
+	"bytes"
 	"encoding/json"
 	"slices"
 	"time"
 
 	"github.com/google/uuid"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
-// graceKey holds the terms of an owner with Options.Grace. They are in the content because release
-// 0.3.0 ignores unknown keys, and would refuse a longer lease record.
-const graceKey = "grace"
+const (
+	// graceKey holds the owner's terms. They are in the content because release 0.3.0 ignores unknown
+	// keys, and would refuse a longer lease record.
+	graceKey = "grace"
+	// slowWriteStep is the precision of terms.SlowWrite, which would otherwise change with every write.
+	slowWriteStep = 100 * time.Millisecond
+)
 
 // terms is an owner's promise to act only within a grace after its last confirmed record. A standby
 // may claim the lease once the owner has been silent for that long.
 type terms struct {
-	Owner uuid.UUID     `json:"owner"`
+	Owner uuid.UUID `json:"owner"`
+	// Grace is 0 if the owner promises nothing.
 	Grace time.Duration `json:"grace_ns"`
 	// Connections are some of the owner's, as the server lists them.
 	Connections []string `json:"connections,omitempty"`
+	// SlowWrite is how long the owner's writes take, while they are slow.
+	SlowWrite time.Duration `json:"slow_write_ns,omitempty"`
 }
 
-// terms returns those of the current owner. ok is false if it has none that this version can read.
+// terms returns the stored terms. ok is false unless they are the current owner's, and this version
+// can read them.
 func (s *state) terms() (t terms, ok bool) {
 	value, _ := s.content.Get(graceKey)
-	ok = json.Unmarshal(value, &t) == nil && t.Owner == s.owner && t.Grace > 0
+	ok = json.Unmarshal(value, &t) == nil && t.Owner == s.owner
 	return t, ok
 }
 
-// newTerms returns a record with this owner's terms, if a log lacks them or if all the connections
-// that they name are closed.
-func (j *Journal) newTerms(l *topicLog) []*entry {
-	if j.opts.Grace == 0 {
+// SlowWrite returns how long the owner's writes to a journal take, or 0 unless they have recently been
+// slow. It needs Options.StoreSlowWrites, and also works on a copy of the content.
+func SlowWrite(view View) time.Duration {
+	var t terms
+	value, _ := view.Get(graceKey)
+	if !bytes.Contains(value, []byte("slow_write_ns")) || json.Unmarshal(value, &t) != nil { // each commit asks
+		return 0
+	}
+	return max(t.SlowWrite, 0)
+}
+
+// timed records the duration of a write, and logs when writes become slow or fast.
+func (j *Journal) timed(began time.Time) {
+	now := time.Now()
+	j.pace.Wrote(now, now.Sub(began))
+	took := j.pace.Recurring(now)
+	switch slow := took > j.opts.Patience/2; {
+	case slow && !j.slow:
+		j.opts.Log.Warn("Iggy's storage is slow, so produce requests, commits and a failover take longer; check the disk and the network of the Iggy server",
+			zap.Duration("write_time", took))
+		j.slow = true
+	case !slow && j.slow:
+		j.opts.Log.Info("Iggy's storage is fast again")
+		j.slow = false
+	}
+}
+
+// slowWrite returns the time that the next write is expected to take, or 0 unless that is slow.
+func (j *Journal) slowWrite() time.Duration {
+	if took := j.pace.Expected(time.Now(), lease.SlowMemory); took > j.opts.Patience/2 {
+		return (took + slowWriteStep - 1).Truncate(slowWriteStep)
+	}
+	return 0
+}
+
+// wantedTerms returns the terms that suit the recent writes.
+func (j *Journal) wantedTerms() terms {
+	t := terms{Owner: j.id, Grace: j.pace.Grace(time.Now(), j.opts.Grace, j.opts.LeaseTime)}
+	if j.opts.StoreSlowWrites {
+		t.SlowWrite = j.slowWrite()
+	}
+	if t.Grace > 0 && j.caps.Peers != nil && j.opts.Deployment == nil {
+		t.Connections = j.caps.Peers.Locals()
+	}
+	return t
+}
+
+// propose returns a record with the wanted terms, unless a log has them and one of the connections that
+// it names is open. Call stored after a successful write, with or without that record.
+func (j *Journal) propose(l *topicLog, wanted terms) []*entry {
+	if wanted.Grace > 0 {
+		j.held.Proposing(wanted.Grace)
+	} else if !j.opts.StoreSlowWrites || wanted.SlowWrite == 0 && SlowWrite(l.state.content) == 0 {
 		return nil
 	}
-	var locals []string
-	if j.caps.Peers != nil && j.opts.Deployment == nil {
-		locals = j.caps.Peers.Locals()
-	}
-	stored, ok := l.state.terms()
-	if ok && stored.Owner == j.id && (len(locals) == 0 || containsAny(locals, stored.Connections)) {
+	t, ok := l.state.terms()
+	if ok && t.Owner == j.id && t.Grace == wanted.Grace && t.SlowWrite == wanted.SlowWrite &&
+		(len(wanted.Connections) == 0 || containsAny(wanted.Connections, t.Connections)) {
 		return nil
 	}
-	value, _ := json.Marshal(terms{j.id, j.opts.Grace, locals}) // all fields encode
+	value, _ := json.Marshal(wanted) // all fields encode
 	return []*entry{newEntry(record{kind: kindChanges, changes: appendChanges(nil, []Change{{graceKey, value}})})}
+}
+
+// stored makes the owner use the terms that the log has.
+func (j *Journal) stored(t terms) {
+	if t.Grace > 0 {
+		j.held.Stored(t.Grace)
+	}
 }
 
 func containsAny(list, others []string) bool {
 	return slices.ContainsFunc(list, func(s string) bool { return slices.Contains(others, s) })
-}
-
-// silence is what a standby knows of the owner since it has read the owner's last record.
-type silence struct {
-	// length counts only while the standby can poll, because the owner cannot write otherwise.
-	length time.Duration
-	// outage is true after a failed poll. The owner may be reconnecting then.
-	outage bool
-	// gone is true if the owner seems dead. verdict is the check for that, while one runs.
-	gone    bool
-	verdict chan bool
-}
-
-// vacant reports whether a standby may claim the lease. Only the lengths of the silence matter for
-// safety. Whether the owner seems dead only decides whether a takeover is worth its cost.
-func (j *Journal) vacant(ctx context.Context, s *state, quiet *silence) bool {
-	if s.last == none || s.released || j.opts.Predecessors.Has(s.owner) {
-		return true
-	}
-	t, ok := s.terms()
-	switch {
-	case !ok:
-		return quiet.length >= j.expiry(s.lease)
-	case quiet.length < t.Grace:
-		return false
-	case quiet.verdict == nil && !quiet.gone:
-		verdict, address, outage := make(chan bool, 1), s.lease.PeerAddress, quiet.outage
-		quiet.verdict = verdict
-		go func() {
-			ctx, cancel := context.WithTimeout(ctx, t.Grace)
-			defer cancel()
-			if j.opts.Deployment != nil && address != "" {
-				verdict <- j.opts.Deployment.Gone(ctx, t.Owner, address)
-			} else {
-				verdict <- !outage && departed(ctx, j.caps.Peers, t.Connections)
-			}
-		}()
-	}
-	return quiet.gone || quiet.length >= lease.Usable(j.expiry(s.lease))
 }

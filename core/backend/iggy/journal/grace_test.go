@@ -27,11 +27,11 @@ func TestStoredFormatOfTerms(t *testing.T) {
 	t.Parallel()
 	s := newState()
 	s.owner = uuid.MustParse("01234567-89ab-cdef-0123-456789abcdef")
-	const stored = `{"owner":"01234567-89ab-cdef-0123-456789abcdef","grace_ns":1250000000,"connections":["10.0.0.1:1"]}`
+	const stored = `{"owner":"01234567-89ab-cdef-0123-456789abcdef","grace_ns":1250000000,"connections":["10.0.0.1:1"],"slow_write_ns":2000000000}`
 	s.content.apply(appendChanges(nil, []Change{{"grace", []byte(stored)}}))
 	got, ok := s.terms()
 	require.True(t, ok)
-	require.Equal(t, terms{s.owner, 1250 * time.Millisecond, []string{"10.0.0.1:1"}}, got)
+	require.Equal(t, terms{s.owner, 1250 * time.Millisecond, []string{"10.0.0.1:1"}, 2 * time.Second}, got)
 
 	s.content.apply(appendChanges(nil, []Change{{"grace", []byte("v2:" + stored)}}))
 	_, ok = s.terms()

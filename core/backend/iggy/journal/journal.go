@@ -57,7 +57,7 @@ type Options struct {
 	// over (0 means 15s), and must be well above Renew.
 	Renew, TTL time.Duration
 	// Patience is how long commits wait for a stalled log before they fail as
-	// unavailable (0 means 1s).
+	// unavailable (0 means 1s). Writes that take over half of it count as slow, and extend it.
 	Patience time.Duration
 	// FloorBytes and FloorRecords set when a log is cut: when it exceeds a floor
 	// plus four times its content (0 means 8 MiB and 20,000 records).
@@ -88,8 +88,10 @@ type Options struct {
 	Gate Gate
 	// Grace, if set, is how long after a renewal Current succeeds without waiting for the next. A
 	// standby takes over after that time if the owner seems dead. Renew then defaults to a third
-	// of it. It needs Standby, and reserves the key "grace".
+	// of it. It grows while writes are slow. It needs Standby, and reserves the key "grace".
 	Grace time.Duration
+	// StoreSlowWrites makes SlowWrite work, and reserves the key "grace".
+	StoreSlowWrites bool
 	// ID is the Journal.Holder, which must never have been used before. The default is random.
 	ID uuid.UUID
 	// Predecessors are the IDs of journals that are closed. A standby does not wait for their leases.
@@ -145,9 +147,9 @@ type Journal struct {
 	garbage     []uint64        // generations to delete
 	retryCut    time.Time
 	retryDelete time.Time
-	// leasedUntil is the end of another gateway's lease, after the server has lost the end of
-	// the log. The rest may look released, but that gateway is about to repair it.
-	leasedUntil time.Time
+	standby     lease.Standby
+	pace        lease.Pace
+	slow        bool // slow writes have been logged
 	short       bool // the server has lost the end of the log
 	inherited   byte // the highest version of an earlier owner's lease
 }
@@ -156,6 +158,8 @@ type Journal struct {
 type commit struct {
 	*entry
 	decide func() []Change // set by Amend; returns the changes when the commit is processed
+	writer uuid.UUID       // set by AmendFor
+	size   int             // of the changes
 	done   chan struct{}
 	err    error // valid after done
 	taken  bool  // the loop has dequeued it
@@ -237,12 +241,12 @@ func (j *Journal) Commit(ctx context.Context, changes []Change) error {
 	if err != nil || len(changes) == 0 {
 		return err
 	}
-	return j.submit(ctx, appendChanges(make([]byte, 0, size), changes), nil)
+	return j.submit(ctx, &commit{}, appendChanges(make([]byte, 0, size), changes))
 }
 
-// submit queues encoded changes, or the function of an Amend, and waits for the result.
-func (j *Journal) submit(ctx context.Context, changes []byte, decide func() []Change) error {
-	c := &commit{entry: newEntry(record{kind: kindChanges, changes: changes}), decide: decide, done: make(chan struct{})}
+// submit queues a commit with its encoded changes, if they are known, and waits for the result.
+func (j *Journal) submit(ctx context.Context, c *commit, changes []byte) error {
+	c.entry, c.done, c.size = newEntry(record{kind: kindChanges, changes: changes}), make(chan struct{}), max(c.size, len(changes))
 	if j.expired() {
 		return j.Err()
 	}
@@ -260,7 +264,7 @@ func (j *Journal) submit(ctx context.Context, changes []byte, decide func() []Ch
 func (j *Journal) enqueue(c *commit) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	size := int64(len(c.rec.changes))
+	size := int64(c.size)
 	switch {
 	case j.err != nil:
 		return j.err
@@ -290,24 +294,24 @@ func (j *Journal) abandon(c *commit, cause error) error {
 	}
 	if i := slices.Index(j.waiting, c); i >= 0 {
 		j.waiting = slices.Delete(j.waiting, i, i+1)
-		j.bytes -= int64(len(c.rec.changes))
+		j.bytes -= int64(c.size)
 	}
 	return fmt.Errorf("%w: %w", backend.ErrUnavailable, cause)
 }
 
-// take dequeues the commits for one send. An amendment goes alone, because it
-// depends on the stored content.
+// take dequeues the commits for one send.
 func (j *Journal) take() []*commit {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	n, size := 0, 0
-	for n < len(j.waiting) && n < maxGroupRecords {
-		size += len(j.waiting[n].rec.changes)
-		amends := j.waiting[n].decide != nil
-		if n > 0 && (size > maxGroupBytes || amends) {
+	for n < len(j.waiting) && n < maxGroupRecords-2 { // new terms and a renewal may join them
+		c := j.waiting[n]
+		size += c.size
+		follows := c.writer != uuid.Nil && slices.ContainsFunc(j.waiting[:n], func(other *commit) bool { return other.writer == c.writer })
+		if n > 0 && (size > maxGroupBytes || c.alone() || follows) {
 			break
 		}
-		if n++; amends {
+		if n++; c.alone() {
 			break
 		}
 	}
@@ -315,7 +319,7 @@ func (j *Journal) take() []*commit {
 	j.waiting = j.waiting[n:]
 	for _, c := range group {
 		c.taken = true
-		j.bytes -= int64(len(c.rec.changes))
+		j.bytes -= int64(c.size)
 	}
 	return group
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
 // Lease identifies the owner of a journal.
@@ -114,14 +115,8 @@ func (noPeers) Clients(context.Context) ([]string, error) { return nil, errors.E
 
 // departed reports whether the server lists none of an owner's connections. peers may be nil.
 func departed(ctx context.Context, peers driver.Peers, connections []string) bool {
-	if peers == nil || len(connections) == 0 {
-		return false
-	}
-	clients, err := peers.Clients(ctx)
-	mine := peers.Locals()
-	return err == nil && !slices.ContainsFunc(clients, func(a string) bool {
-		return slices.Contains(connections, a) && !slices.Contains(mine, a)
-	})
+	listed, known := lease.Listed(ctx, peers, connections)
+	return known && !listed
 }
 
 // renewDue reports whether to renew the lease: the interval has elapsed, the last
@@ -129,7 +124,8 @@ func departed(ctx context.Context, peers driver.Peers, connections []string) boo
 // waiting for it to name a new one.
 func (j *Journal) renewDue() bool {
 	if j.opts.LeaseTime > 0 {
-		return !j.held.GrantedWithin(j.opts.Renew)
+		// After a slow write, the commit that follows from it goes first.
+		return !j.held.GrantedWithin(j.opts.Renew) && time.Since(j.wrote) >= j.opts.Renew/2
 	}
 	if time.Since(j.wrote) >= j.opts.Renew || j.sends().SendsHeld() {
 		return true
@@ -138,10 +134,11 @@ func (j *Journal) renewDue() bool {
 	return len(local) > 0 && !containsAny(local, j.own.local) || j.own.unasked && time.Since(j.own.at) >= j.opts.Renew/5
 }
 
+// renew takes the queued commits along, so that they do not wait for two slow writes.
 func (j *Journal) renew(ctx context.Context) error {
-	lease := j.lease(ctx)
+	renewal := newEntry(record{kind: kindRenew, lease: j.lease(ctx)})
 	covered := j.own.local // a lease without addresses covers them too: it ends only by time
-	err := j.write(ctx, append(j.newTerms(j.log), newEntry(record{kind: kindRenew, lease: lease}))...)
+	err := j.store(ctx, j.take(), renewal)
 	if err == nil {
 		j.sends().AllowSends(covered)
 	}
@@ -163,14 +160,23 @@ func (noGate) SendsHeld() bool          { return false }
 func (noGate) AllowSends([]string)      {}
 func (noGate) Changed() <-chan struct{} { return nil }
 
-// keepLease renews a timed lease in a log, outside the loop's own renewals.
-func (j *Journal) keepLease(ctx context.Context, l *topicLog, others ...*entry) error {
+// grant appends entries to a log that standbys follow, which renews the lease.
+func (j *Journal) grant(ctx context.Context, l *topicLog, es ...*entry) error {
 	began := time.Now()
-	err := j.append(ctx, l, append(others, newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))...)
+	err := j.append(ctx, l, es...)
 	if err == nil {
 		j.held.Grant(began)
 	}
 	return err
+}
+
+// keepLease renews a timed lease, if that is due, between the steps of a cut. Standbys still follow
+// the old generation. The terms stay as they are, because the new generation has a copy of them.
+func (j *Journal) keepLease(ctx context.Context) error {
+	if j.opts.LeaseTime == 0 || !j.renewDue() {
+		return nil
+	}
+	return j.grant(ctx, j.log, newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))
 }
 
 // ours reports whether a replayed log belongs to us or to an earlier owner. In

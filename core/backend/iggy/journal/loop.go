@@ -9,6 +9,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
 // run is the journal's loop. It does all work sequentially.
@@ -45,9 +46,7 @@ func (j *Journal) step(ctx context.Context) bool {
 		j.tryCut(ctx)
 	}
 	group := j.take()
-	if len(group) > 0 {
-		j.store(ctx, group)
-	}
+	_ = j.store(ctx, group)
 	switch {
 	case j.Err() != nil:
 		return false
@@ -57,8 +56,10 @@ func (j *Journal) step(ctx context.Context) bool {
 		j.tryCut(ctx)
 	case j.renewDue():
 		// If the server is down, nobody else can claim the lease either.
-		_ = j.renew(ctx)
-	case len(j.garbage) > 0 && time.Now().After(j.retryDelete):
+		if j.renew(ctx) == nil && j.slowWrite() > 0 { // the next renewal may be due already
+			j.collect(ctx)
+		}
+	default:
 		j.collect(ctx)
 	}
 	return len(group) > 0
@@ -73,20 +74,22 @@ func (j *Journal) tryCut(ctx context.Context) {
 
 var errVoidable = errors.New("the journal ends with unreadable records, and has not been rewritten yet")
 
-// store writes a group of commits and completes them.
-func (j *Journal) store(ctx context.Context, group []*commit) {
+// store writes a group of commits and completes them. The journal's own entries share the send, and
+// the error is theirs.
+func (j *Journal) store(ctx context.Context, group []*commit, own ...*entry) error {
 	if j.log.voidable {
 		for _, c := range group {
 			c.answer(unavailable(errVoidable))
 		}
-		return
+		group = nil
 	}
-	if group[0].decide != nil && !group[0].decided() {
-		return
-	}
-	es := make([]*entry, len(group))
+	group = decideAll(group)
+	es := make([]*entry, len(group), len(group)+len(own))
 	for i, c := range group {
 		es[i] = c.entry
+	}
+	if es = append(es, own...); len(es) == 0 {
+		return nil
 	}
 	err := j.write(ctx, es...)
 	expired := j.expired()
@@ -106,12 +109,13 @@ func (j *Journal) store(ctx context.Context, group []*commit) {
 			c.answer(unavailable(err))
 		}
 	}
+	return err
 }
 
 // watch rejects queued commits if the step stalls. Call its result to stop it.
 func (j *Journal) watch() func() {
 	over := false
-	timer := time.AfterFunc(j.opts.Patience, func() {
+	timer := time.AfterFunc(j.opts.Patience+lease.Allowance(j.slowWrite()), func() {
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		if !over {
@@ -134,7 +138,7 @@ func (j *Journal) watch() func() {
 // finish writes the queued commits and releases the lease.
 func (j *Journal) finish() {
 	for group := j.take(); len(group) > 0; group = j.take() {
-		j.store(j.live, group)
+		_ = j.store(j.live, group)
 	}
 	if !j.isLost() && !j.short {
 		_ = j.append(j.live, j.log, newEntry(record{kind: kindRelease}))

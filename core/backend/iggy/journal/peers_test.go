@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
 func peerAt(address string) func(*Options) {
@@ -59,7 +61,7 @@ func TestFollowerNamesTheHolder(t *testing.T) {
 		s := newFakeServer()
 		first := open(t, s.connect(), peerAt("a:1"))
 		second := standBy(t, s.connect(), standby)
-		time.Sleep(followInterval / 2) // so that second polls before the observer
+		time.Sleep(lease.PollInterval / 2) // so that second polls before the observer
 		var follower Follower
 		_, _, replaced := follower.Holder()
 		standBy(t, s.connect(), peerAt("c:1"), func(o *Options) { o.Follower = &follower })

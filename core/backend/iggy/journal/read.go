@@ -28,6 +28,9 @@ func Read(ctx context.Context, server driver.Storage, stream string) (View, erro
 			return nil, fmt.Errorf("journal in stream %s: %w", stream, err)
 		}
 		if l.state.marked {
+			if _, ok := l.state.terms(); !ok || l.state.released { // for SlowWrite
+				l.state.content.pairs.Set(graceKey, nil)
+			}
 			return l.state.content, nil
 		}
 	}

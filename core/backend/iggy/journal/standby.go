@@ -13,17 +13,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
-	"github.com/iggykafka/gateway/internal/util/backoff"
-)
-
-const (
-	// followInterval is the time between two polls of a standby.
-	followInterval = 100 * time.Millisecond
-	// A slow poll adds at most this fraction of the lease time to the owner's silence, because the
-	// owner has probably waited for the server too.
-	maxPollShare = 20
 )
 
 // errResync makes a standby read the journal from the start.
@@ -91,40 +83,26 @@ func (f *Follower) Holder() (id uuid.UUID, peerAddress string, replaced <-chan s
 	return uuid.Nil, "", replaced
 }
 
-// standBy follows the log until its lease is vacant. The owner's silence counts from when its last
-// record was read, which is after the owner sent it.
+// standBy follows the log until lease.Standby decides to claim it.
 func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s, skips := l.state, l.skips
+	s, skips, polled := l.state, l.skips, time.Now()
 	if err := j.admit(s, uuid.Nil); err != nil {
 		return err
 	}
-	var quiet silence
-	for polled := time.Now(); !j.vacant(ctx, s, &quiet) || polled.Before(j.leasedUntil); {
+	checks := make(chan ownerCheck)
+	for action := j.standby.Replayed(polled, j.owner(s)); action != lease.Claim; {
 		j.noteOwner(s, polled)
+		if action == lease.Check {
+			j.checkOwner(ctx, s, checks)
+		}
 		before, began := s.last, time.Now()
-		select {
-		case quiet.gone = <-quiet.verdict:
-			if quiet.verdict = nil; !quiet.gone && backoff.Sleep(ctx, followInterval-time.Since(began)) != nil {
-				return ctx.Err()
-			}
-		case <-time.After(followInterval):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := j.awaitPoll(ctx, checks); err != nil {
+			return err
 		}
-		err := j.poll(ctx, l, quiet.length)
-		switch {
-		case s.last != before:
-			quiet, j.leasedUntil = silence{}, time.Time{}
-		case err == nil:
-			quiet.length += min(time.Since(began), j.expiry(s.lease)/maxPollShare+followInterval)
-		default:
-			quiet.outage = true
-		}
-		if errors.Is(err, errShort) && !s.released {
-			j.leasedUntil = time.Now().Add(j.expiry(s.lease))
-		}
+		err := j.poll(ctx, l)
+		action = j.standby.Polled(time.Now(), began, j.owner(s), pollResult(err))
 		switch {
 		case errors.Is(err, backend.ErrStorage):
 			return err
@@ -143,17 +121,79 @@ func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 	}
 	if s.last != none {
 		j.opts.Log.Info("taking over from the active gateway", zap.String("host", s.lease.Host), zap.Int("pid", s.lease.PID),
-			zap.Bool("lease_released", s.released), zap.Duration("silent_for", quiet.length))
+			zap.Bool("lease_released", s.released), zap.Duration("silent_for", j.standby.Silence()))
 	}
 	return j.awaitSaved(ctx, l, driver.FailedSend{})
+}
+
+// owner describes the owner of a log to lease.Standby.
+func (j *Journal) owner(s *state) lease.Owner {
+	o := lease.Owner{Last: s.last, Stopped: s.last == none || s.released || j.opts.Predecessors.Has(s.owner), Duration: j.expiry(s.lease)}
+	if t, ok := s.terms(); ok {
+		o.Grace = t.Grace
+	}
+	return o
+}
+
+func pollResult(err error) lease.PollResult {
+	switch {
+	case err == nil:
+		return lease.Complete
+	case errors.Is(err, errShort):
+		return lease.Truncated
+	}
+	return lease.Failed
+}
+
+// ownerCheck is the result of checkOwner.
+type ownerCheck struct {
+	last  uint64
+	found lease.Finding
+}
+
+// checkOwner finds out in the background whether the owner seems dead.
+func (j *Journal) checkOwner(ctx context.Context, s *state, results chan<- ownerCheck) {
+	t, _ := s.terms()
+	result, address := ownerCheck{s.last, lease.Silent}, s.lease.PeerAddress
+	go func() {
+		checking, cancel := context.WithTimeout(ctx, t.Grace)
+		defer cancel()
+		if j.opts.Deployment == nil || address == "" {
+			if departed(checking, j.caps.Peers, t.Connections) {
+				result.found = lease.Disconnected
+			}
+		} else if j.opts.Deployment.Gone(checking, t.Owner, address) {
+			result.found = lease.Dead
+		}
+		select {
+		case results <- result:
+		case <-ctx.Done():
+		}
+	}()
+}
+
+// awaitPoll waits until the next poll is due, and passes on the results of checks.
+func (j *Journal) awaitPoll(ctx context.Context, checks <-chan ownerCheck) error {
+	for due := time.After(lease.PollInterval); ; {
+		select {
+		case c := <-checks:
+			if j.standby.Checked(c.last, c.found) {
+				return nil
+			}
+		case <-due:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 // poll reads the new records, and shows the content to Options.Deployment if it is certainly
 // current and complete. On a cluster that takes a barrier, which is worth it only while the owner
 // is silent.
-func (j *Journal) poll(ctx context.Context, l *topicLog, silent time.Duration) error {
+func (j *Journal) poll(ctx context.Context, l *topicLog) error {
 	began := time.Now()
-	current := j.opts.Deployment != nil && (!l.stale || silent > j.opts.Renew && j.sync(ctx, l) == nil)
+	current := j.opts.Deployment != nil && (!l.stale || j.standby.Silence() > j.opts.Renew && j.sync(ctx, l) == nil)
 	err := l.follow(ctx)
 	if current && err == nil && l.state.sealed == 0 && l.skips == 0 {
 		j.opts.Deployment.Observe(l.state.content, began)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
 const testLease = 4 * time.Second
@@ -60,7 +61,7 @@ func TestStandbyTakesOverAfterRelease(t *testing.T) {
 
 		for _, last := range []bool{false, true} {
 			require.NoError(t, first.Close())
-			time.Sleep(2 * followInterval)
+			time.Sleep(2 * lease.PollInterval)
 			require.Equal(t, 1, len(second)+len(third), "exactly one takes over")
 			select {
 			case first = <-second:

@@ -25,6 +25,12 @@ func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 	seen := l.state.last
 	var unread gaps.Misses // sends that are entirely unreadable
 	inDoubt := false       // a send may still be stored, whatever polls show
+	smooth := false        // the first send was acknowledged, so the time is not that of an outage
+	defer func(began time.Time) {
+		if smooth {
+			j.timed(began)
+		}
+	}(time.Now())
 	for attempt := 0; ; attempt++ {
 		left := missing(es)
 		if len(left) == 0 {
@@ -35,6 +41,7 @@ func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 		}
 		sent := len(left)
 		receipt, err := l.send(ctx, j.id, left)
+		smooth = attempt == 0 && err == nil
 		if err == nil && receipt.HasOffset && receipt.BaseOffset == l.next {
 			// The entries directly follow what was read, so the log need not be polled.
 			if err := l.takeOwn(left); err != nil {
@@ -161,7 +168,8 @@ func final(err error) bool {
 // write appends to the current generation. If the server has lost the end of the
 // log, it first rewrites that from memory. Without entries, it only does that.
 func (j *Journal) write(ctx context.Context, es ...*entry) error {
-	began := time.Now()
+	began, wanted := time.Now(), j.wantedTerms()
+	es = append(j.propose(j.log, wanted), es...)
 	for attempt := 0; ; attempt++ {
 		err := errShort
 		if !j.short {
@@ -170,8 +178,10 @@ func (j *Journal) write(ctx context.Context, es ...*entry) error {
 		switch {
 		case errors.Is(err, errShort):
 			j.short = true
+			j.stored(terms{Grace: j.opts.Grace}) // a longer one may be among the lost records
 		case err == nil:
 			j.wrote = time.Now()
+			j.stored(wanted)
 			j.held.Grant(began)
 			return nil
 		case final(err):

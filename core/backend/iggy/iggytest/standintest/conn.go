@@ -120,6 +120,7 @@ func (c *conn) answer(r *request) bool {
 		return false
 	}
 	c.server.hashing.await(r)
+	c.server.slowDisk.await(r)
 	hit := c.server.faults.strike(r)
 	if hit == nil && r.polls != nil && r.polls.wait > 0 {
 		c.server.await(c, r)

@@ -70,6 +70,7 @@ type Server struct {
 	*rules
 	faults
 	hashing
+	slowDisk
 	accounts *accounts
 	logs     *logs
 	changes  *changes

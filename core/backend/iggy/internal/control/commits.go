@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/google/uuid"
+
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
@@ -12,9 +14,29 @@ import (
 	"github.com/iggykafka/gateway/internal/common/peer"
 )
 
+// sharedAmends lets the commits of all members share a send. Each is checked only against the members
+// and assignments, and those change in amendments that go alone.
+type sharedAmends struct {
+	Journal
+	writer uuid.UUID
+	size   int
+}
+
+func (j sharedAmends) Amend(ctx context.Context, decide func() []journal.Change) error {
+	return j.AmendFor(ctx, j.writer, j.size, decide)
+}
+
 func (c *Controller) commit(ctx context.Context, r protocol.CommitRequest) (protocol.CommitResponse, error) {
 	refused := map[int]*peer.Error{}
-	position, err := c.orderedByMember(ctx, r.Header, func(m protocol.Member) (all []journal.Change, _ error) {
+	shared := sharedAmends{Journal: c.Journal, writer: r.Incarnation}
+	for _, commit := range r.Commits {
+		shared.size += protocol.Size(commit...)
+	}
+	position, err := c.ordered(ctx, shared, r.Header, func() (all []journal.Change, _ error) {
+		m, err := c.caller(r.Header)
+		if err != nil {
+			return nil, err
+		}
 		for i, commit := range r.Commits {
 			changes, err := c.permitted(m, commit)
 			if err != nil {

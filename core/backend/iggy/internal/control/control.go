@@ -2,16 +2,8 @@
 // the journal, grants leases to the members (package member), assigns partitions to them, and
 // keeps their mirrors of the journal up to date.
 //
-// # Leases
-//
-// A member counts its lease from before its request, and ends it a tenth early. The controller
-// counts from the arrival, and responds only if it still owns the journal afterwards. A new
-// controller assumes that every stored member has just got a lease, except for its predecessor,
-// whose only lease was that of the journal.
-//
-// A member that seems dead is revoked in the journal. It is removed when its grace (package lease)
-// has passed since then, because it acts only that long after a renewal, or after a read of the
-// journal, has shown that it is not revoked. Whoever is removed has therefore stopped serving.
+// Package lease has the rules of those leases. A new controller assumes that every stored member has
+// just got one, except for its predecessor, whose only lease was that of the journal.
 //
 // # Assignments
 //
@@ -54,6 +46,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/common/peer"
@@ -76,6 +69,7 @@ type Config struct {
 type Journal interface {
 	metastore.Journal
 	Watch(func([]journal.Change))
+	AmendFor(ctx context.Context, writer uuid.UUID, size int, decide func() []journal.Change) error
 }
 
 // Deps is what a Controller uses.
@@ -83,6 +77,8 @@ type Deps struct {
 	Journal Journal
 	Peers   *peer.Node
 	Log     *zap.Logger
+	// Clients lists the connections of the Iggy server. It may be nil.
+	Clients driver.Peers
 	// Now is the clock of leader epochs. Leases do not use it.
 	Now func() time.Time
 }
@@ -98,6 +94,10 @@ type Controller struct {
 	assigner *assigner
 	// inherited is the journal's progress at the takeover.
 	inherited protocol.Progress
+	// revision is the last metastore.KeyRevision that was decided. Only amendments use it.
+	revision int64
+	// probed wakes the monitor. It has capacity 1.
+	probed chan struct{}
 }
 
 // Start takes over from the previous controller, and serves members until Stop. Their leases are
@@ -119,7 +119,7 @@ func Start(ctx context.Context, cfg Config, deps Deps) (*Controller, error) {
 	}
 	c := &Controller{
 		cfg: cfg, Deps: deps, tasks: tasks.New(), feed: newFeed(), topics: newTopicSet(),
-		sessions: newSessions(protocol.ReadMembers(deps.Journal)), inherited: inherited,
+		sessions: newSessions(protocol.ReadMembers(deps.Journal)), inherited: inherited, probed: make(chan struct{}, 1),
 	}
 	c.assigner = newAssigner(deps, c.feed, c.topics)
 	if err := retry(ctx, c.Journal, func() error { return c.takeOver(ctx) }); err != nil {
@@ -128,7 +128,7 @@ func Start(ctx context.Context, cfg Config, deps Deps) (*Controller, error) {
 	}
 	c.Journal.Watch(c.observe)
 	c.tasks.Go(c.assigner.run)
-	c.tasks.Go(newMonitor(c).run)
+	c.tasks.Go(c.monitor)
 	c.serve()
 	return c, nil
 }

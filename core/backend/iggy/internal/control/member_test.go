@@ -1,6 +1,7 @@
 package control_test
 
 import (
+	"context"
 	"fmt"
 	"iter"
 	"maps"
@@ -44,6 +45,10 @@ func (j heldJournal) Watch(watcher func([]journal.Change)) {
 	if j.Before = watcher; watcher != nil {
 		watcher(nil)
 	}
+}
+
+func (j heldJournal) AmendFor(ctx context.Context, _ uuid.UUID, _ int, decide func() []journal.Change) error {
+	return j.Amend(ctx, decide)
 }
 
 // follower shows one holder for ever.

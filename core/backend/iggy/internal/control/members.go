@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/common/peer"
@@ -44,18 +45,18 @@ func (c *Controller) caller(h protocol.Header) (protocol.Member, error) {
 		return protocol.Member{}, err
 	}
 	m, ok := protocol.ReadMember(c.Journal, h.Node)
-	if !ok || m.Incarnation != h.Incarnation || m.Revoked || c.sessions.get(h.Incarnation).ended {
+	if !ok || m.Incarnation != h.Incarnation || m.Revoked || c.sessions.ended(h.Incarnation) {
 		return m, protocol.ErrNotMember
 	}
 	return m, nil
 }
 
 // ordered makes the changes of an ordered call.
-func (c *Controller) ordered(ctx context.Context, h protocol.Header, decide func() ([]journal.Change, error)) (protocol.Position, error) {
+func (c *Controller) ordered(ctx context.Context, j metastore.Journal, h protocol.Header, decide func() ([]journal.Change, error)) (protocol.Position, error) {
 	if err := c.accept(h); err != nil {
 		return 0, err
 	}
-	err := amend(ctx, c.Journal, func() ([]journal.Change, error) {
+	err := amend(ctx, j, func() ([]journal.Change, error) {
 		if err := c.sessions.order(h); err != nil {
 			return nil, err
 		}
@@ -64,7 +65,8 @@ func (c *Controller) ordered(ctx context.Context, h protocol.Header, decide func
 			return nil, err
 		}
 		revision, err := metastore.ReadNumber(c.Journal, metastore.KeyRevision)
-		return append(changes, metastore.SetNumber(metastore.KeyRevision, revision+1)), err
+		c.revision = max(c.revision, revision) + 1
+		return append(changes, metastore.SetNumber(metastore.KeyRevision, c.revision)), err
 	})
 	if err != nil {
 		return 0, err
@@ -78,7 +80,7 @@ func (c *Controller) ordered(ctx context.Context, h protocol.Header, decide func
 
 // orderedByMember is ordered for a call that only members may make.
 func (c *Controller) orderedByMember(ctx context.Context, h protocol.Header, decide func(protocol.Member) ([]journal.Change, error)) (protocol.Position, error) {
-	return c.ordered(ctx, h, func() ([]journal.Change, error) {
+	return c.ordered(ctx, c.Journal, h, func() ([]journal.Change, error) {
 		m, err := c.caller(h)
 		if err != nil {
 			return nil, err
@@ -95,19 +97,19 @@ func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol
 	if protocol.Check(record.Key, record.Value) != nil {
 		return 0, fmt.Errorf("cannot join with node_id %d and a lease of %v", r.Node, r.Lease)
 	}
-	position, err := c.ordered(ctx, r.Header, func() ([]journal.Change, error) {
+	position, err := c.ordered(ctx, c.Journal, r.Header, func() ([]journal.Change, error) {
 		stored, taken := protocol.ReadMember(c.Journal, r.Node)
 		switch {
 		case !taken || r.Predecessors.Has(stored.Incarnation):
 			// An incarnation joins again only if it has never used a lease.
 			return []journal.Change{record}, c.sessions.with(r.Incarnation, func(s *session) error {
-				*s = session{sequence: s.sequence, granted: time.Now(), heard: time.Now()}
+				*s = session{Monitor: lease.NewMonitor(time.Now()), sequence: s.sequence}
 				return nil
 			})
 		case stored.Revoked:
 			return nil, protocol.ErrNodeBusy
 		case stored.Incarnation == r.Incarnation:
-			return nil, c.sessions.grant(r.Incarnation, 0)
+			return nil, c.sessions.grant(protocol.RenewRequest{Header: r.Header})
 		}
 		if c.outlives(stored, joining) {
 			return nil, fmt.Errorf("%w: %d is used by the gateway at %s; give each gateway its own", protocol.ErrDuplicate, stored.Node, stored.Address)
@@ -124,12 +126,12 @@ func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol
 // address. It counts as running if it renews its lease well after the first attempt, because the
 // last renewal of a process that was killed can arrive late.
 func (c *Controller) outlives(m, joining protocol.Member) (running bool) {
-	granted := c.sessions.get(m.Incarnation).granted
+	other := c.sessions.get(m.Incarnation)
 	_ = c.sessions.with(joining.Incarnation, func(s *session) error {
 		if s.contested.IsZero() {
 			s.contested = time.Now()
 		}
-		running = m.Promoted || granted.Sub(s.contested) > min(m.Lease, joining.Lease)/4
+		running = m.Promoted || other.Granted().Sub(s.contested) > min(m.Lease, joining.Lease)/4
 		return nil
 	})
 	return running && !m.Leaving
@@ -138,7 +140,7 @@ func (c *Controller) outlives(m, joining protocol.Member) (running bool) {
 func (c *Controller) renew(ctx context.Context, r protocol.RenewRequest) (protocol.Position, error) {
 	m, err := c.caller(r.Header)
 	if err == nil {
-		err = c.sessions.grant(r.Incarnation, r.Lag)
+		err = c.sessions.grant(r)
 	}
 	if err == nil && m.Grace != r.Grace {
 		err = c.update(ctx, m, func(m *protocol.Member) { m.Grace = r.Grace })
@@ -208,9 +210,9 @@ func (c *Controller) quit(ctx context.Context, h protocol.Header) (peer.Empty, e
 	}
 	// Within the Amend, so that it cannot come between the steps of a delayed Join.
 	return peer.Empty{}, c.Journal.Amend(ctx, func() []journal.Change {
-		_ = c.sessions.with(h.Incarnation, func(s *session) error {
-			*s = session{sequence: math.MaxUint64, ended: true}
-			return nil
+		c.sessions.update(h.Incarnation, func(s *session) {
+			*s = session{sequence: math.MaxUint64}
+			s.Quit()
 		})
 		return c.removals()
 	})
@@ -219,7 +221,7 @@ func (c *Controller) quit(ctx context.Context, h protocol.Header) (peer.Empty, e
 // removals returns the changes that remove the members whose sessions have ended.
 func (c *Controller) removals() (changes []journal.Change) {
 	for _, m := range protocol.ReadMembers(c.Journal) {
-		if c.sessions.get(m.Incarnation).ended {
+		if c.sessions.ended(m.Incarnation) {
 			changes = append(changes, m.Remove())
 		}
 	}

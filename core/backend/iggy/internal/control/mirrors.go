@@ -59,6 +59,7 @@ func (c *Controller) fetch(ctx context.Context, r protocol.FetchRequest) (none p
 		case <-grown:
 		case <-time.After(r.Wait):
 		case <-ctx.Done():
+			c.sessions.update(r.Incarnation, (*session).Dropped)
 		case <-c.tasks.Context().Done():
 			return none, backend.ErrNotController
 		}

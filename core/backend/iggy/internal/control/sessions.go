@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 )
 
@@ -18,14 +19,12 @@ type sessions struct {
 }
 
 type session struct {
+	lease.Monitor
+	// connections are the member's to Iggy, and failure is the error of the last probe.
+	connections []string
+	failure     error
 	// sequence is that of the last ordered call.
 	sequence uint64
-	// granted is no earlier than the start of any lease of the incarnation.
-	granted time.Time
-	// heard is when it was last known to run and to reach Iggy.
-	heard time.Time
-	// ended is true if it gets no further lease and may be removed.
-	ended bool
 	// contested is when it first asked for the node id or an address of another member.
 	contested time.Time
 	// snapshot is being loaded by the member, or is nil.
@@ -37,7 +36,7 @@ type session struct {
 func newSessions(members []protocol.Member) *sessions {
 	s := &sessions{all: map[uuid.UUID]*session{}}
 	for _, m := range members {
-		s.all[m.Incarnation] = &session{granted: time.Now(), heard: time.Now()}
+		s.all[m.Incarnation] = &session{Monitor: lease.NewMonitor(time.Now())}
 	}
 	return s
 }
@@ -52,6 +51,16 @@ func (s *sessions) with(incarnation uuid.UUID, f func(*session) error) error {
 	return f(s.all[incarnation])
 }
 
+// update is with for a change that cannot fail. It returns a copy of the session.
+func (s *sessions) update(incarnation uuid.UUID, change func(*session)) (changed session) {
+	_ = s.with(incarnation, func(s *session) error {
+		change(s)
+		changed = *s
+		return nil
+	})
+	return changed
+}
+
 // get returns a copy of a session.
 func (s *sessions) get(incarnation uuid.UUID) session {
 	s.mu.Lock()
@@ -60,6 +69,12 @@ func (s *sessions) get(incarnation uuid.UUID) session {
 		return *found
 	}
 	return session{}
+}
+
+// ended reports whether an incarnation gets no further lease, and may be removed.
+func (s *sessions) ended(incarnation uuid.UUID) bool {
+	found := s.get(incarnation)
+	return found.Ended()
 }
 
 // order accepts an ordered call, unless a later one has been accepted.
@@ -73,24 +88,13 @@ func (s *sessions) order(h protocol.Header) error {
 	})
 }
 
-// grant records a new lease, unless the session has ended. lag is protocol.RenewRequest.Lag.
-func (s *sessions) grant(incarnation uuid.UUID, lag time.Duration) error {
-	return s.with(incarnation, func(s *session) error {
-		if s.ended {
+// grant records a new lease, unless the session has ended.
+func (s *sessions) grant(r protocol.RenewRequest) error {
+	return s.with(r.Incarnation, func(s *session) error {
+		if !s.Renew(time.Now(), r.Lag) {
 			return protocol.ErrNotMember
 		}
-		s.granted, s.heard = time.Now(), time.Now().Add(-lag)
+		s.connections = r.Connections
 		return nil
 	})
-}
-
-// end ends a session if it is due, and reports whether this call did.
-func (s *sessions) end(incarnation uuid.UUID, due func(*session) bool) (ended bool) {
-	_ = s.with(incarnation, func(s *session) error {
-		if ended = !s.ended && due(s); ended {
-			s.ended, s.snapshot = true, nil
-		}
-		return nil
-	})
-	return ended
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// CheckSettings names the settings that differ from those that other gateways have stored, and the
-// gateways that the controller cannot call.
+// CheckSettings names the settings that differ from those that other gateways have stored, the
+// gateways that the controller cannot call, and slow storage.
 func (i Inspector) CheckSettings(ctx context.Context, gate *agreement.Gate) {
 	view, err := journal.Read(ctx, i.Server, i.InternalStream)
 	if err != nil {
@@ -22,6 +22,9 @@ func (i Inspector) CheckSettings(ctx context.Context, gate *agreement.Gate) {
 			i.note("the settings could not be compared with those of other gateways; check again", zap.Error(err))
 		}
 		return
+	}
+	if took := journal.SlowWrite(view); took > 0 {
+		i.warn("Iggy's storage is slow: a write takes up to " + took.String() + ", so produce requests, commits and a failover take longer; check the disk and the network of the Iggy server")
 	}
 	for _, m := range protocol.ReadMembers(view) {
 		if m.Unreachable {

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // Connected is a lease that has to be proved after each new connection to Iggy. A server that has
@@ -21,6 +22,23 @@ type Connected struct {
 
 	proved  atomic.Uint64      // the generation before the last proof
 	proving singleflight.Group // by generation
+}
+
+// UnlessSameRun returns a Connected.Prove that calls prove only if the server's process may be another
+// than at the last proof. The same process has lost nothing, and asking for it needs no write.
+func UnlessSameRun(server driver.Driver, prove func(context.Context) error) func(context.Context) error {
+	var proved atomic.Pointer[string]
+	return func(ctx context.Context) error {
+		run, err := driver.RunID(ctx, server)
+		if last := proved.Load(); err != nil || run != "" && last != nil && *last == run {
+			return err
+		}
+		if err := prove(ctx); err != nil {
+			return err
+		}
+		proved.Store(&run)
+		return nil
+	}
 }
 
 // Current implements fence.Lease. One proof serves all callers that have seen a generation.

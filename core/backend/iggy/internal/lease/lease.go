@@ -1,13 +1,3 @@
-// Package lease decides whether a gateway may still act as the holder of the journal, or as a
-// member. It has the holder's side of the rules; packages journal and control have the successor's.
-//
-// A lease has two times. Its duration is how long it lasts after a grant, and the lease is over
-// for good then. Its grace is much shorter. The holder acts only within the grace after a
-// confirmation: any evidence that no successor had begun to take over at some moment. Between the
-// two times it waits for the next confirmation.
-//
-// A successor therefore needs no proof that a holder is dead. It makes sure that the holder can get
-// no further confirmation, and lets the grace pass. A wrong suspicion costs a takeover, and no data.
 package lease
 
 import (
@@ -23,8 +13,9 @@ import (
 const (
 	// RenewalsPerGrace is how often a holder asks for a confirmation within its grace.
 	RenewalsPerGrace = 3
-	// awaitedGraces is how long, after the last confirmation, callers wait for the next one.
-	awaitedGraces = 4
+	// awaitedGraces is how long, after the last confirmation, callers wait for the next one. That
+	// covers the two slow writes that it takes to store a longer grace.
+	awaitedGraces = 6
 	// minGrace keeps renewals from becoming a load.
 	minGrace = 500 * time.Millisecond
 )
@@ -41,13 +32,28 @@ func Usable(d time.Duration) time.Duration { return d - d/10 }
 
 // Lease is safe for concurrent use.
 type Lease struct {
-	duration, grace    time.Duration
+	duration           time.Duration
+	grace              atomic.Int64
 	granted, confirmed moment
 	advanced           notify.Signal
 }
 
 // New returns a lease that has not been granted.
-func New(duration, grace time.Duration) *Lease { return &Lease{duration: duration, grace: grace} }
+func New(duration, grace time.Duration) *Lease {
+	l := &Lease{duration: duration}
+	l.grace.Store(int64(grace))
+	return l
+}
+
+// Proposing is called before a grace is sent to the journal. A shorter one applies at once, because
+// a standby may read it before the holder learns that it is stored.
+func (l *Lease) Proposing(grace time.Duration) { l.grace.Store(int64(min(grace, l.graceInUse()))) }
+
+// Stored is called when the journal's last record is the holder's own, and the journal has that grace.
+// One goroutine calls Proposing and Stored.
+func (l *Lease) Stored(grace time.Duration) { l.grace.Store(int64(grace)) }
+
+func (l *Lease) graceInUse() time.Duration { return time.Duration(l.grace.Load()) }
 
 // Grant records a grant, which is a confirmation too. requested is a time before its request.
 func (l *Lease) Grant(requested time.Time) {
@@ -65,13 +71,20 @@ func (l *Lease) Confirm(at time.Time) {
 func (l *Lease) Granted() time.Time { return l.granted.load() }
 
 // GrantedWithin reports whether the latest grant is younger than d.
-func (l *Lease) GrantedWithin(d time.Duration) bool { return l.granted.within(d) }
+func (l *Lease) GrantedWithin(d time.Duration) bool { return l.granted.within(d, time.Now()) }
 
 // Lasts reports whether the lease has been granted and has not run out.
-func (l *Lease) Lasts() bool { return l.granted.within(Usable(l.duration)) }
+func (l *Lease) Lasts() bool { return l.GrantedWithin(Usable(l.duration)) }
 
 // Confirmed reports whether the latest confirmation is within the grace.
-func (l *Lease) Confirmed() bool { return l.confirmed.within(Usable(l.grace)) }
+func (l *Lease) Confirmed() bool { return l.confirmedAt(time.Now()) }
+
+func (l *Lease) confirmedAt(now time.Time) bool {
+	return l.confirmed.within(Usable(l.graceInUse()), now)
+}
+
+// Awaitable reports whether Await would succeed or wait.
+func (l *Lease) Awaitable() bool { return l.confirmed.within(awaitedGraces*l.graceInUse(), time.Now()) }
 
 // Await returns nil if no successor had taken over at some moment of the call. Beyond the grace it
 // waits for a confirmation, until ctx ends, ended is closed, or none has come for a while.
@@ -88,7 +101,7 @@ func (l *Lease) Await(ctx context.Context, ended <-chan struct{}) error {
 		select {
 		case <-advanced:
 			continue
-		case <-time.After(time.Until(last.Add(awaitedGraces * l.grace))):
+		case <-time.After(time.Until(last.Add(awaitedGraces * l.graceInUse()))):
 		case <-ended:
 		case <-ctx.Done():
 		}
@@ -116,7 +129,7 @@ func (m *moment) advance(to time.Time) {
 
 // within uses both clocks: the monotonic one stops while the machine sleeps, and the wall clock
 // can be set back.
-func (m *moment) within(d time.Duration) bool {
-	now, at := time.Now(), m.load()
+func (m *moment) within(d time.Duration, now time.Time) bool {
+	at := m.load()
 	return now.Sub(at) < d && now.Round(0).Sub(at.Round(0)) < d
 }

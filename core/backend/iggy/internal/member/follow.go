@@ -95,6 +95,7 @@ func (m *Member) keepLease(ctx context.Context) {
 		if to := m.client.source(); to != asked || to == nil {
 			asked, waiting = to, time.Now()
 		}
+		began := time.Now()
 		attempt, cancel := context.WithTimeout(ctx, m.cfg.LeaseTime/2)
 		err := m.renew(attempt, false, time.Since(waiting))
 		if cancel(); err == nil {
@@ -105,8 +106,8 @@ func (m *Member) keepLease(ctx context.Context) {
 		if unreachable = m.Unreachable(); unreachable != nil && !reported {
 			m.log.Warn(unreachable.Error())
 		}
-		if wait = interval; err != nil {
-			wait = min(wait, retryInterval)
+		if wait = interval - time.Since(began); err != nil {
+			wait = min(interval, retryInterval)
 		}
 	}
 }
@@ -123,6 +124,9 @@ func (m *Member) renew(ctx context.Context, confirm bool, waited time.Duration) 
 	request := protocol.RenewRequest{Header: m.client.header(to), Confirm: confirm, Grace: m.lease.grace}
 	if !m.lease.promoted() {
 		request.Lag = m.client.locator.follower.Lag()
+	}
+	if m.connections != nil {
+		request.Connections = m.connections()
 	}
 	if request.Lag > m.cfg.LeaseTime {
 		return errNotFollowing

@@ -49,6 +49,8 @@ type Deps struct {
 	// Follower belongs to the gateway's own attempt to open the journal.
 	Follower Follower
 	Log      *zap.Logger
+	// Connections returns the gateway's connections to Iggy, as the server lists them. It may be nil.
+	Connections func() []string
 	// Changed is called, without overlap, after the mirror has applied changes and View shows
 	// them; keys is nil after a snapshot. Commit and Sync return after it. It must not block.
 	Changed func(keys []string)
@@ -64,6 +66,8 @@ type Member struct {
 	client   *client
 	writer   *writer
 	failures failures
+	// connections is Deps.Connections.
+	connections func() []string
 }
 
 // New returns a new incarnation, which does nothing before Join or Promote.
@@ -74,7 +78,7 @@ func New(cfg Config, deps Deps) *Member {
 		self: self, peers: deps.Peers, timeout: cfg.LeaseTime, lease: m.lease, mirror: m.mirror,
 		locator: &locator{follower: deps.Follower, maxLag: cfg.LeaseTime},
 	}
-	m.writer = newWriter(m.client)
+	m.writer, m.connections = newWriter(m.client), deps.Connections
 	m.failures = failures{log: deps.Log, interval: cfg.LeaseTime / 2}
 	protocol.Probe.Handle(deps.Peers, m.probe)
 	return m

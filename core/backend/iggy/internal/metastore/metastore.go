@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
@@ -67,9 +68,10 @@ func Open(j Journal, timeout time.Duration) (*Store, error) {
 // Through returns a store that reaches the same journal through j.
 func (s *Store) Through(j Journal) *Store { return &Store{Journal: j, timeout: s.timeout} }
 
-// WithTimeout limits a context to the time that a client may wait for a commit.
+// WithTimeout limits a context to the time that a client may wait for a commit. That is longer
+// while the journal's writes are slow.
 func (s *Store) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, s.timeout)
+	return context.WithTimeout(ctx, s.timeout+lease.Allowance(journal.SlowWrite(s)))
 }
 
 // CommitInTime is Commit for changes that a client waits for.

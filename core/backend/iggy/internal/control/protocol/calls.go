@@ -96,6 +96,8 @@ type RenewRequest struct {
 	Grace time.Duration
 	// Lag is the time since the caller could last read from Iggy, or has waited for a grant if that is longer.
 	Lag time.Duration
+	// Connections are the caller's to Iggy, as the server lists them. Release 0.4.0 sends none.
+	Connections []string
 }
 
 // AnnounceRequest is the request of Announce.

@@ -1,0 +1,277 @@
+//go:build synctests
+
+package deploymenttest
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/test/sim"
+)
+
+// slowness delays some requests to Iggy by a time, until heal is called.
+type slowness func(c *cluster, delay time.Duration) (heal func())
+
+func slowWrites(c *cluster, delay time.Duration) (heal func()) {
+	c.Iggy.SetWriteTime(delay)
+	return func() { c.Iggy.SetWriteTime(0) }
+}
+
+func slowResponses(c *cluster, delay time.Duration) (heal func()) {
+	var heals []func()
+	for _, n := range c.all() {
+		heals = append(heals, c.Network.Slow(sim.IggyIP, n.IP, delay))
+	}
+	return func() {
+		for _, h := range heals {
+			h()
+		}
+	}
+}
+
+// deploy starts one gateway, one with a standby, or three active ones. The topics "t" and
+// "u" have a partition for each.
+func (c *cluster) deploy(mode sim.Mode) (controller *node, partitions []backend.Partition) {
+	controller = c.add()
+	for range map[sim.Mode]int{sim.Standby: 1, sim.Active: 2}[mode] {
+		c.prepare().Start()
+	}
+	c.Settle()
+	controller.create("u", 3)
+	return controller, controller.create("t", 3)
+}
+
+// inMode has only the permanent connections. Opening another costs a request a few round trips, once.
+func inMode(mode sim.Mode) option {
+	return func(s *sim.Spec) {
+		s.Mode = mode
+		configure(func(c *app.Config) { c.Iggy.Connections = client.Connections{Send: 4, Poll: 4, Admin: 2} })(s)
+	}
+}
+
+// leaderOf returns the gateway that serves a partition.
+func (c *cluster) leaderOf(p backend.Partition) *node {
+	gateways, several := backend.As[backend.Gateways](c.Controller().Backend())
+	if !several {
+		return c.all()[c.Controller().ID-1]
+	}
+	return c.all()[gateways.Leader(p).ID-1]
+}
+
+// idleConsumer joins a group, and counts how often it then loses its partitions.
+func (c *cluster) idleConsumer() (losses *atomic.Int32) {
+	losses, assigned := new(atomic.Int32), make(chan struct{}, 1)
+	lose := func(context.Context, *kgo.Client, map[string][]int32) { losses.Add(1) }
+	client := c.Client(kgo.ConsumerGroup("idle"), kgo.ConsumeTopics("t"), kgo.SessionTimeout(6*time.Second), kgo.HeartbeatInterval(time.Second),
+		kgo.DisableAutoCommit(), kgo.OnPartitionsLost(lose), kgo.OnPartitionsRevoked(lose),
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) {
+			select {
+			case assigned <- struct{}{}:
+			default:
+			}
+		}))
+	c.t.Cleanup(client.Close)
+	receive(c.t, assigned)
+	return losses
+}
+
+// keepTransacting writes one transaction after the other to "u", and counts them, until stop is called.
+func (c *cluster) keepTransacting() (committed *atomic.Int32, stop func()) {
+	client := c.Client(kgo.TransactionalID("busy"), kgo.TransactionTimeout(time.Minute), kgo.ProduceRequestTimeout(30*time.Second), // as in Java
+		kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	var running sync.WaitGroup
+	var stopped atomic.Bool
+	committed = new(atomic.Int32)
+	running.Go(func() {
+		defer client.Close()
+		for ctx := context.Background(); !stopped.Load(); time.Sleep(time.Second) {
+			records := []*kgo.Record{{Topic: "u", Partition: 0}, {Topic: "u", Partition: 1}, {Topic: "u", Partition: 2}}
+			if !assert.NoError(c.t, client.BeginTransaction()) || !assert.NoError(c.t, client.ProduceSync(ctx, records...).FirstErr()) ||
+				!assert.NoError(c.t, client.EndTransaction(ctx, kgo.TryCommit)) {
+				return
+			}
+			committed.Add(1)
+		}
+	})
+	stop = func() {
+		stopped.Store(true)
+		running.Wait()
+	}
+	c.t.Cleanup(stop)
+	return committed, stop
+}
+
+// roundTrips sends requests at varying moments, and requires that none is refused. It returns the
+// most delays that a Produce has taken, and a commit.
+func (c *cluster) roundTrips(controller *node, partitions []backend.Partition, delay time.Duration, rounds int) (produce, commit int) {
+	c.t.Helper()
+	timed := func(n *node, request kmsg.Request) int {
+		c.t.Helper()
+		began := time.Now()
+		require.Empty(c.t, codes(reflect.ValueOf(ask[kmsg.Response](n, request)).Elem()), "%T", request)
+		return int((time.Since(began) + delay*2/3) / delay) // a topic lookup adds up to a fifth of a second
+	}
+	for round := range rounds {
+		time.Sleep(time.Duration(round) * 170 * time.Millisecond)
+		p := partitions[round%len(partitions)]
+		produce = max(produce, timed(c.leaderOf(p), produceRequest("t", p.Index, by(-1, -1, "a").From(-1, -1, -1))))
+		commit = max(commit, timed(controller, &kmsg.OffsetCommitRequest{Version: 7, Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+			{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: int64(round)}}},
+		}}))
+		timed(controller, &kmsg.OffsetFetchRequest{Version: 7, Group: "g"})
+		require.Equal(c.t, controller.Gateway, c.Controller())
+	}
+	return produce, commit
+}
+
+func TestServiceSlowsInProportion(t *testing.T) {
+	for name, slow := range map[string]struct {
+		apply slowness
+		delay time.Duration
+	}{
+		"writes of 1.3 s": {slowWrites, 1300 * time.Millisecond}, "writes of 2 s": {slowWrites, 2 * time.Second}, "responses of 1 s": {slowResponses, time.Second},
+	} {
+		for _, mode := range []sim.Mode{sim.Single, sim.Standby, sim.Active} {
+			for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
+				t.Run(fmt.Sprintf("%s/%s/%s", name, mode, version), func(t *testing.T) {
+					simulate(t, func(t *testing.T, c *cluster) { slowsInProportion(t, c, mode, slow.apply, slow.delay) }, inMode(mode), on(version), durable)
+				})
+			}
+		}
+	}
+}
+
+func slowsInProportion(t *testing.T, c *cluster, mode sim.Mode, slow slowness, delay time.Duration) {
+	const short = 20 * time.Millisecond // enough to count round trips
+	controller, partitions := c.deploy(mode)
+	losses := c.idleConsumer()
+	c.roundTrips(controller, partitions, short, 6) // a partition's first writes need commits
+	heal := slow(c, short)
+	produce, _ := c.roundTrips(controller, partitions, short, 3)
+	began := time.Now()
+	require.NoError(t, controller.set("key", "value"))
+	commit := int(time.Since(began) / short)
+	heal()
+	committed, stop := c.keepTransacting()
+	c.Await("a transaction", func() bool { return committed.Load() > 0 })
+
+	heal = slow(c, delay)
+	defer heal()
+	before := committed.Load()
+	time.Sleep(7 * time.Second) // it adapts within two writes of the journal
+	slowProduce, slowCommit := c.roundTrips(controller, partitions, delay, 9)
+	t.Logf("round trips: %d and %d for Produce, %d and %d for a commit; %d transactions", produce, slowProduce, commit, slowCommit, committed.Load()-before)
+	require.LessOrEqual(t, slowProduce, 2*produce)
+	pings := 0
+	if commit > 1 { // Iggy 0.8 needs pings even on a busy connection, and a slow one holds up each of two writes
+		pings = 2
+	}
+	require.LessOrEqual(t, slowCommit, 2*commit+pings)
+	stop()
+	require.Greater(t, committed.Load(), before+1)
+	require.Zero(t, losses.Load())
+	for _, n := range c.all() {
+		require.NotContains(t, n.Warnings(), "lease")
+	}
+	require.Contains(t, controller.Warnings(), "Iggy's storage is slow")
+	require.GreaterOrEqual(t, controller.metric("iggy_slow_write_seconds"), delay.Seconds())
+}
+
+func TestFailoverTimeReturnsAfterSlowWrites(t *testing.T) {
+	for _, mode := range []sim.Mode{sim.Standby, sim.Active} {
+		t.Run(string(mode), func(t *testing.T) {
+			simulate(t, func(t *testing.T, c *cluster) {
+				controller, _ := c.deploy(mode)
+				heal := slowWrites(c, 2*time.Second)
+				time.Sleep(lease)
+				heal()
+				time.Sleep(2*time.Second + lease/2 + time.Second) // the last slow write, and what the manual says
+				controller.Kill()
+				c.AwaitWithin(3*time.Second, "the successor", func() bool { return c.Controller() != nil })
+			}, inMode(mode))
+		})
+	}
+}
+
+// The others take the controller for dead, while it uses a long grace.
+func TestTakeoverWaitsForALongGrace(t *testing.T) {
+	simulate(t, func(t *testing.T, c *cluster) {
+		a, b, _, _ := c.pair()
+		heal := slowWrites(c, 2*time.Second)
+		time.Sleep(lease)
+		former := a.store()
+		c.fail(b, "", sim.ErrRefused)
+		c.cut(a, sim.IggyIP)
+		heal()
+		c.Await("the successor", func() bool { return b.membership().Controller == b.ID })
+		require.False(t, mayAct(former))
+	})
+}
+
+func TestSlowStartAndTakeover(t *testing.T) {
+	simulate(t, func(t *testing.T, c *cluster) {
+		defer slowWrites(c, 2*time.Second)()
+		a, b := c.add(), c.add()
+		partitions := a.create("t", 2)
+		member := b.store()
+		a.Kill()
+		c.controllerIs(b)
+		c.Await("its partitions", func() bool { return isBalanced(partitions, b) })
+		for _, p := range partitions {
+			b.insist(p, by(1, 0, "a"))
+		}
+		require.True(t, hasLease(member))
+	})
+}
+
+// reset refuses all connections between the gateways for a time.
+func (c *cluster) reset(length time.Duration) {
+	heal := c.fail(nil, "", sim.ErrRefused)
+	for _, a := range c.all() {
+		for _, b := range c.all() {
+			c.Network.Reset(a.IP, b.IP)
+		}
+	}
+	time.Sleep(length)
+	heal()
+}
+
+func TestShortResetRevokesNobody(t *testing.T) {
+	for name, test := range map[string]struct {
+		server  option
+		longest time.Duration
+	}{
+		"0.8": {on(iggytest.V08), 5 * time.Second}, "0.9": {on(iggytest.V09), 5 * time.Second},
+		"without a list of clients": {func(s *sim.Spec) { s.Cluster = true }, time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, c *cluster) {
+				controller, partitions := c.deploy(sim.Active)
+				leaders := controller.leaders(partitions)
+				for _, length := range []time.Duration{time.Second, time.Second, time.Second, test.longest} {
+					time.Sleep(2100 * time.Millisecond)
+					c.reset(length)
+				}
+				time.Sleep(lease)
+				require.Equal(t, leaders, controller.leaders(partitions))
+				for _, n := range c.all() {
+					require.NotContains(t, n.Warnings(), "its lease")
+				}
+			}, test.server)
+		})
+	}
+}

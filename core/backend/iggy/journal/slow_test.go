@@ -1,0 +1,155 @@
+package journal
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	logs "go.uber.org/zap/zaptest/observer"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
+)
+
+// slowDisk delays the response to each write, and counts the sends.
+type slowDisk struct {
+	driver.Storage
+	delay, sends atomic.Int64
+}
+
+func (d *slowDisk) wait() { time.Sleep(time.Duration(d.delay.Load())) }
+
+func (d *slowDisk) Send(ctx context.Context, t driver.Topic, partition uint32, runs ...*driver.Run) (driver.Receipt, error) {
+	d.sends.Add(1)
+	defer d.wait()
+	return d.Storage.Send(ctx, t, partition, runs...)
+}
+
+func (d *slowDisk) CreateTopic(ctx context.Context, t driver.Topic, settings driver.TopicSettings) error {
+	defer d.wait()
+	return d.Storage.CreateTopic(ctx, t, settings)
+}
+
+func (d *slowDisk) DeleteTopic(ctx context.Context, t driver.Topic) error {
+	defer d.wait()
+	return d.Storage.DeleteTopic(ctx, t)
+}
+
+// slowWriteTime is the longest that the lease of the tests is meant for.
+const slowWriteTime = testLease / 5
+
+func openOnDisk(t *testing.T, s *fakeServer, change ...func(*Options)) (*Journal, *slowDisk) {
+	o, disk := options(), &slowDisk{Storage: clientdriver.Wrap(s.connect())}
+	for _, f := range change {
+		f(&o)
+	}
+	j, err := OpenDriver(t.Context(), disk, o)
+	require.NoError(t, err)
+	return j, disk
+}
+
+// The owner goes on acting while the record with its shorter grace is stored, and has no response yet.
+func TestGraceChangesSafely(t *testing.T) {
+	t.Parallel()
+	for writes := range time.Duration(8) {
+		synctest.Test(t, func(t *testing.T) {
+			s := newFakeServer()
+			former, disk := openOnDisk(t, s, peerAt("a:1"), withGrace)
+			disk.delay.Store(int64(slowWriteTime))
+			time.Sleep(testLease)
+			for range 100 {
+				time.Sleep(slowWriteTime / 10)
+				require.True(t, former.Confirmed())
+			}
+			active := standBy(t, s.connect(), peerAt("b:1"), withGrace, func(o *Options) { o.Deployment = suspicious{} })
+			disk.delay.Store(0)
+			time.Sleep(testLease/2 + writes*testGrace/4)
+			require.Empty(t, active)
+
+			disk.delay.Store(int64(time.Minute))
+			j := <-active
+			require.False(t, former.Confirmed())
+			require.NoError(t, j.Close())
+			_ = former.Close() // it has lost the journal
+		})
+	}
+}
+
+func TestLeaseOutlastsACutOnASlowDisk(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		j, disk := openOnDisk(t, s, withGrace, func(o *Options) { o.FloorRecords = 5 })
+		set(t, j, "a", strings.Repeat("v", 2*chunkSize))
+		disk.delay.Store(int64(slowWriteTime))
+		time.Sleep(2 * time.Minute)
+		require.NotContains(t, s.names(), topicName(1))
+		require.NoError(t, j.Close())
+	})
+}
+
+func TestSlowWritesAreReported(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		core, logged := logs.New(zapcore.InfoLevel)
+		j, disk := openOnDisk(t, s, func(o *Options) { o.StoreSlowWrites, o.Log = true, zap.New(core) })
+		stored := func() time.Duration {
+			view, err := Read(t.Context(), disk, testStream)
+			require.NoError(t, err)
+			return SlowWrite(view)
+		}
+		set(t, j, "a", "1")
+		require.Equal(t, map[string]string{"a": "1"}, all(j), "a fast journal stores nothing about itself")
+		for _, delay := range []time.Duration{2 * time.Second, 0, time.Second} {
+			disk.delay.Store(int64(delay))
+			time.Sleep(time.Minute)
+			require.Equal(t, delay, SlowWrite(j))
+			require.Equal(t, delay, stored())
+		}
+		require.Equal(t, 2, logged.FilterMessageSnippet("storage is slow").Len())
+		require.Equal(t, 1, logged.FilterMessageSnippet("storage is fast again").Len())
+		require.NoError(t, j.Close())
+		require.Zero(t, stored(), "nobody writes any more")
+	})
+}
+
+func TestWritersShareASend(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		j, disk := openOnDisk(t, newFakeServer())
+		disk.delay.Store(int64(time.Millisecond))
+		disk.sends.Store(0)
+		var seen []string
+		amend := func(writer uuid.UUID, key string) func() {
+			return func() {
+				assert.NoError(t, j.AmendFor(t.Context(), writer, 10, func() []Change {
+					seen = append(seen, fmt.Sprint(all(j)))
+					return []Change{{key, []byte("amended")}}
+				}))
+			}
+		}
+		var work sync.WaitGroup
+		first, second := uuid.New(), uuid.New()
+		for _, do := range []func(){
+			func() { set(t, j, "a", "in flight") }, func() { set(t, j, "b", "committed") }, amend(first, "b"), amend(second, "c"), amend(first, "d"),
+		} {
+			work.Go(do)
+			synctest.Wait()
+		}
+		work.Wait()
+		require.Equal(t, []string{"map[a:in flight]", "map[a:in flight]", "map[a:in flight b:committed c:amended]"}, seen)
+		require.EqualValues(t, 3, disk.sends.Load())
+		require.NoError(t, j.Close())
+	})
+}
