@@ -219,7 +219,8 @@ func TestShortSilenceMovesNothing(t *testing.T) {
 	}
 }
 
-// The controller takes the member for dead, although it still reaches Iggy and its clients.
+// The controller gives the member up, although it still reaches Iggy and its clients. Only on a
+// cluster, which cannot show that, does it take the member for dead.
 func TestRevokedMemberStopsBeforeItsPartitionsMove(t *testing.T) {
 	for _, spec := range []sim.Spec{threeActive, onCluster} {
 		withFailover(t, spec, func(f failover) {
@@ -232,7 +233,7 @@ func TestRevokedMemberStopsBeforeItsPartitionsMove(t *testing.T) {
 			})()
 			began := time.Now()
 			for view, _ := controller.Membership(); len(view.Gateways) == 3; view, _ = controller.Membership() {
-				require.Less(f.t, time.Since(began), afterCrash)
+				require.Less(f.t, time.Since(began), map[bool]time.Duration{true: afterCrash, false: afterSilence}[spec.Cluster])
 				time.Sleep(time.Millisecond)
 			}
 			require.NotNil(f.t, member.Backend(), "it does not know yet")

@@ -88,6 +88,16 @@ var mutants = []mutant{
 		func(p plan) bool { return p.Gateways > 1 }, "duplicated: |reordered: |skipped: |aborted read: ",
 	},
 	{
+		"coordinators refuse requests on a slow disk", "internal/feature/coordinators/gate.go",
+		"g.roles.AwaitCoordinating(ctx)", "g.roles.Coordinating()",
+		both(active, singleServer), "OffsetFetch refused",
+	},
+	{
+		"a refused connection counts as a crash", "core/backend/iggy/internal/lease/monitor.go",
+		"m.found == Dead || ", "m.found != Alive || ",
+		func(p plan) bool { return active(p) && p.Cluster }, "a short reset has cost a lease",
+	},
+	{
 		"retried batch stored again", "core/backend/producerstate/producerstate.go",
 		"return s.Offset, true, nil", "return 0, false, nil",
 		always, "duplicated: ",

@@ -129,6 +129,9 @@ func (r *run) round() {
 	upTo := func(d time.Duration) time.Duration { return time.Duration(random.Int64N(int64(d))) }
 	r.pair, r.hit = random.IntN(3) == 0, nil
 	long := random.IntN(2) == 0
+	if r.plan.Gateways > 1 { // the failover times hold from then on, even if the last round has made writes slow
+		time.Sleep(lease / 2)
+	}
 	time.Sleep(upTo(time.Second))
 	if r.plan.CompactJournal && random.IntN(2) == 0 {
 		r.awaitCompaction(random)

@@ -91,7 +91,7 @@ func (c *cluster) idleConsumer() (losses *atomic.Int32) {
 
 // keepTransacting writes one transaction after the other to "u", and counts them, until stop is called.
 func (c *cluster) keepTransacting() (committed *atomic.Int32, stop func()) {
-	client := c.Client(kgo.TransactionalID("busy"), kgo.TransactionTimeout(time.Minute), kgo.ProduceRequestTimeout(30*time.Second), // as in Java
+	client := c.Client(kgo.TransactionalID("busy"), kgo.TransactionTimeout(2*time.Minute), kgo.ProduceRequestTimeout(30*time.Second),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	var running sync.WaitGroup
 	var stopped atomic.Bool
