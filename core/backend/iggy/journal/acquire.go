@@ -108,11 +108,10 @@ func (j *Journal) attempt(ctx context.Context) error {
 	}
 	if j.opts.LeaseTime > 0 {
 		// The claim may be from an earlier attempt.
-		wanted := j.wantedTerms()
-		if err := j.grant(ctx, l, append(j.propose(l, wanted), newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))...); err != nil {
+		if err := j.grant(ctx, l, append(j.propose(l), newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))...); err != nil {
 			return err
 		}
-		j.stored(wanted)
+		j.useStoredGrace(l)
 	}
 	j.content, j.wrote = l.state.content, time.Now()
 	return nil
@@ -271,7 +270,7 @@ func (j *Journal) claim(ctx context.Context, l *topicLog) error {
 	}
 	entries := []*entry{newEntry(rec)}
 	if s.marked { // in the same send, or a crash in between would cost a whole lease
-		entries = append(entries, j.propose(l, j.wantedTerms())...)
+		entries = append(entries, j.propose(l)...)
 	}
 	err := j.append(ctx, l, entries...)
 	if errors.Is(err, errFenced) && !s.released && s.sealed == 0 {

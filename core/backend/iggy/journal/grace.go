@@ -88,8 +88,9 @@ func (j *Journal) wantedTerms() terms {
 }
 
 // propose returns a record with the wanted terms, unless a log has them and one of the connections that
-// it names is open. Call stored after a successful write, with or without that record.
-func (j *Journal) propose(l *topicLog, wanted terms) []*entry {
+// it names is open. A shorter grace applies at once.
+func (j *Journal) propose(l *topicLog) []*entry {
+	wanted := j.wantedTerms()
 	if wanted.Grace > 0 {
 		j.held.Proposing(wanted.Grace)
 	} else if !j.opts.StoreSlowWrites || wanted.SlowWrite == 0 && SlowWrite(l.state.content) == 0 {
@@ -104,9 +105,12 @@ func (j *Journal) propose(l *topicLog, wanted terms) []*entry {
 	return []*entry{newEntry(record{kind: kindChanges, changes: appendChanges(nil, []Change{{graceKey, value}})})}
 }
 
-// stored makes the owner use the terms that the log has.
-func (j *Journal) stored(t terms) {
-	if t.Grace > 0 {
+// useStoredGrace follows a successful write, after which a log's terms are those that standbys see.
+func (j *Journal) useStoredGrace(l *topicLog) {
+	if j.opts.Grace == 0 {
+		return
+	}
+	if t, ok := l.state.terms(); ok && t.Grace > 0 {
 		j.held.Stored(t.Grace)
 	}
 }

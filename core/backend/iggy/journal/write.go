@@ -168,8 +168,8 @@ func final(err error) bool {
 // write appends to the current generation. If the server has lost the end of the
 // log, it first rewrites that from memory. Without entries, it only does that.
 func (j *Journal) write(ctx context.Context, es ...*entry) error {
-	began, wanted := time.Now(), j.wantedTerms()
-	es = append(j.propose(j.log, wanted), es...)
+	began := time.Now()
+	es = append(j.propose(j.log), es...)
 	for attempt := 0; ; attempt++ {
 		err := errShort
 		if !j.short {
@@ -178,10 +178,12 @@ func (j *Journal) write(ctx context.Context, es ...*entry) error {
 		switch {
 		case errors.Is(err, errShort):
 			j.short = true
-			j.stored(terms{Grace: j.opts.Grace}) // a longer one may be among the lost records
+			if j.opts.Grace > 0 { // a longer one may be among the lost records
+				j.held.Proposing(j.opts.Grace)
+			}
 		case err == nil:
 			j.wrote = time.Now()
-			j.stored(wanted)
+			j.useStoredGrace(j.log)
 			j.held.Grant(began)
 			return nil
 		case final(err):
