@@ -55,13 +55,7 @@ func Of(b backend.Backend) Roles {
 }
 
 // Coordinates reports whether a gateway may serve groups and transactions now. r may be nil.
-func Coordinates(r Roles) bool {
-	if r == nil {
-		return true
-	}
-	m := r.Membership()
-	return m.Controller == m.Self
-}
+func Coordinates(r Roles) bool { return r == nil || r.Coordinating() }
 
 // Remote is a capability of a backend whose data is on another server.
 type Remote interface {
