@@ -4,6 +4,7 @@ package compat_test
 
 import (
 	"bytes"
+	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,4 +39,15 @@ func TestRelease030IgnoresGraces(t *testing.T) {
 	t.Run("as the controller", func(t *testing.T) {
 		require.Equal(t, expected, observeAsController(t, old, fixture, open(t)))
 	})
+}
+
+func TestRelease030RefusesAMirrorUntilItIsPromoted(t *testing.T) {
+	t.Parallel()
+	const fixture = "testdata/mirrors/mirror"
+	old, dir := program{path: releasetest.Build(t, releasetest.V030)}, openEmbedded(t, fixture)
+	out, err := exec.CommandContext(t.Context(), old.path, "--listen=127.0.0.1:0", "--admin.listen=", "--storage.dir="+dir).CombinedOutput()
+	require.Error(t, err)
+	require.Contains(t, string(out), "written by a newer version")
+	promoted := promoteMirror(t, current(), dir)
+	require.Equal(t, promoted, describeMirror(connect(t, old.serve(t, embeddedFlags(dir)...).address())))
 }

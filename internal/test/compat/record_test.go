@@ -37,6 +37,7 @@ func TestRecord(t *testing.T) {
 		"iggy-0.9-scale-out": recordIggyScaleOut,
 		"migration":          recordMigration,
 		"migration-problem":  recordMigrationProblem,
+		"mirror":             recordMirror,
 		"peers":              recordCalls,
 		"surface":            recordSurface,
 	} {

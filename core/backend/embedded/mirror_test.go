@@ -1,0 +1,75 @@
+package embedded_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/backendtest"
+	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/common/mirror"
+)
+
+// mirrorStride is the distance between the records of copyUpTo.
+const mirrorStride = 10
+
+// copyUpTo continues a copy from the log end, as a run does. Each record's value starts with its offset.
+func (b *box) copyUpTo(p backend.Partition, end int64) {
+	for at := b.end(p); at < end; {
+		offset := (at + mirrorStride - 1) / mirrorStride * mirrorStride
+		raw, next := mirror.AppendGap(nil, at, offset), offset
+		if offset == at {
+			one := recordtest.Values(fmt.Sprintf("%-30000d", offset))
+			one.BaseOffset = offset
+			raw, next = mirror.AppendGap(one.Bytes(), offset+1, offset+mirrorStride), offset+mirrorStride
+		}
+		in := backend.Import{Partition: p, Source: "s", ExpectedEnd: at}
+		for batch, rest, err := record.Parse(raw); err == nil; batch, rest, err = record.Parse(rest) {
+			in.Batches = append(in.Batches, batch)
+		}
+		require.Equal(b, backend.Imported{Bounds: backend.Bounds{End: next}}, b.store.Import(b.Context(), []backend.Import{in})[0])
+		at = next
+	}
+}
+
+// A power failure may shorten a mirror, and the copy continues from its end. A promoted topic
+// cannot be copied again, so it must lose nothing.
+func TestMirrorAfterPowerFailures(t *testing.T) {
+	t.Parallel()
+	const end = 100 * mirrorStride
+	for _, sync := range []bool{false, true} {
+		cfg := embedded.DefaultConfig()
+		cfg.Sync = sync
+		b := newBox(t, nil, cfg)
+		topic, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1, Overrides: map[string]string{
+			mirror.SourceConfig: "s", "segment.bytes": "1048576",
+		}})
+		require.NoError(t, err)
+		p := backend.Partition{Topic: topic.ID}
+		powerFailure := func(percent int) {
+			b.opts.BootID = func() string { return fmt.Sprint("boot ", percent) }
+			b.lose(percent)
+		}
+		for i, percent := range []int{1, 50, 90} {
+			b.copyUpTo(p, int64(i+1)*end/4)
+			powerFailure(percent)
+		}
+		b.copyUpTo(p, end)
+		require.NoError(t, b.store.AlterTopic(t.Context(), topic.ID, func(map[string]string) (map[string]string, error) { return nil, nil }))
+		powerFailure(0)
+
+		require.EqualValues(t, end, b.end(p))
+		for offset := int64(0); offset < end; offset += mirrorStride {
+			read, _, err := b.store.Read(t.Context(), backend.Read{Partition: p, Offset: offset, AtLeastOne: true})
+			require.NoError(t, err)
+			records := backendtest.Records(t, read)
+			require.Len(t, records, 1)
+			require.Equal(t, fmt.Sprintf("%-30000d", offset), string(records[0].Value))
+		}
+		require.ErrorIs(t, b.store.Import(t.Context(), []backend.Import{{Partition: p, Source: "s", ExpectedEnd: end}})[0].Err, backend.ErrNotMirror)
+	}
+}
