@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"go.uber.org/goleak"
 
 	gateway "github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
@@ -22,7 +23,8 @@ import (
 
 func TestMain(m *testing.M) {
 	processtest.ServeIfChild(func() { app.Main(gateway.Plugins()) })
-	clienttest.Main(m)
+	// The ticker of Sarama's metrics library never stops, by design.
+	clienttest.Main(m, goleak.IgnoreTopFunction("github.com/rcrowley/go-metrics.(*meterArbiter).tick"))
 }
 
 // server is a side whose processes can be killed.

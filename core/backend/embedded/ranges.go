@@ -57,31 +57,28 @@ func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batc
 }
 
 // checkHeaders finds the whole batches within maxBytes, and checks the header after them too.
-// Empty batches at the end are left to Read, whose result Fetch can replace with a gap marker.
 // The size is 0 if a header is invalid or the batches are small.
 func (at place) checkHeaders(file vfs.File, offset, maxBytes int64) (b rangelog.Batches, size int64) {
 	buf := make([]byte, record.HeaderSize)
-	var checked, next int64
-	for batches := int64(1); at.pos+checked < at.limit; batches++ {
-		if _, err := file.ReadAt(buf, at.pos+checked); err != nil {
+	for batches := int64(1); at.pos+size < at.limit; batches++ {
+		if _, err := file.ReadAt(buf, at.pos+size); err != nil {
 			return b, 0
 		}
 		h, err := parseHeader(buf)
-		if checked == 0 {
+		next := b.LastOffset + 1
+		if size == 0 {
 			next = h.base
 		}
-		if err != nil || checked == 0 && !at.startsWith(h, offset) || !at.follows(h, next) || h.size > at.limit-at.pos-checked {
+		if err != nil || size == 0 && !at.startsWith(h, offset) || !at.follows(h, next) || h.size > at.limit-at.pos-size {
 			return b, 0
 		}
-		if checked+h.size > maxBytes {
+		if size+h.size > maxBytes {
 			break
 		}
-		if checked, next = checked+h.size, h.last+1; checked < batches*minRangeBatch {
+		if size += h.size; size < batches*minRangeBatch {
 			return b, 0
 		}
-		if records := int64(binary.BigEndian.Uint32(buf[record.HeaderSize-4:])); records > 0 {
-			b.Records, b.LastOffset, size = b.Records+records, h.last, checked
-		}
+		b.Records, b.LastOffset = b.Records+int64(binary.BigEndian.Uint32(buf[record.HeaderSize-4:])), h.last
 	}
 	return b, size
 }
