@@ -175,15 +175,15 @@ func (w *work) accept(ctx context.Context, s *space, r *reading) (needed int, er
 	return 0, nil
 }
 
-// markGap replaces batches that have no record for the entry with a gap marker. A gap that follows
-// the entry's records is left for the next request.
+// markGap replaces batches that have no record for the entry with a gap marker. If some have records, it
+// removes the empty ones.
 func (w *work) markGap(ctx context.Context, s *space, e *entry, records []byte) []byte {
 	if gap := gapmarker.For(ctx, w.req.Version, records, e.ask.FetchOffset); gap != nil {
 		if records, e.aborted = gap, nil; !s.first && len(gap) > min(e.limit(), s.left) {
 			records = nil
 		}
 	}
-	return gapmarker.TrimTrailing(records)
+	return gapmarker.RemoveEmpty(records)
 }
 
 // counted returns the bytes of records that the answer may hold, as far as they

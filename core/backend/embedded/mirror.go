@@ -50,14 +50,16 @@ func (s *Store) Import(ctx context.Context, imports []backend.Import) []backend.
 	})
 	for i, in := range imports {
 		result := &out[i]
-		if result.Err = written[i].Err; result.Err != nil || in.LogStart <= result.Bounds.Start {
+		result.Err = written[i].Err
+		// The start also moves if the batches did not fit on the disk, because only that makes room.
+		before := min(in.LogStart, result.Bounds.End)
+		if errors.Is(result.Err, backend.ErrOffsetOutOfRange) || before <= result.Bounds.Start {
 			continue
 		}
 		// This follows the sync, because the log start offset cannot pass what consumers see.
-		start, err := call(s, func() (int64, error) {
-			return s.retention.deleteRecords(in.Partition, min(in.LogStart, result.Bounds.End), in.Source)
-		})
+		start, err := call(s, func() (int64, error) { return s.retention.deleteRecords(in.Partition, before, in.Source) })
 		switch {
+		case result.Err != nil:
 		case err == nil:
 			result.Bounds.Start = start
 		case errors.Is(err, backend.ErrOffsetOutOfRange): // the store was reopened, and has lost the batches
@@ -96,7 +98,7 @@ func (p *partition) importBatches(in *backend.Import) (backend.Imported, *pendin
 			err = p.store(b, now)
 		}
 		if err != nil {
-			return backend.Imported{Err: err}, nil
+			return backend.Imported{Err: err, Bounds: backend.Bounds{Start: p.start, End: in.ExpectedEnd}}, nil
 		}
 	}
 	return backend.Imported{Err: mismatch, Bounds: backend.Bounds{Start: p.start, End: p.next}}, p.needsSync(p.last())

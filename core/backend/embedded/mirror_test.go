@@ -2,7 +2,10 @@ package embedded_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -72,4 +75,25 @@ func TestMirrorAfterPowerFailures(t *testing.T) {
 		}
 		require.ErrorIs(t, b.store.Import(t.Context(), []backend.Import{{Partition: p, Source: "s", ExpectedEnd: end}})[0].Err, backend.ErrNotMirror)
 	}
+}
+
+// A mirror has no retention, so only its source's log start offset can free a full disk.
+func TestMirrorOnFullDiskFollowsTheLogStart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := boxOn(t, newSmallDisk(40<<20))
+		topic, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1, Overrides: map[string]string{mirror.SourceConfig: "s"}})
+		require.NoError(t, err)
+		p, large := backend.Partition{Topic: topic.ID}, recordtest.Values(strings.Repeat("x", 1<<20))
+		importNext := func(logStart int64) error {
+			large.BaseOffset = b.end(p)
+			in := backend.Import{Partition: p, Source: "s", ExpectedEnd: large.BaseOffset, LogStart: logStart, Batches: []record.Batch{large.Batch(t)}}
+			return b.store.Import(t.Context(), []backend.Import{in})[0].Err
+		}
+		for importNext(0) == nil {
+		}
+		require.ErrorIs(t, importNext(b.end(p)), backend.ErrStorage)
+		time.Sleep(time.Minute)
+		require.NoError(t, importNext(0))
+	})
 }

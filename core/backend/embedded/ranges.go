@@ -57,7 +57,8 @@ func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batc
 }
 
 // checkHeaders finds the whole batches within maxBytes, and checks the header after them too.
-// The size is 0 if a header is invalid or the batches are small.
+// The size is 0 if a header is invalid or the batches are small, and if one has no records, because
+// Fetch removes that from its response.
 func (at place) checkHeaders(file vfs.File, offset, maxBytes int64) (b rangelog.Batches, size int64) {
 	buf := make([]byte, record.HeaderSize)
 	for batches := int64(1); at.pos+size < at.limit; batches++ {
@@ -75,10 +76,11 @@ func (at place) checkHeaders(file vfs.File, offset, maxBytes int64) (b rangelog.
 		if size+h.size > maxBytes {
 			break
 		}
-		if size += h.size; size < batches*minRangeBatch {
+		records := int64(binary.BigEndian.Uint32(buf[record.HeaderSize-4:]))
+		if size += h.size; size < batches*minRangeBatch || records == 0 {
 			return b, 0
 		}
-		b.Records, b.LastOffset = b.Records+int64(binary.BigEndian.Uint32(buf[record.HeaderSize-4:])), h.last
+		b.Records, b.LastOffset = b.Records+records, h.last
 	}
 	return b, size
 }

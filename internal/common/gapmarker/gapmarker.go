@@ -7,7 +7,6 @@
 package gapmarker
 
 import (
-	"bytes"
 	"context"
 	"math"
 
@@ -82,25 +81,29 @@ func For(ctx context.Context, fetchVersion int16, batches []byte, offset int64) 
 	return placeholder
 }
 
-// TrimTrailing removes the batches without records from the end of batches, unless there are no
-// others. The consumer then asks for the gap, and gets the result of [For]. If the log ended
-// with those batches, librdkafka's position would otherwise stay before the log end offset.
-func TrimTrailing(batches []byte) []byte {
-	// An empty batch ends with its record count. That spares most responses the walk.
-	if !bytes.HasSuffix(batches, []byte{0, 0, 0, 0}) {
-		return batches
-	}
-	end := len(batches)
+// RemoveEmpty removes the batches without records and producer, in place, unless there are no
+// others. kafka-go panics if two follow each other, and librdkafka's position stays before one that
+// ends the log. A consumer asks for such a last gap again, and gets the result of [For].
+func RemoveEmpty(batches []byte) []byte {
+	kept, removed := 0, false
 	for rest := batches; len(rest) > 0; {
 		b, after, err := record.Parse(rest)
 		if err != nil {
-			return batches
+			b, after = record.Batch{Bytes: rest}, nil
 		}
-		if rest = after; b.Count > 0 {
-			end = len(batches) - len(rest)
+		switch rest = after; {
+		case b.Count == 0 && b.ProducerID < 0:
+			removed = true
+		case removed:
+			kept += copy(batches[kept:], b.Bytes)
+		default:
+			kept += len(b.Bytes)
 		}
 	}
-	return batches[:end]
+	if kept == 0 {
+		return batches
+	}
+	return batches[:kept]
 }
 
 // lacksRecords reports whether a batch is known to have no record at or after an offset.
