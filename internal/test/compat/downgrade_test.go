@@ -41,10 +41,10 @@ func TestRelease030IgnoresGraces(t *testing.T) {
 	})
 }
 
-func TestRelease030RefusesAMirrorUntilItIsPromoted(t *testing.T) {
+func TestRelease040RefusesAMirrorUntilItIsPromoted(t *testing.T) {
 	t.Parallel()
-	const fixture = "testdata/mirrors/mirror"
-	old, dir := program{path: releasetest.Build(t, releasetest.V030)}, openEmbedded(t, fixture)
+	const release, fixture = "258142ec", "testdata/mirrors/mirror"
+	old, dir := program{path: releasetest.Build(t, release)}, openEmbedded(t, fixture)
 	out, err := exec.CommandContext(t.Context(), old.path, "--listen=127.0.0.1:0", "--admin.listen=", "--storage.dir="+dir).CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), "written by a newer version")
