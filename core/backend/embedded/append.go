@@ -171,6 +171,11 @@ func (p *partition) roll(now int64) (*segment, error) {
 		if err := p.syncTo(context.Background(), old, old.size); err != nil {
 			return nil, err
 		}
+	} else if old != nil && p.topic.mirrorSource() != "" {
+		// A copy continues at the log end offset, and would never fill a hole before it.
+		if err := p.ensureFlusher().flush(p.next); err != nil {
+			return nil, err
+		}
 	}
 	if !p.topic.made.Load() {
 		if err := p.topic.makeDir(p.fs, p.syncWrites); err != nil {
