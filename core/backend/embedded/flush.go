@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
@@ -22,6 +23,9 @@ const concurrentFlushes = 16
 
 // flushRetryMs is the pause after a flush.ms sync that could not open a file.
 const flushRetryMs = 1000
+
+// mirrorFlushes takes the place of a mirror's own flush configs.
+var mirrorFlushes = topicconfig.Config{FlushMessages: 1}
 
 // flusher schedules the syncs of a partition. They advance partition.durable.
 type flusher struct {
@@ -47,6 +51,10 @@ func (p *partition) ensureFlusher() *flusher {
 // returns what an append has to wait for, or nil; w is held.
 func (p *partition) needsFlush() *pendingSync {
 	cfg := &p.topic.info.Load().Config
+	if p.topic.mirrorSource() != "" {
+		// The copy continues at the log end offset, so it would never notice a lost earlier segment.
+		cfg = &mirrorFlushes
+	}
 	if !cfg.Flushes() {
 		return nil
 	}
