@@ -65,9 +65,13 @@ func startOnIggy(t *testing.T, version iggytest.Version) *server {
 type move struct {
 	t              *testing.T
 	source, target *server
+	same           bool // it keeps offsets
 }
 
 func (m move) args(command string, flags ...string) []string {
+	if m.same && (command == "plan" || command == "run") {
+		flags = append(flags, "--offsets", "same")
+	}
 	return append([]string{"migrate", command, "--from", m.source.Addr, "--to", m.target.Addr, "--timeout", "5m"}, flags...)
 }
 
@@ -124,6 +128,11 @@ func (m move) live(rounds int, crashes ...func()) {
 func (m move) conclude() {
 	require.True(m.t, do[migrate.Verification](m, "verify").Equal)
 	migratetest.RequireShop(m.t, m.source.Side, m.target.Side)
+	for _, topic := range migratetest.ShopTopics {
+		if m.same {
+			migratetest.RequireMirror(m.t, m.source.Side, m.target.Side, topic, migratetest.ShopGroups...)
+		}
+	}
 	require.ElementsMatch(m.t, migratetest.ShopTopics, do[migrate.Summary](m, "finish").Finished)
 	migratetest.Await(m.t, "the source's configs", func() bool {
 		return m.target.Configs(m.t, "prices")["cleanup.policy"] == "compact" && m.target.Configs(m.t, "orders")["retention.ms"] == "259200000"
@@ -139,6 +148,12 @@ func between(t *testing.T, source, target *server, rounds int) {
 }
 
 func TestBetweenEmbeddedStores(t *testing.T) { between(t, startEmbedded(t), startEmbedded(t), 1) }
+
+func TestSameOffsetsBetweenEmbeddedStores(t *testing.T) {
+	source, target := startEmbedded(t), startEmbedded(t)
+	migratetest.FillShop(t, source.Side)
+	move{t: t, source: source, target: target, same: true}.live(1, append(source.crashes, target.crashes...)...)
+}
 
 func TestIggyUpgrade(t *testing.T) {
 	between(t, startOnIggy(t, iggytest.V08), startOnIggy(t, iggytest.V09), 2)
