@@ -16,7 +16,8 @@ func migratePromote(o *migrateOptions) *cobra.Command {
 	c := &cobra.Command{
 		Use: "promote", Short: "Open the mirrors to producers when the source is lost", Args: none,
 		Long: "Make the mirrors ordinary topics, whatever they still lack, and stop any run. This needs\n" +
-			"only --to, and can be repeated but not undone. While the source works, use \"migrate finish\".",
+			"only --to, and can be repeated but not undone. While the source works, use\n" +
+			"\"migrate finish\".",
 		Example: "  kafka-gateway migrate promote --to replica:9092",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.do(c, "promoting", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {

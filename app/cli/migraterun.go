@@ -28,7 +28,7 @@ func migrateRun(o *migrateOptions) *cobra.Command {
 			"caught up. A run resumes where the last one was, and stops it if it is still going.\n" +
 			"With --offsets same, the copies are read-only mirrors until \"migrate finish\" or\n" +
 			"\"migrate promote\". Otherwise they have no retention or compaction until finish.",
-		Example: "  kafka-gateway migrate run --from kafka:9092 --to gateway:9092 --offsets same --follow --rate 50MB",
+		Example: "  kafka-gateway migrate run --from kafka:9092 --to gateway:9092 --offsets same --follow",
 		RunE: func(c *cobra.Command, _ []string) error {
 			run.Progress = &migrate.Progress{}
 			if listen != "" {

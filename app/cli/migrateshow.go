@@ -18,7 +18,7 @@ func migratePlan(o *migrateOptions) *cobra.Command {
 		Use: "plan", Short: "List what a run would copy, and what will not fit", Args: none,
 		Long: "List what a run would copy, and everything that will not fit or will behave differently\n" +
 			"on the target. This changes nothing, and exits with 1 if it finds an error.",
-		Example: "  kafka-gateway migrate plan --from kafka:9092 --to gateway:9092 --offsets same --topics 'shop.*'",
+		Example: "  kafka-gateway migrate plan --from kafka:9092 --to gateway:9092 --offsets same",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.do(c, "planning", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {
 				plan, err := m.Plan(ctx, scan)

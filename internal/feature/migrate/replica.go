@@ -42,7 +42,22 @@ func (r *run) maintainMirrors(ctx context.Context, s *survey) error {
 
 // followStarts deletes the records that the source has deleted, unless a group on the target has yet to read them.
 func (r *run) followStarts(ctx context.Context, s *survey) error {
-	startOf := func(j *job) int64 { return min(s.from[j.source.Partition].Start, j.state.End) }
+	// A group may have deleted what it has processed, as Kafka Streams does. It needs that again until its commit is copied.
+	behind := map[cluster.Partition]int64{}
+	for _, g := range r.groups.last {
+		for _, o := range g.offsets {
+			if other, exists := behind[o.partition]; !g.active() && 0 <= o.target.At && o.target.At < o.source.At && (!exists || o.target.At < other) {
+				behind[o.partition] = o.target.At
+			}
+		}
+	}
+	startOf := func(j *job) int64 {
+		start := min(s.from[j.source.Partition].Start, j.state.End)
+		if commit, exists := behind[j.source.Partition]; exists {
+			return min(start, max(commit, j.firstRecord()))
+		}
+		return start
+	}
 	jobs := slices.DeleteFunc(slices.Clone(r.jobs), func(j *job) bool { return j.stopped != nil || startOf(j) <= j.state.TargetStart })
 	if len(jobs) == 0 {
 		return nil
@@ -151,7 +166,7 @@ func (r *run) storeSource(ctx context.Context, s *survey) error {
 		return err
 	}
 	now := r.state().Source
-	if now.DeletedTopics = s.gone; !f.failed(quotaSubject) {
+	if now.DeletedTopics = r.deletedTopics(s); !f.failed(quotaSubject) {
 		now.Quotas = storedQuotas(quotas)
 	}
 	if !f.failed(aclSubject) {
@@ -161,6 +176,17 @@ func (r *run) storeSource(ctx context.Context, s *survey) error {
 		return nil
 	}
 	return r.log.Append(ctx, &now)
+}
+
+// deletedTopics returns the copies whose source was deleted, even if its name is in use again.
+func (r *run) deletedTopics(s *survey) (names []string) {
+	for name, t := range r.state().Topics {
+		if now, exists := s.source.Topics[name]; !exists || now.ID != t.Source {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 func storedQuotas(quotas []kadm.AlterClientQuotaEntry) (stored []state.Quota) {

@@ -167,11 +167,16 @@ func (r *cursor) before(offset int64) bool { return r.Record != nil && r.Offset 
 
 // removed reports whether compaction or retention explains why there is no record at an offset.
 func (r *cursor) removed(ctx context.Context, offset int64) bool {
-	if !r.compacts && offset >= r.start && !r.fresh {
+	return r.compacts || r.deleted(ctx, offset)
+}
+
+// deleted reports whether an offset is below the log start offset.
+func (r *cursor) deleted(ctx context.Context, offset int64) bool {
+	if offset >= r.start && !r.fresh {
 		bounds, err := r.cluster.Bounds(ctx, []cluster.Partition{r.ref.Partition})
 		r.start, r.fresh, r.err = bounds[r.ref.Partition].Start, true, cmp.Or(r.err, err)
 	}
-	return r.compacts || offset < r.start
+	return offset < r.start
 }
 
 // comparison walks one partition on both sides.

@@ -40,7 +40,7 @@ func (c *comparison) runMirror(ctx context.Context) error {
 				c.Equal++
 			}
 			c.target.advance()
-		case !c.target.removed(ctx, offset):
+		case !c.target.removed(ctx, offset), !c.finished && offset < c.target.start && !c.source.deleted(ctx, offset):
 			c.note("offset %d is missing on the target", offset)
 		default:
 			if c.SourceOnly++; !c.finished && offset >= c.target.start && c.source.Value != nil && len(missing) < maxMissingKeys {

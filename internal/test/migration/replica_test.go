@@ -120,20 +120,32 @@ func TestCommitWaitsForEveryMirror(t *testing.T) {
 	require.NoError(t, producer.BeginTransaction())
 	require.NoError(t, producer.ProduceSync(t.Context(), migratetest.Numbered("output", 0, 0, 6)...).FirstErr())
 	p.source.Commit(t, "billing", "orders", 0, 10)
+	p.source.Trim(t, "orders", 0, 8)
 	wait, stop := p.follow()
 	for range 3 {
 		before := p.progress.Lag.Load()
 		migratetest.Await(t, "a refresh", func() bool { return p.progress.Lag.Load() != before })
 	}
 	require.EqualValues(t, 4, p.target.Committed(t, "billing", "orders", 0).At)
+	require.Len(t, p.target.Read(t, "orders")[0], 6, "the application would need its input again")
 	p.awaitReadiness(http.StatusServiceUnavailable)
 
 	require.NoError(t, producer.EndTransaction(t.Context(), kgo.TryCommit))
 	migratetest.Await(t, "the commit", func() bool { return p.target.Committed(t, "billing", "orders", 0).At == 10 })
 	require.Len(t, p.target.Read(t, "output")[0], 6)
 	p.awaitReadiness(http.StatusOK)
+	migratetest.RequireMirror(t, p.source, p.target, "orders", "billing")
 	stop()
 	require.NoError(t, wait())
+}
+
+func TestPromoteNamesARecreatedTopic(t *testing.T) {
+	p := mirrored(t)
+	p.source.Delete(t, "orders")
+	p.source.Create(t, "orders", 1)
+	require.Contains(t, p.fail(), "deleted and recreated")
+	require.True(t, p.mustPromote().Topics[0].Deleted)
+	require.Len(t, p.target.Read(t, "orders")[0], 10)
 }
 
 func TestRunThatEndsCopiesTheCommitsOfABusySource(t *testing.T) {
