@@ -20,7 +20,7 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 	serve := func(p program, l loaded, _ []string) error { return p.serve(ctx, l) }
 	root := flags.command(&cobra.Command{
 		Use: p.name,
-		Long: "kafka-gateway serves Kafka clients from Apache Iggy or an embedded store.\n\n" +
+		Long: "kafka-gateway serves Kafka clients from Apache Iggy or an embedded store.\n" +
 			"Usage: kafka-gateway [COMMAND] [--config FILE] [--KEY VALUE]... | --version",
 		Annotations: map[string]string{command.Footer: `"kafka-gateway help COMMAND" shows its flags, and "help keys" the configuration.`},
 	}, serve)
