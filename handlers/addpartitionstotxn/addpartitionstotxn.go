@@ -27,7 +27,7 @@ const (
 	fromBrokers    = 4
 )
 
-// Memory that a request takes while it is handled, beside its decoded form, in bytes.
+// Memory that a request takes while it is handled, in addition to its decoded form, in bytes.
 const (
 	topicMemory     = 256
 	partitionMemory = 128
@@ -77,7 +77,7 @@ func (a adder) handle(ctx context.Context, call handler.Call, req *kmsg.AddParti
 func (a adder) add(ctx context.Context, call handler.Call, version int16, topics *topicadmin.Finder, r request) result {
 	res, codes := outline(r)
 	if version >= fromBrokers {
-		call.Access = nil // the permission on the cluster covers everything
+		call.Access = nil // the cluster permission replaces the other checks
 	}
 	if !txnapi.Allowed(ctx, call, a.txns, r.TransactionalID) {
 		for _, code := range codes {
@@ -171,7 +171,7 @@ func cost(req *kmsg.AddPartitionsToTxnRequest) (sum int64) {
 	return sum
 }
 
-// fail gives every partition the error, because that is where clients look for those of a coordinator.
+// fail sets the error on every partition, because that is where clients look for coordinator errors.
 func fail(ctx context.Context, call handler.Call, req *kmsg.AddPartitionsToTxnRequest, f handler.Failure) (*kmsg.AddPartitionsToTxnResponse, error) {
 	if err := call.Reserve(ctx, cost(req)); err != nil {
 		return nil, err

@@ -1,8 +1,7 @@
-// Package alterclientquotas answers AlterClientQuotas (key 49), versions 0 and 1: it
-// sets and removes quotas of users, client ids and addresses.
+// Package alterclientquotas handles AlterClientQuotas (key 49), versions 0 and 1: it sets and
+// removes quotas of users, client IDs and IP addresses.
 //
-// KIP-546, and KIP-612 for addresses. What entities and values may be is for the
-// list of quotas to say.
+// KIP-546, and KIP-612 for IP addresses. The security.QuotaList validates entities and values.
 package alterclientquotas
 
 import (
@@ -23,8 +22,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 )
 
-// New returns the handler. Without quotas, nil, it is hidden and refuses every
-// change. A body that does not decode closes the connection: codes are per entity.
+// New returns the handler. If quotas is nil, the API is not advertised and every change is
+// rejected. A malformed request closes the connection, because error codes are per entity.
 func New(quotas security.QuotaList) handler.Handler {
 	return handler.New(0, 1, guard.Of(new(kmsg.AlterClientQuotasRequest)), handler.CloseConnection, alterer{quotas}.alter,
 		handler.RunsOn(handler.Controller),
@@ -34,11 +33,11 @@ func New(quotas security.QuotaList) handler.Handler {
 type alterer struct{ quotas security.QuotaList }
 
 type (
-	request   = kmsg.AlterClientQuotasRequest
-	response  = kmsg.AlterClientQuotasResponse
-	asked     = kmsg.AlterClientQuotasRequestEntry
-	entry     = kmsg.AlterClientQuotasResponseEntry
-	component = kmsg.AlterClientQuotasResponseEntryEntity
+	request      = kmsg.AlterClientQuotasRequest
+	response     = kmsg.AlterClientQuotasResponse
+	requestEntry = kmsg.AlterClientQuotasRequestEntry
+	entry        = kmsg.AlterClientQuotasResponseEntry
+	component    = kmsg.AlterClientQuotasResponseEntryEntity
 )
 
 func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*response, error) {
@@ -56,7 +55,7 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 		p.add(&req.Entries[i], refusal)
 	}
 	if len(p.changes) > 0 {
-		errs := slices.Repeat([]error{ctx.Err()}, len(p.changes)) // nothing is begun once the client has gone
+		errs := slices.Repeat([]error{ctx.Err()}, len(p.changes)) // start no change after the client has disconnected
 		if ctx.Err() == nil {
 			errs = a.quotas.AlterQuotas(ctx, p.changes, req.ValidateOnly)
 		}
@@ -69,24 +68,24 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 	return resp, nil
 }
 
-// plan is what becomes of each entity of a request.
+// plan holds the changes that a request makes, and the result for each entity.
 type plan struct {
-	at      map[string]int // the entry of an entity
+	at      map[string]int // index in entries, by entityKey
 	entries []entry
 	changes []security.QuotaChange
-	of      []int // the entry of a change
+	of      []int // for each change, its index in entries
 }
 
-// add plans a change. Of an entity that is there twice the first change is made, and
-// the answer is that of the second: that is what Kafka does. One that names a quota
-// twice is not made.
-func (p *plan) add(e *asked, refusal error) {
+// add plans the change for one request entry. As in Kafka, if an entity appears twice, the
+// first change is applied but the response reports the duplicate as an error. An entry that
+// names the same quota twice is not applied.
+func (p *plan) add(e *requestEntry, refusal error) {
 	change := security.QuotaChange{Entity: make(security.QuotaEntity, len(e.Entity)), Values: make(map[string]*float64, len(e.Ops))}
 	for i := range e.Entity {
 		change.Entity[e.Entity[i].Type] = e.Entity[i].Name
 	}
 	kinds := slices.Sorted(maps.Keys(change.Entity))
-	name := nameOf(change.Entity, kinds)
+	name := entityKey(change.Entity, kinds)
 	i, again := p.at[name]
 	if !again {
 		i = len(p.entries)
@@ -113,8 +112,8 @@ func (p *plan) add(e *asked, refusal error) {
 	}
 }
 
-// fail sets the error of an entry, unless it has one. An error without a code of its
-// own is a store's, whose text is not for clients.
+// fail sets an entry's error, unless it already has one. An error without a Kafka code comes
+// from the store, and its text is not sent to the client.
 func (p *plan) fail(i int, err error) {
 	if e := &p.entries[i]; e.ErrorCode == 0 {
 		e.ErrorCode, e.ErrorMessage = errcode.Refusal(err)
@@ -122,16 +121,16 @@ func (p *plan) fail(i int, err error) {
 }
 
 func entryOf(e security.QuotaEntity, kinds []string) entry {
-	answer := entry{Entity: make([]component, len(kinds))}
+	result := entry{Entity: make([]component, len(kinds))}
 	for i, kind := range kinds {
-		answer.Entity[i] = component{Type: kind, Name: e[kind]}
+		result.Entity[i] = component{Type: kind, Name: e[kind]}
 	}
-	return answer
+	return result
 }
 
-// nameOf makes one text of an entity, which no other has: types and names, each with
-// its length.
-func nameOf(e security.QuotaEntity, kinds []string) string {
+// entityKey returns a string that identifies an entity uniquely: its types and names, each
+// prefixed with its length.
+func entityKey(e security.QuotaEntity, kinds []string) string {
 	var b strings.Builder
 	for _, kind := range kinds {
 		fmt.Fprintf(&b, "%d:%s", len(kind), kind)
@@ -142,7 +141,7 @@ func nameOf(e security.QuotaEntity, kinds []string) string {
 	return b.String()
 }
 
-// describe writes an entity as Kafka's errors do.
+// describe formats an entity as Kafka's error messages do.
 func describe(e security.QuotaEntity, kinds []string) string {
 	parts := make([]string, len(kinds))
 	for i, kind := range kinds {
@@ -155,15 +154,14 @@ func describe(e security.QuotaEntity, kinds []string) string {
 	return "{" + strings.Join(parts, ", ") + "}"
 }
 
-// Memory that a request is charged while it is worked on, and for its answer, in
-// bytes beside names.
+// The memory reserved for handling a request and for its response, in bytes, excluding names.
 const (
 	entryMemory = 1024 + int64(unsafe.Sizeof(security.QuotaChange{})+unsafe.Sizeof(entry{}))
-	partMemory  = 256 // of a type and name, or of a quota: in a map, in the answer, and stored
+	partMemory  = 256 // per entity component or quota: in a map, in the response and in the store
 )
 
-// cost is what the request takes. A name is in the answer, in its message, in the key
-// and in the text that is stored.
+// cost returns the memory needed to handle a request. Each name is copied into the response,
+// its error message, the map key and the stored value.
 func cost(req *request) int64 {
 	size := int64(len(req.Entries)) * entryMemory
 	for i := range req.Entries {

@@ -29,7 +29,7 @@ func TestConform(t *testing.T) { handlertest.Conform(t, New(list())) }
 func TestReadme(t *testing.T)  { handlertest.Readme(t, New(list()), "README.md") }
 func Fuzz(f *testing.F)        { handlertest.Fuzz(f, New(list())) }
 
-// The command "quotas" shows all that there are.
+// The command "quotas" prints all quotas.
 func TestScenarios(t *testing.T) {
 	handlertest.Scenarios(t, "testdata", func(*testing.T) handlertest.Env {
 		l := list()
@@ -61,7 +61,7 @@ func shown(t *testing.T, l security.QuotaList) string {
 	return strings.Join(lines, "")
 }
 
-// failing is a list whose store fails.
+// failing is a quota list whose store fails.
 type failing struct {
 	security.QuotaList
 	err error
@@ -84,7 +84,7 @@ func setting(user string) *kmsg.AlterClientQuotasRequest {
 	return req
 }
 
-// Errors of the store become codes; their texts stay here.
+// Store errors become error codes, and their text is not sent to the client.
 func TestStoreFails(t *testing.T) {
 	t.Parallel()
 	for err, code := range map[error]int16{
@@ -102,7 +102,7 @@ func TestStoreFails(t *testing.T) {
 	}
 }
 
-// Nothing is begun for a client that has gone.
+// Nothing is changed after the client has disconnected.
 func TestGone(t *testing.T) {
 	t.Parallel()
 	l := list()
@@ -113,7 +113,7 @@ func TestGone(t *testing.T) {
 	require.Equal(t, "none", shown(t, l))
 }
 
-// A gateway without quotas does not offer the key, and refuses every change.
+// A gateway without quotas does not advertise the API, and refuses every change.
 func TestWithoutQuotas(t *testing.T) {
 	t.Parallel()
 	h := New(nil)
@@ -129,7 +129,7 @@ func TestReserve(t *testing.T) {
 	handlertest.Spent(t, New(list()), setting("alice"))
 }
 
-// Entities are told apart whatever their names hold.
+// Distinct entities stay distinct, whatever characters their names contain.
 func TestNames(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
@@ -143,7 +143,7 @@ func TestNames(t *testing.T) {
 			kinds = append(kinds, kind)
 		}
 		sort.Strings(kinds)
-		name := nameOf(e, kinds)
+		name := entityKey(e, kinds)
 		require.False(t, seen[name], name)
 		seen[name] = true
 	}

@@ -1,9 +1,8 @@
-// Package alterconfigs answers AlterConfigs (key 33), versions 0 to 2 (KIP-133).
+// Package alterconfigs handles AlterConfigs (key 33), versions 0 to 2 (KIP-133).
 //
-// It replaces: configs of a resource that a request does not name return to their
-// default, and an empty list resets them all. Clients since 2.3 use
-// IncrementalAlterConfigs instead.
-// Version 2 is flexible; the versions are otherwise the same.
+// It replaces a resource's whole configuration: configs of a resource that a request does not
+// name return to their default, and an empty list resets them all. Clients since 2.3 use
+// IncrementalAlterConfigs instead. Version 2 is flexible; the versions are otherwise the same.
 package alterconfigs
 
 import (

@@ -1,11 +1,11 @@
-// Package alterpartitionassignments answers AlterPartitionReassignments (key 45,
-// AlterPartitionAssignments to the codec), versions 0 to 1 (KIP-455): it moves
-// partitions to other brokers, or ends such a move. v1 (KIP-860) lets the sender
-// forbid a change of the replication factor.
+// Package alterpartitionassignments handles AlterPartitionReassignments (key 45,
+// AlterPartitionAssignments to the codec), versions 0 to 1 (KIP-455): it moves partitions to
+// other brokers, or cancels such a move. v1 (KIP-860) lets the sender forbid a change of the
+// replication factor.
 //
-// A partition moves to one of several active gateways without copying data. The
-// response waits for the new leader, so there is never a move to cancel. A
-// cancellation removes the stored assignment instead.
+// A partition moves to one of several active gateways without copying data. The response waits
+// for the new leader, so there is never a move to cancel. A cancellation removes the stored
+// assignment instead.
 package alterpartitionassignments
 
 import (
@@ -27,7 +27,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// badRequest answers with INVALID_REQUEST, which every version has room for.
+// badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
+// top-level error code.
 var badRequest = handler.InvalidRequest(func(r *kmsg.AlterPartitionAssignmentsResponse, code int16) {
 	r.AllowReplicationFactorChange, r.ErrorCode = true, code
 })
@@ -58,7 +59,7 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterParti
 		return resp, nil
 	}
 	if len(req.Topics) == 0 {
-		resp.ErrorMessage = new(string) // "", as Kafka has it
+		resp.ErrorMessage = new(string) // Kafka sends an empty message, not null
 		return resp, nil
 	}
 	if req.TimeoutMillis <= 0 {
@@ -124,12 +125,12 @@ func (m mover) unassign(ctx context.Context, partitions []backend.Partition) fun
 	}
 }
 
-// refuse answers every partition alike.
+// refuse returns the same error for every partition.
 func refuse(req *kmsg.AlterPartitionAssignmentsRequest, fault topicadmin.Fault) []kmsg.AlterPartitionAssignmentsResponseTopic {
 	return results(req, func(string, *partition) topicadmin.Fault { return fault })
 }
 
-// results has one entry for each of the request, in its order.
+// results returns one result for each partition of the request, in request order.
 func results(req *kmsg.AlterPartitionAssignmentsRequest, of func(topic string, p *partition) topicadmin.Fault) (topics []kmsg.AlterPartitionAssignmentsResponseTopic) {
 	for _, t := range req.Topics {
 		out := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}

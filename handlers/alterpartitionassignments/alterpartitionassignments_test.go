@@ -42,7 +42,7 @@ func request(int16) kmsg.Request {
 	return r
 }
 
-// What a store that fails becomes.
+// Store errors map to the right error codes.
 func TestFailing(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)

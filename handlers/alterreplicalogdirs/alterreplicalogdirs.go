@@ -1,7 +1,7 @@
-// Package alterreplicalogdirs answers AlterReplicaLogDirs (key 34), versions 1
-// to 2 (KIP-113): it moves partitions to other directories of the broker. There
-// is one directory, where every partition lies already, so nothing ever moves.
-// Version 2 is flexible; the layout is otherwise the same.
+// Package alterreplicalogdirs handles AlterReplicaLogDirs (key 34), versions 1 to 2 (KIP-113):
+// it moves partitions to other directories of the broker. The gateway has one directory, which
+// already holds every partition, so nothing ever moves. Version 2 is flexible; the layout is
+// otherwise the same.
 package alterreplicalogdirs
 
 import (
@@ -45,25 +45,25 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterRepli
 	}
 	dir, err := m.store.LogDir(ctx)
 	topics := topicadmin.NewFinder(m.store)
-	resp, topicAt, partitionAt := kmsg.NewPtrAlterReplicaLogDirsResponse(), map[string]int{}, map[place]int{}
+	resp, topicAt, partitionAt := kmsg.NewPtrAlterReplicaLogDirsResponse(), map[string]int{}, map[partitionKey]int{}
 	for i := range req.Dirs {
 		d := &req.Dirs[i]
 		for j := range d.Topics {
 			t := &d.Topics[j]
 			for _, index := range t.Partitions {
 				topic := lists.Slot(&resp.Topics, topicAt, t.Topic, kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic})
-				out := lists.Slot(&topic.Partitions, partitionAt, place{topicAt[t.Topic], index}, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: index})
+				out := lists.Slot(&topic.Partitions, partitionAt, partitionKey{topicAt[t.Topic], index}, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: index})
 				switch {
 				case err != nil:
 					out.ErrorCode = errcode.Disk(err)
 				case d.Dir != dir.Path:
 					out.ErrorCode = kerr.LogDirNotFound.Code
 				default:
-					p, _, absent := topics.Partition(ctx, t.Topic, index)
-					if absent == nil {
-						absent = m.leaders.Check(p)
+					p, _, partitionErr := topics.Partition(ctx, t.Topic, index)
+					if partitionErr == nil {
+						partitionErr = m.leaders.Check(p)
 					}
-					out.ErrorCode = errcode.Disk(absent)
+					out.ErrorCode = errcode.Disk(partitionErr)
 				}
 			}
 		}
@@ -71,7 +71,8 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterRepli
 	return resp, ctx.Err()
 }
 
-// denied refuses every partition as it stands in the request, repeats too.
+// denied returns CLUSTER_AUTHORIZATION_FAILED for every partition of the request, including
+// duplicates.
 func denied(req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	for i := range req.Dirs {
@@ -88,7 +89,7 @@ func denied(req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsRespo
 	return resp
 }
 
-// cost is the memory that the answer takes.
+// cost returns the memory needed for the response.
 func cost(req *kmsg.AlterReplicaLogDirsRequest) int64 {
 	partitions := 0
 	for i := range req.Dirs {
@@ -99,9 +100,9 @@ func cost(req *kmsg.AlterReplicaLogDirsRequest) int64 {
 	return int64(partitions) * topicadmin.PartitionCost
 }
 
-// place identifies a partition. The response has one entry for it, also when the request names it
-// for several directories: the last one counts.
-type place struct {
+// partitionKey identifies a partition. The response has one entry for it even if the request
+// names it under several directories; the last directory wins.
+type partitionKey struct {
 	topic     int
 	partition int32
 }

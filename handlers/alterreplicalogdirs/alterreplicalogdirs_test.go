@@ -40,7 +40,7 @@ func request(int16) kmsg.Request {
 	return r
 }
 
-// What a store that fails becomes, in each thing that it is asked for.
+// An error from any store method maps to the right error code.
 func TestFailing(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)

@@ -14,7 +14,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// entryMemory is what a topic or partition takes while it is worked on and in the response, in bytes.
+// entryMemory is the memory that a topic or partition takes during handling and in the
+// response, in bytes.
 const entryMemory = 512
 
 func newHandler(offsets shareapi.Offsets) handler.Handler {

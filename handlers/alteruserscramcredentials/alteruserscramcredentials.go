@@ -1,8 +1,8 @@
-// Package alteruserscramcredentials answers AlterUserScramCredentials (key 51),
-// version 0: it sets and deletes the credentials with which users log in by SCRAM.
+// Package alteruserscramcredentials handles AlterUserScramCredentials (key 51), version 0: it
+// sets and deletes users' SCRAM credentials.
 //
-// KIP-554. The client sends a salted password, of which what a server needs is
-// made here; it is not kept.
+// KIP-554. The client sends a salted password. The handler derives the keys that a server
+// needs from it, and does not store the password.
 package alteruserscramcredentials
 
 import (
@@ -20,8 +20,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 )
 
-// New returns the handler. Without users, nil, it is hidden and refuses every
-// change. A body that does not decode closes the connection: codes are per user.
+// New returns the handler. If users is nil, the API is not advertised and every change is
+// rejected. A malformed request closes the connection, because error codes are per user.
 func New(users security.ScramCredentials) handler.Handler {
 	return handler.New(0, 0, guard.Of(new(kmsg.AlterUserSCRAMCredentialsRequest)), handler.CloseConnection, alterer{users}.alter,
 		handler.RunsOn(handler.Controller), handler.FailsWith(fail),
@@ -38,8 +38,8 @@ type (
 	upsertion = kmsg.AlterUserSCRAMCredentialsRequestUpsertion
 )
 
-// changeMemory is what a change takes beside its name and salt while it is worked
-// on, and in the answer, in bytes: keys, the text that is stored, the result.
+// changeMemory is the memory for one change in bytes, excluding its name and salt. It covers
+// the derived keys, the stored value and the result.
 const changeMemory = 1024 + int64(unsafe.Sizeof(security.ScramChange{})+unsafe.Sizeof(result{}))
 
 func cost(req *request) int64 {
@@ -65,7 +65,7 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 	}
 	p := newPlan(a.users, refused, req)
 	if changes := p.changes(); len(changes) > 0 {
-		err := ctx.Err() // nothing is begun once the client has gone
+		err := ctx.Err() // start no change after the client has disconnected
 		if err == nil {
 			err = a.users.AlterScramCredentials(ctx, changes)
 		}
@@ -76,28 +76,28 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 	return resp, nil
 }
 
-// Why a user is not changed, in Kafka's words where it has some.
+// The reasons to reject a change. The messages are Kafka's where it has one.
 var (
-	emptyName     = topicadmin.Refuse(kerr.UnacceptableCredential, "Username must not be empty")
-	oddName       = topicadmin.Refuse(kerr.UnacceptableCredential, "Username must be UTF-8")
-	longName      = topicadmin.Refuse(kerr.UnacceptableCredential, "Username is too long")
-	noMechanism   = topicadmin.Refuse(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
-	missing       = topicadmin.Refuse(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
-	tooFew        = topicadmin.Refuse(kerr.UnacceptableCredential, "Too few iterations")
-	tooMany       = topicadmin.Refuse(kerr.UnacceptableCredential, "Too many iterations")
-	emptyPassword = topicadmin.Refuse(kerr.UnacceptableCredential, "Salted password must not be empty")
-	longSalt      = topicadmin.Refuse(kerr.UnacceptableCredential, "Salt is too long")
-	twice         = topicadmin.Refuse(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request")
-	fixed         = topicadmin.Refuse(kerr.PolicyViolation, "The user is in the users file of the gateway, and can be altered only there")
+	emptyName         = topicadmin.Refuse(kerr.UnacceptableCredential, "Username must not be empty")
+	nonUTF8Name       = topicadmin.Refuse(kerr.UnacceptableCredential, "Username must be UTF-8")
+	longName          = topicadmin.Refuse(kerr.UnacceptableCredential, "Username is too long")
+	noMechanism       = topicadmin.Refuse(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
+	missing           = topicadmin.Refuse(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
+	tooFewIterations  = topicadmin.Refuse(kerr.UnacceptableCredential, "Too few iterations")
+	tooManyIterations = topicadmin.Refuse(kerr.UnacceptableCredential, "Too many iterations")
+	emptyPassword     = topicadmin.Refuse(kerr.UnacceptableCredential, "Salted password must not be empty")
+	longSalt          = topicadmin.Refuse(kerr.UnacceptableCredential, "Salt is too long")
+	duplicateUser     = topicadmin.Refuse(kerr.DuplicateResource, "A user credential cannot be altered twice in the same request")
+	definedInFile     = topicadmin.Refuse(kerr.PolicyViolation, "The user is in the users file of the gateway, and can be altered only there")
 )
 
-// plan is what becomes of each user of a request.
+// plan holds the changes that a request makes, and the result for each user.
 type plan struct {
 	users   security.ScramCredentials
-	refusal topicadmin.Fault // of every change, if any
+	refusal topicadmin.Fault // if set, applies to every change
 	at      map[string]int
 	results []result
-	planned []security.ScramChange // of each result, while its code is 0
+	planned []security.ScramChange // parallel to results; valid while the result's code is 0
 }
 
 func newPlan(users security.ScramCredentials, refused topicadmin.Fault, req *request) *plan {
@@ -130,12 +130,12 @@ func (p *plan) upsert(u *upsertion) {
 		why := p.checkUser(u.Name, u.Mechanism)
 		switch {
 		case !why.OK():
-		case len(u.Name) > security.MaxScramName: // it may be deleted
+		case len(u.Name) > security.MaxScramName: // checked only here, so that such a user can still be deleted
 			why = longName
 		case u.Iterations < security.MinScramIterations:
-			why = tooFew
+			why = tooFewIterations
 		case u.Iterations > security.MaxScramIterations:
-			why = tooMany
+			why = tooManyIterations
 		case len(u.SaltedPassword) == 0:
 			why = emptyPassword
 		case len(u.Salt) > security.MaxScramSalt:
@@ -148,7 +148,8 @@ func (p *plan) upsert(u *upsertion) {
 	})
 }
 
-// add plans a change. A user's first fault stays; a second change is a fault.
+// add plans a change. A user's first error is kept, and a second change to the same user is an
+// error.
 func (p *plan) add(user string, check func() (security.ScramChange, topicadmin.Fault)) {
 	i, again := p.at[user]
 	switch {
@@ -163,7 +164,7 @@ func (p *plan) add(user string, check func() (security.ScramChange, topicadmin.F
 	why := p.refusal
 	switch {
 	case again:
-		why = twice
+		why = duplicateUser
 	case why.OK():
 		p.planned[i], why = check()
 	}
@@ -175,19 +176,19 @@ func (p *plan) checkUser(name string, mechanism int8) topicadmin.Fault {
 	case name == "":
 		return emptyName
 	case !utf8.ValidString(name):
-		return oddName
+		return nonUTF8Name
 	case security.ScramName(mechanism) == "":
 		return noMechanism
 	}
 	for _, m := range security.ScramMechanisms {
 		if c, ok := p.users.ScramCredential(name, m); ok && c.Fixed {
-			return fixed
+			return definedInFile
 		}
 	}
 	return topicadmin.Fault{}
 }
 
-// changes returns what is to be made of the users without a fault.
+// changes returns the planned changes of the users that have no error.
 func (p *plan) changes() []security.ScramChange {
 	var changes []security.ScramChange
 	for i := range p.results {
@@ -198,8 +199,7 @@ func (p *plan) changes() []security.ScramChange {
 	return changes
 }
 
-// fail gives the code, if it is one, and the message to all users that were to be
-// changed.
+// fail sets the code and message on every user that has no error yet. The code is 0 on success.
 func (p *plan) fail(code int16, message *string) {
 	for i := range p.results {
 		if p.results[i].ErrorCode == 0 {
@@ -208,7 +208,7 @@ func (p *plan) fail(code int16, message *string) {
 	}
 }
 
-// fail gives each user the error once.
+// fail returns the error once for each distinct user.
 func fail(ctx context.Context, call handler.Call, req *request, f handler.Failure) (*response, error) {
 	if err := call.Reserve(ctx, cost(req)); err != nil {
 		return nil, err

@@ -26,8 +26,8 @@ func TestConform(t *testing.T) { handlertest.Conform(t, New(&securitytest.Users{
 func TestReadme(t *testing.T)  { handlertest.Readme(t, New(&securitytest.Users{}), "README.md") }
 func Fuzz(f *testing.F)        { handlertest.Fuzz(f, New(&securitytest.Users{})) }
 
-// The command "users" lists the users with the iterations of their credentials;
-// "fix" makes one that cannot be altered.
+// The command "users" lists the users with the iterations of their credentials; "fix" adds one
+// that cannot be altered.
 func TestScenarios(t *testing.T) {
 	handlertest.Scenarios(t, "testdata", func(*testing.T) handlertest.Env {
 		users := &securitytest.Users{}
@@ -77,7 +77,7 @@ func codes(t *testing.T, resp kmsg.Response) map[string]int16 {
 	return codes
 }
 
-// What is stored is what a server needs, not what the client sent.
+// The derived server keys are stored, not the salted password that the client sent.
 func TestStored(t *testing.T) {
 	t.Parallel()
 	users := &securitytest.Users{}
@@ -92,8 +92,8 @@ func TestStored(t *testing.T) {
 	require.EqualValues(t, 4096, c.Iterations)
 }
 
-// A change that the backend did not make is not said to be made; faults of the
-// request are told all the same.
+// A change that the backend failed to make is reported as failed. Validation errors are still
+// reported.
 func TestFailing(t *testing.T) {
 	t.Parallel()
 	for err, code := range map[error]int16{
@@ -107,7 +107,7 @@ func TestFailing(t *testing.T) {
 	}
 }
 
-// Once the client has gone nothing more is changed.
+// Nothing is changed after the client has disconnected.
 func TestGone(t *testing.T) {
 	t.Parallel()
 	users := &securitytest.Users{}
@@ -119,7 +119,7 @@ func TestGone(t *testing.T) {
 	require.Equal(t, "nobody", list(t, users))
 }
 
-// A gateway without users does not offer the key, and changes nothing.
+// A gateway without users does not advertise the API, and changes nothing.
 func TestWithoutUsers(t *testing.T) {
 	t.Parallel()
 	h := New(nil)
@@ -142,7 +142,8 @@ func TestLimits(t *testing.T) {
 	require.Equal(t, "\"fits\" map[1:4096]\n", list(t, users))
 }
 
-// A name is bounded where it is kept, and the keeper of users says in its own words why there is no room for more.
+// Name length is limited for stored users, and the credential store's own message explains
+// that it is full.
 func TestManyUsers(t *testing.T) {
 	t.Parallel()
 	users := &securitytest.Users{}
@@ -157,7 +158,7 @@ func TestManyUsers(t *testing.T) {
 	require.Equal(t, "full", *resp.(*kmsg.AlterUserSCRAMCredentialsResponse).Results[0].ErrorMessage)
 }
 
-// A budget that is spent closes the connection before anything is changed.
+// An exhausted memory budget closes the connection before anything is changed.
 func TestReserve(t *testing.T) {
 	t.Parallel()
 	users := &securitytest.Users{}

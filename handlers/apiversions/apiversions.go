@@ -1,16 +1,16 @@
-// Package apiversions answers ApiVersions (key 18), versions 0 to 5: the keys
-// that the gateway serves, with their ranges.
+// Package apiversions handles ApiVersions (key 18), versions 0 to 5: it lists the supported
+// APIs and their version ranges.
 //
-// The rows are those of the dispatcher's table, one for each API, sorted. An API that
+// The list is the dispatcher's table, with one entry for each API, sorted by key. An API that
 // is not served is not advertised.
 //
-// Version 1 adds the throttle time. Version 3 adds the client's name and version
-// (KIP-511), which are checked, and the cluster's features (KIP-584). Version 5 adds
-// the cluster and node that the client means to reach (KIP-1242), so that it notices
-// when an address was given to another cluster.
+// Version 1 adds the throttle time. Version 3 adds the client's name and version (KIP-511),
+// which are checked, and the cluster's features (KIP-584). Version 5 adds the cluster and node
+// that the client means to reach (KIP-1242), so that it notices when an address was given to
+// another cluster.
 //
-// A version outside the range is answered at version 0 with
-// UNSUPPORTED_VERSION and the row of key 18, so that the client can try again.
+// A version outside the range gets a version 0 response with UNSUPPORTED_VERSION and the
+// version range of ApiVersions itself, so that the client can try again.
 package apiversions
 
 import (
@@ -52,7 +52,7 @@ func misdirected(resp kmsg.Response) bool {
 	return ok && versions.ErrorCode == kerr.RebootstrapRequired.Code
 }
 
-// unsupported answers a version outside the range. It carries version 0.
+// unsupported returns the response to an unsupported request version. The response has version 0.
 func unsupported(handler.Call) kmsg.Response {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
@@ -102,8 +102,8 @@ const maxSoftware = 512
 // software is what the client's name and version must look like (KIP-511).
 var software = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
-// check returns the error code of a request, whose fields are at their defaults
-// where its version does not have them.
+// check returns the error code for a request. Fields that its version lacks have their default
+// values.
 func (s server) check(ctx context.Context, req *kmsg.ApiVersionsRequest) int16 {
 	if req.Version >= 3 && !(software.MatchString(req.ClientSoftwareName) && software.MatchString(req.ClientSoftwareVersion)) {
 		return kerr.InvalidRequest.Code
@@ -117,7 +117,7 @@ func (s server) check(ctx context.Context, req *kmsg.ApiVersionsRequest) int16 {
 	if req.NodeID != s.Cluster.Node.ID {
 		return kerr.RebootstrapRequired.Code
 	}
-	// A backend that cannot say who we are is no reason to send clients away.
+	// If the backend cannot return the cluster ID, accept the client.
 	if id, err := s.Cluster.ID(ctx); err == nil && id != *req.ClusterID {
 		return kerr.RebootstrapRequired.Code
 	}

@@ -61,8 +61,8 @@ func TestFeatures(t *testing.T) {
 	}
 }
 
-// A version that is not served gets the version 0 layout with one row, so that
-// the client can find a version to try again with.
+// An unsupported version gets a version 0 response with one entry, so that the client can find
+// a version to retry with.
 func TestUnsupported(t *testing.T) {
 	t.Parallel()
 	h, _ := open(t)
@@ -74,7 +74,7 @@ func TestUnsupported(t *testing.T) {
 	}, resp.AppendTo(nil))
 }
 
-// The id of the cluster is asked of the backend until it has answered once.
+// The cluster ID is requested from the backend until that succeeds once.
 func TestClusterIDIsKept(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
@@ -95,7 +95,8 @@ func TestClusterIDIsKept(t *testing.T) {
 	require.Equal(t, 2, asked)
 }
 
-// A login is told of the answers that have no error, which before it may be one.
+// The connection's Login is notified of each successful response, because it limits those
+// before authentication.
 func TestLoginIsTold(t *testing.T) {
 	t.Parallel()
 	h, _ := open(t)

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
 
-// The memory of a response's parts in bytes, besides their encoding.
+// The memory of a response's parts in bytes, in addition to their encoding.
 const (
 	groupMemory     = 512
 	memberMemory    = 384
@@ -19,7 +19,7 @@ const (
 	partitionMemory = 4
 )
 
-// layout is that of all versions.
+// layout is the encoding of every version.
 const layout = encoded.Flexible
 
 // size adds up the encoded length of a response and the memory that it needs.
@@ -28,7 +28,7 @@ type size struct {
 	wire, memory int64
 }
 
-// newSize starts with the header and the refused groups, to which more are added.
+// newSize counts the header and the refused groups. more is the number of groups still to be added.
 func newSize(version int16, refused []kmsg.ConsumerGroupDescribeResponseGroup, more int) *size {
 	s := &size{version: version, wire: layout.Header() + 4 + layout.Array(len(refused)+more) + layout.Tags()}
 	for i := range refused {
@@ -37,7 +37,7 @@ func newSize(version int16, refused []kmsg.ConsumerGroupDescribeResponseGroup, m
 	return s
 }
 
-// bill limits the groups to what is left of a frame.
+// bill returns the size budget for the coordinator: the groups must fit in the rest of the frame.
 func (s *size) bill(call handler.Call) coordinator.ConsumerBill {
 	frame := s.wire
 	return coordinator.ConsumerBill{
@@ -53,7 +53,7 @@ func (s *size) bill(call handler.Call) coordinator.ConsumerBill {
 			return n
 		},
 		Reserve: func(ctx context.Context, sum int64) error {
-			s.wire = frame // the coordinator prices the groups again while it copies them
+			s.wire = frame // the coordinator measures the groups again while it copies them
 			return call.Reserve(ctx, frame+sum+s.memory)
 		},
 	}

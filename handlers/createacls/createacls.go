@@ -1,5 +1,5 @@
-// Package createacls answers CreateACLs (key 30), versions 1 to 3: it adds to the
-// access control lists of the gateway's authorizer.
+// Package createacls handles CreateACLs (key 30), versions 1 to 3: it adds ACLs to the
+// gateway's authorizer.
 //
 // KIP-140, KIP-290.
 package createacls
@@ -18,9 +18,9 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 )
 
-// New returns the handler over an authorizer's ACLs; nil where it has none, or where
-// there is no authorizer. No version has a top-level code, so what does not decode
-// closes the connection.
+// New returns the handler. acls is nil if there is no authorizer, or if it does not manage
+// ACLs. A malformed request closes the connection, because no version has a top-level error
+// code.
 func New(acls security.ACLs) handler.Handler {
 	return handler.New(1, 3, guard.Of(new(kmsg.CreateACLsRequest)), handler.CloseConnection, creator{acls}.create,
 		handler.RunsOn(handler.Controller),
@@ -31,10 +31,10 @@ type creator struct{ acls security.ACLs }
 
 type result = kmsg.CreateACLsResponseResult
 
-// disabled is the answer where there are no ACLs.
+// disabled is the error returned if acls is nil.
 var disabled = topicadmin.Refuse(kerr.SecurityDisabled, "No Authorizer is configured.")
 
-// creationMemory is what a creation takes in memory beside the request.
+// creationMemory is the memory for one ACL creation, in addition to the request.
 const creationMemory = int64(unsafe.Sizeof(security.ACL{}) + unsafe.Sizeof(result{}) + unsafe.Sizeof(error(nil)))
 
 func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.CreateACLsRequest) (*kmsg.CreateACLsResponse, error) {
@@ -63,7 +63,7 @@ func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 	for i, err := range c.acls.CreateACLs(ctx, acls) {
 		r := &resp.Results[i]
 		if r.ErrorCode, r.ErrorMessage = errcode.Refusal(err); err == nil {
-			r.ErrorMessage = new(string) // Kafka sends an empty one
+			r.ErrorMessage = new(string) // Kafka sends an empty message, not null
 		}
 	}
 	return resp, nil

@@ -1,10 +1,10 @@
-// Package createpartitions answers CreatePartitions (key 37), versions 0 to 3
-// (KIP-195): it raises the number of partitions of topics. Existing records and
-// offsets stay where they are. Version 2 is flexible; version 3 is the same.
+// Package createpartitions handles CreatePartitions (key 37), versions 0 to 3 (KIP-195): it
+// raises the number of partitions of topics. Existing records and offsets stay where they are.
+// Version 2 is flexible; version 3 is the same.
 //
-// A request can be faulty as a whole: a timeout that has passed already, or
-// more new partitions than one request may add. Otherwise each topic stands
-// for itself. With validate_only the same is checked and nothing added.
+// The whole request fails if its timeout is not positive, or if it adds more partitions than
+// one request may. Otherwise each topic succeeds or fails independently. With validate_only,
+// the same checks run but nothing is added.
 package createpartitions
 
 import (
@@ -31,7 +31,7 @@ func New(topics backend.Topics, node *settings.Node, cfg settings.Topics) handle
 		handler.Authorizes(check))
 }
 
-// check: the fault of a name that is there twice goes before it.
+// check is the authorization check. A duplicated topic name is rejected before it runs.
 var check = handler.Check{Operation: kmsg.ACLOperationAlter, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
 	Code: kerr.TopicAuthorizationFailed.Code, When: "the topic is not a duplicate in the request"}
 
@@ -41,12 +41,12 @@ type grower struct {
 	cfg    settings.Topics
 }
 
-// strictSince is the version whose clients know THROTTLING_QUOTA_EXCEEDED (KIP-599).
+// strictSince is the first version whose clients understand THROTTLING_QUOTA_EXCEEDED (KIP-599).
 const strictSince = 3
 
-// found is what the backend says of one topic of a request that the caller may
-// alter; the zero value stands for any other.
-type found struct {
+// lookupResult is the result of looking up one topic of the request. It is the zero value for
+// a topic that is duplicated or that the caller may not alter.
+type lookupResult struct {
 	allowed bool
 	topic   backend.Topic
 	err     error
@@ -57,42 +57,42 @@ func (g grower) grow(ctx context.Context, call handler.Call, req *kmsg.CreatePar
 		return nil, err
 	}
 	repeated := topicadmin.Repeated(names(req))
-	topics, some := make([]found, len(req.Topics)), false
+	topics, anyAllowed := make([]lookupResult, len(req.Topics)), false
 	for i := range req.Topics {
 		name := req.Topics[i].Topic
 		topics[i].allowed = !repeated[name] && topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationAlter, name)
-		some = some || topics[i].allowed
+		anyAllowed = anyAllowed || topics[i].allowed
 	}
-	if some && req.TimeoutMillis <= 0 { // Kafka's controller is not asked for nothing
+	if anyAllowed && req.TimeoutMillis <= 0 { // in Kafka the controller checks the timeout, and is called only if a topic is allowed
 		return refuseAll(req, topicadmin.TimedOut), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
 
-	if g.look(ctx, req, topics) > int64(g.cfg.MaxNewPartitions) {
+	if g.lookUpTopics(ctx, req, topics) > int64(g.cfg.MaxNewPartitions) {
 		return refuseAll(req, topicadmin.Refuse(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")), nil
 	}
 
 	resp := kmsg.NewPtrCreatePartitionsResponse()
-	answered := map[string]bool{}
+	reported := map[string]bool{}
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		switch {
 		case topics[i].allowed:
-			resp.Topics = append(resp.Topics, answer(t.Topic, g.one(ctx, call, t, topics[i], req)))
+			resp.Topics = append(resp.Topics, topicResult(t.Topic, g.growTopic(ctx, call, t, topics[i], req)))
 		case !repeated[t.Topic]:
-			resp.Topics = append(resp.Topics, answer(t.Topic, topicadmin.Fault{Code: kerr.TopicAuthorizationFailed.Code}))
-		case !answered[t.Topic]:
-			answered[t.Topic] = true
-			resp.Topics = append(resp.Topics, answer(t.Topic, topicadmin.DuplicateName))
+			resp.Topics = append(resp.Topics, topicResult(t.Topic, topicadmin.Fault{Code: kerr.TopicAuthorizationFailed.Code}))
+		case !reported[t.Topic]:
+			reported[t.Topic] = true
+			resp.Topics = append(resp.Topics, topicResult(t.Topic, topicadmin.DuplicateName))
 		}
 	}
 	return resp, nil
 }
 
-// look looks up the topics that may be altered, and returns how many partitions the
+// lookUpTopics looks up the topics that may be altered, and returns how many partitions the
 // request would add to them.
-func (g grower) look(ctx context.Context, req *kmsg.CreatePartitionsRequest, topics []found) (added int64) {
+func (g grower) lookUpTopics(ctx context.Context, req *kmsg.CreatePartitionsRequest, topics []lookupResult) (added int64) {
 	for i := range topics {
 		f := &topics[i]
 		if !f.allowed {
@@ -109,8 +109,8 @@ func names(req *kmsg.CreatePartitionsRequest) iter.Seq[string] {
 	return lists.Seq(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 }
 
-// one checks one topic and, unless it is only to be validated, grows it.
-func (g grower) one(ctx context.Context, call handler.Call, t *kmsg.CreatePartitionsRequestTopic, f found, req *kmsg.CreatePartitionsRequest) topicadmin.Fault {
+// growTopic validates one topic and, unless validate_only is set, adds its partitions.
+func (g grower) growTopic(ctx context.Context, call handler.Call, t *kmsg.CreatePartitionsRequestTopic, f lookupResult, req *kmsg.CreatePartitionsRequest) topicadmin.Fault {
 	if f.err != nil {
 		return topicadmin.Failed(f.err)
 	}
@@ -123,7 +123,7 @@ func (g grower) one(ctx context.Context, call handler.Call, t *kmsg.CreatePartit
 	if fault := g.check(t, f.topic.Partitions); !fault.OK() {
 		return fault
 	}
-	// In Kafka, also what is only validated is charged.
+	// As in Kafka, validate_only requests count against the quota too.
 	if !call.Change(int(t.Count-f.topic.Partitions), req.Version >= strictSince) {
 		return topicadmin.OverQuota
 	}
@@ -131,7 +131,7 @@ func (g grower) one(ctx context.Context, call handler.Call, t *kmsg.CreatePartit
 		return topicadmin.Fault{}
 	}
 	err := g.topics.GrowTopic(ctx, f.topic.ID, t.Count)
-	if errors.Is(err, backend.ErrPartitionCount) { // somebody else was faster
+	if errors.Is(err, backend.ErrPartitionCount) { // a concurrent request added partitions first
 		return topicadmin.Refuse(kerr.InvalidPartitions, "%v", backend.ErrPartitionCount)
 	}
 	if err != nil {
@@ -145,8 +145,8 @@ func (g grower) one(ctx context.Context, call handler.Call, t *kmsg.CreatePartit
 	return leaders.Apply(ctx, g.topics)
 }
 
-// check compares what is asked for with the present number of partitions. A
-// null assignment leaves it to the broker; an empty one is an assignment.
+// check validates the requested count and assignment against the current partition count. A
+// null assignment lets the broker choose; an empty one is validated like any other.
 func (g grower) check(t *kmsg.CreatePartitionsRequestTopic, present int32) topicadmin.Fault {
 	switch {
 	case t.Count == present:
@@ -168,17 +168,17 @@ func (g grower) check(t *kmsg.CreatePartitionsRequestTopic, present int32) topic
 	return topicadmin.Fault{}
 }
 
-func answer(name string, fault topicadmin.Fault) kmsg.CreatePartitionsResponseTopic {
+func topicResult(name string, fault topicadmin.Fault) kmsg.CreatePartitionsResponseTopic {
 	t := kmsg.NewCreatePartitionsResponseTopic()
 	t.Topic, t.ErrorCode, t.ErrorMessage = name, fault.Code, fault.Message
 	return t
 }
 
-// refuseAll answers every entry of the request alike, repeats too.
+// refuseAll returns the same error for every entry of the request, including duplicates.
 func refuseAll(req *kmsg.CreatePartitionsRequest, fault topicadmin.Fault) *kmsg.CreatePartitionsResponse {
 	resp := kmsg.NewPtrCreatePartitionsResponse()
 	for i := range req.Topics {
-		resp.Topics = append(resp.Topics, answer(req.Topics[i].Topic, fault))
+		resp.Topics = append(resp.Topics, topicResult(req.Topics[i].Topic, fault))
 	}
 	return resp
 }

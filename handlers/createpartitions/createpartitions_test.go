@@ -51,7 +51,7 @@ func TestFailing(t *testing.T) {
 	admintest.Failing(t, s, h, func(int16) kmsg.Request { return request("a", "b") }, codes)
 }
 
-// What a failing growth answers, also when somebody else was faster.
+// Errors from GrowTopic map to the right codes, including when a concurrent request wins.
 func TestFailingGrowth(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -76,8 +76,8 @@ func TestFailingGrowth(t *testing.T) {
 	}
 }
 
-// A request whose time is up begins nothing more.
+// A request whose timeout has expired starts no further work.
 func TestExpired(t *testing.T) { admintest.Expired(t, open, request("a", "b"), codes) }
 
-// A budget that is spent closes the connection before anything is added.
+// An exhausted memory budget closes the connection before anything is added.
 func TestReserve(t *testing.T) { admintest.Spent(t, open, request("a")) }

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin/admintest"
 )
 
-// Growth is charged by the partitions that come, validated or not; whoever knows the
-// code is refused when over the quota (KIP-599).
+// New partitions count against the quota, even with validate_only. Versions that know
+// THROTTLING_QUOTA_EXCEEDED are rejected when over it (KIP-599).
 func TestQuota(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)

@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 )
 
-// checks are what is asked of an authorizer.
+// checks lists the authorization checks that the handler makes.
 var checks = []handler.Check{
 	{
 		Operation: kmsg.ACLOperationCreate, Resource: kmsg.ACLResourceTypeCluster,
@@ -26,11 +26,11 @@ var checks = []handler.Check{
 	},
 }
 
-// denial is the refusal of a topic, in the words that Kafka has for it here.
+// denial is the error for an unauthorized topic, with the message that Kafka uses for this API.
 var denial = topicadmin.Refuse(kerr.TopicAuthorizationFailed, "Authorization failed.")
 
-// refused returns the names that the caller may not create. Repeated ones, which are
-// refused anyway, are not asked about.
+// refused returns the names that the caller may not create. Duplicated names are rejected
+// anyway, so the authorizer is not called for them.
 func refused(ctx context.Context, call handler.Call, req *kmsg.CreateTopicsRequest, repeated map[string]bool) map[string]bool {
 	if call.ShownCluster(ctx, kmsg.ACLOperationCreate) {
 		return nil

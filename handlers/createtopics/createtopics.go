@@ -1,13 +1,13 @@
-// Package createtopics answers CreateTopics (key 19), versions 2 to 7.
+// Package createtopics handles CreateTopics (key 19), versions 2 to 7.
 //
-// Version 4 lets a client leave the number of partitions and the replication
-// factor to the broker with −1 (KIP-464); it is accepted at every version.
-// Version 5 (KIP-525) shows the partitions, replication factor and configs of
-// the new topic in the answer, version 7 (KIP-516) its id.
+// Version 4 lets a client leave the number of partitions and the replication factor to the
+// broker with −1 (KIP-464); it is accepted at every version. Version 5 (KIP-525) shows the
+// partitions, replication factor and configs of the new topic in the response, version 7
+// (KIP-516) its id.
 //
-// A request can be faulty as a whole: a timeout that has passed already, or
-// more new partitions than one request may add. Otherwise each topic stands
-// for itself. With validate_only the same is checked and nothing created.
+// The whole request fails if its timeout is not positive, or if it creates more partitions
+// than one request may. Otherwise each topic succeeds or fails independently. With
+// validate_only, the same checks run but nothing is created.
 package createtopics
 
 import (
@@ -43,17 +43,17 @@ type creator struct {
 	cfg     settings.Topics
 }
 
-// strictSince is the version whose clients know THROTTLING_QUOTA_EXCEEDED (KIP-599).
+// strictSince is the first version whose clients understand THROTTLING_QUOTA_EXCEEDED (KIP-599).
 const strictSince = 6
 
-// createdCost is the memory in bytes that the configs of a new topic take in
-// the answer, as Go values and encoded.
+// createdCost is the memory in bytes that the configs of a new topic take in the response, as
+// Go values and encoded.
 const createdCost = 8 << 10
 
 func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResponse, error) {
-	// A topic that is made has at least one partition.
-	made := min(int64(len(req.Topics)), int64(c.cfg.MaxNewPartitions))
-	if err := call.Reserve(ctx, topicadmin.Cost(names(req))+made*createdCost); err != nil {
+	// Each new topic has at least one partition, so MaxNewPartitions also bounds the topics.
+	maxCreated := min(int64(len(req.Topics)), int64(c.cfg.MaxNewPartitions))
+	if err := call.Reserve(ctx, topicadmin.Cost(names(req))+maxCreated*createdCost); err != nil {
 		return nil, err
 	}
 	repeated := topicadmin.Repeated(names(req))
@@ -69,16 +69,16 @@ func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 	defer cancel()
 
 	resp := kmsg.NewPtrCreateTopicsResponse()
-	answered := map[string]bool{}
+	reported := map[string]bool{}
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		switch {
 		case denied[t.Topic]:
 			resp.Topics = append(resp.Topics, refuse(t.Topic, denial))
 		case !repeated[t.Topic]:
-			resp.Topics = append(resp.Topics, check.one(ctx, t))
-		case !answered[t.Topic]:
-			answered[t.Topic] = true
+			resp.Topics = append(resp.Topics, check.createTopic(ctx, t))
+		case !reported[t.Topic]:
+			reported[t.Topic] = true
 			resp.Topics = append(resp.Topics, refuse(t.Topic, topicadmin.DuplicateName))
 		}
 	}
@@ -89,8 +89,8 @@ func names(req *kmsg.CreateTopicsRequest) iter.Seq[string] {
 	return lists.Seq(req.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 }
 
-// checkRequest finds what refuses the request as a whole, on account of the topics
-// that are not refused already.
+// checkRequest returns the error that fails the whole request, if any. It ignores topics that
+// are already rejected.
 func (c creator) checkRequest(req *kmsg.CreateTopicsRequest, topics *topiccreate.Creator, refused func(name string) bool) topicadmin.Fault {
 	left, sum := false, int64(0)
 	for i := range req.Topics {
@@ -120,14 +120,14 @@ type checker struct {
 	strict       bool // see strictSince
 }
 
-// one checks one topic and, unless it is only to be validated, creates it.
-func (c *checker) one(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
+// createTopic validates one topic and, unless validate_only is set, creates it.
+func (c *checker) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
 	overrides, fault := c.Check(ctx, t)
 	if !fault.OK() {
 		return refuse(t.Topic, fault)
 	}
 	partitions := c.Partitions(t)
-	if !c.call.Change(int(partitions), c.strict) { // in Kafka, also what is only validated
+	if !c.call.Change(int(partitions), c.strict) { // as in Kafka, validate_only counts against the quota too
 		return refuse(t.Topic, topicadmin.OverQuota)
 	}
 	if c.validateOnly {
@@ -140,37 +140,37 @@ func (c *checker) one(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) kms
 	return c.created(ctx, t, topic)
 }
 
-// created is the answer for a new topic. With validate_only the id is made up,
-// as Kafka does.
+// created returns the result for a new topic. With validate_only, the topic ID is random, as
+// in Kafka.
 func (c *checker) created(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, topic backend.Topic) kmsg.CreateTopicsResponseTopic {
-	answer := kmsg.NewCreateTopicsResponseTopic()
-	answer.Topic, answer.TopicID = topic.Name, topic.ID
+	result := kmsg.NewCreateTopicsResponseTopic()
+	result.Topic, result.TopicID = topic.Name, topic.ID
 	if !c.call.Shown(ctx, kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeTopic, topic.Name) {
-		answer.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
-		answer.NumPartitions, answer.ReplicationFactor = -1, -1
-		answer.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
-		return answer
+		result.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
+		result.NumPartitions, result.ReplicationFactor = -1, -1
+		result.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
+		return result
 	}
-	answer.NumPartitions, answer.ReplicationFactor = topic.Partitions, c.ReplicationFactor(topic.ID, t.ReplicationFactor)
+	result.NumPartitions, result.ReplicationFactor = topic.Partitions, c.ReplicationFactor(topic.ID, t.ReplicationFactor)
 	entries := c.catalog.Entries(topic.Overrides)
-	answer.Configs = make([]kmsg.CreateTopicsResponseTopicConfig, len(entries))
+	result.Configs = make([]kmsg.CreateTopicsResponseTopicConfig, len(entries))
 	for i := range entries {
-		config := &answer.Configs[i]
+		config := &result.Configs[i]
 		config.Name, config.Value, config.Source = entries[i].Name, &entries[i].Value, int8(entries[i].Source)
 	}
-	return answer
+	return result
 }
 
-// refuse is the answer for a topic that was not created.
+// refuse returns the result for a topic that was not created.
 func refuse(name string, fault topicadmin.Fault) kmsg.CreateTopicsResponseTopic {
-	answer := kmsg.NewCreateTopicsResponseTopic()
-	answer.Topic, answer.ErrorCode, answer.ErrorMessage = name, fault.Code, fault.Message
-	answer.NumPartitions, answer.ReplicationFactor = -1, -1
-	answer.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
-	return answer
+	result := kmsg.NewCreateTopicsResponseTopic()
+	result.Topic, result.ErrorCode, result.ErrorMessage = name, fault.Code, fault.Message
+	result.NumPartitions, result.ReplicationFactor = -1, -1
+	result.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
+	return result
 }
 
-// refuseAll answers every entry of the request alike, repeats too.
+// refuseAll returns the same error for every entry of the request, including duplicates.
 func refuseAll(req *kmsg.CreateTopicsRequest, fault topicadmin.Fault) *kmsg.CreateTopicsResponse {
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	for i := range req.Topics {

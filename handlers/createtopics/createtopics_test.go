@@ -31,7 +31,7 @@ func TestReadme(t *testing.T)   { admintest.Readme(t, open) }
 func Fuzz(f *testing.F)         { admintest.Fuzz(f, open) }
 func TestAnything(t *testing.T) { admintest.Anything(t, open) }
 
-// Configs at their default are left out of the scenarios, and made-up ids.
+// The scenarios omit configs that have their default values, and random topic IDs.
 var (
 	defaultConfig = regexp.MustCompile(`  - Name: .*\n    Value: .*\n    ReadOnly: false\n    Source: 5\n    IsSensitive: false\n`)
 	randomID      = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}`)
@@ -57,7 +57,7 @@ func plain(names ...string) *kmsg.CreateTopicsRequest {
 	return req
 }
 
-// The answer shows every config, sorted.
+// The response shows every config, sorted.
 func TestAllConfigs(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
@@ -106,14 +106,14 @@ func TestTimeout(t *testing.T) {
 		resp, err := h.Handle(context.Background(), handler.Call{}, req)
 		require.NoError(t, err)
 		require.Equal(t, []int16{7}, codes(resp))
-		require.Equal(t, time.Now(), s.deadline) // in the bubble's time, which stood still but for the wait
+		require.Equal(t, time.Now(), s.deadline) // virtual time advanced only during the wait
 	})
 }
 
-// A request whose time is up begins nothing more.
+// A request whose timeout has expired starts no further work.
 func TestExpired(t *testing.T) { admintest.Expired(t, open, plain("c", "d"), codes) }
 
-// A budget that is spent closes the connection before anything is made.
+// An exhausted memory budget closes the connection before anything is created.
 func TestReserve(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
@@ -121,7 +121,8 @@ func TestReserve(t *testing.T) {
 	require.Equal(t, "none", s.String())
 }
 
-// What a refusal quotes is cut, so that its length fits into 16 bits: longer texts made the rest of the answer unreadable.
+// Values quoted in an error message are truncated, so that its length fits in 16 bits. A
+// longer message would corrupt the rest of the response.
 func TestLongValuesAreReadable(t *testing.T) {
 	t.Parallel()
 	h, _ := open(t)
@@ -131,12 +132,12 @@ func TestLongValuesAreReadable(t *testing.T) {
 	for i := range req.Topics {
 		req.Topics[i].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "retention.ms", Value: &long}}
 	}
-	answer, err := h.Handle(t.Context(), handler.Call{}, req)
+	written, err := h.Handle(t.Context(), handler.Call{}, req)
 	require.NoError(t, err)
-	answer.SetVersion(4)
+	written.SetVersion(4)
 	read := kmsg.NewPtrCreateTopicsResponse()
 	read.Version = 4
-	require.NoError(t, read.ReadFrom(answer.AppendTo(nil)))
+	require.NoError(t, read.ReadFrom(written.AppendTo(nil)))
 	require.Len(t, read.Topics, 2)
 	for i, topic := range read.Topics {
 		require.Equal(t, req.Topics[i].Topic, topic.Topic)

@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin/admintest"
 )
 
-// Creation is charged by partitions, validated or not; whoever knows the code is
-// refused when over the quota (KIP-599).
+// Created partitions count against the quota, even with validate_only. Versions that know
+// THROTTLING_QUOTA_EXCEEDED are rejected when over it (KIP-599).
 func TestQuota(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)

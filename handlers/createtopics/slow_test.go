@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin/admintest"
 )
 
-// slow is a store whose CreateTopic never ends by itself.
+// slow is a store whose CreateTopic blocks until its context ends.
 type slow struct {
 	*admintest.Topics
 	deadline time.Time

@@ -1,5 +1,5 @@
-// Package deleteacls answers DeleteACLs (key 31), versions 1 to 3: it removes from the
-// access control lists of the gateway's authorizer.
+// Package deleteacls handles DeleteACLs (key 31), versions 1 to 3: it removes ACLs from the
+// gateway's authorizer.
 //
 // KIP-140, KIP-290.
 package deleteacls
@@ -20,9 +20,9 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 )
 
-// New returns the handler over an authorizer's ACLs; nil where it has none, or where
-// there is no authorizer. No version has a top-level code, so what does not decode
-// closes the connection.
+// New returns the handler. acls is nil if there is no authorizer, or if it does not manage
+// ACLs. A malformed request closes the connection, because no version has a top-level error
+// code.
 func New(acls security.ACLs) handler.Handler {
 	return handler.New(1, 3, guard.Of(new(kmsg.DeleteACLsRequest)), handler.CloseConnection, deleter{acls}.delete,
 		handler.RunsOn(handler.Controller),
@@ -36,7 +36,7 @@ type (
 	removed = kmsg.DeleteACLsResponseResultMatchingACL
 )
 
-// disabled is the answer where there are no ACLs.
+// disabled is the error returned if acls is nil.
 var disabled = topicadmin.Refuse(kerr.SecurityDisabled, "No Authorizer is configured.")
 
 func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.DeleteACLsRequest) (*kmsg.DeleteACLsResponse, error) {
@@ -62,7 +62,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 			Principal: f.Principal, Host: f.Host, Operation: f.Operation, Permission: f.PermissionType,
 		}
 	}
-	if err := d.pay(ctx, call, req.Version, filters); err != nil {
+	if err := d.reserveResponse(ctx, call, req.Version, filters); err != nil {
 		return nil, err
 	}
 	for i, deleted := range d.acls.DeleteACLs(ctx, filters) {
@@ -79,16 +79,17 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 	return resp, nil
 }
 
-// What a filter, and an ACL that it chooses, take in memory beside their bytes on the
-// wire, as found and as answered.
+// The memory for a filter and for each ACL that it matches, in addition to their encoded size.
+// It covers both the authorizer's result and the response.
 const (
 	filterMemory = int64(unsafe.Sizeof(security.ACLFilter{}) + unsafe.Sizeof(security.DeletedACLs{}) + unsafe.Sizeof(result{}))
 	aclMemory    = int64(unsafe.Sizeof(security.ACL{}) + unsafe.Sizeof(removed{}))
 )
 
-// pay prices the answer before anything is deleted: nobody could be told otherwise
-// what was.
-func (d deleter) pay(ctx context.Context, call handler.Call, version int16, filters []security.ACLFilter) error {
+// reserveResponse checks that the response fits in a frame, and reserves memory for it. It
+// runs before anything is deleted, because a response that cannot be sent would leave the
+// client unaware of which ACLs are gone.
+func (d deleter) reserveResponse(ctx context.Context, call handler.Call, version int16, filters []security.ACLFilter) error {
 	layout := encoded.At(version, 2)
 	size, found := layout.Header()+4+layout.Array(len(filters))+layout.Tags(), 0
 	for _, f := range filters {
@@ -97,18 +98,18 @@ func (d deleter) pay(ctx context.Context, call handler.Call, version int16, filt
 		}
 		acls, err := d.acls.DescribeACLs(ctx, f)
 		if err != nil {
-			break // as the deletion will find out
+			break // DeleteACLs will report the error
 		}
 		found += len(acls)
-		if size += price(layout, acls); size > int64(call.MaxFrame) {
+		if size += resultSize(layout, acls); size > int64(call.MaxFrame) {
 			return fmt.Errorf("DeleteAcls response of at least %d bytes exceeds max_frame_size %d", size, call.MaxFrame)
 		}
 	}
 	return call.Reserve(ctx, size+int64(found)*aclMemory)
 }
 
-// price is the size of the result of one filter, as its encoder will write it.
-func price(layout encoded.Layout, acls []security.ACL) int64 {
+// resultSize returns the encoded size of one filter's result.
+func resultSize(layout encoded.Layout, acls []security.ACL) int64 {
 	size := 2 + layout.Null() + layout.Array(len(acls)) + layout.Tags()
 	for _, acl := range acls {
 		size += 2 + layout.Null() + 1 + layout.String(len(acl.Name)) + 1 +

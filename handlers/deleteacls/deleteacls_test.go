@@ -26,7 +26,7 @@ func Fuzz(f *testing.F) { handlertest.Fuzz(f, New(nil)) }
 
 func TestScenarios(t *testing.T) { aclstest.Scenarios(t, New) }
 
-// every asks n times for the deletion of everything.
+// every returns a request with n filters that match every ACL.
 func every(version int16, n int) *kmsg.DeleteACLsRequest {
 	f := kmsg.NewDeleteACLsRequestFilter()
 	f.ResourceType, f.ResourcePatternType, f.Operation, f.PermissionType = 1, 1, 1, 1
@@ -43,8 +43,8 @@ func TestErrors(t *testing.T) {
 	})
 }
 
-// An answer as large as a frame may be goes out; with one byte less of room the
-// connection closes, and nothing is deleted.
+// A response of exactly the frame limit is sent. With a limit one byte lower, the connection
+// closes and nothing is deleted.
 func TestPriceEqualsTheEncoder(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{0, 1, 126, 127} {

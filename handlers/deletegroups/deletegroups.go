@@ -1,9 +1,9 @@
-// Package deletegroups answers DeleteGroups (key 42), versions 0 to 3: it removes
-// groups without members, with all that they have committed.
+// Package deletegroups handles DeleteGroups (key 42), versions 0 to 3: it deletes groups that
+// have no members, and their committed offsets.
 //
-// KIP-229 (v0); v3 has room for messages, which Kafka leaves empty. A group that
-// the coordinator has forgotten, or never knew, is there as long as it has
-// committed offsets, pending ones in a transaction, or share offsets: those go then.
+// KIP-229 (v0); v3 adds error messages, which Kafka leaves empty. A group that the coordinator
+// does not know still exists if it has committed offsets, pending offsets in a transaction, or
+// share offsets. Deleting the group deletes those.
 package deletegroups
 
 import (
@@ -22,8 +22,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// groupMemory is what a group takes beside its name while it is worked on, and
-// in the answer, in bytes.
+// groupMemory is the memory for one group during handling and in the response, in bytes,
+// excluding its name.
 const groupMemory = 128
 
 // Params are the dependencies of the handler. Later releases may add fields.
@@ -37,8 +37,8 @@ type Params struct {
 	Transactions transaction.Coordinator
 }
 
-// NewHandler returns the handler. A body that does not decode closes the connection: codes are
-// per group, and a response without groups looks like success.
+// NewHandler returns the handler. A malformed request closes the connection, because error
+// codes are per group, and a response without groups looks like success.
 func NewHandler(p Params) handler.Handler {
 	return deleter{p.Groups, p.Offsets, p.Shares, txnapi.Only(p.Transactions)}.handler()
 }
@@ -66,7 +66,7 @@ type deleter struct {
 	gateway txnapi.Fallback
 }
 
-// delete answers each group once, in the order of the first mention.
+// delete returns one result for each distinct group, in order of first appearance.
 func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroupsResponse, error) {
 	cost := lists.Sum(req.Groups, func(group string) int { return groupMemory + len(group) })
 	if err := call.Reserve(ctx, cost); err != nil {
@@ -84,7 +84,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 	return resp, nil
 }
 
-// remove deletes one group. Nothing is begun once the client has gone.
+// remove deletes one group. It does nothing if the client has disconnected.
 func (d deleter) remove(ctx context.Context, group string) int16 {
 	if err := ctx.Err(); err != nil {
 		return errcode.Offsets(err)

@@ -47,8 +47,8 @@ func TestConform(t *testing.T) { handlertest.Conform(t, open()) }
 func TestReadme(t *testing.T)  { handlertest.Readme(t, open(), "README.md") }
 func Fuzz(f *testing.F)        { handlertest.Fuzz(f, open()) }
 
-// The command "remove" sets what the coordinator answers for a group, "commit"
-// gives a group an offset, "offsets" lists the groups that have one.
+// The command "remove" sets what the coordinator returns for a group, "commit" gives a group
+// an offset, "offsets" lists the groups that have one.
 func TestScenarios(t *testing.T) {
 	handlertest.Scenarios(t, "testdata", func(*testing.T) handlertest.Env {
 		s, known := store{groups: map[string]bool{}}, map[string]coordinator.Code{}
@@ -96,8 +96,8 @@ func codes(t *testing.T, h handler.Handler, version int16, groups ...string) []i
 	return codes
 }
 
-// A group whose offsets could not be looked at, or deleted, is not said to be
-// gone. The codes but −1 make clients try again.
+// A group whose offsets could not be read or deleted is not reported as deleted. Every code
+// except −1 makes clients retry.
 func TestFailingBackend(t *testing.T) {
 	t.Parallel()
 	for err, code := range map[error]int16{
@@ -112,7 +112,7 @@ func TestFailingBackend(t *testing.T) {
 	}
 }
 
-// The coordinator's refusals need no store.
+// The coordinator's errors are returned without calling the store.
 func TestRefused(t *testing.T) {
 	t.Parallel()
 	for _, code := range []coordinator.Code{coordinator.NonEmptyGroup, coordinator.CoordinatorLoadInProgress, coordinator.NotCoordinator} {
@@ -121,7 +121,7 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// Once the client has gone nothing more is deleted.
+// Nothing is deleted after the client has disconnected.
 func TestGone(t *testing.T) {
 	t.Parallel()
 	fake := &coordinatortest.Fake{RemoveFunc: func(context.Context, string) coordinator.Code {
@@ -135,7 +135,7 @@ func TestGone(t *testing.T) {
 	require.Equal(t, int16(14), resp.(*kmsg.DeleteGroupsResponse).Groups[0].ErrorCode)
 }
 
-// A budget that is spent closes the connection before anything is deleted.
+// An exhausted memory budget closes the connection before anything is deleted.
 func TestReserve(t *testing.T) {
 	t.Parallel()
 	handlertest.Spent(t, New(nil, nil), &kmsg.DeleteGroupsRequest{Groups: []string{"g"}})

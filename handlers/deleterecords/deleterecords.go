@@ -1,8 +1,8 @@
-// Package deleterecords answers DeleteRecords (key 21), versions 0 to 2
-// (KIP-107): it moves the starts of logs up to offsets, and what lies below them
-// is gone. Version 2 is flexible; the layout is otherwise the same.
+// Package deleterecords handles DeleteRecords (key 21), versions 0 to 2 (KIP-107): it advances
+// the log start offsets of partitions, which deletes the records before them. Version 2 is
+// flexible; the layout is otherwise the same.
 //
-// Each partition stands for itself. The offset −1 stands for the end of the log.
+// Each partition succeeds or fails independently. Offset −1 means the log end offset.
 package deleterecords
 
 import (
@@ -34,8 +34,7 @@ func New(store Store) handler.Handler {
 		handler.Authorizes(topicadmin.TopicCheck(kmsg.ACLOperationDelete)))
 }
 
-// The offset that stands for the end of the log, and the low watermark of a
-// partition with an error.
+// The request offset that means the log end offset, and the low watermark returned with an error.
 const (
 	end  = -1
 	none = -1
@@ -52,7 +51,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		return nil, err
 	}
 	work, cancel := ctx, context.CancelFunc(func() {})
-	if req.TimeoutMillis > 0 { // Kafka deletes what it can without waiting, also when there is no time
+	if req.TimeoutMillis > 0 { // with a timeout of 0 or less, Kafka still deletes but does not wait
 		work, cancel = context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	}
 	defer cancel()
@@ -68,15 +67,15 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 				p.LowWatermark, p.ErrorCode = none, kerr.TopicAuthorizationFailed.Code
 				continue
 			}
-			p.LowWatermark, p.ErrorCode = d.one(work, topics, t.Topic, p.Partition, p.LowWatermark)
+			p.LowWatermark, p.ErrorCode = d.deleteFromPartition(work, topics, t.Topic, p.Partition, p.LowWatermark)
 		}
 	}
 	return resp, ctx.Err()
 }
 
-// merge returns the answer with one entry for each topic and partition that the
-// request names, in the order of their first appearance. In the place of the low
-// watermark stands the offset that is asked for last.
+// merge returns the response with one entry for each topic and partition that the request
+// names, in the order of their first appearance. LowWatermark temporarily holds the last
+// offset requested for the partition.
 func merge(req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	type key struct{ topic, partition int }
 	resp := kmsg.NewPtrDeleteRecordsResponse()
@@ -96,9 +95,9 @@ func merge(req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	return resp
 }
 
-// one deletes the records of one partition below an offset. The checks stand in
+// deleteFromPartition deletes the records of one partition below an offset. The checks run in
 // Kafka's order.
-func (d deleter) one(ctx context.Context, topics *topicadmin.Finder, topic string, index int32, offset int64) (int64, int16) {
+func (d deleter) deleteFromPartition(ctx context.Context, topics *topicadmin.Finder, topic string, index int32, offset int64) (int64, int16) {
 	if err := ctx.Err(); err != nil {
 		return none, errcode.Log(err)
 	}

@@ -53,7 +53,7 @@ func codes(t *testing.T) func(kmsg.Response) []int16 {
 	}
 }
 
-// What a store that fails becomes, in each thing that it is asked for.
+// An error from any store method maps to the right error code.
 func TestFailing(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
@@ -65,7 +65,7 @@ func TestFailing(t *testing.T) {
 	}
 }
 
-// Time runs out after the first partition: the second is not begun.
+// The timeout expires after the first partition, so the second is not started.
 func TestTimeRunsOut(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
@@ -85,7 +85,7 @@ func TestTimeRunsOut(t *testing.T) {
 	handlertest.Gone(t, h, request(0, "a"))
 }
 
-// slowStore takes as long as it may.
+// slowStore blocks until the request's timeout.
 type slowStore struct {
 	Store
 	begun *atomic.Int32
@@ -97,7 +97,7 @@ func (s slowStore) DeleteRecords(ctx context.Context, _ backend.Partition, _ int
 	return 0, ctx.Err()
 }
 
-// A budget that is spent closes the connection before anything is deleted.
+// An exhausted memory budget closes the connection before anything is deleted.
 func TestReserve(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)

@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// What is deleted is gone for readers, also in the middle of a batch.
+// Deleted records are no longer readable, even if the offset is in the middle of a batch.
 func TestStore(t *testing.T) {
 	t.Parallel()
 	s := embeddedtest.Open(t)

@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 )
 
-// topicMemory is what a topic takes in the response, in bytes.
+// topicMemory is the memory that a topic takes in the response, in bytes.
 const topicMemory = 512
 
 var errNoOffsets = security.Refuse(kerr.UnknownTopicOrPartition, "the group has no offsets for this topic")

@@ -1,9 +1,9 @@
-// Package deletetopics answers DeleteTopics (key 20), versions 1 to 6.
+// Package deletetopics handles DeleteTopics (key 20), versions 1 to 6.
 //
-// Version 5 (KIP-599) adds messages, version 6 (KIP-516) deletion by id: each
-// entry then has a name or an id, and the answer shows both. What is named
-// twice, or by name and by id, is answered once and not deleted. Deletion
-// removes the records, configs, committed offsets and producer state.
+// Version 5 (KIP-599) adds messages, version 6 (KIP-516) deletion by id: each entry then has a
+// name or an id, and the response shows both. A topic that is named twice, or by both name and
+// ID, gets one error and is not deleted. Deletion removes the records, configs, committed
+// offsets and producer state.
 package deletetopics
 
 import (
@@ -48,16 +48,16 @@ func (d deleter) keptID(it item) (uuid.UUID, bool) {
 	return id, err == nil
 }
 
-// item is one entry of a request, and of its answer.
+// item is one entry of a request, and of its response.
 type item struct {
 	name  *string
 	id    uuid.UUID
 	fault topicadmin.Fault
-	// partitions is how many the topic has, once found.
+	// partitions is the topic's partition count, set once the topic is found.
 	partitions int32
 }
 
-// strictSince is the version whose clients know THROTTLING_QUOTA_EXCEEDED (KIP-599).
+// strictSince is the first version whose clients understand THROTTLING_QUOTA_EXCEEDED (KIP-599).
 const strictSince = 5
 
 func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResponse, error) {
@@ -67,16 +67,16 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 	}
 	switch {
 	case !d.enabled && req.Version < 3:
-		return answer(all(items, topicadmin.Fault{Code: kerr.InvalidRequest.Code})), nil
+		return buildResponse(failAll(items, topicadmin.Fault{Code: kerr.InvalidRequest.Code})), nil
 	case !d.enabled:
-		return answer(all(items, topicadmin.Refuse(kerr.TopicDeletionDisabled, "Topic deletion is disabled."))), nil
+		return buildResponse(failAll(items, topicadmin.Refuse(kerr.TopicDeletionDisabled, "Topic deletion is disabled."))), nil
 	case req.TimeoutMillis <= 0:
-		return answer(all(items, topicadmin.TimedOut)), nil
+		return buildResponse(failAll(items, topicadmin.TimedOut)), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
 
-	items = d.resolve(ctx, &rights{call: call}, once(items))
+	items = d.resolve(ctx, &permissions{call: call}, deduplicate(items))
 	for i := range items {
 		it := &items[i]
 		if id, ok := d.keptID(*it); ok {
@@ -95,10 +95,11 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 			it.fault = failed(d.topics.DeleteTopic(ctx, it.id), false)
 		}
 	}
-	return answer(items), nil
+	return buildResponse(items), nil
 }
 
-// itemsOf returns the entries of a request, whose layout changed with ids.
+// itemsOf returns the entries of a request, from either the layout with names or the one with
+// topic IDs.
 func itemsOf(req *kmsg.DeleteTopicsRequest) []item {
 	items := make([]item, 0, len(req.TopicNames)+len(req.Topics))
 	for i := range req.TopicNames {
@@ -118,7 +119,7 @@ func (it item) topic() string {
 	return *it.name
 }
 
-func all(items []item, fault topicadmin.Fault) []item {
+func failAll(items []item, fault topicadmin.Fault) []item {
 	for i := range items {
 		items[i].fault = fault
 	}
@@ -132,8 +133,8 @@ type identity struct {
 	id   uuid.UUID
 }
 
-// identity returns how the entry names its topic; ok is false unless it does in
-// exactly one way.
+// identity returns how the entry names its topic; ok is false unless it has exactly one of a
+// name and an ID.
 func (it item) identity() (who identity, ok bool) {
 	switch {
 	case it.name != nil && it.id == uuid.Nil:
@@ -144,9 +145,9 @@ func (it item) identity() (who identity, ok bool) {
 	return identity{}, false
 }
 
-// once checks how each entry names its topic, and keeps one entry, with a
-// fault, of those that repeat another.
-func once(items []item) []item {
+// deduplicate rejects entries that do not have exactly one of a name and an ID, and collapses
+// duplicates into one entry with an error.
+func deduplicate(items []item) []item {
 	repeated := topicadmin.Repeated(func(yield func(identity) bool) {
 		for _, it := range items {
 			if who, ok := it.identity(); ok && !yield(who) {
@@ -154,7 +155,7 @@ func once(items []item) []item {
 			}
 		}
 	})
-	kept, answered := items[:0], map[identity]bool{}
+	kept, reported := items[:0], map[identity]bool{}
 	for _, it := range items {
 		who, ok := it.identity()
 		switch {
@@ -162,21 +163,21 @@ func once(items []item) []item {
 			it.fault = topicadmin.Refuse(kerr.InvalidRequest, "Neither topic name nor id were specified.")
 		case !ok:
 			it.fault = topicadmin.Refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
-		case answered[who]:
+		case reported[who]:
 			continue
 		case repeated[who]:
 			it.fault = topicadmin.DuplicateName
 			if who.byID {
 				it.fault = topicadmin.Refuse(kerr.InvalidRequest, "Duplicate topic id.")
 			}
-			answered[who] = true
+			reported[who] = true
 		}
 		kept = append(kept, it)
 	}
 	return kept
 }
 
-// failed is the fault for an error of the backend.
+// failed converts a backend error to a Kafka error.
 func failed(err error, byID bool) topicadmin.Fault {
 	switch {
 	case errors.Is(err, backend.ErrUnknownTopic) && byID:
@@ -187,7 +188,7 @@ func failed(err error, byID bool) topicadmin.Fault {
 	return topicadmin.Failed(err)
 }
 
-func answer(items []item) *kmsg.DeleteTopicsResponse {
+func buildResponse(items []item) *kmsg.DeleteTopicsResponse {
 	resp := kmsg.NewPtrDeleteTopicsResponse()
 	for _, it := range items {
 		t := kmsg.NewDeleteTopicsResponseTopic()

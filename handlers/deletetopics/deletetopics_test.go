@@ -58,14 +58,14 @@ func codes(resp kmsg.Response) []int16 {
 	return codes
 }
 
-// A request whose time is up begins nothing more.
+// A request whose timeout has expired starts no further work.
 func TestExpired(t *testing.T) {
 	a, b := "a", "b"
 	req := &kmsg.DeleteTopicsRequest{TimeoutMillis: 1000, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &a}, {Topic: &b}}}
 	admintest.Expired(t, func(t testing.TB) (handler.Handler, *admintest.Topics) { return open(t) }, req, codes)
 }
 
-// A budget that is spent closes the connection before anything is deleted.
+// An exhausted memory budget closes the connection before anything is deleted.
 func TestReserve(t *testing.T) {
 	admintest.Spent(t, open, &kmsg.DeleteTopicsRequest{Version: 1, TimeoutMillis: 1000, TopicNames: []string{"a"}})
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin/admintest"
 )
 
-// Deletion is charged by partitions; whoever knows the code is refused when over the
-// quota (KIP-599).
+// Deleted partitions count against the quota. Versions that know THROTTLING_QUOTA_EXCEEDED are
+// rejected when over it (KIP-599).
 func TestQuota(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)

@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 )
 
-// checks are what is asked of an authorizer.
+// checks lists the authorization checks that the handler makes.
 var checks = []handler.Check{
 	{
 		Operation: kmsg.ACLOperationDelete, Resource: kmsg.ACLResourceTypeCluster,
@@ -28,24 +28,24 @@ var checks = []handler.Check{
 	},
 }
 
-// rights are what the caller may do to the topics of one request.
-type rights struct {
+// permissions checks the caller's permissions on the topics of one request.
+type permissions struct {
 	call handler.Call
-	// The right to delete any topic is asked for once.
-	asked, any bool
+	// The cluster-wide DELETE permission is checked once, and cached here.
+	clusterChecked, clusterAllowed bool
 }
 
 // overAll reports whether the caller may delete any topic.
-func (r *rights) overAll(ctx context.Context) bool {
-	if !r.asked {
-		r.asked, r.any = true, r.call.ShownCluster(ctx, kmsg.ACLOperationDelete)
+func (r *permissions) overAll(ctx context.Context) bool {
+	if !r.clusterChecked {
+		r.clusterChecked, r.clusterAllowed = true, r.call.ShownCluster(ctx, kmsg.ACLOperationDelete)
 	}
-	return r.any
+	return r.clusterAllowed
 }
 
-// of reports whether the caller may describe and delete a topic. Nothing is audited
-// for an entry that is refused anyway.
-func (r *rights) of(ctx context.Context, name string, quiet bool) (describe, remove bool) {
+// of reports whether the caller may describe and delete a topic. quiet skips the audit log,
+// for an entry that is rejected anyway.
+func (r *permissions) of(ctx context.Context, name string, quiet bool) (describe, remove bool) {
 	if r.overAll(ctx) {
 		return true, true
 	}
@@ -57,10 +57,11 @@ func (r *rights) of(ctx context.Context, name string, quiet bool) (describe, rem
 	return describe, ask(ctx, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, name)
 }
 
-// resolve finds the topics, so that each entry without a fault has name and id,
-// and keeps one entry, with a fault, of those that mean the same topic.
-// Repeated entries count: their topic must not go by its other identity.
-func (d deleter) resolve(ctx context.Context, may *rights, items []item) []item {
+// resolve looks up the topics, so that every entry without an error has both a name and an ID.
+// Entries for the same topic collapse into one with an error. Entries already rejected as
+// duplicates take part too: a topic whose name is duplicated must not be deleted through its
+// ID, or the reverse.
+func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []item {
 	kept, at := items[:0], map[uuid.UUID]int{}
 	for _, it := range items {
 		if _, ok := it.identity(); !ok {
@@ -95,10 +96,10 @@ func (d deleter) resolve(ctx context.Context, may *rights, items []item) []item 
 	return kept
 }
 
-// find looks up a topic that the caller may delete. What the caller may not describe
-// is refused alike whether it is there or not, and which name belongs to an id is
-// told to nobody else.
-func (d deleter) find(ctx context.Context, may *rights, it *item) (backend.Topic, topicadmin.Fault) {
+// find looks up a topic that the caller may delete. A caller without DESCRIBE permission gets
+// the same error whether or not a named topic exists. If deletion by ID is denied, the topic's
+// name is returned only to a caller that may describe it.
+func (d deleter) find(ctx context.Context, may *permissions, it *item) (backend.Topic, topicadmin.Fault) {
 	quiet := !it.fault.OK()
 	if it.name != nil {
 		describe, remove := may.of(ctx, *it.name, quiet)

@@ -1,5 +1,5 @@
-// Package describeacls answers DescribeACLs (key 29), versions 1 to 3: the access
-// control lists of the gateway's authorizer.
+// Package describeacls handles DescribeACLs (key 29), versions 1 to 3: it lists the ACLs of
+// the gateway's authorizer.
 //
 // KIP-140, KIP-290.
 package describeacls
@@ -20,11 +20,11 @@ import (
 	"github.com/iggykafka/gateway/internal/common/budget"
 )
 
-// badRequest answers with INVALID_REQUEST, which every version has room for.
+// badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
+// top-level error code.
 var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeACLsResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler over an authorizer's ACLs; nil where it has none, or where
-// there is no authorizer.
+// New returns the handler. acls is nil if there is no authorizer, or if it does not manage ACLs.
 func New(acls security.ACLs) handler.Handler {
 	return handler.New(1, 3, guard.Of(new(kmsg.DescribeACLsRequest)), badRequest, describer{acls}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
@@ -56,23 +56,23 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		resp.ErrorCode, resp.ErrorMessage = errcode.Refusal(err)
 		return resp, nil
 	}
-	if err := budget.Reserve(ctx, call, "DescribeAcls", price(req.Version, acls), int64(len(acls))*aclMemory); err != nil {
+	if err := budget.Reserve(ctx, call, "DescribeAcls", responseSize(req.Version, acls), int64(len(acls))*aclMemory); err != nil {
 		return nil, err
 	}
-	resp.ErrorMessage = new(string) // Kafka sends an empty one
+	resp.ErrorMessage = new(string) // Kafka sends an empty message, not null
 	resp.Resources = group(acls)
 	return resp, nil
 }
 
-// aclMemory is what an ACL of the answer takes in memory beside its bytes on the
-// wire, as found and as answered, where each may be of another resource.
+// aclMemory is the memory for one ACL, in addition to its encoded size. It covers the
+// authorizer's result and the response, and assumes that each ACL has its own resource.
 const aclMemory = int64(unsafe.Sizeof(security.ACL{}) + unsafe.Sizeof(resource{}) + unsafe.Sizeof(entry{}))
 
-// group puts ACLs of the same resource together; they are sorted by it.
+// group groups ACLs by resource. They must be sorted by resource.
 func group(acls []security.ACL) []resource {
 	resources := []resource{}
 	for i, acl := range acls {
-		if i == 0 || !together(acls[i-1], acl) {
+		if i == 0 || !sameResource(acls[i-1], acl) {
 			resources = append(resources, resource{
 				ResourceType: acl.Type, ResourceName: acl.Name, ResourcePatternType: acl.Pattern,
 			})
@@ -85,18 +85,18 @@ func group(acls []security.ACL) []resource {
 	return resources
 }
 
-func together(a, b security.ACL) bool {
+func sameResource(a, b security.ACL) bool {
 	return a.Type == b.Type && a.Name == b.Name && a.Pattern == b.Pattern
 }
 
-// price is the size of the answer as its encoder will write it, header included and
-// the frame's length prefix not.
-func price(version int16, acls []security.ACL) int64 {
+// responseSize returns the encoded size of the response, including the header but not the
+// frame's length prefix.
+func responseSize(version int16, acls []security.ACL) int64 {
 	layout := encoded.At(version, 2)
 	size, resources, first := layout.Header()+4+2+layout.String(0)+layout.Tags(), 0, 0
 	for i, acl := range acls {
 		size += layout.String(len(acl.Principal)) + layout.String(len(acl.Host)) + 1 + 1 + layout.Tags()
-		if next := i + 1; next == len(acls) || !together(acl, acls[next]) {
+		if next := i + 1; next == len(acls) || !sameResource(acl, acls[next]) {
 			size += 1 + layout.String(len(acl.Name)) + 1 + layout.Array(next-first) + layout.Tags()
 			resources, first = resources+1, next
 		}

@@ -58,8 +58,7 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// An answer as large as a frame may be goes out; with one byte less of room the
-// connection closes.
+// A response of exactly the frame limit is sent. With a limit one byte lower, the connection closes.
 func TestPriceEqualsTheEncoder(t *testing.T) {
 	t.Parallel()
 	for _, resources := range []int{0, 1, 126, 127} {
@@ -84,7 +83,7 @@ func TestPriceEqualsTheEncoder(t *testing.T) {
 	}
 }
 
-// found is a list that answers every filter with itself.
+// found is an ACL list that returns all its entries for every filter.
 type found []security.ACL
 
 func (f found) DescribeACLs(context.Context, security.ACLFilter) ([]security.ACL, error) {

@@ -1,7 +1,7 @@
-// Package describeclientquotas answers DescribeClientQuotas (key 48), versions 0
-// and 1: the quotas of users, client ids and addresses.
+// Package describeclientquotas handles DescribeClientQuotas (key 48), versions 0 and 1: it
+// returns the quotas of users, client IDs and IP addresses.
 //
-// KIP-546, and KIP-612 for addresses.
+// KIP-546, and KIP-612 for IP addresses.
 package describeclientquotas
 
 import (
@@ -21,10 +21,11 @@ import (
 	"github.com/iggykafka/gateway/internal/common/budget"
 )
 
-// badRequest answers with INVALID_REQUEST, which every version has room for.
+// badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
+// top-level error code.
 var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeClientQuotasResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler. Without quotas, nil, it is hidden and shows none.
+// New returns the handler. If quotas is nil, the API is not advertised and returns no entries.
 func New(quotas security.QuotaList) handler.Handler {
 	return handler.New(0, 1, guard.Of(new(kmsg.DescribeClientQuotasRequest)), badRequest, describer{quotas}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribeConfigs)), handler.HiddenIf(quotas == nil))
@@ -56,20 +57,20 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *request
 			return refuse(err), nil
 		}
 	}
-	if err := budget.Reserve(ctx, call, "DescribeClientQuotas", price(entries, encoded.At(req.Version, 1)), memoryOf(entries)); err != nil {
+	if err := budget.Reserve(ctx, call, "DescribeClientQuotas", responseSize(entries, encoded.At(req.Version, 1)), memoryOf(entries)); err != nil {
 		return nil, err
 	}
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
-	resp.ErrorMessage = new(string) // Kafka sends an empty one
+	resp.ErrorMessage = new(string) // Kafka sends an empty message, not null
 	resp.Entries = make([]entry, len(entries))
 	for i, e := range entries {
-		resp.Entries[i] = answer(e)
+		resp.Entries[i] = responseEntry(e)
 	}
 	return resp, nil
 }
 
-// refuse is the answer to a request that fails. An error without a code of its own
-// is a store's, whose text is not for clients.
+// refuse returns the response for a failed request. An error without a Kafka code comes from
+// the store, and its text is not sent to the client.
 func refuse(err error) *response {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	resp.ErrorCode = kerr.UnknownServerError.Code
@@ -79,9 +80,8 @@ func refuse(err error) *response {
 	return resp
 }
 
-// answer is an entity as it is answered, its types and quotas in the order of their
-// names.
-func answer(e security.QuotaEntry) entry {
+// responseEntry converts an entity to a response entry, with its types and quotas sorted by name.
+func responseEntry(e security.QuotaEntry) entry {
 	a := entry{Entity: make([]component, 0, len(e.Entity)), Values: make([]value, 0, len(e.Values))}
 	for _, kind := range slices.Sorted(maps.Keys(e.Entity)) {
 		a.Entity = append(a.Entity, component{Type: kind, Name: e.Entity[kind]})
@@ -92,9 +92,9 @@ func answer(e security.QuotaEntry) entry {
 	return a
 }
 
-// price is the size of the answer as its encoder will write it, header included and
-// the frame's length prefix not.
-func price(entries []security.QuotaEntry, layout encoded.Layout) int64 {
+// responseSize returns the encoded size of the response, including the header but not the
+// frame's length prefix.
+func responseSize(entries []security.QuotaEntry, layout encoded.Layout) int64 {
 	size := layout.Header() + 4 + 2 + layout.String(0) + layout.Array(len(entries)) + layout.Tags()
 	for _, e := range entries {
 		size += layout.Array(len(e.Entity)) + layout.Array(len(e.Values)) + layout.Tags()
@@ -108,7 +108,7 @@ func price(entries []security.QuotaEntry, layout encoded.Layout) int64 {
 	return size
 }
 
-// memoryOf is what the answer takes as Go values, in bytes.
+// memoryOf returns the memory that the response takes as Go values, in bytes.
 func memoryOf(entries []security.QuotaEntry) int64 {
 	size := int64(len(entries)) * int64(unsafe.Sizeof(entry{}))
 	for _, e := range entries {

@@ -66,7 +66,7 @@ func all(t *testing.T, h handler.Handler, version int16, maxFrame int) (*kmsg.De
 	return resp.(*kmsg.DescribeClientQuotasResponse), nil
 }
 
-// Quotas that cannot be read are not none, and why is not for clients.
+// A failure to read quotas is an error, not an empty result, and its text is not sent to the client.
 func TestFailing(t *testing.T) {
 	t.Parallel()
 	resp, err := all(t, New(failing{}), 1, 1<<20)
@@ -75,7 +75,7 @@ func TestFailing(t *testing.T) {
 	require.Nil(t, resp.ErrorMessage)
 }
 
-// A gateway without quotas does not offer the key, and has none to show.
+// A gateway without quotas does not advertise the API, and returns an empty result.
 func TestWithoutQuotas(t *testing.T) {
 	t.Parallel()
 	h := New(nil)
@@ -87,8 +87,7 @@ func TestWithoutQuotas(t *testing.T) {
 	require.Empty(t, resp.Entries)
 }
 
-// An answer as large as a frame may be goes out; with one byte less of room the
-// connection closes.
+// A response of exactly the frame limit is sent. With a limit one byte lower, the connection closes.
 func TestPriceEqualsTheEncoder(t *testing.T) {
 	t.Parallel()
 	l := list()

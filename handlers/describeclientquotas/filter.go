@@ -9,17 +9,17 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// The types that entities have, in Kafka's words.
+// Kafka's quota entity types.
 const (
 	user     = "user"
 	clientID = "client-id"
 	ip       = "ip"
 )
 
-// filtersOf reads the components of a request. The first fault counts, in Kafka's
-// words and order.
+// filtersOf converts the components of a request to filters. It returns the first error, with
+// Kafka's messages and order of checks.
 func filtersOf(req *request) ([]security.QuotaFilter, error) {
-	// More than one of each type is a fault, so there are three at most.
+	// Each entity type may appear only once, so there are at most three filters.
 	var filters []security.QuotaFilter
 	has := func(kind string) bool {
 		return slices.ContainsFunc(filters, func(f security.QuotaFilter) bool { return f.Type == kind })
@@ -46,7 +46,7 @@ func filtersOf(req *request) ([]security.QuotaFilter, error) {
 	return filters, nil
 }
 
-// filterOf reads how one component matches.
+// filterOf converts one component to a filter.
 func filterOf(c *kmsg.DescribeClientQuotasRequestComponent) (security.QuotaFilter, error) {
 	f := security.QuotaFilter{Type: c.EntityType}
 	switch c.MatchType {

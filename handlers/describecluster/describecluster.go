@@ -1,9 +1,9 @@
-// Package describecluster answers DescribeCluster (key 60), versions 0 to 2: the
-// cluster's id, its brokers and its controller.
+// Package describecluster handles DescribeCluster (key 60), versions 0 to 2: the cluster's id,
+// its brokers and its controller.
 //
-// Version 0 is KIP-700, version 1 adds the kind of endpoint (KIP-919), of which
-// only brokers are served, and version 2 whether a broker is fenced (KIP-1073),
-// which none ever is.
+// Version 0 is KIP-700, version 1 adds the endpoint type (KIP-919), and version 2 reports
+// whether a broker is fenced (KIP-1073). Only broker endpoints are supported, and no broker is
+// ever reported as fenced.
 package describecluster
 
 import (
@@ -41,8 +41,8 @@ func refuse(resp *kmsg.DescribeClusterResponse, code int16) {
 	resp.ClusterAuthorizedOperations = handler.OmittedOperations
 }
 
-// checks: what the caller may do with the cluster is only told to those who may
-// describe it. Everything else is for everybody.
+// checks lists the authorization checks. Only the authorized operations need a permission,
+// DESCRIBE on the cluster; any client may read the rest.
 var checks = []handler.Check{
 	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster, When: "authorized operations are asked for"},
 	handler.AsksOperations(kmsg.ACLResourceTypeCluster, ""),
@@ -79,8 +79,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	return resp, nil
 }
 
-// operations returns the authorized operations of the caller, none for one who may
-// not describe the cluster, whatever else it may do.
+// operations returns the caller's authorized operations on the cluster. It returns none if the
+// caller may not describe the cluster, whatever other permissions it has.
 func operations(ctx context.Context, call handler.Call) int32 {
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationDescribe) {
 		return 0

@@ -1,16 +1,16 @@
-// Package describeconfigs answers DescribeConfigs (key 32), versions 1 to 4: the
-// configs of topics, this node, groups and client metrics subscriptions.
+// Package describeconfigs handles DescribeConfigs (key 32), versions 1 to 4: the configs of
+// topics, this node, groups and client metrics subscriptions.
 //
-// Version 1 has sources and synonyms (KIP-226), version 3 types and
-// documentation (KIP-569), version 4 is flexible. Each resource is answered in
-// its place, repeated ones each time; configs are sorted by name, names that do
-// not exist are left out. Values are written as Kafka writes them.
+// Version 1 has sources and synonyms (KIP-226), version 3 types and documentation (KIP-569),
+// version 4 is flexible. Results are in request order, and a repeated resource gets a result
+// each time. Configs are sorted by name, unknown names are omitted, and values are formatted
+// as in Kafka.
 //
 // # Size
 //
-// A short request can ask for the same long list many times over. The answer
-// is priced while it is built, with the lists shared; above the frame limit the
-// connection closes.
+// A short request can ask for the same long list many times over. Repeated resources therefore
+// share one list in memory, and the response size is counted while the response is built. If
+// it exceeds max_frame_size, the connection is closed.
 package describeconfigs
 
 import (
@@ -50,7 +50,7 @@ type server Params
 
 type config = kmsg.DescribeConfigsResponseResourceConfig
 
-// resource is what there is to know of one resource.
+// resource is the result of describing one resource: its configs, or an error.
 type resource struct {
 	configs []config
 	fault   topicadmin.Fault
@@ -63,40 +63,40 @@ type identity struct {
 
 func (s server) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
-	price, known := newPrice(req), map[identity]resource{}
+	sizer, known := newSizer(req), map[identity]resource{}
 	for i := range req.Resources {
-		asked := &req.Resources[i]
-		who, memory := identity{asked.ResourceType, asked.ResourceName}, int64(0)
+		requested := &req.Resources[i]
+		who, memory := identity{requested.ResourceType, requested.ResourceName}, int64(0)
 		found, ok := known[who]
 		if !ok {
 			found = s.find(ctx, call, req, who)
 			known[who] = found
 			memory += int64(len(found.configs)) * configMemory
 		}
-		configs := pick(found.configs, asked.ConfigNames)
-		if len(asked.ConfigNames) > 0 {
+		configs := pick(found.configs, requested.ConfigNames)
+		if len(requested.ConfigNames) > 0 {
 			memory += int64(len(configs)) * configMemory
 		}
 
-		answer := kmsg.NewDescribeConfigsResponseResource()
-		answer.ResourceType, answer.ResourceName, answer.Configs = who.kind, who.name, configs
-		answer.ErrorCode, answer.ErrorMessage = found.fault.Code, found.fault.Message
-		if answer.ErrorMessage == nil {
-			answer.ErrorMessage = new(string) // Kafka sends an empty one
+		result := kmsg.NewDescribeConfigsResponseResource()
+		result.ResourceType, result.ResourceName, result.Configs = who.kind, who.name, configs
+		result.ErrorCode, result.ErrorMessage = found.fault.Code, found.fault.Message
+		if result.ErrorMessage == nil {
+			result.ErrorMessage = new(string) // Kafka sends an empty message, not null
 		}
-		size := price.resource(&answer)
-		if price.sum += size; price.sum > int64(call.MaxFrame) {
+		size := sizer.resource(&result)
+		if sizer.sum += size; sizer.sum > int64(call.MaxFrame) {
 			return nil, fmt.Errorf("DescribeConfigs response for %d resources exceeds max_frame_size %d", len(req.Resources), call.MaxFrame)
 		}
 		if err := call.Reserve(ctx, size+memory+resourceMemory); err != nil {
 			return nil, err
 		}
-		resp.Resources = append(resp.Resources, answer)
+		resp.Resources = append(resp.Resources, result)
 	}
 	return resp, nil
 }
 
-// The memory in bytes of what an answer consists of, beyond what is encoded.
+// The memory of a response's parts in bytes, in addition to their encoded size.
 const (
 	configMemory   = int64(unsafe.Sizeof(config{})) + 2*int64(unsafe.Sizeof(kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{}))
 	resourceMemory = int64(unsafe.Sizeof(kmsg.DescribeConfigsResponseResource{})) + int64(unsafe.Sizeof(resource{}))

@@ -49,7 +49,7 @@ func Fuzz(f *testing.F)         { admintest.Fuzz(f, open) }
 func TestAnything(t *testing.T) { admintest.Anything(t, open) }
 func TestHidden(t *testing.T)   { admintest.Hidden(t, open) }
 
-// Configs are shown one a line.
+// Configs are printed one per line.
 var shown = regexp.MustCompile(`(?m)^  - Name: "(.*)"\n    Value: (.*)\n    ReadOnly: (.*)\n    IsDefault: .*\n    Source: (.*)\n    IsSensitive: false\n`)
 
 func TestScenarios(t *testing.T) {
@@ -72,9 +72,8 @@ func request(version int16, names ...string) *kmsg.DescribeConfigsRequest {
 	return req
 }
 
-// The price is the length that the encoder makes of the answer, for any mixture
-// of resources, names and versions: a limit of just that length is kept, one
-// byte less closes the connection.
+// The computed size equals the encoded length, for any mix of resources, names and versions. A
+// limit of exactly that length passes, and one byte less closes the connection.
 func TestPrice(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
@@ -127,7 +126,7 @@ func TestRepeats(t *testing.T) {
 	require.Less(t, charged.Sum(), int64(8<<20))
 }
 
-// A spent budget closes the connection.
+// An exhausted memory budget closes the connection.
 func TestReserve(t *testing.T) {
 	t.Parallel()
 	h, _ := open(t)
@@ -146,7 +145,7 @@ func TestFailing(t *testing.T) {
 	})
 }
 
-// The list of a topic is complete and documented.
+// A topic's list of configs is complete and documented.
 func TestDocumentation(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)

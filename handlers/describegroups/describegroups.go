@@ -1,19 +1,18 @@
-// Package describegroups answers DescribeGroups (key 15), versions 0 to 6: what
-// the coordinator knows of the named classic groups and their members, read
-// from the same memory that serves join, sync, heartbeat and leave.
+// Package describegroups handles DescribeGroups (key 15), versions 0 to 6: it describes
+// classic groups and their members, from the same in-memory state that serves JoinGroup,
+// SyncGroup, Heartbeat and LeaveGroup.
 //
-// A group without members is what the coordinator makes of it: Empty, or not
-// there. A group that is not there is Dead, with error 0 up to v5 and
-// GROUP_ID_NOT_FOUND from v6 on (KIP-1043). KIP-345 (v4) adds instance ids.
-// Authorized operations (KIP-430, v3) are computed with an authorizer or a
-// [coordinator.Persistent] coordinator; otherwise the field is omitted. A consumer
-// group (KIP-848) is reported like one that does not exist.
+// The coordinator decides whether a group without members is Empty or does not exist. A group
+// that does not exist is reported as Dead, with error 0 up to v5 and GROUP_ID_NOT_FOUND from
+// v6 on (KIP-1043). KIP-345 (v4) adds instance ids. Authorized operations (KIP-430, v3) are
+// computed with an authorizer or a [coordinator.Persistent] coordinator; otherwise the field
+// is omitted. A consumer group (KIP-848) is reported like one that does not exist.
 //
 // # Size
 //
-// An answer depends on what others have stored, so its exact size on the wire
-// is known before any member is copied; above the frame limit the connection
-// closes.
+// The response size depends on what other clients have stored, so its exact encoded size is
+// computed before any member is copied. If it exceeds max_frame_size, the connection is
+// closed.
 package describegroups
 
 import (
@@ -31,9 +30,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// New returns the handler over the given coordinator. A body that does not
-// decode closes the connection: there is no top-level error code, and an empty
-// list of groups would look like success.
+// New returns the handler for the given coordinator. A malformed request closes the
+// connection, because there is no top-level error code, and an empty list of groups would look
+// like success.
 func New(groups coordinator.Describer) handler.Handler {
 	p, ok := coordinator.As[coordinator.Persistent](groups)
 	d := describer{groups: groups, alwaysOperations: ok && p.PersistsGroups()}
@@ -57,13 +56,13 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		return nil, err
 	}
 	ids, denied := visible(ctx, call, lists.Distinct(req.Groups))
-	tab := newTab(req.Version, len(ids)+len(denied), call)
-	if err := tab.refuse(denied); err != nil {
+	sizer := newSizer(req.Version, len(ids)+len(denied), call)
+	if err := sizer.refuse(denied); err != nil {
 		return nil, err
 	}
-	found, err := d.groups.Describe(ctx, ids, tab.bill())
+	found, err := d.groups.Describe(ctx, ids, sizer.bill())
 	if errors.Is(err, coordinator.ErrTooLarge) {
-		return nil, fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d: %w", tab.tooLarge(), call.MaxFrame, err)
+		return nil, fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d: %w", sizer.tooLarge(), call.MaxFrame, err)
 	}
 	if err != nil {
 		return nil, err
@@ -99,8 +98,7 @@ func visible(ctx context.Context, call handler.Call, ids []string) (shown, denie
 	return shown, denied
 }
 
-// refuse is the entry of a group that the caller may not describe, be it there or
-// not.
+// refuse returns the entry for a group that the caller may not describe, whether or not it exists.
 func refuse(id string) kmsg.DescribeGroupsResponseGroup {
 	g := kmsg.NewDescribeGroupsResponseGroup()
 	g.Group, g.ErrorCode = id, kerr.GroupAuthorizationFailed.Code
@@ -108,8 +106,8 @@ func refuse(id string) kmsg.DescribeGroupsResponseGroup {
 	return g
 }
 
-// group translates one description. Below v6 a group that is not there carries
-// no error: its state says it.
+// group converts one description. Before v6, a missing group has no error code; only its
+// state, Dead, shows that it is missing.
 func group(version int16, d *coordinator.Description) kmsg.DescribeGroupsResponseGroup {
 	g := kmsg.NewDescribeGroupsResponseGroup()
 	g.Group, g.State = d.Group, string(d.State)
@@ -128,11 +126,11 @@ func group(version int16, d *coordinator.Description) kmsg.DescribeGroupsRespons
 	return g
 }
 
-// notFoundSince is the first version that says GROUP_ID_NOT_FOUND (KIP-1043).
+// notFoundSince is the first version that returns GROUP_ID_NOT_FOUND (KIP-1043).
 const notFoundSince = 6
 
-// message is the text for a group that is not there; nil for others, and at
-// versions that have no such text.
+// message returns the error message for a missing group. It returns nil for other groups, and
+// for versions without error messages.
 func message(version int16, id, groupType string, state coordinator.State) *string {
 	if version < notFoundSince || state != coordinator.Dead {
 		return nil
@@ -140,8 +138,8 @@ func message(version int16, id, groupType string, state coordinator.State) *stri
 	return groupapi.NotFound(id, groupType, coordinator.TypeClassic)
 }
 
-// size is a little more than the length of most encoded responses, so that a
-// large one is written into a buffer that holds it.
+// size slightly overestimates the encoded length of most responses, so that the buffer for a
+// large one does not have to grow.
 func size(resp *kmsg.DescribeGroupsResponse) int {
 	const each = 64 // the fixed fields, and the lengths of the others
 	n := each

@@ -29,8 +29,8 @@ func TestReadme(t *testing.T) {
 
 func Fuzz(f *testing.F) { handlertest.Fuzz(f, describegroups.New(&coordinatortest.Fake{})) }
 
-// shelf is a coordinator that describes what stands on it, as the contract of
-// Describe asks: distinct ids, priced first, copied after.
+// shelf is a coordinator that describes a fixed set of groups. It follows the contract of
+// Describe: it removes duplicate IDs, and measures groups before it copies them.
 type shelf struct {
 	groups map[string]coordinator.Description
 	asked  []string
@@ -120,8 +120,8 @@ func open(*testing.T) handlertest.Env {
 	}
 }
 
-// An answer as large as a frame may be goes out; with one byte less of room the
-// connection closes, nothing is copied, and the error carries both numbers.
+// A response of exactly the frame limit is sent. With a limit one byte lower, the connection
+// closes, nothing is copied, and the error has both sizes.
 func TestAnswerAtTheFrameLimit(t *testing.T) {
 	t.Parallel()
 	for v := int16(0); v <= 6; v++ {
@@ -144,8 +144,8 @@ func TestAnswerAtTheFrameLimit(t *testing.T) {
 	}
 }
 
-// The answer is charged to the memory budget before anything is copied; when
-// the budget is spent the connection closes with the budget's own error.
+// Memory for the response is reserved before anything is copied. If the budget is exhausted,
+// the connection closes with the budget's error.
 func TestAnswerIsChargedBeforeItIsCopied(t *testing.T) {
 	t.Parallel()
 	s := stocked()
@@ -163,7 +163,7 @@ func TestAnswerIsChargedBeforeItIsCopied(t *testing.T) {
 	require.Zero(t, s.copied)
 }
 
-// Ten thousand names of one group, and of ten thousand, in one request.
+// One request names the same group 10,000 times, and another names 10,000 groups.
 func TestManyIDs(t *testing.T) {
 	t.Parallel()
 	s := stocked()

@@ -16,8 +16,8 @@ import (
 	"github.com/iggykafka/gateway/handlers/describegroups"
 )
 
-// What a member brings must fit the 16-bit lengths of DescribeGroups v0–4, at
-// whatever version it joined.
+// A member's strings must fit the 16-bit lengths of DescribeGroups v0–4, at whatever version
+// it joined.
 func TestJoinRefusesWhatDescribeCouldNotWrite(t *testing.T) {
 	t.Parallel()
 	l := newLive(t, nil)
@@ -42,7 +42,7 @@ func TestJoinRefusesWhatDescribeCouldNotWrite(t *testing.T) {
 	}
 	require.Equal(t, "Dead", l.describedAlike("refused").State, "a refused join leaves no group")
 
-	// What just fits is described at every version, v0 included.
+	// Strings of the maximum length are described at every version, including v0.
 	req := joinRequest("g", "", &prefix, "m")
 	req.ProtocolType, req.Protocols[0].Name = longest, longest
 	a := l.joined(9, req)
@@ -53,15 +53,15 @@ func TestJoinRefusesWhatDescribeCouldNotWrite(t *testing.T) {
 	require.Equal(t, longest, g.Protocol)
 	require.Equal(t, a.MemberID, g.Members[0].MemberID)
 
-	// A client id is cut: it is not what the client asked to be called.
+	// A long client ID is truncated, because it is only the prefix of the member ID.
 	resp, err := l.join.Handle(t.Context(), handler.Call{ClientID: longest, MaxFrame: 1 << 20}, joinRequest("h", "", nil, "m"))
 	require.NoError(t, err)
 	require.Len(t, resp.(*kmsg.JoinGroupResponse).MemberID, 32_767)
 	require.Len(t, l.describedAlike("h").Members, 1)
 }
 
-// fits reports whether an answer of exactly size bytes goes out, and one byte
-// less of room closes: the stored lengths equal the encoder's.
+// fits checks that a response of exactly the frame limit is sent, and that a limit one byte
+// lower closes the connection: the stored lengths equal the encoder's.
 func fits(t require.TestingT, l live, h handler.Handler, req kmsg.Request) {
 	ctx := l.t.Context()
 	resp, err := h.Handle(ctx, handler.Call{MaxFrame: 100 << 20}, req)
@@ -130,8 +130,8 @@ func TestStoredLengthsEqualTheEncoderAfterAnything(t *testing.T) {
 
 var sizes = rapid.OneOf(rapid.IntRange(0, 40), rapid.SampledFrom([]int{126, 127, 128, 16_382, 16_383, 16_384}))
 
-// Groups change while they are described and listed: every answer is whole, and
-// none is larger than its price allowed.
+// Groups change while they are described and listed: every response is consistent, and none
+// exceeds its size limit.
 func TestDescribeAndListWhileGroupsChange(t *testing.T) {
 	t.Parallel()
 	l := newLive(t, nil)
@@ -188,7 +188,7 @@ func TestManyMembers(t *testing.T) {
 	}
 }
 
-// A filter of very many entries is no more work for each group.
+// A very long filter adds no work per group.
 func TestHugeFilter(t *testing.T) {
 	t.Parallel()
 	l := newLive(t, nil)

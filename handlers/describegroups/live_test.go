@@ -40,7 +40,7 @@ func newLive(t testing.TB, change func(*coordinator.Config)) live {
 	}
 }
 
-// ask sends a request at a version and returns the answer as it is on the wire.
+// ask sends a request at a version and returns the response as it is on the wire.
 func ask[R kmsg.Response](l live, h handler.Handler, version int16, req kmsg.Request) R {
 	l.t.Helper()
 	req.SetVersion(version)
@@ -70,7 +70,7 @@ func joinRequest(group, member string, instance *string, metadata string) *kmsg.
 	return req
 }
 
-// joined runs a Join to its end.
+// joined runs a Join to completion.
 func (l live) joined(version int16, req *kmsg.JoinGroupRequest) *kmsg.JoinGroupResponse {
 	l.t.Helper()
 	resp := ask[*kmsg.JoinGroupResponse](l, l.join, version, req)
@@ -88,9 +88,9 @@ func (l live) synced(group string, by *kmsg.JoinGroupResponse, assignments map[s
 	require.Zero(l.t, ask[*kmsg.SyncGroupResponse](l, l.sync, 3, req).ErrorCode)
 }
 
-// describedAlike describes one group at every version and returns what the
-// versions agree on: the answer of the last one. What versions lack is put back
-// before they are compared.
+// describedAlike describes one group at every version, checks that the versions agree, and
+// returns the last one's result. Fields that a version lacks are filled in before the
+// comparison.
 func (l live) describedAlike(group string) kmsg.DescribeGroupsResponseGroup {
 	l.t.Helper()
 	last := ask[*kmsg.DescribeGroupsResponse](l, l.describe, 6, &kmsg.DescribeGroupsRequest{Groups: []string{group, group}})
@@ -169,7 +169,7 @@ func TestLifeOfAGroup(t *testing.T) {
 		require.Empty(t, g.Members)
 		require.Empty(t, l.listed())
 
-		// KIP-394: the newcomer holds an id and is no member yet.
+		// KIP-394: the client has a pending ID, and is not a member yet.
 		sent := ask[*kmsg.JoinGroupResponse](l, l.join, 4, joinRequest("g", "", nil, "ma"))
 		require.Equal(t, int16(79), sent.ErrorCode)
 		g = l.describedAlike("g")
@@ -271,7 +271,7 @@ func TestFilters(t *testing.T) {
 	require.Equal(t, all, l.filtered(3, []string{"Empty"}, []string{"consumer"}), "v3 has no filter")
 }
 
-// Listing expires nothing; naming a group does, however often it is named.
+// ListGroups expires no members. DescribeGroups does, however often it names the group.
 func TestNamingAGroupExpiresItAndListingDoesNot(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

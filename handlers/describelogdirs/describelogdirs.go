@@ -1,16 +1,15 @@
-// Package describelogdirs answers DescribeLogDirs (key 35), versions 1 to 5
-// (KIP-113): where the logs of partitions lie and how many bytes they take.
-// Version 2 is flexible, v3 has a code for the whole answer, v4 the size of the
-// volume (KIP-827), v5 whether a directory takes no more partitions (KIP-1066),
-// which never is so.
+// Package describelogdirs handles DescribeLogDirs (key 35), versions 1 to 5 (KIP-113): it
+// returns the directory and size of each partition's log. Version 2 is flexible, v3 has a
+// top-level error code, v4 the size of the volume (KIP-827), v5 whether a directory is
+// cordoned (KIP-1066), which is always false here.
 //
-// There is one directory. Null topics ask for all; what is not there is left out, and so
-// are the partitions that other gateways lead.
+// There is one directory. A null topic list requests all topics. Unknown topics and partitions
+// are omitted, and so are the partitions that other gateways lead.
 //
 // # Size
 //
-// The answer depends on what is stored, so it is priced before sizes are asked
-// for; above the frame limit the connection closes.
+// The response size depends on what is stored, so it is computed before the backend is asked
+// for partition sizes. If it exceeds max_frame_size, the connection is closed.
 package describelogdirs
 
 import (
@@ -36,8 +35,8 @@ type Store interface {
 	backend.Disk
 }
 
-// New returns the handler. A body that does not decode closes the connection:
-// below v3 there is no top-level error code.
+// New returns the handler. A malformed request closes the connection, because below v3 there
+// is no top-level error code.
 func New(store Store) handler.Handler {
 	return handler.New(1, 5, guard.Of(new(kmsg.DescribeLogDirsRequest)), handler.CloseConnection, describer{store, topology.LeadersOf(store)}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
@@ -48,7 +47,7 @@ type describer struct {
 	leaders topology.Leaders
 }
 
-// entry is a topic of the answer, and the partitions to show, sorted.
+// entry is a topic of the response, and the partitions to show, sorted.
 type entry struct {
 	topic      backend.Topic
 	partitions []int32 // nil: all
@@ -71,27 +70,27 @@ func (e *entry) index(i int) int32 {
 }
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeLogDirsRequest) (*kmsg.DescribeLogDirsResponse, error) {
-	if !call.AllowedCluster(ctx, kmsg.ACLOperationDescribe) { // below v3 there is no code: no directories
+	if !call.AllowedCluster(ctx, kmsg.ACLOperationDescribe) { // before v3 there is no error code, so the client only sees no directories
 		resp := kmsg.NewPtrDescribeLogDirsResponse()
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		return resp, nil
 	}
-	if err := call.Reserve(ctx, askedMemory(req.Topics)); err != nil {
+	if err := call.Reserve(ctx, requestMemory(req.Topics)); err != nil {
 		return nil, err
 	}
 	dir, err := d.store.LogDir(ctx)
 	if err != nil {
-		return answer(ctx, kmsg.DescribeLogDirsResponseDir{}, err)
+		return buildResponse(ctx, kmsg.DescribeLogDirsResponseDir{}, err)
 	}
 	out := kmsg.DescribeLogDirsResponseDir{Dir: dir.Path, TotalBytes: dir.Total, UsableBytes: dir.Usable}
 	entries, err := d.entries(ctx, req.Topics)
 	if err != nil {
-		return answer(ctx, out, err)
+		return buildResponse(ctx, out, err)
 	}
 	if d.leaders.Several() {
-		entries = d.led(entries)
+		entries = d.ledLocally(entries)
 	}
-	size := price(req.Version, dir.Path, entries)
+	size := responseSize(req.Version, dir.Path, entries)
 	if size > int64(call.MaxFrame) {
 		return nil, fmt.Errorf("DescribeLogDirs response for %d topics (%d bytes) exceeds max_frame_size %d", len(entries), size, call.MaxFrame)
 	}
@@ -106,16 +105,16 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		}
 		if err != nil {
 			out.Topics = nil
-			return answer(ctx, out, err)
+			return buildResponse(ctx, out, err)
 		}
-		out.Topics = append(out.Topics, show(&entries[i], sizes))
+		out.Topics = append(out.Topics, topicResult(&entries[i], sizes))
 	}
-	return answer(ctx, out, nil)
+	return buildResponse(ctx, out, nil)
 }
 
-// entries returns what the request asks for, as far as it is there.
-func (d describer) entries(ctx context.Context, asked []kmsg.DescribeLogDirsRequestTopic) ([]entry, error) {
-	if asked == nil {
+// entries returns the requested topics and partitions that exist.
+func (d describer) entries(ctx context.Context, requested []kmsg.DescribeLogDirsRequestTopic) ([]entry, error) {
+	if requested == nil {
 		topics, err := d.store.AllTopics(ctx)
 		if err != nil {
 			return nil, err
@@ -128,8 +127,8 @@ func (d describer) entries(ctx context.Context, asked []kmsg.DescribeLogDirsRequ
 	}
 	named := map[string][]int32{}
 	var names []string
-	for i := range asked {
-		t := &asked[i]
+	for i := range requested {
+		t := &requested[i]
 		if _, again := named[t.Topic]; !again {
 			names = append(names, t.Topic)
 		}
@@ -153,8 +152,8 @@ func (d describer) entries(ctx context.Context, asked []kmsg.DescribeLogDirsRequ
 	return entries, nil
 }
 
-// led reduces entries to the partitions that this gateway leads.
-func (d describer) led(entries []entry) []entry {
+// ledLocally reduces entries to the partitions that this gateway leads.
+func (d describer) ledLocally(entries []entry) []entry {
 	for i := range entries {
 		e, own := &entries[i], []int32{}
 		for j := range e.count() {
@@ -167,9 +166,9 @@ func (d describer) led(entries []entry) []entry {
 	return slices.DeleteFunc(entries, func(e entry) bool { return e.count() == 0 })
 }
 
-// show is the answer about one topic. Partitions that came or went since the
-// topic was looked up are left out.
-func show(e *entry, sizes []int64) kmsg.DescribeLogDirsResponseDirTopic {
+// topicResult returns the result for one topic. It omits partitions that were added or removed
+// since the topic was looked up.
+func topicResult(e *entry, sizes []int64) kmsg.DescribeLogDirsResponseDirTopic {
 	out := kmsg.DescribeLogDirsResponseDirTopic{Topic: e.topic.Name}
 	out.Partitions = make([]kmsg.DescribeLogDirsResponseDirTopicPartition, 0, e.count())
 	for i := range e.count() {
@@ -180,9 +179,10 @@ func show(e *entry, sizes []int64) kmsg.DescribeLogDirsResponseDirTopic {
 	return out
 }
 
-// answer answers with the directory. An error is the directory's: every version
-// has room for it there. Of a client that went away nothing is left to answer.
-func answer(ctx context.Context, dir kmsg.DescribeLogDirsResponseDir, err error) (*kmsg.DescribeLogDirsResponse, error) {
+// buildResponse returns a response with one directory. An error is set on the directory,
+// because every version has an error code there. If the client has disconnected, it returns
+// the context's error.
+func buildResponse(ctx context.Context, dir kmsg.DescribeLogDirsResponseDir, err error) (*kmsg.DescribeLogDirsResponse, error) {
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}

@@ -29,7 +29,7 @@ func open(t testing.TB) (handler.Handler, *admintest.Logs) {
 func TestAnything(t *testing.T)  { admintest.Anything(t, open) }
 func TestScenarios(t *testing.T) { admintest.Scenarios(t, open) }
 
-// codes returns the codes of the directories, which tell nothing then.
+// codes returns the error codes of the directories, which carry no other data after an error.
 func codes(t *testing.T) func(kmsg.Response) []int16 {
 	return func(resp kmsg.Response) (codes []int16) {
 		for _, dir := range resp.(*kmsg.DescribeLogDirsResponse).Dirs {
@@ -49,7 +49,7 @@ func request(int16) kmsg.Request {
 
 func all(int16) kmsg.Request { return kmsg.NewPtrDescribeLogDirsRequest() }
 
-// What a store that fails becomes, in each thing that it is asked for.
+// An error from any store method maps to the right error code.
 func TestFailing(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
@@ -63,7 +63,7 @@ func TestFailing(t *testing.T) {
 	}
 }
 
-// A topic that goes while it is described is left out.
+// A topic that is deleted while it is described is omitted.
 func TestDeletedMeanwhile(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
@@ -88,8 +88,8 @@ func TestDeletedMeanwhile(t *testing.T) {
 	require.Zero(t, dirs[0].ErrorCode)
 }
 
-// The price is the length of the answer, at every version, and the frame that
-// just holds it does.
+// The computed size equals the encoded length at every version, and a frame of exactly that
+// size is enough.
 func TestPrice(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)

@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// The sizes are those of the batches that were stored, as they came.
+// The sizes are those of the stored batches, as the producer sent them.
 func TestStore(t *testing.T) {
 	t.Parallel()
 	s := embeddedtest.Open(t)

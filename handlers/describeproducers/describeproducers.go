@@ -1,12 +1,11 @@
-// Package describeproducers answers DescribeProducers (key 61), version 0
-// (KIP-664): the idempotent and transactional producers that partitions remember,
-// for tools that look for hanging transactions.
+// Package describeproducers handles DescribeProducers (key 61), version 0 (KIP-664): the
+// idempotent and transactional producers that partitions remember, for tools that look for
+// hanging transactions.
 //
 // # Size
 //
-// The answer depends on what producers did, so producers are counted and the
-// answer is priced before it is built; above the frame limit the connection
-// closes.
+// The response size depends on how many producers have written, so they are counted and the
+// size is checked before it is built. If it exceeds max_frame_size, the connection is closed.
 package describeproducers
 
 import (
@@ -50,8 +49,7 @@ func New(store Store) handler.Handler {
 // transactions, and the last sequence of one without a batch in its epoch.
 const none = -1
 
-// producerSize is what a producer takes in an answer, on the wire and before, in
-// bytes.
+// The encoded size of a producer in the response, and its memory before encoding, in bytes.
 const (
 	producerSize   = 8 + 4 + 4 + 8 + 4 + 8 + 1
 	producerMemory = int64(unsafe.Sizeof(backend.ProducerState{}) + unsafe.Sizeof(producer{}))
@@ -85,15 +83,15 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 				out.Partitions = append(out.Partitions, refusal(index, fault))
 				continue
 			}
-			out.Partitions = append(out.Partitions, d.one(ctx, topics, t.Topic, index))
+			out.Partitions = append(out.Partitions, d.describePartition(ctx, topics, t.Topic, index))
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp, ctx.Err()
 }
 
-// refusals says of each topic of a request why it is not looked up, in Kafka's
-// order: a name that no topic can have needs no right.
+// refusals returns, for each topic of the request, the error that prevents its lookup, if any.
+// As in Kafka, an illegal name is rejected before the authorization check.
 func refusals(ctx context.Context, call handler.Call, req *kmsg.DescribeProducersRequest) []topicadmin.Fault {
 	faults := make([]topicadmin.Fault, len(req.Topics))
 	for i := range req.Topics {
@@ -111,8 +109,8 @@ func refusal(index int32, fault topicadmin.Fault) kmsg.DescribeProducersResponse
 	return kmsg.DescribeProducersResponseTopicPartition{Partition: index, ErrorCode: fault.Code, ErrorMessage: fault.Message}
 }
 
-// count returns how many producers the answer shows, and an error when they do
-// not fit into a frame. What fails here fails again when the answer is built.
+// count returns the number of producers in the response, or an error if they do not fit in a
+// frame. It ignores lookup errors, which recur and are reported when the response is built.
 func (d describer) count(ctx context.Context, call handler.Call, topics *topicadmin.Finder, req *kmsg.DescribeProducersRequest, refused []topicadmin.Fault) (int64, error) {
 	producers := int64(0)
 	for i := range req.Topics {
@@ -134,8 +132,8 @@ func (d describer) count(ctx context.Context, call handler.Call, topics *topicad
 	return producers, ctx.Err()
 }
 
-// one answers one partition.
-func (d describer) one(ctx context.Context, topics *topicadmin.Finder, topic string, index int32) kmsg.DescribeProducersResponseTopicPartition {
+// describePartition returns the result for one partition.
+func (d describer) describePartition(ctx context.Context, topics *topicadmin.Finder, topic string, index int32) kmsg.DescribeProducersResponseTopicPartition {
 	out := kmsg.DescribeProducersResponseTopicPartition{Partition: index}
 	p, _, err := topics.Partition(ctx, topic, index)
 	if err == nil {

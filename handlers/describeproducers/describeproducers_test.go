@@ -43,7 +43,7 @@ func request(int16) kmsg.Request {
 	return r
 }
 
-// What a store that fails becomes, in each thing that it is asked for.
+// An error from any store method maps to the right error code.
 func TestFailing(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
@@ -54,8 +54,8 @@ func TestFailing(t *testing.T) {
 	}
 }
 
-// A short request that names a partition with many producers again and again
-// gets no answer that is larger than a frame, and pays for one that fits.
+// A short request that repeats a partition with many producers never gets a response larger
+// than a frame, and reserves memory for one that fits.
 func TestManyProducers(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)

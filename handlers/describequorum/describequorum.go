@@ -1,6 +1,6 @@
-// Package describequorum answers DescribeQuorum (key 55), versions 0 to 2: who
-// votes about the metadata of the cluster. The gateways are shown as the voters, and the
-// controller as their leader.
+// Package describequorum handles DescribeQuorum (key 55), versions 0 to 2: it describes the
+// KRaft metadata quorum. The gateways are shown as the voters, and the controller as their
+// leader.
 //
 // KIP-595 (v0), KIP-836 (v1: times), KIP-853 (v2: messages, directories, nodes).
 package describequorum
@@ -24,19 +24,20 @@ import (
 )
 
 const (
-	// metadataTopic is the log of the quorum's decisions.
+	// metadataTopic is the name of KRaft's metadata log.
 	metadataTopic = "__cluster_metadata"
 	// withMessages is the first version with messages, directories and nodes.
 	withMessages = 2
 )
 
-// badRequest answers with INVALID_REQUEST, which every version has room for.
+// badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
+// top-level error code.
 var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeQuorumResponse, code int16) { r.ErrorCode = code })
 
 // Params are the dependencies of the handler. Later releases may add fields.
 type Params struct {
 	Node *settings.Node
-	// Gateways is the capability of the backend. It is nil if the gateway is the only one.
+	// Gateways is the backend's view of the cluster. It is nil if there is only one gateway.
 	Gateways backend.Gateways
 	// Now is the clock. The default is time.Now.
 	Now func() time.Time
@@ -60,13 +61,13 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		return resp, nil
 	}
 	if req.Version >= withMessages {
-		resp.ErrorMessage = new(string) // Kafka sends an empty one
+		resp.ErrorMessage = new(string) // Kafka sends an empty message, not null
 	}
 	if isQuorum(req) {
 		d.fill(resp, call.Listener)
 		return resp, nil
 	}
-	size, partitions := price(req)
+	size, partitions := errorResponseSize(req)
 	if err := budget.Reserve(ctx, call, "DescribeQuorum", size, partitions*partitionMemory); err != nil {
 		return nil, err
 	}
@@ -74,16 +75,16 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	return resp, nil
 }
 
-// isQuorum reports whether a request asks for the one partition that there is,
-// and for nothing else. Every other request is refused as a whole.
+// isQuorum reports whether a request asks for the metadata log's only partition, and for
+// nothing else. Every other request is refused as a whole.
 func isQuorum(req *kmsg.DescribeQuorumRequest) bool {
 	return len(req.Topics) == 1 && req.Topics[0].Topic == metadataTopic &&
 		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
 }
 
-// fill describes the quorum. Nothing was ever decided, so the log is empty, and every voter
-// has caught up. Addresses are those of the client's listener, under the name that Kafka
-// gives to such a listener.
+// fill describes the quorum. There is no real metadata log, so it is reported as empty and
+// every voter has caught up. Addresses are those of the client's listener, under the name that
+// Kafka gives to such a listener.
 func (d describer) fill(resp *kmsg.DescribeQuorumResponse, at handler.Listener) {
 	c, now := topology.Snapshot(d.Gateways, d.Node.ID, at), d.Now().UnixMilli()
 	p := kmsg.NewDescribeQuorumResponseTopicPartition()
@@ -111,7 +112,7 @@ func (d describer) fill(resp *kmsg.DescribeQuorumResponse, at handler.Listener) 
 	resp.Topics = append(resp.Topics, t)
 }
 
-// refuse answers every partition with UNKNOWN_TOPIC_OR_PARTITION.
+// refuse returns UNKNOWN_TOPIC_OR_PARTITION for every partition.
 func refuse(resp *kmsg.DescribeQuorumResponse, req *kmsg.DescribeQuorumRequest) {
 	resp.Topics = make([]kmsg.DescribeQuorumResponseTopic, len(req.Topics))
 	for i := range req.Topics {
@@ -125,13 +126,12 @@ func refuse(resp *kmsg.DescribeQuorumResponse, req *kmsg.DescribeQuorumRequest) 
 	}
 }
 
-// partitionMemory is what a partition of the answer takes in memory beside its
-// bytes on the wire.
+// partitionMemory is the memory for one partition of the response, in addition to its encoded size.
 const partitionMemory = int64(unsafe.Sizeof(kmsg.DescribeQuorumResponseTopicPartition{}))
 
-// price is the size of a refusal as its encoder will write it, header included
-// and the frame's length prefix not, and the number of its partitions.
-func price(req *kmsg.DescribeQuorumRequest) (size, partitions int64) {
+// errorResponseSize returns the encoded size of an error response, including the header but
+// not the frame's length prefix, and its number of partitions.
+func errorResponseSize(req *kmsg.DescribeQuorumRequest) (size, partitions int64) {
 	layout := encoded.Flexible
 	size = layout.Header() + 2 + layout.Array(len(req.Topics)) + layout.Tags()
 	// Index, code, leader, epoch, high watermark, no voters, no observers.

@@ -43,8 +43,7 @@ func request(version int16, topics, partitions int) *kmsg.DescribeQuorumRequest 
 	return req
 }
 
-// A refusal as large as a frame may be goes out; with one byte less of room the
-// connection closes.
+// A response of exactly the frame limit is sent. With a limit one byte lower, the connection closes.
 func TestPriceEqualsTheEncoder(t *testing.T) {
 	t.Parallel()
 	for v := int16(0); v <= 2; v++ {

@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// entryMemory is what a group, topic or partition takes in the response, in bytes.
+// entryMemory is the memory that a group, topic or partition takes in the response, in bytes.
 const entryMemory = 384
 
 type (
@@ -113,7 +113,7 @@ func (d describer) describeTopic(ctx context.Context, group string, t topicReque
 		p := kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{
 			Partition: ids[i].Index, StartOffset: position.Start, LeaderEpoch: position.LeaderEpoch, Lag: position.Lag,
 		}
-		if !errors.Is(position.Err, backend.ErrUnknownTopic) { // as in Kafka, it only has no offsets
+		if !errors.Is(position.Err, backend.ErrUnknownTopic) { // as in Kafka, an unknown topic has no offsets and no error
 			p.ErrorCode, p.ErrorMessage = shareapi.OffsetsCode(position.Err)
 		}
 		result.Partitions = append(result.Partitions, p)

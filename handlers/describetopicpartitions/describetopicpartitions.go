@@ -1,10 +1,10 @@
-// Package describetopicpartitions answers DescribeTopicPartitions (key 75),
-// version 0 (KIP-966): the partitions of topics, page by page.
+// Package describetopicpartitions handles DescribeTopicPartitions (key 75), version 0
+// (KIP-966): the partitions of topics, page by page.
 //
-// Topics are sorted by name and a page ends after as many partitions as the
-// client or the configuration allows; its cursor says where the next begins.
-// Names that repeat count once. Those that fail stand in their places with a
-// code, and take nothing from the page.
+// Topics are sorted by name and a page ends after as many partitions as the client or the
+// configuration allows; its cursor marks where the next page begins. Duplicate names count
+// once. A topic that fails keeps its position with an error code, and does not count against
+// the partition limit.
 package describetopicpartitions
 
 import (
@@ -37,8 +37,8 @@ func New(topics backend.Topics, node *settings.Node, cfg settings.Describe) hand
 		handler.Authorizes(checks()...))
 }
 
-// checks: a topic that is named is refused, of all those are listed that may be
-// described.
+// checks lists the authorization checks. A named topic that the caller may not describe gets
+// an error; in a request for all topics, it is omitted.
 func checks() []handler.Check {
 	named := topicadmin.TopicCheck(kmsg.ACLOperationDescribe)
 	named.When = "topics are named"
@@ -57,8 +57,8 @@ type describer struct {
 	max        int32
 }
 
-// partitionCost is the memory in bytes of a partition of the answer, with what
-// it takes encoded.
+// partitionCost is the memory for one partition of the response in bytes, including its
+// encoded form.
 const partitionCost = 256
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeTopicPartitionsRequest) (*kmsg.DescribeTopicPartitionsResponse, error) {
@@ -66,7 +66,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	if err := call.Reserve(ctx, topicadmin.Cost(names(req))+int64(p.left)*partitionCost); err != nil {
 		return nil, err
 	}
-	if !cursorFits(req) {
+	if !validCursor(req) {
 		for _, t := range req.Topics {
 			p.add(t.Topic, backend.Topic{}, kerr.InvalidRequest.Code)
 		}
@@ -80,8 +80,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		p.named(ctx, slices.Sorted(names(req)))
 		return p.resp, nil
 	}
-	// There is no code for "I do not know", and no topics reads as "none
-	// exist": the connection closes when the backend fails.
+	// The response has no error code for a failed listing, and an empty list would mean that
+	// no topics exist. So a backend error closes the connection.
 	all, err := d.topics.AllTopics(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("listing all topics: %w", err)
@@ -94,15 +94,14 @@ func names(req *kmsg.DescribeTopicPartitionsRequest) iter.Seq[string] {
 	return lists.Seq(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) string { return t.Topic })
 }
 
-// cursorFits reports whether the cursor, if there is one, can be where a page of
-// this request begins.
-func cursorFits(req *kmsg.DescribeTopicPartitionsRequest) bool {
+// validCursor reports whether the request has no cursor, or one that is a valid start for a page.
+func validCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
 	c := req.Cursor
 	return c == nil || c.Partition >= 0 && (len(req.Topics) == 0 ||
 		slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == c.Topic }))
 }
 
-// page is an answer that is being filled.
+// page is a response that is being filled.
 type page struct {
 	describer
 	call    handler.Call
@@ -112,9 +111,9 @@ type page struct {
 	cursor  kmsg.DescribeTopicPartitionsRequestCursor
 }
 
-// named fills the page with the named topics, which are sorted. Those that may not
-// be described follow at its end, all of them from the cursor on: they take no
-// place, and no cursor names them.
+// named fills the page with the named topics, which are sorted. Topics that the caller may not
+// describe are appended at the end, all of them from the cursor on. They do not count against
+// the limit, and the next cursor never names one.
 func (p *page) named(ctx context.Context, names []string) {
 	full := false
 	var denied []string
@@ -124,7 +123,7 @@ func (p *page) named(ctx context.Context, names []string) {
 		case !topicadmin.AllowedTopic(ctx, p.call, kmsg.ACLOperationDescribe, name):
 			denied = append(denied, name)
 		case !full:
-			full = !p.one(ctx, name)
+			full = !p.addNamed(ctx, name)
 		}
 	}
 	for _, name := range denied {
@@ -132,8 +131,8 @@ func (p *page) named(ctx context.Context, names []string) {
 	}
 }
 
-// one adds a named topic, and reports whether the page goes on.
-func (p *page) one(ctx context.Context, name string) bool {
+// addNamed adds a named topic, and reports whether the page can take more.
+func (p *page) addNamed(ctx context.Context, name string) bool {
 	if p.left == 0 {
 		p.end(name, 0)
 		return false
@@ -157,8 +156,7 @@ func (p *page) find(ctx context.Context, name string) (backend.Topic, int16) {
 	return topic, errcode.Topics(err)
 }
 
-// all fills the page with the topics of the list, which are sorted, as far as they
-// may be described.
+// all fills the page from a sorted list of topics, skipping those that the caller may not describe.
 func (p *page) all(ctx context.Context, topics []backend.Topic) {
 	for i := range topics {
 		switch t := &topics[i]; {
@@ -173,24 +171,24 @@ func (p *page) all(ctx context.Context, topics []backend.Topic) {
 	}
 }
 
-// fill adds a topic, from the cursor's partition on when it is the cursor's. It
-// reports whether the page ended not within it.
+// fill adds a topic, starting at the cursor's partition if the cursor names this topic. It
+// reports whether all remaining partitions fit.
 func (p *page) fill(ctx context.Context, topic backend.Topic) bool {
 	first := int32(0)
 	if topic.Name == p.cursor.Topic {
 		first = min(p.cursor.Partition, topic.Partitions)
 	}
 	n := min(topic.Partitions-first, p.left)
-	answer := p.add(topic.Name, topic, 0)
-	answer.AuthorizedOperations = p.operations(ctx, topic.Name)
-	answer.Partitions = make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, n)
+	result := p.add(topic.Name, topic, 0)
+	result.AuthorizedOperations = p.operations(ctx, topic.Name)
+	result.Partitions = make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, n)
 	copies, none := p.replicasOf(topic.ID), []int32{}
 	at := p.cluster.Place(backend.Leader{ID: p.node.ID, Epoch: p.epochOf(topic.ID)}, copies)
 	for i := range n {
 		if p.gateways != nil {
 			at = p.cluster.Place(p.gateways.Leader(backend.Partition{Topic: topic.ID, Index: first + i}), copies)
 		}
-		to := &answer.Partitions[i]
+		to := &result.Partitions[i]
 		to.Default()
 		// Unlike in Metadata, Kafka sets no error code for a partition without a leader.
 		to.Partition, to.LeaderID, to.LeaderEpoch = first+i, at.Leader, at.Epoch
@@ -218,7 +216,7 @@ func (p *page) add(name string, topic backend.Topic, code int16) *kmsg.DescribeT
 	return &p.resp.Topics[len(p.resp.Topics)-1]
 }
 
-// end says where the next page begins.
+// end sets the cursor for the next page.
 func (p *page) end(topic string, partition int32) {
 	next := kmsg.NewDescribeTopicPartitionsResponseNextCursor()
 	next.Topic, next.Partition = topic, partition

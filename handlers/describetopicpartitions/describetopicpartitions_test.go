@@ -87,7 +87,7 @@ func TestFailing(t *testing.T) {
 	})
 }
 
-// A spent budget closes the connection.
+// An exhausted memory budget closes the connection.
 func TestReserve(t *testing.T) {
 	t.Parallel()
 	h, _ := open(t)

@@ -149,7 +149,8 @@ func (d describer) visibleTopics(ctx context.Context, call handler.Call, partiti
 
 const (
 	layout = encoded.Flexible
-	// stateMemory is what an ID of the response takes in memory, beside its topics.
+	// stateMemory is the memory that an ID of the response takes in memory, in addition to its
+	// topics.
 	stateMemory = int64(unsafe.Sizeof(state{}))
 	// fixedSize is the encoded size of a state's code, timeout, start time and producer.
 	fixedSize = 2 + 4 + 8 + 8 + 2

@@ -38,8 +38,7 @@ func hideStart(out string) string {
 	return regexp.MustCompile(`StartTimestamp: \d{13}`).ReplaceAllString(out, "StartTimestamp: (now)")
 }
 
-// The price is the size of the frame: an answer of just that size goes out, one
-// byte less of room closes the connection.
+// A response of exactly the frame limit is sent. With a limit one byte lower, the connection closes.
 func TestPriceEqualsTheEncoder(t *testing.T) {
 	t.Parallel()
 	f := transactionstest.New(t)

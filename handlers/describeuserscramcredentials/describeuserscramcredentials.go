@@ -1,5 +1,5 @@
-// Package describeuserscramcredentials answers DescribeUserScramCredentials (key
-// 50), version 0: which users may log in by SCRAM, and with which mechanisms.
+// Package describeuserscramcredentials handles DescribeUserScramCredentials (key 50), version
+// 0: it lists the users that have SCRAM credentials, and their mechanisms.
 //
 // KIP-554.
 package describeuserscramcredentials
@@ -22,10 +22,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// badRequest answers with INVALID_REQUEST at the top level.
+// badRequest responds to a malformed request with a top-level INVALID_REQUEST.
 var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeUserSCRAMCredentialsResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler. Without users, nil, it is hidden and shows none.
+// New returns the handler. If users is nil, the API is not advertised and returns no credentials.
 func New(users security.ScramCredentials) handler.Handler {
 	return handler.New(0, 0, guard.Of(new(kmsg.DescribeUserSCRAMCredentialsRequest)), badRequest, describer{users}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)), handler.HiddenIf(users == nil))
@@ -40,8 +40,8 @@ type (
 	info     = kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo
 )
 
-// none stands for a text that is there and empty, which Kafka sends with success.
-var none = new(string)
+// emptyMessage is the empty, non-null message that Kafka sends on success.
+var emptyMessage = new(string)
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *request) (*response, error) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
@@ -58,14 +58,15 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *request
 		resp.ErrorCode = kerr.UnknownServerError.Code
 		return resp, nil
 	}
-	if err := budget.Reserve(ctx, call, "DescribeUserScramCredentials", price(users), int64(len(users))*userMemory); err != nil {
+	if err := budget.Reserve(ctx, call, "DescribeUserScramCredentials", responseSize(users), int64(len(users))*userMemory); err != nil {
 		return nil, err
 	}
-	resp.ErrorMessage, resp.Results = none, users
+	resp.ErrorMessage, resp.Results = emptyMessage, users
 	return resp, nil
 }
 
-// denied answers as Kafka does, with a nameless result for each user of the request.
+// denied returns Kafka's response to an unauthorized request: one result without a name for
+// each requested user.
 func (d describer) denied(resp *response, req *request) *response {
 	resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 	resp.Results = make([]result, len(req.Users))
@@ -75,22 +76,23 @@ func (d describer) denied(resp *response, req *request) *response {
 	return resp
 }
 
-// chosen returns the users to answer: those of the request once each, or all.
+// chosen returns one result for each distinct requested user, or for all users if the request
+// names none.
 func (d describer) chosen(ctx context.Context, req *request) ([]result, error) {
 	if len(req.Users) == 0 {
 		return d.all(ctx)
 	}
 	var chosen []result
 	at := make(map[string]int, len(req.Users))
-	for _, asked := range req.Users {
-		if i, again := at[asked.Name]; again {
+	for _, requested := range req.Users {
+		if i, again := at[requested.Name]; again {
 			if chosen[i].ErrorCode != kerr.DuplicateResource.Code {
-				chosen[i] = refuse(asked.Name, kerr.DuplicateResource, "Cannot describe SCRAM credentials for the same user twice in a single request: ")
+				chosen[i] = refuse(requested.Name, kerr.DuplicateResource, "Cannot describe SCRAM credentials for the same user twice in a single request: ")
 			}
 			continue
 		}
-		at[asked.Name] = len(chosen)
-		chosen = append(chosen, d.look(asked.Name))
+		at[requested.Name] = len(chosen)
+		chosen = append(chosen, d.describeUser(requested.Name))
 	}
 	return chosen, nil
 }
@@ -105,7 +107,7 @@ func (d describer) all(ctx context.Context) ([]result, error) {
 	}
 	all := make([]result, len(known))
 	for i, k := range known {
-		all[i] = result{User: k.Name, ErrorMessage: none}
+		all[i] = result{User: k.Name, ErrorMessage: emptyMessage}
 		for _, mechanism := range slices.Sorted(maps.Keys(k.Iterations)) {
 			all[i].CredentialInfos = append(all[i].CredentialInfos, info{Mechanism: mechanism, Iterations: k.Iterations[mechanism]})
 		}
@@ -113,9 +115,9 @@ func (d describer) all(ctx context.Context) ([]result, error) {
 	return all, nil
 }
 
-// look finds one user.
-func (d describer) look(name string) result {
-	r := result{User: name, ErrorMessage: none}
+// describeUser returns the result for one user.
+func (d describer) describeUser(name string) result {
+	r := result{User: name, ErrorMessage: emptyMessage}
 	for _, mechanism := range security.ScramMechanisms {
 		if d.users == nil {
 			break
@@ -135,13 +137,13 @@ func refuse(name string, code *kerr.Error, message string) result {
 	return result{User: name, ErrorCode: code.Code, ErrorMessage: new(message + name)}
 }
 
-// userMemory is what a user takes in memory beside its bytes on the wire: the list
-// of all users or the map of those asked for, and its result with a message.
+// userMemory is the memory for one user, in addition to its encoded size: an entry in the list
+// of all users or the map of requested ones, and a result with a message.
 const userMemory = int64(unsafe.Sizeof(security.ScramUser{})+unsafe.Sizeof(result{})) + 2*int64(unsafe.Sizeof(info{})) + 256
 
-// price is the size of the answer as its encoder will write it, header included and
-// the frame's length prefix not.
-func price(users []result) int64 {
+// responseSize returns the encoded size of the response, including the header but not the
+// frame's length prefix.
+func responseSize(users []result) int64 {
 	layout := encoded.Flexible
 	size := layout.Header() + 4 + 2 + layout.String(0) + layout.Array(len(users)) + layout.Tags()
 	for _, u := range users {

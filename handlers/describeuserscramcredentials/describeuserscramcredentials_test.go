@@ -55,7 +55,7 @@ func ask(names ...string) *kmsg.DescribeUserSCRAMCredentialsRequest {
 	return req
 }
 
-// Credentials that cannot be read are not none.
+// A failure to read credentials is an error, not an empty result.
 func TestFailing(t *testing.T) {
 	t.Parallel()
 	resp, err := New(&securitytest.Users{Err: errors.New("no disk")}).Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, ask())
@@ -63,7 +63,7 @@ func TestFailing(t *testing.T) {
 	require.EqualValues(t, -1, resp.(*kmsg.DescribeUserSCRAMCredentialsResponse).ErrorCode)
 }
 
-// A gateway without users does not offer the key, and has none to show.
+// A gateway without users does not advertise the API, and returns an empty result.
 func TestWithoutUsers(t *testing.T) {
 	t.Parallel()
 	h := New(nil)
@@ -77,8 +77,7 @@ func TestWithoutUsers(t *testing.T) {
 	require.EqualValues(t, 91, resp.(*kmsg.DescribeUserSCRAMCredentialsResponse).Results[0].ErrorCode)
 }
 
-// An answer as large as a frame may be goes out; with one byte less of room the
-// connection closes.
+// A response of exactly the frame limit is sent. With a limit one byte lower, the connection closes.
 func TestPriceEqualsTheEncoder(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{0, 1, 125, 126, 127, 300} {

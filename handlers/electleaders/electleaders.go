@@ -1,9 +1,10 @@
-// Package electleaders answers ElectLeaders (key 43), versions 0 to 2 (KIP-183):
-// it makes preferred replicas lead again. v1 (KIP-460) adds unclean elections
-// and a top-level code, v2 is flexible.
+// Package electleaders handles ElectLeaders (key 43), versions 0 to 2 (KIP-183): in Kafka, it
+// moves leadership back to the preferred replicas. v1 (KIP-460) adds unclean elections and a
+// top-level code, v2 is flexible.
 //
-// The gateway has no replicas to elect. An unclean election is Kafka's consent to lose data,
-// so one that names a partition accepts its loss of records; see [backend.LossRecovery].
+// The gateway has no replicas to elect. In Kafka, an unclean election is the operator's
+// consent to lose data. Here, an unclean election that names a partition accepts that
+// partition's loss of records; see [backend.LossRecovery].
 package electleaders
 
 import (
@@ -23,8 +24,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// New returns the handler. A body that does not decode closes the connection:
-// v0 has no top-level error code.
+// New returns the handler. A malformed request closes the connection, because v0 has no
+// top-level error code.
 func New(topics backend.Topics) handler.Handler {
 	losses, _ := backend.As[backend.LossRecovery](topics)
 	return handler.New(0, 2, guard.Of(new(kmsg.ElectLeadersRequest)), handler.CloseConnection, elector{topics, losses}.elect,
@@ -53,30 +54,30 @@ func (e elector) elect(ctx context.Context, call handler.Call, req *kmsg.ElectLe
 	if denied := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !denied.OK() {
 		return refuse(req.Topics, denied), nil
 	}
-	switch asked := req.Topics; {
-	case asked != nil && len(asked) == 0:
+	switch requested := req.Topics; {
+	case requested != nil && len(requested) == 0:
 		return kmsg.NewPtrElectLeadersResponse(), nil
 	case req.TimeoutMillis <= 0:
-		return refuse(asked, topicadmin.TimedOut), nil
+		return refuse(requested, topicadmin.TimedOut), nil
 	case req.Version >= 1 && req.ElectionType != preferred && req.ElectionType != unclean:
-		return refuse(asked, topicadmin.Refuse(kerr.InvalidRequest, "Unknown election type %d", req.ElectionType)), nil
-	case asked == nil:
+		return refuse(requested, topicadmin.Refuse(kerr.InvalidRequest, "Unknown election type %d", req.ElectionType)), nil
+	case requested == nil:
 		return e.all(ctx, call, req.Version)
 	}
 	return e.named(ctx, call, req)
 }
 
-// refuse answers everything that is named alike, and the whole request too.
-func refuse(asked []kmsg.ElectLeadersRequestTopic, fault topicadmin.Fault) *kmsg.ElectLeadersResponse {
-	resp := answer(asked, func(string, int32) topicadmin.Fault { return fault })
+// refuse sets the same error on every requested partition and at the top level.
+func refuse(requested []kmsg.ElectLeadersRequestTopic, fault topicadmin.Fault) *kmsg.ElectLeadersResponse {
+	resp := buildResponse(requested, func(string, int32) topicadmin.Fault { return fault })
 	resp.ErrorCode = fault.Code
 	return resp
 }
 
-// named answers for each partition of the request, repeats too.
+// named returns a result for each partition of the request, including duplicates.
 func (e elector) named(ctx context.Context, call handler.Call, req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, error) {
 	topics := topicadmin.NewFinder(e.topics)
-	resp := answer(req.Topics, func(topic string, index int32) topicadmin.Fault {
+	resp := buildResponse(req.Topics, func(topic string, index int32) topicadmin.Fault {
 		p, _, err := topics.Partition(ctx, topic, index)
 		result := notNeeded
 		switch {
@@ -99,7 +100,7 @@ func (e elector) named(ctx context.Context, call handler.Call, req *kmsg.ElectLe
 	return resp, ctx.Err()
 }
 
-// reportLoss is the preferred election, which changes nothing.
+// reportLoss handles a preferred election. It reports a pending loss and changes nothing.
 func (e elector) reportLoss(ctx context.Context, p backend.Partition) (topicadmin.Fault, error) {
 	loss, err := e.losses.PendingLoss(ctx, p)
 	if err != nil || loss.Empty() {
@@ -108,7 +109,7 @@ func (e elector) reportLoss(ctx context.Context, p backend.Partition) (topicadmi
 	return topicadmin.Refuse(kerr.PreferredLeaderNotAvailable, "%s", describe(loss)), nil
 }
 
-// acceptLoss is the unclean election. Its success has a message too.
+// acceptLoss handles an unclean election. On success, the result's message describes the loss.
 func (e elector) acceptLoss(ctx context.Context, call handler.Call, p backend.Partition) (topicadmin.Fault, error) {
 	loss, err := e.losses.AcceptLoss(ctx, p, call.Principal.String())
 	if err != nil || loss.Empty() {
@@ -131,7 +132,7 @@ func (e elector) all(ctx context.Context, call handler.Call, version int16) (*km
 	case err != nil:
 		return refuse(nil, topicadmin.Failed(err)), nil
 	}
-	size := price(version, topics)
+	size := responseSize(version, topics)
 	if size > int64(call.MaxFrame) {
 		return nil, fmt.Errorf("ElectLeaders response for %d topics (%d bytes) exceeds max_frame_size %d", len(topics), size, call.MaxFrame)
 	}
@@ -146,13 +147,13 @@ func (e elector) all(ctx context.Context, call handler.Call, version int16) (*km
 	return resp, nil
 }
 
-// topicMemory is what a topic without partitions takes in an answer before it is
+// topicMemory is the memory that a topic without partitions takes in a response before it is
 // encoded, in bytes.
 const topicMemory = 64
 
-// price returns the length in bytes of an answer of topics without partitions,
-// with its header and without the length prefix of the frame.
-func price(version int16, topics []backend.Topic) int64 {
+// responseSize returns the encoded size of a response that lists topics without partitions,
+// including the header but not the frame's length prefix.
+func responseSize(version int16, topics []backend.Topic) int64 {
 	l := encoded.At(version, 2)
 	sum := l.Header() + 4 + l.Array(len(topics)) + l.Tags() // throttle time
 	if version >= 1 {
@@ -164,12 +165,12 @@ func price(version int16, topics []backend.Topic) int64 {
 	return sum
 }
 
-// answer has one entry for each of the request, in its order.
-func answer(asked []kmsg.ElectLeadersRequestTopic, of func(topic string, index int32) topicadmin.Fault) *kmsg.ElectLeadersResponse {
+// buildResponse returns a response with one result for each requested partition, in request order.
+func buildResponse(requested []kmsg.ElectLeadersRequestTopic, of func(topic string, index int32) topicadmin.Fault) *kmsg.ElectLeadersResponse {
 	resp := kmsg.NewPtrElectLeadersResponse()
-	for i := range asked {
-		t := kmsg.ElectLeadersResponseTopic{Topic: asked[i].Topic}
-		for _, index := range asked[i].Partitions {
+	for i := range requested {
+		t := kmsg.ElectLeadersResponseTopic{Topic: requested[i].Topic}
+		for _, index := range requested[i].Partitions {
 			fault := of(t.Topic, index)
 			t.Partitions = append(t.Partitions, kmsg.ElectLeadersResponseTopicPartition{
 				Partition: index, ErrorCode: fault.Code, ErrorMessage: fault.Message,

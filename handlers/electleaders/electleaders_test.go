@@ -51,7 +51,7 @@ func request(int16) kmsg.Request {
 
 func all(int16) kmsg.Request { return kmsg.NewPtrElectLeadersRequest() }
 
-// What a store that fails becomes. For all topics v0 has no room for a code.
+// Store errors map to the right error codes. For a request for all topics, v0 has no error code.
 func TestFailing(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
@@ -63,8 +63,8 @@ func TestFailing(t *testing.T) {
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 }
 
-// The price is the length of the answer about all topics, and the frame that
-// just holds it does.
+// The computed size equals the encoded length of the response for all topics, and a frame of
+// exactly that size is enough.
 func TestPrice(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)

@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/handlers/fetch"
 )
 
-// The authorizer is asked once for each topic, however many partitions are named and
-// whatever names it, and a log that is refused is not looked at.
+// The authorizer is called once per topic, however many partitions are requested and whether
+// by name or ID. A denied topic's log is not accessed.
 func TestAuthorizerIsAskedOncePerTopic(t *testing.T) {
 	t.Parallel()
 	const many = 100
@@ -49,7 +49,7 @@ func TestAuthorizerIsAskedOncePerTopic(t *testing.T) {
 	}
 }
 
-// A refusal is no reason to answer at once: what may be read is waited for.
+// A denied topic does not end the wait for the readable ones.
 func TestRefusedTopicsDoNotEndTheWait(t *testing.T) {
 	t.Parallel()
 	f := store("a", "hidden")

@@ -8,17 +8,16 @@ import (
 	"github.com/iggykafka/gateway/internal/common/fanout"
 )
 
-// pause is the least time between two looks at the logs of a request that
-// waits for more than one append, so that many small appends do not make it
-// look at all of its partitions each time.
-const pause = 5 * time.Millisecond
+// minPollInterval is the minimum interval between polls for a request that needs more than one
+// append to reach min bytes. Without it, every small append would make the request check all
+// its partitions.
+const minPollInterval = 5 * time.Millisecond
 
-// await returns when the request is to be answered: min bytes can be read,
-// nothing can be read at all, a partition has failed, the wait is over, or the
-// gateway shuts down. Nothing is read. The error is that of a client that has
-// gone.
-func (w *work) await(ctx context.Context, wait time.Duration) error {
-	if w.look(ctx) || wait <= 0 {
+// await blocks until the response is due: min bytes are available, no partition is readable, a
+// partition has failed, the wait has expired, or the gateway shuts down. It reads no records.
+// It returns an error only if ctx ends, as when the client disconnects.
+func (w *fetchState) await(ctx context.Context, wait time.Duration) error {
+	if w.poll(ctx) || wait <= 0 {
 		return ctx.Err()
 	}
 	parked, stop := w.call.Park(ctx)
@@ -27,22 +26,22 @@ func (w *work) await(ctx context.Context, wait time.Duration) error {
 	defer unwatch()
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
-	// What grew before the watch began would wake nobody.
-	for !w.look(ctx) {
+	// Check again first: an append before the watch began sends no signal.
+	for !w.poll(ctx) {
 		select {
 		case <-grown:
 		case <-pending:
 		case <-timer.C:
-			w.look(ctx)
+			w.poll(ctx)
 			return ctx.Err()
 		case <-parked.Done():
 			return ctx.Err()
 		}
-		if w.look(ctx) {
+		if w.poll(ctx) {
 			break
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(minPollInterval):
 		case <-timer.C:
 			return ctx.Err()
 		case <-parked.Done():
@@ -58,7 +57,7 @@ const maxBackOff = 500 * time.Millisecond
 
 // stalled reports whether records were counted, but none could be read and nothing has failed.
 // A client would repeat that request at once.
-func (w *work) stalled() bool {
+func (w *fetchState) stalled() bool {
 	counted := false
 	for i := range w.entries {
 		e := &w.entries[i]
@@ -71,7 +70,7 @@ func (w *work) stalled() bool {
 }
 
 // backOff delays a stalled request, until a partition grows or the wait is over.
-func (w *work) backOff(ctx context.Context, wait time.Duration) {
+func (w *fetchState) backOff(ctx context.Context, wait time.Duration) {
 	if wait <= 0 {
 		return
 	}
@@ -87,8 +86,8 @@ func (w *work) backOff(ctx context.Context, wait time.Duration) {
 	}
 }
 
-// look counts what can be read, and reports whether that is enough to answer.
-func (w *work) look(ctx context.Context) bool {
+// poll counts the readable bytes, and reports whether the response is due.
+func (w *fetchState) poll(ctx context.Context) bool {
 	if w.session != nil {
 		w.admitPending(ctx)
 	}
@@ -115,7 +114,7 @@ func (w *work) look(ctx context.Context) bool {
 }
 
 // countAll counts the live entries, several at once if the store has to wait for them.
-func (w *work) countAll(ctx context.Context) {
+func (w *fetchState) countAll(ctx context.Context) {
 	if w.readers > 1 {
 		shared := *w // a copy, so that w stays on the stack for other stores
 		fanout.Each(ctx, w.readers, w.entries, shared.countLive)
@@ -127,20 +126,19 @@ func (w *work) countAll(ctx context.Context) {
 }
 
 // countLive changes nothing but the entry.
-func (w *work) countLive(ctx context.Context, e *entry) {
+func (w *fetchState) countLive(ctx context.Context, e *entry) {
 	if e.live() {
 		e.countErr = w.count(ctx, e)
 	}
 }
 
 // count sets how many bytes can be read of a partition.
-func (w *work) count(ctx context.Context, e *entry) (err error) {
+func (w *fetchState) count(ctx context.Context, e *entry) (err error) {
 	// The backend signals the watchers of a partition that moves away, so this ends a wait.
 	if err := w.leaders.Check(e.partition); err != nil {
 		return err
 	}
-	// A batch is returned even where the limits say 0, so one byte is
-	// always worth knowing about.
+	// One batch is returned even if the limits are 0, so always count at least one byte.
 	e.available, e.bounds, err = w.store.Available(ctx, e.partition, e.ask.FetchOffset, int64(max(1, e.limit())))
 	if err == nil && w.committed {
 		err = w.countCommitted(ctx, e)
@@ -150,7 +148,7 @@ func (w *work) count(ctx context.Context, e *entry) (err error) {
 
 // watchGrowth returns the channels that signal when a partition grows: grown for those that no
 // session watches, and pending for the others. Either may be nil.
-func (w *work) watchGrowth() (grown, pending <-chan struct{}, unwatch func()) {
+func (w *fetchState) watchGrowth() (grown, pending <-chan struct{}, unwatch func()) {
 	unwatch = func() {}
 	if ps := w.unwatched(); len(ps) > 0 {
 		grown, unwatch = w.store.Watch(ps)
@@ -162,7 +160,7 @@ func (w *work) watchGrowth() (grown, pending <-chan struct{}, unwatch func()) {
 }
 
 // unwatched returns the partitions that may still grow, and that no session watches.
-func (w *work) unwatched() []backend.Partition {
+func (w *fetchState) unwatched() []backend.Partition {
 	var ps []backend.Partition
 	for i := range w.entries {
 		if e := &w.entries[i]; e.code == 0 && !e.watched() {

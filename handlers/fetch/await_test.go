@@ -23,8 +23,8 @@ func waiting(min int32, asks ...ask) *kmsg.FetchRequest {
 	return req
 }
 
-// Inside a bubble time stands still while anyone works, so what took no time
-// did not wait, and what waited a minute waited exactly that.
+// In a synctest bubble, time advances only when all goroutines are blocked. A request that
+// took no time did not wait, and other durations are exact.
 func TestWaits(t *testing.T) {
 	both := []ask{{"a", 0, 0, mib}, {"a", 1, 0, mib}}
 	for name, c := range map[string]struct {
@@ -94,7 +94,7 @@ func TestWaits(t *testing.T) {
 	}
 }
 
-// Who waits looks at the logs twice, and not again before something happens.
+// A waiting request polls the logs twice, and then not again until something changes.
 func TestIdleWaitIsCheap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := store("a")
@@ -104,8 +104,7 @@ func TestIdleWaitIsCheap(t *testing.T) {
 	})
 }
 
-// Many small appends do not make a request that waits for many bytes look at
-// its partitions each time.
+// Many small appends do not make a request that waits for many bytes poll its partitions each time.
 func TestBusyWaitIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := store("a")
@@ -136,7 +135,7 @@ func TestClientGoesAway(t *testing.T) {
 	})
 }
 
-// At shut-down everyone gets what there is.
+// At shutdown, waiting requests return the records that are available.
 func TestDrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := store("a")
@@ -168,8 +167,8 @@ func TestMemoryIsCharged(t *testing.T) {
 	require.Empty(t, f.reads, "charged before it is read")
 }
 
-// Whoever holds a part of the budget must not wait for another part: large
-// answers would wait for one another until all of them give up.
+// A request must not wait for more memory while it holds some. Otherwise large responses would
+// block each other until all time out.
 func TestMemoryIsChargedAtOnce(t *testing.T) {
 	f := store("a", "b")
 	f.add(t, "a", 0, 1000, 1000)

@@ -53,7 +53,7 @@ type slot struct {
 	epoch    int32 // of the next request
 	counted  sessionSize
 	lastUsed time.Time
-	lent     bool // a request has the session
+	inUse    bool // a request is using the session
 	expiry   *time.Timer
 }
 
@@ -81,7 +81,7 @@ func (c *cache) unlock() {
 }
 
 // acquire lends the request's session to the caller, updated with the request. The caller
-// passes it to giveBack. Without a slot, the request gets the error code, or else is served
+// passes it to checkIn. Without a slot, the request gets the error code, or else is served
 // without a session. Unless allowed is set, the request can only close a session.
 func (c *cache) acquire(who security.Principal, req *kmsg.FetchRequest, allowed bool) (_ *slot, code int16) {
 	var s *slot
@@ -107,7 +107,7 @@ func (c *cache) acquire(who security.Principal, req *kmsg.FetchRequest, allowed 
 	if !emptied && c.resize(s) {
 		return s, 0
 	}
-	c.giveBack(s, false)
+	c.checkIn(s, false)
 	if isIncremental(req) && !emptied {
 		code = kerr.FetchSessionIDNotFound.Code
 	}
@@ -147,7 +147,7 @@ func (c *cache) open(who security.Principal, req *kmsg.FetchRequest) *slot {
 	if !c.evictFor(nil, size) {
 		return nil
 	}
-	s := &slot{owner: who, byID: usesTopicIDs(req), created: time.Now(), session: newSession(), epoch: 1, lent: true}
+	s := &slot{owner: who, byID: usesTopicIDs(req), created: time.Now(), session: newSession(), epoch: 1, inUse: true}
 	for s.id == 0 || c.slots[s.id] != nil {
 		s.id = rand.Int32() // #nosec G404 -- only the owner can use an ID, so it is no secret
 	}
@@ -165,16 +165,16 @@ func (c *cache) resume(who security.Principal, req *kmsg.FetchRequest) (_ *slot,
 	switch {
 	case s == nil:
 		return nil, kerr.FetchSessionIDNotFound.Code
-	case s.epoch != req.SessionEpoch || s.lent:
+	case s.epoch != req.SessionEpoch || s.inUse:
 		return nil, kerr.InvalidFetchSessionEpoch.Code
 	case s.byID != usesTopicIDs(req):
 		return nil, kerr.FetchSessionTopicIDError.Code
 	}
-	s.epoch, s.lent = s.epoch%math.MaxInt32+1, true
+	s.epoch, s.inUse = s.epoch%math.MaxInt32+1, true
 	return s, 0
 }
 
-// resize counts a lent session at its new size. It reports whether the session may stay.
+// resize counts a session in use at its new size. It reports whether the session may stay.
 func (c *cache) resize(s *slot) bool {
 	size := s.session.size
 	c.mu.Lock()
@@ -190,11 +190,11 @@ func (c *cache) resize(s *slot) bool {
 	return true
 }
 
-// giveBack ends a request's use of a session, and closes the session unless keep is set.
-func (c *cache) giveBack(s *slot, keep bool) {
+// checkIn ends a request's use of a session, and closes the session unless keep is set.
+func (c *cache) checkIn(s *slot, keep bool) {
 	c.mu.Lock()
 	defer c.unlock()
-	s.lent, s.lastUsed = false, time.Now()
+	s.inUse, s.lastUsed = false, time.Now()
 	switch {
 	case c.slots[s.id] != s:
 		c.removed = append(c.removed, s.session)
@@ -209,7 +209,7 @@ func (c *cache) withhold(id int32) int32 {
 	c.mu.Lock()
 	defer c.unlock()
 	switch s := c.slots[id]; {
-	case s == nil || s.lent:
+	case s == nil || s.inUse:
 	case s.session.fetches == 1:
 		c.remove(s)
 		return 0
@@ -258,7 +258,7 @@ func (c *cache) expire(s *slot) {
 	defer c.unlock()
 	switch left := evictionAge - time.Since(s.lastUsed); {
 	case c.slots[s.id] != s:
-	case s.lent:
+	case s.inUse:
 		s.expiry.Reset(evictionAge)
 	case left > 0:
 		s.expiry.Reset(left)
@@ -275,12 +275,12 @@ func (c *cache) count(s *slot, size sessionSize) {
 	s.counted = size
 }
 
-// remove closes a session. If it is lent, giveBack releases it. mu is held.
+// remove closes a session. If it is in use, checkIn releases it. mu is held.
 func (c *cache) remove(s *slot) {
 	delete(c.slots, s.id)
 	c.count(s, sessionSize{})
 	s.expiry.Stop()
-	if s.lent {
+	if s.inUse {
 		s.session.interrupt()
 	} else {
 		c.removed = append(c.removed, s.session)

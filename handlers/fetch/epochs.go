@@ -23,10 +23,11 @@ func newEpochs(store Store) epochs {
 	return epochs{leaderepoch.Of(store), !capable}
 }
 
-// conceal puts batches into epoch 0 if the store is taken to be in it. A wrapper
-// without Unwrap passes on batches of later epochs. A consumer would commit such
-// an epoch, and its successor would reset the offset because the epoch is unknown.
-func (e epochs) conceal(batches []byte) {
+// hideEpochs rewrites the leader epoch of batches to 0 if the store does not expose leader
+// epochs, and so counts as always being in epoch 0. A store wrapper without Unwrap hides the
+// capability but still returns batches of later epochs. A consumer would commit such an epoch,
+// and the partition's next consumer would reset its offset because the epoch is unknown.
+func (e epochs) hideEpochs(batches []byte) {
 	if e.constant {
 		leaderepoch.Stamp(batches, func(b record.Batch) int32 { return min(b.LeaderEpoch, 0) })
 	}
@@ -40,7 +41,7 @@ type leader struct {
 }
 
 // currentEpoch returns the leader epoch of an entry's partition, if this gateway leads it.
-func (w *work) currentEpoch(e *entry) (int32, error) {
+func (w *fetchState) currentEpoch(e *entry) (int32, error) {
 	if w.leaders.Several() {
 		return w.leaders.Epoch(e.partition)
 	}
@@ -49,7 +50,7 @@ func (w *work) currentEpoch(e *entry) (int32, error) {
 
 // checkEpochs checks that this gateway is the leader, and compares the epochs that the
 // client sent with the log's. As in Kafka, a negative epoch is not checked.
-func (w *work) checkEpochs(ctx context.Context, e *entry) {
+func (w *fetchState) checkEpochs(ctx context.Context, e *entry) {
 	current, err := w.currentEpoch(e)
 	if err != nil {
 		w.fail(e, err)
@@ -76,7 +77,7 @@ func (w *work) checkEpochs(ctx context.Context, e *entry) {
 
 // findDivergence sets e.diverging if the client's position is not in the log's
 // history (KIP-595).
-func (w *work) findDivergence(ctx context.Context, e *entry) error {
+func (w *fetchState) findDivergence(ctx context.Context, e *entry) error {
 	end, err := w.epochs.EpochEnd(ctx, e.partition, e.ask.LastFetchedEpoch)
 	if err != nil || end.Epoch == e.ask.LastFetchedEpoch && end.Offset >= e.ask.FetchOffset {
 		return err
@@ -94,7 +95,7 @@ func (w *work) findDivergence(ctx context.Context, e *entry) error {
 // recheckEpochs fences the partitions whose epoch rose while the request was being
 // served. A fetch is often what makes a backend notice a truncation, and its result
 // is then from the new log.
-func (w *work) recheckEpochs() {
+func (w *fetchState) recheckEpochs() {
 	if w.leaders.Several() {
 		w.recheckLeaders()
 		return
@@ -112,7 +113,7 @@ func (w *work) recheckEpochs() {
 }
 
 // recheckLeaders is recheckEpochs for several gateways, where a partition can also move away.
-func (w *work) recheckLeaders() {
+func (w *fetchState) recheckLeaders() {
 	for i := range w.entries {
 		e := &w.entries[i]
 		if !e.fromLog() {

@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// truncating is a store whose epoch rises when its logs are looked at.
+// truncating is a store whose epoch rises when its logs are accessed.
 type truncating struct {
 	*fake
 	backend.LeaderEpochs

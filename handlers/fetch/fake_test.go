@@ -50,7 +50,7 @@ func store(topics ...string) *fake {
 	return f
 }
 
-// change alters one log and wakes who waits.
+// change alters one log and wakes its watchers.
 func (f *fake) change(topic string, index int32, do func(*partitionLog)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -170,7 +170,7 @@ func request(asks ...ask) *kmsg.FetchRequest {
 	return r
 }
 
-// got is one partition of an answer.
+// got is one partition of a response.
 type got struct {
 	Topic   string
 	Index   int32
@@ -180,7 +180,7 @@ type got struct {
 	Batches []int // sizes
 }
 
-// parts lists the partitions of an answer.
+// parts lists the partitions of a response.
 func parts(t testing.TB, resp *kmsg.FetchResponse) []got {
 	var out []got
 	for _, topic := range resp.Topics {

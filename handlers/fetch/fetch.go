@@ -1,18 +1,18 @@
-// Package fetch answers Fetch (key 1): it reads record batches, and waits for
-// them when there are too few.
+// Package fetch handles Fetch (key 1): it reads record batches, and waits for them when there
+// are too few.
 //
-// Versions 4–18 are served. v5 brings the log start offset (KIP-107), v7 the
-// session fields (KIP-227), v9 the leader epoch (KIP-320), v11 the rack
-// (KIP-392), v12 the flexible layout, v13 topic ids (KIP-516), v15 the replica
-// state (KIP-903). From v16 on, a gateway that does not lead a partition names the one
-// that does (KIP-951). The fields of v17 and v18 concern replicas only.
+// Versions 4–18 are served. v5 brings the log start offset (KIP-107), v7 the session fields
+// (KIP-227), v9 the leader epoch (KIP-320), v11 the rack (KIP-392), v12 the flexible layout,
+// v13 topic ids (KIP-516), v15 the replica state (KIP-903). From v16 on, a gateway that does
+// not lead a partition names the one that does (KIP-951). The fields of v17 and v18 concern
+// replicas only.
 //
-// A fetch session (KIP-227) lets a client send and receive only the partitions that
-// changed; see session and cache.
+// A fetch session (KIP-227) lets a client send and receive only the partitions that changed;
+// see the session and cache types.
 //
-// Only whole batches are returned, as they are stored; the first may start
-// before the offset that was asked for. A read_committed response ends at the last
-// stable offset and lists the aborted transactions among its batches (KIP-98).
+// Only whole batches are returned, as they are stored; the first may start before the offset
+// that was asked for. A read_committed response ends at the last stable offset and lists the
+// aborted transactions among its batches (KIP-98).
 package fetch
 
 import (
@@ -100,12 +100,12 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 	if f.txns == nil {
 		f.txns = txnapi.From(ctx).StableReader(f.store)
 	}
-	w := &work{fetcher: f, call: call, req: req, committed: req.IsolationLevel == readCommitted && f.txns != nil}
+	w := &fetchState{fetcher: f, call: call, req: req, committed: req.IsolationLevel == readCommitted && f.txns != nil}
 	slot, code := f.sessions.acquire(call.Principal, req, !f.wrapped(call) && !rewritten(ctx, req))
 	switch {
 	case slot != nil:
 		// A request that fails or panics has taken pending partitions without settling them.
-		defer func() { f.sessions.giveBack(slot, resp != nil && resp.ErrorCode == 0) }()
+		defer func() { f.sessions.checkIn(slot, resp != nil && resp.ErrorCode == 0) }()
 		w.session = slot.session
 		w.admitPending(ctx)
 	case code != 0 || isIncremental(req): // without a code, the client has forgotten all partitions
@@ -123,10 +123,10 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 }
 
 // serve waits for records, reads them and builds the response.
-func (w *work) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
+func (w *fetchState) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	resp := kmsg.NewPtrFetchResponse()
-	odd := w.req.IsolationLevel != readUncommitted && w.req.IsolationLevel != readCommitted
-	if odd && slices.ContainsFunc(w.entries, func(e entry) bool { return e.code == 0 }) {
+	invalidLevel := w.req.IsolationLevel != readUncommitted && w.req.IsolationLevel != readCommitted
+	if invalidLevel && slices.ContainsFunc(w.entries, func(e entry) bool { return e.code == 0 }) {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		w.failAll(kerr.InvalidRequest.Code)
 		w.respond(resp)
@@ -162,7 +162,7 @@ func (w *work) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 
 // sizeLimit returns how many bytes of records the response may hold. A negative limit counts
 // as 0, which still lets one batch pass.
-func (w *work) sizeLimit() int {
+func (w *fetchState) sizeLimit() int {
 	n := min(max(0, int(min(w.req.MaxBytes, w.limits.MaxBytes))), w.call.MaxBytes())
 	if w.call.MaxFrame > 0 {
 		n = max(0, min(n, w.recordsWithin(w.call.MaxFrame-w.overhead())))
@@ -178,7 +178,7 @@ func (f fetcher) throttled(withheld *kmsg.FetchResponse) *kmsg.FetchResponse {
 	return resp
 }
 
-// records names the records of a response.
+// records calls each with the records field of every partition in a response.
 func records(resp *kmsg.FetchResponse, each func(*[]byte)) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {

@@ -26,7 +26,7 @@ func Fuzz(f *testing.F)        { handlertest.Fuzz(f, fetch.New(nil, limits)) }
 
 const mib = 1 << 20
 
-// What a broker of Kafka 4.4 answers to the same requests.
+// The expected results are those of a Kafka 4.4 broker for the same requests.
 func TestPartitionChecks(t *testing.T) {
 	for name, c := range map[string]struct {
 		ask    ask
@@ -56,7 +56,7 @@ func TestPartitionChecks(t *testing.T) {
 			if c.change != nil {
 				c.change(req, &req.Topics[0].Partitions[0])
 			}
-			// None of these waits, but for the end of the log.
+			// None of these waits, except the one at the log end offset.
 			req.MaxWaitMillis = 1 << 30
 			if name == "end" {
 				req.MaxWaitMillis = 0
@@ -154,7 +154,7 @@ func TestOwnLimits(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []int{100, 200}, parts(t, resp.(*kmsg.FetchResponse))[0].Batches)
 
-	// An answer fits a frame: header and partition take less than 150 bytes.
+	// A response fits a frame: header and partition take less than 150 bytes.
 	resp, err = fetch.New(f, limits).Handle(context.Background(), handler.Call{MaxFrame: 500}, request(ask{"a", 0, 0, mib}))
 	require.NoError(t, err)
 	require.Equal(t, []int{100, 200}, parts(t, resp.(*kmsg.FetchResponse))[0].Batches)
@@ -172,8 +172,7 @@ func TestOffsetInsideBatch(t *testing.T) {
 	require.Equal(t, []got{{"a", 0, 0, 1, 6, []int{200}}}, parts(t, answer(t, f, request(ask{"a", 0, 4, mib}))))
 }
 
-// Of several entries for a partition the last counts; a topic named twice is
-// one topic.
+// If a partition is repeated, the last entry wins. A topic named twice is one topic.
 func TestRepeats(t *testing.T) {
 	f := store("a", "b")
 	f.add(t, "a", 0, 100)
@@ -226,7 +225,7 @@ func TestBackendErrors(t *testing.T) {
 	}
 }
 
-// Every error answer can be read at every version, whatever failed.
+// Every error response can be decoded at every version, whatever failed.
 func TestFailingBackend(t *testing.T) {
 	for _, err := range []error{backend.ErrUnavailable, backend.ErrOutcomeUnknown, backend.ErrStorage, errors.New("odd")} {
 		for version := int16(4); version <= 18; version++ {

@@ -7,7 +7,7 @@ import (
 )
 
 // admitPending adds the session's pending partitions to the request's entries.
-func (w *work) admitPending(ctx context.Context) {
+func (w *fetchState) admitPending(ctx context.Context) {
 	pending, closed := w.session.takePending()
 	w.failed = w.failed || closed
 	resolved := len(w.entries)
@@ -19,7 +19,7 @@ func (w *work) admitPending(ctx context.Context) {
 }
 
 // admit adds an entry for a partition of the session, unless it has one.
-func (w *work) admit(p *sessionPartition) {
+func (w *fetchState) admit(p *sessionPartition) {
 	t, fetch := p.topic, w.session.fetches
 	if t == nil || p.fetch == fetch {
 		return
@@ -34,7 +34,7 @@ func (w *work) admit(p *sessionPartition) {
 
 // admitIfChanged admits all partitions of a topic that has become unreadable, was recreated or
 // has a new leader epoch.
-func (w *work) admitIfChanged(t topic) {
+func (w *fetchState) admitIfChanged(t topic) {
 	if t.err == nil && t.leader == t.cached.leader {
 		return
 	}
@@ -46,7 +46,7 @@ func (w *work) admitIfChanged(t topic) {
 }
 
 // idle returns how many partitions of the session have no entry. All of them are readable.
-func (w *work) idle() int {
+func (w *fetchState) idle() int {
 	if w.session == nil {
 		return 0
 	}
@@ -54,13 +54,13 @@ func (w *work) idle() int {
 }
 
 // sortByRank puts the entries into the session's order.
-func (w *work) sortByRank() {
+func (w *fetchState) sortByRank() {
 	slices.SortFunc(w.entries, func(a, b entry) int { return cmp.Compare(a.cached.rank, b.cached.rank) })
 }
 
 // reserveResponse charges the memory budget for the partitions of an incremental response. A
-// full request has paid for its own when it was decoded.
-func (w *work) reserveResponse(ctx context.Context) error {
+// full request reserved that memory when it was decoded.
+func (w *fetchState) reserveResponse(ctx context.Context) error {
 	if !isIncremental(w.req) {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (w *work) reserveResponse(ctx context.Context) error {
 
 // settle stores the outcome of the request in the session. For an incremental response, it
 // drops the entries that would tell the client nothing new.
-func (w *work) settle(incremental bool) {
+func (w *fetchState) settle(incremental bool) {
 	s, kept := w.session, w.entries[:0]
 	s.reported = nil
 	for i := range w.entries {
@@ -95,7 +95,7 @@ func (w *work) settle(incremental bool) {
 }
 
 // caughtUp reports whether the client has everything that it may read of a partition.
-func (w *work) caughtUp(e *entry) bool {
+func (w *fetchState) caughtUp(e *entry) bool {
 	end := e.bounds.End
 	if w.committed {
 		end = w.lastStable(e)

@@ -19,7 +19,7 @@ const abortedSize = 8 + 8 + 1
 
 // recordsWithin returns how many bytes of records fit into a part of a frame. With
 // read_committed, every batch may add an aborted transaction.
-func (w *work) recordsWithin(bytes int) int {
+func (w *fetchState) recordsWithin(bytes int) int {
 	if !w.committed {
 		return bytes
 	}
@@ -29,7 +29,7 @@ func (w *work) recordsWithin(bytes int) int {
 // countCommitted takes a snapshot of the partition, and reduces e.available to the
 // bytes below the last stable offset. It overestimates if more than the partition's
 // limit is undecided, which only ends a wait early.
-func (w *work) countCommitted(ctx context.Context, e *entry) (err error) {
+func (w *fetchState) countCommitted(ctx context.Context, e *entry) (err error) {
 	if e.stable, err = w.txns.Stable(ctx, e.partition); err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (w *work) countCommitted(ctx context.Context, e *entry) (err error) {
 
 // findLastStable takes a snapshot of the partitions that countCommitted has not seen.
 // Every response has the last stable offset, whatever its isolation level.
-func (w *work) findLastStable(ctx context.Context) {
+func (w *fetchState) findLastStable(ctx context.Context) {
 	if w.txns == nil {
 		return
 	}
@@ -70,7 +70,7 @@ func (w *work) findLastStable(ctx context.Context) {
 
 // lastStable returns the last stable offset for the response. The bounds may be older
 // or newer than the snapshot.
-func (w *work) lastStable(e *entry) int64 {
+func (w *fetchState) lastStable(e *entry) int64 {
 	if w.txns == nil {
 		return e.bounds.End
 	}

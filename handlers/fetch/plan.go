@@ -47,7 +47,7 @@ type topic struct {
 
 // entry is one partition of a request and its outcome.
 type entry struct {
-	topic     int // in work.topics
+	topic     int // in fetchState.topics
 	ask       position
 	cached    *sessionPartition // nil without a session
 	partition backend.Partition
@@ -75,21 +75,21 @@ func (e *entry) live() bool { return e.code == 0 && e.diverging == nil }
 // watched reports whether the backend reports the partition's changes to the session.
 func (e *entry) watched() bool { return e.cached != nil && e.cached.stopWatch != nil }
 
-// work is one request on its way to an answer. It holds each partition once:
-// of several entries for one the last counts. Partitions keep the order in
-// which they first appear. With a session, it holds the pending partitions.
-type work struct {
+// fetchState is the state of one in-flight request. It holds each partition once, in order of
+// first appearance; if the request repeats a partition, the last entry wins. With a session,
+// it holds the pending partitions.
+type fetchState struct {
 	fetcher
 	call      handler.Call
 	req       *kmsg.FetchRequest
 	session   *session // may be nil
 	maxBytes  int
 	minBytes  int64
-	committed bool // undecided records are withheld
+	committed bool // records at or above the last stable offset are withheld
 
 	entries []entry
 	topics  []topic
-	failed  bool // a partition has an error that is not worth waiting with
+	failed  bool // a partition has an error that ends the wait
 }
 
 func usesTopicIDs(req *kmsg.FetchRequest) bool { return req.Version >= 13 }
@@ -102,7 +102,7 @@ func fromBroker(req *kmsg.FetchRequest) bool {
 }
 
 // plan creates the entries of a request without a session.
-func (w *work) plan() {
+func (w *fetchState) plan() {
 	total := 0
 	for i := range w.req.Topics {
 		total += len(w.req.Topics[i].Partitions)
@@ -129,14 +129,15 @@ func (w *work) plan() {
 	}
 }
 
-func (w *work) failAll(code int16) {
+func (w *fetchState) failAll(code int16) {
 	for i := range w.entries {
 		w.entries[i].code = code
 	}
 }
 
-// resolve looks up the topics of the entries from an index on, and checks what needs no log.
-func (w *work) resolve(ctx context.Context, from int) {
+// resolve looks up the topics of the entries from an index on, and runs the checks that do not
+// read records.
+func (w *fetchState) resolve(ctx context.Context, from int) {
 	if from == len(w.entries) {
 		return
 	}
@@ -175,9 +176,10 @@ func (w *work) resolve(ctx context.Context, from int) {
 // errDenied marks topics that the client may not read.
 var errDenied = errors.New("not allowed to read the topic")
 
-// lookUp finds a topic that the caller may read. A name is looked up only after the
-// authorizer was asked; an id, which is no secret, has to be looked up to ask.
-func (w *work) lookUp(ctx context.Context, key topicKey, client bool) (topic backend.Topic, err error) {
+// lookUp finds a topic that the caller may read. A request by name is authorized before the
+// lookup. A request by ID is looked up first, because the authorizer needs the name; topic IDs
+// are not secret.
+func (w *fetchState) lookUp(ctx context.Context, key topicKey, client bool) (topic backend.Topic, err error) {
 	topic.Name = key.name
 	if usesTopicIDs(w.req) {
 		if key.id == uuid.Nil {
@@ -196,9 +198,9 @@ func (w *work) lookUp(ctx context.Context, key topicKey, client bool) (topic bac
 	return topic, nil
 }
 
-// fail sets the code of an error. One that a client cannot help, such as a
-// topic that is not there yet, does not end the wait of its other partitions.
-func (w *work) fail(e *entry, err error) {
+// fail sets an entry's error code. An unknown topic name or partition, which may just not
+// exist yet, does not end the wait for the other partitions. Every other error does.
+func (w *fetchState) fail(e *entry, err error) {
 	e.code, e.available = errcode.Fetch(err), 0
 	switch {
 	case errors.Is(err, backend.ErrUnknownTopic) && usesTopicIDs(w.req):
@@ -209,11 +211,11 @@ func (w *work) fail(e *entry, err error) {
 	}
 }
 
-// The most that the parts of a response take beside their records and names, in bytes.
+// Upper bounds for the encoded parts of a response in bytes, excluding records and names.
 const perResponse, perTopic, perPartition = 32, 32, 64
 
-// overhead is what an answer takes beside its records and aborted transactions, at most.
-func (w *work) overhead() int {
+// overhead returns an upper bound for the response size, excluding records and aborted transactions.
+func (w *fetchState) overhead() int {
 	n := perResponse + len(w.entries)*perPartition + w.leaders.HintsSize(w.call.Listener.Name)
 	for i := range w.entries {
 		if w.startsTopic(i) {
@@ -226,10 +228,12 @@ func (w *work) overhead() int {
 // startsTopic reports whether an entry begins a topic in the response. A topic can
 // appear several times, because the response keeps the order of the request: consumers
 // rotate that order to share the size limit among their partitions (KIP-74).
-func (w *work) startsTopic(i int) bool { return i == 0 || w.entries[i].topic != w.entries[i-1].topic }
+func (w *fetchState) startsTopic(i int) bool {
+	return i == 0 || w.entries[i].topic != w.entries[i-1].topic
+}
 
 // offsets returns the offsets that the response reports for an entry.
-func (w *work) offsets(e *entry) offsets {
+func (w *fetchState) offsets(e *entry) offsets {
 	if e.code != 0 {
 		return unknownOffsets
 	}
@@ -240,7 +244,7 @@ func (w *work) offsets(e *entry) offsets {
 const hintsVersion = 16
 
 // respond adds the entries to the response.
-func (w *work) respond(resp *kmsg.FetchResponse) {
+func (w *fetchState) respond(resp *kmsg.FetchResponse) {
 	hints := w.leaders.Hints(w.call.Listener.Name)
 	out := make([]kmsg.FetchResponseTopic, 0, len(w.topics))
 	for i := range w.entries {
@@ -267,7 +271,8 @@ func (w *work) respond(resp *kmsg.FetchResponse) {
 				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leader.ID, leader.Epoch
 			}
 		}
-		// Kafka answers [] for partitions it does not know or show, whatever the level.
+		// Kafka returns an empty list for unknown and unauthorized partitions, at any
+		// isolation level.
 		unknown := e.code == kerr.UnknownTopicOrPartition.Code || e.code == kerr.UnknownTopicID.Code ||
 			e.code == kerr.TopicAuthorizationFailed.Code
 		if w.req.IsolationLevel != readUncommitted || unknown {

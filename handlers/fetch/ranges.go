@@ -17,7 +17,7 @@ func (h *fetchHandler) WithRanges(self handler.Handler) handler.Handler {
 
 // readRange makes a range the result of a read, if the store has one and the records need no
 // inspection. It does not wait for records to be loaded.
-func (w *work) readRange(ctx context.Context, r *reading) {
+func (w *fetchState) readRange(ctx context.Context, r *reading) {
 	e := r.entry
 	sink, ok := w.call.Memory.(filerange.Sink)
 	if w.ranges == nil || !ok || w.committed && len(e.stable.Aborted) > 0 {

@@ -15,7 +15,7 @@ import (
 // waits for memory only if not even the first batch fits, and holds none while it
 // waits. If that wait times out, the response has no records and the client fetches
 // again. An error closes the connection.
-func (w *work) read(ctx context.Context) error {
+func (w *fetchState) read(ctx context.Context) error {
 	memory := w.call.ElasticMemory()
 	buf, err := memory.BufferUpTo(ctx, w.counted())
 	if err != nil {
@@ -32,7 +32,7 @@ func (w *work) read(ctx context.Context) error {
 	}
 }
 
-// space is what a response still has for records.
+// space is the capacity that a response has left for records.
 type space struct {
 	memory handler.ElasticMemory
 	buf    []byte
@@ -43,8 +43,8 @@ type space struct {
 	firstBatch int // its size if known, or 0
 }
 
-// next returns the read for an entry, in the start of the buffer, and whether it is worth making.
-// What came after the entry was counted is left for the next request.
+// next returns the read for an entry, in the start of the buffer, and whether it is worth
+// making. Data appended after the entry was counted is left for the next request.
 func (s *space) next(e *entry) (backend.Read, bool) {
 	n := min(int(min(e.available, int64(e.limit()))), s.left, len(s.buf))
 	if s.first {
@@ -57,7 +57,7 @@ func (s *space) next(e *entry) (backend.Read, bool) {
 // take counts n bytes of records.
 func (s *space) take(n int) { s.left, s.first = max(0, s.left-n), s.first && n == 0 }
 
-// reading is one read of a partition.
+// reading is one read of a partition, with its result.
 type reading struct {
 	entry   *entry
 	ask     backend.Read
@@ -78,7 +78,7 @@ func (r *reading) size() int { return cmp.Or(r.rangeSize, len(r.records)) }
 
 // fill reads the entries, up to the limits of the request and of each partition. If there is no
 // memory for the first batch, it keeps no records and returns the size that it needs.
-func (w *work) fill(ctx context.Context, s space) (needed int, err error) {
+func (w *fetchState) fill(ctx context.Context, s space) (needed int, err error) {
 	entries := w.entries
 	if w.readers > 1 && len(entries) > 1 {
 		if entries, needed, err = w.fillAtOnce(ctx, &s); needed > 0 || err != nil || !s.first {
@@ -108,7 +108,7 @@ func (w *work) fill(ctx context.Context, s space) (needed int, err error) {
 
 // fillAtOnce divides the space among the entries in their order, and reads them concurrently. It
 // returns the entries for which no space was left.
-func (w *work) fillAtOnce(ctx context.Context, s *space) (rest []entry, needed int, err error) {
+func (w *fetchState) fillAtOnce(ctx context.Context, s *space) (rest []entry, needed int, err error) {
 	var readings []reading
 	rest = w.entries
 	for undivided := *s; len(rest) > 0 && (undivided.first || min(undivided.left, len(undivided.buf)) > 0); rest = rest[1:] {
@@ -137,7 +137,7 @@ func (w *work) fillAtOnce(ctx context.Context, s *space) (rest []entry, needed i
 }
 
 // accept gives an entry the result of its read. Its results are those of fill.
-func (w *work) accept(ctx context.Context, s *space, r *reading) (needed int, err error) {
+func (w *fetchState) accept(ctx context.Context, s *space, r *reading) (needed int, err error) {
 	e, records := r.entry, r.records
 	if r.rangeSize > 0 {
 		e.records, e.bounds = records, r.bounds
@@ -169,7 +169,7 @@ func (w *work) accept(ctx context.Context, s *space, r *reading) (needed int, er
 			records = w.markGap(ctx, s, e, split(ctx, s.memory, records, e.ask.FetchOffset, burst/2))
 		}
 	}
-	w.epochs.conceal(records)
+	w.epochs.hideEpochs(records)
 	e.records, e.bounds = records, r.bounds
 	s.take(len(records))
 	return 0, nil
@@ -177,7 +177,7 @@ func (w *work) accept(ctx context.Context, s *space, r *reading) (needed int, er
 
 // markGap replaces batches that have no record for the entry with a gap marker. If some have records, it
 // removes the empty ones.
-func (w *work) markGap(ctx context.Context, s *space, e *entry, records []byte) []byte {
+func (w *fetchState) markGap(ctx context.Context, s *space, e *entry, records []byte) []byte {
 	if gap := gapmarker.For(ctx, w.req.Version, records, e.ask.FetchOffset); gap != nil {
 		if records, e.aborted = gap, nil; !s.first && len(gap) > min(e.limit(), s.left) {
 			records = nil
@@ -186,9 +186,9 @@ func (w *work) markGap(ctx context.Context, s *space, e *entry, records []byte) 
 	return gapmarker.RemoveEmpty(records)
 }
 
-// counted returns the bytes of records that the answer may hold, as far as they
-// were counted. A first batch above the limits comes on top.
-func (w *work) counted() int {
+// counted returns the bytes of records that the response may hold, according to the last
+// count. A first batch that exceeds the limits is extra.
+func (w *fetchState) counted() int {
 	sum := int64(0)
 	for i := range w.entries {
 		if e := &w.entries[i]; e.code == 0 {

@@ -75,8 +75,8 @@ var (
 	sessionID     = regexp.MustCompile(`SessionID: [1-9]\d*`)
 )
 
-// readable shows records by the offsets of their batches, and leaves out the
-// parts of an answer that are the same in all of them.
+// readable shows records by the offsets of their batches, and leaves out the parts of a
+// response that are the same in all of them.
 func readable(out string) string {
 	out = sessionID.ReplaceAllString(out, "SessionID: (random)")
 	out = quotedRecords.ReplaceAllStringFunc(out, func(line string) string {

@@ -42,7 +42,7 @@ type sessionTopic struct {
 	key        topicKey
 	partitions ring[int32, *sessionPartition]
 	leader     leader // as last looked up
-	// The topic is at this index of work.topics during the fetch with this number.
+	// The topic is at this index of fetchState.topics during the fetch with this number.
 	fetch uint64
 	index int
 }

@@ -1,9 +1,9 @@
-// Package findcoordinator answers FindCoordinator (key 10), versions 0 to 6:
-// which node coordinates a group or a transactional ID. That is always the controller.
+// Package findcoordinator handles FindCoordinator (key 10), versions 0 to 6: which node
+// coordinates a group or a transactional ID. That is always the controller.
 //
-// KIP-98 (v1) adds the type of the key and an error text, KIP-699 (v4) several
-// keys in one request with a code each. Share partitions (type 2, KIP-932, v6) have a
-// coordinator only among several gateways. Other types are refused with INVALID_REQUEST.
+// KIP-98 (v1) adds the key type and an error text, KIP-699 (v4) several keys in one request
+// with a code each. Share partitions (type 2, KIP-932, v6) have a coordinator only among
+// several gateways. Other types are refused with INVALID_REQUEST.
 package findcoordinator
 
 import (
@@ -23,8 +23,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
-// several is the first version that names a list of keys (KIP-699).
-const several = 4
+// batchedSince is the first version with a list of keys (KIP-699).
+const batchedSince = 4
 
 // shareGroups is the first version in which Kafka knows share groups (KIP-932).
 const shareGroups = 6
@@ -41,12 +41,12 @@ type Params struct {
 	Node *settings.Node
 	// Transactions may be nil. The handler then refuses transactional IDs.
 	Transactions transaction.Coordinator
-	// Gateways is the capability of the backend. It is nil if the gateway is the only one.
+	// Gateways is the backend's view of the cluster. It is nil if there is only one gateway.
 	Gateways backend.Gateways
 }
 
-// NewHandler returns the handler. A body that does not decode closes the connection: from
-// v4 on codes are per key.
+// NewHandler returns the handler. A malformed request closes the connection, because from v4
+// on error codes are per key.
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
@@ -80,29 +80,29 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoord
 	if f.gateways == nil {
 		f.gateways = topology.GatewaysOf(gateway.Topics)
 	}
-	answer := f.answer(call.Listener, req.Version, req.CoordinatorType)
+	result := f.result(call.Listener, req.Version, req.CoordinatorType)
 	all := denialOfAll(ctx, call, req)
-	if req.Version < several {
+	if req.Version < batchedSince {
 		if denied := cmp.Or(all, denial(ctx, call, req.CoordinatorType, req.CoordinatorKey)); !denied.OK() {
-			answer = refusal(denied)
-		} else if answer.ErrorCode == 0 {
-			answer.ErrorMessage = new("NONE") // as Kafka
+			result = refusal(denied)
+		} else if result.ErrorCode == 0 {
+			result.ErrorMessage = new("NONE") // as Kafka
 		}
-		resp.ErrorCode, resp.ErrorMessage = answer.ErrorCode, answer.ErrorMessage
-		resp.NodeID, resp.Host, resp.Port = answer.NodeID, answer.Host, answer.Port
+		resp.ErrorCode, resp.ErrorMessage = result.ErrorCode, result.ErrorMessage
+		resp.NodeID, resp.Host, resp.Port = result.NodeID, result.Host, result.Port
 		return resp, nil
 	}
-	// A key of one byte gets the whole address and text back.
-	each := entryMemory + int64(len(answer.Host)+len(*answer.ErrorMessage))
+	// Even a one-byte key gets an entry with the full address and message.
+	each := entryMemory + int64(len(result.Host)+len(*result.ErrorMessage))
 	if err := call.Reserve(ctx, each*int64(len(req.CoordinatorKeys))); err != nil {
 		return nil, err
 	}
 	resp.Coordinators = make([]kmsg.FindCoordinatorResponseCoordinator, len(req.CoordinatorKeys))
 	for i, key := range req.CoordinatorKeys {
 		entry := &resp.Coordinators[i]
-		*entry = answer
+		*entry = result
 		if denied := cmp.Or(all, denial(ctx, call, req.CoordinatorType, key)); !denied.OK() {
-			if req.CoordinatorType != typeShare { // Kafka has words for that one alone
+			if req.CoordinatorType != typeShare { // Kafka sends a message only for share partitions
 				denied.Message = new(string)
 			}
 			*entry = refusal(denied)
@@ -114,7 +114,7 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoord
 
 var transactionDenied = topicadmin.Refuse(kerr.TransactionalIDAuthorizationFailed, "Transactional Id authorization failed.")
 
-// denial is the refusal of a key, if the caller may not look for it.
+// denial returns the authorization error for a key, if the caller may not describe it.
 func denial(ctx context.Context, call handler.Call, kind int8, key string) topicadmin.Fault {
 	switch {
 	case kind == typeGroup && !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, key):
@@ -125,7 +125,7 @@ func denial(ctx context.Context, call handler.Call, kind int8, key string) topic
 	return topicadmin.Fault{}
 }
 
-// denialOfAll is the refusal of every key of a request, if there is one.
+// denialOfAll returns the authorization error that applies to every key of a request, if any.
 func denialOfAll(ctx context.Context, call handler.Call, req *kmsg.FindCoordinatorRequest) topicadmin.Fault {
 	share := req.CoordinatorType == typeShare && req.Version >= shareGroups
 	if share && !call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction) {
@@ -134,16 +134,16 @@ func denialOfAll(ctx context.Context, call handler.Call, req *kmsg.FindCoordinat
 	return topicadmin.Fault{}
 }
 
-// entryMemory is what an entry of the answer takes beside its strings, decoded
-// and on the wire, in bytes.
+// entryMemory is the memory for one response entry in bytes, as a struct and encoded,
+// excluding its strings.
 const entryMemory = 128
 
-// answer is the entry for any key of a type.
-func (f finder) answer(at handler.Listener, version int16, keyType int8) kmsg.FindCoordinatorResponseCoordinator {
+// result returns the response entry for a key type. It is the same for every key of that type.
+func (f finder) result(at handler.Listener, version int16, keyType int8) kmsg.FindCoordinatorResponseCoordinator {
 	switch {
 	case keyType == typeTransaction && !f.transactions:
-		// Of all codes this alone makes every stock client give up at once;
-		// after others some ask again until the caller's timeout.
+		// This is the only code that makes every stock client fail at once. With other codes,
+		// some clients retry until the caller's timeout.
 		return refusal(topicadmin.Refuse(kerr.TransactionalIDAuthorizationFailed, "Transactions are not supported."))
 	case keyType == typeGroup, keyType == typeTransaction, keyType == typeShare && version >= shareGroups && f.gateways != nil:
 	default:

@@ -97,7 +97,7 @@ func TestEveryRefusalAtEveryVersion(t *testing.T) {
 	}
 }
 
-// A key of no byte gets an address back, so many of them are paid for first.
+// Even an empty key gets an address in the response, so memory for many keys is reserved first.
 func TestManyKeysAreCharged(t *testing.T) {
 	t.Parallel()
 	h := open()

@@ -1,8 +1,8 @@
-// Package gettelemetrysubscriptions answers GetTelemetrySubscriptions (key 71),
-// version 0: which of its metrics a client is to push, and how often.
+// Package gettelemetrysubscriptions handles GetTelemetrySubscriptions (key 71), version 0: it
+// tells a client which metrics to push, and how often.
 //
-// KIP-714. With no metrics configured, which is the default, the answer names
-// none, and clients push nothing.
+// KIP-714. With no metrics configured, which is the default, the response names none, and
+// clients push nothing.
 package gettelemetrysubscriptions
 
 import (
@@ -17,15 +17,15 @@ import (
 	"github.com/iggykafka/gateway/core/telemetry"
 )
 
-// badRequest answers with INVALID_REQUEST at the top level.
+// badRequest responds to a malformed request with a top-level INVALID_REQUEST.
 var badRequest = handler.InvalidRequest(func(r *kmsg.GetTelemetrySubscriptionsResponse, code int16) { r.ErrorCode = code })
 
 // codecs are those that a push may be compressed with, best first, as Kafka
 // lists them.
 var codecs = []int8{int8(record.Zstd), int8(record.LZ4), int8(record.Gzip), int8(record.Snappy)}
 
-// New returns the handler. Its key is hidden from clients unless they are to push
-// something: they ask as soon as they see it, and say so in their logs.
+// New returns the handler. The API is advertised only while metrics are wanted, because
+// clients request a subscription as soon as they see it, and log that they did.
 func New(store *telemetry.Store) handler.Handler {
 	return handler.New(0, 0, guard.Of(new(kmsg.GetTelemetrySubscriptionsRequest)), badRequest, server{store}.subscribe,
 		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))
@@ -33,7 +33,8 @@ func New(store *telemetry.Store) handler.Handler {
 
 type server struct{ store *telemetry.Store }
 
-// subscribe knows one refusal: the client asks too early.
+// subscribe returns the client's subscription. Its only error is THROTTLING_QUOTA_EXCEEDED,
+// for a client that asks again too early.
 func (s server) subscribe(_ context.Context, call handler.Call, req *kmsg.GetTelemetrySubscriptionsRequest) (*kmsg.GetTelemetrySubscriptionsResponse, error) {
 	resp := kmsg.NewPtrGetTelemetrySubscriptionsResponse()
 	subscription, err := s.store.SubscribePeer(req.ClientInstanceID, call.ClientID, telemetry.PeerOf(call))

@@ -53,7 +53,7 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
-// Clients are told of the key only when they are to push something.
+// The API is advertised only while metrics are wanted.
 func TestHidden(t *testing.T) {
 	t.Parallel()
 	require.True(t, open().Spec().Hidden)

@@ -1,9 +1,7 @@
-// Package heartbeat answers Heartbeat (key 12), versions 0 to 4: a member of a
-// classic consumer group says that it is alive, and learns whether it has to
-// join again.
+// Package heartbeat handles Heartbeat (key 12), versions 0 to 4: a member of a classic
+// consumer group reports that it is alive, and learns whether it has to join again.
 //
-// KIP-345 (v3: instance ids). The heartbeats of KIP-848 and KIP-932 groups use
-// other keys.
+// KIP-345 (v3: instance ids). The heartbeats of KIP-848 and KIP-932 groups use other keys.
 package heartbeat
 
 import (
@@ -18,10 +16,11 @@ import (
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
 
-// badRequest answers with INVALID_REQUEST, which every version has room for.
+// badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
+// top-level error code.
 var badRequest = handler.InvalidRequest(func(r *kmsg.HeartbeatResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler over the given coordinator.
+// New returns the handler for the given coordinator.
 func New(groups coordinator.Heartbeater) handler.Handler {
 	return handler.New(0, 4, guard.Of(new(kmsg.HeartbeatRequest)), badRequest, beater{groups}.beat,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))

@@ -27,8 +27,8 @@ func TestReadme(t *testing.T) {
 
 func Fuzz(f *testing.F) { handlertest.Fuzz(f, heartbeat.New(&coordinatortest.Fake{})) }
 
-// TestScenarios runs against a coordinator that answers the code set by the
-// command "coordinator"; "asked" shows what it was last asked.
+// TestScenarios runs against a coordinator that returns the code set by the command
+// "coordinator"; "asked" shows what it was last asked.
 func TestScenarios(t *testing.T) { handlertest.Scenarios(t, "testdata", open) }
 
 func open(*testing.T) handlertest.Env {

@@ -23,7 +23,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/importguard"
 )
 
-// The memory that a request takes beside its frame, in bytes.
+// The memory that a request takes in addition to its frame, in bytes.
 const (
 	partitionMemory = 1024 // the import, its result and an error message
 	batchMemory     = 96   // a record.Batch

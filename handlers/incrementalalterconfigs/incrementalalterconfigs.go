@@ -1,10 +1,9 @@
-// Package incrementalalterconfigs answers IncrementalAlterConfigs (key 44),
-// versions 0 and 1 (KIP-339).
+// Package incrementalalterconfigs handles IncrementalAlterConfigs (key 44), versions 0 and 1
+// (KIP-339).
 //
-// It sets and deletes single configs of a resource, and appends to or subtracts
-// from those that are lists; the others stay. The changes of one resource
-// happen together or not at all.
-// Version 1 is flexible; the versions are otherwise the same.
+// It sets and deletes individual configs of a resource, and appends to or subtracts from those
+// that are lists; other configs are unchanged. The changes of one resource are atomic. Version
+// 1 is flexible; the versions are otherwise the same.
 package incrementalalterconfigs
 
 import (

@@ -22,7 +22,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
-// none stands for a producer id or epoch that is not there.
+// none means no producer ID or epoch.
 const none = -1
 
 // producerFenced is the first version that knows PRODUCER_FENCED.
@@ -58,7 +58,7 @@ func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 		))
 }
 
-// refuse fills an answer without an id. Ids and epochs of 0 are valid ones.
+// refuse sets an error code, and sets the ID and epoch to −1 because 0 is valid for both.
 func refuse(resp *kmsg.InitProducerIDResponse, code int16) {
 	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = code, none, none
 }
@@ -102,7 +102,7 @@ func (p producers) assign(ctx context.Context, call handler.Call, req *kmsg.Init
 
 	id, err := p.ids.NewProducerID(ctx)
 	if errors.Is(err, backend.ErrNotController) {
-		err = backend.ErrUnavailable // this producer has no coordinator to look for after NOT_COORDINATOR
+		err = backend.ErrUnavailable // a non-transactional producer cannot act on NOT_COORDINATOR
 	}
 	return transaction.Producer{ID: id}, errcode.Offsets(err)
 }

@@ -48,7 +48,7 @@ func (c *counter) NewProducerID(context.Context) (int64, error) {
 	return c.last, nil
 }
 
-// A body that does not decode is answered without an id.
+// A malformed request gets a response without a producer ID.
 func TestBadRequest(t *testing.T) {
 	h := initproducerid.NewHandler(initproducerid.Params{})
 	for version := int16(0); version <= 5; version++ {
@@ -63,7 +63,7 @@ func TestBadRequest(t *testing.T) {
 	}
 }
 
-// Every error answer can be read at every version, whatever failed.
+// Every error response can be decoded at every version, whatever failed.
 func TestFailingBackend(t *testing.T) {
 	for err, code := range map[error]int16{
 		backend.ErrUnavailable: 14, backend.ErrOutcomeUnknown: 14, backend.ErrStorage: 14, context.Canceled: 14, errors.New("odd"): -1,

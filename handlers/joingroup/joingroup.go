@@ -1,14 +1,14 @@
-// Package joingroup answers JoinGroup (key 11), versions 0 to 9: a member
-// enters a classic consumer group, or comes back for the next generation.
+// Package joingroup handles JoinGroup (key 11), versions 0 to 9: a member joins a classic
+// consumer group, or rejoins it for the next generation.
 //
-// The call waits until the group's join is complete, so the answer can take as
-// long as the longest rebalance timeout of the members. The coordinator decides
-// everything; this package translates.
+// The call waits until the group's join is complete, so the response can take as long as the
+// longest rebalance timeout of the members. The coordinator decides everything; this package
+// only converts requests and responses.
 //
-// KIP-62 (v1: rebalance timeout), KIP-394 (v4: a newcomer is sent away with an
-// id first), KIP-345 (v5: instance ids), KIP-559 (v7: protocol type), KIP-800
-// (v8: reason, read and ignored), KIP-814 (v9: skip_assignment). A classic member
-// may also join a consumer group (KIP-848), and then does not wait.
+// KIP-62 (v1: rebalance timeout), KIP-394 (v4: a new member first gets an ID, and joins again
+// with it), KIP-345 (v5: instance ids), KIP-559 (v7: protocol type), KIP-800 (v8: reason, read
+// and ignored), KIP-814 (v9: skip_assignment). A classic member may also join a consumer group
+// (KIP-848), and then does not wait.
 package joingroup
 
 import (
@@ -26,17 +26,17 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// The versions from which on a client can be told more.
+// The first versions with each behavior.
 const (
 	idRequired = 4 // KIP-394: MEMBER_ID_REQUIRED and an id to join again with
 	canSkip    = 9 // KIP-814: skip_assignment
 )
 
-// badRequest answers with INVALID_REQUEST, which every version has room for.
-// Generation −1 is the response's default.
+// badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
+// top-level error code. Generation −1 is the response's default.
 var badRequest = handler.InvalidRequest(func(r *kmsg.JoinGroupResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler over the given coordinator.
+// New returns the handler for the given coordinator.
 func New(groups coordinator.Joiner) handler.Handler {
 	return handler.New(0, 9, guard.Of(new(kmsg.JoinGroupRequest)), badRequest, joiner{groups}.join,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
@@ -44,9 +44,8 @@ func New(groups coordinator.Joiner) handler.Handler {
 
 type joiner struct{ groups coordinator.Joiner }
 
-// join parks until the group's join is complete. When the gateway shuts down
-// meanwhile the coordinator's answer is NOT_COORDINATOR, which makes the client
-// look for its coordinator again.
+// join blocks until the group's join phase completes. If the gateway shuts down meanwhile, the
+// coordinator returns NOT_COORDINATOR, which makes the client rediscover its coordinator.
 func (j joiner) join(ctx context.Context, call handler.Call, req *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse, error) {
 	if !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group) {
 		return response(coordinator.JoinResult{Code: coordinator.Code(kerr.GroupAuthorizationFailed.Code)}), nil
@@ -66,16 +65,16 @@ func (j joiner) join(ctx context.Context, call handler.Call, req *kmsg.JoinGroup
 		RequireMemberID:   req.Version >= idRequired,
 		CanSkipAssignment: req.Version >= canSkip,
 	})
-	// A leader's answer holds the metadata of all members, and calls that are
-	// parked for one member all get that member's answer: each pays for its own.
+	// The leader's response holds every member's metadata. All calls that wait for the same
+	// member get the same result, so each reserves memory for its own response.
 	if err := call.Reserve(ctx, size(joined.Members)); err != nil {
 		return nil, err
 	}
 	return response(joined), nil
 }
 
-// response translates a result. Protocol type and name stay null in a refusal;
-// below v7 the codec writes a null protocol as "".
+// response converts a result. After an error, the protocol type and name stay null; before v7,
+// the codec encodes a null protocol as "".
 func response(joined coordinator.JoinResult) *kmsg.JoinGroupResponse {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.ErrorCode = int16(joined.Code)
@@ -102,11 +101,10 @@ func protocol(p kmsg.JoinGroupRequestProtocol) coordinator.Protocol {
 	return coordinator.Protocol{Name: p.Name, Metadata: p.Metadata}
 }
 
-// memberSize is what a member takes in the answer apart from its own bytes: the
-// decoded value and the length prefixes.
+// memberSize is the fixed memory for one member of the response: its struct and its length prefixes.
 const memberSize = 96
 
-// size returns about how many bytes the members of an answer take.
+// size returns about how many bytes the members of a response take.
 func size(members []coordinator.JoinedMember) int64 {
 	var sum int64
 	for _, m := range members {

@@ -126,8 +126,8 @@ func TestEveryRefusalAtEveryVersion(t *testing.T) {
 	}
 }
 
-// A parked call ends when the client goes away, and when the gateway shuts
-// down although the client is still there.
+// A parked call ends when the client disconnects, and when the gateway shuts down although the
+// client is still there.
 func TestTheWaitEndsWithTheCallAndWithTheGateway(t *testing.T) {
 	t.Parallel()
 	parked := make(chan struct{}, 1)
@@ -156,8 +156,8 @@ func TestTheWaitEndsWithTheCallAndWithTheGateway(t *testing.T) {
 	}
 }
 
-// Each call that gets the leader's answer is charged for it: calls that are
-// parked for one member all get that member's answer.
+// Every call that gets the leader's response reserves memory for it. All calls parked for one
+// member get that member's response.
 func TestTheLeadersAnswerIsCharged(t *testing.T) {
 	t.Parallel()
 	metadata := make([]byte, 1<<20)
@@ -172,5 +172,5 @@ func TestTheLeadersAnswerIsCharged(t *testing.T) {
 	require.NoError(t, err)
 	require.InDelta(t, 2<<20, charged.Sum(), 1<<10)
 
-	handlertest.Spent(t, h, &kmsg.JoinGroupRequest{}) // no room for the answer closes the connection
+	handlertest.Spent(t, h, &kmsg.JoinGroupRequest{}) // no memory for the response closes the connection
 }

@@ -21,9 +21,9 @@ import (
 	"github.com/iggykafka/gateway/handlers/syncgroup"
 )
 
-// TestLive runs the files of the folder "live": requests of all group keys,
-// each by its own command, over the coordinator that a gateway runs. Their
-// answers were compared with those of a Kafka 4.4 broker; what differs is said.
+// TestLive runs the files of the folder "live": requests of all group keys, each by its own
+// command, over the coordinator that a gateway runs. Their responses were compared with those
+// of a Kafka 4.4 broker, and the files note any difference.
 func TestLive(t *testing.T) {
 	handlertest.Scenarios(t, "live", func(*testing.T) handlertest.Env {
 		cfg := coordinator.DefaultConfig()
@@ -47,7 +47,7 @@ func TestLive(t *testing.T) {
 	})
 }
 
-// left out of the output: what is as empty as it always is.
+// quiet matches the fields that are always empty, which the output omits.
 var quiet = regexp.MustCompile(`(?m)^ *(ErrorMessage: null|AuthorizedOperations: -2147483648|ClientID: ""|ClientHost: ""|SkipAssignment: false)\n`)
 
 func answer(t *testing.T, d *datadriven.TestData, h handler.Handler) string {

@@ -1,10 +1,9 @@
-// Package leavegroup answers LeaveGroup (key 13), versions 0 to 5: members
-// leave a classic consumer group, so that the others need not wait for their
-// sessions to end.
+// Package leavegroup handles LeaveGroup (key 13), versions 0 to 5: members leave a classic
+// consumer group, so that the others need not wait for their sessions to expire.
 //
-// Up to v2 one member leaves and its code stands at the top level. KIP-345 (v3)
-// lets several leave at once, by member id or instance id, with a code each;
-// KIP-800 (v5) adds a reason, which is read and ignored.
+// Up to v2 one member leaves and its error code is the top-level one. KIP-345 (v3) lets
+// several leave at once, by member id or instance id, with a code each; KIP-800 (v5) adds a
+// reason, which is read and ignored.
 package leavegroup
 
 import (
@@ -20,13 +19,14 @@ import (
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
 
-// several is the first version that names a list of members (KIP-345).
-const several = 3
+// batchedSince is the first version that names a list of members (KIP-345).
+const batchedSince = 3
 
-// badRequest answers with INVALID_REQUEST, which every version has room for.
+// badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
+// top-level error code.
 var badRequest = handler.InvalidRequest(func(r *kmsg.LeaveGroupResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler over the given coordinator.
+// New returns the handler for the given coordinator.
 func New(groups coordinator.Leaver) handler.Handler {
 	return handler.New(0, 5, guard.Of(new(kmsg.LeaveGroupRequest)), badRequest, leaver{groups}.leave,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
@@ -49,7 +49,7 @@ func (l leaver) leave(ctx context.Context, call handler.Call, req *kmsg.LeaveGro
 	if len(codes) != len(leaving) {
 		return nil, fmt.Errorf("coordinator gave %d codes for %d leaving members", len(codes), len(leaving))
 	}
-	if req.Version < several {
+	if req.Version < batchedSince {
 		resp.ErrorCode = int16(codes[0])
 		return resp, nil
 	}
@@ -62,9 +62,9 @@ func (l leaver) leave(ctx context.Context, call handler.Call, req *kmsg.LeaveGro
 	return resp, nil
 }
 
-// identities returns who leaves, in the order of the request.
+// identities returns the leaving members, in the order of the request.
 func identities(req *kmsg.LeaveGroupRequest) []coordinator.Identity {
-	if req.Version < several {
+	if req.Version < batchedSince {
 		return []coordinator.Identity{{MemberID: req.MemberID}}
 	}
 	all := make([]coordinator.Identity, len(req.Members))

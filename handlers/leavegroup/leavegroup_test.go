@@ -28,9 +28,9 @@ func TestReadme(t *testing.T) {
 
 func Fuzz(f *testing.F) { handlertest.Fuzz(f, leavegroup.New(&coordinatortest.Fake{})) }
 
-// TestScenarios runs against a coordinator that answers with what the command
-// "coordinator" sets: a code that refuses the request, or codes for the
-// identities. "asked" shows what it was last asked.
+// TestScenarios runs against a coordinator that returns what the command "coordinator" sets: a
+// code that refuses the request, or codes for the identities. "asked" shows what it was last
+// asked.
 func TestScenarios(t *testing.T) { handlertest.Scenarios(t, "testdata", open) }
 
 func open(*testing.T) handlertest.Env {
@@ -105,7 +105,7 @@ func TestEveryCodeAtEveryVersion(t *testing.T) {
 	}
 }
 
-// A coordinator that breaks its contract does not get a wrong answer out.
+// If a coordinator breaks its contract, no wrong response is sent.
 func TestMissingCodesClose(t *testing.T) {
 	t.Parallel()
 	h := leavegroup.New(&coordinatortest.Fake{LeaveFunc: func(context.Context, string, []coordinator.Identity) (coordinator.Code, []coordinator.Code) {

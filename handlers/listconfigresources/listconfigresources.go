@@ -1,5 +1,5 @@
-// Package listconfigresources answers ListConfigResources (key 74), versions 0
-// and 1: the names that configs can be asked for.
+// Package listconfigresources handles ListConfigResources (key 74), versions 0 and 1: it lists
+// the resources whose configs can be described.
 //
 // KIP-714 (v0: client metrics), KIP-1142 (v1: all types of resources).
 package listconfigresources
@@ -24,7 +24,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
-// badRequest answers with INVALID_REQUEST, which every version has room for.
+// badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
+// top-level error code.
 var badRequest = handler.InvalidRequest(func(r *kmsg.ListConfigResourcesResponse, code int16) { r.ErrorCode = code })
 
 // The types of resources, by Kafka's numbers.
@@ -89,7 +90,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListConfi
 			found = append(found, resource{Name: name, Type: t})
 		}
 	}
-	if err := budget.Reserve(ctx, call, "ListConfigResources", price(req.Version, found), int64(len(found))*resourceMemory); err != nil {
+	if err := budget.Reserve(ctx, call, "ListConfigResources", responseSize(req.Version, found), int64(len(found))*resourceMemory); err != nil {
 		return nil, err
 	}
 	resp.ConfigResources = found
@@ -116,13 +117,13 @@ func (l lister) names(ctx context.Context, at handler.Listener, kind int8) (name
 	return nil, nil
 }
 
-// resourceMemory is what a resource of the answer takes in memory beside its
-// bytes on the wire: the topic, the name and the decoded value.
+// resourceMemory is the memory for one resource, in addition to its encoded size: the topic,
+// the name and the response struct.
 const resourceMemory = int64(unsafe.Sizeof(backend.Topic{}) + unsafe.Sizeof("") + unsafe.Sizeof(resource{}))
 
-// price is the size of the response as its encoder will write it, with the header and without
-// the frame's length prefix.
-func price(version int16, resources []resource) int64 {
+// responseSize returns the encoded size of the response, including the header but not the
+// frame's length prefix.
+func responseSize(version int16, resources []resource) int64 {
 	layout := encoded.Flexible
 	size := layout.Header() + 4 + 2 + layout.Array(len(resources)) + layout.Tags()
 	for i := range resources {

@@ -43,8 +43,7 @@ func (h atLeast1) Spec() handler.Spec {
 	return spec
 }
 
-// An answer as large as a frame may be goes out; with one byte less of room the
-// connection closes.
+// A response of exactly the frame limit is sent. With a limit one byte lower, the connection closes.
 func TestPriceEqualsTheEncoder(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{0, 1, 125, 126, 127} {

@@ -1,16 +1,16 @@
-// Package listgroups answers ListGroups (key 16), versions 0 to 5: all groups
-// that the coordinator keeps, sorted by id.
+// Package listgroups handles ListGroups (key 16), versions 0 to 5: it lists all of the
+// coordinator's groups, sorted by id.
 //
-// KIP-518 (v4) adds the state and a filter over it, KIP-848 (v5) the type,
-// such as "classic" or "share", and a filter over it. A filter that names
-// a value not in use here matches nothing, and is no error. Listing expires
-// nothing: it names no group. Whether a group is listed that has only committed
-// offsets is the coordinator's choice: durable does, as Empty, memory does not.
+// KIP-518 (v4) adds the state and a filter over it, KIP-848 (v5) the type, such as "classic"
+// or "share", and a filter over it. A filter that names a value not in use here matches
+// nothing, and is no error. Listing does not expire members, because it names no group. The
+// coordinator decides whether to list a group that has only committed offsets: the durable one
+// lists it as Empty, and the memory one omits it.
 //
 // # Size
 //
-// The answer is priced before it is encoded; above the frame limit the
-// connection closes.
+// The response size is computed before encoding. If it exceeds max_frame_size, the connection
+// is closed.
 package listgroups
 
 import (
@@ -26,10 +26,11 @@ import (
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
 )
 
-// badRequest answers with INVALID_REQUEST, which every version has room for.
+// badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
+// top-level error code.
 var badRequest = handler.InvalidRequest(func(r *kmsg.ListGroupsResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler over the given coordinator.
+// New returns the handler for the given coordinator.
 func New(groups coordinator.Lister) handler.Handler { return lister{groups: groups}.handler() }
 
 func (l lister) handler() handler.Handler {
@@ -57,14 +58,14 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroup
 	if !call.ShownCluster(ctx, kmsg.ACLOperationDescribe) {
 		found = shown(ctx, call, found)
 	}
-	if err := budget.Reserve(ctx, call, "ListGroups", price(req.Version, found), int64(len(found))*groupMemory); err != nil {
+	if err := budget.Reserve(ctx, call, "ListGroups", responseSize(req.Version, found), int64(len(found))*groupMemory); err != nil {
 		return nil, err
 	}
-	return answer(found), nil
+	return buildResponse(found), nil
 }
 
-// shown returns the groups that the caller may describe. The list that it is given
-// belongs to others as well.
+// shown returns the groups that the caller may describe. It returns a copy, because the input
+// slice is shared.
 func shown(ctx context.Context, call handler.Call, all []coordinator.Listing) []coordinator.Listing {
 	kept := make([]coordinator.Listing, 0, len(all))
 	for i := range all {
@@ -75,9 +76,8 @@ func shown(ctx context.Context, call handler.Call, all []coordinator.Listing) []
 	return kept
 }
 
-// answer translates the listings. Fields that a version does not have are left
-// out by the codec.
-func answer(found []coordinator.Listing) *kmsg.ListGroupsResponse {
+// buildResponse converts the listings. The codec omits the fields that a version lacks.
+func buildResponse(found []coordinator.Listing) *kmsg.ListGroupsResponse {
 	resp := kmsg.NewPtrListGroupsResponse()
 	resp.Groups = make([]kmsg.ListGroupsResponseGroup, len(found))
 	for i := range found {
@@ -89,8 +89,8 @@ func answer(found []coordinator.Listing) *kmsg.ListGroupsResponse {
 	return resp
 }
 
-// size is a little more than the length of an encoded response, so that a large
-// one is written into a buffer that holds it.
+// size slightly overestimates the encoded length of a response, so that the buffer for a large
+// one does not have to grow.
 func size(resp *kmsg.ListGroupsResponse) int {
 	const each = 12 // the lengths of strings and the tags
 	n := 2 * each

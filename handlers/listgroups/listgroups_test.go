@@ -54,8 +54,8 @@ func open(*testing.T) handlertest.Env {
 	}
 }
 
-// An answer as large as a frame may be goes out; with one byte less of room the
-// connection closes, and the error carries both numbers.
+// A response of exactly the frame limit is sent. With a limit one byte lower, the connection
+// closes, and the error has both sizes.
 func TestAnswerAtTheFrameLimit(t *testing.T) {
 	t.Parallel()
 	h := listgroups.New(&coordinatortest.Fake{ListFunc: func(context.Context, coordinator.Filter) []coordinator.Listing {

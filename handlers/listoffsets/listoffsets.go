@@ -1,13 +1,13 @@
-// Package listoffsets answers ListOffsets (key 2): the ends of partition logs,
-// and the offsets that belong to a time.
+// Package listoffsets handles ListOffsets (key 2): it returns the start and end offsets of
+// partitions, and looks up offsets by timestamp.
 //
-// Versions 1–11 are served. v2 brings the isolation level, v4 the leader epoch
-// (KIP-320), v6 the flexible layout, v7 the largest timestamp (KIP-734), v8 the
-// local log start (KIP-405), v9 the last tiered offset (KIP-1005), v10 a
-// timeout (KIP-1075), v11 the first offset that waits to be tiered (KIP-1023).
+// Versions 1–11 are served. v2 brings the isolation level, v4 the leader epoch (KIP-320), v6
+// the flexible layout, v7 the largest timestamp (KIP-734), v8 the local log start (KIP-405),
+// v9 the last tiered offset (KIP-1005), v10 a timeout (KIP-1075), v11 the first offset that
+// waits to be tiered (KIP-1023).
 //
-// Time look-ups find the record, also inside a compressed batch. There is no
-// tiered storage: its offsets are answered as Kafka answers them without.
+// A timestamp lookup finds the exact record, even inside a compressed batch. There is no
+// tiered storage, so queries about it get the results that Kafka returns when it is disabled.
 // With read_committed, the log ends at its last stable offset (KIP-98).
 package listoffsets
 
@@ -43,7 +43,7 @@ func New(store Store) handler.Handler {
 		handler.Authorizes(topicadmin.TopicCheck(kmsg.ACLOperationDescribe)))
 }
 
-// The timestamps that stand for something else.
+// The special timestamp values.
 const (
 	latest        = -1
 	earliest      = -2
@@ -83,7 +83,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 		}
 	}
 	resp := kmsg.NewPtrListOffsetsResponse()
-	at := make(map[string]int, len(req.Topics)) // of a topic in the answer
+	at := make(map[string]int, len(req.Topics)) // each topic's index in the response
 	topics := topicadmin.NewFinder(l.store)
 	var searches []search
 	for i := range req.Topics {
@@ -98,7 +98,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 			key := partitionKey{t.Topic, p.Partition}
 			times := named[key]
 			if times == 0 {
-				continue // answered
+				continue // a duplicate that already has a result
 			}
 			named[key] = 0
 			if !allowed {
@@ -113,7 +113,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 		}
 	}
 	fanout.Each(ctx, l.readers, searches, func(ctx context.Context, s *search) {
-		resp.Topics[s.topic].Partitions[s.partition] = l.answer(ctx, s.id, req.IsolationLevel, s.ask)
+		resp.Topics[s.topic].Partitions[s.partition] = l.searchPartition(ctx, s.id, req.IsolationLevel, s.ask)
 	})
 	return resp, ctx.Err()
 }
@@ -125,30 +125,30 @@ type search struct {
 	topic, partition int
 }
 
-// check finds a partition, or refuses it; the checks stand in Kafka's order.
+// check finds a partition, or refuses it; the checks run in Kafka's order.
 func check(
 	ctx context.Context, topics *topicadmin.Finder, topic string, req *kmsg.ListOffsetsRequest, p *kmsg.ListOffsetsRequestTopicPartition, repeated bool,
 ) (id backend.Partition, _ kmsg.ListOffsetsResponseTopicPartition) {
 	if req.IsolationLevel != readUncommitted && req.IsolationLevel != readCommitted {
 		return id, refuse(p.Partition, kerr.InvalidRequest)
 	}
-	if !served(req.Version, p.Timestamp) {
+	if !supportsTimestamp(req.Version, p.Timestamp) {
 		return id, refuse(p.Partition, kerr.UnsupportedVersion)
 	}
 	if repeated {
 		return id, refuse(p.Partition, kerr.InvalidRequest)
 	}
 	id, _, err := topics.Partition(ctx, topic, p.Partition)
-	out := none(p.Partition)
+	out := noOffset(p.Partition)
 	out.ErrorCode = errcode.Log(err)
 	return id, out
 }
 
-// answer searches one partition.
-func (l lister) answer(
+// searchPartition looks up the offset in one partition.
+func (l lister) searchPartition(
 	ctx context.Context, id backend.Partition, isolation int8, p *kmsg.ListOffsetsRequestTopicPartition,
 ) kmsg.ListOffsetsResponseTopicPartition {
-	out := none(p.Partition)
+	out := noOffset(p.Partition)
 	epoch, err := l.leaders.Epoch(id)
 	if out.ErrorCode = errcode.Log(err); err != nil {
 		return out
@@ -195,21 +195,21 @@ func (l lister) epochAt(ctx context.Context, id backend.Partition, offset int64)
 	return epoch
 }
 
-// none is the answer for a partition in which nothing was found.
-func none(partition int32) kmsg.ListOffsetsResponseTopicPartition {
+// noOffset returns the result for a partition in which no offset was found.
+func noOffset(partition int32) kmsg.ListOffsetsResponseTopicPartition {
 	out := kmsg.NewListOffsetsResponseTopicPartition()
 	out.Partition, out.Timestamp, out.Offset, out.LeaderEpoch = partition, -1, -1, -1
 	return out
 }
 
 func refuse(partition int32, code *kerr.Error) kmsg.ListOffsetsResponseTopicPartition {
-	out := none(partition)
+	out := noOffset(partition)
 	out.ErrorCode = code.Code
 	return out
 }
 
-// served reports whether a version knows the timestamp.
-func served(version int16, timestamp int64) bool {
+// supportsTimestamp reports whether a request version supports the timestamp value.
+func supportsTimestamp(version int16, timestamp int64) bool {
 	switch timestamp {
 	case largestTime:
 		return version >= 7

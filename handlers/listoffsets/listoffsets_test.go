@@ -71,8 +71,7 @@ func request(version int16, asks ...ask) *kmsg.ListOffsetsRequest {
 	return r
 }
 
-// answers lists the partitions of an answer: topic, index, code, timestamp,
-// offset, leader epoch.
+// answers lists the partitions of a response: topic, index, code, timestamp, offset, leader epoch.
 func answers(t *testing.T, s listoffsets.Store, req *kmsg.ListOffsetsRequest) []string {
 	t.Helper()
 	resp, err := listoffsets.New(s).Handle(context.Background(), handler.Call{}, req)
@@ -99,7 +98,7 @@ func TestTimes(t *testing.T) {
 	}
 }
 
-// Below v4 the answer has no leader epoch.
+// Below v4 the response has no leader epoch.
 func TestSpecialTimestamps(t *testing.T) {
 	s := store(t)
 	const refused = "a0 35 -1 -1 -1"
@@ -130,8 +129,8 @@ func TestSpecialTimestamps(t *testing.T) {
 	require.Equal(t, []string{"a0 0 -1 5 -1"}, answers(t, s, request(1, ask{"a", 0, -1})))
 }
 
-// The order of the checks, and what a broker of Kafka 4.4 answers, but for the
-// isolation level.
+// The order of the checks and their results match a Kafka 4.4 broker, except for the isolation
+// level.
 func TestChecks(t *testing.T) {
 	s := store(t)
 	epoch := func(r *kmsg.ListOffsetsRequest) { r.Topics[0].Partitions[0].CurrentLeaderEpoch = 1 }
@@ -175,7 +174,7 @@ func TestRepeats(t *testing.T) {
 	require.Empty(t, answers(t, s, request(7)))
 }
 
-// Every error answer can be read at every version, whatever failed.
+// Every error response can be decoded at every version, whatever failed.
 func TestFailingBackend(t *testing.T) {
 	s := store(t)
 	a, err := s.Topic(t.Context(), "a")

@@ -1,6 +1,6 @@
-// Package listpartitionreassignments answers ListPartitionReassignments (key 46),
-// version 0 (KIP-455): the partitions that are on their way to other brokers.
-// A reassignment ends before its response, so the list is empty.
+// Package listpartitionreassignments handles ListPartitionReassignments (key 46), version 0
+// (KIP-455): it lists the reassignments in progress. A reassignment completes before its
+// response is sent, so the list is always empty.
 package listpartitionreassignments
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// badRequest answers with INVALID_REQUEST at the top level.
+// badRequest responds to a malformed request with a top-level INVALID_REQUEST.
 var badRequest = handler.InvalidRequest(func(r *kmsg.ListPartitionReassignmentsResponse, code int16) { r.ErrorCode = code })
 
 // New returns the handler.
@@ -37,7 +37,7 @@ func list(ctx context.Context, call handler.Call, req *kmsg.ListPartitionReassig
 	return resp, nil
 }
 
-// echo lists what the request names, without replicas, as Kafka's refusals do.
+// echo lists the requested partitions without replicas, as Kafka's error responses do.
 func echo(req *kmsg.ListPartitionReassignmentsRequest) (topics []kmsg.ListPartitionReassignmentsResponseTopic) {
 	for _, t := range req.Topics {
 		out := kmsg.ListPartitionReassignmentsResponseTopic{Topic: t.Topic}

@@ -22,8 +22,8 @@ const (
 	// maxPattern is the longest pattern in bytes. Parsing a short one can take
 	// much memory: \pL is a table of hundreds of ranges.
 	maxPattern = 1024
-	// patternMemory is what a byte of a pattern takes while it is parsed, at
-	// worst, in bytes.
+	// patternMemory is the memory that a byte of a pattern takes while it is parsed, at worst,
+	// in bytes.
 	patternMemory = 8 << 10
 	// maxNodes limits a pattern whose counted repetitions are expanded, and nodeMemory is
 	// what compiling takes for each node, in bytes.

@@ -23,7 +23,7 @@ import (
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.ListTransactionsResponse, code int16) { r.ErrorCode = code })
 
-// listingMemory is what a listed ID takes in memory, beside its encoded form.
+// listingMemory is the memory that a listed ID takes in memory, in addition to its encoded form.
 const listingMemory = int64(unsafe.Sizeof(transaction.Description{}) + unsafe.Sizeof(kmsg.ListTransactionsResponseTransactionState{}))
 
 // Params are the dependencies of the handler. Later releases may add fields.

@@ -45,8 +45,8 @@ func TestLongPattern(t *testing.T) {
 	require.Equal(t, int16(128), code(t, strings.Repeat("a", maxPattern+1)))
 }
 
-// What patterns cost is charged before they are parsed. Not parallel: it counts
-// all that is allocated.
+// Memory for a pattern is reserved before it is parsed. Not parallel: the test counts all
+// allocations.
 func TestPatternsArePaidFor(t *testing.T) {
 	for _, unit := range []string{`\pL`, `\PL`, `(?i)\pL`, `[^\pL]`, `(?i:k)`, `(a|b)`, `a{9}`, `[a-z]`} {
 		pattern := strings.Repeat(unit, maxPattern/len(unit))

@@ -1,26 +1,24 @@
-// Package metadata answers Metadata (key 3), versions 0 to 13: the brokers, and
-// the topics a client asks for with their partitions.
+// Package metadata handles Metadata (key 3), versions 0 to 13: it returns the brokers, and the
+// requested topics with their partitions.
 //
-// A null list of topics asks for all (at version 0 an empty one does); an empty
-// one asks for the brokers alone. A topic that is named twice is answered once,
-// in the order of the first mention. Version 4 adds the flag that allows to
-// create missing topics (KIP-361), version 8 authorized operations (KIP-430),
-// version 10 topic ids in answers (KIP-516), version 12 requests by id, and
-// version 13 a top-level code (KIP-1102), which is always 0 here.
+// A null list of topics asks for all (at version 0 an empty one does); an empty one asks for
+// the brokers alone. A topic that is named twice appears once, in order of first appearance.
+// Version 4 adds the flag that allows creating missing topics (KIP-361), version 8 authorized
+// operations (KIP-430), version 10 topic IDs in responses (KIP-516), version 12 requests by
+// id, and version 13 a top-level code (KIP-1102), which is always 0 here.
 //
 // # Creation
 //
-// A missing topic is created when the configuration and the client allow it
-// (clients before version 4 always do), before the answer, which shows it. Two
-// clients that name a new topic at once both get it. Topics are never created
-// when all are asked for, nor by id.
+// A missing topic is created when the configuration and the client allow it (clients before
+// version 4 always do), and the same response lists it. Two clients that name a new topic at
+// once both get it. Topics are never created when all are asked for, nor by id.
 //
 // # Size
 //
-// The answer is priced before it is built. Above the frame limit the connection
-// closes: a part of the list would make the other topics look deleted. The
-// topics of an answer share their partitions; a wrapper that changes one must
-// copy it first.
+// The response size is computed before the response is built. If it exceeds max_frame_size,
+// the connection is closed, because a partial list would make the other topics look deleted.
+// The topics of a response share their partition slices, so a wrapper must copy one before
+// changing it.
 package metadata
 
 import (
@@ -47,7 +45,7 @@ func New(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics) handler
 	return handler.New(0, 13, guard.Of(new(kmsg.MetadataRequest)), handler.CloseConnection, s.metadata, handler.Authorizes(checks...))
 }
 
-// checks are what is asked of an authorizer.
+// checks lists the authorization checks that the handler makes.
 var checks = []handler.Check{
 	{
 		Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
@@ -82,7 +80,7 @@ type server struct {
 	cfg        settings.Topics
 }
 
-// entry is one topic of the answer before it is built.
+// entry is one topic of the response before it is built.
 type entry struct {
 	name       *string
 	id         [16]byte
@@ -99,8 +97,8 @@ type leadership struct {
 	replicas int
 }
 
-// shown reports whether the entry is about a topic that the caller may describe, if
-// it is there.
+// shown reports whether the entry names a topic that the caller may describe, whether or not
+// it exists.
 func (e *entry) shown() bool {
 	return e.name != nil && e.code != kerr.InvalidRequest.Code && e.code != kerr.TopicAuthorizationFailed.Code
 }
@@ -108,13 +106,13 @@ func (e *entry) shown() bool {
 func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
 	p := plan{version: req.Version, several: s.gateways != nil}
 	if id, err := s.cluster.ID(ctx); err == nil {
-		p.clusterID = &id // nullable, so a client can do without
+		p.clusterID = &id // the field is nullable, so it is omitted after an error
 	}
 
 	var err error
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
-		// There is no code for "I do not know", and no topics reads as "none
-		// exist": the connection closes when the backend fails.
+		// The response has no error code for a failed listing, and an empty list would mean
+		// that no topics exist. So a backend error closes the connection.
 		p.topics, err = s.all(ctx, call)
 	} else {
 		p.topics = s.named(ctx, call, req)
@@ -129,11 +127,11 @@ func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.Metad
 	}
 
 	p.cluster = topology.Snapshot(s.gateways, s.cluster.Node.ID, call.Listener)
-	price := p.price()
-	if price > int64(call.MaxFrame) {
-		return nil, fmt.Errorf("the Metadata response for %d topics (%d bytes) exceeds max_frame_size %d", len(p.topics), price, call.MaxFrame)
+	size := p.encodedSize()
+	if size > int64(call.MaxFrame) {
+		return nil, fmt.Errorf("the Metadata response for %d topics (%d bytes) exceeds max_frame_size %d", len(p.topics), size, call.MaxFrame)
 	}
-	if err := call.Reserve(ctx, price+p.memory()); err != nil {
+	if err := call.Reserve(ctx, size+p.memory()); err != nil {
 		return nil, err
 	}
 	return s.build(ctx, call, req, p), nil

@@ -60,7 +60,7 @@ func ask(version int16, names ...string) *kmsg.MetadataRequest {
 	return req
 }
 
-// The price is the length that the encoder makes of the answer.
+// The computed size equals the encoded length.
 func TestPrice(t *testing.T) {
 	t.Parallel()
 	s := server{cluster: cluster.New(admintest.New(t), admintest.Node())}
@@ -89,12 +89,12 @@ func TestPrice(t *testing.T) {
 		}
 		req := ask(p.version)
 		resp := s.build(t.Context(), handler.Call{}, req, p)
-		require.EqualValues(t, handlertest.Size(resp, p.version), p.price(), "v%d", p.version)
+		require.EqualValues(t, handlertest.Size(resp, p.version), p.encodedSize(), "v%d", p.version)
 	}
 }
 
-// An answer of just the limit is sent, one byte more closes the connection
-// before anything is built.
+// A response of exactly the limit is sent. One byte more closes the connection before anything
+// is built.
 func TestLimit(t *testing.T) {
 	t.Parallel()
 	s := admintest.New(t)
@@ -115,7 +115,7 @@ func TestLimit(t *testing.T) {
 	}
 }
 
-// The price is charged, and a spent budget closes the connection.
+// The response size is reserved, and an exhausted memory budget closes the connection.
 func TestReserve(t *testing.T) {
 	t.Parallel()
 	s := admintest.New(t)
@@ -124,7 +124,7 @@ func TestReserve(t *testing.T) {
 	require.Greater(t, handlertest.Spent(t, open(s, defaults), ask(12)), int64(1000*26))
 }
 
-// Clients that name a new topic at once all get it, and it is made once.
+// Clients that name a new topic at once all get it, and it is created once.
 func TestConcurrentCreation(t *testing.T) {
 	t.Parallel()
 	s := admintest.New(t)
@@ -173,13 +173,13 @@ func TestFailing(t *testing.T) {
 		return req
 	}, codes)
 
-	// A list of all topics has no place for a code.
+	// A request for all topics has no field for an error code.
 	s.Before = func(string) error { return backend.ErrUnavailable }
 	_, err := h.Handle(context.Background(), handler.Call{MaxFrame: 1 << 20}, ask(13))
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 }
 
-// What a failing creation answers.
+// Errors from automatic topic creation map to the right codes.
 func TestFailingCreation(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]int16{"unavailable": 41, "outcome-unknown": 5, "too-many-topics": 44, "storage": 56} {

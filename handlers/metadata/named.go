@@ -59,8 +59,9 @@ func (s server) named(ctx context.Context, call handler.Call, req *kmsg.Metadata
 	return entries
 }
 
-// wellFormed reports whether each entry has what its version identifies a topic
-// by. Ids exist in requests since version 10, but may be used only since 12.
+// wellFormed reports whether every entry identifies its topic in a way that the request
+// version allows. Requests have a topic ID field since version 10, but may use it only since
+// version 12.
 func wellFormed(req *kmsg.MetadataRequest) bool {
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -71,7 +72,7 @@ func wellFormed(req *kmsg.MetadataRequest) bool {
 	return true
 }
 
-// refuse answers INVALID_REQUEST on every entry.
+// refuse returns INVALID_REQUEST for every entry.
 func refuse(topics []kmsg.MetadataRequestTopic) []entry {
 	entries := make([]entry, len(topics))
 	for i := range topics {
@@ -84,7 +85,8 @@ func found(t *backend.Topic) entry {
 	return entry{name: &t.Name, id: t.ID, internal: t.Internal, partitions: t.Partitions}
 }
 
-// byID answers for an id, which is no secret, but the name that belongs to it is.
+// byID returns the entry for a topic ID. The ID is not secret, but the name is returned only
+// to a caller that may describe the topic.
 func (s server) byID(ctx context.Context, call handler.Call, id [16]byte) entry {
 	t, err := lookup.ByID(ctx, call, s.topics, kmsg.ACLOperationDescribe, id)
 	if err != nil {
@@ -117,29 +119,29 @@ func (s server) byName(ctx context.Context, name *string, c *creation) entry {
 	return found(&t)
 }
 
-// creation is what one request may create.
+// creation tracks the automatic topic creation of one request.
 type creation struct {
-	allowed    bool
-	made       int64
-	collisions topicadmin.Collisions
-	call       handler.Call
-	// The right to create any topic is asked for once.
-	asked, any bool
+	allowed       bool
+	newPartitions int64
+	collisions    topicadmin.Collisions
+	call          handler.Call
+	// The cluster-wide CREATE permission is checked once, and cached here.
+	clusterChecked, clusterAllowed bool
 }
 
 // mayCreate reports whether the caller may create a topic.
 func (c *creation) mayCreate(ctx context.Context, name string) bool {
-	if !c.asked {
-		c.asked, c.any = true, c.call.ShownCluster(ctx, kmsg.ACLOperationCreate)
+	if !c.clusterChecked {
+		c.clusterChecked, c.clusterAllowed = true, c.call.ShownCluster(ctx, kmsg.ACLOperationCreate)
 	}
-	return c.any || topicadmin.AllowedTopic(ctx, c.call, kmsg.ACLOperationCreate, name)
+	return c.clusterAllowed || topicadmin.AllowedTopic(ctx, c.call, kmsg.ACLOperationCreate, name)
 }
 
-// create makes a missing topic. A name that only differs from another by dots
-// and underscores is illegal, as in CreateTopics.
+// create creates a missing topic. A name that only differs from another by dots and
+// underscores is illegal, as in CreateTopics.
 func (s server) create(ctx context.Context, name *string, c *creation) entry {
 	refused := func(code int16) entry { return entry{name: name, code: code} }
-	if c.made += int64(s.cfg.DefaultPartitions); c.made > int64(s.cfg.MaxNewPartitions) {
+	if c.newPartitions += int64(s.cfg.DefaultPartitions); c.newPartitions > int64(s.cfg.MaxNewPartitions) {
 		return refused(kerr.PolicyViolation.Code)
 	}
 	other, err := c.collisions.Find(ctx, *name)
@@ -151,15 +153,15 @@ func (s server) create(ctx context.Context, name *string, c *creation) entry {
 	}
 
 	if !c.call.Change(int(s.cfg.DefaultPartitions), true) {
-		return refused(kerr.UnknownTopicOrPartition.Code) // the client asks again
+		return refused(kerr.UnknownTopicOrPartition.Code) // over the quota; the client retries
 	}
 	t, err := s.topics.CreateTopic(ctx, backend.NewTopic{Name: *name, Partitions: s.cfg.DefaultPartitions})
-	if errors.Is(err, backend.ErrTopicExists) { // somebody else was faster
+	if errors.Is(err, backend.ErrTopicExists) { // a concurrent request created it first
 		t, err = s.topics.Topic(ctx, *name)
 	}
 	switch {
 	case errors.Is(err, backend.ErrOutcomeUnknown), errors.Is(err, backend.ErrNotController):
-		return refused(kerr.LeaderNotAvailable.Code) // perhaps it is there soon
+		return refused(kerr.LeaderNotAvailable.Code) // the topic may exist soon, so the client should retry
 	case err != nil:
 		return refused(errcode.Topics(err))
 	}

@@ -14,8 +14,9 @@ type partition = kmsg.MetadataResponseTopicPartition
 // listenerErrors is the first version that knows LISTENER_NOT_FOUND.
 const listenerErrors = 6
 
-// ownPartitions lists the partitions of topics for the only gateway, which is their leader and
-// each of their replicas. The topics with the same leadership share one list.
+// ownPartitions returns a function that lists a topic's partitions when there is only one
+// gateway, which is the leader and every replica. Topics with the same leadership share one
+// slice.
 func ownPartitions(p *plan, node int32) func(*entry) []partition {
 	lists := map[leadership][]partition{}
 	for l, n := range p.longest() {

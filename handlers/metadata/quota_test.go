@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin/admintest"
 )
 
-// A topic that is created on the way is charged, and not there for whoever is over the
-// quota (KIP-599).
+// An automatically created topic counts against the quota. A client over the quota is told
+// that the topic does not exist (KIP-599).
 func TestQuota(t *testing.T) {
 	t.Parallel()
 	s := admintest.New(t)

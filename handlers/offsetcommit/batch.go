@@ -23,8 +23,8 @@ const (
 	topicIDs     = 10
 )
 
-// batch holds the partitions that nothing has refused so far: what to store,
-// and where the code of each goes in the response.
+// batch holds the partitions that have passed every check so far: the commits to store, and a
+// pointer to each one's error code in the response.
 type batch struct {
 	commits []backend.Commit
 	codes   []*int16
@@ -34,15 +34,14 @@ func (b *batch) partitions() []coordinator.Partition {
 	return lists.Map(b.commits, func(c backend.Commit) coordinator.Partition { return coordinator.Partition(c.Partition) })
 }
 
-// refuse gives every partition that is left the code.
+// refuse sets the error code on every remaining partition.
 func (b *batch) refuse(code int16) {
 	for _, c := range b.codes {
 		*c = code
 	}
 }
 
-// keep refuses the partitions that do not pass with the code, and keeps the
-// others.
+// keep removes the partitions that do not pass, and sets the error code on them.
 func (b *batch) keep(passes func(*backend.Commit) bool, code int16) {
 	n := 0
 	for i := range b.commits {
@@ -70,8 +69,9 @@ func cost(req *kmsg.OffsetCommitRequest, partitions int64) int64 {
 	return sum
 }
 
-// resolve returns a response that names every partition of the request, and the partitions that
-// exist; the others have their code. Each topic is looked up once, unless the group is refused.
+// resolve returns a response that names every partition of the request, and a batch of those
+// that passed the checks; the others have their error code set. Each topic is looked up once,
+// unless the group is refused.
 func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.OffsetCommitRequest, partitions int64) (*kmsg.OffsetCommitResponse, *batch) {
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))

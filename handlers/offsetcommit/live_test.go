@@ -11,10 +11,9 @@ import (
 	"github.com/iggykafka/gateway/handlers/offsetcommit"
 )
 
-// Who may commit to a group that the gateway's own coordinator keeps, by the
-// group's state. Compared with a Kafka 4.4 broker at every version; only a
-// member of a group that is not there gets another code (there 22, and 69 from
-// v9 on, at which the Java consumer throws).
+// Which clients may commit in each group state, with the built-in coordinator. The results
+// match a Kafka 4.4 broker at every version, except for a member of a missing group: Kafka
+// returns 22, or 69 from v9 on, at which the Java consumer throws.
 func TestWhoMayCommit(t *testing.T) {
 	t.Parallel()
 	cfg := coordinator.DefaultConfig()

@@ -1,17 +1,16 @@
-// Package offsetcommit answers OffsetCommit (key 8), versions 2 to 10: it
-// stores how far a group has read.
+// Package offsetcommit handles OffsetCommit (key 8), versions 2 to 10: it stores a group's offsets.
 //
-// KIP-211 (v5 drops the retention time, which is ignored below), KIP-320 (v6:
-// leader epoch, stored), KIP-345 (v7: instance ids), KIP-848 (v9: member
-// epochs; v10: topics by id). Members are checked against the coordinator; a commit
-// with a negative generation comes from outside the group and is accepted as
-// long as the group has no members. Offsets stay until their topic, their group
-// or they themselves are deleted; whether they expire is the coordinator's choice.
+// KIP-211 (v5 drops the retention time, which is ignored in earlier versions), KIP-320 (v6:
+// leader epoch, stored), KIP-345 (v7: instance ids), KIP-848 (v9: member epochs; v10: topics
+// by id). Members are checked against the coordinator; a commit with a negative generation
+// comes from outside the group and is accepted as long as the group has no members. Offsets
+// are kept until they, their topic or their group are deleted. The coordinator decides whether
+// they also expire.
 //
 // # Atomicity
 //
-// The accepted partitions of a request are stored in one step, so after a
-// failure there are all of them or none, and all get the same code.
+// The accepted partitions of a request are stored atomically: after a failure, either all of
+// them are stored or none is, and all get the same error code.
 package offsetcommit
 
 import (
@@ -30,13 +29,13 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// partitionMemory is what a partition takes while it is worked on, beside its
-// request and texts, in bytes.
+// partitionMemory is the memory for one partition during handling in bytes, excluding the
+// request and its strings.
 const partitionMemory = 160
 
-// textCopies is how often the group's name, for each partition, and metadata are in
-// memory while a commit is stored: in what is written, as it grows, and in the log and
-// the table that it is written to.
+// textCopies is the number of copies of each partition's group name and metadata that are in
+// memory while a commit is stored: in the growing write buffer, and in the store's log and
+// table.
 const textCopies = 4
 
 // Store is the part of a backend that the handler needs.
@@ -45,9 +44,9 @@ type Store interface {
 	backend.Offsets
 }
 
-// New returns the handler over the given coordinator and store. A body that
-// does not decode closes the connection: codes are per partition, and one that
-// is left out reads as committed.
+// New returns the handler for the given coordinator and store. A malformed request closes the
+// connection, because error codes are per partition, and a client treats an omitted partition
+// as committed.
 func New(groups coordinator.CommitChecker, store Store, limits settings.Offsets) handler.Handler {
 	return handler.New(2, 10, guard.Of(new(kmsg.OffsetCommitRequest)), handler.CloseConnection, committer{groups, store, limits}.commit,
 		handler.RunsOn(handler.Coordinator),
@@ -60,8 +59,9 @@ type committer struct {
 	limits settings.Offsets
 }
 
-// commit makes the checks in this order: group id, topic and partition, each with the right to it, group
-// membership, metadata. Each refuses what it finds and leaves the rest.
+// commit runs the checks in this order: the group ID, the topic and partition (group and topic
+// each with their ACL), group membership, and metadata size. Each check rejects the partitions
+// that fail it, and passes the rest on.
 func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, error) {
 	partitions := lists.Sum(req.Topics, func(t kmsg.OffsetCommitRequestTopic) int { return len(t.Partitions) })
 	if err := call.Reserve(ctx, cost(req, partitions)); err != nil {
@@ -69,7 +69,7 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.Offs
 	}
 	resp, b := c.resolve(ctx, call, req, partitions)
 	if len(b.commits) == 0 {
-		return resp, nil // as Kafka, which does not ask the group either
+		return resp, nil // as in Kafka, the group's membership is then not checked
 	}
 	if code := c.groups.CheckCommit(ctx, coordinator.HeartbeatRequest{
 		Group:      req.Group,

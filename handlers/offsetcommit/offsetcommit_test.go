@@ -178,8 +178,8 @@ func TestBackendFailures(t *testing.T) {
 	}
 }
 
-// A group id that a legacy string cannot hold is refused before anything is
-// looked at, on every partition, those that do not exist too.
+// A group id that a legacy string cannot hold is rejected before any lookup, on every
+// partition, including those that do not exist.
 func TestGroupIDTooLong(t *testing.T) {
 	t.Parallel()
 	s := newStore()
@@ -235,7 +235,8 @@ func TestManyPartitions(t *testing.T) {
 	require.Len(t, s.calls, 1)
 }
 
-// Each partition is stored under the name of the group, so that a long name is paid for as often as there are partitions.
+// Each partition's key contains the group name, so memory for a long name is reserved once per
+// partition.
 func TestLongNamesArePaidFor(t *testing.T) {
 	t.Parallel()
 	const partitions = 1000

@@ -1,14 +1,15 @@
-// Package offsetdelete answers OffsetDelete (key 47), version 0: it deletes what
-// a group has committed for some partitions.
+// Package offsetdelete handles OffsetDelete (key 47), version 0: it deletes a group's
+// committed offsets for some partitions.
 //
-// KIP-496. A group with members keeps the offsets of the topics that they
-// subscribe to; only consumers say which, so other kinds of groups have to be
-// without members.
+// KIP-496. A group with members keeps the offsets of the topics that they subscribe to. Only
+// the consumer protocol exposes subscriptions, so a classic group of another protocol type
+// must be empty.
 //
 // # Atomicity
 //
-// The committed offsets of a request go in one step: all of them, or none and a
-// top-level code. Pending offsets in transactions go before that.
+// The committed offsets of a request are deleted atomically: either all are deleted, or none
+// is and the response has a top-level error. Pending offsets in transactions are deleted
+// first.
 package offsetdelete
 
 import (
@@ -29,16 +30,15 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// badRequest answers with INVALID_REQUEST at the top level.
+// badRequest responds to a malformed request with a top-level INVALID_REQUEST.
 var badRequest = handler.InvalidRequest(func(r *kmsg.OffsetDeleteResponse, code int16) { r.ErrorCode = code })
 
-// partitionMemory is what a partition takes while it is worked on, beside its
-// request, and topicMemory what a topic does, in bytes.
+// The memory for one partition and one topic during handling in bytes, in addition to the request.
 const (
 	partitionMemory = 192
 	topicMemory     = 256
-	// nameCopies is how often the group's name, which is in the key of each partition,
-	// is in memory while the deletion is stored.
+	// nameCopies is the number of copies of the group name in memory for each partition while
+	// the deletion is stored. The name is part of each partition's key.
 	nameCopies = 4
 )
 
@@ -85,7 +85,7 @@ type deleter struct {
 	gateway txnapi.Fallback
 }
 
-// delete looks at the group first: a code at the top level leaves the topics out.
+// delete checks the group first. A response with a top-level error lists no topics.
 func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDeleteResponse, error) {
 	cost, each := int64(0), partitionMemory+nameCopies*int64(len(req.Group))
 	for i := range req.Topics {
@@ -94,7 +94,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Offset
 	if err := call.Reserve(ctx, cost); err != nil {
 		return nil, err
 	}
-	subscribed, code, err := d.look(ctx, call, req)
+	subscribed, code, err := d.checkGroup(ctx, call, req)
 	if err != nil {
 		return nil, err
 	}
@@ -121,9 +121,9 @@ func (d deleter) remove(ctx context.Context, group string, commits []backend.Com
 	return errcode.Offsets(d.store.CommitOffsets(ctx, group, commits))
 }
 
-// look returns which of the request's topics the group's members subscribe to,
-// or the code that refuses the request. An error closes the connection.
-func (d deleter) look(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (subscribed topics, code int16, err error) {
+// checkGroup returns which of the request's topics the group's members subscribe to, or the
+// code that refuses the request. An error closes the connection.
+func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (subscribed topics, code int16, err error) {
 	switch {
 	case !call.Allowed(ctx, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeGroup, req.Group):
 		return nil, kerr.GroupAuthorizationFailed.Code, nil
@@ -167,8 +167,8 @@ func (d deleter) look(ctx context.Context, call handler.Call, req *kmsg.OffsetDe
 	return nil, 0, nil
 }
 
-// resolve answers every partition in its place, and returns the commits that
-// delete the offsets of those that may go. Each topic is looked up once.
+// resolve returns a result for every partition in request order, and the commits that delete
+// the offsets of those that passed the checks. Each topic is looked up once.
 func (d deleter) resolve(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest, subscribed topics) (*kmsg.OffsetDeleteResponse, []backend.Commit) {
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	resp.Topics = make([]kmsg.OffsetDeleteResponseTopic, len(req.Topics))
@@ -204,7 +204,7 @@ func (d deleter) resolve(ctx context.Context, call handler.Call, req *kmsg.Offse
 	return resp, commits
 }
 
-// outcome is a topic, or the code of why there is none.
+// outcome is the result of a topic lookup: the topic, or an error code.
 type outcome struct {
 	topic backend.Topic
 	code  int16

@@ -148,7 +148,7 @@ func codes(resp *kmsg.OffsetDeleteResponse) []int16 {
 	return codes
 }
 
-// What members say of their subscriptions, as a Kafka 4.4 broker reads it.
+// Members' subscription metadata is parsed as a Kafka 4.4 broker parses it.
 func TestMetadata(t *testing.T) {
 	t.Parallel()
 	const none = "\xff\xff\xff\xff"
@@ -180,7 +180,7 @@ func TestLookups(t *testing.T) {
 	require.Equal(t, 2, s.lookups)
 }
 
-// After a failed commit nothing is gone, which the top level says.
+// After a failed commit, nothing is deleted and the response has a top-level error.
 func TestFailingBackend(t *testing.T) {
 	t.Parallel()
 	empty := describing(&coordinator.Description{Group: "g", State: coordinator.Empty})
@@ -195,7 +195,8 @@ func TestFailingBackend(t *testing.T) {
 	}
 }
 
-// The key of each partition has the name of the group, so that a long name is paid for as often as there are partitions.
+// Each partition's key contains the group name, so memory for a long name is reserved once per
+// partition.
 func TestLongNamesArePaidFor(t *testing.T) {
 	t.Parallel()
 	const partitions = 1000
@@ -204,7 +205,7 @@ func TestLongNamesArePaidFor(t *testing.T) {
 	require.GreaterOrEqual(t, handlertest.Spent(t, New(nil, nil), req), int64(2*partitions*math.MaxInt16))
 }
 
-// A spent budget, or a coordinator without an answer, closes the connection.
+// An exhausted memory budget, or an error from the coordinator, closes the connection.
 func TestClose(t *testing.T) {
 	t.Parallel()
 	req := &kmsg.OffsetDeleteRequest{Group: "g"}

@@ -18,36 +18,37 @@ import (
 // ConsumerProtocolSubscription.
 const consumerProtocol = "consumer"
 
-// memberMemory is what a member takes that is looked at, in bytes.
+// memberMemory is the memory for one described member, in bytes.
 const memberMemory = int64(unsafe.Sizeof(coordinator.MemberDescription{}))
 
 // topics reports whether a group subscribes to a topic of the request. It is nil for none.
 type topics func(name string) bool
 
-// marks holds the topics of a request, with whether a member names them. They are pointers,
-// because a mark must not replace a key by bytes of a member.
+// marks records, for each topic of a request, whether a member subscribes to it. The values
+// are pointers because assigning to a map entry would replace its key with a string that
+// aliases the member's metadata.
 type marks map[string]*bool
 
-// subscriptions returns which topics of a request the group's members subscribe
-// to: all of them when that cannot be told, as when no protocol is chosen yet.
+// subscriptions returns which topics of a request the group's members subscribe to. If that is
+// unknown, for example before a protocol is chosen, every topic counts as subscribed.
 func subscriptions(group *coordinator.Description, req *kmsg.OffsetDeleteRequest) topics {
 	subscribed := make(marks, len(req.Topics))
 	for i := range req.Topics {
 		subscribed[req.Topics[i].Topic] = new(bool)
 	}
-	told := group.Protocol != ""
-	for i := 0; told && i < len(group.Members); i++ {
-		told = subscribed.mark(group.Members[i].Metadata)
+	parsed := group.Protocol != ""
+	for i := 0; parsed && i < len(group.Members); i++ {
+		parsed = subscribed.mark(group.Members[i].Metadata)
 	}
-	return func(name string) bool { return !told || *subscribed[name] }
+	return func(name string) bool { return !parsed || *subscribed[name] }
 }
 
-// mark marks the topics that a member's metadata name. It reports false when the
-// metadata cannot be read. Nothing of them is copied or kept: they may be large,
-// and were sent by somebody else.
+// mark marks the topics in a member's subscription metadata, and reports false if the metadata
+// cannot be parsed. It copies and retains nothing, because the metadata comes from another
+// client and may be large.
 //
-// Their layout is a version, whatever that is, the topics and user data; what
-// follows in later versions is about assignments.
+// The layout is a version, which is ignored, the topics and the user data. The fields that
+// later versions add concern assignments.
 func (t marks) mark(metadata []byte) bool {
 	r := kbin.Reader{Src: metadata}
 	r.Int16()
@@ -60,7 +61,7 @@ func (t marks) mark(metadata []byte) bool {
 	return r.Ok()
 }
 
-// consumerSubscriptions is deleter.look for a consumer group (KIP-848), whose
+// consumerSubscriptions is deleter.checkGroup for a consumer group (KIP-848), whose
 // subscriptions the coordinator knows.
 func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (topics, int16, error) {
 	groups, ok := coordinator.As[coordinator.ConsumerGroups](d.groups)
@@ -77,13 +78,13 @@ func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, r
 	if err != nil {
 		return nil, 0, err
 	}
-	if found[0].Type == coordinator.TypeClassic { // it has just changed; the client retries
+	if found[0].Type == coordinator.TypeClassic { // the group has just changed its type; the client retries
 		return nil, kerr.CoordinatorLoadInProgress.Code, nil
 	}
 	return among(found[0].Topics), 0, nil
 }
 
-// streamsSubscriptions is deleter.look for a streams group, which reads its source topics.
+// streamsSubscriptions is deleter.checkGroup for a streams group, which reads its source topics.
 func (d deleter) streamsSubscriptions(ctx context.Context, req *kmsg.OffsetDeleteRequest) (topics, int16, error) {
 	groups, ok := coordinator.As[coordinator.Subscriptions](d.groups)
 	if !ok { // a wrapper hides the capability
@@ -92,7 +93,7 @@ func (d deleter) streamsSubscriptions(ctx context.Context, req *kmsg.OffsetDelet
 	return among(groups.SubscribedTopics(ctx, req.Group)), 0, nil
 }
 
-// among returns the topics of a sorted list.
+// among returns a function that reports whether a topic is in a sorted list.
 func among(names []string) topics {
 	return func(name string) bool {
 		_, found := slices.BinarySearch(names, name)

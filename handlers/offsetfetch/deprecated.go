@@ -23,7 +23,7 @@ type Coordinators struct {
 // Deprecated: Use [NewHandler].
 func New(store Store) handler.Handler { return NewCoordinated(store, Coordinators{}) }
 
-// NewCoordinated returns the handler over the given store.
+// NewCoordinated returns the handler for the given store.
 //
 // Deprecated: Use [NewHandler].
 func NewCoordinated(store Store, c Coordinators) handler.Handler {

@@ -130,7 +130,7 @@ func TestEveryVersionReadsWhatEveryVersionCommits(t *testing.T) {
 	require.Empty(t, l.fetched(8, "absent"))
 }
 
-// Offsets go with their topic, and do not come back with one of the same name.
+// Offsets are deleted with their topic, and do not reappear in a new topic of the same name.
 func TestOffsetsGoWithTheirTopic(t *testing.T) {
 	t.Parallel()
 	l := newLive(t)
@@ -159,7 +159,7 @@ func TestTenThousandPartitions(t *testing.T) {
 		many = append(many, topic)
 	}
 	for _, v := range []int16{1, 7, 8, 10} {
-		// Topics in the order of their names, as an answer with everything has them.
+		// Topics in the order of their names, as a response with everything has them.
 		named := l.fetched(v, "g", append([]backend.Topic{one}, many...)...)
 		require.Len(t, named, 10_000)
 		if v >= 2 {

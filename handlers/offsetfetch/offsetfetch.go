@@ -1,21 +1,21 @@
-// Package offsetfetch answers OffsetFetch (key 9), versions 1 to 10: what
-// groups have committed.
+// Package offsetfetch handles OffsetFetch (key 9), versions 1 to 10: it returns the committed
+// offsets of groups.
 //
-// Up to v7 a request names one group, from v8 on (KIP-709) many. Null topics
-// (v2+) ask for everything that a group has committed. KIP-320 (v5: leader
-// epoch), KIP-447 (v7: require_stable), KIP-848 (v9: member id and epoch, which
-// only consumer groups check; v10: topics by id).
+// Up to v7 a request names one group, from v8 on (KIP-709) many. Null topics (v2+) ask for
+// everything that a group has committed. KIP-320 (v5: leader epoch), KIP-447 (v7:
+// require_stable), KIP-848 (v9: member id and epoch, which only consumer groups check; v10:
+// topics by id).
 //
 // # Errors
 //
-// An offset of −1 means "nothing committed" and makes a consumer start from its
-// reset policy. So a backend failure never looks like it: it fails the whole
-// group, in the place that the version has for it.
+// An offset of −1 means "nothing committed" and makes a consumer start from its reset policy.
+// So a backend failure never looks like it: it fails the whole group, in whichever error field
+// the version has.
 //
 // # Size
 //
-// An answer depends on what was committed. It is charged to the memory budget
-// group by group, and given up as soon as it must be above the frame limit.
+// The response size depends on what was committed. Memory is reserved group by group, and the
+// connection is closed as soon as the response is certain to exceed max_frame_size.
 package offsetfetch
 
 import (
@@ -35,7 +35,7 @@ import (
 
 // The versions that change the layout.
 const (
-	topLevelCode = 2 // a group's failure has a place of its own
+	topLevelCode = 2 // the response has an error code for the whole group
 	manyGroups   = 8
 	memberEpochs = 9
 	topicIDs     = 10
@@ -57,8 +57,8 @@ type Params struct {
 	Transactions transaction.PendingOffsets
 }
 
-// NewHandler returns the handler. A body that does not decode closes the connection: not
-// every version has a top-level code, and a partition that is left out resets a consumer.
+// NewHandler returns the handler. A malformed request closes the connection, because not every
+// version has a top-level code, and an omitted partition makes a consumer reset its offset.
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
@@ -93,8 +93,8 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.OffsetF
 	}
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version < manyGroups {
-		asked := onlyGroup(req)
-		group, err := q.group(ctx, &asked)
+		requested := onlyGroup(req)
+		group, err := q.group(ctx, &requested)
 		if err != nil {
 			return nil, err
 		}
@@ -126,8 +126,8 @@ func onlyGroup(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	return group
 }
 
-// fillSingle puts a group's answer where versions below v8 have it. v1 has no
-// place for a group's failure, so there every partition carries the code.
+// fillSingle copies a group's result into the fields that versions before v8 use. v1 has no
+// group-level error code, so there every partition carries the error.
 func fillSingle(resp *kmsg.OffsetFetchResponse, req *kmsg.OffsetFetchRequest, group *kmsg.OffsetFetchResponseGroup) {
 	topics := group.Topics
 	if group.ErrorCode != 0 {
@@ -135,8 +135,8 @@ func fillSingle(resp *kmsg.OffsetFetchResponse, req *kmsg.OffsetFetchRequest, gr
 		if req.Version >= topLevelCode {
 			return
 		}
-		asked := onlyGroup(req)
-		topics = blank(asked.Topics, group.ErrorCode)
+		requested := onlyGroup(req)
+		topics = blank(requested.Topics, group.ErrorCode)
 	}
 	resp.Topics = make([]kmsg.OffsetFetchResponseTopic, len(topics))
 	for i := range topics {

@@ -134,8 +134,8 @@ func answer(t *testing.T, s offsetfetch.Store, req *kmsg.OffsetFetchRequest) *km
 	return back.(*kmsg.OffsetFetchResponse)
 }
 
-// A failing backend fails the whole group, in the place that each version has
-// for it, and never looks like "nothing committed".
+// A failing backend fails the whole group, in whichever error field the version has, and never
+// looks like "nothing committed".
 func TestBackendFailures(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
@@ -177,7 +177,7 @@ func TestBackendFailures(t *testing.T) {
 	}
 }
 
-// To have the offsets and not the names of their topics is a failure too.
+// A failure to look up the topic names of fetched offsets is an error too.
 func TestNamesOfTopicsCannotBeFound(t *testing.T) {
 	t.Parallel()
 	s := newStore()
@@ -217,9 +217,8 @@ func TestManyPartitions(t *testing.T) {
 	}
 }
 
-// A small request can ask for the same large group again and again: the answer
-// is given up as soon as it must be too large for a frame, and all of it is
-// charged.
+// A small request can ask for the same large group again and again: the request fails as soon
+// as the response is certain to exceed a frame, and memory is reserved for all of it.
 func TestRepeatedGroupsAreBounded(t *testing.T) {
 	t.Parallel()
 	s := newStore()

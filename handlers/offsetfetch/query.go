@@ -20,87 +20,88 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// What a partition of the answer takes, in bytes: in memory (the wanted
-// partition, the backend's map entry and the decoded value), and at least on
-// the wire at any version; both without its metadata.
+// The cost of one partition of the response in bytes, excluding its metadata. partitionMemory
+// covers the requested partition, the backend's map entry and the response struct.
+// partitionWire is the minimum encoded size in any version.
 const (
 	partitionMemory = 256
 	partitionWire   = 16
 )
 
-// query answers the groups of one request.
+// query builds the results for the groups of one request.
 type query struct {
 	store   Store
 	call    handler.Call
 	version int16
 	names   map[uuid.UUID]string // "": no such topic
-	wire    int64                // the answer's size so far, at least
+	wire    int64                // lower bound for the response size so far
 
 	groups       coordinator.ConsumerGroups     // may be nil
 	transactions transaction.PendingOffsets     // nil unless offsets must be stable
 	unstable     map[transaction.Partition]bool // of the current group
 }
 
-// group answers for one group. A Go error closes the connection; a failure of
-// the backend is the group's code.
-func (q *query) group(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) (kmsg.OffsetFetchResponseGroup, error) {
-	answer := kmsg.NewOffsetFetchResponseGroup()
-	answer.Group = asked.Group
-	if err := q.pay(ctx, 0, int64(len(asked.Group))); err != nil {
-		return answer, err
+// group returns the result for one group. A returned error closes the connection; a backend
+// failure becomes the group's error code instead.
+func (q *query) group(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup) (kmsg.OffsetFetchResponseGroup, error) {
+	result := kmsg.NewOffsetFetchResponseGroup()
+	result.Group = requested.Group
+	if err := q.reserve(ctx, 0, int64(len(requested.Group))); err != nil {
+		return result, err
 	}
-	if !q.call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, asked.Group) {
-		answer.ErrorCode = kerr.GroupAuthorizationFailed.Code
-		return answer, nil
+	if !q.call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, requested.Group) {
+		result.ErrorCode = kerr.GroupAuthorizationFailed.Code
+		return result, nil
 	}
-	if answer.ErrorCode = q.consult(ctx, asked); answer.ErrorCode != 0 {
-		return answer, nil
+	if result.ErrorCode = q.consult(ctx, requested); result.ErrorCode != 0 {
+		return result, nil
 	}
-	look := q.named
-	if asked.Topics == nil {
-		look = q.all
+	fetchTopics := q.named
+	if requested.Topics == nil {
+		fetchTopics = q.all
 	}
-	topics, err := look(ctx, asked)
+	topics, err := fetchTopics(ctx, requested)
 	var failed *backendError
 	switch {
 	case errors.As(err, &failed):
-		answer.ErrorCode = errcode.Offsets(failed.cause)
+		result.ErrorCode = errcode.Offsets(failed.cause)
 	case err != nil:
-		return answer, err
+		return result, err
 	default:
-		answer.Topics = topics
+		result.Topics = topics
 	}
-	return answer, nil
+	return result, nil
 }
 
 // consult asks the coordinators about a group and returns their error code, if any.
 // It must run before the offsets are read; see [transaction.PendingOffsets].
-func (q *query) consult(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) int16 {
+func (q *query) consult(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup) int16 {
 	member := ""
-	if asked.MemberID != nil {
-		member = *asked.MemberID
+	if requested.MemberID != nil {
+		member = *requested.MemberID
 	}
-	if q.groups != nil && q.version >= memberEpochs && (member != "" || asked.MemberEpoch >= 0) {
-		if code := q.groups.CheckFetch(ctx, asked.Group, member, asked.MemberEpoch); code != coordinator.None {
+	if q.groups != nil && q.version >= memberEpochs && (member != "" || requested.MemberEpoch >= 0) {
+		if code := q.groups.CheckFetch(ctx, requested.Group, member, requested.MemberEpoch); code != coordinator.None {
 			return int16(code)
 		}
 	}
 	if q.transactions == nil {
 		return 0
 	}
-	unstable, code := q.transactions.Pending(asked.Group)
+	unstable, code := q.transactions.Pending(requested.Group)
 	q.unstable = unstable
 	return int16(code)
 }
 
-// backendError marks a failure that the client is told.
+// backendError marks a failure that is reported to the client as an error code.
 type backendError struct{ cause error }
 
 func (e *backendError) Error() string { return e.cause.Error() }
 func (e *backendError) Unwrap() error { return e.cause }
 
-// pay charges partitions, and the bytes of their strings, to the call.
-func (q *query) pay(ctx context.Context, partitions int, strings int64) error {
+// reserve reserves memory for partitions and the bytes of their strings. It fails if the
+// response exceeds the frame limit.
+func (q *query) reserve(ctx context.Context, partitions int, strings int64) error {
 	q.wire += int64(partitions)*partitionWire + strings
 	if limit := int64(q.call.MaxFrame); q.wire > limit {
 		return fmt.Errorf("OffsetFetch response of at least %d bytes exceeds max_frame_size %d", q.wire, limit)
@@ -108,16 +109,15 @@ func (q *query) pay(ctx context.Context, partitions int, strings int64) error {
 	return q.call.Reserve(ctx, int64(partitions)*partitionMemory+strings)
 }
 
-// blank returns the answer to the topics as long as nothing is found: offset
-// −1 everywhere.
-func blank(asked []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetFetchResponseGroupTopic {
-	none := "" // shared: answers are only read
-	topics := make([]kmsg.OffsetFetchResponseGroupTopic, len(asked))
-	for i := range asked {
+// blank returns results for the topics with nothing committed: every offset is −1.
+func blank(requested []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetFetchResponseGroupTopic {
+	none := "" // shared, because responses are not modified
+	topics := make([]kmsg.OffsetFetchResponseGroupTopic, len(requested))
+	for i := range requested {
 		to := &topics[i]
-		to.Topic, to.TopicID = asked[i].Topic, asked[i].TopicID
-		to.Partitions = make([]kmsg.OffsetFetchResponseGroupTopicPartition, len(asked[i].Partitions))
-		for j, index := range asked[i].Partitions {
+		to.Topic, to.TopicID = requested[i].Topic, requested[i].TopicID
+		to.Partitions = make([]kmsg.OffsetFetchResponseGroupTopicPartition, len(requested[i].Partitions))
+		for j, index := range requested[i].Partitions {
 			p := &to.Partitions[j]
 			p.Default()
 			p.Partition, p.Offset, p.Metadata, p.ErrorCode = index, -1, &none, code
@@ -134,18 +134,17 @@ func (q *query) set(p *kmsg.OffsetFetchResponseGroupTopicPartition, where backen
 	p.Offset, p.LeaderEpoch, p.Metadata = c.Offset, c.LeaderEpoch, &c.Metadata
 }
 
-// named answers for the partitions that the request names. Topics and
-// partitions that do not exist have nothing committed, which is no error; only
-// an unknown id is one.
-func (q *query) named(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
+// named returns the offsets of the partitions that the request names. Topics and partitions
+// that do not exist have nothing committed, which is no error; only an unknown id is one.
+func (q *query) named(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
 	count := 0
-	for i := range asked.Topics {
-		count += len(asked.Topics[i].Partitions)
+	for i := range requested.Topics {
+		count += len(requested.Topics[i].Partitions)
 	}
-	if err := q.pay(ctx, count, 0); err != nil {
+	if err := q.reserve(ctx, count, 0); err != nil {
 		return nil, err
 	}
-	topics := blank(asked.Topics, 0)
+	topics := blank(requested.Topics, 0)
 	wanted := make([]backend.Partition, 0, count)
 	ids := make([]uuid.UUID, len(topics))
 	refused := make([]bool, len(topics))
@@ -165,16 +164,16 @@ func (q *query) named(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) 
 			return nil, &backendError{err}
 		}
 		ids[i] = topic.ID
-		for _, index := range asked.Topics[i].Partitions {
+		for _, index := range requested.Topics[i].Partitions {
 			if 0 <= index && index < topic.Partitions {
 				wanted = append(wanted, backend.Partition{Topic: topic.ID, Index: index})
 			}
 		}
 	}
-	if len(wanted) == 0 { // to ask for none and to ask for all would look alike
+	if len(wanted) == 0 { // FetchOffsets could take an empty list to mean all partitions
 		return refusedLast(topics, refused), nil
 	}
-	found, err := q.store.FetchOffsets(ctx, asked.Group, wanted)
+	found, err := q.store.FetchOffsets(ctx, requested.Group, wanted)
 	if err != nil {
 		return nil, &backendError{err}
 	}
@@ -189,7 +188,7 @@ func (q *query) named(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) 
 			}
 		}
 	}
-	return refusedLast(topics, refused), q.pay(ctx, 0, strings)
+	return refusedLast(topics, refused), q.reserve(ctx, 0, strings)
 }
 
 // refusedLast moves topics that were denied or have an unknown ID to the end, as
@@ -207,10 +206,9 @@ func refusedLast(topics []kmsg.OffsetFetchResponseGroupTopic, refused []bool) []
 	return append(first, last...)
 }
 
-// all answers with everything that the group has committed, sorted by topic
-// name and partition.
-func (q *query) all(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
-	found, err := q.store.FetchOffsets(ctx, asked.Group, nil)
+// all returns everything that the group has committed, sorted by topic name and partition.
+func (q *query) all(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
+	found, err := q.store.FetchOffsets(ctx, requested.Group, nil)
 	if err != nil {
 		return nil, &backendError{err}
 	}
@@ -218,7 +216,7 @@ func (q *query) all(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) ([
 	for _, c := range found {
 		strings += int64(len(c.Metadata))
 	}
-	if err := q.pay(ctx, len(found), strings); err != nil {
+	if err := q.reserve(ctx, len(found), strings); err != nil {
 		return nil, err
 	}
 	at := make(map[uuid.UUID]int)
@@ -228,7 +226,7 @@ func (q *query) all(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) ([
 		if err != nil {
 			return nil, &backendError{err}
 		}
-		if name == "" { // deleted since, or not to be shown
+		if name == "" { // the topic was deleted, or the caller may not describe it
 			continue
 		}
 		t := lists.Slot(&topics, at, where.Topic, kmsg.OffsetFetchResponseGroupTopic{Topic: name, TopicID: where.Topic})
@@ -246,13 +244,13 @@ func (q *query) all(ctx context.Context, asked *kmsg.OffsetFetchRequestGroup) ([
 	return topics, nil
 }
 
-// name returns the name of a topic, "" if there is none that the caller may
-// describe. Each topic is looked up once a request.
+// name returns the name of a topic, "" if there is none that the caller may describe. Each
+// topic is looked up once per request.
 func (q *query) name(ctx context.Context, id uuid.UUID) (string, error) {
 	if name, ok := q.names[id]; ok {
 		return name, nil
 	}
-	// A broker audits a denial, though the client is not told.
+	// As in Kafka, a denial is audited although the client gets no error.
 	topic, err := lookup.ByID(ctx, q.call, q.store, kmsg.ACLOperationDescribe, id)
 	if _, refused := errors.AsType[*kerr.Error](err); err != nil && !refused {
 		return "", err

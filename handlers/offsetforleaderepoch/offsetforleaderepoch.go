@@ -1,6 +1,6 @@
-// Package offsetforleaderepoch answers OffsetForLeaderEpoch (key 23), versions 2
-// to 4 (KIP-101, KIP-279, KIP-320): where the records of a leader epoch end.
-// Consumers ask it to find out whether a log lost records that they have seen.
+// Package offsetforleaderepoch handles OffsetForLeaderEpoch (key 23), versions 2 to 4
+// (KIP-101, KIP-279, KIP-320): it returns the end offset of a leader epoch. Consumers use it
+// to detect that records they have read were truncated from the log.
 package offsetforleaderepoch
 
 import (
@@ -63,15 +63,15 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.OffsetFor
 		out.Topic = t.Topic
 		allowed := all || topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationDescribe, t.Topic)
 		for j := range t.Partitions {
-			out.Partitions = append(out.Partitions, f.one(ctx, topics, t.Topic, &t.Partitions[j], allowed))
+			out.Partitions = append(out.Partitions, f.findEpochEnd(ctx, topics, t.Topic, &t.Partitions[j], allowed))
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp, ctx.Err()
 }
 
-// one answers one partition; the checks stand in Kafka's order.
-func (f finder) one(ctx context.Context, topics *topicadmin.Finder, topic string, p *kmsg.OffsetForLeaderEpochRequestTopicPartition, allowed bool) kmsg.OffsetForLeaderEpochResponseTopicPartition {
+// findEpochEnd returns the result for one partition. The checks run in Kafka's order.
+func (f finder) findEpochEnd(ctx context.Context, topics *topicadmin.Finder, topic string, p *kmsg.OffsetForLeaderEpochRequestTopicPartition, allowed bool) kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition() // epoch and offset −1
 	out.Partition = p.Partition
 	if !allowed {

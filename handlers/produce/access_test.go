@@ -14,8 +14,8 @@ import (
 	"github.com/iggykafka/gateway/handlers/produce"
 )
 
-// The authorizer is asked once for each topic, however many partitions are named and
-// whatever names it, and nothing is appended to a topic that is refused.
+// The authorizer is called once per topic, however many partitions are sent and whether by
+// name or ID. Nothing is appended to a denied topic.
 func TestAuthorizerIsAskedOncePerTopic(t *testing.T) {
 	t.Parallel()
 	for _, version := range []int16{12, 13} {

@@ -43,7 +43,7 @@ func TestBackendErrors(t *testing.T) {
 	}
 }
 
-// Every error answer can be read at every version, whatever failed.
+// Every error response can be decoded at every version, whatever failed.
 func TestFailingBackend(t *testing.T) {
 	for _, err := range []error{backend.ErrUnavailable, backend.ErrOutcomeUnknown, backend.ErrStorage, errors.New("odd")} {
 		for version := int16(3); version <= 13; version++ {
@@ -65,7 +65,7 @@ func TestAcksZero(t *testing.T) {
 	for name, c := range map[string]struct {
 		req    *kmsg.ProduceRequest
 		failed string
-		fault  bool // of the gateway, or of its store
+		fault  bool // a server error, in the gateway or its store
 	}{
 		"all well":       {request(9, 0, topic("plain", part(0, good), part(1, good))), "", false},
 		"nothing to do":  {request(9, 0), "", false},
@@ -102,8 +102,7 @@ func TestNothingToAppend(t *testing.T) {
 	require.Empty(t, f.appended)
 }
 
-// A producer that goes away, or has gone, does not stop the append; only the
-// request's own deadline does.
+// A producer that disconnects does not cancel the append; only the request's timeout does.
 func TestDeadline(t *testing.T) { synctest.Test(t, deadline) }
 
 func deadline(t *testing.T) {
@@ -125,7 +124,7 @@ func deadline(t *testing.T) {
 	}
 }
 
-// Decoders are charged for before they start: once for each size.
+// Memory for decoders is reserved before they start, once for each size.
 func TestDecodersAreCharged(t *testing.T) {
 	plain, gzip := recordtest.Values("v").Bytes(), recordtest.Values("v").Compressed(record.Gzip).Batch(t)
 	zstd := recordtest.Values("v").Compressed(record.Zstd).Batch(t)

@@ -14,15 +14,15 @@ import (
 	"github.com/iggykafka/gateway/handlers/produce"
 )
 
-// alone is the place of a request on a connection that has no other in progress.
+// alone is the Overlap of a request whose connection has no other in flight.
 type alone struct{}
 
 func (alone) Yield([]uint64)           {}
 func (alone) Claimed(uint64) bool      { return false }
 func (alone) AwaitTurn() time.Duration { return 0 }
 
-// BenchmarkProduce decodes, checks and answers requests with one batch of 16
-// records of 1 KiB for each of some partitions; the store keeps nothing.
+// BenchmarkProduce decodes, validates and responds to requests with one batch of 16 records of
+// 1 KiB for each of some partitions; the store keeps nothing.
 func BenchmarkProduce(b *testing.B) {
 	for name, c := range map[string]struct {
 		partitions int32

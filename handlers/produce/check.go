@@ -17,8 +17,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
-// maxRejected is how many bad records the answer to one request lists; each
-// takes some 200 bytes, and a batch can hold millions.
+// maxRejected limits the invalid records listed in one response. Each takes about 200 bytes,
+// and a batch can hold millions.
 const maxRejected = 1000
 
 // zstdVersion is the version that brought zstd.
@@ -32,24 +32,22 @@ type checker struct {
 	req     *kmsg.ProduceRequest
 	now     int64 // ms since the epoch
 	listed  int   // bad records that may still be listed
-	held    int64 // memory for decoders that the request was charged for
+	held    int64 // decoder memory that the request has reserved
 
 	// refusal, unless empty, is why the request may not use a transaction. It applies to
 	// every partition.
 	refusal string
 
-	// The topic that was looked up last; the partitions of a topic follow each
-	// other.
+	// The last topic looked up. It is cached because a topic's partitions are usually adjacent.
 	of    *kmsg.ProduceRequestTopic
 	topic backend.Topic
 	err   error
-	// denied: the caller may not write to the topic.
+	// denied is set if the caller may not write to the topic.
 	denied bool
 }
 
-// check goes through all that can be wrong with an entry, in Kafka's order, and
-// sets the entry's code. The batch is to be appended when that is 0. An error
-// closes the connection.
+// check validates an entry, in Kafka's order of checks, and sets its error code. If the code
+// is 0, the batch is to be appended. A returned error closes the connection.
 func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
 	if c.refusal != "" {
 		e.fail(kerr.TransactionalIDAuthorizationFailed, "%s", c.refusal)
@@ -59,15 +57,15 @@ func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
 	if !ok {
 		return record.Batch{}, nil
 	}
-	batch, broken := c.header(e, config)
+	batch, corrupt := c.header(e, config)
 	if e.code != 0 {
 		return batch, nil
 	}
-	if broken != nil {
-		e.fail(kerr.CorruptMessage, "%v", broken)
+	if corrupt != nil {
+		e.fail(kerr.CorruptMessage, "%v", corrupt)
 		return batch, nil
 	}
-	// Decoders work one after the other, so the largest is what counts.
+	// Batches are decompressed one at a time, so reserve only the largest decoder's memory.
 	if need := batch.DecoderMemory(); need > c.held {
 		if err := c.call.Reserve(ctx, need-c.held); err != nil {
 			return batch, err
@@ -108,8 +106,9 @@ func (c *checker) find(ctx context.Context, e *entry) (topicconfig.Config, bool)
 	return c.topic.Config, e.code == 0
 }
 
-// lookUp finds a topic that the caller may write to. A name is looked up only after
-// the authorizer was asked; an id, which is no secret, has to be looked up to ask.
+// lookUp finds a topic that the caller may write to. A request by name is authorized before
+// the lookup. A request by ID is looked up first, because the authorizer needs the name; topic
+// IDs are not secret.
 func (c *checker) lookUp(ctx context.Context, t *kmsg.ProduceRequestTopic) {
 	c.topic, c.err = backend.Topic{Name: t.Topic}, nil
 	switch byID := c.req.Version >= 13; {
@@ -124,22 +123,22 @@ func (c *checker) lookUp(ctx context.Context, t *kmsg.ProduceRequestTopic) {
 	}
 }
 
-// header checks what needs no look at the records. A header that makes no
-// sense is reported apart, because some checks of the request come before it.
-func (c *checker) header(e *entry, config topicconfig.Config) (batch record.Batch, broken error) {
+// header runs the checks that need only the batch header. It returns a corrupt header as an
+// error instead of setting the code, because some request-level checks take precedence.
+func (c *checker) header(e *entry, config topicconfig.Config) (batch record.Batch, corrupt error) {
 	batch, rest, err := record.Parse(e.records)
 	if errors.Is(err, record.ErrCorrupt) {
-		broken = err
+		corrupt = err
 	} else if err != nil {
 		e.fail(kerr.InvalidRecord, "%v", err)
 		return batch, nil
 	}
-	// Bytes that are no whole batch are dropped from the end, as in Kafka.
-	if len(rest) > 0 && broken == nil {
+	// As in Kafka, trailing bytes that are not a whole batch are dropped.
+	if len(rest) > 0 && corrupt == nil {
 		switch _, _, err := record.Parse(rest); {
 		case errors.Is(err, record.ErrShort):
 		case errors.Is(err, record.ErrCorrupt):
-			broken = err
+			corrupt = err
 		default:
 			e.fail(kerr.InvalidRecord, "%v: more than one batch", record.ErrInvalid)
 			return batch, nil
@@ -154,10 +153,10 @@ func (c *checker) header(e *entry, config topicconfig.Config) (batch record.Batc
 		e.fail(kerr.MessageTooLarge, "The record batch has %d bytes, which exceeds the maximum of %d (max.message.bytes).",
 			len(batch.Bytes), config.MaxMessageBytes)
 	}
-	return batch, broken
+	return batch, corrupt
 }
 
-// rules turns a topic's config into what its records must keep.
+// rules converts a topic's config to the validation rules for its records.
 func (c *checker) rules(config topicconfig.Config) record.Rules {
 	rules := record.Rules{
 		MaxRecordBytes: config.MaxDecompressedBytes,
@@ -173,7 +172,7 @@ func (c *checker) rules(config topicconfig.Config) record.Rules {
 	return rules
 }
 
-// refuse sets the code of what was found in the records.
+// refuse sets the entry's error from a record validation error, and lists the invalid records.
 func (c *checker) refuse(e *entry, err error) {
 	var rejected *record.Rejected
 	switch {

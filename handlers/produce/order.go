@@ -18,19 +18,62 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// A partition accepts any sequence from a producer that it does not know. If that producer's
-// first batch gets a retriable error and the next one in flight is stored, the first can never
-// be stored, and librdkafka reports it as delivered. So no batch may overtake a refused one.
+// Producer ordering
 //
-// A batch that is out of order only for that reason gets a retriable error too. After
-// OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka raises its epoch for all partitions, and every batch
-// whose outcome it does not know is then stored a second time.
+// An idempotent producer numbers its records for each partition, and keeps several batches in
+// flight. The store rejects a batch that does not continue the producer's sequence, but only
+// once it knows the producer: from an unknown producer it accepts any first sequence. Suppose
+// that a new producer sends batches A and B. A gets a retriable error (it is "refused"), and B
+// is stored. The retry of A is now out of order forever, and librdkafka reports it as
+// delivered. The records are silently lost.
 //
-// The reverse holds after a transaction in which a batch was rejected for good. librdkafka and
-// Sarama abort it and continue with the next sequence, so the partition has to accept that gap.
+// The code in this file, refusals.go and overlap.go maintains these invariants:
 //
-// Errors are noted twice: in the handler, and outside all middleware, which can refuse a batch
-// without calling the handler or give the handler another topic name.
+//  1. No batch overtakes a refused batch of the same producer, epoch and partition, whether
+//     the store, the handler or middleware refused it.
+//  2. A batch that is out of order only because it follows a refused batch gets a retriable
+//     error too, NOT_ENOUGH_REPLICAS. After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka bumps its
+//     epoch for all partitions, and every batch whose outcome it does not know is then stored
+//     twice.
+//  3. A batch that will not be sent again does not block the producer. When a transactional
+//     batch gets a non-retriable error, librdkafka and Sarama abort the transaction and
+//     continue with the next sequence, so the partition must accept that gap. A producer that
+//     repeats a postponed batch without retrying the earlier one has also given up, and gets
+//     the real error.
+//
+// The state is the refusals table. For each principal, topic, partition and producer with a
+// failed batch, it holds the lowest batch that must be retried and the latest run of rejected
+// transactional batches. A producer without errors has no entry. The principal is part of the
+// key because a batch can be refused before it is authorized, and one client must not be able
+// to block another's producer.
+//
+// A request takes these steps:
+//
+//  1. If there is middleware, order.observe runs outside it and saves the batches as the
+//     client sent them. Middleware can refuse a batch without calling the handler, or pass the
+//     handler another topic name or principal.
+//  2. After validation, order.enforce fails each batch that comes after a refused one, unless
+//     the partition knows the producer and so checks the sequence itself. It also tells the
+//     store which gap a new transaction may skip.
+//  3. The store appends the batches. Once it has queued them, the connection's next request
+//     may start, before the results are known. The table cannot yet protect that request's
+//     batches, so they are marked as backend.Append.Follows, and the store rejects them if it
+//     still does not know the producer; see overlap.go.
+//  4. In request order, order.note records the results in the table, and replaces the error of
+//     each batch that must wait. It runs in the handler, and again in observe on the response
+//     that the client will get.
+//
+// The table is in memory and local to one gateway. If the partition moves, another gateway may
+// store the retry without this one seeing it; unstored.retriedElsewhere detects that. The
+// table is also bounded. If a refusal does not fit, the connection is closed, which drops the
+// requests in flight and makes the producer send them again in order.
+//
+// The rejected alternative is to require that an unknown producer starts at sequence 0, which
+// needs no table. But a partition also forgets producers, for example after
+// producer.id_expiration, and such a producer correctly continues with a later sequence.
+// Rejecting it would cause the duplicates that invariant 2 prevents. Closing the connection
+// after every retriable error would keep the order too, but it hides the error code and fails
+// the requests for all other partitions, so it is only the fallback for a full table.
 
 // errTooManyRefusals closes a connection. That keeps the order too, because the requests in
 // flight are dropped and the producer sends them again.
@@ -138,7 +181,7 @@ func (o order) note(batches []sent, resp *kmsg.ProduceResponse) error {
 	return err
 }
 
-// noteTenures follows note, and records under which leadership the batches were refused.
+// noteTenures runs after note. It records the leadership term in which each batch was refused.
 func (o order) noteTenures(principal security.Principal, entries []entry) {
 	for i := range entries {
 		if e := &entries[i]; e.tenure != 0 && e.batch.ProducerID >= 0 && retriable(e.code) {
@@ -197,7 +240,7 @@ func retriable(code int16) bool {
 	return kerr.IsRetriable(kerr.ErrorForCode(code)) || code == kerr.ConcurrentTransactions.Code
 }
 
-// concerns reports whether the table has something about the producer of any entry.
+// concerns reports whether the table has an entry for the producer of any entry.
 func (o order) concerns(entries []entry) bool {
 	for i := range entries {
 		if e := &entries[i]; e.code == 0 && o.refusals.has(e.batch.ProducerID) {
@@ -285,8 +328,9 @@ func (o order) enforceKey(ctx context.Context, req *kmsg.ProduceRequest, txns tr
 	}
 }
 
-// refuseIfUnknown leaves the decision to a partition that knows the producer: the refused batch
-// may be stored after all, or have been the late copy of a stored one.
+// refuseIfUnknown fails a batch if the partition does not know its producer. Otherwise the
+// partition's own sequence check decides, because the refused batch may have been stored after
+// all, or may have been a late duplicate of a stored one.
 func (o order) refuseIfUnknown(ctx context.Context, version int16, e *entry, refused refusal) {
 	known, err := o.logs.DescribeProducers(ctx, e.partition())
 	if err != nil {

@@ -11,11 +11,13 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// A request yields to the next one when the store has queued its batches. Any of them may still be
-// refused, and a refusal by middleware is noted only when the response passes through it. So the
-// request claims the sequence that follows each of its batches, whatever became of them. A batch
-// that starts at a claimed sequence is marked as backend.Append.Follows, and the store refuses it
-// if the partition does not know the producer by then.
+// This file implements step 3 of the outline in order.go.
+//
+// A request lets the next one start ("yields") once the store has queued its batches. Any of them
+// may still be refused, and a refusal by middleware is noted only when the response passes through
+// it. So the request claims the sequence number that follows each of its batches, whatever their
+// outcome. A later batch that starts at a claimed sequence is marked as backend.Append.Follows, and
+// the store rejects it if the partition does not know the producer by then.
 
 // claim identifies a sequence of a producer in a partition.
 func (o order) claim(key sequenceKey, epoch int16, sequence int32) uint64 {

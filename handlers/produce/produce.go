@@ -1,16 +1,15 @@
-// Package produce answers Produce (key 0): it checks the record batches of a
-// request and has the backend append them.
+// Package produce handles Produce (key 0): it checks the record batches of a request and has
+// the backend append them.
 //
-// Versions 3–13 are served; 0–2, whose message formats are gone (KIP-724), are
-// advertised all the same, because older librdkafka reads a minimum above 0 as
-// a broker without compression. v7 brings zstd (KIP-110), v8 record errors and
-// messages (KIP-467), v9 is flexible, v13 names topics by id (KIP-516).
+// Versions 3–13 are served; 0–2, whose message formats are gone (KIP-724), are advertised all
+// the same, because older librdkafka reads a minimum above 0 as a broker without compression.
+// v7 brings zstd (KIP-110), v8 record errors and messages (KIP-467), v9 is flexible, v13 names
+// topics by id (KIP-516).
 //
-// A batch goes to the backend as it was sent, still compressed. The backend handles
-// idempotent producers (KIP-98). The first transactional batch for a partition is
-// verified with the transaction coordinator; from v12 on, it adds the partition to the
-// transaction (KIP-890). From v10 on, a gateway that does not lead a partition names the
-// one that does (KIP-951).
+// A batch goes to the backend as it was sent, still compressed. The backend handles idempotent
+// producers (KIP-98). The first transactional batch for a partition is verified with the
+// transaction coordinator; from v12 on, it adds the partition to the transaction (KIP-890).
+// From v10 on, a gateway that does not lead a partition names the one that does (KIP-951).
 //
 // Requests of one connection overlap while they wait for a store that has opted in.
 package produce
@@ -45,8 +44,8 @@ type Store interface {
 	backend.Logs
 }
 
-// longest is the time that an append may take whatever the producer asks for.
-const longest = 30 * time.Second
+// maxAppendTimeout caps the timeout of an append, whatever the producer requests.
+const maxAppendTimeout = 30 * time.Second
 
 // hintsVersion is the first version with leader hints (KIP-951).
 const hintsVersion = 10
@@ -95,7 +94,7 @@ func newHandler(params Params, fallback txnapi.Fallback, refused *refusals) hand
 // distinguishes it from a wrapper.
 type serial struct{ handler.Handler }
 
-// checks are what is asked of an authorizer.
+// checks lists the authorization checks that the handler makes.
 var checks = []handler.Check{
 	{
 		Operation: kmsg.ACLOperationWrite, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "the transactional id",
@@ -116,12 +115,13 @@ type producer struct {
 }
 
 func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
-	limit := longest
-	if ask := time.Duration(req.TimeoutMillis) * time.Millisecond; 0 < ask && ask < longest {
+	limit := maxAppendTimeout
+	if ask := time.Duration(req.TimeoutMillis) * time.Millisecond; 0 < ask && ask < maxAppendTimeout {
 		limit = ask
 	}
-	// What has arrived is written, as by Kafka, even when its producer has gone:
-	// one with acks=0 may close its connection right after the last request.
+	// As in Kafka, a request that has arrived is written even if the producer has
+	// disconnected. With acks=0, a producer may close its connection right after its last
+	// request.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 
@@ -197,8 +197,8 @@ func (p producer) moved(e *entry) bool {
 	return err != nil || tenureOf(epoch) != e.tenure
 }
 
-// topicCode is code, or what clients that name topics by id expect in place of
-// "unknown topic".
+// topicCode returns code, except that an unknown topic becomes UNKNOWN_TOPIC_ID in versions
+// that use topic IDs.
 func topicCode(version int16, err error, code int16) int16 {
 	if version >= 13 && errors.Is(err, backend.ErrUnknownTopic) {
 		return kerr.UnknownTopicID.Code
@@ -231,9 +231,8 @@ func (e *entry) fail(code *kerr.Error, format string, args ...any) {
 	e.code, e.message = code.Code, fmt.Sprintf(format, args...)
 }
 
-// work holds the partitions of a request, each once: of several entries for a
-// partition the last counts. Topics and partitions keep the order in which
-// they first appear.
+// work holds the partitions of a request, each once. If the request repeats a partition, the
+// last entry wins. Topics and partitions are in order of first appearance.
 type work struct {
 	entries []entry
 	topics  []kmsg.ProduceResponseTopic
@@ -269,7 +268,7 @@ func plan(req *kmsg.ProduceRequest) work {
 	return w
 }
 
-// response makes the answer. It is called once.
+// response builds the response. It must be called only once.
 func (w *work) response(hints topology.Hints) *kmsg.ProduceResponse {
 	for i := range w.entries {
 		e := &w.entries[i]
@@ -295,21 +294,21 @@ func (w *work) response(hints topology.Hints) *kmsg.ProduceResponse {
 	return resp
 }
 
-// faults are the codes of what is no client's doing.
-var faults = []int16{
+// serverErrors are the error codes that indicate a server problem, not a client error.
+var serverErrors = []int16{
 	kerr.NotLeaderForPartition.Code, kerr.RequestTimedOut.Code, kerr.KafkaStorageError.Code, kerr.UnknownServerError.Code,
 	kerr.NotEnoughReplicas.Code,
 }
 
-// firstFailure is how a producer with acks=0, which reads no answers, learns
-// that something went wrong: its connection closes. A fault comes before what the
-// client can bring about as often as it likes, which is a handler.Refusal.
+// firstFailure returns the error that closes the connection of an acks=0 producer, which reads
+// no responses and has no other way to notice a failure. A server error takes precedence. An
+// error that a client can cause at will is returned as a handler.Refusal.
 func (w *work) firstFailure() error {
 	var refusal error
 	for i := range w.entries {
 		switch e := &w.entries[i]; {
 		case e.code == 0:
-		case slices.Contains(faults, e.code) && !errors.Is(e.appended.Err, backend.ErrNotLeader) && !errors.Is(e.appended.Err, backend.ErrMirror):
+		case slices.Contains(serverErrors, e.code) && !errors.Is(e.appended.Err, backend.ErrNotLeader) && !errors.Is(e.appended.Err, backend.ErrMirror):
 			return e.failure()
 		case refusal == nil:
 			refusal = &handler.Refusal{Err: e.failure()}

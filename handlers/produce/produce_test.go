@@ -132,7 +132,7 @@ func answer(t *testing.T, s produce.Store, req *kmsg.ProduceRequest) *kmsg.Produ
 // Each row breaks everything that later rows break too, so that the codes
 // prove the order of the checks.
 func TestOrderOfChecks(t *testing.T) {
-	// damage is a batch with one fault more for each lower step.
+	// damage is a batch that has one more defect for each lower step.
 	const (
 		fine = iota
 		oldTimestamp
@@ -207,7 +207,7 @@ func TestOrderOfChecks(t *testing.T) {
 	}
 }
 
-// What a broker of Kafka 4.4 answers to the same bytes, unless it says otherwise.
+// The expected results are those of a Kafka 4.4 broker for the same bytes, unless noted.
 func TestChecks(t *testing.T) {
 	good := recordtest.Values("value").Bytes()
 	edit := func(at int, v ...byte) []byte {
@@ -231,7 +231,7 @@ func TestChecks(t *testing.T) {
 		"name that no topic can have":   {"a b/c", 0, good, 9, kerr.UnknownTopicOrPartition, ""},
 		"index too large":               {"plain", 2, good, 9, kerr.UnknownTopicOrPartition, ""},
 		"negative index":                {"plain", -1, good, 9, kerr.UnknownTopicOrPartition, ""},
-		"null records":                  {"plain", 0, nil, 9, kerr.InvalidRecord, "truncated"}, // Kafka 4.4 never answers
+		"null records":                  {"plain", 0, nil, 9, kerr.InvalidRecord, "truncated"}, // Kafka 4.4 never responds
 		"empty records":                 {"plain", 0, []byte{}, 9, kerr.InvalidRecord, "truncated"},
 		"part of a header":              {"plain", 0, good[:50], 9, kerr.InvalidRecord, "truncated"},
 		"cut short":                     {"plain", 0, good[:len(good)-1], 9, kerr.InvalidRecord, "truncated"},
@@ -299,8 +299,8 @@ func TestBytesArriveAsSent(t *testing.T) {
 	require.Equal(t, int32(77), got.Batch.BaseSequence)
 }
 
-// A wrong largest timestamp, and a LogAppendTime bit where the topic has none,
-// are set right before the batch is stored.
+// A wrong largest timestamp, and a LogAppendTime bit where the topic has none, are corrected
+// before the batch is stored.
 func TestHeaderIsSetRight(t *testing.T) {
 	for name, b := range map[string]recordtest.Batch{
 		"largest timestamp": {Records: []recordtest.Record{{Timestamp: 5000}, {Timestamp: 4000}}, ProducerID: -1, MaxTimestamp: 17},
@@ -328,13 +328,13 @@ func TestRecordErrors(t *testing.T) {
 	require.Equal(t, int32(2), p.ErrorRecords[1].RelativeOffset)
 	require.Contains(t, *p.ErrorRecords[1].ErrorMessage, fmt.Sprintf("Timestamp %d of message with offset 2 is out of range", now-90000))
 
-	// Below v8 there is no place for them.
+	// Before v8, the response has no field for record errors.
 	p = answer(t, store(), request(7, 1, topic("bounded", part(0, b.Bytes())))).Topics[0].Partitions[0]
 	require.Equal(t, kerr.InvalidTimestamp.Code, p.ErrorCode)
 	require.Empty(t, p.ErrorRecords)
 }
 
-// A small compressed batch with very many bad records gets a small answer.
+// A small compressed batch with very many bad records gets a small response.
 func TestRecordErrorsAreBounded(t *testing.T) {
 	many := recordtest.Values(make([]string, 20_000)...).Compressed(record.Zstd).Bytes()
 	require.Less(t, len(many), 900_000)
@@ -366,8 +366,7 @@ func TestTransactionalID(t *testing.T) {
 	require.Zero(t, answer(t, f, req).Topics[0].Partitions[0].ErrorCode, "an empty id is none")
 }
 
-// The last of several entries for a partition counts, and a topic named twice
-// is one topic; this is what Kafka does.
+// As in Kafka, the last entry for a repeated partition wins, and a topic named twice is one topic.
 func TestRepeats(t *testing.T) {
 	one, two := recordtest.Values("first").Bytes(), recordtest.Values("second").Bytes()
 	f := store()
@@ -407,7 +406,7 @@ func TestTopicIDs(t *testing.T) {
 		unknown.String() + " 100", uuid.Nil.String() + " 100", f.topics[0].ID.String() + " 0", f.topics[1].ID.String() + " 3",
 	}, got)
 
-	// A topic that goes away in the middle.
+	// A topic that is deleted during the request.
 	f.answer = func(backend.Append) backend.Appended { return backend.Appended{Err: backend.ErrUnknownTopic} }
 	require.Equal(t, kerr.UnknownTopicID.Code, answer(t, f, request(13, 1, byID(f.topics[0].ID, 0))).Topics[0].Partitions[0].ErrorCode)
 	require.Equal(t, kerr.UnknownTopicOrPartition.Code, answer(t, f, request(12, 1, topic("plain", part(0, good)))).Topics[0].Partitions[0].ErrorCode)

@@ -10,9 +10,9 @@ import (
 const (
 	// maxRefusals bounds the table, at about 200 bytes for each entry.
 	maxRefusals = 100_000
-	// A full table gives up entries of this age. Their producers' requests in flight have
-	// long been handled, because an append takes at most [longest].
-	settledAfter = 10 * longest
+	// A full table evicts entries of this age. The requests that their producers had in flight
+	// completed long ago, because an append takes at most [maxAppendTimeout].
+	settledAfter = 10 * maxAppendTimeout
 	// sweepInterval is the least time between two searches for such entries.
 	sweepInterval = time.Second
 )
@@ -53,12 +53,13 @@ type refusal struct {
 
 func (r refusal) exists() bool { return !r.at.IsZero() }
 
-// tenure identifies a time in which one of several gateways leads a partition. The zero value is none.
+// tenure identifies one leadership term of a partition when several gateways are active. The
+// zero value means none.
 type tenure int64
 
 func tenureOf(leaderEpoch int32) tenure { return tenure(leaderEpoch) + 1 }
 
-// unstored is what a partition has not stored of one producer.
+// unstored tracks one producer's batches that a partition has not stored.
 type unstored struct {
 	// tenure, if set, began before retry was refused. While it lasts, no other gateway can store that batch.
 	tenure tenure
@@ -124,8 +125,8 @@ func (u *unstored) rejectedInTransaction(s span, now time.Time) {
 	u.rejected = refusal{s, now}
 }
 
-// refusals remembers what partitions have not stored of each producer, until the producer
-// expires. It is safe for concurrent use.
+// refusals remembers each producer's unstored batches, until the producer expires. It is safe
+// for concurrent use.
 type refusals struct {
 	seed       maphash.Seed
 	expiration time.Duration

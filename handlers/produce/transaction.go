@@ -28,7 +28,7 @@ type transactions struct {
 }
 
 // refusal returns why no partition of a request may be written, or "". The code is
-// TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the only one at which every client gives up at once.
+// TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the only one that makes every client fail at once.
 func (t transactions) refusal(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, w *work) string {
 	named := req.TransactionID != nil && *req.TransactionID != ""
 	batch := slices.ContainsFunc(w.entries, func(e entry) bool { return record.InTransaction(e.records) })

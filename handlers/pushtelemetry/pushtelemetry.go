@@ -1,8 +1,8 @@
-// Package pushtelemetry answers PushTelemetry (key 72), version 0: it takes the
-// metrics of a client, to show them as Prometheus series.
+// Package pushtelemetry handles PushTelemetry (key 72), version 0: it receives a client's
+// metrics, which are exposed as Prometheus series.
 //
-// KIP-714. What is pushed is OTLP, compressed by one of the codecs of record
-// batches; package telemetry tells which series it becomes.
+// KIP-714. The payload is OTLP, compressed with one of the record batch codecs. Package
+// telemetry describes how it maps to series.
 package pushtelemetry
 
 import (
@@ -18,15 +18,14 @@ import (
 	"github.com/iggykafka/gateway/core/telemetry"
 )
 
-// expansion is how many times telemetry.max_bytes a push may have once it is
-// decompressed.
+// expansion limits the decompressed size of a push, as a multiple of telemetry.max_bytes.
 const expansion = 8
 
-// badRequest answers with INVALID_REQUEST at the top level.
+// badRequest responds to a malformed request with a top-level INVALID_REQUEST.
 var badRequest = handler.InvalidRequest(func(r *kmsg.PushTelemetryResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler. Its key is hidden from clients unless they are to push
-// something: they ask as soon as they see it, and say so in their logs.
+// New returns the handler. The API is advertised only while metrics are wanted, because
+// clients request a subscription as soon as they see it, and log that they did.
 func New(store *telemetry.Store) handler.Handler {
 	return handler.New(0, 0, guard.Of(new(kmsg.PushTelemetryRequest)), badRequest, receiver{store}.push,
 		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))
@@ -51,7 +50,7 @@ func (r receiver) push(ctx context.Context, call handler.Call, req *kmsg.PushTel
 	return resp, nil
 }
 
-// record decompresses what was pushed and hands it on.
+// record decompresses the payload and passes it to the store.
 func (r receiver) record(ctx context.Context, call handler.Call, req *kmsg.PushTelemetryRequest) error {
 	compressed, err := record.NewCompressed(record.Codec(req.CompressionType), req.Metrics)
 	if err != nil {
@@ -71,7 +70,7 @@ func (r receiver) record(ctx context.Context, call handler.Call, req *kmsg.PushT
 	return r.store.Record(req.ClientInstanceID, data)
 }
 
-// codes are what the client is told.
+// codes maps errors to the codes that the client gets.
 var codes = []struct {
 	err  error
 	code *kerr.Error

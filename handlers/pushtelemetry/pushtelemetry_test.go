@@ -164,7 +164,7 @@ func TestBombs(t *testing.T) {
 	require.Equal(t, int16(118), code(t, h, request(t, store, 0, make([]byte, cfg.MaxBytes+1))))
 }
 
-// A spent budget, or a client that went away, closes the connection.
+// An exhausted memory budget, or a disconnected client, closes the connection.
 func TestClose(t *testing.T) {
 	t.Parallel()
 	h, store := open(telemetry.DefaultConfig())
@@ -172,7 +172,7 @@ func TestClose(t *testing.T) {
 	handlertest.Gone(t, h, request(t, store, 1, compressions[1](t, otlp(t, "g"))))
 }
 
-// Clients are told of the key only when they are to push something.
+// The API is advertised only while metrics are wanted.
 func TestHidden(t *testing.T) {
 	t.Parallel()
 	h, _ := open(telemetry.DefaultConfig())

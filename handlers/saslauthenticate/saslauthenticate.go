@@ -1,8 +1,7 @@
-// Package saslauthenticate answers SaslAuthenticate (key 36), versions 0 to 2: one
-// token of a client's SASL login, and the server's answer to it.
+// Package saslauthenticate handles SaslAuthenticate (key 36), versions 0 to 2: it carries one
+// token of a SASL exchange, and the server's reply.
 //
-// KIP-152 brought it, KIP-368 the session lifetime of version 1; version 2 is
-// flexible.
+// KIP-152 (v0), KIP-368 (v1: session lifetime); version 2 is flexible.
 package saslauthenticate
 
 import (
@@ -15,19 +14,19 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// noLogins is what Kafka says on listeners without logins.
-const noLogins = "SaslAuthenticate request received after successful authentication"
+// noSASLMessage is Kafka's error message on a listener without SASL.
+const noSASLMessage = "SaslAuthenticate request received after successful authentication"
 
-// New returns the handler. The login of the connection decides; see handler.Login.
+// New returns the handler. It delegates to the connection's authentication state; see handler.Login.
 func New() handler.Handler {
 	return handler.New(0, 2, guard.Of(new(kmsg.SASLAuthenticateRequest)), handler.CloseConnection, authenticate,
 		handler.BeforeLogin(), handler.Unmetered())
 }
 
 func authenticate(ctx context.Context, call handler.Call, req *kmsg.SASLAuthenticateRequest) (*kmsg.SASLAuthenticateResponse, error) {
-	done := handler.Authenticated{Code: kerr.IllegalSaslState.Code, Message: noLogins}
+	done := handler.Authenticated{Code: kerr.IllegalSaslState.Code, Message: noSASLMessage}
 	if call.Login != nil {
-		ctx, end := call.Park(ctx) // a failed login waits
+		ctx, end := call.Park(ctx) // the response to a failed authentication is delayed
 		defer end()
 		done = call.Login.Authenticate(ctx, req.SASLAuthBytes)
 	}
@@ -36,6 +35,6 @@ func authenticate(ctx context.Context, call handler.Call, req *kmsg.SASLAuthenti
 	}
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	resp.ErrorCode, resp.SASLAuthBytes, resp.SessionLifetimeMillis = done.Code, done.Token, done.Lifetime
-	resp.ErrorMessage = &done.Message // Kafka sends an empty one with a success
+	resp.ErrorMessage = &done.Message // on success, Kafka sends an empty message, not null
 	return resp, nil
 }

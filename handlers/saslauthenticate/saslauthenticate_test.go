@@ -34,8 +34,8 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
-// What the login answers stands in the answer, at every version, and only the
-// versions that have a lifetime tell it.
+// The Login's result is copied to the response at every version. Only versions with a lifetime
+// field report it.
 func TestAnswers(t *testing.T) {
 	t.Parallel()
 	for v := int16(0); v <= 2; v++ {
@@ -64,7 +64,7 @@ func ask(t *testing.T, login handler.Login, version int16) kmsg.Response {
 	return back
 }
 
-// A login that nobody could check ends without an answer.
+// If the credentials could not be checked, the connection closes without a response.
 func TestClose(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")
@@ -83,7 +83,7 @@ func TestDrainEndsTheWait(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-// waiting answers when its context ends.
+// waiting returns when its context ends.
 type waiting struct{ sasltest.Login }
 
 func (*waiting) Authenticate(ctx context.Context, _ []byte) handler.Authenticated {

@@ -1,10 +1,10 @@
-// Package saslhandshake answers SaslHandshake (key 17), versions 0 and 1: a client
-// names the SASL mechanism that it wants to log in with, and learns which ones the
-// listener offers.
+// Package saslhandshake handles SaslHandshake (key 17), versions 0 and 1: a client names the
+// SASL mechanism that it wants to authenticate with, and learns which ones the listener
+// offers.
 //
-// KIP-43 brought it. After version 1 tokens come in SaslAuthenticate (KIP-152),
-// after version 0 bare, as frames without a header. On a connection that is
-// logged in it begins a further login (KIP-368).
+// KIP-43. After a version 1 handshake, tokens are sent in SaslAuthenticate requests (KIP-152);
+// after version 0, they are sent as raw frames without a header. On an authenticated
+// connection, a handshake starts re-authentication (KIP-368).
 package saslhandshake
 
 import (
@@ -17,14 +17,14 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// New returns the handler. The login of the connection decides; see handler.Login.
+// New returns the handler. It delegates to the connection's authentication state; see handler.Login.
 func New() handler.Handler {
-	return handler.New(0, 1, guard.Of(new(kmsg.SASLHandshakeRequest)), handler.CloseConnection, shake, handler.BeforeLogin(), handler.Unmetered())
+	return handler.New(0, 1, guard.Of(new(kmsg.SASLHandshakeRequest)), handler.CloseConnection, handshake, handler.BeforeLogin(), handler.Unmetered())
 }
 
-func shake(_ context.Context, call handler.Call, req *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
+func handshake(_ context.Context, call handler.Call, req *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
 	resp := kmsg.NewPtrSASLHandshakeResponse()
-	if call.Login == nil { // the listener has no logins
+	if call.Login == nil { // the listener does not use SASL
 		resp.ErrorCode = kerr.IllegalSaslState.Code
 		return resp, nil
 	}

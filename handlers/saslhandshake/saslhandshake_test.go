@@ -33,7 +33,7 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
-// The login is told version and mechanism as they came.
+// The Login receives the version and mechanism unchanged.
 func TestLoginIsAsked(t *testing.T) {
 	t.Parallel()
 	for v := int16(0); v <= 1; v++ {

@@ -19,7 +19,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// entryMemory is what a topic or partition takes while it is worked on and in the response, in bytes.
+// entryMemory is the memory that a topic or partition takes during handling and in the
+// response, in bytes.
 const entryMemory = 512
 
 func newHandler(service *share.Service, topics backend.Topics) handler.Handler {
@@ -76,7 +77,7 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 	return resp, nil
 }
 
-// nameLeaders tells the member where the partitions are that this gateway does not lead.
+// nameLeaders adds leader hints for the partitions that this gateway does not lead.
 func nameLeaders(resp *kmsg.ShareAcknowledgeResponse, hints topology.Hints) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {

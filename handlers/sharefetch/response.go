@@ -57,7 +57,7 @@ func (r *response) addAcknowledged(id backend.Partition, err error) {
 	}
 }
 
-// nameLeaders tells the member where the partitions are that this gateway does not lead.
+// nameLeaders adds leader hints for the partitions that this gateway does not lead.
 func nameLeaders(resp *kmsg.ShareFetchResponse, hints topology.Hints) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
@@ -74,7 +74,7 @@ func nameLeaders(resp *kmsg.ShareFetchResponse, hints topology.Hints) {
 	}
 }
 
-// records names the records of a response.
+// records calls each with the records field of every partition in a response.
 func records(resp *kmsg.ShareFetchResponse, each func(*[]byte)) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {

@@ -30,7 +30,8 @@ const (
 	recordLimit    = 1
 )
 
-// partitionMemory is what a partition takes while it is worked on and in the response, in bytes.
+// partitionMemory is the memory that a partition takes during handling and in the response, in
+// bytes.
 const partitionMemory = 768
 
 func newHandler(service *share.Service, topics backend.Topics, limits settings.Fetch) handler.Handler {

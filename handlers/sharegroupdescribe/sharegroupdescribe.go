@@ -20,7 +20,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
 )
 
-// groupMemory is what a group of the request takes in memory while it is worked on, and
+// groupMemory is the memory that a group of the request takes in memory during handling, and
 // at least what a refusal takes in the response besides the group's ID, in bytes.
 const groupMemory = 256
 

@@ -59,7 +59,7 @@ func (it internalTopics) create(ctx context.Context, call handler.Call, missing 
 		switch fault := it.createOne(ctx, call, creator, topic); {
 		case fault.OK():
 			partitions += int64(topic.Partitions)
-		case fault.Code != kerr.TopicAlreadyExists.Code: // otherwise, another member was faster
+		case fault.Code != kerr.TopicAlreadyExists.Code: // TOPIC_ALREADY_EXISTS means that another member created it first
 			failed = append(failed, fmt.Sprintf("%s (%s)", topic.Name, explain(fault)))
 		}
 	}

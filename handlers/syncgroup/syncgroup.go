@@ -1,9 +1,8 @@
-// Package syncgroup answers SyncGroup (key 14), versions 0 to 5: the leader of
-// a classic consumer group hands in who gets what, and every member picks up
-// its own part.
+// Package syncgroup handles SyncGroup (key 14), versions 0 to 5: the leader of a classic
+// consumer group submits the assignment, and every member receives its own part.
 //
-// A follower's call waits for the leader's. KIP-345 (v3: instance ids), KIP-559
-// (v5: protocol type and name, which must match the group's).
+// A follower's call waits for the leader's. KIP-345 (v3: instance ids), KIP-559 (v5: protocol
+// type and name, which must match the group's).
 package syncgroup
 
 import (
@@ -23,10 +22,11 @@ import (
 // (KIP-559).
 const namesProtocol = 5
 
-// badRequest answers with INVALID_REQUEST, which every version has room for.
+// badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
+// top-level error code.
 var badRequest = handler.InvalidRequest(func(r *kmsg.SyncGroupResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler over the given coordinator.
+// New returns the handler for the given coordinator.
 func New(groups coordinator.Syncer) handler.Handler {
 	return handler.New(0, 5, guard.Of(new(kmsg.SyncGroupRequest)), badRequest, syncer{groups}.sync,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
@@ -34,12 +34,12 @@ func New(groups coordinator.Syncer) handler.Handler {
 
 type syncer struct{ groups coordinator.Syncer }
 
-// sync parks until the leader has synced. When the gateway shuts down meanwhile
-// the coordinator's answer is NOT_COORDINATOR.
+// sync blocks until the leader has synced. If the gateway shuts down meanwhile, the
+// coordinator returns NOT_COORDINATOR.
 func (s syncer) sync(ctx context.Context, call handler.Call, req *kmsg.SyncGroupRequest) (*kmsg.SyncGroupResponse, error) {
 	resp := kmsg.NewPtrSyncGroupResponse()
-	// Both fields are nullable on the wire but mandatory. Kafka looks at them
-	// before anything else, the group id included.
+	// Both fields are nullable on the wire but mandatory. Kafka checks them before anything
+	// else, the group id included.
 	if req.Version >= namesProtocol && (req.ProtocolType == nil || req.Protocol == nil) {
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
 		return resp, nil

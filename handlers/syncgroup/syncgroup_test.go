@@ -101,8 +101,8 @@ func TestEveryRefusalAtEveryVersion(t *testing.T) {
 	}
 }
 
-// A parked call ends when the client goes away, and when the gateway shuts
-// down although the client is still there.
+// A parked call ends when the client disconnects, and when the gateway shuts down although the
+// client is still there.
 func TestTheWaitEndsWithTheCallAndWithTheGateway(t *testing.T) {
 	t.Parallel()
 	parked := make(chan struct{}, 1)

@@ -35,8 +35,8 @@ const (
 	topicIDs       = 6
 )
 
-// partitionMemory is what a partition takes while it is handled, beside its decoded form,
-// in bytes.
+// partitionMemory is the memory that a partition takes while it is handled, in addition to its
+// decoded form, in bytes.
 const partitionMemory = 512
 
 // New returns the handler. With a nil transaction coordinator, the API is not advertised.

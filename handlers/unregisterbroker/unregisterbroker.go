@@ -1,6 +1,6 @@
-// Package unregisterbroker answers UnregisterBroker (key 64), version 0
-// (KIP-631): it removes a broker that is gone for ever from the cluster.
-// A gateway leaves the cluster by itself when it stops, so nothing is ever removed.
+// Package unregisterbroker handles UnregisterBroker (key 64), version 0 (KIP-631): in Kafka,
+// it removes a decommissioned broker from the cluster. A gateway leaves the cluster by itself
+// when it stops, so nothing is ever removed.
 package unregisterbroker
 
 import (
@@ -17,13 +17,13 @@ import (
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
-// badRequest answers with INVALID_REQUEST at the top level.
+// badRequest responds to a malformed request with a top-level INVALID_REQUEST.
 var badRequest = handler.InvalidRequest(func(r *kmsg.UnregisterBrokerResponse, code int16) { r.ErrorCode = code })
 
 // Params are the dependencies of the handler. Later releases may add fields.
 type Params struct {
 	Node *settings.Node
-	// Gateways is the capability of the backend. It is nil if the gateway is the only one.
+	// Gateways is the backend's view of the cluster. It is nil if there is only one gateway.
 	Gateways backend.Gateways
 }
 

@@ -1,8 +1,8 @@
-// Package updatefeatures answers UpdateFeatures (key 57), versions 0 to 2. Feature
-// levels are fixed, so only an update to the current level succeeds.
+// Package updatefeatures handles UpdateFeatures (key 57), versions 0 to 2. Feature levels are
+// fixed, so only an update to the current level succeeds.
 //
-// KIP-584 (v0), KIP-778 (v1: types of upgrade, validation only), KIP-1022 (v2:
-// one code for all features).
+// KIP-584 (v0), KIP-778 (v1: types of upgrade, validation only), KIP-1022 (v2: one code for
+// all features).
 package updatefeatures
 
 import (
@@ -20,7 +20,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 )
 
-// badRequest answers with INVALID_REQUEST, which every version has room for.
+// badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
+// top-level error code.
 var badRequest = handler.InvalidRequest(func(r *kmsg.UpdateFeaturesResponse, code int16) { r.ErrorCode = code })
 
 // The types of an upgrade (KIP-778).
@@ -29,8 +30,9 @@ const (
 	unsafeDowngrade = 3
 )
 
-// messageCopies is how often the name of a feature, which may be long, is in
-// memory beside the request: twice in each of reason, message and encoded answer.
+// messageCopies is the number of copies of a feature name, which may be long, that an error
+// keeps in memory in addition to the request: two each in the reason, the message and the
+// encoded response.
 const messageCopies = 6
 
 // Params are the dependencies of the handler. Later releases may add fields.

@@ -9,19 +9,18 @@ import (
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
-// plan is what an answer holds, before it is built.
+// plan is the content of a response before it is built.
 type plan struct {
 	version   int16
 	cluster   topology.Cluster
-	several   bool // gateways
+	several   bool // several gateways are active
 	clusterID *string
 	topics    []entry
 }
 
-// price returns the length of the answer in bytes, with its header and without
-// the length prefix of the frame. With several gateways it is an upper bound, because
-// leaders change.
-func (p *plan) price() int64 {
+// encodedSize returns the encoded size of the response, including the header but not the
+// frame's length prefix. With several gateways it is an upper bound, because leaders change.
+func (p *plan) encodedSize() int64 {
 	v, l := p.version, encoded.At(p.version, 9)
 	sum := l.Header() + l.Array(len(p.cluster.Brokers))
 	for _, b := range p.cluster.Brokers {
@@ -46,10 +45,10 @@ func (p *plan) price() int64 {
 		sum += 2 // error code
 	}
 	sum += l.Array(len(p.topics)) + l.Tags()
-	return sum + p.priceTopics(l)
+	return sum + p.topicsSize(l)
 }
 
-func (p *plan) priceTopics(l encoded.Layout) int64 {
+func (p *plan) topicsSize(l encoded.Layout) int64 {
 	each := 2 + l.Tags() // error code
 	if p.version >= 1 {
 		each++ // internal
@@ -68,7 +67,7 @@ func (p *plan) priceTopics(l encoded.Layout) int64 {
 		} else {
 			sum += l.NullableString(t.name)
 		}
-		sum += l.Array(int(t.partitions)) + int64(t.partitions)*pricePartition(p.version, l, t.replicas)
+		sum += l.Array(int(t.partitions)) + int64(t.partitions)*partitionSize(p.version, l, t.replicas)
 		if p.several {
 			sum += 4 * int64(t.partitions) // an offline replica
 		}
@@ -76,9 +75,8 @@ func (p *plan) priceTopics(l encoded.Layout) int64 {
 	return sum
 }
 
-// pricePartition returns the length of a partition whose replicas are all in
-// the ISR.
-func pricePartition(version int16, l encoded.Layout, replicas int) int64 {
+// partitionSize returns the length of a partition whose replicas are all in the ISR.
+func partitionSize(version int16, l encoded.Layout, replicas int) int64 {
 	sum := 2 + 4 + 4 + 2*(l.Array(replicas)+4*int64(replicas)) + l.Tags()
 	if version >= 5 {
 		sum += l.Array(0)
@@ -89,8 +87,7 @@ func pricePartition(version int16, l encoded.Layout, replicas int) int64 {
 	return sum
 }
 
-// memory returns the memory in bytes that the answer takes before it is
-// encoded.
+// memory returns the memory in bytes that the response takes before it is encoded.
 func (p *plan) memory() int64 {
 	const perPartition = int64(unsafe.Sizeof(partition{}))
 	sum := int64(len(p.topics)) * int64(unsafe.Sizeof(entry{})+unsafe.Sizeof(kmsg.MetadataResponseTopic{}))

@@ -17,7 +17,7 @@ import (
 // The generators are shared, and rapid writes to them: the tests that use them
 // do not run in parallel.
 
-// sizes lie at the steps of a varint of length+1, where a wrong formula shows.
+// sizes favors the boundaries of a varint of length+1, where a wrong formula shows.
 var sizes = rapid.OneOf(rapid.IntRange(0, 40), rapid.SampledFrom([]int{126, 127, 16382, 16383}))
 
 var text = rapid.Custom(func(t *rapid.T) string { return strings.Repeat("x", sizes.Draw(t, "n")) })
@@ -71,18 +71,18 @@ func lengthsOf(d coordinator.Description) coordinator.Lengths {
 	return l
 }
 
-// priced is what the handler says an answer takes.
+// priced returns the response size that the handler computes.
 func priced(version int16, found []coordinator.Description) int64 {
-	sum := newTab(version, len(found), handler.Call{}).frame
+	sum := newSizer(version, len(found), handler.Call{}).frame
 	for _, d := range found {
 		l := lengthsOf(d)
-		sum += groupPrice(version, &l)
+		sum += groupSize(version, &l)
 	}
 	return sum
 }
 
-// encodedSize is what the codec makes of it: header (correlation id, and a tag
-// section from v5 on) and body.
+// encodedSize returns the size that the codec produces: the header (correlation ID, and a tag
+// section from v5 on) and the body.
 func encodedSize(version int16, found []coordinator.Description) int64 {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	for i := range found {
@@ -102,7 +102,7 @@ func TestPriceEqualsTheEncoder(t *testing.T) {
 	})
 }
 
-// Counts and lengths at the larger steps of a varint.
+// Counts and lengths at the higher varint boundaries.
 func TestPriceEqualsTheEncoderAtTheSteps(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{126, 127, 16382, 16383} {
@@ -137,16 +137,15 @@ func TestLengthsFollowChanges(t *testing.T) {
 			l.InstanceIDs.Add(-1, -1)
 		}
 		for v := int16(0); v <= 6; v++ {
-			frame := newTab(v, 1, handler.Call{}).frame
-			if want, got := encodedSize(v, []coordinator.Description{d}), frame+groupPrice(v, &l); want != got {
+			frame := newSizer(v, 1, handler.Call{}).frame
+			if want, got := encodedSize(v, []coordinator.Description{d}), frame+groupSize(v, &l); want != got {
 				t.Fatalf("v%d: encoded to %d bytes, priced at %d", v, want, got)
 			}
 		}
 	})
 }
 
-// Groups that the caller may not describe are priced as they are encoded, up to the
-// last byte of the limit.
+// The size of denied groups is computed exactly, up to the last byte of the limit.
 func TestPriceOfRefusedGroups(t *testing.T) {
 	t.Parallel()
 	ids := []string{"", "a", strings.Repeat("x", 126), strings.Repeat("y", 127)}
@@ -156,20 +155,20 @@ func TestPriceOfRefusedGroups(t *testing.T) {
 			resp.Groups = append(resp.Groups, refuse(id))
 		}
 		size := handlertest.Size(resp, v)
-		fits := newTab(v, len(ids), handler.Call{MaxFrame: size})
+		fits := newSizer(v, len(ids), handler.Call{MaxFrame: size})
 		require.NoError(t, fits.refuse(ids), "v%d", v)
 		require.EqualValues(t, size, fits.frame, "v%d", v)
-		require.Error(t, newTab(v, len(ids), handler.Call{MaxFrame: size - 1}).refuse(ids), "v%d", v)
+		require.Error(t, newSizer(v, len(ids), handler.Call{MaxFrame: size - 1}).refuse(ids), "v%d", v)
 	}
 }
 
-// The second pass starts to count anew, whatever it prices.
+// The second pass counts from zero again.
 func TestTooLargeNamesTheSizeThatWasFound(t *testing.T) {
 	t.Parallel()
-	tab := newTab(0, 1, handler.Call{MaxFrame: 100})
-	bill := tab.bill()
-	price := bill.Price(coordinator.Lengths{Group: strings.Repeat("g", 200)})
-	require.Equal(t, tab.frame+price, tab.tooLarge())
-	require.NoError(t, bill.Reserve(context.Background(), price))
-	require.Equal(t, int64(101), tab.tooLarge(), "nothing priced yet: only that it is above the limit is known")
+	sizer := newSizer(0, 1, handler.Call{MaxFrame: 100})
+	bill := sizer.bill()
+	wireSize := bill.Price(coordinator.Lengths{Group: strings.Repeat("g", 200)})
+	require.Equal(t, sizer.frame+wireSize, sizer.tooLarge())
+	require.NoError(t, bill.Reserve(context.Background(), wireSize))
+	require.Equal(t, int64(101), sizer.tooLarge(), "nothing priced yet: only that it is above the limit is known")
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/iggykafka/gateway/core/encoded"
 )
 
-// price returns the length of the answer in bytes, with its header and without
-// the length prefix of the frame.
-func price(version int16, path string, entries []entry) int64 {
+// responseSize returns the encoded size of the response, including the header but not the
+// frame's length prefix.
+func responseSize(version int16, path string, entries []entry) int64 {
 	l := encoded.At(version, 2)
 	sum := l.Header() + 4 + // throttle time
 		l.Array(1) + 2 + l.String(len(path)) + l.Array(len(entries)) + l.Tags() + // the directory
@@ -32,8 +32,8 @@ func price(version int16, path string, entries []entry) int64 {
 	return sum
 }
 
-// memory is what the answer takes before it is encoded, in bytes, with the list
-// of sizes.
+// memory returns the bytes that the response takes before it is encoded, including the
+// backend's list of sizes.
 func memory(entries []entry) int64 {
 	const (
 		topic     = int64(unsafe.Sizeof(kmsg.DescribeLogDirsResponseDirTopic{}))
@@ -46,12 +46,12 @@ func memory(entries []entry) int64 {
 	return sum
 }
 
-// askedMemory is what sorting a request by topics takes, in bytes.
-func askedMemory(asked []kmsg.DescribeLogDirsRequestTopic) int64 {
+// requestMemory returns the bytes needed to group a request's partitions by topic.
+func requestMemory(requested []kmsg.DescribeLogDirsRequestTopic) int64 {
 	const topic, partition = int64(unsafe.Sizeof(entry{})) + 64, 8
-	sum := topic * int64(len(asked))
-	for i := range asked {
-		sum += partition * int64(len(asked[i].Partitions))
+	sum := topic * int64(len(requested))
+	for i := range requested {
+		sum += partition * int64(len(requested[i].Partitions))
 	}
 	return sum
 }

@@ -5,17 +5,17 @@ import (
 	"github.com/iggykafka/gateway/core/encoded"
 )
 
-// groupMemory is what a group of the answer takes in memory beside its bytes on
-// the wire: the listing and the decoded value.
+// groupMemory is the memory for one group, in addition to its encoded size: the listing and
+// the response struct.
 const groupMemory = 128
 
 // flexibleSince is the first version with varint lengths and tag sections
 // (KIP-482).
 const flexibleSince = 3
 
-// price is the size of the answer as its encoder will write it, header included
-// and the frame's length prefix not.
-func price(version int16, groups []coordinator.Listing) int64 {
+// responseSize returns the encoded size of the response, including the header but not the
+// frame's length prefix.
+func responseSize(version int16, groups []coordinator.Listing) int64 {
 	layout := encoded.At(version, flexibleSince)
 	size := layout.Header() + 2 + layout.Array(len(groups)) + layout.Tags() // error code
 	if version >= 1 {

@@ -6,21 +6,21 @@ import (
 	"github.com/iggykafka/gateway/core/encoded"
 )
 
-// price sums up the length of an answer in bytes, with its header and without
-// the length prefix of the frame.
-type price struct {
+// sizer adds up the encoded size of a response, including the header but not the frame's
+// length prefix.
+type sizer struct {
 	version int16
 	layout  encoded.Layout
 	sum     int64
 }
 
-// newPrice starts with all that is not a resource.
-func newPrice(req *kmsg.DescribeConfigsRequest) *price {
+// newSizer starts with the size of everything except the resources.
+func newSizer(req *kmsg.DescribeConfigsRequest) *sizer {
 	l := encoded.At(req.Version, 4)
-	return &price{version: req.Version, layout: l, sum: l.Header() + 4 + l.Array(len(req.Resources)) + l.Tags()}
+	return &sizer{version: req.Version, layout: l, sum: l.Header() + 4 + l.Array(len(req.Resources)) + l.Tags()}
 }
 
-func (p *price) resource(r *kmsg.DescribeConfigsResponseResource) int64 {
+func (p *sizer) resource(r *kmsg.DescribeConfigsResponseResource) int64 {
 	l := p.layout
 	sum := 2 + l.NullableString(r.ErrorMessage) + 1 + l.String(len(r.ResourceName)) + l.Array(len(r.Configs)) + l.Tags()
 	for i := range r.Configs {
@@ -29,7 +29,7 @@ func (p *price) resource(r *kmsg.DescribeConfigsResponseResource) int64 {
 	return sum
 }
 
-func (p *price) config(c *config) int64 {
+func (p *sizer) config(c *config) int64 {
 	l := p.layout
 	// Read-only, source and sensitive take a byte each.
 	sum := l.String(len(c.Name)) + l.NullableString(c.Value) + 3 + l.Array(len(c.ConfigSynonyms)) + l.Tags()

@@ -1,0 +1,119 @@
+package describegroups
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/encoded"
+	"github.com/iggykafka/gateway/core/handler"
+)
+
+// The memory of a response's parts in bytes, in addition to their encoded size. A group has an
+// entry in the set of distinct IDs, a description and a response struct. A member has a
+// description and a response struct.
+const (
+	groupMemory  = 384
+	memberMemory = 256
+)
+
+// sizer adds up the encoded size of one response, including the header but not the frame's
+// length prefix.
+type sizer struct {
+	version int16
+	call    handler.Call
+	frame   int64 // size of the response without the groups that the coordinator describes
+	sum     int64 // size of the groups measured so far in the current pass
+	members int64
+}
+
+// newSizer returns a sizer for a response with the given number of groups, including denied ones.
+func newSizer(version int16, groups int, call handler.Call) *sizer {
+	layout := encoded.At(version, flexibleSince)
+	frame := layout.Header() + layout.Array(groups) + layout.Tags()
+	if version >= 1 {
+		frame += 4 // throttle
+	}
+	return &sizer{version: version, call: call, frame: frame}
+}
+
+// refuse adds the entries of groups that the caller may not describe. It fails if those alone
+// exceed the frame limit, because the coordinator checks the limit only for the other groups,
+// and there may be none.
+func (t *sizer) refuse(ids []string) error {
+	for _, id := range ids {
+		t.frame += groupSize(t.version, &coordinator.Lengths{Group: id})
+	}
+	if limit := int64(t.call.MaxFrame); len(ids) > 0 && t.frame > limit {
+		return fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d", t.frame, limit)
+	}
+	return nil
+}
+
+// bill returns the size budget for the coordinator. The coordinator counts only groups, so the
+// limit excludes the rest of the response.
+func (t *sizer) bill() coordinator.Bill {
+	return coordinator.Bill{
+		Limit: int64(t.call.MaxFrame) - t.frame,
+		Price: func(l coordinator.Lengths) int64 {
+			wireSize := groupSize(t.version, &l)
+			t.sum += wireSize
+			t.members += int64(l.Members)
+			return wireSize
+		},
+		// Reserve ends the pass that measures all groups. Later calls of Price belong to the
+		// pass that copies them.
+		Reserve: func(ctx context.Context, sum int64) error {
+			t.sum = 0
+			return t.call.Reserve(ctx, t.frame+sum+t.members*memberMemory)
+		},
+	}
+}
+
+// tooLarge returns a lower bound for the size of a response that the coordinator rejected. The
+// coordinator stops measuring at the group that crosses the limit.
+func (t *sizer) tooLarge() int64 {
+	return max(t.frame+t.sum, int64(t.call.MaxFrame)+1)
+}
+
+// groupSize returns the encoded size of one group.
+func groupSize(version int16, l *coordinator.Lengths) int64 {
+	layout := encoded.At(version, flexibleSince)
+	wireSize := 2 + // error code
+		layout.String(len(l.Group)) +
+		layout.String(len(l.State)) +
+		layout.String(len(l.ProtocolType)) +
+		layout.String(len(l.Protocol)) +
+		layout.Array(l.Members) +
+		layout.Tags()*int64(l.Members+1) +
+		sum(version, l.MemberIDs, strWidth) +
+		sum(version, l.ClientIDs, strWidth) +
+		sum(version, l.ClientHosts, strWidth) +
+		sum(version, l.Metadata, bytesWidth) +
+		sum(version, l.Assignments, bytesWidth)
+	if version >= 3 {
+		wireSize += 4 // authorized operations
+	}
+	if version >= 4 {
+		wireSize += sum(version, l.InstanceIDs, strWidth)
+	}
+	if version >= 6 {
+		wireSize += layout.NullableString(message(version, l.Group, l.Type, l.State))
+	}
+	return wireSize
+}
+
+// The widths of fixed-size length prefixes. From flexibleSince on (KIP-482), prefixes are
+// varints and each struct ends with a tag section, which is empty here and takes one byte.
+const (
+	strWidth      = 2
+	bytesWidth    = 4
+	flexibleSince = 5
+)
+
+func sum(version int16, s coordinator.Sum, width int) int64 {
+	if version >= flexibleSince {
+		return s.Compact()
+	}
+	return s.Legacy(width)
+}
