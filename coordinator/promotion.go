@@ -15,8 +15,9 @@ var ErrNotCoordinator = errors.New("this gateway is not the coordinator")
 // optional dependency, and uses it in place of lifecycle hooks. Until the promotion, no client
 // request reaches a coordinator, and its [Ledger] refuses every call.
 type Promotion interface {
-	// Run has start called when this gateway becomes the controller, which it then stays. An
-	// error makes it give up that role. If start was called, stop is called after it has
-	// returned, when the gateway stops. Call Run from a constructor.
+	// Run arranges for start to be called when this gateway becomes the controller. The
+	// gateway keeps that role until it stops, unless start returns an error. If start was
+	// called, stop is called after it has returned, when the gateway stops. Call Run from a
+	// constructor.
 	Run(start, stop func(context.Context) error)
 }

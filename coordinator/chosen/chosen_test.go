@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// ledger counts what is asked of it.
+// ledger counts its calls.
 type ledger struct {
 	coordinatortest.Ledger
 	loads int
@@ -39,7 +39,7 @@ func list(name string, l coordinator.Ledger, more ...fx.Option) fx.Option {
 	)...)
 }
 
-// Only the chosen coordinator is made, started and stopped.
+// Only the chosen coordinator is created, started and stopped.
 func TestOnlyTheChosen(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]coordinator.Coordinator{"memory": &memory.Coordinator{}, "durable": &durable.Coordinator{}} {
@@ -73,7 +73,7 @@ func TestAFurtherCandidate(t *testing.T) {
 	require.ErrorContains(t, err, `groups.coordinator: two coordinators have the name "memory"`)
 }
 
-// A coordinator's own module may stand in the place of the list.
+// A coordinator's own module may replace the list of candidates.
 func TestInPlaceOfTheList(t *testing.T) {
 	t.Parallel()
 	var got coordinator.Coordinator

@@ -1,12 +1,12 @@
-// Package chosen is the coordinator that the configuration names: of those in the
-// list that builds the gateway it makes one and leaves the others alone.
+// Package chosen provides the group coordinator that groups.coordinator names. It creates that
+// one, and none of the other candidates among the gateway's fx options.
 //
-// A coordinator stands in the list by an option of its package that provides an
-// [Out], its name and how it is made:
+// Each coordinator package offers an fx option that provides an [Out], with the coordinator's
+// name and constructor:
 //
 //	fx.Options(chosen.Module, memory.Candidate, durable.Candidate)
 //
-// Which names there are is known from the list alone.
+// These options alone determine which names are valid.
 package chosen
 
 import (
@@ -20,20 +20,21 @@ import (
 // Candidate is a coordinator that groups.coordinator may name.
 type Candidate struct {
 	Name string
-	// Make makes it, once, if it is the chosen one. Only then may it have hooks in
-	// the graph's lifecycle.
+	// Make creates the coordinator. It is called once, and only if this candidate is chosen. A
+	// candidate must not add fx lifecycle hooks before that.
 	Make func() coordinator.Coordinator
 }
 
-// Out is what adds a candidate to the list.
+// Out is the fx result that registers a candidate.
 type Out struct {
 	fx.Out
 	Candidate Candidate `group:"gateway.coordinators"`
 }
 
-// Module provides the chosen coordinator, inside the decorators of plugins. It asks for
-// a coordinator.Config. A name that no candidate has, and one that two have, stop the start.
-var Module = fx.Module("coordinator", fx.Provide(provide, words), chain.Applies[coordinator.Coordinator]())
+// Module provides the chosen coordinator, wrapped in the decorators of plugins. It requires a
+// coordinator.Config. Startup fails if no candidate has the configured name, or if two
+// candidates share a name.
+var Module = fx.Module("coordinator", fx.Provide(provide, listChoices), chain.Applies[coordinator.Coordinator]())
 
 type params struct {
 	fx.In
@@ -45,7 +46,7 @@ var key = choice.Key[Candidate]{
 	Name: "groups.coordinator", Kind: "coordinators", NameOf: func(c Candidate) string { return c.Name },
 }
 
-func words(p params) choice.Out { return key.Tell(p.Candidates) }
+func listChoices(p params) choice.Out { return key.Tell(p.Candidates) }
 
 func provide(p params, decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
 	chosen, _, err := key.Of(p.Config.Coordinator, p.Candidates)

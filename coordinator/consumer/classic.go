@@ -111,9 +111,10 @@ func (s *state) classicJoiner(r coordinator.JoinRequest) (*member, coordinator.C
 	return m, refusal.Code
 }
 
-// invitations holds the hashes of the last member IDs that were handed to new members
-// who report owned partitions. Some clients report their previous partitions as a hint,
-// and must not be taken for expelled members. One that is forgotten gets a new ID.
+// invitations holds the hashes of the last member IDs that were handed to new members who
+// report owned partitions. Some clients report their previous partitions as a hint, and must
+// not be mistaken for expelled members. A member whose hash has been evicted is given a new
+// ID.
 type invitations [32]uint64
 
 func (v *invitations) add(id string) {

@@ -10,7 +10,7 @@ import (
 type Env struct {
 	// Config must be valid and have its defaults filled in.
 	Config *coordinator.Config
-	// Keep makes groups outlive their members and track unsaved changes; see
+	// Keep makes groups persistent: they outlive their members and track unsaved changes; see
 	// [group.NewKept].
 	Keep bool
 	// FirstEpoch returns the epoch at which a new consumer group starts. If it is nil, that

@@ -22,8 +22,8 @@ type Group struct {
 
 var _ machine.Machine = (*Group)(nil)
 
-// either is what the two protocols have in common.
-type either interface {
+// protocolMachine is the interface that the state machines of both protocols implement.
+type protocolMachine interface {
 	Step(now time.Time, e group.Event) []group.Effect
 	Tick(now time.Time) []group.Effect
 	Postpone(d time.Duration)
@@ -44,7 +44,7 @@ func New(id string, env *Env) *Group {
 	return &Group{id: id, env: env, classic: env.newClassic(id)}
 }
 
-func (g *Group) current() either {
+func (g *Group) current() protocolMachine {
 	if g.consumer != nil {
 		return g.consumer
 	}
@@ -60,7 +60,7 @@ func (g *Group) Postpone(d time.Duration) { g.current().Postpone(d) }
 // Step applies a request of the classic protocol.
 func (g *Group) Step(now time.Time, e group.Event) []group.Effect {
 	if g.consumer != nil {
-		g.Tick(now) // a consumer group has no parked calls to answer
+		g.Tick(now) // the effects can be ignored: a consumer group has no parked calls
 	}
 	if g.consumer == nil {
 		return g.classic.Step(now, e)
@@ -99,7 +99,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (Response, []group.Effect)
 		return response, effects
 	}
 	if h.Request.Epoch != coordinator.JoinEpoch {
-		return g.refuseStranger(h.Request), effects
+		return g.refuseUnknownMember(h.Request), effects
 	}
 	upgraded, response := g.upgrade(now, h)
 	if response.Code == coordinator.None {
@@ -117,11 +117,11 @@ func (g *Group) isStatic(memberID string) bool {
 	return m != nil && m.Instance != ""
 }
 
-// refuseStranger responds to a member of a consumer group that no longer exists.
-// Clients treat Kafka's GROUP_ID_NOT_FOUND as fatal, so it is returned only for a kept
-// group that was deleted. A group may also have been lost in a restart, and then
-// UNKNOWN_MEMBER_ID makes its members rejoin.
-func (g *Group) refuseStranger(r coordinator.ConsumerHeartbeatRequest) Response {
+// refuseUnknownMember responds to a member of a consumer group that no longer exists. Clients
+// treat Kafka's GROUP_ID_NOT_FOUND as fatal, so it is returned only for a persistent group
+// that was deleted. A group may also have been lost in a restart, and then UNKNOWN_MEMBER_ID
+// makes its members rejoin.
+func (g *Group) refuseUnknownMember(r coordinator.ConsumerHeartbeatRequest) Response {
 	switch {
 	case !g.env.Keep || !g.Empty():
 		return responseOf(machine.UnknownMember(g.id, r.MemberID))
@@ -148,7 +148,7 @@ func (g *Group) become(classic *group.Group, consumer *state) {
 // Reserved returns what the group has got from [Env.Reserve] since the last call.
 func (g *Group) Reserved() group.Usage { return g.account.Reserved() }
 
-// Mark returns what is counted over all groups.
+// Mark returns the group's contribution to the coordinator's totals.
 func (g *Group) Mark() group.Mark {
 	mark := g.current().Mark()
 	mark.Rebalances += g.rebalances

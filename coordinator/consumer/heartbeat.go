@@ -95,7 +95,8 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 		return refuse(coordinator.UnknownServerError, "Failed to compute a new target assignment for epoch %d: %v", s.Epoch, err)
 	}
 
-	// A member that is behind has missed a response. So may one that sends all fields.
+	// A member with an old epoch has missed a response. One that sends all fields may have
+	// missed one too.
 	send := r.Epoch != m.Epoch || r.RebalanceTimeout >= 0 && r.Owned != nil && (r.Topics != nil || r.Pattern != nil)
 	if !s.IsReconciled(&m.Member) || reason != "" {
 		before := m.Epoch

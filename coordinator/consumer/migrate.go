@@ -76,8 +76,8 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 	return Response{}
 }
 
-// seize gives a member those of some named partitions that are free. They either
-// become its target, or it has to revoke them.
+// seize gives a member those of the named partitions that are free. They either become its
+// target, or it has to revoke them.
 func (s *state) seize(m *member, named []coordinator.TopicPartitions, keep bool) {
 	for _, tp := range named {
 		t := s.byName[tp.Name]
@@ -97,8 +97,8 @@ func (s *state) seize(m *member, named []coordinator.TopicPartitions, keep bool)
 	}
 }
 
-// settle completes a step of a consumer group. A group that has only classic members
-// becomes a classic group. So does one without members, unless it is kept.
+// settle completes a step of a consumer group. A group that has only classic members becomes a
+// classic group. So does one without members, unless groups are persistent.
 func (g *Group) settle(now time.Time) {
 	s := g.consumer
 	if s == nil {

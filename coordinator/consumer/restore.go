@@ -9,8 +9,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// Restore returns the kept group of a snapshot of either protocol; see
-// [group.Restore].
+// Restore returns the persistent group stored in a snapshot of either protocol; see [group.Restore].
 func Restore(id string, env *Env, snapshot []byte, now time.Time) (*Group, error) {
 	g := &Group{id: id, env: env}
 	if len(snapshot) == 0 || snapshot[0] != snapshotVersion {

@@ -130,8 +130,8 @@ func (w *world) restore(snapshot []byte) {
 	w.g, w.used = g, g.Mark().Usage
 }
 
-// verify checks what the group derives from its members and slots against a restored
-// copy, which computes all of it anew.
+// verify checks what the group derives from its members and slots against a restored copy,
+// which computes all of it from scratch.
 func (w *world) verify() {
 	s := w.g.consumer
 	if s == nil {

@@ -11,40 +11,39 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Open returns a new coordinator without groups. What it needs to be stopped is
-// left to t.Cleanup.
+// Open returns a new coordinator without groups. It registers any shutdown with t.Cleanup.
 type Open func(t *testing.T, cfg coordinator.Config) coordinator.Coordinator
 
-// Traits say where a coordinator differs from one that keeps groups in memory,
-// for as long as they have members. They are differences that a coordinator may
-// choose; all other rules hold for every one. The zero Traits are memory's.
+// Traits describe how a coordinator differs from the memory coordinator, which has the zero
+// Traits. These are the only permitted differences; every other rule applies to all
+// coordinators.
 type Traits struct {
-	// Keeps: a group outlives its members, as Empty, until it is removed. A commit
-	// from outside makes a group.
+	// Keeps means that a group outlives its members, as Empty, until it is removed, and that a
+	// commit by a non-member creates a group.
 	Keeps bool
-	// OnTime: sessions and rebalances end on time. Otherwise they do when a request
-	// names the group, or somebody waits in it.
+	// OnTime means that timers expire sessions and rebalances. Otherwise they expire only when
+	// a request names the group, or while a call waits in it.
 	OnTime bool
-	// StableOnly: DescribeGroups shows protocol and metadata in Stable alone, and a
-	// group with nothing but ids that were handed out as Empty, as Kafka does.
-	// Otherwise it shows them in every phase, and such a group as PreparingRebalance.
+	// StableOnly means that DescribeGroups follows Kafka: it reports the protocol and metadata
+	// only while Stable, and reports a group that has only pending IDs as Empty. Otherwise it
+	// reports them in every phase, and such a group as PreparingRebalance.
 	StableOnly bool
-	// RetainsIdentity: client id and host are kept when the configuration says auto.
+	// RetainsIdentity means that client IDs and hosts are kept if RetainClientIdentity is auto.
 	RetainsIdentity bool
-	// AbsentCommit is the code of a commit with a generation to a group that is not
-	// there; None stands for UnknownMemberID.
+	// AbsentCommit is the error code for a commit with a generation to a group that does not
+	// exist. None means UnknownMemberID.
 	AbsentCommit coordinator.Code
-	// Restart opens a coordinator on what another one left that ended without
-	// warning, by ending it so. Nil: nothing is left of groups after a restart.
+	// Restart kills old as a crash would, and opens a new coordinator on its stored state. It
+	// is nil if groups do not survive a restart.
 	Restart func(t *testing.T, old coordinator.Coordinator, cfg coordinator.Config) coordinator.Coordinator
 }
 
-// Conform runs the rules of the group protocol that show through the interface.
-// At most one Traits says how the coordinator differs.
+// Conform tests the rules of the group protocol that are observable through the interface. At
+// most one Traits describes how the coordinator differs.
 //
-// Every rule runs in a bubble of testing/synctest, where time stands still until
-// all goroutines wait. So the coordinator must use the clock of package time,
-// and end its goroutines when the test does.
+// Every rule runs in a testing/synctest bubble, where time advances only when all goroutines
+// are blocked. The coordinator must therefore use package time for its clock, and stop its
+// goroutines when the test ends.
 func Conform(t *testing.T, open Open, traits ...Traits) {
 	var own Traits
 	for _, own = range traits {
@@ -68,10 +67,10 @@ func Conform(t *testing.T, open Open, traits ...Traits) {
 	}
 }
 
-// rules are the rules of one topic, each with its name.
+// rules holds the tests for one subject, by name.
 type rules map[string]func(*suite)
 
-// suite is what a rule works with.
+// suite is the fixture for one rule.
 type suite struct {
 	*testing.T
 	coordinator.Coordinator
@@ -81,7 +80,7 @@ type suite struct {
 	start  time.Time
 }
 
-// config opens the coordinator with the defaults, changed.
+// config opens the coordinator with the default configuration, modified by change.
 func (s *suite) config(change func(*coordinator.Config)) {
 	cfg := coordinator.DefaultConfig()
 	if change != nil {
@@ -100,7 +99,7 @@ func (s *suite) until(d time.Duration) {
 	synctest.Wait()
 }
 
-// call is a request under way.
+// call is a request in flight.
 type call[R any] struct {
 	s      *suite
 	done   chan R
@@ -115,7 +114,7 @@ func begin[R any](s *suite, do func(context.Context) R) *call[R] {
 	return c
 }
 
-// waits requires that there is no answer yet.
+// waits requires that the call has not returned yet.
 func (c *call[R]) waits() *call[R] {
 	c.s.Helper()
 	synctest.Wait()
@@ -123,7 +122,7 @@ func (c *call[R]) waits() *call[R] {
 	return c
 }
 
-// answer requires that there is one.
+// answer requires that the call has returned, and returns its result.
 func (c *call[R]) answer() R {
 	c.s.Helper()
 	synctest.Wait()
@@ -131,13 +130,13 @@ func (c *call[R]) answer() R {
 	return <-c.done
 }
 
-// cut is the end of the client's connection.
+// cut cancels the call, as a closed connection does.
 func (c *call[R]) cut() R {
 	c.cancel()
 	return c.answer()
 }
 
-// request is a Join of JoinGroup v3 to the group g.
+// request returns a JoinGroup v3 request for the group g.
 func request(client string, change ...func(*coordinator.JoinRequest)) coordinator.JoinRequest {
 	r := coordinator.JoinRequest{
 		Group: "g", ClientID: client, SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute,
@@ -149,7 +148,7 @@ func request(client string, change ...func(*coordinator.JoinRequest)) coordinato
 	return r
 }
 
-// Changes to a request.
+// change modifies a request.
 type change = func(*coordinator.JoinRequest)
 
 func as(id string) change           { return func(r *coordinator.JoinRequest) { r.MemberID = id } }
@@ -182,12 +181,12 @@ func (s *suite) joined(c *call[coordinator.JoinResult]) coordinator.JoinResult {
 	return r
 }
 
-// again is the Join of a member that has joined before.
+// again sends the Join of an existing member.
 func (s *suite) again(m coordinator.JoinResult, client string, changes ...change) *call[coordinator.JoinResult] {
 	return s.join(client, append([]change{as(m.MemberID)}, changes...)...)
 }
 
-// sync is the SyncGroup of a member; give is member id, data, member id, data...
+// sync sends a member's SyncGroup. give alternates member IDs and their assignments.
 func (s *suite) sync(m coordinator.JoinResult, give ...string) *call[coordinator.SyncResult] {
 	r := coordinator.SyncRequest{Group: "g", MemberID: m.MemberID, Generation: m.Generation}
 	for i := 0; i < len(give); i += 2 {
@@ -204,24 +203,24 @@ func (s *suite) synced(c *call[coordinator.SyncResult]) string {
 	return string(r.Assignment)
 }
 
-// beat is the Heartbeat of a member.
+// beat sends a member's Heartbeat.
 func (s *suite) beat(m coordinator.JoinResult) coordinator.Code {
 	return s.Heartbeat(s.Context(), of(m))
 }
 
-// of names a member in its generation.
+// of returns a request that identifies a member and its generation.
 func of(m coordinator.JoinResult) coordinator.HeartbeatRequest {
 	return coordinator.HeartbeatRequest{Group: "g", MemberID: m.MemberID, Generation: m.Generation}
 }
 
-// fenced names it with an instance id.
+// fenced is like of, with an instance ID.
 func fenced(m coordinator.JoinResult, instance string) coordinator.HeartbeatRequest {
 	r := of(m)
 	r.InstanceID = &instance
 	return r
 }
 
-// generous prices everything at nothing.
+// generous is a size budget that accepts every description.
 var generous = coordinator.Bill{Price: func(coordinator.Lengths) int64 { return 0 }}
 
 // describe returns the description of one group.
@@ -233,8 +232,8 @@ func (s *suite) describe(group string) coordinator.Description {
 	return d[0]
 }
 
-// requireAlone requires that a group that had members has none any more: it is
-// Empty, or not there, as the coordinator has it.
+// requireAlone requires that a group has lost all its members: it is Empty or does not exist,
+// depending on the coordinator's traits.
 func (s *suite) requireAlone(group string) {
 	s.Helper()
 	d := s.describe(group)
@@ -256,7 +255,7 @@ func (s *suite) listed() []string {
 	return out
 }
 
-// identity is the client id that is shown of a member.
+// identity returns the client ID that DescribeGroups should report for a client.
 func (s *suite) identity(client string) string {
 	if s.traits.RetainsIdentity {
 		return client
@@ -269,7 +268,7 @@ func (s *suite) pair(changes ...change) (a, b coordinator.JoinResult) {
 	s.Helper()
 	s.config(nil)
 	first, second := s.join("a", changes...), s.join("b", changes...)
-	s.until(6 * time.Second) // the initial delay, prolonged once
+	s.until(6 * time.Second) // the initial delay, extended once
 	a, b = s.joined(first), s.joined(second)
 	follower := s.sync(b)
 	require.Equal(s, "pa", s.synced(s.sync(a, a.MemberID, "pa", b.MemberID, "pb")))

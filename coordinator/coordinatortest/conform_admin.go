@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// adminRules: what operators, pages and metrics ask.
+// adminRules covers the calls behind admin tools, status pages and metrics.
 func adminRules() rules {
 	return rules{
 		"a group that is not there cannot be removed": func(s *suite) {
@@ -22,7 +22,7 @@ func adminRules() rules {
 			require.Equal(s, coordinator.None, s.beat(a))
 			require.Equal(s, coordinator.None, s.beat(b))
 		},
-		"ids that were handed out are members to come": func(s *suite) {
+		"pending ids are future members": func(s *suite) {
 			s.config(nil)
 			sent := s.join("a", v4).answer()
 			require.Equal(s, coordinator.NonEmptyGroup, s.Remove(s.Context(), "g"))

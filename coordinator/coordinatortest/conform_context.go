@@ -8,10 +8,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// contextRules: connections that end while a call waits.
+// contextRules covers connections that close while a call waits.
 func contextRules() rules {
 	return rules{
-		"a newcomer without an id goes with its connection": func(s *suite) {
+		"a new member without an id is removed when it disconnects": func(s *suite) {
 			s.config(nil)
 			for range 100 {
 				c := s.join("a").waits()
@@ -20,7 +20,7 @@ func contextRules() rules {
 				require.Empty(s, s.List(s.Context(), coordinator.Filter{}))
 			}
 		},
-		"the window that it opened goes on without it": func(s *suite) {
+		"the rebalance that it started continues without it": func(s *suite) {
 			a, b := s.pair()
 			c := s.join("c").waits()
 			again := s.again(a, "a").waits()
@@ -69,7 +69,7 @@ func contextRules() rules {
 			s.until(end)
 			s.requireAlone("g")
 		},
-		"a Sync that is cut": func(s *suite) {
+		"a Sync whose connection closes": func(s *suite) {
 			a, b := s.pair()
 			leader := s.again(a, "a")
 			b = s.joined(s.again(b, "b"))
@@ -78,7 +78,7 @@ func contextRules() rules {
 			s.synced(s.sync(a, b.MemberID, "p"))
 			require.Equal(s, "p", s.synced(s.sync(b)))
 		},
-		"all cut while they join": func(s *suite) {
+		"all members disconnect while they join": func(s *suite) {
 			s.config(nil)
 			var all []*call[coordinator.JoinResult]
 			for range 5 {

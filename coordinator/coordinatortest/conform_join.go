@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// joinRules: JoinGroup, the initial delay and the join window.
+// joinRules covers JoinGroup, the initial delay and the join phase.
 func joinRules() rules {
 	return rules{
 		"a newcomer waits for the initial delay": func(s *suite) {
@@ -122,7 +122,7 @@ func joinRules() rules {
 			require.Equal(s, "a", s.joined(v).Protocol, "a tie")
 			require.Equal(s, "a", s.joined(w).Protocol)
 		},
-		"a newcomer opens a window": func(s *suite) {
+		"a new member starts a rebalance": func(s *suite) {
 			a, b := s.pair()
 			c := s.join("c")
 			require.Equal(s, coordinator.RebalanceInProgress, s.beat(a))
@@ -133,7 +133,7 @@ func joinRules() rules {
 			require.EqualValues(s, 2, s.joined(c).Generation)
 			require.Equal(s, coordinator.IllegalGeneration, s.beat(a))
 		},
-		"the window ends without who did not join": func(s *suite) {
+		"the join phase ends without members that did not rejoin": func(s *suite) {
 			s.config(nil)
 			d := s.join("d", lasting(time.Minute, 20*time.Second))
 			st := s.join("s", static("s"), lasting(time.Minute, 20*time.Second))
@@ -154,7 +154,7 @@ func joinRules() rules {
 			require.Equal(s, coordinator.UnknownMemberID, s.beat(leader))
 			require.Equal(s, coordinator.IllegalGeneration, s.beat(silent))
 		},
-		"a window with only silent static members starts again": func(s *suite) {
+		"a join phase with only absent static members restarts": func(s *suite) {
 			s.quick()
 			long := lasting(5*time.Minute, 20*time.Second)
 			r := s.joined(s.join("r", static("r"), long))
@@ -179,7 +179,7 @@ func joinRules() rules {
 			require.Equal(s, a.MemberID, r.LeaderID)
 			require.Empty(s, r.Members)
 			require.Equal(s, coordinator.None, s.beat(a))
-			s.again(a, "a").waits() // the leader wants to assign anew
+			s.again(a, "a").waits() // the leader requests a new assignment
 			require.Equal(s, coordinator.RebalanceInProgress, s.beat(b))
 		},
 		"joining again with other bytes": func(s *suite) {

@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// keepRules: groups that outlive their members.
+// keepRules covers groups that outlive their members.
 func keepRules() rules {
 	return rules{
 		"a group without members is Empty and keeps its type": func(s *suite) {
@@ -27,7 +27,7 @@ func keepRules() rules {
 			begun := time.Since(s.start)
 			c := s.join("c")
 			s.until(begun + 3*time.Second - 1)
-			c.waits() // for the initial delay, as at first
+			c.waits() // for the initial delay, as in a new group
 			s.until(begun + 3*time.Second)
 			require.Greater(s, s.joined(c).Generation, a.Generation)
 		},
@@ -38,7 +38,7 @@ func keepRules() rules {
 			s.joined(s.join("a", func(r *coordinator.JoinRequest) { r.ProtocolType = "connect" }))
 			require.Equal(s, "connect", s.describe("g").ProtocolType)
 		},
-		"who never joined leaves nothing": func(s *suite) {
+		"a member that never joined leaves no state": func(s *suite) {
 			s.config(nil)
 			s.join("a").cut()
 			s.join("b", v4).answer()
@@ -78,13 +78,13 @@ func keepRules() rules {
 	}
 }
 
-// restart ends the coordinator without warning and opens it on what is left.
+// restart kills the coordinator and opens a new one on its stored state.
 func (s *suite) restart() {
 	s.Helper()
 	s.Coordinator = s.traits.Restart(s.T, s.Coordinator, s.cfg)
 }
 
-// restartRules: groups that outlive the process.
+// restartRules covers groups that survive a restart.
 func restartRules() rules {
 	return rules{
 		"members go on after a restart": func(s *suite) {
@@ -93,7 +93,7 @@ func restartRules() rules {
 			s.until(15 * time.Second)
 			s.restart()
 			require.Equal(s, before, s.describe("g"))
-			s.until(24 * time.Second) // sessions began anew
+			s.until(24 * time.Second) // the sessions restarted
 			require.Equal(s, coordinator.None, s.beat(a))
 			require.Equal(s, coordinator.None, s.CheckCommit(s.Context(), fenced(st, "s")))
 			require.Equal(s, "pa", s.synced(s.sync(a)))
@@ -130,7 +130,7 @@ func restartRules() rules {
 			s.restart()
 			require.Equal(s, coordinator.Dead, s.describe("g").State)
 		},
-		"a generation that was told is not told again": func(s *suite) {
+		"a generation number is never reused": func(s *suite) {
 			a, b := s.pair()
 			leader := s.again(a, "a")
 			b = s.joined(s.again(b, "b"))
@@ -141,7 +141,7 @@ func restartRules() rules {
 			require.Equal(s, "p2", s.synced(s.sync(a, a.MemberID, "p2", b.MemberID, "q2")))
 			require.Equal(s, "q2", s.synced(waiting))
 			c := s.join("c")
-			s.restart() // with a rebalance open
+			s.restart() // during a rebalance
 			require.Equal(s, coordinator.NotCoordinator, c.cut().Code)
 			require.Equal(s, coordinator.None, s.beat(a), "c has to join again")
 			require.Equal(s, "q2", s.synced(s.sync(b)))

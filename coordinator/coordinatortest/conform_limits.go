@@ -8,8 +8,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// limitRules: the limits over one group and over all, and the sweep that makes
-// room before CoordinatorNotAvailable is answered.
+// limitRules covers the per-group and global limits, and the sweep that frees capacity before
+// a request fails with CoordinatorNotAvailable.
 func limitRules() rules {
 	return rules{
 		"members of a group": func(s *suite) {
@@ -39,7 +39,7 @@ func limitRules() rules {
 			s.join("b", in("b")).waits()
 			require.Equal(s, coordinator.UnknownMemberID, s.join("a", in("c"), as("x")).answer().Code)
 			s.until(10 * time.Second) // a's session
-			if s.traits.Keeps {       // an empty group is one
+			if s.traits.Keeps {       // an empty group counts too
 				require.Equal(s, coordinator.CoordinatorNotAvailable, s.join("a", in("c")).answer().Code)
 				require.Equal(s, coordinator.None, s.Remove(s.Context(), "a"))
 			}
@@ -72,7 +72,7 @@ func limitRules() rules {
 			s.joined(s.again(b, "b", in("b"), small))
 			require.Equal(s, coordinator.None, s.Sync(s.Context(), sync).Code, "b has become smaller")
 		},
-		"a sweep finds room": func(s *suite) {
+		"a sweep frees capacity": func(s *suite) {
 			s.config(func(c *coordinator.Config) { c.MaxTotalMembers, c.InitialRebalanceDelay = 100, 0 })
 			for i := range 100 {
 				s.joined(s.join("a", in(string(rune('a'+i)))))

@@ -8,10 +8,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// memberRules: Heartbeat, LeaveGroup, the check of OffsetCommit, sessions.
+// memberRules covers Heartbeat, LeaveGroup, the check of OffsetCommit, and sessions.
 func memberRules() rules {
 	return rules{
-		"heartbeats of nobody": func(s *suite) {
+		"heartbeats of unknown members": func(s *suite) {
 			s.config(nil)
 			require.Equal(s, coordinator.InvalidGroupID, s.Heartbeat(s.Context(), coordinator.HeartbeatRequest{}))
 			require.Equal(s, coordinator.UnknownMemberID, s.Heartbeat(s.Context(), coordinator.HeartbeatRequest{Group: "g"}))
@@ -39,7 +39,7 @@ func memberRules() rules {
 			require.Equal(s, coordinator.None, s.beat(a))
 			require.Equal(s, coordinator.None, s.beat(b))
 		},
-		"who waits while a member dies is told on time": func(s *suite) {
+		"a waiting member is released on time when another dies": func(s *suite) {
 			_, b := s.pair()
 			c := s.join("c")
 			s.until(14 * time.Second)

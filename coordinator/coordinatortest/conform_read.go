@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// readRules: DescribeGroups and ListGroups.
+// readRules covers DescribeGroups and ListGroups.
 func readRules() rules {
 	return rules{
 		"a group in every phase": func(s *suite) {
@@ -69,14 +69,14 @@ func readRules() rules {
 			m := s.describe("g").Members[0]
 			require.Equal(s, []string{"", ""}, []string{m.ClientID, m.ClientHost})
 		},
-		"who notices that sessions have ended": func(s *suite) {
+		"which calls expire sessions": func(s *suite) {
 			s.pair()
 			s.until(16 * time.Second)
 			if s.traits.OnTime {
 				require.Equal(s, []coordinator.Listing{{Group: "g", ProtocolType: "consumer", State: coordinator.Empty}}, s.List(s.Context(), coordinator.Filter{}))
 				return
 			}
-			// describing ticks, listing does not
+			// Describe applies timeouts, and List does not.
 			require.Equal(s, []coordinator.Listing{{Group: "g", ProtocolType: "consumer", State: coordinator.Stable}}, s.List(s.Context(), coordinator.Filter{}))
 			d, err := s.Describe(s.Context(), []string{"g", "g", "g"}, generous)
 			require.NoError(s, err)
@@ -97,7 +97,7 @@ func readRules() rules {
 			require.NoError(s, err)
 			require.Empty(s, d)
 		},
-		"the answer is priced first": func(s *suite) {
+		"the response size is checked first": func(s *suite) {
 			a, b := s.pair()
 			var seen []coordinator.Lengths
 			var reserved []int64
@@ -130,7 +130,7 @@ func readRules() rules {
 			_, err = s.Describe(s.Context(), []string{"g", "none"}, bill)
 			require.Equal(s, full, err)
 		},
-		"a group that grows while it is priced": func(s *suite) {
+		"a group that grows while it is measured": func(s *suite) {
 			s.config(nil)
 			first := s.join("a")
 			bill := coordinator.Bill{

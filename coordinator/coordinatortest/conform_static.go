@@ -8,10 +8,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// staticRules: KIP-345 and KIP-814.
+// staticRules covers static membership (KIP-345 and KIP-814).
 func staticRules() rules {
 	return rules{
-		"a bounce changes nothing for the others": func(s *suite) {
+		"a static member's restart does not affect the others": func(s *suite) {
 			a, st := s.withStatic()
 			s.until(10 * time.Second)
 			r := s.joined(s.join("s", static("s"), v4))

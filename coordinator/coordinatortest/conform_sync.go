@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// syncRules: SyncGroup and the sync window.
+// syncRules covers SyncGroup and its deadline.
 func syncRules() rules {
 	return rules{
 		"the leader's list reaches everybody": func(s *suite) {
@@ -17,7 +17,7 @@ func syncRules() rules {
 			require.Equal(s, "pb", s.synced(s.sync(b)), "a repeat")
 			require.Equal(s, "pa", s.synced(s.sync(a, b.MemberID, "stolen")), "a list in Stable is ignored")
 		},
-		"who is left out gets empty bytes": func(s *suite) {
+		"a member without an assignment gets empty bytes": func(s *suite) {
 			a, b := s.pair()
 			leader := s.again(a, "a")
 			b = s.joined(s.again(b, "b"))
@@ -91,7 +91,7 @@ func syncRules() rules {
 			r := coordinator.SyncRequest{Group: "g", Generation: 1, MemberID: list.Assignments[1999].MemberID}
 			require.Len(s, s.Sync(s.Context(), r).Assignment, 525)
 		},
-		"who does not sync is removed": func(s *suite) {
+		"a member that does not sync is removed": func(s *suite) {
 			s.config(nil)
 			times := lasting(30*time.Second, 20*time.Second)
 			a, b := s.join("a", times), s.join("s", static("s"), times)

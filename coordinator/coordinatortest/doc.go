@@ -1,15 +1,11 @@
-// Package coordinatortest helps to test with coordinators, and to test them.
+// Package coordinatortest provides test doubles and a conformance suite for group coordinators.
 //
-//   - [Fake] is a coordinator whose every answer is scripted, for the tests of
-//     handlers.
+//   - [Fake] is a coordinator with scripted results, for handler tests.
 //
 //   - [Module] puts any coordinator into a gateway under test.
 //
 //   - [Conform] is the suite that every coordinator must pass:
 //
-//     func TestConform(t *testing.T) {
-//     coordinatortest.Conform(t, func(_ *testing.T, cfg coordinator.Config) coordinator.Coordinator {
-//     return memory.New(cfg)
-//     })
-//     }
+// func TestConform(t *testing.T) { coordinatortest.Conform(t, func(_ *testing.T, cfg
+// coordinator.Config) coordinator.Coordinator { return memory.New(cfg) }) }
 package coordinatortest

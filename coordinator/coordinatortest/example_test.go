@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/memory"
 )
 
-// counting is how to write a coordinator that differs in one thing: embed one
-// that is complete, and be the one that is provided.
+// counting shows how to write a coordinator that differs in one respect: embed a complete one,
+// and provide the wrapper instead.
 type counting struct {
 	coordinator.Coordinator
 	joins atomic.Int64

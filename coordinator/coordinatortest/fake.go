@@ -7,19 +7,17 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Fake is a scripted [coordinator.Coordinator]: each method calls the function
-// of its name. The zero Fake is usable; a function that is nil answers as a
-// coordinator does that has no groups and takes none in:
+// Fake is a scripted [coordinator.Coordinator]: each method calls the function field of the
+// same name. The zero Fake is usable; a nil function behaves like a coordinator that has no
+// groups and accepts none:
 //
-//   - Join, Sync, Heartbeat, Leave and CheckCommit: NotCoordinator. The result
-//     of Join names the member id of the request.
-//   - Describe: every distinct id is Dead, in order of first appearance. Bill
-//     is not looked at.
+//   - Join, Sync, Heartbeat, Leave and CheckCommit: NotCoordinator. The result of Join names
+//     the member id of the request.
+//   - Describe: every distinct id is Dead, in order of first appearance. Bill is ignored.
 //   - Remove: GroupIDNotFound.
 //   - List, History and Count: nothing.
 //
-// The functions are called as the caller's goroutines call: a Fake adds no
-// lock. Set them before the Fake is shared.
+// The functions run on the callers' goroutines, without a lock. Set them before the Fake is shared.
 type Fake struct {
 	JoinFunc        func(context.Context, coordinator.JoinRequest) coordinator.JoinResult
 	SyncFunc        func(context.Context, coordinator.SyncRequest) coordinator.SyncResult

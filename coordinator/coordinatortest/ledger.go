@@ -11,13 +11,13 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Ledger is a [coordinator.Ledger] in memory, for tests. It outlives coordinators:
-// one that is opened on the ledger of another finds what that left, as after a
-// restart or a kill. The zero Ledger is empty and usable.
+// Ledger is an in-memory [coordinator.Ledger] for tests. It outlives coordinators, so opening
+// a second coordinator on it simulates a restart or a crash. The zero Ledger is empty and
+// usable.
 type Ledger struct {
 	mu      sync.Mutex
 	states  map[string][]byte
-	offsets map[string]map[string]time.Time // group, topic: time of the commit
+	offsets map[string]map[string]time.Time // commit times, by group and topic
 	fault   error
 	hold    chan struct{}
 	saves   int
@@ -25,14 +25,14 @@ type Ledger struct {
 
 var _ coordinator.Ledger = (*Ledger)(nil)
 
-// Fail has every call fail with err, until it is called with nil.
+// Fail makes every call fail with err, until it is called with nil.
 func (l *Ledger) Fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fault = err
 }
 
-// Hold has saves wait until release is called.
+// Hold blocks saves until release is called.
 func (l *Ledger) Hold() (release func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -61,7 +61,7 @@ func (l *Ledger) Commit(group, topic string, at time.Time) {
 	l.offsets[group][topic] = at
 }
 
-// Topics returns the topics that a group has offsets of, sorted.
+// Topics returns the topics that a group has offsets for, sorted.
 func (l *Ledger) Topics(group string) []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,8 +89,8 @@ func (l *Ledger) Saves() int {
 	return l.saves
 }
 
-// Clone returns a copy, which fails as this one does: what a crash at this moment
-// leaves.
+// Clone returns a copy of the state that a crash at this moment would leave. The copy keeps
+// the error set by Fail.
 func (l *Ledger) Clone() *Ledger {
 	l.mu.Lock()
 	defer l.mu.Unlock()

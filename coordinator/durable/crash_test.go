@@ -45,7 +45,7 @@ func TestCrashes(t *testing.T) {
 	}
 }
 
-// storm is what happens to a group of one name.
+// storm is a random sequence of events for one group.
 type storm struct {
 	*testing.T
 	ids func(coordinator.JoinRequest) string
@@ -56,7 +56,7 @@ type storm struct {
 	known  []coordinator.JoinResult
 	ledger *moody
 	c      *durable.Coordinator
-	calls  func() // ends those of the coordinator that runs
+	calls  func() // cancels the calls to the running coordinator
 	life   context.Context
 }
 
@@ -120,7 +120,7 @@ func (s *storm) event() {
 		if s.chance(3) {
 			go c.Leave(life, "g", []coordinator.Identity{{MemberID: m.MemberID}})
 		}
-	case 11: // the death of the gateway
+	case 11: // the gateway crashes
 		old := s.ledger
 		s.ledger = &moody{Ledger: old.Clone(), storm: s}
 		s.calls()
@@ -154,8 +154,8 @@ func (s *storm) join(c *durable.Coordinator, life context.Context, id string) {
 	s.told[r.Generation] = members
 }
 
-// belongs requires that a member that was let in is one of its generation, if its
-// leader ever heard of that.
+// belongs requires that an accepted member is in its generation's member list, if the leader
+// received one.
 func (s *storm) belongs(r coordinator.HeartbeatRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -47,10 +47,10 @@ type Coordinator struct {
 	// so calls do not wait for it.
 	elsewhere atomic.Bool
 
-	ready  atomic.Bool
-	why    atomic.Pointer[string] // the last load error
-	failed atomic.Bool            // the last save failed; further failures are not logged
-	loaded chan struct{}          // closed when ready
+	ready     atomic.Bool
+	loadError atomic.Pointer[string] // the last load error
+	failed    atomic.Bool            // the last save failed; further failures are not logged
+	loaded    chan struct{}          // closed when ready
 
 	ctx    context.Context // for background work
 	cancel context.CancelFunc
@@ -88,13 +88,14 @@ func (c *Coordinator) save(ctx context.Context, group string, state []byte) erro
 	return err
 }
 
-// Healthy returns why groups are not loaded, or nil if they are, or are another gateway's.
+// Healthy returns an error that explains why the groups are not loaded. It returns nil if they
+// are loaded, or if another gateway hosts them.
 func (c *Coordinator) Healthy(context.Context) error {
 	if c.ready.Load() || c.elsewhere.Load() {
 		return nil
 	}
-	if why := c.why.Load(); why != nil {
-		return errors.New(*why)
+	if loadError := c.loadError.Load(); loadError != nil {
+		return errors.New(*loadError)
 	}
 	return errors.New("groups are being loaded")
 }

@@ -48,7 +48,7 @@ func stable(t *testing.T, c *durable.Coordinator, group, protocolType string, me
 	return coordinator.HeartbeatRequest{Group: group, MemberID: j.MemberID, Generation: j.Generation}
 }
 
-// Of a group with members, offsets of topics expire that no member subscribes to.
+// In a group with members, offsets expire for the topics that no member subscribes to.
 func TestOffsetsOfTopicsThatNobodySubscribesTo(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -104,8 +104,8 @@ func TestCheckGoesOn(t *testing.T) {
 	})
 }
 
-// A state that cannot be read costs its group's members, and nothing else: its
-// offsets keep it, and it can be removed.
+// An unreadable state loses only the group's members. Its offsets keep the group alive, and it
+// can be removed.
 func TestUnreadableState(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -149,7 +149,7 @@ func TestStopWhileLoading(t *testing.T) {
 	})
 }
 
-// Of saves that fail in a row the first is logged.
+// Only the first of consecutive failed saves is logged.
 func TestFailedSavesAreLogged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

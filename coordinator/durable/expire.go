@@ -47,7 +47,7 @@ func (c *Coordinator) checkGroup(id string, hasShareOffsets func(id string) bool
 	now := c.clock.Now()
 	var due due
 	c.host.InspectGroup(id, func(g host.Summary) { due = c.due(g, now) })
-	if !due.look || due.share && now.Sub(due.since) < c.cfg.OffsetsRetention && hasShareOffsets(id) {
+	if !due.scan || due.share && now.Sub(due.since) < c.cfg.OffsetsRetention && hasShareOffsets(id) {
 		return nil
 	}
 	left, err := c.ledger.ExpireOffsets(c.ctx, id, due.before, due.keep)
@@ -65,8 +65,8 @@ func (c *Coordinator) checkGroup(id string, hasShareOffsets func(id string) bool
 
 // due describes which offsets of a group have expired.
 type due struct {
-	look   bool
-	before time.Time               // offsets committed earlier expire
+	scan   bool
+	before time.Time               // offsets committed before this time expire
 	keep   func(topic string) bool // except those of these topics
 	idle   bool                    // delete the group with its last offset
 	share  bool                    // it is an empty share group
@@ -90,7 +90,7 @@ func (c *Coordinator) due(g host.Summary, now time.Time) due {
 	l := g.List()
 	switch {
 	case l.State == coordinator.Empty && g.Idle():
-		d := due{look: true, idle: true, share: l.Type == coordinator.TypeShare, since: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
+		d := due{scan: true, idle: true, share: l.Type == coordinator.TypeShare, since: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
 		if l.ProtocolType != "" && d.since.After(d.before) {
 			d.before = time.Unix(0, 0) // expire nothing; only count the offsets
 		}
@@ -98,13 +98,13 @@ func (c *Coordinator) due(g host.Summary, now time.Time) due {
 	case l.Type == coordinator.TypeShare: // its members commit nothing
 	case l.GroupType() != coordinator.TypeClassic:
 		topics := g.SubscribedTopics()
-		return due{look: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool {
+		return due{scan: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool {
 			_, found := slices.BinarySearch(topics, topic)
 			return found
 		}}
 	case l.State == coordinator.Stable && l.ProtocolType == consumerProtocol:
 		if topics, ok := subscribed(g.(*consumer.Group).Describe().Members); ok {
-			return due{look: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool { return topics[topic] }}
+			return due{scan: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool { return topics[topic] }}
 		}
 	}
 	return due{}

@@ -44,8 +44,8 @@ func (c *Coordinator) load(tried chan<- error) bool {
 		if err == nil {
 			return true
 		}
-		why := err.Error()
-		c.why.Store(&why)
+		loadError := err.Error()
+		c.loadError.Store(&loadError)
 		if !c.sleep(loadRetries.Delay(try + 1)) {
 			return false
 		}
@@ -54,7 +54,7 @@ func (c *Coordinator) load(tried chan<- error) bool {
 
 // giveUp stops loading permanently. No group is served, so none is overwritten.
 func (c *Coordinator) giveUp(err error) {
-	c.why.Store(new(err.Error()))
+	c.loadError.Store(new(err.Error()))
 	c.log.Error("groups cannot be loaded", zap.Error(err))
 	c.shutDown()
 }

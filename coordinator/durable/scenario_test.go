@@ -19,9 +19,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/host"
 )
 
-// The scenario files are those of coordinator/group/testdata, run through the
-// whole coordinator on a clock that stands still until everybody waits, with one
-// more kind of block: what happens around the coordinator, an event a line.
+// The scenario files are those of coordinator/group/testdata, run through the whole
+// coordinator in virtual time. A "world" block adds events outside the coordinator, one per
+// line.
 //
 //	world
 //	5s kill                      the gateway dies, and starts again on what is stored

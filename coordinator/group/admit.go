@@ -7,10 +7,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// handOut sends a dynamic newcomer away with an id to join again with
-// (KIP-394). A client whose first answer is lost then costs a pending id, not a
-// member that everybody waits for.
-func (g *Group) handOut(now time.Time, e Join) {
+// issuePendingID gives a new dynamic member an ID with which it must join again (KIP-394). If
+// that response is lost, the client leaves behind only a pending ID, not a member that the
+// whole group would wait for.
+func (g *Group) issuePendingID(now time.Time, e Join) {
 	if g.pending == nil {
 		g.pending = make(map[string]time.Time)
 	}
@@ -18,33 +18,34 @@ func (g *Group) handOut(now time.Time, e Join) {
 	g.pending[e.NewID] = expiry
 	g.bytes += pendingSize(e.NewID)
 	g.watch(expiry)
-	g.answerJoin(e.Call, coordinator.JoinResult{Code: coordinator.MemberIDRequired, MemberID: e.NewID})
+	g.respondJoin(e.Call, coordinator.JoinResult{Code: coordinator.MemberIDRequired, MemberID: e.NewID})
 }
 
-// claim admits the owner of a pending id. The id has been valid for the session
-// timeout it was asked with, whatever happened in the group meanwhile: a join
-// window that ended without it does not void it.
+// claim admits the client that presents a pending ID. The ID stays valid for the session
+// timeout of the request that created it, even if a join phase ended without it in the
+// meantime.
 func (g *Group) claim(now time.Time, e Join) {
 	g.drop(e.Request.MemberID)
 	g.admit(now, e, e.Request.MemberID)
 }
 
-// drop forgets a pending id.
+// drop removes a pending ID.
 func (g *Group) drop(id string) {
 	delete(g.pending, id)
 	g.bytes -= pendingSize(id)
 }
 
-// admit makes the caller a member and parks it. Outside of a rebalance it opens
-// one, with only the newcomer joined: the others learn of it from a heartbeat.
+// admit adds the caller as a member and parks its Join. If no rebalance is in progress, it
+// starts one in which only the new member has joined; the others find out from their next
+// heartbeat.
 func (g *Group) admit(now time.Time, e Join, id string) {
 	r := e.Request
-	// The client id is a label and not an identity: two clients of one name are
-	// two members. It is shown to operators only when the configuration says so.
+	// The client ID is only a label: two clients with the same one are different members. It
+	// is kept for DescribeGroups only if RetainClientIdentity is on.
 	m := &member{
-		id:     id,
-		joinBy: now.Add(g.cfg.NewMemberJoinTimeout),
-		untold: r.MemberID == "" && r.InstanceID == nil,
+		id:       id,
+		joinBy:   now.Add(g.cfg.NewMemberJoinTimeout),
+		idUnsent: r.MemberID == "" && r.InstanceID == nil,
 	}
 	if r.InstanceID != nil {
 		instance := strings.Clone(*r.InstanceID)
@@ -53,7 +54,7 @@ func (g *Group) admit(now time.Time, e Join, id string) {
 	if g.cfg.RetainClientIdentity == coordinator.On {
 		m.clientID, m.clientHost = r.ClientID, r.ClientHost
 	}
-	m.take(g.cfg, r)
+	m.copyFrom(g.cfg, r)
 	if len(g.members) == 0 {
 		g.protocolType = r.ProtocolType
 		g.leader, g.since = m, never
@@ -62,17 +63,17 @@ func (g *Group) admit(now time.Time, e Join, id string) {
 	g.watch(m.joinBy)
 	switch {
 	case g.phase != preparing:
-		g.open(now, m, memberJoined)
-	case g.initial && g.joinDeadline.IsZero(): // the first of the group
+		g.startRebalance(now, m, memberJoined)
+	case g.initial && g.joinDeadline.IsZero(): // the group's first member
 		g.start, g.joinDeadline, g.reason = now, now.Add(g.cfg.InitialRebalanceDelay), firstMember
-	case g.initial: // prolongs the delay, when that ends
+	case g.initial: // the initial delay is extended when it expires
 		g.admitted = true
 	}
-	g.enter(now, e, m)
+	g.markJoined(now, e, m)
 }
 
-// enter parks a Join in the window that is open, which its coming may close.
-func (g *Group) enter(now time.Time, e Join, m *member) {
+// markJoined marks a member as joined and parks its Join, which may complete the join phase.
+func (g *Group) markJoined(now time.Time, e Join, m *member) {
 	g.setJoined(m, true)
 	g.parkJoin(m, e.Call)
 	g.advance(now)

@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/grouptest"
 )
 
-// client behaves as a real one: it heartbeats each second, joins again when it
-// is told to, and syncs when it has joined.
+// client behaves like a real one: it heartbeats every second, rejoins when told to, and syncs
+// after it has joined.
 type client struct {
 	name, id   string
 	instance   *string
@@ -22,7 +22,7 @@ type client struct {
 	leads      []coordinator.JoinedMember
 	state      string // "", joining, joined, syncing, stable
 	assignment string
-	bad        bool // leaves off at random
+	bad        bool // misbehaves at random
 }
 
 // TestClientsThatHeartbeatAreNotLost runs good clients among others that come,

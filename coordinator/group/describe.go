@@ -4,7 +4,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// state is the phase in Kafka's words. Dead means that there is no group.
+// state returns the group's state as Kafka reports it. Dead means that the group does not exist.
 func (g *Group) state() coordinator.State {
 	switch {
 	case g.Empty():
@@ -15,19 +15,20 @@ func (g *Group) state() coordinator.State {
 	return g.phase
 }
 
-// shown returns the protocol that is shown, with the metadata for it: the selected
-// one in every phase, but in groups that are kept, as in Kafka, in Stable alone.
-func (g *Group) shown() (protocol string, ok bool) {
+// reportedProtocol returns the protocol that DescribeGroups reports, and whether it reports
+// the members' metadata for it. A persistent group reports them only while Stable, as in
+// Kafka. Other groups report them in every phase.
+func (g *Group) reportedProtocol() (protocol string, ok bool) {
 	if g.keep && g.phase != stable {
 		return "", false
 	}
 	return g.protocol, true
 }
 
-// Describe returns the group as DescribeGroups shows it, at the last tick.
-// Assignments are those of the leader's last Sync in this generation.
+// Describe returns the group as DescribeGroups shows it, as of the last tick. Assignments are
+// those of the leader's last Sync in this generation.
 func (g *Group) Describe() coordinator.Description {
-	protocol, ok := g.shown()
+	protocol, ok := g.reportedProtocol()
 	d := coordinator.Description{
 		Group:        g.id,
 		State:        g.state(),
@@ -53,8 +54,8 @@ func (g *Group) Describe() coordinator.Description {
 	return d
 }
 
-// List returns the group as ListGroups shows it. It takes no tick, as listing
-// names no group and reading must not open rebalances.
+// List returns the group as ListGroups shows it. It does not apply timeouts, because
+// ListGroups names no group and must not start rebalances.
 func (g *Group) List() coordinator.Listing {
 	return coordinator.Listing{Group: g.id, ProtocolType: g.protocolType, State: g.state()}
 }

@@ -6,80 +6,79 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Call numbers a call that waits for an answer. The caller of Step chooses it.
+// Call identifies a request that awaits a response. The caller of Step chooses the number.
 type Call uint64
 
-// Event is something that happens to a group: one of the types below.
+// Event is an input to a group: one of the types below.
 type Event interface {
 	apply(g *Group, now time.Time)
 }
 
-// Join is JoinGroup. It may be parked.
+// Join is a JoinGroup request. It may be parked.
 type Join struct {
 	Call    Call
 	Request coordinator.JoinRequest
-	// NewID is the member id that the caller gets if it needs one; see
-	// [MemberID]. It may be empty when the request names a member id.
+	// NewID is the member ID to assign if the client needs one; see [MemberID]. It may be
+	// empty if the request has a member ID.
 	NewID string
-	// Room is what the group may grow by. See [Join.Cost].
+	// Room is the capacity by which the group may grow. See [Join.Cost].
 	Room Usage
 }
 
-// Sync is SyncGroup. It may be parked.
+// Sync is a SyncGroup request. It may be parked.
 type Sync struct {
 	Call    Call
 	Request coordinator.SyncRequest
 	Room    Usage // see [Sync.Cost]
 }
 
-// Heartbeat is Heartbeat.
+// Heartbeat is a Heartbeat request.
 type Heartbeat struct {
 	Call    Call
 	Request coordinator.HeartbeatRequest
 }
 
-// CheckCommit is the group check of OffsetCommit.
+// CheckCommit is the membership check of an OffsetCommit request.
 type CheckCommit struct {
 	Call    Call
 	Request coordinator.HeartbeatRequest
 }
 
-// Leave is LeaveGroup.
+// Leave is a LeaveGroup request.
 type Leave struct {
 	Call       Call
 	Identities []coordinator.Identity
 }
 
-// Disconnect says that nobody waits any more for the answer to Call. It is not
-// answered itself. A call that is not parked is ignored; one that a deadline
-// answers in the same step is answered.
+// Disconnect reports that the client no longer waits for the response to Call. It has no
+// Effect of its own, and is ignored if the call is not parked. If a timeout completes the call
+// in the same step, the call still gets its Effect.
 type Disconnect struct {
 	Call Call
 }
 
-// Effect is an answer to one call. Which field holds it depends on the event
-// that the call came with.
+// Effect is the response to one call. The type of the call's event determines which field is set.
 type Effect struct {
 	Call  Call
 	Join  coordinator.JoinResult // Join
 	Sync  coordinator.SyncResult // Sync
-	Code  coordinator.Code       // Heartbeat, CheckCommit; of the whole Leave
+	Code  coordinator.Code       // Heartbeat, CheckCommit, and the top-level code of Leave
 	Codes []coordinator.Code     // Leave: one for each identity
 }
 
-// Step applies an event at a time. It first expires what has passed by then.
+// Step applies an event at the given time, after applying the timeouts that have passed.
 func (g *Group) Step(now time.Time, e Event) []Effect {
 	e.apply(g, now)
 	return g.effects(now)
 }
 
-// Tick expires what has passed by now.
+// Tick applies the timeouts that have passed by now.
 func (g *Group) Tick(now time.Time) []Effect {
 	g.tick(now)
 	return g.effects(now)
 }
 
-// effects hands over the answers of a step.
+// effects completes a step and returns its responses.
 func (g *Group) effects(now time.Time) []Effect {
 	g.settle(now)
 	if g.Empty() {
@@ -90,14 +89,14 @@ func (g *Group) effects(now time.Time) []Effect {
 	return out
 }
 
-func (g *Group) answerJoin(c Call, r coordinator.JoinResult) {
+func (g *Group) respondJoin(c Call, r coordinator.JoinResult) {
 	g.out = append(g.out, Effect{Call: c, Join: r})
 }
 
-func (g *Group) answerSync(c Call, r coordinator.SyncResult) {
+func (g *Group) respondSync(c Call, r coordinator.SyncResult) {
 	g.out = append(g.out, Effect{Call: c, Sync: r})
 }
 
-func (g *Group) answerCode(c Call, code coordinator.Code) {
+func (g *Group) respondCode(c Call, code coordinator.Code) {
 	g.out = append(g.out, Effect{Call: c, Code: code})
 }

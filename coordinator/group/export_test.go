@@ -78,8 +78,7 @@ func (g *Group) Dump(epoch time.Time) string {
 	return b.String()
 }
 
-// Check compares everything that is kept up to date step by step with what a
-// look at the members gives.
+// Check compares the incrementally maintained values with a recount of the members.
 func (g *Group) Check() error {
 	fresh := Group{id: g.id, cfg: g.cfg, protocol: g.protocol}
 	joined, parked := 0, 0
@@ -103,7 +102,7 @@ func (g *Group) Check() error {
 		if g.phase != preparing && len(m.joins) > 0 || g.phase != completing && len(m.syncs) > 0 {
 			return fmt.Errorf("%s is parked in %s", m.id, g.phase)
 		}
-		if m.untold && len(m.joins) == 0 {
+		if m.idUnsent && len(m.joins) == 0 {
 			return fmt.Errorf("nobody knows %s", m.id)
 		}
 	}
@@ -136,7 +135,7 @@ func (g *Group) Check() error {
 		return fmt.Errorf("the leader is no member")
 	case g.phase == preparing && len(g.members) > 0 && g.joinDeadline.IsZero():
 		return fmt.Errorf("a join window without end")
-	case len(g.members) > 0 && !g.agrees(g.members[0].protocols, g.members[0]):
+	case len(g.members) > 0 && !g.hasCommonProtocol(g.members[0].protocols, g.members[0]):
 		return fmt.Errorf("the members have no protocol in common")
 	}
 	return nil

@@ -90,7 +90,7 @@ func TestCheckJoinBounds(t *testing.T) {
 	}
 }
 
-// An empty group answers as Kafka does for one that it does not know.
+// An empty group responds as Kafka does for one that it does not know.
 func TestAbsentGroup(t *testing.T) {
 	t.Parallel()
 	cfg := coordinator.DefaultConfig()

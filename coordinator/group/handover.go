@@ -58,7 +58,7 @@ func (g *Group) Abandon() []Effect {
 // it starts a rebalance, in which they elect a leader.
 func (g *Group) Import(h Handover, now time.Time) {
 	g.generation, g.protocolType, g.kept = h.Generation, h.ProtocolType, g.keep
-	g.spoil(Changed)
+	g.markUnsaved(Changed)
 	if len(h.Members) == 0 {
 		g.since = at(h.EmptySince)
 		return
@@ -73,5 +73,5 @@ func (g *Group) Import(h Handover, now time.Time) {
 	}
 	g.selectProtocol(h.Protocol)
 	g.leader, g.initial = g.members[0], false
-	g.open(now, nil, downgraded)
+	g.startRebalance(now, nil, downgraded)
 }

@@ -6,14 +6,14 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// apply is Heartbeat. The generation is checked in every phase, and before the
-// word that a rebalance is going on: a member that missed a generation has to
-// give up its partitions first. Refusals do not keep a session; being told to
-// join again does, so that a member has its session timeout to act on it.
+// apply handles Heartbeat. The generation is checked in every phase, and before a rebalance is
+// reported, because a member that missed a generation must give up its partitions first. An
+// error does not renew the session, except for REBALANCE_IN_PROGRESS, which gives the member a
+// full session timeout to rejoin.
 func (e Heartbeat) apply(g *Group, now time.Time) {
 	r := e.Request
 	if g.id == "" {
-		g.answerCode(e.Call, coordinator.InvalidGroupID)
+		g.respondCode(e.Call, coordinator.InvalidGroupID)
 		return
 	}
 	g.tick(now)
@@ -28,29 +28,29 @@ func (e Heartbeat) apply(g *Group, now time.Time) {
 			code = coordinator.RebalanceInProgress
 		}
 	}
-	g.answerCode(e.Call, code)
+	g.respondCode(e.Call, code)
 }
 
-// apply checks whether an offset may be committed. Without members anybody may
-// commit from outside (generation −1), as admin tools do. A member may while a
-// rebalance is being prepared, because that is when it gives up its partitions,
-// but not once the next generation has begun.
+// apply checks whether offsets may be committed. If the group has no members, any client may
+// commit with generation −1, as admin tools do. A member may commit while a rebalance is being
+// prepared, because that is when it gives up its partitions, but not while the next generation
+// waits for its assignments.
 //
-// Kafka keeps groups over a restart; where groups are not kept, every running
-// consumer meets the row without members after one. UNKNOWN_MEMBER_ID makes it
-// join again, where Kafka's ILLEGAL_GENERATION or GROUP_ID_NOT_FOUND would end it.
-// Where they are, a group that is not there was removed, and the answer is Kafka's
-// ILLEGAL_GENERATION (from v9 on GROUP_ID_NOT_FOUND; the version is not known here).
+// If groups are not persistent, every running consumer finds its group without members after a
+// restart. It gets UNKNOWN_MEMBER_ID, which makes it rejoin; Kafka's ILLEGAL_GENERATION or
+// GROUP_ID_NOT_FOUND would be fatal to it. If groups are persistent, as in Kafka, a missing
+// group was deleted, and the result is Kafka's ILLEGAL_GENERATION. (Kafka returns
+// GROUP_ID_NOT_FOUND from v9 on, but the request version is not known here.)
 func (e CheckCommit) apply(g *Group, now time.Time) {
 	g.tick(now)
-	g.answerCode(e.Call, g.checkCommit(now, e.Request))
+	g.respondCode(e.Call, g.checkCommit(now, e.Request))
 }
 
 func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coordinator.Code {
 	if len(g.members) == 0 {
 		switch {
 		case r.Generation < 0:
-			return g.outside(now)
+			return g.commitByNonMember(now)
 		case g.keep && g.Empty():
 			return coordinator.IllegalGeneration
 		}

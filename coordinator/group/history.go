@@ -7,10 +7,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// instant is a time in little room: milliseconds since 1970.
+// instant is a compact time: milliseconds since the Unix epoch.
 type instant int64
 
-// never is no time.
+// never is the zero instant.
 const never instant = 0
 
 func at(t time.Time) instant { return instant(t.UnixMilli()) }
@@ -22,7 +22,7 @@ func (i instant) time() time.Time {
 	return time.UnixMilli(int64(i))
 }
 
-// reason is why a rebalance was opened.
+// reason is why a rebalance was started.
 type reason uint8
 
 const (
@@ -53,7 +53,7 @@ var reasons = [...]string{
 	downgraded:       "the last member with the consumer protocol left",
 }
 
-// record is a [coordinator.Rebalance] in little room: many groups have some.
+// record is a compact form of [coordinator.Rebalance], because every group keeps several.
 type record struct {
 	began      instant
 	took       int32 // ms
@@ -67,8 +67,8 @@ type record struct {
 // may be very many such groups.
 const emptyHistory = 3
 
-// remember notes that a rebalance is complete.
-func (g *Group) remember(now time.Time) {
+// recordRebalance adds a completed rebalance to the history.
+func (g *Group) recordRebalance(now time.Time) {
 	g.rebalances++
 	if len(g.past) >= coordinator.HistoryLength {
 		copy(g.past, g.past[1:])
@@ -84,8 +84,8 @@ func (g *Group) remember(now time.Time) {
 	})
 }
 
-// abridge cuts the history down to what an empty group remembers.
-func (g *Group) abridge() {
+// trimHistory truncates the history to the length that an empty group keeps.
+func (g *Group) trimHistory() {
 	if len(g.past) > emptyHistory {
 		g.past = append([]record(nil), g.past[len(g.past)-emptyHistory:]...)
 	}
@@ -104,7 +104,8 @@ func (g *Group) History() []coordinator.Rebalance {
 	return out
 }
 
-// Mark is what is counted over all groups, and what a list shows.
+// Mark is a group's contribution to the coordinator's totals, and the fields that ListGroups
+// reports.
 type Mark struct {
 	Usage        Usage
 	State        coordinator.State
@@ -113,8 +114,7 @@ type Mark struct {
 	Rebalances   uint32 // completed; it only grows
 }
 
-// Mark returns what is counted of the group, for a comparison before and after
-// a step.
+// Mark returns the group's current Mark. The host compares the values from before and after a step.
 func (g *Group) Mark() Mark {
 	return Mark{Usage: g.Usage(), State: g.state(), ProtocolType: g.protocolType, Rebalances: g.rebalances}
 }

@@ -7,15 +7,15 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
-// CheckJoin refuses what no group would accept, in this order:
+// CheckJoin rejects a request that no group would accept, in this order:
 //
-//	group id empty, or too long to be written back    INVALID_GROUP_ID
+//	group id empty, or too long to be encoded         INVALID_GROUP_ID
 //	session timeout out of the configured range       INVALID_SESSION_TIMEOUT
-//	a string too long to be written back, in members  INVALID_REQUEST
+//	a string too long to be encoded in a response     INVALID_REQUEST
 //	over max_protocols or max_member_bytes            INVALID_REQUEST
 //
-// It needs no group, so that none need be created for a bad request; a step with
-// [Join] makes the same check.
+// It needs no group, so that none is created for an invalid request. A step with [Join] makes
+// the same check.
 func CheckJoin(cfg *coordinator.Config, r coordinator.JoinRequest) coordinator.Code {
 	if r.Group == "" || len(r.Group) > codec.MaxString {
 		return coordinator.InvalidGroupID
@@ -29,8 +29,8 @@ func CheckJoin(cfg *coordinator.Config, r coordinator.JoinRequest) coordinator.C
 	size := 0
 	if r.InstanceID != nil {
 		size = len(*r.InstanceID)
-		// A generated member id holds the whole instance id: cutting it would
-		// make two instances look alike to whoever reads the list.
+		// A generated member ID contains the whole instance ID. Truncating it could make two
+		// instances look alike in the member list.
 		if size > codec.MaxString || r.MemberID == "" && size+suffixLen > codec.MaxString {
 			return coordinator.InvalidRequest
 		}
@@ -47,21 +47,21 @@ func CheckJoin(cfg *coordinator.Config, r coordinator.JoinRequest) coordinator.C
 	return coordinator.None
 }
 
-// apply is JoinGroup. The order of the checks is part of the contract, as a client
-// acts on the one code that it gets. After [CheckJoin] and the tick:
+// apply handles JoinGroup. The order of the checks is part of the contract, because a client
+// acts on the one error code that it gets. After [CheckJoin] and the tick:
 //
 //	absent group, member id given                        UNKNOWN_MEMBER_ID
-//	newcomer over max_members, anyone over the roster    GROUP_MAX_SIZE_REACHED
-//	over the totals                                      COORDINATOR_NOT_AVAILABLE
+//	over max_members (if new) or max_roster_bytes        GROUP_MAX_SIZE_REACHED
+//	over the limits for all groups                       COORDINATOR_NOT_AVAILABLE
 //	protocols that do not fit the group                  INCONSISTENT_GROUP_PROTOCOL
 //	no member id, instance id of a member                replaces it (KIP-345)
 //	no member id otherwise                               MEMBER_ID_REQUIRED, or admitted
 //	pending member id, no instance id                    admitted
-//	instance id of another member, of nobody             FENCED_INSTANCE_ID, UNKNOWN_MEMBER_ID
-//	member id of nobody, of a member                     UNKNOWN_MEMBER_ID, or joins again
+//	instance id of another member, or unknown            FENCED_INSTANCE_ID, UNKNOWN_MEMBER_ID
+//	member id unknown, or known                          UNKNOWN_MEMBER_ID, or joins again
 //
-// A pending id together with an instance id is nobody's: ids are handed out to
-// dynamic members alone. (Kafka answers it with UNKNOWN_SERVER_ERROR.)
+// A pending ID that comes with an instance ID is treated as unknown, because only dynamic
+// members get pending IDs. (Kafka returns UNKNOWN_SERVER_ERROR.)
 func (e Join) apply(g *Group, now time.Time) {
 	r := e.Request
 	if code := CheckJoin(g.cfg, r); code != coordinator.None {
@@ -70,20 +70,20 @@ func (e Join) apply(g *Group, now time.Time) {
 	}
 	g.tick(now)
 	if g.Empty() {
-		g.reset()             // the tick may just have ended a group of this name
-		if r.MemberID != "" { // absent: nobody can be a member of it
+		g.reset()             // the tick may just have removed the last member
+		if r.MemberID != "" { // the group does not exist, so it has no such member
 			g.refuse(e, coordinator.UnknownMemberID)
 			return
 		}
 	}
-	// The caller is in the group already under its member id, or is about to
-	// replace the member of its instance id, or is nobody yet.
+	// caller is the member with the request's member ID, or the static member that the request
+	// replaces. It is nil if the client is not a member yet.
 	caller := g.find(r.MemberID)
 	if r.MemberID == "" {
 		caller = g.holder(r.InstanceID)
 	}
 	_, claims := g.pending[r.MemberID]
-	if code := g.checkRoom(e, caller, claims); code != coordinator.None {
+	if code := g.checkLimits(e, caller, claims); code != coordinator.None {
 		g.refuse(e, code)
 		return
 	}
@@ -95,7 +95,7 @@ func (e Join) apply(g *Group, now time.Time) {
 	case r.MemberID == "" && caller != nil:
 		g.replace(now, e, caller)
 	case r.MemberID == "" && r.InstanceID == nil && r.RequireMemberID:
-		g.handOut(now, e)
+		g.issuePendingID(now, e)
 	case r.MemberID == "":
 		g.admit(now, e, e.NewID)
 	case claims && r.InstanceID == nil:
@@ -110,27 +110,27 @@ func (e Join) apply(g *Group, now time.Time) {
 	}
 }
 
-// refuse answers a Join at once, with the member id as it came.
+// refuse fails a Join immediately, and echoes the request's member ID.
 func (g *Group) refuse(e Join, code coordinator.Code) {
-	g.answerJoin(e.Call, coordinator.JoinResult{Code: code, MemberID: e.Request.MemberID})
+	g.respondJoin(e.Call, coordinator.JoinResult{Code: code, MemberID: e.Request.MemberID})
 }
 
-// checkRoom holds the limits. The number of members is a matter for newcomers:
-// a replacement and the owner of a pending id have their place. Bytes are a
-// matter for whoever adds some, so that no member can grow without bound by
-// joining again, but one that stays as it is always fits.
-func (g *Group) checkRoom(e Join, caller *member, claims bool) coordinator.Code {
+// checkLimits enforces the size limits. The member limit applies only to new members: a
+// replaced static member and a pending ID are already counted. The byte limits apply to any
+// join that adds bytes, so a member cannot grow without bound by rejoining, but an unchanged
+// member always fits.
+func (g *Group) checkLimits(e Join, caller *member, claims bool) coordinator.Code {
 	r, id := e.Request, e.Request.MemberID
-	newcomer := id == "" && caller == nil
-	if !newcomer && caller == nil && !claims {
-		return coordinator.None // a stranger, refused further on
+	isNew := id == "" && caller == nil
+	if !isNew && caller == nil && !claims {
+		return coordinator.None // an unknown member ID, which is rejected later
 	}
 	if id == "" {
 		id = e.NewID
 	}
 	instance := r.InstanceID
 	if caller != nil {
-		instance = caller.instance // a member keeps it, named or not
+		instance = caller.instance // a member keeps its instance ID even if the request omits it
 	}
 	roster := rosterSize(id, instance, r.Protocols)
 	grow := joinSize(id, instance, r.Protocols)
@@ -138,7 +138,7 @@ func (g *Group) checkRoom(e Join, caller *member, claims bool) coordinator.Code 
 	case caller != nil:
 		roster -= rosterSize(caller.id, caller.instance, caller.protocols)
 		grow -= joinSize(caller.id, caller.instance, caller.protocols)
-	case newcomer && r.InstanceID == nil && r.RequireMemberID:
+	case isNew && r.InstanceID == nil && r.RequireMemberID:
 		grow = pendingSize(id)
 	default:
 		grow += g.identitySize(r)
@@ -147,17 +147,17 @@ func (g *Group) checkRoom(e Join, caller *member, claims bool) coordinator.Code 
 		grow += groupBytes + int64(len(g.id))
 	}
 	switch {
-	case newcomer && len(g.members)+len(g.pending) >= g.cfg.MaxMembers,
+	case isNew && len(g.members)+len(g.pending) >= g.cfg.MaxMembers,
 		roster > 0 && g.roster+roster > g.cfg.MaxRosterBytes,
-		grow > 0 && !g.holds(grow):
+		grow > 0 && !g.canSave(grow):
 		return coordinator.GroupMaxSizeReached
-	case newcomer && e.Room.Members < 1, grow > 0 && grow > e.Room.Bytes:
+	case isNew && e.Room.Members < 1, grow > 0 && grow > e.Room.Bytes:
 		return coordinator.CoordinatorNotAvailable
 	}
 	return coordinator.None
 }
 
-// identitySize is what keeping a newcomer's client identity takes.
+// identitySize returns the memory needed to retain a new member's client ID and host.
 func (g *Group) identitySize(r coordinator.JoinRequest) int64 {
 	if g.cfg.RetainClientIdentity != coordinator.On {
 		return 0
@@ -165,9 +165,9 @@ func (g *Group) identitySize(r coordinator.JoinRequest) int64 {
 	return int64(len(r.ClientID) + len(r.ClientHost))
 }
 
-// compatible checks the protocols against those of the other members. The type is
-// the group's for as long as it has members ("consumer", "connect"): it says who
-// can read the metadata.
+// compatible reports whether a request's protocols fit those of the other members. The
+// protocol type, such as "consumer" or "connect", determines the metadata format, so it is
+// fixed while the group has members.
 func (g *Group) compatible(r coordinator.JoinRequest, caller *member) bool {
 	if r.ProtocolType == "" || len(r.Protocols) == 0 {
 		return false
@@ -175,5 +175,5 @@ func (g *Group) compatible(r coordinator.JoinRequest, caller *member) bool {
 	if len(g.members) == 0 {
 		return true
 	}
-	return r.ProtocolType == g.protocolType && g.agrees(r.Protocols, caller)
+	return r.ProtocolType == g.protocolType && g.hasCommonProtocol(r.Protocols, caller)
 }

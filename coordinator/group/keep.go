@@ -7,56 +7,55 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
-// NewKept returns an empty group of a coordinator that keeps groups, with the
-// rules of a Kafka broker for them:
+// NewKept returns an empty persistent group, which follows the rules of a Kafka broker:
 //
-//   - A group outlives its members: it is [coordinator.Empty] then, with its
-//     protocol type, and its generation goes up by one. It lasts until [Group.Forget].
-//     One that never completed a join has nothing to keep, and goes.
-//   - A commit from outside makes a group of one that was not there.
-//   - DescribeGroups shows the selected protocol and the metadata in Stable alone.
-//   - Ids that were handed out are no members: a group with nothing else is Empty.
-//   - What must be saved is told by [Group.Unsaved].
+//   - The group outlives its members. When the last one leaves, it becomes
+//     [coordinator.Empty], keeps its protocol type and increments its generation. It exists
+//     until [Group.Forget]. A group that never completed a join has no state to keep, and is
+//     discarded.
+//   - A commit by a non-member creates the group if it does not exist.
+//   - DescribeGroups reports the selected protocol and the metadata only while Stable.
+//   - Pending IDs are not members: a group that has only those is Empty.
+//   - [Group.Unsaved] reports what must be saved.
 //
-// As with [New], the configuration is shared, and must have been checked.
+// As with [New], the configuration is shared, and must be valid.
 func NewKept(id string, cfg *coordinator.Config) *Group {
 	g := &Group{id: id, cfg: cfg, keep: true}
 	g.reset()
 	return g
 }
 
-// Unsaved is what a step changed of the state that has to be saved before its
-// answers are given.
+// Unsaved is the kind of change that a step has made to the persistent state. The state must
+// be saved before the step's responses are sent.
 type Unsaved uint8
 
-// What a step can leave unsaved; the larger one includes the smaller.
+// The kinds of unsaved change. A larger value includes the smaller ones.
 const (
 	Saved      Unsaved = iota
 	Changed            // a member was replaced, or the group is empty
 	Generation         // a generation began, or has its assignments
 )
 
-// Unsaved returns what has to be saved since it was asked last.
+// Unsaved returns what has changed since the last call.
 func (g *Group) Unsaved() Unsaved {
 	u := g.unsaved
 	g.unsaved = Saved
 	return u
 }
 
-// Spoiled reports that something is unsaved, without changing that.
+// Spoiled reports whether there is an unsaved change. Unlike Unsaved, it does not clear it.
 func (g *Group) Spoiled() bool { return g.unsaved != Saved }
 
-// spoil says that the saved state is no longer right. Groups that are not kept
-// have none.
-func (g *Group) spoil(u Unsaved) {
+// markUnsaved marks the saved state as outdated. It does nothing unless the group is persistent.
+func (g *Group) markUnsaved(u Unsaved) {
 	if g.keep {
 		g.unsaved = max(g.unsaved, u)
 	}
 }
 
-// SaveFailed says that the state of a generation could not be saved. What was to
-// be answered with it is refused by the caller; here the generation ends, as in
-// Kafka: a rebalance is opened. It is not answered.
+// SaveFailed reports that a generation's state could not be saved. The caller fails the
+// responses that waited for the save. As in Kafka, the group abandons the generation and
+// starts a rebalance. The event has no Effect of its own.
 type SaveFailed struct {
 	Generation int32
 }
@@ -69,10 +68,10 @@ func (e SaveFailed) apply(g *Group, now time.Time) {
 	for _, m := range g.members {
 		g.assign(m, nil)
 	}
-	g.open(now, nil, notSaved)
+	g.startRebalance(now, nil, notSaved)
 }
 
-// Forget drops what keeps a group that has no members.
+// Forget makes a persistent group without members Empty, so that it may be discarded.
 func (g *Group) Forget() {
 	g.kept = false
 	if g.Empty() {
@@ -83,19 +82,19 @@ func (g *Group) Forget() {
 // Generation returns the current generation, 0 until the first join completes.
 func (g *Group) Generation() int32 { return g.generation }
 
-// Idle reports that nobody is a member and no id is pending.
+// Idle reports whether the group has no members and no pending IDs.
 func (g *Group) Idle() bool { return len(g.members) == 0 && len(g.pending) == 0 }
 
 // EmptySince returns when the group lost its last member; zero if it has members
 // or never had any.
 func (g *Group) EmptySince() time.Time { return g.since.time() }
 
-// LastCommit returns when a commit from outside was let in last; zero if none was.
+// LastCommit returns when a commit by a non-member was last accepted, or zero.
 func (g *Group) LastCommit() time.Time { return g.committed.time() }
 
-// outside lets in a commit from outside the group, which may be what the group
-// begins with: the simple groups of consumers that assign partitions themselves.
-func (g *Group) outside(now time.Time) coordinator.Code {
+// commitByNonMember accepts a commit by a non-member. That may create the group, which is how
+// consumers that assign partitions themselves get their "simple" groups.
+func (g *Group) commitByNonMember(now time.Time) coordinator.Code {
 	if !g.keep {
 		return coordinator.None
 	}
@@ -106,7 +105,7 @@ func (g *Group) outside(now time.Time) coordinator.Code {
 	return coordinator.None
 }
 
-// settle notes, at the end of a step, that it emptied the group.
+// settle runs at the end of a step, and records the time if the step removed the last member.
 func (g *Group) settle(now time.Time) {
 	if !g.vacated {
 		return
@@ -114,33 +113,31 @@ func (g *Group) settle(now time.Time) {
 	g.vacated = false
 	if len(g.members) == 0 && g.kept {
 		g.since = at(now)
-		g.spoil(Changed)
+		g.markUnsaved(Changed)
 	}
 }
 
-// maxKeptMembers bounds the members of a kept group, in bytes as they are counted,
-// which is more than their saved state takes. The rest of the state is for their
-// assignments.
+// maxKeptMembers limits the members of a persistent group, in bytes of estimated memory, which
+// is more than their saved size. The rest of MaxSavedState is left for their assignments.
 const maxKeptMembers = coordinator.MaxSavedState / 4 * 3
 
-// holds reports that a group whose members grow by so many bytes can be saved.
-func (g *Group) holds(grow int64) bool {
+// canSave reports whether the group can still be saved if its members grow by grow bytes.
+func (g *Group) canSave(grow int64) bool {
 	if !g.keep || g.bytes+grow <= maxKeptMembers {
 		return true
 	}
 	bytes := g.bytes + grow
-	for _, m := range g.members { // which end with the generation
+	for _, m := range g.members { // assignments do not count: the next generation clears them
 		bytes -= int64(len(m.assignment))
 	}
 	return bytes <= maxKeptMembers
 }
 
-// holdsAssignments reports that a group can be saved with assignments of so many
-// bytes in the place of those that it has.
-func (g *Group) holdsAssignments(bytes int64) bool {
+// canSaveAssignments reports whether the group can be saved with new assignments of the given
+// total size.
+func (g *Group) canSaveAssignments(bytes int64) bool {
 	return !g.keep || g.bytes+bytes <= coordinator.MaxSavedState-stateBytes
 }
 
-// stateBytes is more than a saved state takes beside what is counted as the
-// memory of a group.
+// stateBytes is an upper bound for the part of a saved state that Group.bytes does not cover.
 const stateBytes = 64

@@ -12,9 +12,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/grouptest"
 )
 
-// A group that is kept never becomes larger than what a ledger takes: it would
-// have no generation ever again. The members that are too many are refused, and
-// there is room left for assignments; those that are too large are refused, too.
+// A persistent group never outgrows MaxSavedState, or it could never start another generation.
+// Excess members are rejected, which leaves space for assignments, and so are assignments that
+// are too large.
 func TestKeptGroupsCanBeSaved(t *testing.T) {
 	t.Parallel()
 	cfg := coordinator.DefaultConfig()
@@ -84,13 +84,13 @@ func TestKeptGroupsCanBeSaved(t *testing.T) {
 	require.Equal(t, coordinator.None, sync(300<<10))
 	require.Equal(t, coordinator.Stable, g.State())
 
-	// What members were assigned takes nothing from who joins.
+	// Existing assignments do not count against a member that joins.
 	for n := range members {
 		require.Equal(t, coordinator.None, join(name(n), true, piece+100*n))
 	}
 }
 
-// Groups that are not kept are bound by the configuration alone.
+// Groups that are not persistent are limited only by the configuration.
 func TestGroupsThatAreNotKeptMayBeLarger(t *testing.T) {
 	t.Parallel()
 	cfg := coordinator.DefaultConfig()

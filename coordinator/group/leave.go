@@ -6,12 +6,13 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// apply is LeaveGroup. Identities are taken in order against the live group, so
-// a repeat finds nobody; however many leave, there is one rebalance. A group that
-// is not there refuses each identity and not the request, and is not created.
+// apply handles LeaveGroup. Identities are removed one at a time, so a duplicate gets
+// UNKNOWN_MEMBER_ID. However many members leave, there is one rebalance. If the group does not
+// exist, each identity gets an error, the request as a whole succeeds, and no group is
+// created.
 func (e Leave) apply(g *Group, now time.Time) {
 	if g.id == "" {
-		g.answerCode(e.Call, coordinator.InvalidGroupID)
+		g.respondCode(e.Call, coordinator.InvalidGroupID)
 		return
 	}
 	g.tick(now)
@@ -22,21 +23,21 @@ func (e Leave) apply(g *Group, now time.Time) {
 	}
 	left := len(g.members) < before
 	if left && len(g.members) > 0 && g.phase != preparing {
-		g.open(now, nil, memberLeft)
+		g.startRebalance(now, nil, memberLeft)
 	}
-	g.advance(now) // in a window: it may have waited for just those
+	g.advance(now) // the join phase may have been waiting only for those that left
 	g.out = append(g.out, Effect{Call: e.Call, Codes: codes})
 }
 
 // leave removes one member or pending id:
 //
-//	no member id, instance id of a member    that member goes
+//	no member id, instance id of a member    that member is removed
 //	no member id otherwise                   UNKNOWN_MEMBER_ID
-//	pending member id                        dropped; its instance id is not looked at
-//	any other member id                      the usual check, then the member goes
+//	pending member id                        dropped; its instance id is ignored
+//	any other member id                      the usual check, then the member is removed
 //
-// A pending id had no part in the group, so its end is no reason to rebalance
-// (in Kafka it is), though a window may have waited for it.
+// A pending ID was never part of the group, so removing it starts no rebalance, unlike in
+// Kafka. It may complete a join phase that was waiting for it.
 func (g *Group) leave(who coordinator.Identity) coordinator.Code {
 	if who.MemberID == "" { // an operator removes a static member (KIP-345)
 		m := g.holder(who.InstanceID)

@@ -6,14 +6,14 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Usage is what a group takes of the totals over all groups.
+// Usage is what a group counts towards the limits for all groups.
 type Usage struct {
-	Members int   // and pending ids
-	Bytes   int64 // of memory: an estimate, never far below the truth
+	Members int   // including pending IDs
+	Bytes   int64 // estimated memory, never far below the real use
 }
 
-// What the parts of a group cost besides the bytes of their strings: structs,
-// map entries, slots in slices.
+// The memory of a group's parts in bytes, not counting their strings: structs, map entries and
+// slice elements.
 const (
 	groupBytes    = 1024
 	memberBytes   = 512
@@ -21,14 +21,14 @@ const (
 	pendingBytes  = 128
 )
 
-// sums are the parts of [coordinator.Lengths] that add up over the members.
-// They are kept up to date with every change, so that a group can be priced in
-// constant time.
+// sums are the parts of [coordinator.Lengths] that add up over the members. They are kept up
+// to date with every change, so that the size of a group's description is known in constant
+// time.
 type sums struct {
 	memberIDs, instanceIDs, clientIDs, clientHosts, metadata, assignments coordinator.Sum
 }
 
-// summed returns the sums.
+// summed returns the sums, which are zero for a group without members.
 func (g *Group) summed() sums {
 	if g.sums == nil {
 		return sums{}
@@ -36,9 +36,9 @@ func (g *Group) summed() sums {
 	return *g.sums
 }
 
-// Lengths returns what is needed to price the group's description.
+// Lengths returns what is needed to compute the encoded size of the group's description.
 func (g *Group) Lengths() coordinator.Lengths {
-	protocol, ok := g.shown()
+	protocol, ok := g.reportedProtocol()
 	s := g.summed()
 	if !ok {
 		s.metadata = coordinator.Sum{}
@@ -59,7 +59,8 @@ func (g *Group) Lengths() coordinator.Lengths {
 	}
 }
 
-// Usage returns what the group takes of the totals. An empty group takes nothing.
+// Usage returns what the group counts towards the limits for all groups. It is zero for an
+// empty group.
 func (g *Group) Usage() Usage {
 	if g.Empty() {
 		return Usage{}
@@ -67,9 +68,9 @@ func (g *Group) Usage() Usage {
 	return Usage{Members: len(g.members) + len(g.pending), Bytes: groupBytes + int64(len(g.id)) + g.bytes}
 }
 
-// count adds a member to all sums (times 1) or takes it out (times −1). All that
-// is derived from the members goes through here; a test compares it with a fresh
-// count after every step.
+// count adds a member to all sums (times = 1) or subtracts it (times = −1). Every value
+// derived from the members is updated here; a test compares them with a recount after every
+// step.
 func (g *Group) count(m *member, times int) {
 	instance := -1
 	if m.instance != nil {
@@ -89,7 +90,7 @@ func (g *Group) count(m *member, times int) {
 	g.vote(m, times)
 }
 
-// change alters a member and keeps the sums right.
+// change calls alter to modify a member, and updates the sums.
 func (g *Group) change(m *member, alter func()) {
 	g.count(m, -1)
 	alter()
@@ -104,8 +105,8 @@ func (g *Group) assign(m *member, data []byte) {
 	m.assignment = data
 }
 
-// selectProtocol changes the selected protocol, and with it whose metadata
-// counts.
+// selectProtocol sets the selected protocol, and recomputes the size of the members' metadata
+// for it.
 func (g *Group) selectProtocol(name string) {
 	if name == g.protocol {
 		return
@@ -120,8 +121,8 @@ func (g *Group) selectProtocol(name string) {
 	}
 }
 
-// rosterSize bounds what one answer can be: it is what a member adds to the list that a leader gets, whichever
-// protocol is selected.
+// rosterSize returns the most that a member adds to the leader's JoinGroup response, whichever
+// protocol is selected. It counts towards groups.max_roster_bytes.
 func rosterSize(id string, instance *string, protocols []coordinator.Protocol) int64 {
 	n := len(id) + largest(protocols)
 	if instance != nil {
@@ -135,7 +136,7 @@ func (m *member) size() int64 {
 	return joinSize(m.id, m.instance, m.protocols) + int64(len(m.clientID)+len(m.clientHost)+len(m.assignment))
 }
 
-// joinSize is the memory that a Join makes a group keep.
+// joinSize returns the memory that the group retains from a Join.
 func joinSize(id string, instance *string, protocols []coordinator.Protocol) int64 {
 	n := memberBytes + len(id)
 	if instance != nil {
@@ -150,9 +151,9 @@ func joinSize(id string, instance *string, protocols []coordinator.Protocol) int
 // pendingSize is the memory that an unclaimed id takes.
 func pendingSize(id string) int64 { return pendingBytes + int64(len(id)) }
 
-// Cost is the most that a join can make the group of this id grow by. Whoever
-// keeps totals sets this much aside and passes it as Room, or passes less; the
-// group refuses with COORDINATOR_NOT_AVAILABLE what needs more than that.
+// Cost returns the most that a join can add to the group's usage. A caller that enforces
+// global limits reserves this much and passes it as Room. If it passes less and the join needs
+// more, the join fails with COORDINATOR_NOT_AVAILABLE.
 func (e Join) Cost() Usage {
 	r := e.Request
 	u := Usage{Bytes: groupBytes + int64(len(r.Group)) +
@@ -164,7 +165,7 @@ func (e Join) Cost() Usage {
 	return u
 }
 
-// Cost is the most that a sync can make the group grow by; see [Join.Cost].
+// Cost returns the most that a sync can add to the group's usage; see [Join.Cost].
 func (e Sync) Cost() Usage {
 	var u Usage
 	for _, a := range e.Request.Assignments {
@@ -173,5 +174,5 @@ func (e Sync) Cost() Usage {
 	return u
 }
 
-// Cost is the most that a commit from outside can make the group grow by.
+// Cost returns the most that a commit by a non-member can add to the group's usage.
 func (e CheckCommit) Cost() Usage { return Usage{Bytes: groupBytes + int64(len(e.Request.Group))} }

@@ -35,7 +35,7 @@ type machines struct {
 	touched map[string]bool
 }
 
-// parked is a call that was submitted and where.
+// parked is a submitted call and its group.
 type parked struct {
 	call  group.Call
 	group string

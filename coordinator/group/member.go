@@ -8,8 +8,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// member is one member of a group. It is changed through [Group.change] or one
-// of the Group's methods, which keep the sums right.
+// member is one member of a group. Modify it only through [Group.change] or another method of
+// Group, so that the sums stay correct.
 type member struct {
 	id         string
 	instance   *string // nil: a dynamic member
@@ -18,27 +18,28 @@ type member struct {
 
 	session   time.Duration
 	rebalance time.Duration
-	deadline  time.Time // of the session; void while the member is parked
-	joinBy    time.Time // of its first join; zero once that has completed
+	deadline  time.Time // when the session expires; ignored while the member is parked
+	joinBy    time.Time // deadline for its first join; zero once that has completed
 
 	protocols  []coordinator.Protocol
 	assignment []byte
 
-	joined bool // in this join window
-	synced bool // in this generation
-	// untold: nobody knows the id yet, because it was generated for a call that
-	// is still parked. Without that call the member is unreachable for ever.
-	untold bool
+	joined bool // has joined in the current join phase
+	synced bool // has sent SyncGroup in the current generation
+	// idUnsent is set while no client knows the member's ID, because it was generated for a
+	// call that is still parked. If that call is abandoned, no request can ever name the
+	// member.
+	idUnsent bool
 
 	joins []Call // parked
 	syncs []Call // parked
 }
 
-// parked reports that a call waits for the member's answer. The client then
-// sends no heartbeats, so its session does not run.
+// parked reports whether one of the member's calls awaits a response. The client sends no
+// heartbeats meanwhile, so its session does not expire.
 func (m *member) parked() bool { return len(m.joins)+len(m.syncs) > 0 }
 
-// expired reports that the session, or the time for the first join, is over.
+// expired reports whether the session or the deadline for the first join has passed.
 func (m *member) expired(now time.Time) bool {
 	return passed(m.joinBy, now) || !m.parked() && passed(m.deadline, now)
 }
@@ -51,7 +52,7 @@ func (m *member) expiry() time.Time {
 	return earliest(m.joinBy, m.deadline)
 }
 
-// index returns the place of a protocol in the member's list, or −1.
+// index returns the position of a protocol in the member's list, or −1.
 func (m *member) index(protocol string) int {
 	return slices.IndexFunc(m.protocols, func(p coordinator.Protocol) bool { return p.Name == protocol })
 }
@@ -81,10 +82,10 @@ func equalProtocols(a, b []coordinator.Protocol) bool {
 	})
 }
 
-// take copies protocols and timeouts out of a request. A rebalance timeout that
-// is not positive, or that the version does not have (JoinGroup v0), reads as the
-// session timeout; the configuration may cap it (KIP-62).
-func (m *member) take(cfg *coordinator.Config, r coordinator.JoinRequest) {
+// copyFrom copies the protocols and timeouts from a request. If the rebalance timeout is not
+// positive or is absent (JoinGroup v0), the session timeout is used instead. The configuration
+// may cap it (KIP-62).
+func (m *member) copyFrom(cfg *coordinator.Config, r coordinator.JoinRequest) {
 	m.session = r.SessionTimeout
 	m.rebalance = r.RebalanceTimeout
 	if m.rebalance <= 0 {

@@ -9,14 +9,13 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
-// suffixLen is what follows the prefix of a generated member id: a dash and a
-// UUID.
+// suffixLen is the length of a generated member ID after its prefix: a dash and a UUID.
 const suffixLen = 37
 
-// MemberID returns the id of a new member, `<prefix>-<uuid>`, for [Join.NewID].
-// The prefix is the instance id if there is one, else the client id, cut so that
-// the whole can be written back at every version. (An instance id is never cut:
-// [CheckJoin] refuses one that is too long.)
+// MemberID returns the id of a new member, `<prefix>-<uuid>`, for [Join.NewID]. The prefix is
+// the instance id if there is one, else the client id, truncated so that every protocol
+// version can encode the result. (An instance ID is never truncated: [CheckJoin] refuses one
+// that is too long.)
 func MemberID(r coordinator.JoinRequest, unique uuid.UUID) string {
 	prefix := r.ClientID
 	if r.InstanceID != nil {

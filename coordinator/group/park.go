@@ -7,10 +7,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// A parked call holds nothing but its number: it is answered when its member
-// is. Several calls may be parked for one member (a client that repeats a
-// request on a new connection); all get the member's answer. Kafka never
-// answers the earlier ones.
+// parkJoin makes a Join wait. Only the call's number is stored, because the response depends
+// only on the member. A member may have several parked calls, if its client repeats a request
+// on a new connection, and all get the same response. Kafka never responds to the earlier
+// ones.
 
 func (g *Group) parkJoin(m *member, c Call) {
 	m.joins = append(m.joins, c)
@@ -29,27 +29,27 @@ func (g *Group) park(m *member, c Call) {
 	g.calls[c] = m
 }
 
-// releaseJoins answers the parked Joins of a member.
+// releaseJoins responds to the parked Joins of a member.
 func (g *Group) releaseJoins(m *member, r coordinator.JoinResult) {
 	for _, c := range m.joins {
 		delete(g.calls, c)
-		g.answerJoin(c, r)
+		g.respondJoin(c, r)
 	}
 	m.joins = nil
-	m.untold = false
+	m.idUnsent = false
 }
 
-// releaseSyncs answers the parked Syncs of a member.
+// releaseSyncs responds to the parked Syncs of a member.
 func (g *Group) releaseSyncs(m *member, r coordinator.SyncResult) {
 	for _, c := range m.syncs {
 		delete(g.calls, c)
-		g.answerSync(c, r)
+		g.respondSync(c, r)
 	}
 	m.syncs = nil
 }
 
-// release refuses whatever is parked for a member. The answer to a Join names
-// the id that was asked for, except to a member that was removed.
+// release fails all parked calls of a member. A Join response includes the member ID, unless
+// the member was removed.
 func (g *Group) release(m *member, code coordinator.Code) {
 	refusal := coordinator.JoinResult{Code: code}
 	if code != coordinator.UnknownMemberID {
@@ -59,9 +59,9 @@ func (g *Group) release(m *member, code coordinator.Code) {
 	g.releaseSyncs(m, coordinator.SyncResult{Code: code})
 }
 
-// apply takes a call out whose asker went away. The member stays, and stays
-// joined, so that the others do not wait longer; its session runs from now on.
-// A newcomer that nobody knows the id of could not even leave: it is removed.
+// apply removes a parked call whose client has disconnected. The member stays in the group and
+// still counts as joined, so that the others need not wait longer; its session restarts. A new
+// member whose client never learned its ID is removed, because it could not even leave.
 func (e Disconnect) apply(g *Group, now time.Time) {
 	g.tick(now)
 	m := g.calls[e.Call]
@@ -75,7 +75,7 @@ func (e Disconnect) apply(g *Group, now time.Time) {
 	if m.parked() {
 		return
 	}
-	if m.untold {
+	if m.idUnsent {
 		g.remove(m)
 		g.advance(now)
 		return

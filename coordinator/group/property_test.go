@@ -16,22 +16,21 @@ import (
 	"github.com/iggykafka/gateway/coordinator/grouptest"
 )
 
-// random drives one group with arbitrary events, sensible and not, and its twin
-// with the same ones.
+// random drives one group with arbitrary events, valid and invalid, and its twin with the same ones.
 type random struct {
 	*rapid.T
 	g, twin *group.Group
 	cfg     *coordinator.Config
 	now     time.Duration
 	last    group.Call
-	waiting map[group.Call]string // verb of each call without an answer
-	ids     []string              // member ids that were ever told or made
+	waiting map[group.Call]string // verb of each call without a response
+	ids     []string              // every member ID that was returned or generated
 }
 
 func TestAnyEvents(t *testing.T) {
 	t.Parallel()
-	t.Run("groups that go with their members", func(t *testing.T) { anyEvents(t, group.New) })
-	t.Run("groups that are kept", func(t *testing.T) { anyEvents(t, group.NewKept) })
+	t.Run("groups that are deleted with their last member", func(t *testing.T) { anyEvents(t, group.New) })
+	t.Run("persistent groups", func(t *testing.T) { anyEvents(t, group.NewKept) })
 }
 
 func anyEvents(t *testing.T, open func(string, *coordinator.Config) *group.Group) {
@@ -50,7 +49,7 @@ func anyEvents(t *testing.T, open func(string, *coordinator.Config) *group.Group
 			r.now += time.Duration(rapid.SampledFrom([]int{0, 0, 0, 1, 3, 10, 61}).Draw(rt, "wait")) * time.Second
 			r.anything()
 		}
-		// Left alone, the group answers whoever waits.
+		// Without further events, every waiting call eventually gets a response.
 		for range 1000 {
 			if r.g.Parked() == 0 {
 				break
@@ -75,7 +74,7 @@ func (r *random) anything() {
 	instance := rapid.SampledFrom([]*string{nil, nil, pointer("i"), pointer("j")}).Draw(r.T, "instance")
 	request := coordinator.HeartbeatRequest{Group: "g", MemberID: member, InstanceID: instance, Generation: r.generation()}
 	var ev group.Event
-	var cost, room group.Usage // what the event may add at most, and what it is let
+	var cost, room group.Usage // the most that the event may add, and the capacity that it is given
 	switch verb := rapid.SampledFrom([]string{"join", "join", "join", "sync", "sync", "heartbeat", "commit", "leave", "disconnect", "tick"}).Draw(r.T, "verb"); verb {
 	case "join":
 		e := group.Join{Call: call, NewID: fmt.Sprintf("%02d", call%100), Room: r.room(), Request: coordinator.JoinRequest{
@@ -127,7 +126,7 @@ func (r *random) anything() {
 	}
 }
 
-// generation is mostly the current one, else events go no deeper.
+// generation usually returns the current generation, so that events pass that check.
 func (r *random) generation() int32 {
 	return r.g.Generation() + int32(rapid.SampledFrom([]int{0, 0, 0, 0, -1, 1}).Draw(r.T, "off"))
 }
@@ -159,8 +158,8 @@ func (r *random) step(do func(*group.Group) []group.Effect) {
 		}
 	}
 	require.Equal(r, len(r.waiting), r.g.Parked())
-	// The generation never falls, but a group that ends starts anew, maybe in the
-	// same step.
+	// The generation never falls, but a deleted group starts again from the beginning, maybe
+	// in the same step.
 	after := r.g.Generation()
 	require.True(r, after >= before && after <= before+4 || after <= 1 && !r.g.Kept(), "generation %d after %d", after, before)
 	require.True(r, !r.g.Empty() || after == 0)
@@ -175,7 +174,7 @@ func (r *random) step(do func(*group.Group) []group.Effect) {
 	}
 }
 
-// restored checks that a kept group comes back from what is saved of it.
+// restored checks that a persistent group can be restored from its snapshot.
 func (r *random) restored() {
 	saved := r.g.Snapshot()
 	back, err := group.Restore("g", r.cfg, saved, epoch.Add(r.now))
@@ -185,7 +184,7 @@ func (r *random) restored() {
 	require.Equal(r, saved, back.Snapshot())
 }
 
-// joined checks a successful answer to a Join.
+// joined checks a successful response to a Join.
 func (r *random) joined(a coordinator.JoinResult) {
 	if a.Code != coordinator.None {
 		require.Equal(r, coordinator.JoinResult{Code: a.Code, MemberID: a.MemberID}, a, "an error carries nothing else")
@@ -201,7 +200,7 @@ func (r *random) joined(a coordinator.JoinResult) {
 	require.False(r, a.SkipAssignment && len(a.Members) == 0)
 }
 
-// synced checks a successful answer to a Sync.
+// synced checks a successful response to a Sync.
 func (r *random) synced(a coordinator.SyncResult) {
 	if a.Code != coordinator.None {
 		require.Equal(r, coordinator.SyncResult{Code: a.Code}, a, "an error carries nothing else")
@@ -210,8 +209,8 @@ func (r *random) synced(a coordinator.SyncResult) {
 	r.agree(r.g.Generation(), a.Protocol, a.ProtocolType)
 }
 
-// agree holds that an answer of the current generation names its protocol. (A
-// step can end a generation at a deadline and open the next one for its event.)
+// agree checks that a response of the current generation names its protocol. (A step can end a
+// generation at a deadline and open the next one for its event.)
 func (r *random) agree(n int32, protocol, protocolType string) {
 	if d := r.g.Describe(); len(d.Members) > 0 && n == r.g.Generation() {
 		require.Equal(r, []string{r.g.Selected(), d.ProtocolType}, []string{protocol, protocolType})

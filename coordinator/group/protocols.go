@@ -6,7 +6,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// vote adds or takes the support of a member for the protocols it lists. A name
+// vote adds (times = 1) or removes (times = −1) a member's support for its protocols. A name
 // listed twice counts once.
 func (g *Group) vote(m *member, times int) {
 	for i, p := range m.protocols {
@@ -23,12 +23,12 @@ func (g *Group) vote(m *member, times int) {
 	}
 }
 
-// agrees reports that some protocol of the list is supported by every member
-// other than the caller, who may be nil. Kafka counts the caller's own old list
-// too, so that there a lone member cannot change it.
+// hasCommonProtocol reports whether every member other than caller, which may be nil, supports
+// some protocol of the list. Kafka also counts the caller's previous list, so there even a
+// sole member cannot switch protocols.
 //
-// As every join passes this check, there is always a protocol in common.
-func (g *Group) agrees(protocols []coordinator.Protocol, caller *member) bool {
+// Every join passes this check, so the members always have a protocol in common.
+func (g *Group) hasCommonProtocol(protocols []coordinator.Protocol, caller *member) bool {
 	others := len(g.members)
 	if caller != nil {
 		others--
@@ -42,10 +42,10 @@ func (g *Group) agrees(protocols []coordinator.Protocol, caller *member) bool {
 	})
 }
 
-// winner holds the vote: candidates are the protocols that every member
-// supports, each member votes for the first of them in its list, and most votes
-// win. A tie goes to the one that the leader prefers (Kafka takes any).
-func (g *Group) winner() string {
+// electProtocol selects the group's protocol. The candidates are the protocols that every
+// member supports. Each member votes for the first candidate in its list, and the most votes
+// win. A tie goes to the leader's preference; Kafka picks any.
+func (g *Group) electProtocol() string {
 	votes := make(map[string]int)
 	for _, m := range g.members {
 		for _, p := range m.protocols {

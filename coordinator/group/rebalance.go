@@ -7,17 +7,17 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// open begins a rebalance: a window in which all members have to join again. The
-// caller, who may be nil, is about to. It lasts for the longest rebalance timeout
-// of the members, however the list changes meanwhile.
+// startRebalance starts a rebalance with its join phase, in which all members must rejoin.
+// caller, which may be nil, already counts as joined. The deadline is the longest rebalance
+// timeout of the current members, and does not change if members come or go.
 //
-// A generation that is interrupted before its leader has synced never gets its
-// assignments: who waits for one is sent to join again. One that was stable keeps
-// showing them until the next join completes.
-func (g *Group) open(now time.Time, caller *member, why reason) {
+// If the leader has not synced yet, the interrupted generation never gets assignments, and the
+// members that wait for one are told to rejoin. If the group was stable, it keeps reporting
+// the old assignments until the next join phase completes.
+func (g *Group) startRebalance(now time.Time, caller *member, why reason) {
 	interrupted := g.phase == completing
 	g.phase, g.start, g.reason = preparing, now, why
-	g.joinDeadline, g.syncDeadline = now.Add(g.longest()), time.Time{}
+	g.joinDeadline, g.syncDeadline = now.Add(g.longestRebalanceTimeout()), time.Time{}
 	for _, m := range g.members {
 		g.setJoined(m, m == caller)
 		if !interrupted {
@@ -31,16 +31,16 @@ func (g *Group) open(now time.Time, caller *member, why reason) {
 	}
 }
 
-// advance moves the group on where it may. It is called after everything that
-// could let it: when time has passed, and when somebody has joined or left.
+// advance makes the next phase transition, if one is due. It is called whenever time has
+// passed or a member has joined or left.
 //
-//	preparing, all have joined, nobody pending    complete
-//	preparing, first generation, delay over       prolong the delay, or complete
-//	preparing, window over                        complete without who is missing
-//	completing, stable, sync window over          rebalance without who is missing
+//	preparing, all have joined, no pending IDs    complete
+//	preparing, first generation, delay over       extend the delay, or complete
+//	preparing, join deadline passed               complete without the missing members
+//	completing, stable, sync deadline passed      rebalance without the missing members
 //
-// In a group's first generation the delay is not cut short by all having joined:
-// it is there for members that nobody knows of yet.
+// In a group's first generation, the initial delay runs to its end even if all members have
+// joined, because it waits for members that are not known yet.
 func (g *Group) advance(now time.Time) {
 	switch {
 	case len(g.members) == 0:
@@ -54,15 +54,15 @@ func (g *Group) advance(now time.Time) {
 	case g.initial:
 		g.endDelay(now)
 	default:
-		g.endWindow(now)
+		g.endJoinPhase(now)
 	}
 }
 
-// endDelay ends the initial delay (KIP-134), or prolongs it because somebody
-// came in it, up to the longest rebalance timeout from the start. The next delay
-// follows the last one without a gap, however late this is noticed.
+// endDelay ends the initial delay (KIP-134), or extends it if a member joined during it, up to
+// the longest rebalance timeout after the start. An extension starts at the previous deadline,
+// however late this runs.
 func (g *Group) endDelay(now time.Time) {
-	left := g.start.Add(g.longest()).Sub(g.joinDeadline)
+	left := g.start.Add(g.longestRebalanceTimeout()).Sub(g.joinDeadline)
 	if !g.admitted || left <= 0 {
 		g.complete(now)
 		return
@@ -72,43 +72,43 @@ func (g *Group) endDelay(now time.Time) {
 	g.advance(now)
 }
 
-// endWindow goes on without those that did not join. Dynamic members lose their
-// place; static ones keep it until their session or the sync deadline ends it.
-func (g *Group) endWindow(now time.Time) {
+// endJoinPhase ends a join phase whose deadline has passed. Dynamic members that did not
+// rejoin are removed. Static ones stay until their session or the sync deadline expires.
+func (g *Group) endJoinPhase(now time.Time) {
 	g.removeWhere(func(m *member) bool { return !m.joined && m.instance == nil })
 	switch {
 	case len(g.members) == 0:
-	case g.joined == 0: // only silent static members: there is nobody to lead
-		g.start, g.joinDeadline = now, now.Add(g.longest())
+	case g.joined == 0: // only static members that did not rejoin are left, so there can be no leader
+		g.start, g.joinDeadline = now, now.Add(g.longestRebalanceTimeout())
 	default:
 		g.complete(now)
 	}
 }
 
-// endSync removes whoever joined and then did not come for its assignment, static
-// or not, even if it heartbeats: partitions are assigned to it and not consumed.
-// When it is the leader that does not come, this is what frees the others.
+// endSync removes the members that have not sent SyncGroup by the deadline, even static ones
+// and those that still heartbeat, because their partitions are assigned but not consumed. If
+// the leader is the one missing, this releases the waiting followers.
 func (g *Group) endSync(now time.Time) {
 	g.syncDeadline = time.Time{}
 	removed := g.removeWhere(func(m *member) bool { return !m.synced })
 	if removed > 0 && len(g.members) > 0 {
-		g.open(now, nil, syncMissed)
+		g.startRebalance(now, nil, syncMissed)
 	}
 }
 
-// complete ends a join window with a new generation, and answers all who joined:
-// the leader with the list of members, which it needs to assign, and the others
-// with an empty one. Every session starts again, also that of a static member
-// that did not join: it has until then, or until the sync deadline.
+// complete ends the join phase with a new generation, and responds to all members that joined.
+// Only the leader gets the member list, which it needs to compute the assignment. Every
+// session restarts, including that of a static member that did not rejoin, which stays until
+// that session or the sync deadline expires.
 func (g *Group) complete(now time.Time) {
-	g.elect()
-	g.generation = following(g.generation)
-	g.selectProtocol(g.winner())
-	g.remember(now)
-	g.spoil(Generation)
+	g.electLeader()
+	g.generation = nextGeneration(g.generation)
+	g.selectProtocol(g.electProtocol())
+	g.recordRebalance(now)
+	g.markUnsaved(Generation)
 	g.phase, g.initial, g.admitted = completing, false, false
 	g.start, g.joinDeadline = time.Time{}, time.Time{}
-	g.syncDeadline = now.Add(g.longest())
+	g.syncDeadline = now.Add(g.longestRebalanceTimeout())
 	for _, m := range g.members {
 		g.assign(m, nil)
 		m.synced = false
@@ -122,10 +122,10 @@ func (g *Group) complete(now time.Time) {
 	}
 }
 
-// elect keeps the leader if it joined, else takes the smallest member id that
-// did (Kafka takes any). A leader that comes and goes would make clients compute
-// assignments with different local knowledge from one generation to the next.
-func (g *Group) elect() {
+// electLeader keeps the leader if it has rejoined, and otherwise picks the joined member with
+// the smallest ID (Kafka picks any). Leadership is kept stable so that consecutive assignments
+// are computed from the same client's local knowledge.
+func (g *Group) electLeader() {
 	if g.leader.joined {
 		return
 	}
@@ -137,6 +137,6 @@ func (g *Group) elect() {
 	}
 }
 
-// following returns the generation after one. It is never 0 again, which means
-// that no join has completed.
-func following(generation int32) int32 { return generation%math.MaxInt32 + 1 }
+// nextGeneration returns the next generation. It wraps around to 1, because 0 means that no
+// join has completed.
+func nextGeneration(generation int32) int32 { return generation%math.MaxInt32 + 1 }

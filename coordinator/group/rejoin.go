@@ -6,33 +6,32 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// rejoin is the Join of a member. In a window it counts the caller in. Outside
-// of one it is either the repeat of a request whose answer was lost, which gets
-// the current generation, or a reason to rebalance: changed protocols, or a
-// leader that wants to assign anew (KIP-62: that is how a client reacts to
-// changed topic metadata).
+// rejoin handles the Join of an existing member. During the join phase, it marks the member as
+// joined. At other times, the request is either a retry after a lost response, which gets the
+// current generation, or it starts a rebalance: the member's protocols have changed, or the
+// leader wants to reassign (KIP-62), which is how a client reacts to new topic metadata.
 func (g *Group) rejoin(now time.Time, e Join, m *member) {
 	same := equalProtocols(m.protocols, e.Request.Protocols)
 	switch {
 	case g.phase == preparing:
-		g.change(m, func() { m.take(g.cfg, e.Request) })
-		g.enter(now, e, m)
+		g.change(m, func() { m.copyFrom(g.cfg, e.Request) })
+		g.markJoined(now, e, m)
 	case same && (g.phase == completing || m != g.leader):
 		g.refresh(m, now)
-		g.answerJoin(e.Call, g.joinResult(m))
+		g.respondJoin(e.Call, g.joinResult(m))
 	default:
 		why := protocolsChanged
 		if same {
 			why = leaderRejoined
 		}
-		g.change(m, func() { m.take(g.cfg, e.Request) })
-		g.open(now, m, why)
-		g.enter(now, e, m)
+		g.change(m, func() { m.copyFrom(g.cfg, e.Request) })
+		g.startRebalance(now, m, why)
+		g.markJoined(now, e, m)
 	}
 }
 
-// joinResult is the answer to a member of the current generation. Only the leader
-// gets the list: it can be large, and only one member needs it.
+// joinResult returns the response for a member of the current generation. Only the leader
+// needs the member list, which can be large.
 func (g *Group) joinResult(m *member) coordinator.JoinResult {
 	r := coordinator.JoinResult{
 		Generation:   g.generation,
@@ -47,7 +46,7 @@ func (g *Group) joinResult(m *member) coordinator.JoinResult {
 	return r
 }
 
-// list is what the leader gets: every member with its metadata for the selected
+// list returns the member list for the leader, with each member's metadata for the selected
 // protocol.
 func (g *Group) list() []coordinator.JoinedMember {
 	out := make([]coordinator.JoinedMember, len(g.members))

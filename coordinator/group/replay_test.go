@@ -12,10 +12,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/memory"
 )
 
-// TestScenariosThroughMemory runs the scenarios against the memory coordinator,
-// on a clock that stands still until everybody waits. It has to give the same
-// answers at the same times: its locks, timers and channels add nothing to the
-// machine. (To rewrite the files, run TestScenarios alone.)
+// TestScenariosThroughMemory runs the scenarios against the memory coordinator, in virtual
+// time. It must give the same responses at the same times: its locks, timers and channels add
+// nothing to the machine. (To rewrite the files, run TestScenarios alone.)
 func TestScenariosThroughMemory(t *testing.T) {
 	t.Parallel()
 	eachFile(t, func(t *testing.T, path string) {

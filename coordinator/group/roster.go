@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// find returns the member of an id, or nil.
+// find returns the member with an ID, or nil.
 func (g *Group) find(id string) *member {
 	if i, ok := g.position(id); ok {
 		return g.members[i]
@@ -15,7 +15,7 @@ func (g *Group) find(id string) *member {
 	return nil
 }
 
-// position returns where an id stands, or would stand, among the members.
+// position returns the index at which an ID is, or would be inserted, in g.members.
 func (g *Group) position(id string) (int, bool) {
 	return slices.BinarySearchFunc(g.members, id, func(m *member, id string) int { return strings.Compare(m.id, id) })
 }
@@ -28,9 +28,9 @@ func (g *Group) holder(instance *string) *member {
 	return g.byInstance[*instance]
 }
 
-// member is the check that comes before the generation in every request but
-// Join's first: an instance id must be held, and by this member id (KIP-345
-// fences whoever was replaced), and the member id must be known.
+// member returns the member that a request names. Every request except a first Join runs this
+// check, before the generation is checked. The member ID must be known, and an instance ID
+// must belong to that member: KIP-345 fences a replaced one.
 func (g *Group) member(id string, instance *string) (*member, coordinator.Code) {
 	if instance != nil {
 		switch m := g.holder(instance); {
@@ -46,12 +46,11 @@ func (g *Group) member(id string, instance *string) (*member, coordinator.Code) 
 	return nil, coordinator.UnknownMemberID
 }
 
-// The members are a sorted slice, and ids are found by binary search. Whatever is
-// shown or chosen is in the order of member ids, so that it does not depend on
-// chance; and a slice of some thousand pointers is moved faster than a tree is
-// walked.
+// The members are a slice sorted by ID, and are found by binary search. The order makes
+// results and leader election deterministic. For a few thousand members, shifting the slice is
+// faster than walking a tree.
 
-// insert adds a member in its place.
+// insert adds a member at its sorted position.
 func (g *Group) insert(m *member) {
 	i, _ := g.position(m.id)
 	g.members = slices.Insert(g.members, i, m)
@@ -64,7 +63,7 @@ func (g *Group) insert(m *member) {
 	g.count(m, 1)
 }
 
-// rename gives a member another id, and so another place.
+// rename changes a member's ID, and moves it to its new sorted position.
 func (g *Group) rename(m *member, id string) {
 	i, _ := g.position(m.id)
 	g.members = slices.Delete(g.members, i, i+1)
@@ -73,15 +72,15 @@ func (g *Group) rename(m *member, id string) {
 	g.members = slices.Insert(g.members, i, m)
 }
 
-// remove ends a membership. Calls parked for it answer UNKNOWN_MEMBER_ID.
+// remove removes a member. Its parked calls fail with UNKNOWN_MEMBER_ID.
 func (g *Group) remove(m *member) {
 	i, _ := g.position(m.id)
 	g.members = slices.Delete(g.members, i, i+1)
 	g.forget(m)
-	g.succeed()
+	g.afterRemoval()
 }
 
-// removeWhere removes all members for which gone is true, and says how many.
+// removeWhere removes all members for which gone is true, and returns their number.
 func (g *Group) removeWhere(gone func(*member) bool) int {
 	before := len(g.members)
 	g.members = slices.DeleteFunc(g.members, func(m *member) bool {
@@ -91,11 +90,11 @@ func (g *Group) removeWhere(gone func(*member) bool) int {
 		g.forget(m)
 		return true
 	})
-	g.succeed()
+	g.afterRemoval()
 	return before - len(g.members)
 }
 
-// forget clears up behind a member that is no longer in the list.
+// forget cleans up after a member that has been deleted from g.members.
 func (g *Group) forget(m *member) {
 	g.release(m, coordinator.UnknownMemberID)
 	g.count(m, -1)
@@ -108,9 +107,9 @@ func (g *Group) forget(m *member) {
 	}
 }
 
-// succeed fills the place of a removed leader with the smallest member id
-// (Kafka takes any), or empties the group behind the last member.
-func (g *Group) succeed() {
+// afterRemoval runs after members were removed. It replaces a removed leader with the member
+// that has the smallest ID (Kafka picks any), or resets the group if no member is left.
+func (g *Group) afterRemoval() {
 	switch {
 	case len(g.members) == 0:
 		g.vacate()
@@ -119,7 +118,7 @@ func (g *Group) succeed() {
 	}
 }
 
-// setJoined keeps the count of joined members.
+// setJoined sets m.joined, and updates the count of joined members.
 func (g *Group) setJoined(m *member, joined bool) {
 	switch {
 	case joined && !m.joined:

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// The saved state of a group, version 1. Numbers are unsigned varints, strings
-// and bytes are preceded by their length:
+// The saved state of a group, version 1. Numbers are unsigned varints, strings and bytes are
+// preceded by their length:
 //
 //	version      1 byte, 1
 //	phase        1 byte: 0 empty, 1 preparing, 2 completing, 3 stable
@@ -27,8 +27,8 @@ import (
 //	  protocols     their number, then each: name, metadata
 //	  assignment
 //
-// Members that never completed a join are left out: nobody but themselves counts
-// on them. Neither deadlines nor waiting calls outlive a process.
+// Members that never completed a join are omitted, because no other member depends on them.
+// Deadlines and parked calls are not saved.
 const snapshotVersion = 1
 
 var phases = [...]coordinator.State{coordinator.Empty, preparing, completing, stable}
@@ -74,9 +74,9 @@ func (m *member) snapshot(b []byte) []byte {
 	return codec.AppendString(codec.AppendProtocols(b, m.protocols), m.assignment)
 }
 
-// Restore returns the kept group of a saved state. Of a group that has none, only
-// offsets, the state is empty. Sessions and windows start anew: a member has its
-// session timeout to show up. Bytes that are no state give an error.
+// Restore returns the persistent group stored in a snapshot. The snapshot is empty for a group
+// that has only offsets. Session timeouts and rebalance deadlines restart, so each member has
+// a full session timeout to reconnect. An invalid snapshot is an error.
 func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*Group, error) {
 	g := NewKept(id, cfg)
 	g.kept = true
@@ -84,7 +84,7 @@ func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*
 		return g, nil
 	}
 	untyped := format.GroupSnapshot
-	untyped.Latest = 2 // only package host reads the later versions, and nobody may discard them
+	untyped.Latest = 2 // only package host reads later versions; here they must fail as newer, not be discarded as corrupt
 	if err := untyped.Check(state); err != nil {
 		return nil, err
 	}
@@ -126,14 +126,14 @@ func (g *Group) restore(r *codec.Reader, now time.Time) {
 	g.resume(r, phases[phase], protocol, leader, now)
 }
 
-// resume brings a group with members back into its phase.
+// resume restores the phase of a group that has members.
 func (g *Group) resume(r *codec.Reader, phase coordinator.State, protocol, leader string, now time.Time) {
 	if g.leader = g.find(leader); g.leader == nil {
 		g.leader = g.members[0]
 	}
-	// In a join window members may have come with other protocols than the selected.
+	// During the join phase, members may have rejoined without the selected protocol.
 	agreed := phase == preparing || g.support[protocol] == len(g.members)
-	if g.protocolType == "" || g.generation == 0 || !agreed || !g.agrees(g.members[0].protocols, g.members[0]) {
+	if g.protocolType == "" || g.generation == 0 || !agreed || !g.hasCommonProtocol(g.members[0].protocols, g.members[0]) {
 		r.Require(false, "members have no common protocol or generation")
 		return
 	}
@@ -141,10 +141,10 @@ func (g *Group) resume(r *codec.Reader, phase coordinator.State, protocol, leade
 	g.phase, g.initial = phase, false
 	switch phase {
 	case preparing:
-		g.start, g.joinDeadline, g.reason = now, now.Add(g.longest()), restored
+		g.start, g.joinDeadline, g.reason = now, now.Add(g.longestRebalanceTimeout()), restored
 	case completing:
-		g.syncDeadline = now.Add(g.longest())
-	default: // who has not come for its assignment is a matter of its session
+		g.syncDeadline = now.Add(g.longestRebalanceTimeout())
+	default: // no sync deadline: a member that never syncs is subject only to its session timeout
 		for _, m := range g.members {
 			m.synced = true
 		}

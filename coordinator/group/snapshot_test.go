@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// keptGroup returns a stable kept group of a dynamic leader and a static member.
+// keptGroup returns a stable persistent group of a dynamic leader and a static member.
 func keptGroup(t require.TestingT, cfg *coordinator.Config) *group.Group {
 	g := group.NewKept("g", cfg)
 	join := func(call group.Call, id string, instance *string) {
@@ -54,8 +54,8 @@ func TestSnapshotAndRestore(t *testing.T) {
 	require.Equal(t, group.Saved, back.Unsaved())
 }
 
-// What a newcomer does before its first generation is nobody's business after a
-// restart: the members of the generation before are asked to join again.
+// A member that has not completed its first join is not saved. After a restart, the members of
+// the previous generation are told to rejoin.
 func TestNewcomersAreNotSaved(t *testing.T) {
 	t.Parallel()
 	cfg := coordinator.DefaultConfig()
@@ -119,7 +119,7 @@ func TestHostileSnapshots(t *testing.T) {
 	require.ErrorIs(t, err, format.ErrNewer)
 }
 
-// FuzzRestore: no bytes make Restore panic, or a group that does not hold together
+// FuzzRestore checks that no input makes Restore panic, or yields a group that is inconsistent
 // or cannot be saved again.
 func FuzzRestore(f *testing.F) {
 	cfg := coordinator.DefaultConfig()
@@ -136,7 +136,7 @@ func FuzzRestore(f *testing.F) {
 		require.Equal(t, g.Dump(epoch), again.Dump(epoch))
 		requireLengths(t, g.Lengths(), g.Describe())
 		now := epoch
-		for i := range 60 { // left alone, it ends; windows may be short beside sessions, so looks become rare
+		for i := range 60 { // without events the group must expire; sessions can be much longer than rebalance deadlines, so tick less and less often
 			if g.Next().IsZero() {
 				break
 			}

@@ -6,8 +6,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// The phases of a group. There is no empty one: a group without members is in
-// preparing, waiting for its first.
+// The phases of a group. There is no empty phase: a group without members is preparing, and
+// waits for its first member.
 const (
 	preparing  = coordinator.PreparingRebalance
 	completing = coordinator.CompletingRebalance
@@ -27,52 +27,51 @@ type Group struct {
 
 	members    []*member            // by member id
 	byInstance map[string]*member   // the static ones
-	pending    map[string]time.Time // ids handed out and not yet claimed: their expiry
-	support    map[string]int       // protocol name: how many members list it
+	pending    map[string]time.Time // IDs given to clients that have not joined with them yet, and when they expire
+	support    map[string]int       // for each protocol name, the number of members that list it
 
-	initial  bool // no join has completed since the first member came
-	admitted bool // initial: somebody came in this delay, after the first
-	joined   int  // members that are joined, so that the last one is noticed in O(1)
+	initial  bool // no join phase has completed since the first member arrived
+	admitted bool // another member arrived during the current initial delay
+	joined   int  // the number of joined members, to detect the last one in O(1)
 
-	start        time.Time // of the rebalance
-	joinDeadline time.Time // preparing
-	syncDeadline time.Time // completing, stable
-	// due is a lower bound of what can expire: sessions, newcomers, pending ids.
-	// Refreshing a session only moves its deadline up, so the bound stays true
-	// without being touched, and a tick before it has nothing to look for.
+	start        time.Time // when the rebalance began
+	joinDeadline time.Time // set while preparing
+	syncDeadline time.Time // set while completing or stable
+	// due is a lower bound for the next expiry of a session, a first join or a pending ID.
+	// Renewing a session only moves its deadline later, so the bound stays valid without an
+	// update, and an earlier tick has nothing to expire.
 	due time.Time
 
-	calls map[Call]*member // the parked ones
-	out   []Effect         // of the step at work
+	calls map[Call]*member // the parked calls
+	out   []Effect         // the responses of the current step
 
-	// Of a group that is kept; see NewKept.
-	keep      bool    // the rules of such groups
-	kept      bool    // it is there even without members
-	vacated   bool    // in the step at work
-	unsaved   Unsaved // by the steps since it was asked for
+	// The state of a persistent group; see NewKept.
+	keep      bool    // the group follows the rules for persistent groups
+	kept      bool    // the group exists even without members
+	vacated   bool    // the current step removed the last member
+	unsaved   Unsaved // changes since the last call of Unsaved
 	since     instant // when it became empty
-	committed instant // from outside, last
+	committed instant // the last commit by a non-member
 
-	reason     reason // of the rebalance
+	reason     reason // why the current rebalance started
 	rebalances uint32
 	past       []record
 
 	sums   *sums // nil: no members
-	roster int64 // bytes of what a leader is sent, at most
-	bytes  int64 // of everything that members and pending ids hold
+	roster int64 // upper bound for the size of the leader's member list
+	bytes  int64 // memory held by members and pending IDs
 }
 
-// New returns an empty group. The configuration is shared, not copied, and must
-// have been checked.
+// New returns an empty group. The configuration is shared, not copied, and must be valid.
 func New(id string, cfg *coordinator.Config) *Group {
 	g := &Group{id: id, cfg: cfg}
 	g.reset()
 	return g
 }
 
-// reset makes the group as new: one that vanished and comes back starts at
-// generation 1 again. That is safe because member ids are new, and membership
-// is checked before the generation.
+// reset returns the group to its initial state, so a group that is recreated starts at
+// generation 1 again. That is safe because its member IDs are new, and membership is checked
+// before the generation.
 func (g *Group) reset() {
 	*g = Group{
 		id: g.id, cfg: g.cfg, out: g.out, phase: preparing, initial: true,
@@ -80,20 +79,20 @@ func (g *Group) reset() {
 	}
 }
 
-// vacate forgets what the last member leaves behind. Pending ids and the
-// generation stay, in case the group does. One that is kept has its protocol
-// type as well; its being empty counts as a generation, as in Kafka.
+// vacate clears the group's state after its last member is removed. Pending IDs and the
+// generation stay, in case the group continues to exist. A persistent group also keeps its
+// protocol type and, as in Kafka, starts a new generation.
 func (g *Group) vacate() {
 	g.phase, g.initial, g.admitted = preparing, true, false
 	g.protocol, g.leader, g.joined = "", nil, 0
 	if g.keep && g.generation > 0 {
 		g.kept, g.vacated = true, true
-		g.generation = following(g.generation)
-		g.abridge()
-		// There may be very many groups like this, so they are small.
+		g.generation = nextGeneration(g.generation)
+		g.trimHistory()
+		// There may be very many empty groups, so free their memory.
 		g.members, g.byInstance, g.support, g.calls, g.sums = nil, nil, nil, nil, nil
 		if len(g.pending) == 0 {
-			g.pending, g.due = nil, time.Time{} // and need no timer
+			g.pending, g.due = nil, time.Time{} // so the group needs no timer
 		}
 	}
 	if !g.kept {
@@ -102,11 +101,11 @@ func (g *Group) vacate() {
 	g.start, g.joinDeadline, g.syncDeadline = time.Time{}, time.Time{}, time.Time{}
 }
 
-// Empty reports that nobody is a member, no id is pending and nothing is kept: the
-// group may be thrown away.
+// Empty reports whether the group has no members, no pending IDs and no persistent state, and
+// so may be discarded.
 func (g *Group) Empty() bool { return g.Idle() && !g.kept }
 
-// Parked returns how many calls wait for an answer.
+// Parked returns how many calls wait for a response.
 func (g *Group) Parked() int { return len(g.calls) }
 
 // Next returns a time before which no deadline passes; zero if there is none.
@@ -123,14 +122,14 @@ func earliest(a, b time.Time) time.Time {
 	return a
 }
 
-// passed reports that a deadline is set and not after now.
+// passed reports whether a deadline is set and not after now.
 func passed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 
-// watch takes a new expiry into account.
+// watch lowers g.due to a new deadline, if that is earlier.
 func (g *Group) watch(expiry time.Time) { g.due = earliest(g.due, expiry) }
 
-// longest returns the longest rebalance timeout of the members.
-func (g *Group) longest() time.Duration {
+// longestRebalanceTimeout returns the longest rebalance timeout of the members.
+func (g *Group) longestRebalanceTimeout() time.Duration {
 	var d time.Duration
 	for _, m := range g.members {
 		d = max(d, m.rebalance)

@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// apply is SyncGroup. The leader hands in the assignments, the others wait for
+// apply handles SyncGroup. The leader submits the assignments, and the other members wait for
 // theirs. The checks, in order:
 //
 //	group id empty                                INVALID_GROUP_ID
@@ -18,11 +18,11 @@ import (
 //	an assignment over max_member_bytes           INVALID_REQUEST
 //	a rebalance is being prepared                 REBALANCE_IN_PROGRESS
 //
-// Only the list that a leader sends while the group waits for it counts. Whoever
-// syncs later, the leader too, gets what is stored.
+// The leader's assignments are accepted only while the group is completing. Any later Sync,
+// including the leader's, gets the stored assignment.
 func (e Sync) apply(g *Group, now time.Time) {
 	r := e.Request
-	refuse := func(code coordinator.Code) { g.answerSync(e.Call, coordinator.SyncResult{Code: code}) }
+	refuse := func(code coordinator.Code) { g.respondSync(e.Call, coordinator.SyncResult{Code: code}) }
 	if g.id == "" {
 		refuse(coordinator.InvalidGroupID)
 		return
@@ -42,25 +42,25 @@ func (e Sync) apply(g *Group, now time.Time) {
 		g.refresh(m, now)
 		refuse(coordinator.RebalanceInProgress)
 	case g.phase == completing && m == g.leader:
-		g.lead(now, e)
+		g.acceptAssignments(now, e)
 	case g.phase == completing:
 		m.synced = true
 		g.parkSync(m, e.Call)
 	default:
 		m.synced = true
 		g.refresh(m, now)
-		g.answerSync(e.Call, g.syncResult(m))
+		g.respondSync(e.Call, g.syncResult(m))
 	}
 }
 
-// lead takes the leader's assignments and answers everybody who waits. Who was
-// left out gets empty bytes, as a group may have more members than partitions;
-// assignments to unknown ids are ignored; of several to one id the last counts.
-// The sessions of all start again: the followers have waited for this.
+// acceptAssignments stores the leader's assignments and responds to all waiting members. A
+// member without an assignment gets empty bytes, since a group may have more members than
+// partitions. Assignments for unknown IDs are ignored, and the last one for an ID wins. All
+// sessions restart, because the followers could not heartbeat while they waited.
 //
-// Without room for the bytes nothing changes, and the leader may send them again
-// until the sync deadline. So it is when there are too many of them to be saved.
-func (g *Group) lead(now time.Time, e Sync) {
+// If the assignments exceed the available capacity or are too large to save, nothing changes,
+// and the leader may retry until the sync deadline.
+func (g *Group) acceptAssignments(now time.Time, e Sync) {
 	data := make(map[string][]byte, len(e.Request.Assignments))
 	for _, a := range e.Request.Assignments {
 		data[a.MemberID] = a.Data
@@ -69,26 +69,26 @@ func (g *Group) lead(now time.Time, e Sync) {
 	for _, m := range g.members {
 		size += int64(len(data[m.id]))
 	}
-	if !g.holdsAssignments(size) {
-		g.answerSync(e.Call, coordinator.SyncResult{Code: coordinator.InvalidRequest})
+	if !g.canSaveAssignments(size) {
+		g.respondSync(e.Call, coordinator.SyncResult{Code: coordinator.InvalidRequest})
 		return
 	}
 	if size > 0 && size > e.Room.Bytes {
-		g.answerSync(e.Call, coordinator.SyncResult{Code: coordinator.CoordinatorNotAvailable})
+		g.respondSync(e.Call, coordinator.SyncResult{Code: coordinator.CoordinatorNotAvailable})
 		return
 	}
 	g.phase = stable
-	g.spoil(Generation)
+	g.markUnsaved(Generation)
 	g.leader.synced = true
 	for _, m := range g.members {
 		g.assign(m, bytes.Clone(data[m.id]))
 		g.refresh(m, now)
 		g.releaseSyncs(m, g.syncResult(m))
 	}
-	g.answerSync(e.Call, g.syncResult(g.leader))
+	g.respondSync(e.Call, g.syncResult(g.leader))
 }
 
-// syncResult is the answer to a member that may have its assignment.
+// syncResult returns the successful Sync response for a member.
 func (g *Group) syncResult(m *member) coordinator.SyncResult {
 	return coordinator.SyncResult{ProtocolType: g.protocolType, Protocol: g.protocol, Assignment: m.assignment}
 }

@@ -5,14 +5,13 @@ import (
 	"time"
 )
 
-// tick expires what has passed: first ids and members, then windows. It runs
-// before every event and, while calls are parked, at every deadline. A group that
-// nobody names and nobody waits for is left alone: its members may all be dead,
-// and it stays in lists until somebody asks.
+// tick applies the timeouts that have passed: first those of pending IDs and members, then the
+// join and sync deadlines. It runs before every event and, while calls are parked, at every
+// deadline. Unless the host has a timer for it, a group without requests or parked calls is
+// not ticked: its members may all be dead, and it stays listed until a request names it.
 //
-// So time is only ever seen through requests. Whoever comes late finds what has
-// passed as passed: a heartbeat after the session's end finds no member, whether
-// or not a tick came between.
+// Clients cannot observe this laziness. A heartbeat that arrives after the session has expired
+// finds no member, whether or not a tick ran in between.
 func (g *Group) tick(now time.Time) {
 	if passed(g.due, now) {
 		g.expire(now)
@@ -31,9 +30,8 @@ func (g *Group) AllExpired(now time.Time) bool {
 	return !slices.ContainsFunc(g.members, func(m *member) bool { return !m.expired(now) })
 }
 
-// expire drops pending ids and members whose time is over, and makes due exact
-// again. A window that is open already goes on without them; a generation that
-// has lost members is over.
+// expire removes expired pending IDs and members, and recomputes g.due. A join phase in
+// progress continues without them. In any other phase, losing a member starts a rebalance.
 func (g *Group) expire(now time.Time) {
 	for id, expiry := range g.pending {
 		if passed(expiry, now) {
@@ -42,7 +40,7 @@ func (g *Group) expire(now time.Time) {
 	}
 	removed := g.removeWhere(func(m *member) bool { return m.expired(now) })
 	if removed > 0 && len(g.members) > 0 && g.phase != preparing {
-		g.open(now, nil, memberExpired)
+		g.startRebalance(now, nil, memberExpired)
 	}
 	g.due = time.Time{}
 	for _, expiry := range g.pending {

@@ -29,7 +29,7 @@ func NewReplay(t *testing.T, c coordinator.Coordinator) *Replay {
 	return &Replay{t: t, c: c, start: time.Now(), lines: make(chan string, 1<<16), cancel: map[string]context.CancelFunc{}}
 }
 
-// Restart goes on with another coordinator.
+// Restart continues the scenario with another coordinator.
 func (d *Replay) Restart(c coordinator.Coordinator) { d.c = c }
 
 // Until waits until a time.
@@ -60,7 +60,7 @@ func (d *Replay) Submit(at time.Duration, name, id string, ev any) []string {
 	return append(before, d.collect()...)
 }
 
-// call makes one call. What answers a call that was disconnected goes nowhere.
+// call makes one call. The response to a disconnected call is discarded.
 func (d *Replay) call(ctx context.Context, id string, ev any) []string {
 	switch e := ev.(type) {
 	case Tick: // a request that names the group and changes nothing
@@ -102,7 +102,7 @@ func (d *Replay) collect() []string {
 	}
 }
 
-// byTimeAndCall compares answers: <time> <call> ...
+// byTimeAndCall compares response lines: <time> <call> ...
 func byTimeAndCall(a, b string) int {
 	x, y := strings.Fields(a), strings.Fields(b)
 	at, _ := time.ParseDuration(x[0])
@@ -110,7 +110,7 @@ func byTimeAndCall(a, b string) int {
 	return cmp.Or(cmp.Compare(at, bt), strings.Compare(x[1], y[1]))
 }
 
-// Stop disconnects whoever still waits.
+// Stop disconnects all waiting calls.
 func (d *Replay) Stop() {
 	if d == nil {
 		return
@@ -120,11 +120,11 @@ func (d *Replay) Stop() {
 	}
 }
 
-// State prints nothing: it is not to be seen from outside.
+// State returns nothing, because a coordinator does not expose its internal state.
 func (d *Replay) State() string { return "" }
 
-// Answers sorts the answers of one directive, and leaves the state out. What
-// happens at one time has no order between goroutines.
+// Answers returns the sorted responses of one directive, without the state. Responses at the
+// same time come from different goroutines, so their order is undefined.
 func Answers(output string) []string {
 	var out []string
 	for line := range strings.Lines(output) {

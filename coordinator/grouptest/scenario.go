@@ -1,6 +1,6 @@
-// Package grouptest is the language of the scenario files: events with explicit
-// times in, answers and states out. Package group runs them through its machine,
-// coordinators run them as they are.
+// Package grouptest implements the language of the scenario files: the input is events with
+// explicit times, and the output is responses and states. Package group runs the files through
+// its state machine, and coordinators run the same files through their interface.
 package grouptest
 
 import (
@@ -26,22 +26,21 @@ import (
 //	0s a1 join client=a v=3            <time> <call> <event> <key=value>...
 //	3s a2 sync member=a-1 gen=1
 //	----
-//	3s a1 joined gen=1 ...             answers, with the time they came at
+//	3s a1 joined gen=1 ...             responses, with their times
 //	g: Stable generation=1 ...         the state after the last event
 //
-// An event goes to the group g unless group= says otherwise. Generated member
-// ids are <client or instance>-<n>, n counting per file. A call that waits is
-// answered when its time comes, as the caller's duty to tick says. times= makes
-// many calls of one line, lost disconnects each at once, and `run brief` prints
-// how many answers there were of each kind.
+// An event goes to the group g unless group= says otherwise. Generated member ids are <client
+// or instance>-<n>, n counting per file. A waiting call gets its response at its deadline,
+// because the driver ticks the group as a host must. times= repeats a line, lost disconnects
+// each call immediately, and `run brief` prints only the number of responses of each kind.
 
-// Driver runs the events of a scenario. Answers are lines.
+// Driver runs the events of a scenario. Each response is a line of text.
 type Driver interface {
 	Submit(at time.Duration, name, group string, ev any) []string
 	State() string
 }
 
-// Events that are no calls to one group.
+// Events that are not calls to a single group.
 type (
 	Tick       struct{}
 	Disconnect struct{ Call string }
@@ -49,7 +48,7 @@ type (
 	List       struct{}
 )
 
-// Run submits the events of one directive and returns the answers.
+// Run submits the events of one directive and returns the responses.
 func Run(t *testing.T, d Driver, td *datadriven.TestData) string {
 	var answers []string
 	for line := range strings.Lines(td.Input) {
@@ -72,7 +71,7 @@ func Run(t *testing.T, d Driver, td *datadriven.TestData) string {
 				call += strconv.Itoa(i + 1)
 			}
 			answers = append(answers, d.Submit(at, call, name, event(fields[2], name, a))...)
-			if _, lost := a.lookup("lost"); lost { // the connection goes at once
+			if _, lost := a.lookup("lost"); lost { // the client disconnects immediately
 				if m, ok := d.(interface{ Members(group string) int }); ok {
 					require.Equal(t, 1, m.Members(name), td.Pos)
 				}
@@ -90,7 +89,7 @@ func Run(t *testing.T, d Driver, td *datadriven.TestData) string {
 	return b.String()
 }
 
-// brief counts answers by time and kind.
+// brief counts responses by time and kind.
 func brief(answers []string) string {
 	counts := map[string]int{}
 	for _, line := range answers {
@@ -254,7 +253,7 @@ func Configure(t *testing.T, cfg *coordinator.Config, line string) {
 	cfg.RetainClientIdentity = coordinator.Switch(a.text("retain-client-identity", string(cfg.RetainClientIdentity)))
 }
 
-// The answers as lines.
+// The functions below format responses as lines.
 
 func JoinLine(r coordinator.JoinResult) string {
 	if r.Code != coordinator.None {

@@ -17,18 +17,18 @@ func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.
 		join.NewID = c.newID(r)
 	}
 	t := c.join(join)
-	if t.answered && t.effect.Join.Code == coordinator.CoordinatorNotAvailable {
+	if t.ready && t.effect.Join.Code == coordinator.CoordinatorNotAvailable {
 		c.sweep()
 		t = c.join(join)
 	}
-	// From here on nothing of the request is held but the id.
+	// While it waits, the call keeps only the member ID of the request alive.
 	if eff, ok := c.wait(ctx, t); ok {
 		return eff.Join
 	}
 	return coordinator.JoinResult{Code: coordinator.NotCoordinator, MemberID: id}
 }
 
-// join is one try of a Join. Only a newcomer may create the group.
+// join makes one attempt at a Join. Only a new member may create the group.
 func (c *Host) join(join group.Join) ticket {
 	r := join.Request
 	var e *entry
@@ -38,7 +38,7 @@ func (c *Host) join(join group.Join) ticket {
 		}
 	} else if e = c.create(r.Group); e == nil {
 		refusal := coordinator.JoinResult{Code: coordinator.CoordinatorNotAvailable}
-		return ticket{answered: true, effect: group.Effect{Join: refusal}}
+		return ticket{ready: true, effect: group.Effect{Join: refusal}}
 	}
 	if r.MemberID == "" {
 		c.yieldToClassic(e)
@@ -48,10 +48,10 @@ func (c *Host) join(join group.Join) ticket {
 	return c.step(e, join.Room, func(n group.Call) group.Event { join.Call = n; return join })
 }
 
-// Sync hands in assignments or waits for one; see [coordinator.Syncer].
+// Sync submits assignments or waits for one; see [coordinator.Syncer].
 func (c *Host) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.SyncResult {
 	t := c.sync(r)
-	if t.answered && t.effect.Sync.Code == coordinator.CoordinatorNotAvailable {
+	if t.ready && t.effect.Sync.Code == coordinator.CoordinatorNotAvailable {
 		c.sweep()
 		t = c.sync(r)
 	}
@@ -61,7 +61,7 @@ func (c *Host) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.
 	return coordinator.SyncResult{Code: coordinator.NotCoordinator}
 }
 
-// sync is one try of a Sync.
+// sync makes one attempt at a Sync.
 func (c *Host) sync(r coordinator.SyncRequest) ticket {
 	sync := group.Sync{Request: r}
 	e := c.lookup(r.Group)
@@ -74,31 +74,31 @@ func (c *Host) sync(r coordinator.SyncRequest) ticket {
 
 // Heartbeat refreshes a session; see [coordinator.Heartbeater].
 func (c *Host) Heartbeat(ctx context.Context, r coordinator.HeartbeatRequest) coordinator.Code {
-	return c.ask(ctx, r.Group, func(n group.Call) group.Event { return group.Heartbeat{Call: n, Request: r} }).Code
+	return c.applyUnparked(ctx, r.Group, func(n group.Call) group.Event { return group.Heartbeat{Call: n, Request: r} }).Code
 }
 
 // Leave removes members; see [coordinator.Leaver].
 func (c *Host) Leave(ctx context.Context, id string, identities []coordinator.Identity) (coordinator.Code, []coordinator.Code) {
-	eff := c.ask(ctx, id, func(n group.Call) group.Event { return group.Leave{Call: n, Identities: identities} })
+	eff := c.applyUnparked(ctx, id, func(n group.Call) group.Event { return group.Leave{Call: n, Identities: identities} })
 	return eff.Code, eff.Codes
 }
 
-// CheckCommit is the group check of a commit; see [coordinator.CommitChecker].
-// Where groups are kept, one from outside makes the group if it is not there.
+// CheckCommit is the membership check of a commit; see [coordinator.CommitChecker]. If groups
+// are persistent, a commit by a non-member creates a missing group.
 func (c *Host) CheckCommit(ctx context.Context, r coordinator.HeartbeatRequest) coordinator.Code {
-	if c.keeper != nil && r.Generation < 0 {
-		code := c.commitOutside(r)
+	if c.persister != nil && r.Generation < 0 {
+		code := c.commitByNonMember(r)
 		if code == coordinator.CoordinatorNotAvailable {
 			c.sweep()
-			code = c.commitOutside(r)
+			code = c.commitByNonMember(r)
 		}
 		return code
 	}
-	return c.ask(ctx, r.Group, func(n group.Call) group.Event { return group.CheckCommit{Call: n, Request: r} }).Code
+	return c.applyUnparked(ctx, r.Group, func(n group.Call) group.Event { return group.CheckCommit{Call: n, Request: r} }).Code
 }
 
-// commitOutside is one try of a commit that may create its group.
-func (c *Host) commitOutside(r coordinator.HeartbeatRequest) coordinator.Code {
+// commitByNonMember makes one attempt at a commit by a non-member, which may create its group.
+func (c *Host) commitByNonMember(r coordinator.HeartbeatRequest) coordinator.Code {
 	commit := group.CheckCommit{Request: r}
 	if e := c.lookup(r.Group); e != nil {
 		return c.step(e, group.Usage{}, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
@@ -115,12 +115,12 @@ func (c *Host) commitOutside(r coordinator.HeartbeatRequest) coordinator.Code {
 	return c.step(e, room, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
 }
 
-// ask applies an event that is never parked. It may wait for a save of what the
-// event did; who does not wait for that, gets NotCoordinator.
-func (c *Host) ask(ctx context.Context, id string, event func(group.Call) group.Event) group.Effect {
+// applyUnparked applies an event that is never parked. It may wait for the resulting state to
+// be saved, and returns NotCoordinator if ctx ends first.
+func (c *Host) applyUnparked(ctx context.Context, id string, event func(group.Call) group.Event) group.Effect {
 	if e := c.lookup(id); e != nil {
 		t := c.step(e, group.Usage{}, event)
-		if t.answered {
+		if t.ready {
 			return t.effect
 		}
 		select {
@@ -133,17 +133,17 @@ func (c *Host) ask(ctx context.Context, id string, event func(group.Call) group.
 	return c.absent(id, event(0)).effect
 }
 
-// absent answers an event to a group that is not there, as an empty group does.
+// absent responds to an event for a group that does not exist, by applying it to an empty group.
 func (c *Host) absent(id string, event group.Event) ticket {
 	effects := c.machine(id).Step(c.clock.Now(), event)
-	return ticket{answered: true, effect: effects[0]}
+	return ticket{ready: true, effect: effects[0]}
 }
 
-// wait returns the answer to a call, or false when ctx ended before it came. Then
-// the group learns that nobody waits any more. An answer that was given in the
-// same moment counts: the group has acted on it.
+// wait returns the response to a call, or false if ctx ends first, in which case the group
+// gets a Disconnect event. A response that races with the cancellation is still returned,
+// because the group has acted on it.
 func (c *Host) wait(ctx context.Context, t ticket) (group.Effect, bool) {
-	if t.answered {
+	if t.ready {
 		return t.effect, true
 	}
 	select {
@@ -153,7 +153,7 @@ func (c *Host) wait(ctx context.Context, t ticket) (group.Effect, bool) {
 	}
 	e := t.entry
 	c.acquire(e)
-	if _, waits := e.waiting[t.call]; !waits { // answered in the same moment
+	if _, waiting := e.waiting[t.call]; !waiting { // the response raced with the cancellation
 		e.mu.Unlock()
 		return <-t.answer, true
 	}

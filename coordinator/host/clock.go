@@ -2,11 +2,11 @@ package host
 
 import "time"
 
-// Clock tells the time and wakes up. Its time must not go back.
+// Clock provides the time and timers. Its time must not go back.
 type Clock interface {
 	Now() time.Time
-	// AfterFunc calls f once, in a goroutine of its own, after d. The returned
-	// function prevents that if it comes in time.
+	// AfterFunc calls f once, in its own goroutine, after d. The returned function cancels the
+	// call if it has not started.
 	AfterFunc(d time.Duration, f func()) (stop func() bool)
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/consumer"
 )
 
-// Describe shows groups; see [coordinator.Describer].
+// Describe describes groups; see [coordinator.Describer].
 func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
 	price := func(e *entry) int64 {
 		if g, ok := e.machine.(*consumer.Group); ok {
@@ -23,11 +23,11 @@ func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) (
 }
 
 // cachedDescription is what Describe shows of a stable classic group. Monitoring tools
-// describe all groups again and again, and to lock each one and read its members is mostly
-// cache misses. It is immutable, and shares its strings and bytes with the members.
+// describe all groups repeatedly, and locking each one and reading its members is dominated by
+// CPU cache misses. It is immutable, and shares its strings and bytes with the members.
 //
-// An entry drops it at every Join, which may replace a static member, and whenever the
-// group's Mark changes. Nothing else changes the description of a stable group.
+// An entry drops it at every Join, which may replace a static member, and whenever the group's
+// Mark changes. Nothing else changes the description of a stable group.
 type cachedDescription struct {
 	until       time.Time // no deadline of the group passes earlier
 	lengths     coordinator.Lengths

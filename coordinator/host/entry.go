@@ -9,19 +9,19 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// entry is a group in the map: the machine, its lock, and who waits.
+// entry is one group in the host's map: its state machine, its lock and its waiting calls.
 type entry struct {
 	id     string
 	cached atomic.Pointer[cachedDescription] // may be nil; written under mu
 
 	mu      sync.Mutex
-	gone    bool // deleted: look up again
-	stored  bool // the store may have a state of it
+	gone    bool // deleted from the map; look the group up again
+	stored  bool // the store may hold a state for the group
 	machine machine.Machine
 	last    group.Call
 	waiting map[group.Call]chan group.Effect
 	saves   *saves      // nil while there is nothing to save
-	timer   func() bool // stops it; nil if none runs
+	timer   func() bool // stops the timer; nil if none is running
 	wakeAt  time.Time
 	// downtime is the part of the host's downtime that the timeouts already leave out.
 	downtime time.Duration
@@ -49,8 +49,8 @@ func (c *Host) lock(e *entry) bool {
 	return true
 }
 
-// relock locks the entry that was found for a group before; or, if that is gone
-// or there was none, returns what lookup does.
+// relock locks an entry from an earlier lookup. If e is nil or has been deleted, it looks the
+// group up again.
 func (c *Host) relock(id string, e *entry) *entry {
 	if e != nil && c.lock(e) {
 		return e
@@ -58,15 +58,15 @@ func (c *Host) relock(id string, e *entry) *entry {
 	return c.lookup(id)
 }
 
-// create returns the entry of a group, locked. It makes one if there is none,
-// and returns nil if there must not be one more.
+// create returns a group's locked entry, and creates it if necessary. It returns nil if that
+// would exceed groups.max_groups.
 func (c *Host) create(id string) *entry {
 	for {
 		if e := c.lookup(id); e != nil {
 			return e
 		}
 		e := &entry{id: id, machine: c.machine(id), downtime: c.downtime()}
-		e.mu.Lock() // before anybody can find it, so that nobody sees it empty
+		e.mu.Lock() // before it is published, so that no other call sees it empty
 		c.mu.Lock()
 		_, taken := c.groups[id]
 		full := len(c.groups) >= c.cfg.MaxGroups
@@ -92,17 +92,17 @@ func (c *Host) release(e *entry, before group.Mark, reserved group.Usage, effect
 	c.settle(e, before, reserved, effects)
 }
 
-// settle completes a step of a locked entry. The totals get
-// what the group has really grown by; what has to be saved is; answers go to
-// whoever waits, each on its own channel, so that a join wakes nobody but those it
-// answers; an empty group goes; and the timer runs for the next deadline.
+// settle completes a step of a locked entry. It updates the totals with the group's actual
+// growth, queues a save if one is needed, delivers the responses, deletes the group if it is
+// empty, and sets the timer for the next deadline. Each call waits on its own channel, so a
+// step wakes only the calls that it responds to.
 func (c *Host) settle(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
-	c.book(e, before, reserved)
+	c.updateTotals(e, before, reserved)
 	for _, eff := range c.hold(e, effects) {
 		e.answer(eff)
 	}
 	if len(e.waiting) == 0 && e.machine.Idle() {
-		e.waiting = nil // empty groups are many
+		e.waiting = nil // free the map, because there may be many empty groups
 	}
 	if e.machine.Empty() && !e.gone && e.saves == nil {
 		c.drop(e)
@@ -110,9 +110,9 @@ func (c *Host) settle(e *entry, before group.Mark, reserved group.Usage, effects
 	c.arm(e)
 }
 
-// book adds a step of a locked entry to the totals. A group of any type that is gone
-// leaves its place to an empty classic group.
-func (c *Host) book(e *entry, before group.Mark, reserved group.Usage) {
+// updateTotals adds a step of a locked entry to the totals. If a group of any type has become
+// Empty, its machine is replaced by an empty classic group.
+func (c *Host) updateTotals(e *entry, before group.Mark, reserved group.Usage) {
 	reserved = machine.Plus(reserved, e.machine.Reserved())
 	if e.machine.Empty() && classicOf(e.machine) == nil {
 		before = e.replace(c.machine(e.id), before)
@@ -126,15 +126,15 @@ func (c *Host) book(e *entry, before group.Mark, reserved group.Usage) {
 	}
 }
 
-// answer gives an answer to who waits for it.
+// answer delivers a response to its call, if that is still waiting.
 func (e *entry) answer(eff group.Effect) {
 	if ch, ok := e.waiting[eff.Call]; ok {
 		delete(e.waiting, eff.Call)
-		ch <- eff // has room for one, and gets only one
+		ch <- eff // never blocks: the channel has a buffer of one and gets one value
 	}
 }
 
-// drop takes a locked entry out of the map.
+// drop deletes a locked entry from the map.
 func (c *Host) drop(e *entry) {
 	e.gone = true
 	c.mu.Lock()
@@ -143,13 +143,13 @@ func (c *Host) drop(e *entry) {
 	c.mu.Unlock()
 }
 
-// arm sets the timer of a locked entry, if it does not stand right. There is one
-// for the group, and not one for each call that waits: a deadline is a matter of
-// the group, and one tick answers all that it lets go. A heartbeat moves no timer:
-// the machine's next deadline is a lower bound, made exact when it has passed.
+// arm sets the timer of a locked entry, unless it is already set for the next deadline. There
+// is one timer per group, not per waiting call, because deadlines belong to the group and one
+// tick responds to every call that they release. Heartbeats do not reset the timer: the
+// machine's next deadline is a lower bound, which is recomputed when it passes.
 func (c *Host) arm(e *entry) {
 	var next time.Time
-	if c.watches(e) {
+	if c.needsTimer(e) {
 		next = e.machine.Next()
 	}
 	if next.Equal(e.wakeAt) {
@@ -165,20 +165,20 @@ func (c *Host) arm(e *entry) {
 	}
 }
 
-// watches reports that a group's deadlines pass by themselves: because somebody
-// waits for them, or because groups are kept, and end as they do in Kafka.
-func (c *Host) watches(e *entry) bool {
-	return !e.gone && (e.machine.Parked() > 0 || c.keeper.runs())
+// needsTimer reports whether a group needs a timer: it has parked calls, or groups are
+// persistent and so expire without requests, as in Kafka.
+func (c *Host) needsTimer(e *entry) bool {
+	return !e.gone && (e.machine.Parked() > 0 || c.persister.runs())
 }
 
 // wake ticks a group whose deadline has come.
 func (c *Host) wake(e *entry) {
 	c.acquire(e)
-	if !c.watches(e) {
+	if !c.needsTimer(e) {
 		e.mu.Unlock()
 		return
 	}
-	e.wakeAt = time.Time{} // this timer is spent
+	e.wakeAt = time.Time{} // this timer has fired
 	c.tick(e)
 }
 
@@ -188,19 +188,20 @@ func (c *Host) tick(e *entry) {
 	c.release(e, before, group.Usage{}, e.machine.Tick(c.clock.Now()))
 }
 
-// ticket stands for a call: either its answer is there, or it is parked.
+// ticket is the handle for a call. It holds either the response, or the channel on which that
+// will arrive.
 type ticket struct {
-	answered bool
-	effect   group.Effect
+	ready  bool
+	effect group.Effect
 
 	entry  *entry
 	call   group.Call
 	answer <-chan group.Effect
 }
 
-// step applies an event, made with a new call number, to a locked entry and
-// unlocks it. The answer may be there at once; otherwise it comes when the group
-// gives it and what it tells of is saved.
+// step applies an event with a new call number to a locked entry, and unlocks it. The ticket
+// has the response if that is ready. Otherwise the response arrives once the group has
+// produced it and the state that it reveals is saved.
 func (c *Host) step(e *entry, reserved group.Usage, event func(group.Call) group.Event) ticket {
 	c.expire(e)
 	e.last++
@@ -208,11 +209,11 @@ func (c *Host) step(e *entry, reserved group.Usage, event func(group.Call) group
 	before := e.machine.Mark()
 	effects := e.machine.Step(c.clock.Now(), event(t.call))
 	for _, eff := range effects {
-		if eff.Call == t.call && !c.waits(e, eff) {
-			t.answered, t.effect = true, eff
+		if eff.Call == t.call && !c.mustAwaitSave(e, eff) {
+			t.ready, t.effect = true, eff
 		}
 	}
-	if !t.answered {
+	if !t.ready {
 		ch := make(chan group.Effect, 1)
 		if e.waiting == nil {
 			e.waiting = make(map[group.Call]chan group.Effect)

@@ -1,30 +1,27 @@
-// Package host is what coordinators of this project have in common: around the
-// state machine of each group, a [machine.Machine], it puts locks, a clock, parked calls, limits over
-// all groups and, for a coordinator that keeps groups, their saves. It is a
-// [coordinator.Coordinator]; memory and durable are hosts with their own rules.
+// Package host runs the group state machines for the built-in coordinators. Around each
+// group's [machine.Machine] it adds locking, a clock, parked calls, limits across all groups
+// and, for persistent groups, saving. A [Host] is a [coordinator.Coordinator]; packages memory
+// and durable configure one each.
 //
 // # Locks
 //
-// One lock guards the map of groups and is held for look-up, insert and delete
-// only; each group has its own. No call holds two group locks, or any lock while
-// it waits or saves. A group's lock may be held while the map's is taken, never the
-// other way round. A group that is deleted is marked gone under its own lock;
-// whoever finds the mark looks up again.
+// One lock guards the map of groups, and is held only for lookup, insert and delete. Each
+// group has its own lock. No call holds two group locks, or any lock while it waits or saves.
+// The map's lock may be taken while a group's is held, but never the reverse. A deleted group
+// is marked gone under its own lock, and a call that finds the mark repeats its lookup.
 //
 // # Waiting
 //
-// A Join or Sync that has to wait holds no lock: it sleeps on a channel of its
-// own. As long as one waits, its group is ticked at every deadline, by a timer.
-// Unless groups are kept, one that nobody names and nobody waits for costs no time
-// at all; see [Kept] for those that are.
+// A Join or Sync that has to wait holds no lock, and blocks on its own channel. While one
+// waits, a timer ticks its group at every deadline. Unless groups are persistent (see [Kept]),
+// a group without requests or waiting calls uses no CPU time.
 //
 // # Limits
 //
-// Groups, members and bytes over all groups are atomic counters. What a request
-// can add at most is set aside before the group sees it, so the limits hold
-// exactly, however many groups grow at once. Before COORDINATOR_NOT_AVAILABLE
-// is answered, all groups are ticked, once a second at the most, and the request
-// is tried again.
+// The total numbers of groups, members and bytes are atomic counters. The most that a request
+// can add is reserved before the group sees it, so the limits hold exactly, however many
+// groups grow at once. Before a request fails with COORDINATOR_NOT_AVAILABLE, all groups are
+// ticked to free capacity, at most once a second, and the request is retried.
 package host
 
 import (
@@ -39,43 +36,43 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
-// Host keeps groups. Make one with [New].
+// Host runs groups. Create one with [New].
 type Host struct {
-	cfg      coordinator.Config
-	env      consumer.Env
-	settings coordinator.GroupSettings // may be nil
-	clock    Clock
-	downtime Downtime
-	newID    func(coordinator.JoinRequest) string
-	keeper   *keeper // nil: groups go with their last member
-	totals   totals
-	sweeps   singleflight.Group
-	swept    time.Time // by the last sweep
+	cfg       coordinator.Config
+	env       consumer.Env
+	settings  coordinator.GroupSettings // may be nil
+	clock     Clock
+	downtime  Downtime
+	newID     func(coordinator.JoinRequest) string
+	persister *persister // nil if a group is deleted when its last member leaves
+	totals    totals
+	sweeps    singleflight.Group
+	swept     time.Time // when the last sweep ran
 
 	listings listings
 
 	mu     sync.RWMutex
 	groups map[string]*entry
-	moves  uint64   // into the map and out of it
+	moves  uint64   // counts insertions into groups and deletions from it
 	order  []*entry // by id, or nil; see [Host.sorted]
 }
 
 var _ coordinator.Coordinator = (*Host)(nil)
 
-// Option changes what a Host is made of.
+// Option configures a Host.
 type Option func(*Host)
 
 // WithClock replaces the system's clock.
 func WithClock(c Clock) Option { return func(h *Host) { h.clock = c } }
 
-// WithMemberIDs replaces the source of member ids, `<prefix>-<uuid>` by default.
-// It is called from many goroutines, and must not repeat itself.
+// WithMemberIDs replaces the source of member ids, `<prefix>-<uuid>` by default. It is called
+// from many goroutines, and must never return the same ID twice.
 func WithMemberIDs(next func(coordinator.JoinRequest) string) Option {
 	return func(h *Host) { h.newID = next }
 }
 
-// New returns a host without groups. The configuration must be valid. Client
-// identities are retained when it says so; a switch on auto is off.
+// New returns a host without groups. The configuration must be valid. RetainClientIdentity
+// defaults to off if it is auto.
 func New(cfg coordinator.Config, opts ...Option) *Host {
 	cfg.RetainClientIdentity = cfg.RetainClientIdentity.Or(coordinator.Off)
 	c := &Host{
@@ -94,9 +91,9 @@ func New(cfg coordinator.Config, opts ...Option) *Host {
 	for _, opt := range opts {
 		opt(c)
 	}
-	c.env.Keep = c.keeper != nil
+	c.env.Keep = c.persister != nil
 	return c
 }
 
-// machine returns a new machine with the rules of this host.
+// machine returns an empty group with this host's settings.
 func (c *Host) machine(id string) *consumer.Group { return consumer.New(id, &c.env) }

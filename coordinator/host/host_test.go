@@ -271,8 +271,8 @@ func TestLimitsHoldUnderConcurrency(t *testing.T) {
 	require.LessOrEqual(t, len(c.groups), 40)
 }
 
-// A flood of joins that find no room ticks all groups once a second, not once a
-// join; a second later what has expired makes room again.
+// A flood of joins at the capacity limit ticks all groups once a second, not once per join. A
+// second later, expired members have freed capacity.
 func TestSweepsAreRare(t *testing.T) {
 	t.Parallel()
 	clock := &manualClock{now: time.Unix(100, 0), alarms: map[int]alarm{}}

@@ -11,56 +11,55 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// Save stores the state of a group in place of what was stored; nil forgets it.
+// Save replaces the stored state of a group. A nil state deletes it.
 type Save func(ctx context.Context, group string, state []byte) error
 
-// Kept has the host keep groups: they outlive their members, by the rules of
-// [group.NewKept], their deadlines pass by a timer each from [Host.Run] on, and
-// their state is saved. Client identities are retained unless the configuration
-// says otherwise.
+// Kept makes the host's groups persistent. They outlive their members, by the rules of
+// [group.NewKept], and their state is saved. From [Host.Run] on, each has a timer that applies
+// its timeouts. Client identities are retained as the configuration says; package durable
+// turns that on by default.
 //
 // # Saves
 //
-// What a step leaves unsaved is saved in a goroutine, and the answers of the step
-// wait for it, as do those of later steps that tell of a generation. Heartbeats and
-// commits pass. So nobody ever acts on a generation that is not stored: after a
-// crash no number comes again with other members. (Kafka stores a generation when
-// its leader has synced. Here it is stored also when it begins.)
+// A goroutine saves the changes of a step. The step's responses wait for the save, and so do
+// those of later steps that reveal a generation. Heartbeats and commits do not wait. No client
+// therefore acts on a generation that is not stored, and a generation number is never reused
+// for other members after a crash. (Kafka stores a generation when its leader has synced. The
+// host also stores it when it begins.)
 //
-// Saves of one group are made one after the other; while one is made, the next is
-// replaced by what comes later. When a save fails, the answers that waited become
-// COORDINATOR_NOT_AVAILABLE and a generation that began or got its assignments
-// ends with a new rebalance, as in Kafka. That a group became empty is tried again
-// until it is stored.
+// A group's saves run one at a time. While one is in flight, later changes replace the queued
+// one. If a save fails, the waiting responses become COORDINATOR_NOT_AVAILABLE and, as in
+// Kafka, a generation that had just begun or received its assignments ends with a new
+// rebalance. The save of a group that became empty is retried until it succeeds.
 //
-// A group of any other type changes with many heartbeats, so its snapshot is taken only when a
-// save begins, and one save covers all changes before it. A heartbeat waits only if
-// its own member has changed. A failed save is retried until it succeeds.
+// A group of any type other than classic changes with many heartbeats, so its snapshot is
+// taken only when a save begins, and one save covers all earlier changes. A heartbeat waits
+// only if its own member has changed. A failed save is retried until it succeeds.
 func Kept(save Save) Option {
 	return func(h *Host) {
 		ctx, cancel := context.WithCancel(context.Background())
-		h.keeper = &keeper{save: save, ctx: ctx, cancel: cancel, closing: make(chan struct{})}
+		h.persister = &persister{save: save, ctx: ctx, cancel: cancel, closing: make(chan struct{})}
 	}
 }
 
-// keeper saves the groups of a host.
-type keeper struct {
+// persister saves the groups of a host.
+type persister struct {
 	save    Save
-	ctx     context.Context // of the saves
+	ctx     context.Context // the context of all saves
 	cancel  context.CancelFunc
-	running atomic.Bool // deadlines pass by timers
+	running atomic.Bool // timers apply the groups' timeouts
 
 	mu      sync.Mutex
 	closed  bool
-	closing chan struct{} // closed with it
+	closing chan struct{} // closed when closed is set
 	savers  sync.WaitGroup
 }
 
-// runs reports that deadlines pass by themselves.
-func (k *keeper) runs() bool { return k != nil && k.running.Load() }
+// runs reports whether timers apply the groups' timeouts. k may be nil.
+func (k *persister) runs() bool { return k != nil && k.running.Load() }
 
 // start runs a saver, unless the host is closed.
-func (k *keeper) start(saver func()) bool {
+func (k *persister) start(saver func()) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !k.closed {
@@ -69,10 +68,10 @@ func (k *keeper) start(saver func()) bool {
 	return !k.closed
 }
 
-// Restore takes in a group as it was saved; see [group.Restore]. It is for groups
-// that the host does not have, before [Host.Run]. Limits are not looked at: what
-// was there is there. Of a state that cannot be read only the group's name is
-// taken in, and the error says so.
+// Restore adds a group from its saved state; see [group.Restore]. Call it before [Host.Run],
+// and only for groups that the host does not have. It ignores the limits, because the group
+// already exists. If the state cannot be read, it adds an empty group with that name and
+// returns the error.
 func (c *Host) Restore(id string, state []byte) error {
 	g, err := c.restore(id, state)
 	if err != nil {
@@ -88,7 +87,7 @@ func (c *Host) Restore(id string, state []byte) error {
 	return err
 }
 
-// Reset drops what was restored, before [Host.Run].
+// Reset drops all restored groups. Call it only before [Host.Run].
 func (c *Host) Reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,13 +100,12 @@ func (c *Host) Reset() {
 	c.listings.changed()
 }
 
-// Run lets time pass for kept groups: from now on their deadlines end sessions
-// and rebalances.
+// Run starts the timers of persistent groups, which expire sessions and rebalances.
 func (c *Host) Run() { c.setRunning(true) }
 
 // setRunning starts or stops the timers of all groups.
 func (c *Host) setRunning(running bool) {
-	c.keeper.running.Store(running)
+	c.persister.running.Store(running)
 	for _, e := range c.entries() {
 		c.acquire(e)
 		c.arm(e)
@@ -115,11 +113,11 @@ func (c *Host) setRunning(running bool) {
 	}
 }
 
-// Close stops all timers and waits for the saves under way, but not longer than
-// ctx lasts: then they are cut off. Afterwards nothing is saved any more.
+// Close stops all timers and waits for in-flight saves. If ctx ends first, it cancels them.
+// Nothing is saved afterwards.
 func (c *Host) Close(ctx context.Context) {
 	c.setRunning(false)
-	k := c.keeper
+	k := c.persister
 	k.mu.Lock()
 	if !k.closed {
 		k.closed = true
@@ -135,8 +133,8 @@ func (c *Host) Close(ctx context.Context) {
 // saveRetries paces the attempts to save a group.
 var saveRetries = backoff.Policy{First: time.Second, Max: time.Minute}
 
-// pause waits before the next try: until its time, or until there is more to save,
-// or until the host is closed.
+// pause waits before a failed save is retried. It ends early if there is more to save or the
+// host is closed.
 func (c *Host) pause(s *saves) { c.sleep(saveRetries.Delay(s.failed), s.more) }
 
 // A consumer group that many members change at once pauses between saves, so that it
@@ -162,6 +160,6 @@ func (c *Host) sleep(d time.Duration, interrupt <-chan struct{}) {
 	select {
 	case <-over:
 	case <-interrupt:
-	case <-c.keeper.closing:
+	case <-c.persister.closing:
 	}
 }

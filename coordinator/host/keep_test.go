@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// kept returns a running host that keeps groups and saves them with save.
+// kept returns a running host with persistent groups, which it saves with save.
 func kept(t testing.TB, cfg coordinator.Config, save Save) *Host {
 	c := New(cfg, Kept(save))
 	c.Run()
@@ -41,7 +41,7 @@ func leave(t testing.TB, c *Host, id, member string) {
 	require.Equal(t, []coordinator.Code{coordinator.None}, codes)
 }
 
-// Saves of one group never overlap, and what is saved last is what the group is.
+// Saves of one group never overlap, and the last one has the group's current state.
 func TestSavesAreInOrderAndMerged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -89,7 +89,7 @@ func TestRemoveWaitsForItsSave(t *testing.T) {
 		synctest.Wait()
 		require.Empty(t, c.IDs())
 
-		// Failed, the group is still there.
+		// After a failed removal, the group still exists.
 		a = stable(t, c, "g")
 		leave(t, c, "g", a.MemberID)
 		away.Store(true)
@@ -97,7 +97,7 @@ func TestRemoveWaitsForItsSave(t *testing.T) {
 		require.Len(t, c.List(t.Context(), coordinator.Filter{}), 1)
 		away.Store(false)
 
-		// Somebody joins meanwhile: the group goes on, with its generation.
+		// If a member joins meanwhile, the group survives with its generation.
 		removed := make(chan coordinator.Code, 1)
 		go func() { removed <- c.Remove(t.Context(), "g") }()
 		synctest.Wait()
@@ -106,7 +106,7 @@ func TestRemoveWaitsForItsSave(t *testing.T) {
 		require.EqualValues(t, 3, b.Generation)
 		leave(t, c, "g", b.MemberID)
 
-		// Who does not wait for the answer, leaves nothing waiting.
+		// A caller that stops waiting leaves nothing behind.
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { removed <- c.Remove(ctx, "g") }()
 		synctest.Wait()
@@ -119,8 +119,8 @@ func TestRemoveWaitsForItsSave(t *testing.T) {
 	})
 }
 
-// A newcomer in the middle of a removal whose first join never completes: what is
-// left of the group is saved again, so that its generation never goes back.
+// If a new member arrives during a removal and never completes its join, the group is saved
+// again, so that its generation never goes back.
 func TestRemovalThatMeetsANewcomer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -182,7 +182,7 @@ func TestClose(t *testing.T) {
 	})
 }
 
-// TestManyKept is TestMany with groups that are kept and saves that fail.
+// TestManyKept is TestMany with persistent groups and saves that fail.
 func TestManyKept(t *testing.T) {
 	t.Parallel()
 	cfg := quick()

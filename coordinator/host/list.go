@@ -9,21 +9,21 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// listings is what List shows without a filter, kept until a group changes. Most
-// lists are asked for by tools that look again and again at groups that did not.
+// listings caches the unfiltered result of List until a group changes. Most calls come from
+// tools that poll groups that have not changed.
 type listings struct {
-	changes atomic.Uint64 // of what a listing shows
+	changes atomic.Uint64 // counts the changes that affect a listing
 	last    atomic.Pointer[listed]
 }
 
-// listed is every group as it was at some number of changes.
+// listed is the listing of all groups as of one value of listings.changes.
 type listed struct {
 	changes uint64
 	all     []coordinator.Listing
 }
 
-// changed says that a list would show something else. It is called under the lock
-// of the group that did it, before anybody is told of it.
+// changed invalidates the cache. It is called under the lock of the changed group, before any
+// client learns of the change.
 func (l *listings) changed() {
 	l.changes.Add(1)
 	if l.last.Load() != nil {
@@ -31,7 +31,7 @@ func (l *listings) changed() {
 	}
 }
 
-// get returns what is kept, if it is what a list would show.
+// get returns the cached listing, if it is current.
 func (l *listings) get() ([]coordinator.Listing, bool) {
 	if last := l.last.Load(); last != nil && last.changes == l.changes.Load() {
 		return last.all, true
@@ -39,7 +39,7 @@ func (l *listings) get() ([]coordinator.Listing, bool) {
 	return nil, false
 }
 
-// put keeps what was listed since a number of changes was read, if there are no more.
+// put caches a listing, unless a group has changed since the counter had the value changes.
 func (l *listings) put(changes uint64, all []coordinator.Listing) {
 	l.last.Store(&listed{changes, all})
 	if l.changes.Load() != changes {
@@ -47,8 +47,8 @@ func (l *listings) put(changes uint64, all []coordinator.Listing) {
 	}
 }
 
-// List shows every group that passes the filter; see [coordinator.Lister]. Nothing
-// is ticked: reading must not open rebalances.
+// List returns the groups that match the filter; see [coordinator.Lister]. It applies no
+// timeouts, because listing must not start rebalances.
 func (c *Host) List(_ context.Context, f coordinator.Filter) []coordinator.Listing {
 	all, ok := c.listings.get()
 	if !ok {
@@ -62,7 +62,7 @@ func (c *Host) List(_ context.Context, f coordinator.Filter) []coordinator.Listi
 		groupType string
 		state     coordinator.State
 	}
-	passes := map[kind]bool{} // a filter may be long, so it is not read for every group
+	passes := map[kind]bool{} // a filter may be long, so evaluate it once for each type and state
 	for _, l := range all {
 		k := kind{l.GroupType(), l.State}
 		pass, known := passes[k]
@@ -77,8 +77,8 @@ func (c *Host) List(_ context.Context, f coordinator.Filter) []coordinator.Listi
 	return out
 }
 
-// list looks at every group. Their locks are taken one after the other, with that
-// of the map given back before the first.
+// list builds the listing of all groups. It releases the map's lock first, and then locks one
+// group at a time.
 func (c *Host) list() []coordinator.Listing {
 	changes := c.listings.changes.Load()
 	entries := c.sorted()
@@ -95,8 +95,8 @@ func (c *Host) list() []coordinator.Listing {
 	return all
 }
 
-// sorted returns all entries by their ids. The order is kept until an entry comes
-// or goes: to sort is most of the work.
+// sorted returns all entries, sorted by ID. Sorting is most of the work of a listing, so the
+// order is cached until an entry is added or deleted.
 func (c *Host) sorted() []*entry {
 	c.mu.RLock()
 	order, moves := c.order, c.moves
@@ -105,7 +105,7 @@ func (c *Host) sorted() []*entry {
 		return order
 	}
 
-	order = c.entries() // if it is later than moves, it is not kept
+	order = c.entries() // not cached below if the map has changed since moves was read
 	slices.SortFunc(order, func(a, b *entry) int { return cmp.Compare(a.id, b.id) })
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -115,8 +115,7 @@ func (c *Host) sorted() []*entry {
 	return order
 }
 
-// moved says that an entry came into the map or went, of which the caller has the
-// lock.
+// moved records that an entry was added to the map or deleted. The caller holds c.mu.
 func (c *Host) moved() {
 	c.moves++
 	c.order = nil

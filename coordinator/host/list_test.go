@@ -11,9 +11,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// What List keeps is never older than an answer that somebody got: whoever was told
-// that a group is stable, or left it, sees that in the next list, however many
-// groups change and are listed at the same time.
+// The cached listing is never older than a response that a client has received. A client that
+// was told that a group is stable, or that left it, sees that in its next listing, however
+// many groups change and are listed concurrently.
 func TestListsShowWhatWasAnswered(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]*Host{
@@ -22,7 +22,7 @@ func TestListsShowWhatWasAnswered(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if c.keeper != nil {
+			if c.persister != nil {
 				defer c.Close(t.Context())
 			}
 			var work sync.WaitGroup
@@ -37,7 +37,7 @@ func TestListsShowWhatWasAnswered(t *testing.T) {
 						}
 						c.Leave(t.Context(), id, []coordinator.Identity{{MemberID: j.MemberID}})
 						want := coordinator.State("")
-						if c.keeper != nil {
+						if c.persister != nil {
 							want = coordinator.Empty
 						}
 						if got := stateIn(c, id); got != want {
@@ -66,9 +66,8 @@ func stateIn(c *Host, id string) coordinator.State {
 	return ""
 }
 
-// A list that nothing has changed since is not made again; what a group changes in
-// a list makes it new, and what it does not, as heartbeats and members that come
-// and go among others, leaves it.
+// The listing is rebuilt only after a change that it shows. Heartbeats, and members that join
+// or leave without changing the group's state, keep the cache valid.
 func TestListIsMadeOnceAChange(t *testing.T) {
 	t.Parallel()
 	c := New(quick())

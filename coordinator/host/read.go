@@ -12,18 +12,19 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// A layout says how one API prices and copies groups.
+// A layout measures and copies groups for one describe API.
 type layout[D any] interface {
-	// price applies the group's deadlines and returns its price. e is its entry, unlocked, or nil.
+	// price applies the group's timeouts and returns the size of its description. e is its
+	// entry, unlocked, or nil.
 	price(id string, e *entry) int64
-	// copyWithin prices the group again, and copies it unless that price exceeds room.
+	// copyWithin measures the group again, and copies it unless its size exceeds room.
 	copyWithin(id string, e *entry, room int64) (D, int64)
 }
 
-// describe copies groups if their prices are within a limit. Each group is seen as it
-// is at one moment, but not all at the same one. The first pass ticks and adds up
-// prices; only when the whole fits does the second one copy. No lock is held in
-// between, so the second pass prices again.
+// describe copies the descriptions of groups if their total size is within a limit. Each
+// description is consistent, but they are not all from the same instant. The first pass
+// applies timeouts and adds up the sizes. The second copies the groups, if the total fits. No
+// lock is held in between, so the second pass measures them again.
 func describe[D any](
 	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error, f layout[D],
 ) ([]D, error) {
@@ -104,16 +105,16 @@ func (c *Host) entries() []*entry {
 	return slices.AppendSeq(make([]*entry, 0, len(c.groups)), maps.Values(c.groups))
 }
 
-// sweepPause is the least time between two sweeps. Sessions last for seconds, so
-// what expires sooner can wait that long, and a flood of joins that find no room
-// does not tick every group for each of them.
+// sweepPause is the minimum interval between sweeps. Sessions last for seconds, so expiry can
+// wait that long, and a flood of joins at the capacity limit does not tick every group once
+// per join.
 const sweepPause = time.Second
 
-// sweep ticks all groups, to find room, unless that was done just now. Requests
-// that need room at the same time share one sweep.
+// sweep ticks all groups to free the capacity of expired members, unless a sweep ran within
+// sweepPause. Concurrent requests share one sweep.
 func (c *Host) sweep() {
 	_, _, _ = c.sweeps.Do("", func() (any, error) {
-		// Do runs one of these at a time, which is what guards swept.
+		// singleflight runs one of these at a time, which guards c.swept.
 		now := c.clock.Now()
 		if !c.swept.IsZero() && now.Sub(c.swept) < sweepPause {
 			return nil, nil
@@ -156,7 +157,7 @@ func (c *Host) CountMembers(id string) int {
 	return mark.Usage.Members
 }
 
-// Count counts over all groups; see [coordinator.Counter].
+// Count returns totals for all groups; see [coordinator.Counter].
 func (c *Host) Count() coordinator.Counts { return c.totals.count() }
 
 // FindAbandoned implements [coordinator.AbandonedFinder].

@@ -10,17 +10,17 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// saves is what is to be saved of one entry. It is guarded by the entry's lock.
+// saves is the save queue of one entry. The entry's lock guards it.
 type saves struct {
-	now    *save // under way
-	next   *save // waits for it, and is replaced by what comes later
-	failed int   // in a row
+	now    *save // in flight
+	next   *save // queued; later changes replace its state
+	failed int   // the number of consecutive failures
 	more   chan struct{}
 }
 
-// save is one state to save, and who waits for it.
+// save is one state to save, and the calls that wait for it.
 type save struct {
-	state      []byte // nil: none is kept any more
+	state      []byte // nil deletes the stored state
 	unsaved    group.Unsaved
 	generation int32
 	held       []group.Effect
@@ -28,7 +28,7 @@ type save struct {
 
 	// deferred means that state and revision are taken when the save begins.
 	deferred   bool
-	of         machine.Machine // whose revision it is
+	of         machine.Machine // the machine that revision belongs to
 	revision   uint64
 	heartbeats []chan<- bool
 }
@@ -64,31 +64,31 @@ func (s *saves) last() *save {
 	return cmp.Or(s.next, s.now)
 }
 
-// tells reports that an answer tells of a generation: it must not be given before
-// that is saved.
-func tells(eff group.Effect) bool {
+// revealsGeneration reports whether a response reveals a generation, and so must not be sent
+// before that generation is saved.
+func revealsGeneration(eff group.Effect) bool {
 	return eff.Join.Generation > 0 || eff.Sync.ProtocolType != ""
 }
 
-// waits reports that an answer has to wait for a save: it tells of a generation,
-// or it is the answer to a Leave that emptied the group.
-func (c *Host) waits(e *entry, eff group.Effect) bool {
-	if c.keeper == nil {
+// mustAwaitSave reports whether a response must wait for a save: it reveals a generation, or
+// it responds to a Leave that emptied the group.
+func (c *Host) mustAwaitSave(e *entry, eff group.Effect) bool {
+	if c.persister == nil {
 		return false
 	}
-	spoiled := e.machine.Spoiled()
-	return spoiled && len(eff.Codes) > 0 || (spoiled || e.saves.last() != nil) && tells(eff)
+	dirty := e.machine.Spoiled()
+	return dirty && len(eff.Codes) > 0 || (dirty || e.saves.last() != nil) && revealsGeneration(eff)
 }
 
-// hold has the step of a locked entry saved if it has to be. It returns the answers
-// that may be given now, and keeps the others.
+// hold queues a save for a step of a locked entry, if one is needed. It returns the responses
+// that may be sent now, and attaches the others to the newest save.
 func (c *Host) hold(e *entry, effects []group.Effect) []group.Effect {
-	if c.keeper == nil {
+	if c.persister == nil {
 		return effects
 	}
 	var now, held []group.Effect
 	for _, eff := range effects {
-		if c.waits(e, eff) {
+		if c.mustAwaitSave(e, eff) {
 			held = append(held, eff)
 		} else {
 			now = append(now, eff)
@@ -101,10 +101,10 @@ func (c *Host) hold(e *entry, effects []group.Effect) []group.Effect {
 		s.held = append(s.held, held...)
 		return now
 	}
-	return append(now, refusals(held)...) // nothing is saved any more
+	return append(now, refusals(held)...) // the host is closed, so there will be no save
 }
 
-// enqueueState has the current state of a locked entry saved.
+// enqueueState queues a save of a locked entry's current state.
 func (c *Host) enqueueState(e *entry, unsaved group.Unsaved) {
 	if classicOf(e.machine) != nil {
 		c.enqueue(e, e.machine.Snapshot(), unsaved)
@@ -113,12 +113,12 @@ func (c *Host) enqueueState(e *entry, unsaved group.Unsaved) {
 	}
 }
 
-// enqueue has a state of a locked entry saved after what is being saved. It
-// returns nil when the host is closed.
+// enqueue queues a state of a locked entry behind the save in flight. It returns nil if the
+// host is closed.
 func (c *Host) enqueue(e *entry, state []byte, unsaved group.Unsaved) *save {
 	fresh := e.saves == nil
 	if fresh {
-		if !c.keeper.start(func() { c.saver(e) }) {
+		if !c.persister.start(func() { c.saver(e) }) {
 			return nil
 		}
 		e.saves = &saves{more: make(chan struct{}, 1)}
@@ -133,7 +133,7 @@ func (c *Host) enqueue(e *entry, state []byte, unsaved group.Unsaved) *save {
 	return s
 }
 
-// saver saves what there is to save of an entry, until there is no more.
+// saver runs an entry's saves until its queue is empty.
 func (c *Host) saver(e *entry) {
 	for {
 		c.acquire(e)
@@ -147,9 +147,9 @@ func (c *Host) saver(e *entry) {
 		if s.deferred {
 			s.state, s.of, s.revision = e.machine.Snapshot(), e.machine, e.machine.Revision()
 		}
-		e.stored = true // or not, when it fails: nobody knows
+		e.stored = true // even a failed save may reach the store
 		e.mu.Unlock()
-		err := c.keeper.save(c.keeper.ctx, e.id, s.state)
+		err := c.persister.save(c.persister.ctx, e.id, s.state)
 		c.acquire(e)
 		e.saves.now = nil
 		for _, done := range s.heartbeats {
@@ -173,7 +173,7 @@ func (c *Host) saver(e *entry) {
 	}
 }
 
-// saved settles a save of a locked entry that is done, and unlocks it.
+// saved completes a successful save of a locked entry, and unlocks it.
 func (c *Host) saved(e *entry, s *save) {
 	before := e.machine.Mark()
 	code := coordinator.NonEmptyGroup
@@ -183,11 +183,11 @@ func (c *Host) saved(e *entry, s *save) {
 	if s.state == nil {
 		e.stored = false
 		switch {
-		case e.saves.next != nil && (e.saves.next.state != nil || e.saves.next.deferred): // it goes on
+		case e.saves.next != nil && (e.saves.next.state != nil || e.saves.next.deferred): // a newer state is queued, so the group still exists
 		case e.machine.Idle():
 			e.machine.Forget()
 			code = coordinator.None
-		default: // somebody came just now, and the generation must not go back
+		default: // a member joined during the deletion; save again so that the generation cannot go back
 			c.enqueueState(e, group.Changed)
 		}
 	}
@@ -195,14 +195,14 @@ func (c *Host) saved(e *entry, s *save) {
 		e.answer(eff)
 	}
 	c.release(e, before, group.Usage{}, nil)
-	// Not before: who is told looks at a list next, and must not find the group.
+	// Respond only after the release, so that a caller that lists groups next does not see this one.
 	for _, ch := range s.removals {
-		ch <- code // has room for it
+		ch <- code // never blocks: the channel is buffered
 	}
 }
 
-// unsaved settles a save of a locked entry that failed, and unlocks it. What has
-// to be tried again, it returns.
+// unsaved completes a failed save of a locked entry, and unlocks it. It returns the entry's
+// queue if the save is to be retried.
 func (c *Host) unsaved(e *entry, s *save) (again *saves) {
 	for _, ch := range s.removals {
 		ch <- coordinator.CoordinatorNotAvailable
@@ -215,10 +215,10 @@ func (c *Host) unsaved(e *entry, s *save) (again *saves) {
 	if s.unsaved == group.Generation {
 		effects = e.machine.Step(c.clock.Now(), group.SaveFailed{Generation: s.generation})
 	}
-	// Of a group with members the next generation will be saved. An empty one has
-	// nothing else to come; should the gateway end before it is stored, its last
-	// members are found again, and end with their sessions. A failed removal counts
-	// too, because it may have replaced a change.
+	// A classic group with members needs no retry, because its next generation will be saved.
+	// An empty one will not change again, so it is retried. If the gateway stops before that
+	// succeeds, the last members are restored and then expire. A failed deletion is followed
+	// by a save too, because it may have replaced a queued change.
 	switch {
 	case e.saves.next != nil || !c.open():
 	case classicOf(e.machine) == nil:
@@ -232,18 +232,18 @@ func (c *Host) unsaved(e *entry, s *save) (again *saves) {
 	return again
 }
 
-// open reports that the host is not closed.
+// open reports whether the host is still open.
 func (c *Host) open() bool {
 	select {
-	case <-c.keeper.closing:
+	case <-c.persister.closing:
 		return false
 	default:
 		return true
 	}
 }
 
-// refusals are what is answered in place of what could not be saved: a code that
-// has clients try again. A Leave has happened all the same.
+// refusals replaces the responses whose state could not be saved with a retriable error. A
+// Leave keeps its response, because the member has left anyway.
 func refusals(held []group.Effect) []group.Effect {
 	out := make([]group.Effect, len(held))
 	for i, eff := range held {
@@ -258,10 +258,10 @@ func refusals(held []group.Effect) []group.Effect {
 	return out
 }
 
-// Remove forgets a group without members; see [coordinator.Remover]. Where groups
-// are kept, it answers when the saved state is gone, or CoordinatorNotAvailable
-// when that could not be done, and then the group is still there. Somebody who
-// joins meanwhile saves it: NonEmptyGroup.
+// Remove deletes a group without members; see [coordinator.Remover]. For a persistent group,
+// it returns once the saved state is deleted. If that fails, it returns
+// CoordinatorNotAvailable and the group still exists. If a member joins in the meantime, the
+// group stays and the result is NonEmptyGroup.
 func (c *Host) Remove(ctx context.Context, id string) coordinator.Code {
 	return c.RemoveGroup(ctx, id, func(Summary) bool { return true })
 }
@@ -291,7 +291,7 @@ func (c *Host) RemoveGroup(ctx context.Context, id string, yes func(Summary) boo
 		return coordinator.GroupIDNotFound
 	}
 	switch {
-	case e.machine.Empty(): // it is being forgotten
+	case e.machine.Empty(): // the group is already being deleted
 		e.mu.Unlock()
 		return coordinator.GroupIDNotFound
 	case !e.machine.Idle() || !yes(e.machine):

@@ -59,7 +59,7 @@ func (c *Host) CheckShareGroupEmpty(ctx context.Context, id string, create bool)
 		return coordinator.InvalidGroupID, ""
 	}
 	epoch := coordinator.LeaveEpoch // with which no group is created
-	if create && c.keeper != nil {
+	if create && c.persister != nil {
 		epoch = coordinator.JoinEpoch
 	}
 	outcome := heartbeatAs(ctx, c, shareType, id, epoch, func(g *share.Group, now time.Time) machine.Outcome {
@@ -75,7 +75,7 @@ func (c *Host) CheckShareGroupEmpty(ctx context.Context, id string, create bool)
 		g.Create(now)
 		return machine.Outcome{Unsaved: true}
 	})
-	if outcome.Code == coordinator.UnknownMemberID { // groups without members are not kept
+	if outcome.Code == coordinator.UnknownMemberID { // groups are not persistent, so this one has no members and does not exist
 		return coordinator.None, ""
 	}
 	return outcome.Code, outcome.Message

@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
-// totals counts over all groups.
+// totals holds the counters for all groups together.
 type totals struct {
 	members    atomic.Int64
 	bytes      atomic.Int64
@@ -22,8 +22,9 @@ var states = [...]coordinator.State{
 	coordinator.Assigning, coordinator.Reconciling, coordinator.NotReady,
 }
 
-// reserve sets aside what a request may add, and returns what it got: all of it,
-// or nothing. A request that adds nothing may go on with nothing.
+// reserve reserves the capacity that a request may add. It returns u if all of that is
+// available, and zero otherwise. A request that does not grow the group can still succeed with
+// zero.
 func (t *totals) reserve(cfg *coordinator.Config, u group.Usage) group.Usage {
 	if !take(&t.members, int64(u.Members), int64(cfg.MaxTotalMembers)) {
 		return group.Usage{}
@@ -35,7 +36,7 @@ func (t *totals) reserve(cfg *coordinator.Config, u group.Usage) group.Usage {
 	return u
 }
 
-// take adds n to a counter unless that would pass the limit.
+// take adds n to a counter unless that would exceed the limit.
 func take(counter *atomic.Int64, n, limit int64) bool {
 	for {
 		old := counter.Load()
@@ -48,8 +49,8 @@ func take(counter *atomic.Int64, n, limit int64) bool {
 	}
 }
 
-// settle books what a group really grew by in place of what was set aside, and
-// the state it is in now.
+// settle replaces a step's reservation with the group's actual growth, and updates the counts
+// by state.
 func (t *totals) settle(reserved group.Usage, before, after group.Mark) {
 	t.add(group.Usage{
 		Members: after.Usage.Members - before.Usage.Members - reserved.Members,
@@ -67,7 +68,7 @@ func (t *totals) add(u group.Usage) {
 	t.bytes.Add(u.Bytes)
 }
 
-// in counts a group into a state, or out of it. Dead groups are none.
+// in adds n to the number of groups in a state. Dead groups are not counted.
 func (t *totals) in(s coordinator.State, n int64) {
 	if i := slices.Index(states[:], s); i >= 0 {
 		t.groups[i].Add(n)

@@ -84,17 +84,17 @@ func (c *Host) yieldToClassic(e *entry) {
 	if groupTypes[e.machine.List().Type].commitsOffsets && e.machine.Idle() {
 		next := c.machine(e.id)
 		next.Classic().Import(group.Handover{ProtocolType: coordinator.TypeConsumer, EmptySince: e.machine.EmptySince()}, c.clock.Now())
-		c.book(e, e.replace(next, e.machine.Mark()), group.Usage{})
+		c.updateTotals(e, e.replace(next, e.machine.Mark()), group.Usage{})
 	}
 }
 
-// expire applies the timeouts of a locked group of a registered type. One that is not kept
-// may then be gone, and must not refuse a request for another type.
+// expire applies the timeouts of a locked group of a registered type. One that is not
+// persistent may then be gone, and must not refuse a request for another type.
 func (c *Host) expire(e *entry) {
 	if _, either := e.machine.(*consumer.Group); !either {
 		before := e.machine.Mark()
 		e.machine.Tick(c.clock.Now()) // these types park no calls
-		c.book(e, before, group.Usage{})
+		c.updateTotals(e, before, group.Usage{})
 	}
 }
 
@@ -185,11 +185,11 @@ func attemptAs[M machine.Machine](
 }
 
 // missing responds to a member of a group that does not exist. Clients treat Kafka's
-// GROUP_ID_NOT_FOUND as fatal, so it is returned only for a kept group that was deleted.
+// GROUP_ID_NOT_FOUND as fatal, so it is returned only for a persistent group that was deleted.
 // Any other group may have been lost in a restart, and its members must rejoin.
 func (c *Host) missing(t groupType, id string, epoch int32) machine.Outcome {
 	switch {
-	case c.keeper == nil:
+	case c.persister == nil:
 		return noMembers(id)
 	case epoch < 0:
 		return machine.Refuse(coordinator.GroupIDNotFound, "Group %s not found.", id)

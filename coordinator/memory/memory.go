@@ -1,8 +1,7 @@
-// Package memory is the [coordinator.Coordinator] that keeps groups in memory, and
-// only while they have members: after a restart members get UNKNOWN_MEMBER_ID from
-// their next request and join again. A group that nobody names and nobody waits
-// for costs no time: sessions end when a request looks. What it is made of is in
-// package host.
+// Package memory is a [coordinator.Coordinator] that keeps groups in memory, and only while
+// they have members. After a restart, members get UNKNOWN_MEMBER_ID from their next request
+// and rejoin. A group without requests or waiting calls uses no CPU time: its sessions expire
+// when the next request for it arrives. Package host has the implementation.
 package memory
 
 import (
@@ -12,22 +11,22 @@ import (
 	"github.com/iggykafka/gateway/coordinator/host"
 )
 
-// Coordinator keeps groups in memory. Make one with [New].
+// Coordinator keeps groups in memory. Create one with [New].
 type Coordinator struct{ *host.Host }
 
 var _ coordinator.Coordinator = (*Coordinator)(nil)
 
-// Option changes what a Coordinator is made of.
+// Option configures a Coordinator.
 type Option = host.Option
 
-// Clock tells the time and wakes up. Its time must not go back.
+// Clock provides the time and timers. Its time must not go back.
 type Clock = host.Clock
 
 // WithClock replaces the system's clock.
 func WithClock(c Clock) Option { return host.WithClock(c) }
 
-// WithMemberIDs replaces the source of member ids, `<prefix>-<uuid>` by default.
-// It is called from many goroutines, and must not repeat itself.
+// WithMemberIDs replaces the source of member ids, `<prefix>-<uuid>` by default. It is called
+// from many goroutines, and must never return the same ID twice.
 func WithMemberIDs(next func(coordinator.JoinRequest) string) Option {
 	return host.WithMemberIDs(next)
 }
@@ -41,12 +40,13 @@ func New(cfg coordinator.Config, opts ...Option) *Coordinator {
 	return &Coordinator{host.New(cfg, append([]Option{WithFirstEpoch(randomEpoch)}, opts...)...)}
 }
 
-// randomEpoch returns the first epoch of a consumer group. Members of the consumer protocol keep
-// their IDs when they rejoin, so only the epoch tells a commit from one that was meant for a
-// group that has since been forgotten. A random start needs no stored counter and no clock.
+// randomEpoch returns the first epoch of a consumer group. Members of the consumer protocol
+// keep their IDs when they rejoin, so only the epoch distinguishes a current commit from one
+// meant for an earlier, deleted group of the same name. A random start needs no stored counter
+// and no clock.
 //
-// The range leaves out the low epochs of groups that started at 1. It also leaves room to count
-// up below 2^24: librdkafka 2.16 reads the member ID of a response up to the next zero byte,
+// The range leaves out the low epochs of groups that started at 1. It also leaves headroom
+// below 2^24: librdkafka 2.16 reads the member ID of a response up to the next zero byte,
 // which is the first byte of the epoch.
 func randomEpoch() int32 {
 	const lowest, limit = 100_000, 10_000_000

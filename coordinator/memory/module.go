@@ -8,9 +8,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/host"
 )
 
-// Module provides the memory coordinator, whatever groups.coordinator says. It
-// needs a coordinator.Config. Exactly one coordinator may stand in the list that
-// builds the gateway: to use another, put its module there instead.
+// Module provides the memory coordinator, regardless of groups.coordinator. It needs a
+// coordinator.Config. The gateway's fx options must provide exactly one coordinator, so to use
+// another, replace this module with its module.
 var Module = fx.Module("memory", fx.Provide(func(cfg coordinator.Config, plugins host.Plugins) (coordinator.Coordinator, error) {
 	options, err := plugins.Options(cfg)
 	if err != nil {
@@ -19,7 +19,7 @@ var Module = fx.Module("memory", fx.Provide(func(cfg coordinator.Config, plugins
 	return New(cfg, options...), nil
 }))
 
-// Candidate is the line of the memory coordinator in a list to choose from.
+// Candidate offers the memory coordinator as a choice for groups.coordinator.
 var Candidate = fx.Provide(func(cfg coordinator.Config, plugins host.Plugins) (chosen.Out, error) {
 	options, err := plugins.Options(cfg)
 	return chosen.Out{Candidate: chosen.Candidate{

@@ -40,7 +40,7 @@ func TestGroupTypesExcludeEachOther(t *testing.T) {
 		}
 		require.Len(t, c.List(ctx, coordinator.Filter{Types: []string{"share"}, States: []string{"stable"}}), 1)
 
-		// A name is free when its last session has ended, although nothing has looked at the group.
+		// A name is free when its last session has ended, although nothing has accessed the group.
 		for _, takeOver := range []func() coordinator.Code{
 			func() coordinator.Code { return c.CheckCommit(ctx, outside) },
 			func() coordinator.Code { return joinConsumer(t, c, "share").Code },

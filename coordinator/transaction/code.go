@@ -18,8 +18,9 @@ const (
 	NotCoordinator Code = 16
 	// UnknownMemberID reports offsets that may be stale; see OffsetsRequest.VolatileGroup.
 	UnknownMemberID Code = 25
-	// InvalidCommitOffsetSize reports that the store has no room for more committed offsets.
-	// The built-in coordinator returns CoordinatorNotAvailable instead, which clients retry.
+	// InvalidCommitOffsetSize reports that the store has no capacity for more committed
+	// offsets. The built-in coordinator returns CoordinatorNotAvailable instead, which clients
+	// retry.
 	InvalidCommitOffsetSize Code = 28
 	InvalidRequest          Code = 42
 	// PolicyViolation reports that the request would exceed a limit of one transaction. Handlers

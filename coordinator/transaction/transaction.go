@@ -1,11 +1,10 @@
-// Package transaction defines the transaction coordinator, which stands behind
-// InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit, EndTxn,
-// DescribeTransactions, ListTransactions and transactional Produce requests.
+// Package transaction defines the transaction coordinator, which implements InitProducerId,
+// AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit, EndTxn, DescribeTransactions,
+// ListTransactions and transactional Produce requests.
 //
-// Requests and results are plain values. A refusal is a [Code], which handlers
-// translate for old request versions. A coordinator copies what it keeps of its
-// arguments, and callers must not modify its results. All methods are safe for
-// concurrent use.
+// Requests and results are plain values. A refusal is a [Code], which handlers translate for
+// old request versions. A coordinator copies what it keeps of its arguments, and callers must
+// not modify its results. All methods are safe for concurrent use.
 //
 // A gateway whose backend cannot store transactions has a nil Coordinator.
 package transaction

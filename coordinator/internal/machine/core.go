@@ -12,7 +12,7 @@ import (
 // groupBytes is the memory of a group without members, with its history.
 const groupBytes = 3072
 
-// maxKeptBytes limits a group that is saved, so that its snapshot always fits.
+// maxKeptBytes limits a group that is persistent, so that its snapshot always fits.
 const maxKeptBytes = coordinator.MaxSavedState / 4 * 3
 
 // Core is the part of a group that is the same in all protocols with server-side

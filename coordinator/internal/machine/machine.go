@@ -34,7 +34,7 @@ type Machine interface {
 	// Parked returns the number of calls that wait for a response.
 	Parked() int
 
-	// Mark returns what is counted over all groups.
+	// Mark returns the group's contribution to the coordinator's totals.
 	Mark() group.Mark
 	// Reserved returns the capacity that the group has reserved since the last call.
 	Reserved() group.Usage
@@ -73,7 +73,7 @@ type Machine interface {
 type Env struct {
 	// Config must be valid and have its defaults filled in.
 	Config *coordinator.Config
-	// Keep makes groups outlive their members and track unsaved changes.
+	// Keep makes groups persistent: they outlive their members and track unsaved changes.
 	Keep bool
 	// FirstEpoch returns the epoch at which a new group starts. If it is nil, that is 1.
 	FirstEpoch func() int32

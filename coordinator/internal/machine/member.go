@@ -94,7 +94,7 @@ func (c *Core) Move(m *Member, epoch int32, p Progress) {
 	c.Changed(m)
 }
 
-// Refresh sets the end of a member's session.
+// Refresh sets the time at which a member's session expires.
 func (c *Core) Refresh(m *Member, end time.Time) {
 	m.sessionEnd = end
 	c.watch(end)

@@ -29,7 +29,8 @@ func simpleAssign(members []*member, topics []coordinator.Topic) []assignment {
 	load := make([]int, len(members))
 	for some := range slices.Chunk(topics, perPool) {
 		p, indexes := newPool(some), subscribers[some[0].Name]
-		// Partitions that do not divide evenly go to those who have least from earlier pools.
+		// Partitions that do not divide evenly go to the members that got the fewest from
+		// earlier pools.
 		slices.SortStableFunc(indexes, func(a, b int) int { return cmp.Compare(load[a], load[b]) })
 		previous := make([][]int, len(indexes))
 		for i, index := range indexes {
@@ -133,7 +134,7 @@ func distribute(partitions int, previous [][]int) [][]int {
 	for p := range partitions {
 		for sharers[p] < sharing {
 			next := slices.IndexFunc(queue, func(m int) bool { return sharers[p] == 0 || !slices.Contains(out[m], p) })
-			if next < 0 { // all who lack a partition have this one
+			if next < 0 { // every member that still needs a partition already has this one
 				break
 			}
 			give(queue[next], p)

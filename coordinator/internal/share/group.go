@@ -140,7 +140,7 @@ func (g *Group) Tick(now time.Time) []group.Effect {
 // Step refuses the classic protocol and offset commits.
 func (g *Group) Step(_ time.Time, e group.Event) []group.Effect { return machine.RefuseClassic(e) }
 
-// CheckFetch accepts everybody. As in Kafka, they find no committed offsets.
+// CheckFetch accepts every caller. As in Kafka, a share group has no committed offsets to return.
 func (g *Group) CheckFetch(string, int32) coordinator.Code { return coordinator.None }
 
 // SubscribedTopics implements [machine.Machine].

@@ -98,7 +98,8 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 		return Response{Outcome: g.RefuseGrowth(code)}
 	}
 
-	// A member that is behind has missed a response. So may one that sends all fields.
+	// A member with an old epoch has missed a response. One that sends all fields may have
+	// missed one too.
 	send := r.Epoch != m.Epoch || r.Topics != nil
 	if !g.IsReconciled(&m.Member) {
 		send = g.Reconcile(&m.Member, holdings{g, m}, 0, now) || send

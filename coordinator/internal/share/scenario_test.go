@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var start = time.Unix(1_700_000_000, 0)
 
-// world does for one kept group what the host does.
+// world does for one persistent group what the host does.
 type world struct {
 	cfg      coordinator.Config
 	g        *Group

@@ -67,7 +67,8 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 
 	result.MemberID, result.Epoch, result.EndpointEpoch = m.ID, m.Epoch, g.endpointEpoch
 	result.Statuses = g.statuses(m, delay)
-	// Topics are created with the member's permissions, which must not serve another topology.
+	// Topics are created with the member's permissions, so a member with an older topology
+	// must not create those of the current one.
 	if !g.isStale(m) {
 		result.MissingTopics = g.plan.layout.Missing
 	}
@@ -124,7 +125,7 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 		return nil, g.RefuseGrowth(coordinator.GroupMaxSizeReached)
 	}
 	code := g.Fits(growth)
-	if code != coordinator.None { // the offsets are only hints, and not worth the membership
+	if code != coordinator.None { // the offsets are only hints, so drop them before refusing the member
 		growth.Bytes -= p.dropOffsets()
 		code = g.Fits(growth)
 	}

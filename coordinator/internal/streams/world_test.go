@@ -28,7 +28,7 @@ var wordCount = coordinator.Topology{Epoch: 1, Subtopologies: []coordinator.Subt
 	}},
 }}
 
-// world is a kept group with its clock, topics and configs.
+// world is a persistent group with its clock, topics and configs.
 type world struct {
 	*Group
 	cfg      coordinator.Config

@@ -77,7 +77,7 @@ var (
 	_ transaction.ExpiryCounter = (*Host)(nil)
 )
 
-// New returns a host that answers CoordinatorLoadInProgress until it is started. The
+// New returns a host that returns CoordinatorLoadInProgress until it is started. The
 // configuration must be valid.
 func New(cfg transaction.Config, store Store, log *zap.Logger) *Host {
 	// Clients can trigger most messages as often as they like.

@@ -59,7 +59,7 @@ func TestIdleIDsExpireInOrderAtTheLimit(t *testing.T) {
 			_, code := f.init("one too many")
 			require.Equal(f, transaction.CoordinatorNotAvailable, code)
 			require.EqualValues(f, 4, f.host.ExpiredEarly())
-			f.mustInit("recent") // an existing ID needs no room
+			f.mustInit("recent") // an existing ID needs no capacity
 			f.crash()
 			require.Equal(f, []string{"after unused 1", "after unused 2", "after used 1", "after used 2", id, "new instance", "recent"}, f.ids())
 		})

@@ -30,7 +30,7 @@ type Store interface {
 	HighestEpochs(ctx context.Context) (map[int64]int16, error)
 	// FetchOffsets returns a group's committed offsets for those partitions that have one.
 	FetchOffsets(ctx context.Context, group string, partitions []transaction.Partition) ([]CommittedOffset, error)
-	// AdmitOffsets returns ErrOffsetLimit if the store has no room for a group's offsets.
+	// AdmitOffsets returns ErrOffsetLimit if the store has no capacity for a group's offsets.
 	AdmitOffsets(ctx context.Context, group string, offsets []CommittedOffset) error
 	// CommitOffsets durably stores offsets that AdmitOffsets has accepted, all or none.
 	CommitOffsets(ctx context.Context, group string, offsets []CommittedOffset) error
