@@ -183,9 +183,7 @@ func TestOrdinaryTestsDoNotLinkTheGateway(t *testing.T) {
 }
 
 // newPublicPackages has the reason why each public package that no release has is not internal.
-var newPublicPackages = map[string]string{
-	"plugin/schemaregistry": "programs that compose their own gateway add this plugin",
-}
+var newPublicPackages = map[string]string{}
 
 // A released package can never be changed or removed. Handlers are public so that programs can choose among them.
 func TestNewPublicPackagesHaveAReason(t *testing.T) {
