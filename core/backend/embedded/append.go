@@ -26,7 +26,7 @@ func (p *partition) append(b *record.Batch, guard backend.Guard, follows bool) (
 	now := p.clock.ms()
 	offset, duplicate, err := p.admit(b, guard, follows, now)
 	if duplicate {
-		// The first try may not have reached the disk yet.
+		// The original batch may not have been synced yet.
 		return backend.Appended{BaseOffset: offset, LogStart: p.start, AppendTime: -1, Duplicate: true}, p.needsSync(p.last())
 	}
 	if err == nil {
@@ -107,11 +107,11 @@ func (p *partition) store(b *record.Batch, now int64) error {
 		p.watchers.Wake()
 	}
 	p.mu.Unlock()
-	p.checkpoints.note(p, size)
+	p.checkpoints.markDirty(p, size)
 	return nil
 }
 
-// write puts bytes at the end of a segment; w is held.
+// write appends bytes to a segment's file; w is held.
 func (p *partition) write(g *segment, b []byte) error {
 	h, err := p.files.acquire(&g.slot, g.name, true)
 	if err != nil {
@@ -119,16 +119,16 @@ func (p *partition) write(g *segment, b []byte) error {
 	}
 	defer h.release()
 	if _, err := h.WriteAt(b, g.size); err != nil {
-		// Some of it may be there. It must not be taken for records that follow
-		// what is written next, so that goes into another file.
+		// The write may have been partial. Start a new segment for the next batch,
+		// so that leftover bytes are never read as records that follow it.
 		p.torn = true
 		return err
 	}
 	return nil
 }
 
-// writable returns the segment that takes the next batch, after beginning a new
-// one if the present is full, old or torn; w is held.
+// writable returns the segment for the next batch. It rolls a new one if the
+// active segment is full, too old or torn; w is held.
 func (p *partition) writable(b *record.Batch, now, maxBytes, maxMs int64) (*segment, error) {
 	g := p.last()
 	switch {
@@ -149,7 +149,7 @@ func (p *partition) writable(b *record.Batch, now, maxBytes, maxMs int64) (*segm
 func (p *partition) age(g *segment, timestamp, now int64) int64 {
 	if !g.firstKnown {
 		g.firstTime, g.firstKnown = -1, true
-		if first, err := p.headerAt(g, 0); err == nil { // else it has been logged
+		if first, err := p.headerAt(g, 0); err == nil { // headerAt logs its errors
 			g.firstTime = first.maxTime
 		}
 	}
@@ -167,7 +167,7 @@ func (p *partition) age(g *segment, timestamp, now int64) int64 {
 func (p *partition) roll(now int64) (*segment, error) {
 	old := p.last()
 	if p.syncWrites && old != nil {
-		// A later record must not be seen, or survive, before an earlier one.
+		// A later record must not become visible or durable before an earlier one.
 		if err := p.syncTo(context.Background(), old, old.size); err != nil {
 			return nil, err
 		}
@@ -207,7 +207,7 @@ func (p *partition) roll(now int64) (*segment, error) {
 		if p.syncWrites {
 			p.durable = g.base
 		}
-		if old.size == 0 { // torn at its first batch, and replaced just now
+		if old.size == 0 { // its first write failed, and the new file has just replaced it
 			p.files.drop(&old.slot)
 			p.segments = slices.Clone(p.segments[:len(p.segments)-1])
 		} else if !p.syncWrites {

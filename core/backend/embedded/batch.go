@@ -7,12 +7,12 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// batch is changes of the metadata that are committed together. Adding a change cannot fail,
-// because Pebble returns errors only for indexed batches.
+// batch is a set of metadata changes that are committed atomically. Adding a
+// change cannot fail, because Pebble returns errors only for indexed batches.
 type batch struct {
 	meta    *meta
 	changes *pebble.Batch
-	// err is the error of a scan that clear has made. Nothing is committed after one.
+	// err is the first scan error of clear. It makes commit fail.
 	err error
 	// onCommit are called after a successful commit.
 	onCommit []func()
@@ -35,9 +35,9 @@ func (b *batch) change(key, value []byte) {
 // clearMax is how many keys clear deletes one by one.
 const clearMax = 10_000
 
-// clear deletes all keys from one up to another. It deletes them one by one unless
-// there are very many: range deletions slow down every reader for as long as they
-// are in memory, and more so with each of them.
+// clear deletes the keys in [from, to). It uses point deletions unless there
+// are more than clearMax keys, because each range deletion slows down every
+// reader for as long as it is in the memtable.
 func (b *batch) clear(from, to []byte) {
 	n := 0
 	err := b.meta.scanRange(from, to, func(key, _ []byte) error {

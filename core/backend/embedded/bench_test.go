@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// cpu is the processor time that this process has used.
+// cpu returns the CPU time that this process has used.
 func cpu() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -24,7 +24,7 @@ func cpu() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// reportCPU adds the processor time per MB to a benchmark's figures.
+// reportCPU adds the CPU time per MB to a benchmark's results.
 func reportCPU(b *testing.B, began time.Duration, bytes int64) {
 	b.ReportMetric(float64((cpu()-began).Microseconds())/1000/(float64(bytes)/1e6), "cpu-ms/MB")
 }
@@ -45,7 +45,7 @@ func benchTopic(b *testing.B, s *embedded.Store, partitions int32) []backend.Par
 	return ps
 }
 
-// payload is a batch of 16 records that does not compress.
+// payload returns an incompressible batch of 16 records.
 func payload(b *testing.B, size int) recordtest.Batch {
 	rng := rand.New(rand.NewPCG(1, 2))
 	batch := recordtest.New()

@@ -4,13 +4,13 @@ package embedded
 func (p *partition) save(b *batch, synced bool) {
 	p.w.Lock()
 	defer p.w.Unlock()
-	p.dirty = false // it has been taken off the list
-	p.saveHeld(b, synced)
+	p.dirty = false // takeDirty has removed it from the dirty list
+	p.saveLocked(b, synced)
 }
 
-// saveHeld is save for who holds w. checkpointer.saving is held as well. It reports whether the
-// partition is usable; otherwise it adds nothing.
-func (p *partition) saveHeld(b *batch, synced bool) bool {
+// saveLocked is save for a caller that holds w and checkpointer.saving. It
+// returns false, and adds nothing, if the partition is unusable.
+func (p *partition) saveLocked(b *batch, synced bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.usable() != nil {
@@ -28,7 +28,8 @@ func (p *partition) saveHeld(b *batch, synced bool) bool {
 		b.onCommit = append(b.onCommit, func() {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			// A new slice, so that what readers look at is not moved.
+			// Copy to a new slice, so that the entries that readers are using stay
+			// in place.
 			g.pending = append([]entry(nil), g.pending[n:]...)
 			g.stored = g.sealed && len(g.pending) == 0
 		})
@@ -46,8 +47,9 @@ func (p *partition) saveIndex(b *batch, g *segment) {
 	}
 }
 
-// state is how far the partition is good; mu is held. With storage.sync that is
-// as far as the disk has it, and readers see.
+// state returns the position up to which the log is known to be valid; mu is
+// held. With storage.sync, that covers only the records that are synced and
+// visible to readers.
 func (p *partition) state(synced bool) partitionState {
 	v := partitionState{
 		start: p.start, next: p.next, active: -1, maxTime: -1, durable: p.durable,

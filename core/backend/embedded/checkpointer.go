@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// checkpointInterval and checkpointBytes bound what a start after a crash
-	// has to read again.
+	// checkpointInterval and checkpointBytes bound how much of the logs recovery
+	// has to rescan after a crash.
 	checkpointInterval = 5 * time.Second
 	checkpointBytes    = 64 << 20
 )
@@ -23,17 +23,17 @@ const (
 // committed.
 const checkpointBatch = 1 << 20
 
-// checkpointer knows what appends have left to do: the partitions whose checkpoints are out of
-// date, and the full segments that are not on the disk yet.
+// checkpointer tracks the work that appends defer: partitions whose checkpoints
+// are out of date, and full segments that have not been synced yet.
 type checkpointer struct {
 	dir        *dataDir
 	meta       *meta
 	files      *files
-	wake       watch.Watcher // of the keeper
+	wake       watch.Watcher // wakes the maintainer
 	syncWrites bool
 
-	// saving is held from the making of a checkpoint until it is written. Who also
-	// takes topicTable.committing or a partition's w takes saving first.
+	// saving is held from building a checkpoint until it is committed. It is taken
+	// before topicTable.committing and before a partition's w.
 	saving sync.Mutex
 
 	unsaved atomic.Int64 // bytes appended since the last checkpoint
@@ -43,16 +43,19 @@ type checkpointer struct {
 	sealing []fullSegment
 }
 
-// fullSegment is a segment that takes no more, on its way to the disk.
+// fullSegment is a sealed segment that is waiting to be synced.
 type fullSegment struct {
 	p *partition
 	g *segment
-	// A segment that is synced still waits for earlier ones of its partition.
+	// synced is set once the file is synced. The segment then stays queued until
+	// the earlier segments of its partition are synced too. logged is set once a
+	// failure has been logged.
 	synced, logged bool
 }
 
-// note puts a partition that was written to on the list; its w is held.
-func (c *checkpointer) note(p *partition, bytes int64) {
+// markDirty schedules a checkpoint for a partition that has changed; its w is
+// held.
+func (c *checkpointer) markDirty(p *partition, bytes int64) {
 	p.unsynced = true
 	if !p.dirty {
 		p.dirty = true
@@ -74,13 +77,13 @@ func (c *checkpointer) takeDirty() []*partition {
 	return dirty
 }
 
-// save writes down what has been learnt of partitions since the last
-// time. The files being the truth, it may be lost. synced says that the files
-// have reached the disk, and makes it durable.
+// save writes the checkpoints of partitions. A crash may lose them, because
+// recovery can rebuild them from the segment files. If synced is set, the files
+// have been synced, and the checkpoints are committed durably.
 func (c *checkpointer) save(ps []*partition, synced bool) error {
 	c.saving.Lock()
 	defer c.saving.Unlock()
-	how := behind
+	how := buffered
 	if synced {
 		how = durable
 	}
@@ -96,7 +99,7 @@ func (c *checkpointer) save(ps []*partition, synced bool) error {
 	return b.commit(how)
 }
 
-// sealed takes over a segment that is full.
+// sealed queues a full segment to be synced in the background.
 func (c *checkpointer) sealed(p *partition, g *segment) {
 	c.mu.Lock()
 	c.sealing = append(c.sealing, fullSegment{p: p, g: g})
@@ -104,9 +107,9 @@ func (c *checkpointer) sealed(p *partition, g *segment) {
 	c.wake.Wake()
 }
 
-// settleFull brings full segments to the disk, so that no later start reads
-// them again. After any error but a failed fsync, the next call tries again.
-func (c *checkpointer) settleFull() {
+// syncFullSegments syncs the queued segments, so that recovery never has to
+// rescan them. After any error but a failed fsync, the next call tries again.
+func (c *checkpointer) syncFullSegments() {
 	c.mu.Lock()
 	list := c.sealing
 	c.sealing = nil
@@ -114,7 +117,7 @@ func (c *checkpointer) settleFull() {
 	var again []fullSegment
 	waiting := map[*partition]bool{}
 	for _, f := range list {
-		if retry := c.settleOne(&f); retry || f.synced && waiting[f.p] {
+		if retry := c.syncFullSegment(&f); retry || f.synced && waiting[f.p] {
 			again, waiting[f.p] = append(again, f), true
 		}
 	}
@@ -123,19 +126,21 @@ func (c *checkpointer) settleFull() {
 	c.sealing = append(again, c.sealing...)
 }
 
-// settleOne syncs a full segment, and reports whether that has to be tried again.
-func (c *checkpointer) settleOne(f *fullSegment) (retry bool) {
+// syncFullSegment syncs one segment, and reports whether that has to be
+// retried.
+func (c *checkpointer) syncFullSegment(f *fullSegment) (retry bool) {
 	var err error
 	if !f.synced {
 		err = f.p.syncFiles(f.g)
 		f.synced = err == nil
 	}
 	f.p.mu.Lock()
-	// Only without a gap: durable says that all before it is there.
+	// Do not advance past an unsynced segment: all records below durable must be
+	// on disk.
 	if f.synced && f.p.durable >= f.g.base {
 		f.p.durable = max(f.p.durable, f.g.next)
 	}
-	obsolete := f.p.gone || f.p.passed(f.g) || errors.Is(err, errGone)
+	obsolete := f.p.gone || f.p.belowStart(f.g) || errors.Is(err, errGone)
 	f.p.mu.Unlock()
 	if err == nil || obsolete {
 		return false
@@ -148,10 +153,10 @@ func (c *checkpointer) settleOne(f *fullSegment) (retry bool) {
 	return retry
 }
 
-// settle brings everything to the disk and notes that the store was left in
-// order. Nothing else runs any more.
-func (c *checkpointer) settle(topics []*topic, bootID func() string) error {
-	c.settleFull()
+// finish syncs all files, writes the final checkpoints and records a clean
+// shutdown. The caller has stopped all other work.
+func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
+	c.syncFullSegments()
 	var ps []*partition
 	dirs := map[string]bool{}
 	offline := false
@@ -165,7 +170,7 @@ func (c *checkpointer) settle(topics []*topic, bootID func() string) error {
 		}
 	}
 	var work errgroup.Group
-	work.SetLimit(16) // syncs that run together share the file system's work
+	work.SetLimit(16) // the file system can batch concurrent syncs
 	for _, p := range ps {
 		for _, g := range p.segments {
 			// With storage.sync, a segment has invisible records if it could not be opened for its sync.
@@ -181,7 +186,8 @@ func (c *checkpointer) settle(topics []*topic, bootID func() string) error {
 		}
 	}
 	if err := work.Wait(); err != nil {
-		// The next start finds out what has got lost, if anything.
+		// Leave the shutdown unclean, so that the next start checks for lost
+		// records.
 		return errors.Join(err, c.save(ps, false))
 	}
 	if err := c.save(ps, true); err != nil || offline {

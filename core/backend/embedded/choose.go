@@ -8,10 +8,11 @@ import (
 
 // chooseFiles decides which of the files in the directory make up the log.
 //
-// The metadata names the generation of each segment. In a copy of a running store,
-// compaction may have replaced segments between the copying of the metadata and of
-// the files. Where the named file is missing, another generation takes its place,
-// even one that is noted to be removed. The oldest is surely complete.
+// The metadata names the generation of each segment. In a copy of a running
+// store, compaction may have replaced segments between the copying of the
+// metadata and of the files. If the named file is missing, another generation
+// is used instead, even one that is marked for deletion. The oldest is
+// preferred, because it is certain to be complete.
 func (f *found) chooseFiles() {
 	slices.SortFunc(f.present, func(a, b segmentID) int {
 		return cmp.Or(cmp.Compare(a.base, b.base), cmp.Compare(a.generation, b.generation))

@@ -55,15 +55,15 @@ func (c Compaction) validate() error {
 	return errors.Join(faults...)
 }
 
-// compactor is the goroutine that compacts.
+// compactor runs log compaction in a background goroutine.
 type compactor struct {
 	*logStorage
 	topics   *topicTable
 	replacer *segmentReplacer
 	limits   Compaction
-	keyLimit int // how many keys a pass knows at a time
+	keyLimit int // maximum number of record keys that one pass indexes
 
-	told time.Time // when a failure was last logged
+	loggedAt time.Time // when a failure was last logged
 }
 
 func (c *compactor) run(ctx context.Context) {
@@ -82,75 +82,76 @@ func (c *compactor) run(ctx context.Context) {
 // round compacts all partitions that need it, the dirtiest first. An error of one
 // does not stop the others.
 func (c *compactor) round(ctx context.Context) {
-	var all []dirt
+	var all []compactionPlan
 	for _, t := range c.topics.all() {
 		cfg := t.info.Load().Config
 		if !cfg.Compact {
 			continue
 		}
 		for _, p := range *t.partitions.Load() {
-			c.tell(p, p.rollStale(cfg))
-			if d, ok := p.dirt(cfg, c.clock.ms()); ok {
+			c.handleError(p, p.rollStale(cfg))
+			if d, ok := p.planCompaction(cfg, c.clock.ms()); ok {
 				all = append(all, d)
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b dirt) int { return cmp.Compare(b.ratio, a.ratio) })
+	slices.SortStableFunc(all, func(a, b compactionPlan) int { return cmp.Compare(b.ratio, a.ratio) })
 	for _, d := range all {
 		if ctx.Err() != nil || c.disk.room() != nil {
 			return
 		}
-		c.tell(d.p, c.compact(ctx, d))
+		c.handleError(d.p, c.compact(ctx, d))
 	}
 }
 
-// tell logs why a partition could not be compacted. Damage ends its compaction until
-// the next start; everything else is tried again, and told once a minute.
-func (c *compactor) tell(p *partition, err error) {
+// handleError logs why a partition could not be compacted. Corruption disables
+// its compaction until the next start. Other failures are retried in the next
+// round, and logged at most once a minute.
+func (c *compactor) handleError(p *partition, err error) {
 	switch {
 	case err == nil, errors.Is(p.checkUsable(), backend.ErrUnknownTopic), errors.Is(err, context.Canceled), errors.Is(err, errGone):
 	case invalid(err), errors.Is(err, record.ErrInvalid):
 		p.uncompactable = true
 		p.logger().Error("compaction disabled for partition: corrupt or invalid batch; reads continue", cause(err))
-	case time.Since(c.told) >= time.Minute:
-		c.told = time.Now()
+	case time.Since(c.loggedAt) >= time.Minute:
+		c.loggedAt = time.Now()
 		p.logger().Warn("compaction failed; will retry", cause(err))
 	}
 }
 
-// dirt is what there is to compact in a partition.
-type dirt struct {
+// compactionPlan describes the work that is due in one partition.
+type compactionPlan struct {
 	p     *partition
 	cfg   topicconfig.Config
-	start int64 // of the log
-	from  int64 // before it the log is compacted
-	// segments are all that may be rewritten, compacted ones included.
+	start int64 // log start offset
+	from  int64 // first dirty offset: the log is already compacted below it
+	// segments are the segments that may be rewritten, including clean ones.
 	segments []*segment
-	ratio    float64 // of bytes not compacted to all that may be rewritten
-	// stable tells the outcome of every transaction in segments.
+	ratio    float64 // dirty bytes as a fraction of all bytes in segments
+	// stable gives the outcome of every transaction in segments.
 	stable backend.Stable
 	// markersIn are the later segments, if they may hold markers of those transactions.
 	markersIn []*segment
 }
 
-// dirt looks for what is to be compacted at a time, by the rules of Kafka's cleaner:
-// never the segment that is written to or one beyond the last stable offset, nothing
-// below min.compaction.lag.ms, and only when there is enough of it or
-// max.compaction.lag.ms has passed.
-func (p *partition) dirt(cfg topicconfig.Config, now int64) (dirt, bool) {
+// planCompaction reports whether compaction is due, by the rules of Kafka's log
+// cleaner. It excludes the active segment, segments beyond the last stable
+// offset and segments younger than min.compaction.lag.ms. The rest is due if
+// its dirty ratio is high enough or max.compaction.lag.ms has passed.
+func (p *partition) planCompaction(cfg topicconfig.Config, now int64) (compactionPlan, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.usable() != nil || p.uncompactable {
-		return dirt{}, false
+		return compactionPlan{}, false
 	}
 	if p.clean > p.next {
-		p.clean = 0 // what it knew of has been lost
+		p.clean = 0 // the log has lost records that had been compacted
 	}
-	d := dirt{p: p, cfg: cfg, start: p.start, from: max(p.clean, p.start), stable: p.stable()}
+	d := compactionPlan{p: p, cfg: cfg, start: p.start, from: max(p.clean, p.start), stable: p.stable()}
 	work := compaction.Plan(cfg, now, d.from, func(yield func(compaction.Segment) bool) {
 		for _, g := range p.segments[:max(len(p.segments)-1, 0)] {
 			if !g.sealed || g.visible < g.size || g.next > d.stable.LastStable ||
-				!yield(compaction.Segment{Next: g.next, Size: g.size, Created: g.created, MaxTime: g.stamp()}) {
+				!yield(compaction.Segment{Next: g.next, Size: g.size, Created: g.created, MaxTime: g.lastTimestamp()}) {
 				return
 			}
 		}
@@ -164,17 +165,18 @@ func (p *partition) dirt(cfg topicconfig.Config, now int64) (dirt, bool) {
 	return d, work.Due
 }
 
-// stamp is how old the segment's records are: the time of the latest, in ms.
-func (g *segment) stamp() int64 {
+// lastTimestamp returns the time, in ms, from which the segment's age counts:
+// its largest record timestamp.
+func (g *segment) lastTimestamp() int64 {
 	if g.maxTime < 0 {
-		return g.created // no record has a time
+		return g.created // no record has a timestamp
 	}
 	return g.maxTime
 }
 
-// rollStale begins a new segment when max.compaction.lag.ms wants the present one to
-// be compacted. Kafka does that with the next append only, so that the last records of
-// a topic that nobody writes to any more stay as they are.
+// rollStale rolls the active segment once it is older than
+// max.compaction.lag.ms, so that it can be compacted. Kafka rolls only on the
+// next append, and so never compacts the last records of an idle topic.
 func (p *partition) rollStale(cfg topicconfig.Config) error {
 	if cfg.MaxCompactionLagMs == math.MaxInt64 {
 		return nil
@@ -191,11 +193,11 @@ func (p *partition) rollStale(cfg topicconfig.Config) error {
 	if _, err := p.roll(p.clock.ms()); err != nil {
 		return err
 	}
-	p.checkpoints.note(p, 0)
+	p.checkpoints.markDirty(p, 0)
 	return nil
 }
 
-// setClean adds to a batch how far the log is compacted.
+// setClean adds to a batch the offset below which the log is compacted.
 func (p *partition) setClean(b *batch, offset int64) {
 	b.set(partitionKey(keyClean, p.topic.id, p.index), binary.BigEndian.AppendUint64(nil, uint64(offset)))
 }

@@ -15,14 +15,14 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// clock is a clock that a test moves.
+// clock is a fake clock that the test advances.
 type clock struct{ now time.Time }
 
 func (c *clock) add(d time.Duration) { c.now = c.now.Add(d) }
 func (c *clock) ms() int64           { return c.now.UnixMilli() }
 
-// newCompactBox opens a store with a clock, and a topic that is compacted whenever
-// there is anything to compact.
+// newCompactBox opens a store with a fake clock, and a topic that is compacted
+// whenever it has any dirty records.
 func newCompactBox(t testing.TB, cfg embedded.Config, configs ...string) (*box, *clock, backend.Partition) {
 	at := &clock{time.UnixMilli(recordtest.Time)}
 	b := newBox(t, nil, cfg)
@@ -33,7 +33,7 @@ func newCompactBox(t testing.TB, cfg embedded.Config, configs ...string) (*box, 
 	return b, at, newTopic(b, "t", configs...)
 }
 
-// pair is a record of a test: "k=v", or "k" for a tombstone.
+// pair parses a test record: "k=v", or "k" for a tombstone.
 func pair(text string, ms int64) recordtest.Record {
 	key, value, ok := strings.Cut(text, "=")
 	r := recordtest.Record{Key: []byte(key), Timestamp: ms}
@@ -57,10 +57,10 @@ func put(b *box, p backend.Partition, batch recordtest.Batch) {
 	require.NoError(b, appendOne(b.store, p, batch).Err)
 }
 
-// roll has the next batch begin a segment.
+// roll advances the clock, so that the next batch starts a new segment.
 func roll(at *clock) { at.add(2 * time.Second) }
 
-// batches reads the batches of a log from its start on.
+// batches reads all batches of a log.
 func batches(t testing.TB, s *embedded.Store, p backend.Partition) (all []record.Batch) {
 	t.Helper()
 	bounds, err := s.Bounds(t.Context(), p)
@@ -76,8 +76,8 @@ func batches(t testing.TB, s *embedded.Store, p backend.Partition) (all []record
 	return all
 }
 
-// left is the log as text: "offset key=value", and "first-last" for a batch without
-// records.
+// left returns the log as text: "offset key=value" for a record, and
+// "first-last" for an empty batch.
 func left(t testing.TB, s *embedded.Store, p backend.Partition) (all []string) {
 	t.Helper()
 	for _, b := range batches(t, s, p) {
@@ -97,8 +97,9 @@ func left(t testing.TB, s *embedded.Store, p backend.Partition) (all []string) {
 	return all
 }
 
-// The latest value of each key stays, where it was; of a segment that has nothing
-// left the last batch stays as a header. The segment that is written to is as it was.
+// The latest value of each key is kept at its offset. A segment with no
+// remaining records keeps its last batch, empty. The active segment is
+// unchanged.
 func TestCompactKeepsTheLatest(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, embedded.DefaultConfig())
@@ -138,8 +139,8 @@ func TestCompactKeepsTheLatest(t *testing.T) {
 	require.ElementsMatch(t, b.store.SegmentFiles(p), files, "nothing is left of what was replaced")
 }
 
-// A segment of which nothing stays keeps its last batch as a header, so that the log
-// has no end before its end.
+// A segment with no remaining records keeps its last batch, empty, so that
+// readers can advance past it.
 func TestCompactEmptySegment(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "segment.bytes", "1048576")
@@ -170,7 +171,7 @@ func TestCompactEmptySegment(t *testing.T) {
 		require.Equal(t, backend.Found{Offset: 4, Timestamp: at.ms() - 2000}, first, "a batch without records is not found")
 		b.kill()
 	}
-	// Now both are small, and become one.
+	// Now both segments are small, and are merged.
 	roll(at)
 	put(b, p, pairs(at.ms(), "x=2"))
 	b.store.Compact()
@@ -178,9 +179,10 @@ func TestCompactEmptySegment(t *testing.T) {
 	require.Equal(t, []string{"0-00000000000000000000.2.log", "0-00000000000000000007.log"}, b.store.SegmentFiles(p))
 }
 
-// A tombstone stays for delete.retention.ms behind the compaction that found it, and
-// goes with the next one. Kafka 4.4 was seen to do the same: it writes the horizon
-// into the batch, and a log without anything new is left as it is.
+// A tombstone is kept for delete.retention.ms after the compaction that found
+// it, and is removed by the next one. Kafka 4.4 was observed to do the same: it
+// writes the horizon into the batch, and does not compact a log without new
+// records.
 func TestCompactTombstones(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "delete.retention.ms", "60000")
@@ -215,7 +217,7 @@ func TestCompactTombstones(t *testing.T) {
 	require.Equal(t, []string{"1 b=1", "4 x=2", "5 x=3"}, left(t, b.store, p))
 }
 
-// The horizon that a producer writes into its batch means nothing.
+// A delete horizon that a producer sets in its batch is ignored.
 func TestCompactForeignHorizon(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, embedded.DefaultConfig())
@@ -231,7 +233,8 @@ func TestCompactForeignHorizon(t *testing.T) {
 	require.Equal(t, at.ms()+86_400_000, horizon)
 }
 
-// What is younger than min.compaction.lag.ms is not touched, nor what is behind it.
+// Records younger than min.compaction.lag.ms are not compacted, nor are those
+// after them.
 func TestCompactMinLag(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "min.compaction.lag.ms", "10000")
@@ -250,7 +253,8 @@ func TestCompactMinLag(t *testing.T) {
 	require.Equal(t, []string{"3 a=4", "4 x=1"}, left(t, b.store, p))
 }
 
-// Without min.compaction.lag.ms, times ahead of the clock hold nothing up.
+// Without min.compaction.lag.ms, timestamps in the future do not delay
+// compaction.
 func TestCompactTimesAhead(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, embedded.DefaultConfig())
@@ -261,8 +265,8 @@ func TestCompactTimesAhead(t *testing.T) {
 	require.Equal(t, []string{"1 a=2", "2 x=1"}, left(t, b.store, p))
 }
 
-// Compaction waits for min.cleanable.dirty.ratio, but not beyond
-// max.compaction.lag.ms, for which a segment is ended that nobody writes to.
+// Compaction waits for min.cleanable.dirty.ratio, but no longer than
+// max.compaction.lag.ms, which also rolls an idle segment.
 func TestCompactRatioAndMaxLag(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "min.cleanable.dirty.ratio", "0.5", "segment.ms", "3600000",
@@ -272,19 +276,20 @@ func TestCompactRatioAndMaxLag(t *testing.T) {
 	b.store.Compact()
 	require.Len(t, left(t, b.store, p), 3, "the segment is written to")
 	at.add(11 * time.Minute)
-	b.store.Compact() // ends it
+	b.store.Compact() // rolls the active segment
 	require.Equal(t, []string{"1 b=" + strings.Repeat("x", 1000), "2 a=2"}, left(t, b.store, p))
 	put(b, p, pairs(at.ms(), "a=3"))
 	at.add(9 * time.Minute)
 	b.store.Compact()
 	require.Len(t, left(t, b.store, p), 3)
 	at.add(2 * time.Minute)
-	put(b, p, pairs(at.ms(), "x=1")) // begins another
+	put(b, p, pairs(at.ms(), "x=1")) // goes to the new segment
 	b.store.Compact()
 	require.Equal(t, []string{"1 b=" + strings.Repeat("x", 1000), "3 a=3", "4 x=1"}, left(t, b.store, p), "a little dirt, but old")
 }
 
-// The last batch of each producer stays, if only as a header, as in Kafka.
+// The last batch of each producer is kept even if it becomes empty, as in
+// Kafka.
 func TestCompactProducers(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, embedded.DefaultConfig())
@@ -305,14 +310,14 @@ func TestCompactProducers(t *testing.T) {
 		b.kill()
 	}
 	require.NoError(t, appendOne(b.store, p, pairs(at.ms(), "y=1").From(1, 0, 3)).Err)
-	at.add(25 * time.Hour) // they expire
+	at.add(25 * time.Hour) // the producers expire
 	put(b, p, pairs(at.ms(), "z=1"))
 	b.store.Compact()
 	require.Equal(t, []string{"4 a=4", "5 b=2", "6 x=1", "7 y=1", "8 z=1"}, left(t, b.store, p))
 }
 
-// With compact,delete retention takes whole segments from the front all the same, and
-// with compact alone nothing.
+// With compact,delete, retention still deletes whole segments. With compact
+// alone, it deletes nothing.
 func TestCompactAndDelete(t *testing.T) {
 	t.Parallel()
 	for policy, start := range map[string]int64{"compact,delete": 4, "compact": 0} {
@@ -334,7 +339,8 @@ func TestCompactAndDelete(t *testing.T) {
 	}
 }
 
-// What DeleteRecords has deleted is not the latest of a key, and goes.
+// A record that DeleteRecords has deleted is removed, even if it is the latest
+// of its key.
 func TestCompactBehindTheLogStart(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, embedded.DefaultConfig())
@@ -357,7 +363,8 @@ func TestCompactBehindTheLogStart(t *testing.T) {
 	require.EqualValues(t, 2, found.Offset)
 }
 
-// More keys than the table holds are compacted in steps, and none is lost.
+// If the keys do not fit in memory, compaction takes several passes and loses
+// none.
 func TestCompactInSteps(t *testing.T) {
 	t.Parallel()
 	cfg := embedded.DefaultConfig()
@@ -381,8 +388,8 @@ func TestCompactInSteps(t *testing.T) {
 	require.Equal(t, "5000 0=2", all[0])
 }
 
-// A batch that cannot be read ends the compaction of its partition, and changes
-// nothing; others go on.
+// An unreadable batch stops the compaction of its partition without changing
+// it. Other partitions are still compacted.
 func TestCompactDamage(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, embedded.DefaultConfig())
@@ -411,7 +418,8 @@ func TestCompactDamage(t *testing.T) {
 	require.Len(t, batches(t, b.store, p), 2)
 }
 
-// A batch that swells beyond storage.compaction.memory is not held in memory.
+// A batch that decompresses to more than storage.compaction.memory is not held
+// in memory.
 func TestCompactBomb(t *testing.T) {
 	t.Parallel()
 	cfg := embedded.DefaultConfig()

@@ -16,8 +16,8 @@ import (
 	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
-// snapshots takes a snapshot of a file system before each change of it, while it is
-// on: what kill -9 leaves at that moment, and what a loss of power does.
+// snapshots copies a file system before each change, while it is enabled. It
+// captures what kill -9 and a power failure would leave at that moment.
 type snapshots struct {
 	fs *vfs.MemFS
 	mu sync.Mutex
@@ -44,8 +44,8 @@ func (s *snapshots) inject(op errorfs.Op) error {
 	return nil
 }
 
-// Whenever a compaction is cut short, and whatever the disk has of it, each key has
-// its latest value, the log has its ends, and no file is left over.
+// Wherever a compaction is interrupted, and whatever was synced, each key keeps
+// its latest value, the log keeps its bounds, and no orphan file remains.
 func TestCompactCutShort(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -75,7 +75,7 @@ func TestCompactCutShort(t *testing.T) {
 			roll(at)
 			put(b, p, pairs(at.ms(), "x=2"))
 			require.NoError(t, b.store.Tick())
-			newTopic(b, "durable, and with it all before") // of the metadata
+			newTopic(b, "durable, and with it all before") // syncs the metadata
 			want := newest(t, b.store, p)
 			require.NotContains(t, want, "gone")
 
@@ -94,7 +94,7 @@ func TestCompactCutShort(t *testing.T) {
 				b.opts.BootID = func() string { return boot }
 				b.open()
 				got := newest(t, b.store, p)
-				// Without storage.sync a loss of power takes the last segment.
+				// Without storage.sync, a power failure loses the last segment.
 				if bounds, err := b.store.Bounds(t.Context(), p); !sync && one.percent < 100 {
 					require.NoError(t, err)
 					require.GreaterOrEqual(t, bounds.End, int64(52))
@@ -116,7 +116,8 @@ func TestCompactCutShort(t *testing.T) {
 	}
 }
 
-// newest is the latest value of each key; a key whose latest is a tombstone has none.
+// newest returns the latest value of each key, and omits keys that end in a
+// tombstone.
 func newest(t testing.TB, s *embedded.Store, p backend.Partition) map[string]string {
 	t.Helper()
 	values := map[string]string{}
@@ -140,7 +141,7 @@ func newest(t testing.TB, s *embedded.Store, p backend.Partition) map[string]str
 	return values
 }
 
-// noOrphans holds the topic's directory against the log.
+// noOrphans checks that the topic's directory holds only the log's files.
 func noOrphans(b *box, p backend.Partition) {
 	b.Helper()
 	files, err := b.fs.List("/data/topics/" + p.Topic.String())
@@ -148,8 +149,8 @@ func noOrphans(b *box, p backend.Partition) {
 	require.ElementsMatch(b, b.store.SegmentFiles(p), files)
 }
 
-// Readers that go through a log that is compacted over and over see each key's value,
-// at least as new as when they began, and offsets in order.
+// While a log is compacted repeatedly, readers see offsets in order, and for
+// each key a value at least as new as when they began.
 func TestCompactUnderReaders(t *testing.T) {
 	t.Parallel()
 	cfg := embedded.DefaultConfig()

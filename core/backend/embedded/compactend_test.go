@@ -15,23 +15,23 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// startSlowly opens a store that compacts by itself, at a few bytes a second, and
-// returns once it has begun to write a segment.
+// startSlowly opens a store that compacts in the background at a few bytes per
+// second, and returns once it has begun to write a segment.
 func startSlowly(t *testing.T, b *box) backend.Partition {
 	b.cfg.Compaction.Interval, b.cfg.Compaction.Rate = 100*time.Millisecond, 150
 	b.open()
 	p := newTopic(b, "slow", "cleanup.policy", "compact", "segment.bytes", "1048576", "min.cleanable.dirty.ratio", "0")
 	put(b, p, pairs(time.Now().UnixMilli(), "a=1"))
 	put(b, p, pairs(time.Now().UnixMilli(), "large="+strings.Repeat("x", 600_000)).Compressed(record.Zstd))
-	// The next segment, which stays the last one: another batch would end it, and to
-	// read it at this rate takes hours.
+	// The next segment must stay active. Another batch would seal it, and reading
+	// it at this rate takes hours.
 	put(b, p, pairs(time.Now().UnixMilli(), "a="+strings.Repeat("x", 1<<20)))
 	require.Eventually(t, b.store.Compacting, time.Minute, time.Millisecond)
 	return p
 }
 
-// Neither the end of the store nor that of the topic waits for a compaction, and
-// nobody hears of it.
+// Neither closing the store nor deleting the topic waits for a compaction, and
+// the interruption is not logged.
 func TestCompactionIsInterrupted(t *testing.T) {
 	t.Parallel()
 	for _, remove := range []bool{false, true} {
@@ -55,7 +55,7 @@ func TestCompactionIsInterrupted(t *testing.T) {
 	}
 }
 
-// The store compacts by itself.
+// The store compacts in the background without being told to.
 func TestCompactsByItself(t *testing.T) {
 	t.Parallel()
 	s := embeddedtest.Open(t, func(c *embedded.Config, _ *embedded.Options) { c.Compaction.Interval = 100 * time.Millisecond })
@@ -71,8 +71,8 @@ func TestCompactsByItself(t *testing.T) {
 	require.Equal(t, []string{"2 a=3"}, left(t, s, p))
 }
 
-// What has no key, from before the topic was compacted, does not stay: it has no
-// latest. Kafka's cleaner removes it too.
+// Records without a key, written before compaction was enabled, are removed.
+// Kafka's cleaner removes them too.
 func TestCompactWithoutKeys(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "cleanup.policy", "delete")
@@ -87,7 +87,7 @@ func TestCompactWithoutKeys(t *testing.T) {
 	require.Equal(t, []string{"3 a=2", "4 x=1"}, left(t, b.store, p))
 }
 
-// A segment of very many index entries is exchanged like any other.
+// A segment with very many index entries is replaced like any other.
 func TestCompactLargeSegments(t *testing.T) {
 	t.Parallel()
 	cfg := embedded.DefaultConfig()

@@ -12,11 +12,11 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// The same was sent to a Kafka 4.4 broker, in the same batches and segments, by three
-// producers; the batches that its cleaner left are the ones below. Records of the
-// segment that is written to stay, and so does a last batch of a producer, without
-// base timestamp; of a batch with tombstones the base timestamp is the horizon. A
-// second round, when the horizon had passed and there was something new, took them.
+// Three producers sent the same batches and segments to a Kafka 4.4 broker, and
+// its cleaner left the batches below. The records of the active segment are
+// kept. So is a producer's last batch, without a base timestamp. In a batch
+// with tombstones, the base timestamp is the delete horizon. A second round,
+// after the horizon and with new records, removed the tombstones.
 func TestCompactAsKafka(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "delete.retention.ms", "3000", "min.cleanable.dirty.ratio", "0.01")
@@ -64,11 +64,12 @@ func TestCompactAsKafka(t *testing.T) {
 	}, headers(t, batches(t, b.store, p)))
 }
 
-// headers writes batches as text: what a compaction may change.
+// headers formats the fields of batches that compaction may change.
 func headers(t *testing.T, all []record.Batch) (out []string) {
 	for _, one := range all {
 		text := fmt.Sprintf("%d-%d n=%d attributes=%#x sequence=%d", one.BaseOffset, one.LastOffset(), one.Count, one.Attributes, one.BaseSequence)
-		// Producers compress what they think is worth it, so of LZ4 only what was rewritten tells.
+		// Producers may skip compression, so check LZ4 only in the batch that was
+		// rewritten.
 		if one.Count == 3 {
 			text = strings.Replace(text, "0x3", "0x0", 1)
 		}

@@ -11,7 +11,8 @@ import (
 
 var errPassEnded = errors.New("compaction pass has ended")
 
-// index gives the pass the keys of all records that are not compacted, until it ends.
+// index adds the keys of the dirty records to the pass, until the pass accepts
+// no more.
 func (c *rewriter) index(ctx context.Context) error {
 	c.findAborted = c.stable.AbortFinder()
 	for _, g := range c.segments {

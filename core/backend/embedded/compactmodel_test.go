@@ -15,8 +15,9 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// TestCompactModel holds a compacted partition against all that was ever written to
-// it, through compactions, restarts, crashes, losses of power and moves of the start.
+// TestCompactModel compares a compacted partition with everything that was
+// written to it, across compactions, restarts, crashes, power failures and
+// DeleteRecords.
 func TestCompactModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
@@ -58,7 +59,7 @@ type compactModel struct {
 	base  int64 // of last
 	seq   int32
 	lag   time.Duration
-	keys  int // that a compaction knows at a time
+	keys  int // maximum number of keys per compaction pass
 }
 
 func newCompactModel(t *testing.T, rt *rapid.T) *compactModel {
@@ -102,10 +103,10 @@ func (m *compactModel) append(rt *rapid.T) {
 	require.Equal(rt, backend.Appended{BaseOffset: base, LogStart: m.start, AppendTime: -1}, out)
 }
 
-// compact checks that nothing is left twice in what may be compacted.
+// compact checks that no key appears twice in the compactable part of the log.
 func (m *compactModel) compact(rt *rapid.T) {
 	m.store.LimitKeys(m.keys)
-	for range 1 + len(m.all)/m.keys { // as many as little memory needs
+	for range 1 + len(m.all)/m.keys { // enough passes for the key limit
 		m.store.Compact()
 	}
 	if len(m.all) == 0 {
@@ -120,7 +121,7 @@ func (m *compactModel) compact(rt *rapid.T) {
 	seen := map[string]int64{}
 	for _, r := range m.read(rt) {
 		if r.offset >= limit || m.lag > 0 {
-			continue // a whole segment stays for one young record
+			continue // one young record keeps its whole segment from being compacted
 		}
 		before, twice := seen[r.key]
 		require.False(rt, twice, "key %s is left at %d and %d", r.key, before, r.offset)
@@ -139,7 +140,7 @@ func (m *compactModel) delete(rt *rapid.T) {
 	require.Equal(rt, m.start, start)
 }
 
-// end ends the store in some way and opens it again.
+// end shuts down or crashes the store, and opens it again.
 func (m *compactModel) end(rt *rapid.T) {
 	how := rapid.IntRange(0, 7).Draw(rt, "end")
 	switch {
@@ -168,7 +169,7 @@ type present struct {
 	null   bool
 }
 
-// read reads the log, and holds each record against what was written.
+// read reads the log, and compares each record with what was written.
 func (m *compactModel) read(rt *rapid.T) (all []present) {
 	end := int64(-1)
 	for _, b := range batches(m, m.store, m.p) {
@@ -189,7 +190,7 @@ func (m *compactModel) read(rt *rapid.T) (all []present) {
 	return all
 }
 
-// check looks at the ends; now and then at the whole log, look-ups included.
+// check verifies the log's bounds, and sometimes all records and lookups too.
 func (m *compactModel) check(rt *rapid.T) {
 	bounds, err := m.store.Bounds(m.Context(), m.p)
 	require.NoError(rt, err)
@@ -222,7 +223,7 @@ func (m *compactModel) check(rt *rapid.T) {
 	m.checkLookups(rt, left)
 }
 
-// checkLag: what is younger than min.compaction.lag.ms is all there.
+// checkLag verifies that all records younger than min.compaction.lag.ms remain.
 func (m *compactModel) checkLag(rt *rapid.T, left []present) {
 	there := map[int64]bool{}
 	for _, r := range left {

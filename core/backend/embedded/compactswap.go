@@ -9,18 +9,21 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A segment that compaction writes gets a name of its own. Before there is a file, a
-// note says that it is to be removed; the commit that puts it in the place of others
-// takes that note away and writes theirs. So a start finds one or the other, whenever
-// the last run ended, and removes what is not in use.
+// Replacing segments is crash-safe. The new segment has a new generation, and
+// so a new file name. A deletion marker (keyDropped) for that name is committed
+// before the file is created. The commit that installs the segment removes this
+// marker and adds markers for the old files. After a crash, recovery therefore
+// finds either the old segments or the new one, and deletes the marked files.
 
-// segmentReplacer puts rewritten segments into a log, for compaction and for Repair.
+// segmentReplacer installs rewritten segments in a log, for compaction and for
+// Repair.
 type segmentReplacer struct {
 	*logStorage
 	topics *topicTable
 }
 
-// successor returns an empty segment that can take the place of a group.
+// successor returns an empty segment of the next generation, to replace a group
+// of adjacent segments.
 func (r *segmentReplacer) successor(p *partition, group []*segment) *segment {
 	first, last := group[0], group[len(group)-1]
 	g := &segment{base: first.base, generation: first.generation + 1, next: first.base, maxTime: -1, shownTime: -1, created: last.created}
@@ -28,12 +31,12 @@ func (r *segmentReplacer) successor(p *partition, group []*segment) *segment {
 	return g
 }
 
-// syncStep is how much is written before the disk is asked to take it, so that no
-// sync of a client waits for all of a segment.
+// syncStep is the number of bytes after which writeback of a new file is
+// started, so that a client's fsync never waits behind a whole segment.
 const syncStep = 1 << 20
 
-// rewrite lets fill write the file of a group's successor g, and puts g in the place of the
-// group. After an error, also one of fill, it removes the file.
+// rewrite calls fill to write the file of g, and then replaces the group with
+// g. After any error, including one from fill, it deletes the new file.
 func (r *segmentReplacer) rewrite(p *partition, group []*segment, g *segment, fill func(io.Writer) error) error {
 	if err := r.meta.raiseLayout(layoutCompacted); err != nil {
 		return err
@@ -51,7 +54,7 @@ func (r *segmentReplacer) rewrite(p *partition, group []*segment, g *segment, fi
 	return err
 }
 
-// write makes a segment's file and brings it to the disk.
+// write creates, fills and syncs a segment's file.
 func (r *segmentReplacer) write(p *partition, g *segment, fill func(io.Writer) error) error {
 	file, err := r.fs.Create(g.name, vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -65,8 +68,8 @@ func (r *segmentReplacer) write(p *partition, g *segment, fill func(io.Writer) e
 	return errors.Join(w.Flush(), file.Sync(), file.Close(), syncTopicDir(r.fs, p.topic.dir))
 }
 
-// change commits to the disk what fn adds to a batch, unless the topic has been
-// deleted.
+// change durably commits what fn adds to a batch. It returns errGone if the
+// topic has been deleted.
 func (r *segmentReplacer) change(p *partition, fn func(*batch)) error {
 	r.topics.committing.RLock() // no key may outlive the topic
 	defer r.topics.committing.RUnlock()
@@ -78,22 +81,22 @@ func (r *segmentReplacer) change(p *partition, fn func(*batch)) error {
 	return b.commit(durable)
 }
 
-// remove removes files of which there are notes that they are of no use.
+// remove deletes the files of segments that are marked for deletion.
 func (r *segmentReplacer) remove(p *partition, old ...*segment) {
-	notes := map[string][]byte{}
+	markers := map[string][]byte{}
 	for _, g := range old {
-		notes[g.name] = droppedKey(p.topic.id, p.index, g.base, g.generation)
+		markers[g.name] = droppedKey(p.topic.id, p.index, g.base, g.generation)
 	}
-	if err := r.remover.removeDropped(notes); err != nil {
+	if err := r.remover.removeDropped(markers); err != nil {
 		p.logger().Warn("cannot delete segment files replaced by compaction; will retry at the next start", cause(err))
 	}
 }
 
-// replace puts a segment, which is on the disk, in the place of a group. Readers that
-// have begun with the old files end with them. errGone when the group is no longer
-// part of the log.
+// replace swaps a group for g, whose file has been synced. Reads in progress
+// finish on the old files. It returns errGone if the group is no longer part of
+// the log.
 func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) error {
-	r.checkpoints.saving.Lock() // nobody else takes segments away
+	r.checkpoints.saving.Lock() // keeps retention and topic deletion from removing segments
 	defer r.checkpoints.saving.Unlock()
 	p.mu.Lock()
 	at := p.position(group)
@@ -104,7 +107,7 @@ func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) er
 	if err := r.change(p, func(b *batch) { r.exchange(p, b, group, g) }); err != nil {
 		return err
 	}
-	p.w.Lock() // for moments: writers look at the segments too
+	p.w.Lock() // appends read the segment list too
 	p.mu.Lock()
 	p.swap(p.position(group), group, g)
 	p.mu.Unlock()
@@ -116,8 +119,9 @@ func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) er
 	return nil
 }
 
-// position returns the index of the first segment of a group, or −1 when it is not
-// whole; mu is held.
+// position returns the index of a group's first segment, or −1 if the partition
+// is unusable or the log no longer has the whole group before its last segment;
+// mu is held.
 func (p *partition) position(group []*segment) int {
 	at := slices.Index(p.segments, group[0])
 	if p.usable() != nil || at < 0 || len(p.segments)-at <= len(group) || !slices.Equal(p.segments[at:at+len(group)], group) {
@@ -126,8 +130,8 @@ func (p *partition) position(group []*segment) int {
 	return at
 }
 
-// exchange adds to a batch all that a start must know of the new segment, and nothing
-// of the old ones but that their files are to be removed.
+// exchange adds the metadata of the new segment to a batch, deletes that of the
+// old segments, and marks their files for deletion.
 func (r *segmentReplacer) exchange(p *partition, b *batch, group []*segment, g *segment) {
 	id, last := p.topic.id, group[len(group)-1]
 	b.clear(numberKey(keyIndex, id, p.index, g.base), numberKey(keyIndex, id, p.index, last.next))
@@ -141,7 +145,7 @@ func (r *segmentReplacer) exchange(p *partition, b *batch, group []*segment, g *
 	b.set(numberKey(keyCompacted, id, p.index, g.base), compactedValue{g.value(), g.generation}.encode())
 }
 
-// swap changes what readers find; w and mu are held.
+// swap replaces the group in the in-memory segment list; w and mu are held.
 func (p *partition) swap(at int, group []*segment, g *segment) {
 	if at < 0 { // the topic has been deleted since
 		p.files.drop(&g.slot)
@@ -155,5 +159,5 @@ func (p *partition) swap(at int, group []*segment, g *segment) {
 		next, p.segments[i].start = p.segments[i], next.start-p.segments[i].size
 	}
 	p.segments = slices.Concat(p.segments[:at], []*segment{g}, p.segments[at+len(group):])
-	p.cursors = nil // they hold on to segments
+	p.cursors = nil // they may point to the old segments
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// syncMarkers brings the markers that the pass relies on to the disk. If a power failure
-// took a commit marker, its transaction could still be aborted, after its records have
-// superseded others.
+// syncMarkers syncs the transaction markers that the pass relies on. If a power
+// failure lost a commit marker, its transaction could still be aborted after
+// its records had superseded others.
 func (c *rewriter) syncMarkers() error {
 	if len(c.markersIn) == 0 {
 		return nil
@@ -17,7 +17,8 @@ func (c *rewriter) syncMarkers() error {
 	return c.p.syncFiles(c.markersIn...)
 }
 
-// outcome returns how a batch's transaction ended. A pass reads nothing undecided.
+// outcome returns how a batch's transaction ended. A pass never reads an open
+// transaction.
 func (c *rewriter) outcome(b record.Batch) compaction.Outcome {
 	if b.Transactional() {
 		if _, aborted := c.findAborted(b.ProducerID, b.BaseOffset); aborted {
@@ -61,5 +62,5 @@ func (c *rewriter) shrinkAbortIndex() {
 	p.mu.Lock()
 	p.txns.Compacted(&c.markers)
 	p.mu.Unlock()
-	c.checkpoints.note(p, 0)
+	c.checkpoints.markDirty(p, 0)
 }

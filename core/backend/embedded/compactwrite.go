@@ -16,10 +16,11 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// rewriter is one compaction of a partition. Segments are rewritten from the first
-// on, so that a tombstone never goes before what it deletes.
+// rewriter is one compaction pass over a partition. It rewrites segments oldest
+// first, so that a tombstone is never removed before the records that it
+// deletes.
 type rewriter struct {
-	dirt
+	compactionPlan
 	*logStorage
 	replacer *segmentReplacer
 	memory   int64 // Compaction.Memory
@@ -29,24 +30,24 @@ type rewriter struct {
 	pass      *compaction.Pass
 	retain    record.Retainer
 	throttle  *compaction.Throttle
-	// findAborted is renewed for each reading of the log.
+	// findAborted is recreated for each scan of the log.
 	findAborted func(producerID, offset int64) (backend.AbortedTransaction, bool)
 	markers     txnindex.Markers
 
-	// Of the segment that is being written.
+	// The state of the segment that is being written.
 	out     *segment
 	to      io.Writer
 	changed bool
 	buf     []byte
 }
 
-// compact rewrites what the dirt names. Where it ends early, all is as good as
-// before, and the next one begins anew.
-func (c *compactor) compact(ctx context.Context, d dirt) error {
+// compact runs one pass over the segments of a plan. If it stops early, the log
+// is still consistent, and the next pass starts over.
+func (c *compactor) compact(ctx context.Context, d compactionPlan) error {
 	p := d.p
 	began, all := time.Now(), d.segments[len(d.segments)-1].next
 	w := &rewriter{
-		dirt: d, logStorage: c.logStorage, replacer: c.replacer, memory: c.limits.Memory,
+		compactionPlan: d, logStorage: c.logStorage, replacer: c.replacer, memory: c.limits.Memory,
 		now:      c.clock.ms(),
 		pass:     compaction.NewPass(d.from, all, c.keyLimit),
 		throttle: compaction.NewThrottle(c.limits.Rate),
@@ -76,7 +77,7 @@ func (c *compactor) compact(ctx context.Context, d dirt) error {
 	w.shrinkAbortIndex()
 	b := c.meta.batch()
 	p.setClean(b, w.pass.End())
-	if err := b.commit(behind); err != nil {
+	if err := b.commit(buffered); err != nil {
 		return err
 	}
 	p.clean = w.pass.End()
@@ -85,8 +86,9 @@ func (c *compactor) compact(ctx context.Context, d dirt) error {
 	return nil
 }
 
-// prepare brings the segments to the disk, and all that is known of them and of
-// producers into the metadata, so that a start relies on both.
+// prepare syncs the segments and checkpoints the partition, including its
+// producer state. After a crash, recovery then does not need the batches that
+// compaction removes.
 func (c *rewriter) prepare() error {
 	p := c.p
 	for _, g := range c.segments {
@@ -118,13 +120,14 @@ func (c *rewriter) prepare() error {
 	}
 	c.producers = p.producers.lastBatches(c.now, c.producerExpiration)
 	b := c.meta.batch()
-	if !p.saveHeld(b, false) {
+	if !p.saveLocked(b, false) {
 		return errGone
 	}
-	return b.commit(behind)
+	return b.commit(buffered)
 }
 
-// group takes the first segments that make one of at most segment.bytes together.
+// group returns the leading segments of rest that are merged into one: as many
+// as fit in segment.bytes, and at least one.
 func (c *rewriter) group(rest []*segment) []*segment {
 	size := rest[0].size
 	for i, g := range rest[1:] {
@@ -135,7 +138,8 @@ func (c *rewriter) group(rest []*segment) []*segment {
 	return rest
 }
 
-// each reads the batches of a segment in order and checks them.
+// each calls fn for the batches of a segment in order, after checking their
+// CRCs.
 func (c *rewriter) each(ctx context.Context, g *segment, fn func(b record.Batch, last bool) error) error {
 	h, err := c.files.acquire(&g.slot, g.name, false)
 	if err != nil {
@@ -161,10 +165,10 @@ func (c *rewriter) each(ctx context.Context, g *segment, fn func(b record.Batch,
 	return nil
 }
 
-// rewrite writes what is left of a group into one segment and puts that in its place.
-// It returns what is there now.
+// rewrite replaces a group with one segment that holds its retained records. It
+// returns that segment, or the original one if nothing changed.
 func (c *rewriter) rewrite(ctx context.Context, group []*segment) (*segment, error) {
-	if err := c.roomFor(group); err != nil {
+	if err := c.checkSpace(group); err != nil {
 		return nil, err
 	}
 	c.out, c.changed = c.replacer.successor(c.p, group), len(group) > 1
@@ -175,11 +179,11 @@ func (c *rewriter) rewrite(ctx context.Context, group []*segment) (*segment, err
 	return c.out, err
 }
 
-// roomFor returns an error when the disk cannot hold a copy.
-func (c *rewriter) roomFor(group []*segment) error {
+// checkSpace returns an error if the disk has no space for a copy of the group.
+func (c *rewriter) checkSpace(group []*segment) error {
 	size := uint64(sizeOf(group))
 	usage, err := c.fs.GetDiskUsage(c.dir.path)
-	if err == nil && usage.AvailBytes < size+roomNeeded {
+	if err == nil && usage.AvailBytes < size+metadataReserve {
 		return fmt.Errorf("not enough disk space to copy %d bytes of segments", size)
 	}
 	return nil
@@ -187,7 +191,7 @@ func (c *rewriter) roomFor(group []*segment) error {
 
 var errUnchanged = errors.New("compaction has removed nothing from the segment")
 
-// write copies what is left of a group.
+// write copies the retained records of a group.
 func (c *rewriter) write(ctx context.Context, group []*segment, to io.Writer) error {
 	c.to = to
 	for i, g := range group {
@@ -204,9 +208,9 @@ func (c *rewriter) write(ctx context.Context, group []*segment, to io.Writer) er
 	return nil
 }
 
-// copy writes what is left of a batch. The last one of a segment stays, if only as a
-// header, so that readers get behind it; so does the last one of each producer, as in
-// Kafka.
+// copy writes the retained records of a batch. The last batch of a segment is
+// kept even if it becomes empty, so that readers can advance past it. So is the
+// last batch of each producer, as in Kafka.
 func (c *rewriter) copy(ctx context.Context, b record.Batch, last bool) error {
 	if obsolete := c.markers.Observe(&b); obsolete && b.BaseOffset < c.pass.End() {
 		return c.expireMarker(ctx, b, last)
@@ -216,11 +220,11 @@ func (c *rewriter) copy(ctx context.Context, b record.Batch, last bool) error {
 	}
 	outcome := c.outcome(b)
 	horizon, known := b.DeleteHorizon()
-	known = known && b.BaseOffset < c.from // else its producer has set it
+	known = known && b.BaseOffset < c.from // in a dirty batch, the producer set it, not compaction
 	tombstones := false
 	kept, err := c.retain.Select(ctx, b, int(min(c.memory, math.MaxInt32)), func(r *record.Record) bool {
 		if b.BaseOffset+int64(r.OffsetDelta) < c.start {
-			return false // DeleteRecords
+			return false // below the log start offset
 		}
 		verdict := c.pass.Judge(describe(b, r, outcome))
 		if verdict == compaction.Tombstone && (!known || c.now < horizon) {
@@ -250,7 +254,7 @@ func (c *rewriter) copy(ctx context.Context, b record.Batch, last bool) error {
 	return c.put(ctx, c.buf)
 }
 
-// put adds a batch to the new segment.
+// put appends a batch to the new segment.
 func (c *rewriter) put(ctx context.Context, batch []byte) error {
 	h, _, err := record.Parse(batch)
 	if err != nil {

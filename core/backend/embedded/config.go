@@ -36,7 +36,7 @@ func DefaultConfig() Config {
 	return Config{Dir: "./data", OpenFiles: 1000, RetentionInterval: 5 * time.Minute, Compaction: defaultCompaction()}
 }
 
-// Validate reports all faults, each with the key's full name.
+// Validate reports every invalid value, with the full name of its key.
 func (c Config) Validate() error {
 	var faults []error
 	if c.Dir == "" {
@@ -57,14 +57,14 @@ type Resolver interface {
 	Resolve(overrides map[string]string) topicconfig.Config
 }
 
-// Options are what the store needs besides its configuration. The zero value is
-// good: every field says what zero means.
+// Options are the store's dependencies. The zero value is valid; each field
+// documents its default.
 type Options struct {
 	// FS holds the files; nil means the operating system's. vfs.NewMem() makes
 	// a store in memory.
 	FS vfs.FS
-	// Volatile says that nothing has to outlive the process unless it is closed, as
-	// where files are in memory: the metadata store goes without its log.
+	// Volatile disables the metadata store's write-ahead log, so that changes
+	// persist only on Close. It is meant for file systems in memory.
 	Volatile bool
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
@@ -73,9 +73,9 @@ type Options struct {
 	// ProducerExpiration is how long the state of an idle producer is kept;
 	// 0 means 24h.
 	ProducerExpiration time.Duration
-	// BootID names this run of the operating system; a start that finds the id
-	// of the last run knows that nothing was lost between the page cache and
-	// the disk, and reads less. Nil asks the system, where it has one.
+	// BootID identifies the current boot of the operating system. If it matches
+	// that of the previous run, no data in the page cache was lost, and recovery
+	// rescans less. Nil uses the system's boot ID, if it has one.
 	BootID func() string
 }
 

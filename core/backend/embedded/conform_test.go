@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// box is a store that can be ended in several ways and opened again.
+// box is a store that a test can close or crash, and open again.
 type box struct {
 	testing.TB
 	fs    vfs.FS
@@ -32,7 +32,7 @@ func newBox(t testing.TB, fs vfs.FS, cfg embedded.Config) *box {
 		fs = vfs.NewCrashableMem()
 		cfg.Dir = "/data"
 	}
-	cfg.Compaction.Interval = time.Hour // tests compact themselves
+	cfg.Compaction.Interval = time.Hour // tests trigger compaction explicitly
 	b := &box{TB: t, fs: fs, cfg: cfg}
 	b.opts.BootID = func() string { return "boot" }
 	b.opts.Log = zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))
@@ -49,7 +49,7 @@ func (b *box) open() *embedded.Store {
 	return s
 }
 
-// try starts a store and returns the error that may have.
+// try starts a store and returns any error.
 func (b *box) try() (*embedded.Store, error) {
 	catalog, err := topicconfig.NewCatalog(nil)
 	require.NoError(b, err)
@@ -70,11 +70,11 @@ func (b *box) reopen() backend.Backend {
 	return b.open()
 }
 
-// kill is kill -9: what was written stays, synced or not.
+// kill simulates kill -9: everything written is kept, synced or not.
 func (b *box) kill() backend.Backend { return b.lose(100) }
 
-// lose keeps that many percent of what was written and not synced; none of it,
-// or a part, is what a loss of power may leave.
+// lose simulates a power failure that keeps the given percentage of unsynced
+// writes.
 func (b *box) lose(percent int) backend.Backend {
 	b.fs = crashed(b.fs.(*vfs.MemFS), percent, 1)
 	return b.reopen()

@@ -21,7 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// fill makes a topic with 20 records in batches of two.
+// fill creates a topic with 20 records in batches of two.
 func fill(b *box) backend.Partition {
 	p := newTopic(b, "t", "retention.ms", "-1")
 	for range 10 {
@@ -30,7 +30,7 @@ func fill(b *box) backend.Partition {
 	return p
 }
 
-// segmentPath is where a segment of a topic's first partition lies.
+// segmentPath returns the path of a segment of a topic's first partition.
 func segmentPath(b *box, p backend.Partition, base string) string {
 	return path.Join(b.cfg.Dir, "topics", p.Topic.String(), "0-"+strings.Repeat("0", 20-len(base))+base+".log")
 }
@@ -60,7 +60,7 @@ func watchLog(b *box) *observer.ObservedLogs {
 	return logs
 }
 
-// crashWith ends a store as kill -9 does, changes a file, and opens it again.
+// crashWith simulates kill -9, changes a file, and opens the store again.
 func crashWith(b *box, name string, change func([]byte) []byte) {
 	b.Helper()
 	b.fs = crashed(b.fs.(*vfs.MemFS), 100, 1)
@@ -78,7 +78,7 @@ func TestTornTail(t *testing.T) {
 		crashWith(b, segmentPath(b, p, "0"), func(bytes []byte) []byte { return bytes[:len(bytes)-cut] })
 		require.Len(t, readLog(t, b.store, p), 18, "the batch that is not whole is cut, the others stay")
 		require.Equal(t, 1, logs.FilterMessageSnippet("incomplete record batch").Len())
-		// Writing goes on in another file, and all of it is found again.
+		// Appends continue in a new file, and everything is recovered again.
 		require.EqualValues(t, 18, appendOne(b.store, p, recordtest.Values("a")).BaseOffset)
 		for _, again := range []func() backend.Backend{b.kill, b.reopen} {
 			again()
@@ -105,8 +105,7 @@ func TestTornFirstBatch(t *testing.T) {
 	require.Len(t, readLog(t, b.store, p), 1)
 }
 
-// TestMissingFile: records that are gone are told of, and come back with the
-// file.
+// Missing records are logged, and return when their file is restored.
 func TestMissingFile(t *testing.T) {
 	t.Parallel()
 	for base, left := range map[string][]int64{"0": {1, 2}, "1": {0, 2}, "2": {0, 1}} {
@@ -152,7 +151,7 @@ func missingFile(t *testing.T, base string, left []int64, crash bool) {
 	require.Len(t, readLog(t, b.store, p), 4)
 }
 
-// TestUnreadableFile: a file that the gateway may not read costs its partition.
+// A file that the gateway may not read takes its partition offline.
 func TestUnreadableFile(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())
@@ -188,8 +187,8 @@ func TestSecondOwner(t *testing.T) {
 	}
 }
 
-// TestStartErrors: what can be wrong at a start gives one line that names the
-// thing and what to do, and changes nothing.
+// Each startup error is one line that names the problem and its remedy, and
+// changes nothing.
 func TestStartErrors(t *testing.T) {
 	t.Parallel()
 	deny := func(match string, kinds ...errorfs.OpKind) errorfs.InjectorFunc {
@@ -225,11 +224,11 @@ func TestStartErrors(t *testing.T) {
 		harm func(*box)
 		want []string
 	}{
-		"the directory cannot be made": {
+		"the directory cannot be created": {
 			func(b *box) { b.fs = errorfs.Wrap(b.fs, deny("/data", errorfs.OpMkdirAll)) },
 			[]string{"storage.dir /data cannot be used", "permission denied", "give the gateway's user read and write permission"},
 		},
-		"the lock cannot be made": {
+		"the lock cannot be created": {
 			func(b *box) { b.fs = errorfs.Wrap(b.fs, deny("LOCK", errorfs.OpLock)) },
 			[]string{"storage.dir /data cannot be used", "permission denied"},
 		},
@@ -282,7 +281,7 @@ func TestStartErrors(t *testing.T) {
 			require.NoError(t, s.Close(), "closing what did not start does nothing")
 			_, err = s.AllTopics(t.Context())
 			require.ErrorIs(t, err, backend.ErrUnavailable)
-			// The remedy: what was there before is all there is to restore.
+			// The remedy works: restoring the earlier files is enough.
 			b.fs = snapshot
 			b.open()
 			require.Len(t, readLog(t, b.store, p), 20)
@@ -290,13 +289,14 @@ func TestStartErrors(t *testing.T) {
 	}
 }
 
-// TestManifestBreaksOff: pebble takes a damaged manifest to end there, and would
-// remove what the rest names. That is found before anything is removed.
+// Pebble treats damage in a manifest as its end, and would delete the files
+// that the rest names. The store detects that before anything is deleted.
 func TestManifestBreaksOff(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())
 	p := fill(b)
-	// Until the first log has been moved to a table and used again.
+	// Commit until the first write-ahead log has been flushed to a table and
+	// reused.
 	for offset := int64(0); ; offset++ {
 		if _, err := b.fs.Stat("/data/meta/000002.log"); err != nil {
 			break
@@ -344,8 +344,8 @@ func TestConfigFaults(t *testing.T) {
 	}
 }
 
-// TestCutAfterCleanStop: a start after an orderly stop reads no records, but it
-// sees that a file is shorter than it was, and serves what is left.
+// A start after a clean shutdown reads no records, but it detects a truncated
+// file and serves what is left.
 func TestCutAfterCleanStop(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())

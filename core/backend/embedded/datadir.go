@@ -24,16 +24,16 @@ const (
 	probeSize = 256 << 10
 )
 
-// dirMode is the mode of directories that are made: the store holds the credentials of
-// users and everybody's records, which are nobody else's on this machine.
+// dirMode is the mode of new directories. The store holds credentials and
+// records, which other users of the machine must not read.
 const dirMode = 0o700
 
-// dataDir is the data directory: its lock, its free space, and the files that are set aside.
-// It outlasts a reopening of the store.
+// dataDir is the data directory: its lock, its free space and its quarantine.
+// It persists when the store is reopened.
 type dataDir struct {
 	fs   vfs.FS
 	name string // Config.Dir, for messages
-	path string // the same as the file system names it
+	path string // name, cleaned by the file system
 	log  *zap.Logger
 
 	lock       io.Closer
@@ -51,10 +51,10 @@ func newDataDir(files vfs.FS, name string, log *zap.Logger, now time.Time) *data
 	}
 }
 
-// take makes the data directory and locks it.
-func (d *dataDir) take() error {
+// acquire creates the data directory and locks it.
+func (d *dataDir) acquire() error {
 	if err := d.fs.MkdirAll(d.fs.PathJoin(d.path, topicsDir), dirMode); err != nil {
-		return d.refusal(err)
+		return d.unusable(err)
 	}
 	lock, err := d.fs.Lock(d.fs.PathJoin(d.path, lockFile))
 	if err == nil {
@@ -64,13 +64,13 @@ func (d *dataDir) take() error {
 	var errno syscall.Errno
 	taken := !errors.As(err, &errno) || errno == syscall.EAGAIN || errno == syscall.EACCES
 	if errors.As(err, new(*fs.PathError)) || !taken {
-		return d.refusal(err)
+		return d.unusable(err)
 	}
 	return fmt.Errorf("storage.dir %s is in use by another gateway: stop it, or give this one a directory of its own", d.name)
 }
 
-// refusal is the error of a directory that cannot be used.
-func (d *dataDir) refusal(err error) error {
+// unusable wraps an error that makes the directory unusable, and adds advice.
+func (d *dataDir) unusable(err error) error {
 	what := "check the disk, or choose another directory"
 	switch {
 	case errors.Is(err, fs.ErrPermission):
@@ -83,10 +83,11 @@ func (d *dataDir) refusal(err error) error {
 	return fmt.Errorf("storage.dir %s cannot be used: %w: %s", d.name, err, what)
 }
 
-// unreadable is the error of a metadata store that is damaged or in a newer format.
+// unreadable wraps an error from a metadata store that is damaged or in a newer
+// format, and adds advice.
 func (d *dataDir) unreadable(err error) error {
 	if errors.Is(err, fs.ErrPermission) || vfs.IsNoSpaceError(err) {
-		return d.refusal(err)
+		return d.unusable(err)
 	}
 	err = oneLine{err}
 	if errors.Is(err, format.ErrNewer) {
@@ -141,13 +142,15 @@ func (d *dataDir) report(p Problem) {
 	d.problems.all = append(d.problems.all, p)
 }
 
-// stray notes a file or directory that the store leaves alone.
+// stray logs and reports a file or directory that is not part of the store. It
+// is left in place.
 func (d *dataDir) stray(path, message string) {
 	d.log.Warn(message, zap.String("path", path))
 	d.report(Problem{Path: path, Description: "it is not part of any topic's log", Action: "move it to " + quarantineDir, stray: true})
 }
 
-// syncTopicDir makes the names of a topic's files outlive a loss of power.
+// syncTopicDir syncs a topic's directory and its parent, so that the names of
+// its files survive a power failure.
 func syncTopicDir(files vfs.FS, dir string) error {
 	return errors.Join(syncDir(files, dir), syncDir(files, files.PathDir(dir)))
 }

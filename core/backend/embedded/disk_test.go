@@ -19,7 +19,8 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// badDisk fails operations of some kinds on paths with a suffix, while it is on.
+// badDisk fails the given kinds of operation on paths with a suffix, while it
+// is on.
 func badDisk(suffix string, err error, kinds ...errorfs.OpKind) *errorfs.Toggle {
 	return &errorfs.Toggle{Injector: errorfs.InjectorFunc(func(op errorfs.Op) error {
 		for _, k := range kinds {
@@ -31,7 +32,7 @@ func badDisk(suffix string, err error, kinds ...errorfs.OpKind) *errorfs.Toggle 
 	})}
 }
 
-// shortFS writes half of what it is given to segments, while it is on.
+// shortFS writes only half of each write to a segment, while it is on.
 type shortFS struct {
 	vfs.FS
 	on *atomic.Bool
@@ -45,7 +46,7 @@ func (s shortFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) 
 	return shortFile{f, s.on}, nil
 }
 
-// GetDiskUsage agrees with the writes, whenever the store looks.
+// GetDiskUsage reports free space that is consistent with the failing writes.
 func (s shortFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	if s.on.Load() {
 		return vfs.DiskUsage{}, nil
@@ -69,8 +70,8 @@ func (f shortFile) WriteAt(p []byte, at int64) (int, error) {
 	return n, err
 }
 
-// TestDiskFull: a batch that did not fit is refused and leaves nothing behind,
-// and when there is room again writing goes on.
+// A batch that does not fit is rejected and leaves nothing behind. Writes
+// resume when space is freed.
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
@@ -109,8 +110,8 @@ func TestDiskFull(t *testing.T) {
 	}
 }
 
-// TestLowDisk: the store stops before the disk is full, because its metadata
-// would not survive that.
+// The store rejects writes before the disk is full, because its metadata would
+// not survive a full disk.
 func TestLowDisk(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())
@@ -125,8 +126,8 @@ func TestLowDisk(t *testing.T) {
 	require.NoError(t, appendOne(b.store, p, recordtest.Values("x")).Err)
 }
 
-// TestMetadataRetries: what the metadata store does in the background is tried
-// again, and logged once. TestTableCreationPausesAfterFailure checks the pause.
+// Failed background work of the metadata store is retried, and logged once.
+// TestTableCreationPausesAfterFailure checks the pause.
 func TestMetadataRetries(t *testing.T) {
 	t.Parallel()
 	tries := make(chan struct{}, 100)
@@ -165,8 +166,8 @@ func TestMetadataRetries(t *testing.T) {
 	require.EqualValues(t, 1199, got[p].Offset)
 }
 
-// TestSyncFails: when the disk does not say that a batch is there, the outcome
-// is unknown, and the partition refuses until the files have been read again.
+// After a failed sync, the append's outcome is unknown, and the partition is
+// offline until its files have been recovered.
 func TestSyncFails(t *testing.T) {
 	t.Parallel()
 	bad := badDisk(".log", syscall.EIO, errorfs.OpFileSyncData, errorfs.OpFileSync)
@@ -188,8 +189,8 @@ func TestSyncFails(t *testing.T) {
 	require.NoError(t, appendOne(b.store, p, recordtest.Values("x")).Err)
 }
 
-// TestMetadataFails: when the metadata store cannot be written, what depends on
-// it is refused, nothing hangs, and nothing that was acknowledged is lost.
+// When the metadata store cannot be written, operations that need it are
+// rejected, nothing hangs, and no acknowledged write is lost.
 func TestMetadataFails(t *testing.T) {
 	t.Parallel()
 	for name, kinds := range map[string][]errorfs.OpKind{
@@ -213,7 +214,8 @@ func TestMetadataFails(t *testing.T) {
 			bad.On()
 			last := int64(1)
 			for {
-				// Beginning a log comes only when the present one is full.
+				// A new write-ahead log is created only when the current one is
+				// full.
 				if err := commit(last + 1); err != nil {
 					require.ErrorIs(t, err, backend.ErrStorage)
 					break
@@ -236,8 +238,8 @@ func TestMetadataFails(t *testing.T) {
 	}
 }
 
-// TestDirRemoved: who removes the directory of a running gateway hears of it, and
-// nothing more is acknowledged into files that have no name.
+// Removing the directory of a running gateway is logged, and no more writes to
+// the unlinked files are acknowledged.
 func TestDirRemoved(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())
@@ -252,14 +254,14 @@ func TestDirRemoved(t *testing.T) {
 	}
 	require.ErrorIs(t, appendOne(b.store, p, recordtest.Values("b")).Err, backend.ErrStorage)
 	require.ErrorIs(t, b.store.CommitOffsets(t.Context(), "g", nil), backend.ErrStorage)
-	said := logs.FilterMessageSnippet("rejects all changes") // pebble may miss files of its own, too
+	said := logs.FilterMessageSnippet("rejects all changes") // Pebble may report missing files too
 	require.Equal(t, 1, said.Len())
 	require.Contains(t, said.All()[0].ContextMap()["error"], "/data was removed while the gateway was running")
 	require.Error(t, b.store.Close())
 	b.store = nil
 }
 
-// TestManyPartitions: files are opened when they are needed and closed again.
+// Segment files are opened on demand and closed again.
 func TestManyPartitions(t *testing.T) {
 	t.Parallel()
 	cfg := embedded.DefaultConfig()
@@ -280,7 +282,8 @@ func TestManyPartitions(t *testing.T) {
 	}
 }
 
-// TestPartitionsAreBounded: what a client may ask for costs memory at once.
+// The number of partitions is limited, because each one takes memory as soon as
+// it is created.
 func TestPartitionsAreBounded(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())
@@ -299,8 +302,8 @@ func TestPartitionsAreBounded(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// TestDamageWhileRunning: bytes that went bad under a running store are not
-// given out as records, and are told of once.
+// Bytes that are corrupted while the store runs are not served as records, and
+// are logged once.
 func TestDamageWhileRunning(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())
@@ -322,8 +325,8 @@ func TestDamageWhileRunning(t *testing.T) {
 	require.Equal(t, 1, logs.FilterMessageSnippet("segment file cannot be read").Len())
 }
 
-// TestLeftFiles: files of a deleted topic or a dropped segment that could not be
-// removed go at the next start; what nobody knows is left alone.
+// Files of a deleted topic or a dropped segment that could not be removed are
+// deleted at the next start. Unknown files are left alone.
 func TestLeftFiles(t *testing.T) {
 	t.Parallel()
 	bad := badDisk("", syscall.EBUSY, errorfs.OpRemoveAll, errorfs.OpRemove)

@@ -12,50 +12,55 @@ import (
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
-// diskGuard decides whether the disk takes a write, and hears of the writes that it has not taken.
+// diskGuard decides whether a write may go ahead, and handles writes that have
+// failed.
 type diskGuard struct {
 	dir  *dataDir
 	meta *meta
-	wake watch.Watcher // of the keeper
+	wake watch.Watcher // wakes the maintainer
 
-	logged rate.Sometimes // every append may fail
+	logged rate.Sometimes // limits logging, because every append may fail
 }
 
 // full reports whether the last measurement or write found the disk full.
 func (g *diskGuard) full() bool { return g.dir.space.full.Load() }
 
-// room returns an error when no records or partitions can be accepted.
+// room returns an error if new records and partitions must be
+// rejected.
 func (g *diskGuard) room() error {
 	if g.full() {
-		return g.dir.space.below(roomNeeded)
+		return g.dir.space.below(metadataReserve)
 	}
 	return g.meta.failure()
 }
 
-// roomForMetadata returns an error when no commits, groups or entries can be
-// accepted. They may use the reserve that records leave.
+// roomForMetadata returns an error if offset commits, group states and
+// entries must be rejected. They may use the space that is reserved from
+// records.
 func (g *diskGuard) roomForMetadata() error {
 	return cmp.Or(g.meta.failure(), g.dir.space.forMetadata())
 }
 
-// hurryIfFull has retention applied and the free space measured now, if the disk is full.
+// hurryIfFull wakes the maintainer if the disk is full, so that it measures the
+// free space and applies retention at once.
 func (g *diskGuard) hurryIfFull() {
 	if g.full() {
 		g.wake.Wake()
 	}
 }
 
-// look measures the free space, and sees whether the directory is still there:
-// files that are open can be written to after they have been removed.
-func (g *diskGuard) look() {
+// poll measures the free space, and checks that the directory still exists:
+// writes to open files keep succeeding after they have been removed.
+func (g *diskGuard) poll() {
 	if _, err := g.dir.fs.Stat(g.dir.fs.PathJoin(g.dir.path, lockFile)); errors.Is(err, fs.ErrNotExist) {
 		g.meta.fail(fmt.Errorf("%s %w", g.dir.name, errRemoved))
 	}
-	g.dir.space.holdBallast(roomNeeded)
+	g.dir.space.holdBallast(metadataReserve)
 	g.dir.space.measure()
 }
 
-// writeError makes an error of the file system one of the contract's.
+// writeError wraps a failed write in backend.ErrStorage. It marks the disk as
+// full, or else logs the error.
 func (g *diskGuard) writeError(err error) error {
 	if vfs.IsNoSpaceError(err) {
 		g.dir.space.setFull(true)

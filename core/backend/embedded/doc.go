@@ -1,38 +1,39 @@
-// Package embedded is a backend in files of its own: one directory, one owner,
-// no other process.
+// Package embedded is a backend that keeps its data in a local directory. One
+// gateway owns the directory, and no other process is needed.
 //
-// # Promises
+// # Durability
 //
-// What has been acknowledged survives the end of the process, kill -9
-// included: it has been handed to the operating system. With Config.Sync it
-// has reached the disk as well, so that it also survives the loss of power, and
-// readers see it only then. Topics, their configs and ids, the cluster id and
-// blocks of producer ids always reach the disk before they are acknowledged.
+// An acknowledged write has been handed to the operating system, so it survives
+// a crash of the process, including kill -9. With Config.Sync it has also been
+// synced, so it survives a power failure, and readers see it only after the
+// sync. Topics, their configs and IDs, the cluster ID and blocks of producer IDs
+// are always synced before they are acknowledged.
 //
-// Without Config.Sync a loss of power may take the records and commits of the
-// last moments, like those of a Kafka broker. What is left is sound: no record
-// is damaged, moved or stored twice, and producers may send again what was lost.
+// Without Config.Sync, a power failure may lose the most recent records and
+// offset commits, as on a Kafka broker. What remains is consistent: no record is
+// corrupted, moved or duplicated, and producers may resend what was lost.
 //
 // # Layout
 //
-//	LOCK                              held by the owner
-//	RESERVE                           holds disk space for metadata; see space
-//	quarantine/                       files that recovery or Repair has set aside
-//	meta/                             a pebble store: all that is keyed
-//	topics/<id>/<partition>-<base>.log  a segment: record batches, one after another
-//	topics/<id>/<partition>-<base>.<n>.log  the same, written by the n-th compaction of that place
+//	LOCK                                    held by the owner
+//	RESERVE                                 holds disk space for metadata; see space
+//	quarantine/                             files that recovery or Repair has set aside
+//	meta/                                   the metadata: a Pebble database
+//	topics/<id>/<partition>-<base>.log      a segment: a sequence of record batches
+//	topics/<id>/<partition>-<base>.<n>.log  a segment after its n-th rewrite
 //
-// A batch is stored as it came, with its base offset and leader epoch written
-// in, so that reading is one pread. Only a topic's compression.type makes the store
-// recompress it first. The segments are the truth about records.
-// Pebble holds what can be found out from them again: a sparse index, the state
-// of producers and how far each partition was known good, all written behind
-// the appends in groups. A start reads what lies beyond that mark, checks every
-// CRC and brings the rest up to date; after a clean end there is nothing to read.
+// A batch is stored as the producer sent it, with its base offset and leader
+// epoch filled in, so that a read is one pread. It is recompressed only if the
+// topic's compression.type requires that.
 //
-// Pebble alone knows of topics, committed offsets, states of groups, the log
-// starts that DeleteRecords has set (a segment goes when all of it lies below), and
-// of the files that compaction has put in the place of others.
+// The segments are the source of truth for records. Pebble holds state that can
+// be rebuilt from them: a sparse index, producer state, and the position up to
+// which each partition is known to be valid. Checkpoints write that state in the
+// background, for many appends at once; recover.go explains how a start uses it.
+//
+// Other state exists only in Pebble: topics, committed offsets, group states,
+// the log start offsets set by DeleteRecords (a segment is deleted once it is
+// entirely below that offset), and which files compaction has replaced.
 //
 // # Structure
 //
@@ -45,27 +46,30 @@
 //	disk space  dataDir, space, diskGuard, retention, fileRemover
 //	compaction  compactor, rewriter, segmentReplacer
 //	recovery    loader, recovery, metaRepair
+//	background  maintainer
 //
 // # Compaction
 //
-// Topics with "compact" in their cleanup.policy are compacted as by Kafka's cleaner:
-// of each key the latest record stays, at its offset. A few segments at a time are
-// written anew beside the old ones, brought to the disk, and put in their place by one
-// commit of pebble; who reads an old file goes on with it. Batches keep their first and
-// last offset, so between two of them offsets may be missing. The last batch of a
-// segment and of each idempotent producer stays, if only as a header. A batch with
-// tombstones gets the time from which on they may go (KIP-534). As in Kafka, records
-// without a key, which such a topic has from before it was one, do not stay.
+// Topics with "compact" in their cleanup.policy are compacted as by Kafka's log
+// cleaner: the latest record of each key is kept, at its offset. A few segments
+// at a time are rewritten into a new file, which is synced and then replaces
+// them in one Pebble commit. Reads in progress finish on the old files.
+//
+// Batches keep their first and last offsets, so there can be gaps between them.
+// The last batch of a segment, and that of each idempotent producer, is kept even
+// if it becomes empty. A batch with tombstones gets a delete horizon (KIP-534).
+// As in Kafka, records without a key, which were written before compaction was
+// enabled, are removed.
 //
 // # Transactions
 //
 // Markers are control batches in the log. Each partition's index of open and aborted
 // transactions is in memory and in its checkpoint; txncheckpoint.go describes how recovery
-// brings it in line with the log.
+// reconciles it with the log.
 //
 // # Errors
 //
-// Besides the errors that the contract names, a full or failing disk gives
+// Besides the errors that package backend specifies, a full or failing disk gives
 // backend.ErrStorage. So does reading an offset in damaged bytes; all other offsets
 // are served. Damaged metadata makes Start fail. Verify and Repair work on a store
 // that is not open. After a write error in the metadata, the store serves only reads

@@ -10,19 +10,22 @@ import (
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
 
-// Every start raises the leader epoch of all topics, because a start cannot tell
-// whether the directory was restored, repaired or lost its tail. That costs one
-// write, however many partitions there are. A new topic gets the same epoch, because
-// clients may remember that of a deleted topic with its name.
+// Every start raises the leader epoch of all topics, because a start cannot
+// tell whether the directory was restored, repaired or lost its tail. That
+// costs one write, however many partitions there are. A new topic gets the same
+// epoch, because clients may remember that of a deleted topic with its name.
 //
 // The segments are the epoch history: each batch has the epoch in which it was
-// appended, and epochs never fall along a log. So the history always agrees with
-// the records, and retention trims it. A lookup is a binary search over offsets.
+// appended, and epochs never decrease along a log. So the history always agrees
+// with the records, and retention trims it. A lookup is a binary search over
+// offsets.
 //
-// Imported batches have epoch 0, so all of a mirror's log is in that epoch, and no lookup is needed.
+// Imported batches have epoch 0, so all of a mirror's log is in that epoch, and
+// no lookup is needed.
 
-// beginEpoch starts a new epoch at the end of every log. It runs after each recovery,
-// also when a running store is reopened. A full disk may not have taken the last epoch.
+// beginEpoch starts a new epoch at the end of every log. It runs after each
+// recovery, also when a running store is reopened. The epoch in memory can be
+// ahead of the stored one, if a full disk rejected the last write.
 func (i *identity) beginEpoch(m *meta, topics []*topic, now clock) error {
 	var previous int64
 	v, err := m.get(plainKey(keyEpoch))

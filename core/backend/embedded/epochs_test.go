@@ -30,7 +30,7 @@ func epochEnd(b *box, p backend.Partition, epoch int32) backend.EpochEnd {
 	return end
 }
 
-// The clock stands before 2025, so the epochs count from the stored one.
+// The clock is before 2025, so the epochs count up from the stored one.
 func TestEpochAfterLostTail(t *testing.T) {
 	t.Parallel()
 	b, _, p := newCompactBox(t, embedded.DefaultConfig(), "cleanup.policy", "delete")

@@ -11,15 +11,16 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// expired compares as exactly as times are stored.
+// expired reports whether an offset was committed before a time. It compares
+// milliseconds, the precision of stored times.
 func expired(c backend.CommittedOffset, before time.Time) bool {
 	return c.CommitTime.UnixMilli() < before.UnixMilli()
 }
 
-// removeExpired looks again at the offsets, while no commit of the group is under
-// way, and removes those that are still old and whose topics are among those that
-// go.
-func (o *offsetStore) removeExpired(group string, before time.Time, goes map[uuid.UUID]bool) (left int, err error) {
+// removeExpired deletes a group's expired offsets in the topics that are true
+// in expiring, and returns how many offsets remain. It rereads them with the
+// group's commits blocked, so that it never deletes a new commit.
+func (o *offsetStore) removeExpired(group string, before time.Time, expiring map[uuid.UUID]bool) (left int, err error) {
 	lock := o.groupLocks.of(group)
 	lock.Lock()
 	defer lock.Unlock()
@@ -29,7 +30,7 @@ func (o *offsetStore) removeExpired(group string, before time.Time, goes map[uui
 	}
 	b := o.meta.batch()
 	for p, c := range present {
-		if goes[p.Topic] && expired(c, before) {
+		if expiring[p.Topic] && expired(c, before) {
 			b.delete(offsetKey(group, p))
 		} else {
 			left++
@@ -38,8 +39,8 @@ func (o *offsetStore) removeExpired(group string, before time.Time, goes map[uui
 	return left, b.commit(acknowledged)
 }
 
-// groupLocks keep what looks at a group's offsets and then removes some apart
-// from commits. Commits hold theirs shared. Groups share locks.
+// groupLocks are striped locks that keep a group's commits out of the
+// read-then-delete of offset expiry. Commits take the read lock.
 type groupLocks struct {
 	seed  maphash.Seed
 	locks [64]sync.RWMutex

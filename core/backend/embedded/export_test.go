@@ -15,30 +15,30 @@ func (s *Store) whileUp(work func() error) error {
 	return work()
 }
 
-// Compact compacts now what needs it.
+// Compact runs one round of compaction.
 func (s *Store) Compact() {
 	_ = s.whileUp(func() error {
-		k := s.keeper.compactor
+		k := s.maintainer.compactor
 		c := &compactor{logStorage: k.logStorage, topics: k.topics, replacer: k.replacer, limits: k.limits, keyLimit: s.keyLimit}
 		c.round(context.Background())
 		return nil
 	})
 }
 
-// Reopen does now what the supervisor does after a failure.
+// Reopen reopens the store, as the supervisor does after a failure.
 func (s *Store) Reopen() error { return s.reopen(context.Background()) }
 
-// LimitKeys has compactions know so many keys at a time.
+// LimitKeys sets the maximum number of keys per compaction pass.
 func (s *Store) LimitKeys(n int) { s.keyLimit = n }
 
 // Retain applies retention now.
 func (s *Store) Retain() { _ = s.whileUp(func() error { s.retention.apply(); return nil }) }
 
-// Tick does now what the keeper does at its next turn.
+// Tick runs one round of the maintainer's work.
 func (s *Store) Tick() error {
 	return s.whileUp(func() error {
-		s.disk.look()
-		s.checkpoints.settleFull()
+		s.disk.poll()
+		s.checkpoints.syncFullSegments()
 		return s.checkpoints.save(s.checkpoints.takeDirty(), false)
 	})
 }
@@ -64,7 +64,7 @@ func (s *Store) SegmentFiles(id backend.Partition) (names []string) {
 	return names
 }
 
-// Active returns the base offset of the segment that is written to.
+// Active returns the base offset of the active segment.
 func (s *Store) Active(id backend.Partition) int64 {
 	p, err := s.topics.partition(id)
 	if err != nil {
@@ -78,7 +78,7 @@ func (s *Store) Active(id backend.Partition) int64 {
 	return p.next
 }
 
-// Compacting tells whether a file is being written by a compaction.
+// Compacting reports whether a compaction is writing a file.
 func (s *Store) Compacting() bool {
 	found := false
 	_ = s.meta.scan(plainKey(keyDropped), func([]byte, []byte) error { found = true; return nil })

@@ -9,23 +9,24 @@ func (s *Store) GroupsFrom(from string) (names []string, err error) {
 	return names, err
 }
 
-// Starts is how many log starts are kept.
+// Starts returns the number of stored log start offsets.
 func (s *Store) Starts() (n int) {
 	_ = s.meta.scan(plainKey(keyStart), func(_, _ []byte) error { n++; return nil })
 	return n
 }
 
-// LimitOffsets bounds the committed offsets, in bytes. Before anything is committed.
+// LimitOffsets sets the limit on committed offsets, in bytes. Call it before
+// any commit.
 func (s *Store) LimitOffsets(bytes int64) {
-	s.offsetRoom = newOffsetRoom(bytes)
-	s.offsets.room = s.offsetRoom
+	s.offsetBudget = newOffsetBudget(bytes)
+	s.offsets.room = s.offsetBudget
 }
 
 // OffsetBytes is the size of the committed offsets.
 func (s *Store) OffsetBytes() (int64, error) { return s.offsets.countOffsets(nil) }
 
-// BeforeCount has each count of the committed offsets call a function first, which gets
-// a channel that is closed when the store is.
+// BeforeCount makes each recount of the committed offsets call wait first. quit
+// is closed when the store closes.
 func (s *Store) BeforeCount(wait func(quit <-chan struct{})) {
 	s.offsets.counter = func(quit <-chan struct{}) (int64, error) {
 		wait(quit)
@@ -33,10 +34,9 @@ func (s *Store) BeforeCount(wait func(quit <-chan struct{})) {
 	}
 }
 
-// OffsetsCounted reports whether the committed offsets have been counted, and nobody
-// counts.
+// OffsetsCounted reports whether a recount has finished and none is running.
 func (s *Store) OffsetsCounted() bool {
-	s.offsetRoom.mu.Lock()
-	defer s.offsetRoom.mu.Unlock()
-	return s.offsetRoom.counted >= 0 && !s.offsetRoom.counting
+	s.offsetBudget.mu.Lock()
+	defer s.offsetBudget.mu.Unlock()
+	return s.offsetBudget.counted >= 0 && !s.offsetBudget.counting
 }

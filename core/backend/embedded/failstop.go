@@ -19,7 +19,7 @@ import (
 // Errors of table files are passed on, because Pebble retries those.
 type failStopFS struct {
 	vfs.FS
-	// onError is told of a write error before Pebble sees the write succeed.
+	// onError is called with a write error before Pebble sees the write succeed.
 	onError func(error)
 	// makeRoom tries to free disk space and reports whether it did.
 	makeRoom func() bool
@@ -35,7 +35,8 @@ func newFailStopFS(fs vfs.FS, onError func(error), makeRoom func() bool) *failSt
 	return &failStopFS{FS: fs, onError: onError, makeRoom: makeRoom, memory: vfs.NewMem()}
 }
 
-// try runs an operation that changes the disk, and once more if it needs room.
+// try runs an operation that changes the disk. If the disk is full, it frees
+// space and retries once.
 func (fs *failStopFS) try(op func() error) error {
 	if fs.detached.Load() {
 		return errDetached
@@ -155,7 +156,7 @@ func (fs *failStopFS) Unwrap() vfs.FS { return fs.FS }
 type failStopFile struct {
 	vfs.File
 	fs *failStopFS
-	// report turns an error of the disk into the one that Pebble sees.
+	// report maps a disk error to the error that Pebble sees.
 	report func(error) error
 }
 
@@ -183,7 +184,7 @@ func (f *failStopFile) SyncTo(length int64) (full bool, err error) {
 	return full, err
 }
 
-// sync never tries twice: a second fsync can succeed although the data is lost.
+// sync never retries: a second fsync can succeed although the data is lost.
 func (f *failStopFile) sync(sync func() error) error {
 	if f.fs.detached.Load() {
 		return nil

@@ -73,16 +73,17 @@ type faultTopic struct {
 	name   string
 	policy string
 	id     backend.Partition
-	// deleted was acknowledged; after doubtful, the topic may or may not exist.
+	// deleted is set once the deletion was acknowledged. If doubtful is set, the
+	// topic may or may not exist.
 	deleted, doubtful bool
 
-	records    map[int64]faultRecord // that must be there, by offset
+	records    map[int64]faultRecord // the records that must exist, by offset
 	deletedTo  int64                 // DeleteRecords was asked to go this far
 	producer   int64
 	sequence   int32
-	retry      *recordtest.Batch // of the idempotent producer, not acknowledged yet
+	retry      *recordtest.Batch // the idempotent producer's unacknowledged batch
 	commit     int64             // the committed offset is at least this
-	safeCommit int64             // and after a power failure this
+	safeCommit int64             // the same bound after a power failure
 	epoch      int32             // the leader epoch at the last verification
 }
 
@@ -108,7 +109,7 @@ func (w *faultWorld) planFault(within int) {
 	w.disk.plan(after, count, err)
 }
 
-// start starts the store, often under faults at first.
+// start starts the store, often with disk faults during the first attempts.
 func (w *faultWorld) start() {
 	catalog, err := topicconfig.NewCatalog(nil)
 	require.NoError(w, err)
@@ -140,7 +141,8 @@ func (w *faultWorld) start() {
 	}
 }
 
-// heal does without faults what the store, or for an offline partition an operator, would.
+// heal stops the faults and recovers the store, as it would itself, or as an
+// operator would for an offline partition.
 func (w *faultWorld) heal() {
 	w.Log("reopen")
 	if w.store.Reopen() != nil { // background work may have met the fault just now
@@ -167,7 +169,7 @@ func (w *faultWorld) losePower() {
 	}
 }
 
-// interrupt ends a round in one of the ways that a store can end, and starts it again.
+// interrupt ends a round by closing or crashing the store, and starts it again.
 func (w *faultWorld) interrupt() {
 	switch n := w.rng.IntN(4); {
 	case n == 0 && w.disk.calm():

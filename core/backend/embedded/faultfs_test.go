@@ -111,7 +111,8 @@ func (d *faultyDisk) step(writes bool) error {
 	return nil
 }
 
-// plan has `count` operations fail after `after` good ones, and revives the disk.
+// plan makes count operations fail after the next after operations, and revives
+// the disk.
 func (d *faultyDisk) plan(after, count int, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -22,7 +22,8 @@ const (
 	metaOpenFiles = 100
 )
 
-// files opens segment files when they are needed and bounds how many stay open.
+// files is a cache of open segment files. It opens them on demand, and evicts
+// them with the clock algorithm to stay within a limit.
 type files struct {
 	fs     vfs.FS
 	limit  int
@@ -30,7 +31,7 @@ type files struct {
 
 	mu   sync.Mutex
 	open []*handle // all open files, in no order
-	hand int       // where the search for one to close goes on
+	hand int       // the clock hand: index of the next candidate for eviction
 }
 
 // handle is the open file of a segment.
@@ -38,7 +39,7 @@ type handle struct {
 	vfs.File
 	slot     *slot
 	writable bool
-	used     atomic.Bool // since the hand came by
+	used     atomic.Bool // used since the clock hand last passed
 	at       int         // index in files.open
 	refs     int         // guarded by slot.mu
 }
@@ -47,12 +48,13 @@ type handle struct {
 type slot struct {
 	mu   sync.Mutex
 	h    *handle
-	gone bool // the file has been deleted: close it when nobody uses it
+	gone bool // the file has been deleted: close it on the last release
 }
 
 var errGone = errors.New("segment has been deleted")
 
-// acquire opens the file of a slot or finds it open. The caller releases it.
+// acquire returns the handle in a slot, and opens the file if necessary. The
+// caller must release it.
 func (f *files) acquire(s *slot, name string, write bool) (*handle, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +67,7 @@ func (f *files) acquire(s *slot, name string, write bool) (*handle, error) {
 		s.h = nil
 	}
 	if s.h == nil || write && !s.h.writable {
-		// Opening a file for writing would make a missing one.
+		// Check first, because opening for writing would create a missing file.
 		if _, err := f.fs.Stat(name); err != nil {
 			return nil, err
 		}
@@ -87,15 +89,15 @@ func (f *files) openFile(name string, write bool) (vfs.File, error) {
 	return f.fs.Open(name)
 }
 
-// adopt puts the handle of a file that has just been made into its slot.
+// adopt puts a newly created file into its slot.
 func (f *files) adopt(s *slot, file vfs.File) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f.put(s, file, true)
 }
 
-// put makes room and keeps the handle; s.mu is held. A handle that is in use
-// and is replaced is closed by the last who releases it.
+// put stores a file in a slot, evicting others if necessary; s.mu is held. If
+// it replaces a handle that is in use, the last release closes that one.
 func (f *files) put(s *slot, file vfs.File, writable bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -118,7 +120,7 @@ func (f *files) makeRoom() bool {
 	return len(f.open) < limit
 }
 
-// evict closes a file that nobody uses and that was not used lately.
+// evict closes a file unless it is in use or was used recently.
 func (f *files) evict(h *handle) {
 	if h.used.Swap(false) || !h.slot.mu.TryLock() {
 		return
@@ -150,7 +152,8 @@ func (f *files) remove(h *handle) {
 	f.open = f.open[:last]
 }
 
-// release gives a handle back.
+// release drops a reference. The last one closes a handle that has been
+// replaced or dropped.
 func (h *handle) release() {
 	s := h.slot
 	s.mu.Lock()
@@ -177,7 +180,7 @@ func (f *files) drop(s *slot) {
 	s.h = nil
 }
 
-// sync brings the records of a segment to the disk.
+// sync syncs a segment's file to disk.
 func (f *files) sync(g *segment) error {
 	h, err := f.acquire(&g.slot, g.name, true)
 	if err != nil {
@@ -187,7 +190,7 @@ func (f *files) sync(g *segment) error {
 	return fsyncError(h.SyncData())
 }
 
-// closeAll closes what is open; nobody uses a file any more.
+// closeAll closes all open files. None may be in use.
 func (f *files) closeAll() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -199,7 +202,7 @@ func (f *files) closeAll() error {
 	return errors.Join(errs...)
 }
 
-// remedy says what to do about an error of the file system.
+// remedy returns advice for the operator about a file system error.
 func remedy(err error) string {
 	switch {
 	case errors.Is(err, fs.ErrPermission):

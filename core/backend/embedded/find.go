@@ -22,28 +22,29 @@ func (ts timeSearch) first(ctx context.Context, ms int64) (backend.Found, error)
 	start := ts.p.start
 	ts.p.mu.Unlock()
 	return ts.findTime(ctx, start, ms, func(b record.Batch) (backend.Found, bool, error) {
-		delta, at, ok, err := record.FindTimeFrom(b, below(b, start), ms)
+		delta, at, ok, err := record.FindTimeFrom(b, offsetsBelow(b, start), ms)
 		return backend.Found{Offset: b.BaseOffset + int64(delta), Timestamp: at}, ok, err
 	})
 }
 
-// below is how many of a batch's offsets lie below the log start.
-func below(b record.Batch, start int64) int32 { return int32(max(0, start-b.BaseOffset)) }
+// offsetsBelow returns how many of a batch's offsets are below the log start
+// offset.
+func offsetsBelow(b record.Batch, start int64) int32 { return int32(max(0, start-b.BaseOffset)) }
 
-// findTime asks look about every batch whose largest timestamp is at least ms,
-// from the one at the log start on, until it has found what it wants.
-func (ts timeSearch) findTime(ctx context.Context, start, ms int64, look func(record.Batch) (backend.Found, bool, error)) (backend.Found, error) {
+// findTime calls match for each batch whose largest timestamp is at least ms,
+// beginning at the log start offset, and returns the first match.
+func (ts timeSearch) findTime(ctx context.Context, start, ms int64, match func(record.Batch) (backend.Found, bool, error)) (backend.Found, error) {
 	ts.p.mu.Lock()
 	end := ts.p.next
 	ts.p.mu.Unlock()
 	for at := start; ; {
-		g, next, err := ts.behind(at)
+		g, next, err := ts.segmentFrom(at)
 		if err != nil || g == nil || g.base >= end {
 			return notFound, err
 		}
-		found, ok, err := ts.findInSegment(ctx, g, start, ms, look)
+		found, ok, err := ts.findInSegment(ctx, g, start, ms, match)
 		if errors.Is(err, errGone) {
-			continue // retention has taken it since, or compaction has another
+			continue // retention or compaction has removed the segment meanwhile
 		}
 		if err != nil || ok {
 			return found, err
@@ -52,9 +53,9 @@ func (ts timeSearch) findTime(ctx context.Context, start, ms int64, look func(re
 	}
 }
 
-// behind returns the first segment with offsets at or behind one, and the offset
-// that is behind it.
-func (ts timeSearch) behind(offset int64) (g *segment, next int64, err error) {
+// segmentFrom returns the first segment that ends after an offset, and its end
+// offset.
+func (ts timeSearch) segmentFrom(offset int64) (g *segment, next int64, err error) {
 	ts.p.mu.Lock()
 	defer ts.p.mu.Unlock()
 	i := sort.Search(len(ts.p.segments), func(i int) bool { return ts.p.segments[i].next > offset })
@@ -65,7 +66,7 @@ func (ts timeSearch) behind(offset int64) (g *segment, next int64, err error) {
 	return g, g.next, nil
 }
 
-func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms int64, look func(record.Batch) (backend.Found, bool, error)) (backend.Found, bool, error) {
+func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms int64, match func(record.Batch) (backend.Found, bool, error)) (backend.Found, bool, error) {
 	ts.p.mu.Lock()
 	latest, limit, next, pending := g.shownTime, g.visible, g.next, slices.Clone(g.pending)
 	ts.p.mu.Unlock()
@@ -94,7 +95,7 @@ func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms in
 		if err != nil {
 			return notFound, false, err
 		}
-		found, ok, err := look(b)
+		found, ok, err := match(b)
 		if err != nil {
 			return notFound, false, ts.p.readError(g, h.pos, err)
 		}
@@ -108,8 +109,8 @@ func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms in
 // errEnough ends a scan early.
 var errEnough = errors.New("enough")
 
-// before returns the position of the last index entry of a segment before which
-// all timestamps are below ms.
+// before returns the position at which a search for ms begins: that of the
+// segment's last index entry that only smaller timestamps precede.
 func (ts timeSearch) before(of segmentID, next, ms int64, pending []entry) (int64, error) {
 	var pos int64
 	err := ts.p.meta.scanRange(

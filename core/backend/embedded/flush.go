@@ -39,7 +39,8 @@ type flusher struct {
 	named *segment   // the last segment whose directory entry is synced
 }
 
-// ensureFlusher returns the partition's flusher; w is held.
+// ensureFlusher returns the partition's flusher, creating it if necessary; w is
+// held.
 func (p *partition) ensureFlusher() *flusher {
 	if p.flusher == nil {
 		p.flusher = &flusher{p: p}
@@ -109,7 +110,7 @@ func (f *flusher) onTimer(deadline time.Time) {
 	p.w.Lock()
 	defer p.w.Unlock()
 	if err == nil {
-		p.checkpoints.note(p, 0) // the next checkpoint records how much is synced
+		p.checkpoints.markDirty(p, 0) // the next checkpoint records how much is synced
 	} else if p.checkUsable() == nil {
 		f.after(flushRetryMs)
 	}
@@ -134,7 +135,7 @@ func awaitFlushes(flushes []*pendingSync) {
 	others.Wait()
 }
 
-// flush returns when the records below an offset are on disk.
+// flush blocks until the records below an offset are on disk.
 func (f *flusher) flush(offset int64) error {
 	p := f.p
 	f.mu.Lock()

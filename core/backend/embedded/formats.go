@@ -36,8 +36,8 @@ func checkPebbleFormat(fs vfs.FS, dir string) error {
 // one that describes it, so that earlier releases can open it for as long as possible.
 const (
 	layoutFirst = 1
-	// layoutCompacted is for a store that compaction has written to. Releases before it
-	// would take its segments for missing.
+	// layoutCompacted is for a store that compaction has written to. Earlier
+	// releases would report its compacted segments as missing.
 	layoutCompacted = 2
 	// layoutTransactions is for a store with transactional records. Releases before it
 	// would serve aborted records as committed.

@@ -15,8 +15,8 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// TestGroupCommit: batches that are written while the disk is busy share one
-// sync, and nobody reads them before it.
+// Batches that are written during a sync share the next one, and are not
+// readable before it.
 func TestGroupCommit(t *testing.T) {
 	t.Parallel()
 	const others = 20
@@ -68,8 +68,8 @@ func TestGroupCommit(t *testing.T) {
 	close(release)
 	work.Wait()
 	require.Len(t, readLog(t, b.store, p), others+1)
-	// The last write may have begun, but not ended, when the second sync was
-	// started; then it has one of its own.
+	// The last write may still have been in progress when the second sync started.
+	// It then needs a third.
 	require.LessOrEqual(t, syncs.Load(), int32(3))
 	<-grown
 }

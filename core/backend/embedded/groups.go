@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// groupsPage and groupsPageBytes bound what EachGroup holds in memory: it
-	// reads so many groups, or a little more than so many bytes, at a time.
+	// groupsPage and groupsPageBytes bound the memory of EachGroup. A page ends
+	// when it reaches either this number of groups or this number of bytes.
 	groupsPage      = 1000
 	groupsPageBytes = 1 << 20
 )
@@ -22,7 +22,7 @@ type groupStore struct {
 	disk *diskGuard
 }
 
-// savedGroup is a group as EachGroup tells of it.
+// savedGroup is a group as EachGroup reports it.
 type savedGroup struct {
 	name  string
 	state []byte // nil: none was saved
@@ -43,8 +43,8 @@ func (gs groupStore) save(group string, state []byte) error {
 	return gs.meta.set(groupStateKey(group), append(value, state...), acknowledged)
 }
 
-// page returns the first groups whose names are at or behind from. Saved
-// states and committed offsets are those of one moment.
+// page returns the next page of groups in name order, beginning at from. It
+// reads saved states and committed offsets from one snapshot.
 func (gs groupStore) page(from string) (page []savedGroup, err error) {
 	snapshot := gs.meta.db.NewSnapshot()
 	defer snapshot.Close()
@@ -93,5 +93,5 @@ func decodeGroup(value []byte) ([]byte, error) {
 	return append([]byte{}, value[1:]...), nil
 }
 
-// groupStateKey is the key of what is saved of a group.
+// groupStateKey returns the key of a group's saved state.
 func groupStateKey(group string) []byte { return append(plainKey(keyGroup), group...) }

@@ -15,8 +15,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
-// TestGroupsInOrder: names of all lengths, some the beginning of others, come in
-// order from whichever place.
+// Groups are listed in name order from any starting point, whatever their
+// lengths and even if some are prefixes of others.
 func TestGroupsInOrder(t *testing.T) {
 	t.Parallel()
 	name := rapid.OneOf(rapid.StringOfN(rapid.SampledFrom([]rune("ab\x00")), 0, 4, -1), rapid.StringN(0, 30, -1),
@@ -47,7 +47,7 @@ func TestGroupsInOrder(t *testing.T) {
 	})
 }
 
-// TestGroupsInPages: large states do not come all at once.
+// Large states are read in several pages.
 func TestGroupsInPages(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())
@@ -67,8 +67,7 @@ func TestGroupsInPages(t *testing.T) {
 	require.Equal(t, 12, all)
 }
 
-// TestGroupsWhileTheStoreCloses: who goes through the groups does not hold up the
-// end of the store, and learns of it.
+// Iterating over the groups does not block Close, and then fails with an error.
 func TestGroupsWhileTheStoreCloses(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())
@@ -98,8 +97,8 @@ func TestLogDir(t *testing.T) {
 	require.GreaterOrEqual(t, dir.Total, dir.Usable)
 }
 
-// BenchmarkEachGroup goes through 100,000 groups, half of them with offsets alone,
-// of names of one length or of fifty.
+// BenchmarkEachGroup iterates over 100,000 groups, half of which have only
+// offsets. Their names have one length, or fifty different lengths.
 func BenchmarkEachGroup(b *testing.B) {
 	const n = 100_000
 	for name, lengths := range map[string]int{"one length": 1, "fifty lengths": 50} {

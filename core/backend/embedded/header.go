@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// header is what the walk over a segment needs of a batch.
+// header holds the fields of a batch header that a scan of a segment needs.
 type header struct {
 	base    int64
 	size    int64 // of the whole batch, in bytes
@@ -18,7 +18,7 @@ type header struct {
 	epoch   int32 // leader epoch
 }
 
-// errDamaged: bytes that should be a batch are none.
+// errDamaged means that the bytes at a batch's position are not a valid batch.
 var errDamaged = errors.New("corrupt segment: expected a record batch")
 
 // parseHeader reads the header of a stored batch; b is at least as long as a

@@ -16,7 +16,7 @@ import (
 // idBlock is how many producer ids are reserved at a time.
 const idBlock = 1000
 
-// producerIDs hands out ids of a block that has been reserved.
+// producerIDs allocates producer IDs from a reserved block.
 type producerIDs struct {
 	mu        sync.Mutex
 	next, end int64 // equal: a block must be reserved
@@ -36,7 +36,7 @@ func (ids *producerIDs) take(m *meta) (int64, error) {
 	return id, nil
 }
 
-// reserve takes the next block for this store, for ever.
+// reserve durably reserves the next block, so that its IDs are never reused.
 func (ids *producerIDs) reserve(m *meta) error {
 	v, err := m.get(plainKey(keyProducers))
 	if err != nil {
@@ -57,13 +57,14 @@ func (ids *producerIDs) reserve(m *meta) error {
 	return nil
 }
 
-// identity is what clients recognize a store and its history by. It outlasts a reopening.
+// identity is what clients recognize a store and its history by. It persists
+// when the store is reopened.
 type identity struct {
 	cluster string
 	epoch   int32 // leader epoch of all topics
 }
 
-// loadCluster reads the cluster id, or makes one.
+// loadCluster reads the cluster ID, or generates and stores one.
 func (i *identity) loadCluster(m *meta) error {
 	v, err := m.get(plainKey(keyCluster))
 	if err != nil || v != nil {
@@ -73,7 +74,7 @@ func (i *identity) loadCluster(m *meta) error {
 	id := uuid.New()
 	i.cluster = base64.RawURLEncoding.EncodeToString(id[:])
 	err = m.set(plainKey(keyCluster), []byte(i.cluster), durable)
-	if failure := m.failure(); !errors.Is(failure, errDetached) { // that of a dry run
+	if failure := m.failure(); !errors.Is(failure, errDetached) { // errDetached is expected in a dry run
 		err = cmp.Or(err, failure)
 	}
 	return err

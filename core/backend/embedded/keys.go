@@ -9,18 +9,18 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// The first byte of a key in pebble says what it is. Numbers are big-endian, so
-// that keys sort as what they stand for.
+// The first byte of a Pebble key gives its kind. Numbers are big-endian, so
+// that keys sort in numeric order.
 const (
 	keyFormat       = 'f' // → version of this layout
 	keyCluster      = 'c' // → cluster id
 	keyProducers    = 'n' // → first producer id that is not reserved
-	keyRun          = 'm' // → how the last owner left the store
+	keyRun          = 'm' // → run: the last run's boot ID, and whether it shut down cleanly
 	keyEpoch        = 'p' // → leader epoch of the last start
 	keyTopic        = 't' // topic → topicValue
-	keyDoomed       = 'x' // topic → "": deleted, its files may be left
+	keyDoomed       = 'x' // topic → "": deleted, but its files may remain
 	keyState        = 's' // topic, partition → partitionState
-	keyDropped      = 'd' // topic, partition, base offset, generation unless 0 → "": no longer of use, the file may be left
+	keyDropped      = 'd' // topic, partition, base offset, generation unless 0 → "": deletion marker of a segment file
 	keySegment      = 'g' // topic, partition, base offset → segmentValue
 	keyCompacted    = 'l' // topic, partition, base offset → compactedValue: the segment is one that compaction wrote
 	keyClean        = 'k' // topic, partition → offset before which the log is compacted
@@ -61,7 +61,7 @@ func lastNumber(key []byte) int64 {
 	return int64(binary.BigEndian.Uint64(key[numberKeySize-8:]))
 }
 
-// droppedKey is the key of the note that a file of a segment is to be removed.
+// droppedKey returns the key of a segment file's deletion marker.
 func droppedKey(id uuid.UUID, index int32, base int64, generation uint32) []byte {
 	key := numberKey(keyDropped, id, index, base)
 	if generation == 0 {
@@ -84,8 +84,8 @@ func splitPartition(key []byte) (uuid.UUID, int32) {
 	return uuid.UUID(key[1:17]), int32(binary.BigEndian.Uint32(key[17:21]))
 }
 
-// groupKey begins the keys of all offsets of a group. The length stands before
-// the name, so that no group's keys begin with another's.
+// groupKey returns the key prefix of a group's offsets. The name is
+// length-prefixed, so that no group's prefix is a prefix of another's.
 func groupKey(group string) []byte {
 	key := binary.BigEndian.AppendUint32([]byte{keyOffset}, uint32(len(group)))
 	return append(key, group...)
@@ -114,8 +114,7 @@ func splitEntry(key []byte) (kind, name string, ok bool) {
 	return string(rest[:n]), string(rest[n:]), true
 }
 
-// splitOffset is the reverse of offsetKey; ok is false for a key of another
-// make.
+// splitOffset is the reverse of offsetKey; ok is false for a malformed key.
 func splitOffset(key []byte) (group string, p backend.Partition, ok bool) {
 	group, rest, ok := splitEntry(key) // which has the same layout
 	if !ok || len(rest) != 16+4 {
@@ -124,7 +123,7 @@ func splitOffset(key []byte) (group string, p backend.Partition, ok bool) {
 	return group, backend.Partition{Topic: uuid.UUID([]byte(rest)), Index: int32(binary.BigEndian.Uint32([]byte(rest[16:])))}, true
 }
 
-// prefixEnd is the first key behind all that begin with prefix.
+// prefixEnd returns the smallest key that sorts after all keys with the prefix.
 func prefixEnd(prefix []byte) []byte {
 	end := bytes.Clone(prefix)
 	for i := len(end) - 1; i >= 0; i-- {

@@ -29,8 +29,8 @@ const (
 
 const victimWriters = 3
 
-// TestKill kills a process under load again and again, and looks for every
-// record and commit that it had acknowledged: once, in order, at its offset.
+// TestKill repeatedly kills a process under load, and checks that every
+// acknowledged record and commit is there: once, in order, and at its offset.
 func TestKill(t *testing.T) { killLoop(t, 3, 2) }
 
 func killLoop(t *testing.T, unsynced, synced int) {
@@ -56,16 +56,16 @@ func killLoop(t *testing.T, unsynced, synced int) {
 	}
 }
 
-// acknowledged is what children have been told is safe.
+// acknowledged is what the store has acknowledged to the child processes.
 type acknowledged struct {
 	records map[string]int64 // "writer-number" → offset
 	commits [victimWriters]int64
-	starts  [victimWriters]int64 // of the logs
-	states  [victimWriters]int64 // what was saved of groups
+	starts  [victimWriters]int64 // log start offsets
+	states  [victimWriters]int64 // saved group states
 }
 
-// collect runs a child, kills it after it has written that many lines, and
-// takes in all that it said.
+// collect runs a child, kills it after the given number of output lines, and
+// records all that it printed.
 func (a *acknowledged) collect(t *testing.T, cfg embedded.Config, lines int) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), victimDir+"="+cfg.Dir, fmt.Sprintf("%s=%v", victimSync, cfg.Sync))
@@ -93,7 +93,7 @@ func (a *acknowledged) collect(t *testing.T, cfg embedded.Config, lines int) {
 		default:
 			err = fmt.Errorf("the child says %q", line)
 		}
-		// The last line may be cut.
+		// The last line may be incomplete.
 		if n++; n <= lines {
 			require.NoError(t, err)
 		}
@@ -199,9 +199,9 @@ func victim(dir string) {
 	select {}
 }
 
-// write appends numbered records, one or more to a batch, and says so when they
-// are acknowledged. It begins by sending the last batch again, as a producer
-// does that got no answer.
+// write appends numbered records, one or more per batch, and prints each
+// acknowledgment. It first resends the last batch, like a producer that got no
+// response.
 func write(s *embedded.Store, p backend.Partition) {
 	ctx, w := context.Background(), p.Index
 	bounds, err := s.Bounds(ctx, p)

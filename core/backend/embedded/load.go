@@ -10,7 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// loader is one recovery of a store whose metadata is open. It leaves each partition to a recovery.
+// loader recovers a store whose metadata is open. It runs a recovery for each
+// partition; recover.go describes the procedure.
 type loader struct {
 	*logStorage
 	topics   *topicTable
@@ -18,12 +19,13 @@ type loader struct {
 	identity *identity
 	bootID   func() string
 
-	// unrecovered: after a power failure, recovery could not read some partition.
+	// unrecovered is set if a partition could not be read after a possible power
+	// failure.
 	unrecovered bool
 }
 
-// loadAll reads the topics and brings their partitions to the state of their files. If the
-// metadata cannot be written, it does so in memory only.
+// loadAll reads the topics and reconciles their partitions with the segment
+// files. If the metadata cannot be written, it does so in memory only.
 func (l *loader) loadAll(ctx context.Context) error {
 	l.meta.recovering.Store(true)
 	defer l.meta.recovering.Store(false)
@@ -46,7 +48,7 @@ func (l *loader) loadAll(ctx context.Context) error {
 	return l.meta.noteRun(run{Boot: l.bootID()})
 }
 
-// found is what the metadata and the directory say about a partition.
+// found is what the metadata and the directory listing contain for a partition.
 type found struct {
 	p      *partition
 	state  *partitionState
@@ -58,7 +60,7 @@ type found struct {
 	txns      *txnCheckpoint // nil if the log has never had a transactional batch
 
 	present  []segmentID        // the files in the directory
-	obsolete map[segmentID]bool // files that are noted to be removed
+	obsolete map[segmentID]bool // files that are marked for deletion
 	// files has the base offsets of the log's files, in order. Those in substitute
 	// are of another generation than the metadata names.
 	files      []int64
@@ -107,7 +109,8 @@ func (f *found) note(key, value []byte) (err error) {
 	return err
 }
 
-// load brings all partitions to the state of their files.
+// load reads the metadata of all partitions, deletes obsolete files, and
+// recovers each partition.
 func (l *loader) load(ctx context.Context, last run) error {
 	all := map[backend.Partition]*found{}
 	at := func(id backend.Partition) *found {

@@ -15,14 +15,14 @@ func (r *retention) deleteRecords(id backend.Partition, before int64, source str
 	if p == nil {
 		return start, err
 	}
-	if err := r.retain(p, topicconfig.Config{}, r.clock.ms()); err != nil { // without a cleanup policy
+	if err := r.retain(p, topicconfig.Config{}, r.clock.ms()); err != nil { // an empty config drops only segments below the log start
 		p.logger().Warn("cannot delete the segment files of deleted records; retention will retry", cause(err))
 	}
 	return start, nil
 }
 
-// moveStart moves the start of a log, durably, and returns where it is, or −1 with
-// an error. It returns the partition only if the start has moved.
+// moveStart advances and stores the log start offset, and returns it, or −1
+// with an error. It returns the partition only if the offset has changed.
 func (r *retention) moveStart(id backend.Partition, before int64, source string) (_ *partition, start int64, _ error) {
 	r.topics.committing.RLock() // the key must not outlive the topic
 	defer r.topics.committing.RUnlock()
@@ -48,9 +48,9 @@ func (r *retention) moveStart(id backend.Partition, before int64, source string)
 	}
 	p.mu.Lock()
 	p.start = before
-	p.watchers.Wake() // who waits below it learns that it is gone
+	p.watchers.Wake() // waiting fetches below the new start are now out of range
 	p.mu.Unlock()
-	r.checkpoints.note(p, 0)
+	r.checkpoints.markDirty(p, 0)
 	return p, before, nil
 }
 
@@ -60,15 +60,16 @@ func decodeStart(b []byte) (offset int64, err error) {
 	return offset, numbers(b, &offset)
 }
 
-// passed tells whether all records of a segment have been deleted; mu is held.
-func (p *partition) passed(g *segment) bool { return g.next <= p.start }
+// belowStart reports whether a whole segment is below the log start offset; mu
+// is held.
+func (p *partition) belowStart(g *segment) bool { return g.next <= p.start }
 
-// droppable tells whether a segment may be dropped: there is something in it, and
-// readers may see all of that.
+// droppable reports whether a segment may be dropped: it is not empty, and all
+// of its records are visible to readers.
 func (g *segment) droppable() bool { return g.size > 0 && g.visible == g.size }
 
-// cutFront takes the first n segments out of the log, which begins behind them
-// then, if it did not already; w and mu are held.
+// cutFront removes the first n segments from the log and returns them. It
+// advances the log start offset past them, if necessary; w and mu are held.
 func (p *partition) cutFront(n int) (old []*segment) {
 	if n == 0 {
 		return nil
@@ -80,8 +81,7 @@ func (p *partition) cutFront(n int) (old []*segment) {
 	}
 	p.start = max(p.start, first)
 	p.watchers.Wake() // fetch sessions report the new start
-	// What lies below the first segment is not on the disk any more, and missed
-	// by nobody.
+	// Dropped records no longer need to be synced.
 	p.durable = max(p.durable, first)
 	p.torn = p.torn && len(p.segments) > 0
 	return old

@@ -17,7 +17,7 @@ import (
 // large fills more than a third of a segment of 1 MiB.
 var large = recordtest.Values(strings.Repeat("x", 400_000))
 
-// segmentFiles are the names of the files of a topic.
+// segmentFiles returns the names of a topic's files.
 func segmentFiles(b *box, p backend.Partition) []string {
 	b.Helper()
 	names, err := b.fs.List(b.fs.PathJoin(b.cfg.Dir, "topics", p.Topic.String()))
@@ -32,8 +32,8 @@ func deleteTo(b *box, p backend.Partition, before int64) int64 {
 	return start
 }
 
-// TestDeletedSegmentsGo: files that lie below the start whole go at once, the one
-// that is written to included; what is left of the index still serves.
+// Segments entirely below the log start offset are deleted at once, including
+// the active one. The remaining index still works.
 func TestDeletedSegmentsGo(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())
@@ -59,8 +59,8 @@ func TestDeletedSegmentsGo(t *testing.T) {
 	require.Equal(t, backend.Appended{BaseOffset: 9, LogStart: 8, AppendTime: -1}, appendOne(b.store, p, large))
 }
 
-// TestDeletedSegmentsStay: the start moves although files cannot be removed; they
-// go with the next retention, also of a topic that is compacted.
+// The log start offset advances even if files cannot be removed. The next
+// retention run deletes them, also for a compacted topic.
 func TestDeletedSegmentsStay(t *testing.T) {
 	t.Parallel()
 	broken := badDisk(".log", errorfs.ErrInjected, errorfs.OpRemove)
@@ -84,8 +84,8 @@ func TestDeletedSegmentsStay(t *testing.T) {
 	require.Equal(t, backend.Bounds{Start: 3, End: 4}, bounds)
 }
 
-// TestKilledBeforeSegmentsGo: where a process was killed between moving the start
-// and dropping what lies below it, the next retention does.
+// If the process is killed between advancing the log start offset and dropping
+// segments, the next retention run drops them.
 func TestKilledBeforeSegmentsGo(t *testing.T) {
 	t.Parallel()
 	fs, cfg := vfs.NewCrashableMem(), embedded.DefaultConfig()
@@ -119,8 +119,8 @@ func TestKilledBeforeSegmentsGo(t *testing.T) {
 	require.Len(t, readLog(t, b.store, p), 1)
 }
 
-// TestStartBehindLostRecords: a loss of power takes records that had not reached
-// the disk, and leaves a start that was set behind them. Offsets go on there.
+// A power failure can lose unsynced records and keep a log start offset beyond
+// them. Offsets then continue from that start.
 func TestStartBehindLostRecords(t *testing.T) {
 	t.Parallel()
 	for _, checkpoint := range []bool{false, true} {
@@ -132,7 +132,7 @@ func TestStartBehindLostRecords(t *testing.T) {
 			for range 3 {
 				require.NoError(t, appendOne(b.store, p, small.From(1, 0, int32(b.end(p)))).Err)
 			}
-			b.reopen() // all is on the disk
+			b.reopen() // syncs everything
 			for range 5 {
 				require.NoError(t, appendOne(b.store, p, small.From(1, 0, int32(b.end(p)))).Err)
 			}
@@ -140,7 +140,7 @@ func TestStartBehindLostRecords(t *testing.T) {
 				require.NoError(t, b.store.Tick())
 			}
 			require.EqualValues(t, 6, deleteTo(b, p, 6))
-			newTopic(b, "other") // brings the metadata to the disk
+			newTopic(b, "other") // syncs the metadata
 			boot := 0
 			for round := range int64(3) {
 				boot++
@@ -162,7 +162,7 @@ func TestStartBehindLostRecords(t *testing.T) {
 	}
 }
 
-// end is the end of a log.
+// end returns the log end offset.
 func (b *box) end(p backend.Partition) int64 {
 	b.Helper()
 	bounds, err := b.store.Bounds(b.Context(), p)
@@ -170,7 +170,7 @@ func (b *box) end(p backend.Partition) int64 {
 	return bounds.End
 }
 
-// TestStartIsDurable: with storage.sync the start outlives a loss of power.
+// With storage.sync, the log start offset survives a power failure.
 func TestStartIsDurable(t *testing.T) {
 	t.Parallel()
 	cfg := embedded.DefaultConfig()
@@ -188,8 +188,8 @@ func TestStartIsDurable(t *testing.T) {
 	}
 }
 
-// TestStartOfRefusedPartition: a partition that is refused, or a store that takes
-// nothing more, moves no start.
+// DeleteRecords does not advance the log start offset of an offline partition,
+// or in a store that rejects changes.
 func TestStartOfRefusedPartition(t *testing.T) {
 	t.Parallel()
 	broken := badDisk(".log", errorfs.ErrInjected, errorfs.OpFileSync, errorfs.OpFileWrite)
@@ -214,8 +214,7 @@ func TestStartOfRefusedPartition(t *testing.T) {
 	require.Equal(t, backend.Bounds{End: 2}, bounds)
 }
 
-// TestLatestFromTheStart: the largest timestamp is found wherever in a segment with
-// an index it lies.
+// The largest timestamp is found at any position in an indexed segment.
 func TestLatestFromTheStart(t *testing.T) {
 	t.Parallel()
 	for name, at := range map[string]func(i int64) int64{
@@ -227,14 +226,14 @@ func TestLatestFromTheStart(t *testing.T) {
 			t.Parallel()
 			b := newBox(t, nil, embedded.DefaultConfig())
 			p := newTopic(b, "t", "retention.ms", "-1")
-			value := strings.Repeat("x", 30_000) // several to an entry of the index
+			value := strings.Repeat("x", 30_000) // several batches per index entry
 			for i := range int64(20) {
 				require.NoError(t, appendOne(b.store, p, recordtest.Values(value, value).At(at(i))).Err)
 			}
 			for start := int64(1); start < 40; start += 3 {
 				require.Equal(t, start, deleteTo(b, p, start))
 				if start%2 == 0 {
-					require.NoError(t, b.store.Tick()) // the index is written down
+					require.NoError(t, b.store.Tick()) // stores the index
 				}
 				want := backend.Found{Offset: -1, Timestamp: -1}
 				for o := start; o < 40; o++ {

@@ -31,8 +31,8 @@ func zeroSector(data []byte, offset int) []byte {
 	return data
 }
 
-// failPower stores a checkpoint, ends the store as a power failure does that keeps
-// every page, and changes the first segment. It returns the segment's new contents.
+// failPower stores a checkpoint, simulates a power failure that loses no page,
+// and changes the first segment. It returns the segment's new contents.
 func failPower(b *box, p backend.Partition, change func([]byte) []byte) []byte {
 	require.NoError(b, b.store.Tick())
 	require.NoError(b, commitAt(b, p, 1)) // writes the checkpoint out

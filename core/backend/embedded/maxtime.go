@@ -18,7 +18,7 @@ func (ts timeSearch) newest(ctx context.Context) (backend.Found, error) {
 	// The first batch with that time holds the record, so the search ends there,
 	// unless its records with that time were deleted or compacted away.
 	return ts.findTime(ctx, start, latest, func(b record.Batch) (backend.Found, bool, error) {
-		if from := below(b, start); from > 0 {
+		if from := offsetsBelow(b, start); from > 0 {
 			delta, at, ok, err := record.MaxTimeFrom(b, from)
 			return backend.Found{Offset: b.BaseOffset + int64(delta), Timestamp: at}, ok && at >= latest, err
 		}
@@ -27,16 +27,16 @@ func (ts timeSearch) newest(ctx context.Context) (backend.Found, error) {
 	})
 }
 
-// latest returns the start of the log and the largest timestamp from there on.
+// latest returns the log start offset and the largest timestamp at or after it.
 func (ts timeSearch) latest(ctx context.Context) (start, latest int64, err error) {
 	for {
-		var first *segment // the start lies inside it
+		var first *segment // the segment that the log start offset splits, if any
 		latest = -1
 		ts.p.mu.Lock()
 		start, err = ts.p.start, ts.p.usable()
 		for _, g := range ts.p.segments {
 			switch {
-			case ts.p.passed(g):
+			case ts.p.belowStart(g):
 			case g.base < start:
 				first = g
 			default:
@@ -49,15 +49,16 @@ func (ts timeSearch) latest(ctx context.Context) (start, latest int64, err error
 		}
 		at, err := ts.latestIn(ctx, first, start)
 		if errors.Is(err, errGone) {
-			continue // it has been dropped, or compaction has another
+			continue // retention or compaction has removed the segment meanwhile
 		}
 		return start, max(latest, at), err
 	}
 }
 
-// latestIn returns the largest timestamp of a segment at or behind the log start.
+// latestIn returns a segment's largest timestamp at or after the log start
+// offset.
 func (ts timeSearch) latestIn(ctx context.Context, g *segment, start int64) (int64, error) {
-	latest, done, err := ts.latestLies(g, start)
+	latest, done, err := ts.latestFromIndex(g, start)
 	if err != nil || done {
 		return latest, err
 	}
@@ -86,10 +87,11 @@ func (ts timeSearch) latestIn(ctx context.Context, g *segment, start int64) (int
 	return latest, nil
 }
 
-// latestLies asks the last entry of a segment's index: where no timestamp before
-// it is the largest of the segment, and it lies behind the start, nothing needs to
-// be read.
-func (ts timeSearch) latestLies(g *segment, start int64) (latest int64, behind bool, err error) {
+// latestFromIndex returns a segment's largest timestamp, and whether the last
+// index entry proves that it is at or after the log start offset. It does if
+// the entry is at or after that offset and only smaller timestamps precede it.
+// The segment then need not be read.
+func (ts timeSearch) latestFromIndex(g *segment, start int64) (latest int64, proven bool, err error) {
 	ts.p.mu.Lock()
 	latest, next := g.shownTime, g.next
 	ts.p.mu.Unlock()
@@ -97,14 +99,14 @@ func (ts timeSearch) latestLies(g *segment, start int64) (latest int64, behind b
 	return latest, e.offset >= start && e.maxTime < latest, err
 }
 
-// latestOf returns the largest timestamp of the records at or behind the start in
-// the batch that holds it.
+// latestOf returns the largest timestamp at or after the log start offset,
+// within the batch that contains that offset.
 func (ts timeSearch) latestOf(g *segment, h placedHeader, start int64) (int64, error) {
 	b, err := ts.p.batchAt(g, h)
 	if err != nil {
 		return -1, err
 	}
-	_, at, ok, err := record.MaxTimeFrom(b, below(b, start))
+	_, at, ok, err := record.MaxTimeFrom(b, offsetsBelow(b, start))
 	if err != nil || !ok {
 		return -1, ts.p.readError(g, h.pos, err)
 	}

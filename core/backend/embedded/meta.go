@@ -17,15 +17,16 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/pebblefile"
 )
 
-// meta is the pebble store and the rules for writing to it.
+// meta is the metadata store: a Pebble database, with its durability levels and
+// its handling of write errors.
 type meta struct {
 	db    *pebble.DB
 	fs    *walFS
 	disk  *failStopFS
 	cache *pebble.Cache
 	log   *zap.Logger
-	sync  bool // every commit reaches the disk
-	// volatile: there is no log, and what is in the table for writes is lost unless
+	sync  bool // acknowledged commits are synced to disk
+	// volatile means that there is no write-ahead log: the memtable is lost unless
 	// the store is closed.
 	volatile bool
 	readOnly bool
@@ -36,55 +37,59 @@ type meta struct {
 	// recovering lets commits go on in memory after a failure, so that the store
 	// can open for reading on a full disk.
 	recovering atomic.Bool
-	// blocked counts who waits for a flush. Pebble would retry one that fails for
-	// ever, so while somebody waits, its error fails the store.
+	// blocked counts the operations that are waiting for a memtable flush. Pebble
+	// retries a failed flush for ever, so a background error fails the store while
+	// this is above zero.
 	blocked atomic.Int32
-	// synced is the sequence number of a batch that has reached the disk, until the
-	// next batch notes it in the log; otherwise 0.
+	// synced is the sequence number of the last batch synced to disk. The next
+	// batch records it in the write-ahead log and resets it to 0.
 	synced atomic.Uint64
 	// layoutMu serializes changes of the layout version.
 	layoutMu sync.Mutex
-	// stuck: pebble panicked and may hold its locks for ever.
+	// stuck is set after a panic in Pebble, which may never release its locks.
 	stuck atomic.Bool
 }
 
-// durability says what a commit has reached when it returns.
+// durability is what a commit guarantees when it returns.
 type durability int
 
 const (
-	behind       durability = iota // nothing yet: a crash may lose it
-	acknowledged                   // survives kill -9, and with storage.sync the loss of power
-	durable                        // survives the loss of power
+	buffered     durability = iota // a crash may lose it
+	acknowledged                   // survives kill -9, and with storage.sync a power failure
+	durable                        // survives a power failure
 )
 
-// access is what a pebble store is opened for.
+// access is the mode in which the metadata store is opened.
 type access int
 
 const (
 	readOnly access = iota // nothing in the directory changes
 	written                // commits need not reach the disk
 	synced                 // every commit reaches the disk
-	volatile               // only closing keeps anything
+	volatile               // changes persist only on close
 	dryRun                 // commits succeed while recovering, and stay in memory
 )
 
-// The sizes of the metadata store in memory, in bytes. Pebble takes the memory of a
-// table for writes out of the cache: one of the table's size alone holds no blocks.
+// The memory sizes of the metadata store, in bytes. Pebble charges the memtable
+// to the block cache, so the cache is created with the sum of both. Otherwise
+// it would hold no blocks.
 const (
 	memTable   = 4 << 20
 	blockCache = 8 << 20
 )
 
-// metaLogs is how many logs there are, each as large as a table for writes, or as one
-// commit that is larger: the last, and those that pebble keeps to be written over.
+// metaLogs is the number of write-ahead logs: the current one, and those that
+// Pebble keeps for reuse. Each is as large as the memtable, or as a single
+// larger commit.
 const metaLogs = 4
 
-// pebbleFormat is the last version whose log does not note what has been synced: it
-// would note syncs that walFS leaves out.
+// pebbleFormat is the last format version whose write-ahead log does not record
+// sync offsets. Later versions would record syncs that walFS skips.
 const pebbleFormat = pebble.FormatColumnarBlocks
 
-// openMeta opens the pebble store in dir, or makes it unless it is read only.
-// makeRoom is called when the disk is full, and reports whether it freed space.
+// openMeta opens the Pebble database in dir, and creates it unless the mode is
+// readOnly. makeRoom is called when the disk is full, and reports whether it
+// freed space.
 func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func() bool) (*meta, error) {
 	m := &meta{log: log, sync: how == synced, volatile: how == volatile, readOnly: how == readOnly,
 		cache: pebble.NewCache(memTable + blockCache)}
@@ -105,7 +110,7 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func(
 	}
 	// Commits must not wait for compactions that a damaged table keeps failing.
 	opts.L0StopWritesThreshold = math.MaxInt32
-	logged := rate.Sometimes{Interval: time.Minute} // work is tried again for as long as it fails
+	logged := rate.Sometimes{Interval: time.Minute} // Pebble retries failed work indefinitely
 	opts.EventListener = &pebble.EventListener{
 		WriteStallBegin: func(pebble.WriteStallBeginInfo) { m.blocked.Add(1) },
 		WriteStallEnd:   func() { m.blocked.Add(-1) },
@@ -119,7 +124,8 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func(
 				log.Warn("background work of the metadata store failed; will retry", zap.String("dir", dir), cause(err))
 			})
 		},
-		// Without this, pebble would call damage fatal. Who reads it gets an error.
+		// By default, Pebble treats corruption as fatal. With this callback, only
+		// the read fails.
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			m.damaged.Store(true)
 			log.Error("the metadata store is damaged: restore the data directory from a backup, or run kafka-gateway storage repair",
@@ -150,7 +156,7 @@ func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
 		}
 	}()
 	if m.rejects() {
-		return nil // the deferred function has the error
+		return nil // the deferred function sets the error
 	}
 	if b.Empty() {
 		return b.Close()
@@ -160,7 +166,7 @@ func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
 	}
 	opts, toDisk := pebble.Sync, false
 	switch {
-	case how == behind || m.volatile:
+	case how == buffered || m.volatile:
 		opts = pebble.NoSync
 	case how == durable || m.sync:
 		toDisk = true
@@ -204,13 +210,13 @@ func storageError(err error) error {
 	return fmt.Errorf("%w: %w", backend.ErrStorage, err)
 }
 
-// scan calls fn for every key with the prefix, in order. What fn is given is
-// only good during the call.
+// scan calls fn for every key with the prefix, in order. The key and value are
+// valid only during the call.
 func (m *meta) scan(prefix []byte, fn func(key, value []byte) error) error {
 	return m.scanRange(prefix, prefixEnd(prefix), fn)
 }
 
-// scanRange is scan from one key up to another, which is not included.
+// scanRange is scan for the keys in [from, to).
 func (m *meta) scanRange(from, to []byte, fn func(key, value []byte) error) error {
 	it, err := m.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
@@ -248,7 +254,8 @@ func (m *meta) rejects() bool {
 	return m.failed.Load() != nil && (!m.recovering.Load() || m.stuck.Load())
 }
 
-// close closes pebble. After a panic it is left alone: it would not come back.
+// close closes Pebble. It does not try after a panic, because the call could
+// block for ever.
 func (m *meta) close() (err error) {
 	if m.stuck.Load() {
 		return *m.failed.Load()
@@ -258,8 +265,9 @@ func (m *meta) close() (err error) {
 			err = fmt.Errorf("pebble: %v", r)
 		}
 	}()
-	// Damage to the end of a log looks like a crash, but damage to a table is
-	// always detected. Unless the store is volatile, the flush may fail.
+	// Flush the memtable to a table file: corruption at the end of a log looks
+	// like a crash, but in a table it is always detected. A failed flush loses
+	// data only if the store is volatile.
 	if !m.readOnly && m.failure() == nil {
 		m.blocked.Add(1)
 		if err = m.db.Flush(); err == nil && m.volatile {
@@ -271,13 +279,13 @@ func (m *meta) close() (err error) {
 	return err
 }
 
-// abandon closes pebble without changing anything more on the disk.
+// abandon closes Pebble without writing anything more to disk.
 func (m *meta) abandon() {
 	m.disk.detached.Store(true)
 	m.close()
 }
 
-// metaLogger keeps pebble from ending the process.
+// metaLogger keeps Pebble's fatal errors from exiting the process.
 type metaLogger struct{ m *meta }
 
 func (l metaLogger) Infof(string, ...any) {}

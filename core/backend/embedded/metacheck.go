@@ -17,7 +17,8 @@ import (
 
 var errEmpty = errors.New("store is empty")
 
-// metaOpener opens the metadata of a data directory, unless opening it would lose anything.
+// metaOpener opens the metadata of a data directory. It refuses if opening
+// would lose data.
 type metaOpener struct {
 	*dataDir
 	bootID         func() string
@@ -33,7 +34,7 @@ func (o metaOpener) open() (*meta, error) {
 	}
 	if gap != nil {
 		if err := o.keepTornLog(dir, gap); err != nil {
-			return nil, o.refusal(err)
+			return nil, o.unusable(err)
 		}
 	}
 	o.space.reclaimLogs(dir)
@@ -62,13 +63,13 @@ func (o metaOpener) initialize(m *meta) error {
 	} else if v != nil {
 		return nil
 	}
-	// The directories themselves must outlive a loss of power.
+	// The directories themselves must survive a power failure.
 	err := errors.Join(syncDir(o.fs, o.path), syncDir(o.fs, o.fs.PathDir(o.path)))
 	if err == nil {
 		err = m.raiseLayout(layoutFirst)
 	}
 	if err != nil {
-		return o.refusal(err)
+		return o.unusable(err)
 	}
 	return nil
 }
@@ -139,13 +140,14 @@ func (o metaOpener) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, er
 	return findings.Gap, nil
 }
 
-// closedCleanly reports whether the log goes on behind a gap to a clean shutdown.
+// closedCleanly reports whether the log records a clean shutdown after a gap.
 func closedCleanly(gap *pebblefile.Gap) bool {
 	var last run
 	return gap.Closed && json.Unmarshal(gap.Value(plainKey(keyRun)), &last) == nil && last.Clean
 }
 
-// keepTornLog keeps a write-ahead log with a gap, which Pebble is about to delete.
+// keepTornLog quarantines a write-ahead log with a gap, which Pebble is about
+// to delete.
 func (o metaOpener) keepTornLog(dir string, gap *pebblefile.Gap) error {
 	kept, err := o.keepInQuarantine(o.fs.PathJoin(dir, gap.File))
 	if err == nil {

@@ -77,8 +77,8 @@ func flipAt(pos int) func([]byte) []byte {
 	return func(data []byte) []byte { data[(pos+len(data))%len(data)] ^= 1; return data }
 }
 
-// metadataDamage lists accidents of tenTopics. After a repair, `named` topics
-// still have their names.
+// metadataDamage lists ways to damage the store of tenTopics. After a repair,
+// `named` topics still have their names.
 var metadataDamage = map[string]struct {
 	killed bool
 	file   string

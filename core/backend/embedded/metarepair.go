@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// newMetaDir is where a repair writes the metadata before it takes metaDir's place.
+	// newMetaDir is where a repair writes the metadata before renaming it to
+	// metaDir.
 	newMetaDir = "meta.new"
 	// lostProducerIDs is how many producer IDs a rebuild skips, because the
 	// reservation of some may be lost.
@@ -131,7 +132,7 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 	for key, value := range values {
 		b := m.batch()
 		b.set([]byte(key), value)
-		err = errors.Join(err, b.commit(behind))
+		err = errors.Join(err, b.commit(buffered))
 	}
 	return mem, errors.Join(err, m.close())
 }
@@ -212,7 +213,8 @@ func (r metaRepair) renameDuplicates(values map[string][]byte) error {
 
 func recoveredName(id uuid.UUID) string { return "recovered-" + id.String() }
 
-// replaceMeta puts repaired metadata in the place of the damaged one.
+// replaceMeta installs the repaired metadata, and moves the damaged metadata to
+// the quarantine.
 func (r metaRepair) replaceMeta(repaired vfs.FS) error {
 	dir, replacement := r.fs.PathJoin(r.path, metaDir), r.fs.PathJoin(r.path, newMetaDir)
 	if !exists(r.fs, dir) && exists(r.fs, replacement) { // complete, and the only copy

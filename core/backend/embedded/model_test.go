@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// TestModel holds a partition against a list of records, through appends, reads
+// TestModel compares a partition with a list of records, across appends, reads
 // of every kind, checkpoints, retention, restarts and crashes.
 func TestModel(t *testing.T) {
 	t.Parallel()
@@ -48,10 +48,10 @@ type model struct {
 	p     backend.Partition
 	now   time.Time
 	start int64
-	all   []backendtest.Record // by offset, from 0 on
+	all   []backendtest.Record // indexed by offset
 	sizes []int                // of their batches, in bytes
 	base  []int64              // of their batches
-	last  recordtest.Batch     // of the producer; no records: none yet
+	last  recordtest.Batch     // the producer's last batch; empty before the first
 	at    int64                // its offset
 	seq   int32
 }
@@ -153,8 +153,8 @@ func (m *model) time(rt *rapid.T) {
 	require.Equal(rt, latest, got)
 }
 
-// end ends the store, in order or not, and opens it again. It takes long, so it
-// is done less often than the rest.
+// end closes or crashes the store, and opens it again. That is slow, so it runs
+// less often than the other actions.
 func (m *model) end(rt *rapid.T) {
 	switch rapid.IntRange(0, 4).Draw(rt, "end") {
 	case 0:
@@ -164,7 +164,8 @@ func (m *model) end(rt *rapid.T) {
 	}
 }
 
-// retain checks that nothing goes that has to stay.
+// retain applies retention, and checks that it deletes nothing that must be
+// kept.
 func (m *model) retain(rt *rapid.T) {
 	before := m.start
 	m.store.Retain()
@@ -190,7 +191,7 @@ func (m *model) retain(rt *rapid.T) {
 	}
 }
 
-// delete moves the start of the log to any record, or does not.
+// delete calls DeleteRecords with a random offset, which may have no effect.
 func (m *model) delete(rt *rapid.T) {
 	end := int64(len(m.all))
 	before := rapid.OneOf(
@@ -221,14 +222,14 @@ func (m *model) delete(rt *rapid.T) {
 	}
 }
 
-// check looks at the ends, and now and then at all of it.
+// check verifies the log's bounds, and sometimes all of its records.
 func (m *model) check(rt *rapid.T) {
 	bounds, err := m.store.Bounds(m.Context(), m.p)
 	require.NoError(rt, err)
 	require.Equal(rt, backend.Bounds{Start: m.start, End: int64(len(m.all))}, bounds)
 	if rapid.IntRange(0, 9).Draw(rt, "all") == 0 {
 		got := slices.DeleteFunc(readLog(m, m.store, m.p), func(r backendtest.Record) bool {
-			return r.Offset < m.start // the batch that holds the start comes whole
+			return r.Offset < m.start // the batch that contains the start is returned whole
 		})
 		require.Len(rt, got, len(m.all)-int(m.start))
 		for i := range got {
@@ -238,8 +239,8 @@ func (m *model) check(rt *rapid.T) {
 	}
 }
 
-// TestCheckpointAfterRetention: a partition that retention wrote down is not
-// put on the list of the next checkpoint a second time.
+// A partition that retention has checkpointed is not added to the dirty list
+// twice.
 func TestCheckpointAfterRetention(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())

@@ -12,17 +12,16 @@ import (
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
 
-// Module provides the embedded store as the backend. It asks for Config,
-// *topicconfig.Catalog and *zap.Logger; it opens the store when the graph
-// starts and closes it when the graph stops. Options may be provided to set
-// what Config does not.
+// Module provides the embedded store as the backend. It requires Config,
+// *topicconfig.Catalog and *zap.Logger, and optionally Options. The store opens
+// when the fx application starts, and closes when it stops.
 var Module = fx.Module("embedded", fx.Provide(Provide))
 
-// MemoryModule provides the same store over files in memory, for tests and
-// demos. Nothing outlives the process, and Config.Dir is not looked at.
+// MemoryModule provides the same store on an in-memory file system, for tests
+// and demos. Nothing outlives the process, and Config.Dir is ignored.
 var MemoryModule = fx.Module("memory", fx.Provide(ProvideInMemory))
 
-// Params is what the modules ask for.
+// Params are the dependencies of both modules.
 type Params struct {
 	fx.In
 	Lifecycle fx.Lifecycle

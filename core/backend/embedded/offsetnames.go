@@ -10,12 +10,12 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// offsetNames goes through the names of the groups with committed offsets in
-// order. Their keys sort by the length of the name first, so that it looks at the
-// next name of each length that there is.
+// offsetNames iterates over the groups that have committed offsets, in name
+// order. Their keys sort by the length of the name first, so it merges one
+// sorted sequence per length.
 type offsetNames struct {
 	it    *pebble.Iterator
-	heads []string // sorted
+	heads []string // the next name of each length, sorted
 	bad   error
 }
 
@@ -35,7 +35,7 @@ func newOffsetNames(store pebble.Reader, from string) (*offsetNames, error) {
 		}
 		length = len(name)
 		if name, ok = n.seek(append(lengthKey(length), from...), length); ok && name < from {
-			// from begins with the whole name.
+			// name is a proper prefix of from, and so sorts before it.
 			name, ok = n.seek(prefixEnd(groupKey(name)), length)
 		}
 		if ok {
@@ -46,7 +46,7 @@ func newOffsetNames(store pebble.Reader, from string) (*offsetNames, error) {
 	return n, nil
 }
 
-// nameFrom returns the first group at or behind a key.
+// nameFrom returns the group of the first key at or after key.
 func (n *offsetNames) nameFrom(key []byte) (string, bool) {
 	if !n.it.SeekGE(key) {
 		n.bad = cmp.Or(n.bad, n.it.Error()) // the next seek clears it
@@ -59,13 +59,13 @@ func (n *offsetNames) nameFrom(key []byte) (string, bool) {
 	return group, ok
 }
 
-// seek returns the first group at or behind a key whose name has this length.
+// seek is nameFrom, but reports false unless the name has the given length.
 func (n *offsetNames) seek(key []byte, length int) (string, bool) {
 	name, ok := n.nameFrom(key)
 	return name, ok && len(name) == length
 }
 
-// first returns the name that is next.
+// first returns the current name, or false at the end.
 func (n *offsetNames) first() (string, bool) {
 	if len(n.heads) == 0 {
 		return "", false
@@ -73,7 +73,7 @@ func (n *offsetNames) first() (string, bool) {
 	return n.heads[0], true
 }
 
-// advance goes on behind the name that was next.
+// advance moves to the next name.
 func (n *offsetNames) advance() {
 	name := n.heads[0]
 	n.heads = slices.Delete(n.heads, 0, 1)
@@ -87,7 +87,8 @@ func (n *offsetNames) err() error { return n.bad }
 
 func (n *offsetNames) close() { n.it.Close() }
 
-// lengthKey begins the keys of all offsets of groups whose names have a length.
+// lengthKey returns the key prefix of the offsets of all groups whose names
+// have the given length.
 func lengthKey(length int) []byte {
 	return binary.BigEndian.AppendUint32(plainKey(keyOffset), uint32(length))
 }

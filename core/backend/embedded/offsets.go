@@ -18,11 +18,11 @@ type offsetStore struct {
 	tasks  *tasks
 	log    *zap.Logger
 
-	// groupLocks keep offsets of a group from expiring while they are committed.
-	// Who also takes topicTable.committing takes that first.
+	// groupLocks keep a group's offsets from expiring while they are committed.
+	// They are taken after topicTable.committing.
 	groupLocks *groupLocks
-	room       *offsetRoom
-	// counter counts the committed offsets, until quit is closed.
+	room       *offsetBudget
+	// counter measures the committed offsets, and gives up when quit is closed.
 	counter func(quit <-chan struct{}) (int64, error)
 }
 
@@ -104,7 +104,8 @@ func (o *offsetStore) delete(group string) error {
 	return b.commit(acknowledged)
 }
 
-// offsetGroups returns the sorted names of the groups with offsets. It looks at one key of each.
+// offsetGroups returns the sorted names of the groups with offsets. It reads
+// one key per group.
 func offsetGroups(m *meta) (groups []string, _ error) {
 	names, err := newOffsetNames(m.db, "")
 	if err != nil {

@@ -11,9 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
-// partition is one log. Two locks keep appends from holding up readers: w is
-// held by whoever writes, for the length of the write; mu guards what readers
-// look at and is only held for moments. Who takes both takes w first.
+// partition is one log. It has two locks, so that appends do not block readers.
+// w serializes writers and is held during file I/O. mu guards the state that
+// readers use and is held only briefly. w is taken before mu.
 type partition struct {
 	*logStorage
 	topic *topic
@@ -26,35 +26,37 @@ type partition struct {
 	producers *producers    // nil until they are needed
 	flusher   *flusher      // nil until the topic has flush settings; never replaced
 	dirty     bool          // on the checkpointer's list for the next checkpoint
-	unsynced  bool          // written to since it was last known to be on the disk
-	torn      bool          // the last segment's file goes on behind its size: begin another
+	unsynced  bool          // written to since it was last known to be synced
+	torn      bool          // the last segment may have leftover bytes: the next append rolls
 	gone      bool          // the topic has been deleted; guarded by w and mu
 	txns      *transactions // nil until they are needed; guarded by w and mu
-	// undeleted has the notes of dropped segments whose files may still exist, by file name.
+	// undeleted has the deletion markers of dropped segments whose files may still
+	// exist, by file name.
 	undeleted map[string][]byte
 
 	mu       sync.Mutex
-	fault    error      // why nothing works any more, or nil
-	segments []*segment // by base offset; elements are added behind, cut off in front, and replaced by compaction
-	start    int64      // log start
+	fault    error      // why the partition is offline, or nil
+	segments []*segment // by base offset; rolls append, retention trims the front, compaction replaces
+	start    int64      // log start offset
 	next     int64      // offset of the next record that is written
-	end      int64      // offset behind what readers see; the high watermark
+	end      int64      // the high watermark: readers see the offsets below it
 	durable  int64      // records below this offset are on disk
 	syncing  *syncRun
 	watchers watch.List           // has its own lock
-	cursors  *[cursorCount]cursor // where readers will go on; nil until one reads
+	cursors  *[cursorCount]cursor // where readers will continue; nil until the first read
 	epochs   *epochCache          // nil until an epoch is looked up
 	turn     int                  // the cursor that is replaced next
-	clean    int64                // before it the log is compacted; of the compactor alone
-	// uncompactable: it has a batch that compaction cannot read; of the compactor alone
+	clean    int64                // the log is compacted below this offset; used only by the compactor
+	// uncompactable is set if the log has a batch that compaction cannot read.
+	// Only the compactor uses it.
 	uncompactable bool
 }
 
-// cursorCount is how many readers of a partition that read on where they
-// stopped are served without a look at the index.
+// cursorCount is the number of sequential readers per partition that can be
+// served without an index lookup.
 const cursorCount = 8
 
-// cursor says where a batch begins.
+// cursor caches the file position of the batch for an offset.
 type cursor struct {
 	segment *segment
 	offset  int64
@@ -63,7 +65,7 @@ type cursor struct {
 
 func (p *partition) bounds() backend.Bounds { return backend.Bounds{Start: p.start, End: p.end} }
 
-// logger returns the log for a line about the partition.
+// logger returns a logger with the topic and partition as fields.
 func (p *partition) logger() *zap.Logger {
 	return p.log.With(zap.String("topic", p.topic.name), zap.Int32("partition", p.index))
 }
@@ -86,7 +88,7 @@ func (p *partition) checkUsable() error {
 	return p.usable()
 }
 
-// last returns the segment that is written to, or nil.
+// last returns the active segment, or nil if there are no segments.
 func (p *partition) last() *segment {
 	if len(p.segments) == 0 {
 		return nil
@@ -94,7 +96,7 @@ func (p *partition) last() *segment {
 	return p.segments[len(p.segments)-1]
 }
 
-// syncFiles brings segments to the disk, with the names of their files.
+// syncFiles syncs the files of segments, and their directory.
 func (p *partition) syncFiles(segments ...*segment) error {
 	for _, g := range segments {
 		if err := p.files.sync(g); err != nil {
@@ -104,14 +106,14 @@ func (p *partition) syncFiles(segments ...*segment) error {
 	return syncTopicDir(p.fs, p.topic.dir)
 }
 
-// find returns the index of the segment that holds the offset: the last one
-// that does not begin behind it, or the first.
+// find returns the index of the last segment whose base is at or below an
+// offset, or 0 if there is none.
 func (p *partition) find(offset int64) int {
 	i := sort.Search(len(p.segments), func(i int) bool { return p.segments[i].base > offset })
 	return max(i-1, 0)
 }
 
-// remember notes where a reader will go on; mu is held.
+// remember caches the position at which a reader will continue; mu is held.
 func (p *partition) remember(c cursor) {
 	if p.cursors == nil {
 		p.cursors = new([cursorCount]cursor)
@@ -125,7 +127,7 @@ func (p *partition) remember(c cursor) {
 	p.turn = (p.turn + 1) % cursorCount
 }
 
-// fail makes the partition refuse everything from now on; mu is held.
+// fail takes the partition offline, so that all further calls fail; mu is held.
 func (p *partition) fail(err error) {
 	if p.fault == nil {
 		p.fault = fmt.Errorf("%w: topic %s partition %d: %w", backend.ErrStorage, p.topic.name, p.index, err)

@@ -16,8 +16,9 @@ type clock func() time.Time
 
 func (c clock) ms() int64 { return c().UnixMilli() }
 
-// logStorage is what a log is stored with. All partitions share it, and so do the parts that
-// change their files. It is immutable, and leads neither to the Store nor to the topic table.
+// logStorage holds the dependencies shared by all partitions and by the
+// components that change their files. It is immutable, and refers neither to
+// the Store nor to the topic table.
 type logStorage struct {
 	dir         *dataDir
 	fs          vfs.FS
@@ -49,7 +50,7 @@ type parts struct {
 	entries     entryStore
 	retention   *retention
 	replacer    *segmentReplacer
-	keeper      *keeper
+	maintainer  *maintainer
 }
 
 // load builds the parts over the open metadata, from the bottom up, and recovers their state.
@@ -70,14 +71,14 @@ func (s *Store) load(ctx context.Context, m *meta) error {
 	s.parts = parts{
 		meta: m, files: files, disk: disk, checkpoints: checkpoints, topics: topics,
 		admin:     &topicAdmin{logStorage: storage, topics: topics, configs: s.configs, identity: &s.identity},
-		offsets:   &offsetStore{meta: m, topics: topics, disk: disk, tasks: tasks, log: s.log, groupLocks: newGroupLocks(), room: s.offsetRoom},
+		offsets:   &offsetStore{meta: m, topics: topics, disk: disk, tasks: tasks, log: s.log, groupLocks: newGroupLocks(), room: s.offsetBudget},
 		groups:    groupStore{meta: m, disk: disk},
 		entries:   entryStore{meta: m, disk: disk},
 		retention: &retention{logStorage: storage, topics: topics},
 		replacer:  &segmentReplacer{logStorage: storage, topics: topics},
 	}
 	s.offsets.counter = s.offsets.countOffsets
-	s.keeper = &keeper{
+	s.maintainer = &maintainer{
 		logStorage: storage, retention: s.retention, topics: topics, retentionInterval: s.cfg.RetentionInterval, wake: wake,
 		compactor: &compactor{logStorage: storage, topics: topics, replacer: s.replacer, limits: s.cfg.Compaction, keyLimit: s.keyLimit},
 	}

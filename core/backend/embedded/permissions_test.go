@@ -13,7 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
-// What the store makes is nobody else's on the machine: it holds credentials.
+// Other users of the machine cannot access what the store creates, because it
+// holds credentials.
 func TestNobodyElseGetsAtTheStore(t *testing.T) {
 	t.Parallel()
 	cfg := embedded.DefaultConfig()

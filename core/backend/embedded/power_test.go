@@ -15,10 +15,10 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// TestPowerLoss takes the power away from under load: all or some of what was
-// not synced is lost. With storage.sync everything acknowledged is there.
-// Without, some of it is, each record where it was. Either way the store opens
-// and writing goes on.
+// TestPowerLoss simulates power failures under load, which lose some or all
+// unsynced writes. With storage.sync, every acknowledged record survives.
+// Without it, those that survive keep their offsets. In both cases the store
+// opens and accepts writes.
 func TestPowerLoss(t *testing.T) {
 	t.Parallel()
 	for _, sync := range []bool{false, true} {
@@ -31,7 +31,7 @@ func TestPowerLoss(t *testing.T) {
 				load := newLoad(b)
 				for round := range 4 {
 					load.run(round)
-					// While it ran, the power went.
+					// The power fails while the writers run.
 					snapshot := crashed(b.fs.(*vfs.MemFS), percent, uint64(round))
 					load.stop()
 					b.close()
@@ -48,7 +48,7 @@ func TestPowerLoss(t *testing.T) {
 
 const loadWriters = 2
 
-// load writes to a store and knows what it was told.
+// load writes to a store and records the acknowledgments.
 type load struct {
 	*box
 	topic backend.Topic
@@ -58,7 +58,7 @@ type load struct {
 	acks  [loadWriters][]string // acknowledged values, by offset
 	sent  [loadWriters]int
 	saved [loadWriters]int64 // committed offsets
-	// frozen is what was acknowledged when the power went; nil while it runs.
+	// done stops the writers that run has started.
 	done func()
 }
 
@@ -74,9 +74,10 @@ func (l *load) partition(w int) backend.Partition {
 	return backend.Partition{Topic: l.topic.ID, Index: int32(w)}
 }
 
-// run starts the writers and returns when some of what they write has been
-// acknowledged. Its caller takes the snapshot at once: what is acknowledged
-// later may be missing from it, so only what was before is expected.
+// run starts the writers, and returns once some of their writes are
+// acknowledged. The caller must take its snapshot at once. Later
+// acknowledgments may be missing from the snapshot, so only the earlier ones
+// are expected.
 func (l *load) run(round int) {
 	s, quit := l.store, make(chan struct{})
 	enough := make(chan struct{}, loadWriters)
@@ -97,7 +98,8 @@ func (l *load) run(round int) {
 			}
 		})
 	}
-	// Checkpoints at any moment, so that they may know more than the disk.
+	// Checkpoint at arbitrary moments, so that checkpoints can be ahead of the
+	// synced data.
 	work.Go(func() {
 		for {
 			select {
@@ -142,7 +144,7 @@ func (l *load) one(s *embedded.Store, w, round int) {
 	}
 	l.mu.Lock()
 	for int64(len(l.acks[w])) < out[0].BaseOffset {
-		l.acks[w] = append(l.acks[w], "") // not acknowledged before the power went
+		l.acks[w] = append(l.acks[w], "") // not acknowledged before the power failure
 	}
 	l.acks[w] = append(l.acks[w], v)
 	l.mu.Unlock()
@@ -161,8 +163,8 @@ func (l *load) one(s *embedded.Store, w, round int) {
 	l.mu.Unlock()
 }
 
-// verify compares what is left with what was acknowledged, and then takes it
-// for what there is.
+// verify compares the surviving records with the acknowledged ones, and then
+// makes them the new baseline.
 func (l *load) verify(sync bool) {
 	topic, err := l.store.TopicByID(l.Context(), l.topic.ID)
 	require.NoError(l, err, "topics are durable whatever storage.sync says")
@@ -175,7 +177,7 @@ func (l *load) verify(sync bool) {
 		if sync {
 			require.Zero(l, bounds.Start)
 		}
-		// Where all was lost, offsets go on behind what is known to have been.
+		// If all records were lost, offsets continue after the last known one.
 		left := make([]string, bounds.Start)
 		for _, r := range readLog(l, l.store, l.partition(w)) {
 			if sync {
@@ -200,8 +202,8 @@ func (l *load) verify(sync bool) {
 	}
 }
 
-// TestPowerLossForgetsLostBatches: a producer whose last batches were lost may
-// send them again, whether or not the metadata had heard of them.
+// A producer can resend batches that were lost, whether or not a checkpoint had
+// recorded them.
 func TestPowerLossForgetsLostBatches(t *testing.T) {
 	t.Parallel()
 	for name, told := range map[string]bool{"metadata behind": false, "metadata ahead of the disk": true} {
@@ -212,7 +214,7 @@ func TestPowerLossForgetsLostBatches(t *testing.T) {
 			for i := range int32(3) {
 				require.NoError(t, appendOne(b.store, p, recordtest.Values("x").From(1, 0, i)).Err)
 			}
-			b.reopen() // these are safe
+			b.reopen() // syncs these batches
 			for i := range int32(4) {
 				require.NoError(t, appendOne(b.store, p, recordtest.Values("x").From(1, 0, 3+i)).Err)
 				require.NoError(t, appendOne(b.store, p, recordtest.Values("y").From(2, 0, i)).Err)
@@ -236,7 +238,7 @@ func TestPowerLossForgetsLostBatches(t *testing.T) {
 	}
 }
 
-// newTopic makes a topic of one partition.
+// newTopic creates a topic with one partition.
 func newTopic(b *box, name string, configs ...string) backend.Partition {
 	b.Helper()
 	overrides := map[string]string{}
@@ -248,8 +250,7 @@ func newTopic(b *box, name string, configs ...string) backend.Partition {
 	return backend.Partition{Topic: t.ID}
 }
 
-// TestDroppedStaysDropped: what retention let go does not come back, whatever
-// the disk had of it.
+// Segments that retention has dropped do not come back after a power failure.
 func TestDroppedStaysDropped(t *testing.T) {
 	t.Parallel()
 	for _, percent := range []int{0, 50, 100} {

@@ -15,7 +15,7 @@ type Problem struct {
 	// Description says what is wrong, and Action what Repair does about it.
 	Description, Action string
 
-	stray bool // Path is no part of the store
+	stray bool // Path does not belong to the store
 }
 
 // problemList collects problems from concurrent recoveries.
@@ -34,6 +34,6 @@ type oneLine struct{ error }
 func (e oneLine) Error() string { return strings.Join(strings.Fields(e.error.Error()), " ") }
 func (e oneLine) Unwrap() error { return e.error }
 
-// cause is the log field of an error. zap.Error would print the stacks that
-// pebble's errors carry.
+// cause returns the log field for an error. zap.Error would print the stack
+// traces that Pebble's errors carry.
 func cause(err error) zap.Field { return zap.String("error", oneLine{err}.Error()) }

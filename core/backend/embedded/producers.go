@@ -7,11 +7,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 )
 
-// producers is what a partition knows about idempotent producers, and what of
-// it the next checkpoint writes. The partition's w guards it.
+// producers is a partition's idempotent producer state, with the changes that
+// the next checkpoint must write. The partition's w guards it.
 type producers struct {
 	producerstate.Table
-	forgotten []int64 // ids whose keys are deleted
+	forgotten []int64 // IDs whose keys the next checkpoint deletes
 	dirty     map[int64]struct{}
 }
 
@@ -67,7 +67,8 @@ func decodeProducer(id int64, b []byte) (*producerstate.Producer, error) {
 	return producerstate.NewProducer(id, epoch, seen, sent...), nil
 }
 
-// loadProducers reads what pebble knows, unless that was done; w is held.
+// loadProducers loads the producer state from the metadata on first use; w is
+// held.
 func (p *partition) loadProducers() (err error) {
 	if p.producers == nil {
 		p.producers, err = p.storedProducers()
@@ -75,7 +76,7 @@ func (p *partition) loadProducers() (err error) {
 	return err
 }
 
-// storedProducers reads what pebble knows.
+// storedProducers reads the producer state from the metadata.
 func (p *partition) storedProducers() (*producers, error) {
 	ps := newProducers()
 	ps.Pinned = p.inTransaction
@@ -93,7 +94,8 @@ func (p *partition) storedProducers() (*producers, error) {
 	return ps, nil
 }
 
-// describeProducers does not keep what it had to read: a tool may ask for all partitions.
+// describeProducers does not cache the state that it loads, because a tool may
+// ask for all partitions.
 func (p *partition) describeProducers() (_ []backend.ProducerState, err error) {
 	p.w.Lock()
 	defer p.w.Unlock()

@@ -16,7 +16,7 @@ func batchOf(id int64, sequence int32, offset int64) *record.Batch {
 	return &record.Batch{ProducerID: id, BaseSequence: sequence, LastOffsetDelta: 1, Count: 2, BaseOffset: offset}
 }
 
-// The next checkpoint is told what has come and gone.
+// Added and forgotten producers are tracked for the next checkpoint.
 func TestProducersToSave(t *testing.T) {
 	t.Parallel()
 	ps := newProducers()

@@ -169,7 +169,7 @@ func TestRangesCountAsOpenFiles(t *testing.T) {
 	b.Close()
 }
 
-// After a failure, the client's next fetch gets what Read makes of the file.
+// After a failure, the client's next fetch uses Read.
 func TestFailedRangeDisablesRanges(t *testing.T) {
 	s := newRangeStore(t, 50<<10)
 	require.NoError(t, os.Truncate(s.file, int64(10*s.batchSize-1)))

@@ -21,7 +21,7 @@ func (p *partition) read(r backend.Read) ([]byte, backend.Bounds, error) {
 		}
 		b, err := p.readFrom(at, r)
 		if errors.Is(err, errGone) {
-			continue // retention was faster; seek says what is so now
+			continue // the segment was removed meanwhile: seek again
 		}
 		return b, bounds, err
 	}
@@ -36,13 +36,14 @@ func readGap(r backend.Read, bounds backend.Bounds) []byte {
 	return emptyBatch(r.Offset, bounds.End, -1).Bytes
 }
 
-// readFrom returns whole batches from a place on, up to the first damaged one.
+// readFrom returns whole batches from a position, up to the first damaged one.
 func (p *partition) readFrom(at place, r backend.Read) ([]byte, error) {
 	b, err := p.readBatches(at, r, at.pos < at.segment.inherited)
 	if err == nil || errors.Is(err, errGone) {
 		return b, err
 	}
-	// A wrong header can be the fault of the batch before it, so check everything.
+	// A header can look invalid because the preceding batch has a corrupt length.
+	// Find the position again, and check all CRCs.
 	if at.pos, err = p.locate(at, r.Offset); err != nil {
 		return nil, err
 	}
@@ -93,9 +94,9 @@ func (at place) startsWith(h header, offset int64) bool {
 	return h.last >= offset && (at.segment.generation > 0 || h.base <= max(offset, at.segment.base))
 }
 
-// wholeBatches returns how many bytes of b are whole and valid batches, and the
-// offset behind them. The error says that an invalid one follows.
-func (at place) wholeBatches(b []byte, next int64, checkCRC bool) (end, behind int64, _ error) {
+// wholeBatches returns the length of the whole, valid batches at the start of
+// b, and the offset after them. An error means that an invalid batch follows.
+func (at place) wholeBatches(b []byte, next int64, checkCRC bool) (end, after int64, _ error) {
 	for end+record.HeaderSize <= int64(len(b)) {
 		h, err := parseHeader(b[end:])
 		if err != nil || !at.follows(h, next) {
@@ -112,7 +113,8 @@ func (at place) wholeBatches(b []byte, next int64, checkCRC bool) (end, behind i
 	return end, next, nil
 }
 
-// goOn notes where the reader of a batch will read next.
+// goOn caches the position at which a reader will continue. It is remember for
+// a caller that does not hold mu.
 func (p *partition) goOn(g *segment, offset, pos int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -14,7 +14,65 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// recoverAll brings every partition up to date and writes down what was found.
+// Recovery
+//
+// Records are in segment files, and what describes them is in Pebble: sizes,
+// the sparse index, producer state and transaction state. The two are not
+// written atomically. An append writes only its segment, and a checkpoint
+// follows within checkpointInterval or checkpointBytes. After a crash, the files
+// are therefore ahead of the metadata. After a power failure, or in a copy of a
+// running store, either can be ahead. Recovery makes them agree. It runs at every
+// start, and when a running store reopens after a write error.
+//
+// # Invariants
+//
+//   - The segments are the source of truth for records. A checkpoint only saves
+//     work: losing one makes recovery read more, and loses no record.
+//   - Records below a checkpoint's durable offset were synced before it was
+//     written. Invalid bytes there are damage, never a lost write.
+//   - A file that holds records is never truncated or overwritten. After a torn
+//     write, the segment ends at its last valid batch and appends go to a new
+//     file, so leftover bytes cannot turn into records later.
+//   - A file that holds records is deleted only after its deletion marker is
+//     durable, and the marker only after the file's removal is durable. So a
+//     deleted segment cannot come back, and a lost one is noticed.
+//   - Before recovery ends a segment in front of intact batches, it preserves the
+//     file in quarantine/.
+//   - Recovery itself can be interrupted at any point and repeated. If the
+//     metadata cannot be written, it runs in memory, and the store serves reads.
+//
+// # Outline
+//
+//  1. metaOpener inspects Pebble's files before opening them, because Pebble
+//     would silently drop whatever follows a damaged byte in its log.
+//  2. loader reads the topics and checkpoints, lists the segment files, chooses
+//     one generation of each (chooseFiles), and deletes those that are marked.
+//  3. recovery.run decides how much of a partition's checkpoint to trust. After a
+//     clean shutdown, in the same boot of the operating system, or if the log was
+//     synced up to the checkpoint, it trusts all of it and scans only what the
+//     files have beyond it. Otherwise the page cache may have been lost, and it
+//     rescans the active segment and those that were not known to be synced.
+//  4. recovery.scan checks the CRC and offsets of each batch, and applies it to
+//     the index and the producer state. Invalid bytes end the segment if nothing
+//     intact follows, or if they look like pages lost in a power failure: zeroed
+//     sectors above the durable offset. Any others are damage. They stay in the
+//     segment, and only reads of their offsets fail.
+//  5. recovery.finish sets the log's bounds, reconciles the transaction index
+//     (txncheckpoint.go), and drops producer state and index entries that refer to
+//     lost records, so that a producer can resend those records.
+//  6. loader checkpoints the partitions that changed, begins a new leader epoch so
+//     that consumers can detect a lost tail (epochs.go), and records the new run.
+//
+// # Why not truncate at the first invalid batch?
+//
+// That is simpler, and is what a Kafka broker does. But a broker can fetch the
+// truncated records from a replica, and this store has the only copy. One flipped
+// bit would discard every acknowledged record after it, and their offsets would
+// be given to new records. The price of keeping them is the case analysis in
+// steps 3 and 4, which tells a lost write from damage.
+
+// recoverAll recovers the partitions concurrently, and checkpoints those that
+// changed.
 func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*found, last run) error {
 	sameBoot := last.inBoot(l.bootID())
 	var work errgroup.Group
@@ -33,7 +91,7 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*foun
 		return err
 	}
 	for _, f := range all {
-		// The next start must still suspect what this one could not read.
+		// The next start must still check this partition for a power failure.
 		l.unrecovered = l.unrecovered || f.p.fault != nil && !sameBoot
 		if f.p.dirty {
 			changed = append(changed, f.p)
@@ -42,19 +100,19 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*foun
 	return l.checkpoints.save(changed, false)
 }
 
-// recovery brings one partition up to date.
+// recovery reconciles one partition's metadata with its segment files.
 type recovery struct {
 	*found
-	// clean: the last owner left the store in order.
+	// clean is set if the last run shut down cleanly.
 	clean bool
-	// sameBoot: the operating system has not stopped since, so that all that
-	// was written to a file is in it.
+	// sameBoot is set if the operating system has not rebooted since the last run,
+	// so that every write is still in its file, synced or not.
 	sameBoot bool
 
-	from  int64 // segments before this base offset are good as the metadata has them
-	pos   int64 // in that segment, what comes before is good
-	known bool  // the state tells about segment from
-	read  bool  // something was found out that the metadata does not know
+	from  int64 // the metadata of sealed segments below this offset is trusted
+	pos   int64 // the checkpointed size of the active segment, if known is set
+	known bool  // the checkpoint of the active segment is trusted
+	read  bool  // the files were rescanned or differ from the metadata
 }
 
 // run recovers the partition. A file that cannot be read takes the partition
@@ -92,7 +150,7 @@ func (r *recovery) run() error {
 		err = r.finish()
 	}
 	if err == nil && p.end < r.start {
-		err = r.skip()
+		err = r.skipToStart()
 	}
 	if err == nil {
 		err = r.sync()
@@ -105,7 +163,8 @@ func (r *recovery) run() error {
 	return nil
 }
 
-// segments goes through the files in order.
+// segments builds the partition's segment list from its files, and reports
+// missing files.
 func (r *recovery) segments() error {
 	p := r.p
 	lengths := make([]int64, len(r.files))
@@ -160,13 +219,14 @@ func (r *recovery) segments() error {
 	return nil
 }
 
-// segment finds out what is in a file. following is the base offset of the next
-// one, or math.MaxInt64.
+// segment fills in g from the metadata, where that is trusted, and scans the
+// rest of the file. following is the base offset of the next segment, or
+// math.MaxInt64.
 func (r *recovery) segment(g *segment, length, following int64) error {
 	st := r.state
 	v, sealed := r.sealed[g.base]
 	switch named := !r.substitute[g.base]; {
-	case named && sealed && (g.base < r.from || g.generation > 0): // what compaction wrote had reached the disk
+	case named && sealed && (g.base < r.from || g.generation > 0): // compaction syncs its output before installing it
 		g.size, g.next, g.maxTime, g.created = v.size, v.next, v.maxTime, v.created
 		g.stored = true
 	case named && r.known && g.base == st.active:
@@ -176,7 +236,7 @@ func (r *recovery) segment(g *segment, length, following int64) error {
 	}
 	g.indexed, g.sealed = g.size, g.stored || g.generation > 0
 	if length < g.size {
-		r.short(g, length)
+		r.reportTruncated(g, length)
 		g.size, g.next, g.maxTime, g.indexed, g.stored = 0, g.base, -1, 0, false
 	}
 	if length > g.size && (!g.stored || g.next < following) {
@@ -185,13 +245,13 @@ func (r *recovery) segment(g *segment, length, following int64) error {
 	return nil
 }
 
-// discard takes a file without records out of the log. The next segment may get
-// its name, so bytes that it has are kept under another.
+// discard removes a file without records from the log. The next segment may get
+// the same name, so a file that is not empty is renamed and kept.
 func (r *recovery) discard(g *segment, length int64) (err error) {
 	p := r.p
 	r.read = true
 	switch {
-	case p.meta.failure() != nil: // nothing is written
+	case p.meta.failure() != nil: // a failed store changes nothing on disk
 		return nil
 	case length == 0:
 		err = p.fs.Remove(g.name)
@@ -201,7 +261,9 @@ func (r *recovery) discard(g *segment, length int64) (err error) {
 	return errors.Join(err, syncDir(p.fs, p.topic.dir))
 }
 
-// sync takes over the segments that the last run may not have brought to the disk.
+// sync handles the segments that the last run may not have synced. With
+// storage.sync, it syncs them now. Otherwise it queues the sealed ones for the
+// checkpointer.
 func (r *recovery) sync() error {
 	p := r.p
 	p.unsynced = r.read || !r.clean && !r.state.synced
@@ -209,7 +271,7 @@ func (r *recovery) sync() error {
 		return nil
 	}
 	unsynced := slices.DeleteFunc(slices.Clone(p.segments), func(g *segment) bool { return g.next <= p.durable && g.stored })
-	if p.syncWrites { // readers see only what is on the disk
+	if p.syncWrites { // readers may see only synced records
 		return p.syncFiles(unsynced...)
 	}
 	for _, g := range unsynced {
@@ -220,11 +282,13 @@ func (r *recovery) sync() error {
 	return nil
 }
 
-// finish brings pebble in line with what was read.
+// finish sets the partition's offsets from the recovered segments, and corrects
+// the transactions, producers and index in the metadata.
 func (r *recovery) finish() error {
 	p := r.p
 	if g := p.last(); g != nil {
-		// Where the file of the last records is missing, their offsets are not used again.
+		// If the file with the last records is missing, keep the checkpoint's end
+		// offset, so that their offsets are not reused.
 		gone := r.known && (g.base < r.state.active || r.state.active < 0) && g.size > 0
 		if !gone || g.next > p.next {
 			p.next = g.next
@@ -252,7 +316,7 @@ func (r *recovery) finish() error {
 		return err
 	}
 	p.producers.Cut(p.next)
-	// Entries behind what was known good may be of records that got lost.
+	// Index entries beyond the trusted position may point to lost records.
 	b := p.meta.batch()
 	from := r.state.next
 	if !r.known {
@@ -263,11 +327,11 @@ func (r *recovery) finish() error {
 		return err
 	}
 	p.saveTransactions(b, false)
-	return b.commit(behind)
+	return b.commit(buffered)
 }
 
-// describeSegments adds to a batch the changes for segments that are not as the
-// metadata has them. The next checkpoint adds their index entries.
+// describeSegments adds to a batch the corrections for segments that differ
+// from their metadata. The next checkpoint adds their index entries.
 func (r *recovery) describeSegments(b *batch) (err error) {
 	p := r.p
 	key := func(kind byte, offset int64) []byte { return numberKey(kind, p.topic.id, p.index, offset) }
@@ -292,9 +356,10 @@ func (r *recovery) describeSegments(b *batch) (err error) {
 	return err
 }
 
-// skip goes on at the log start, where the records that were deleted have got lost
-// with those before them: offsets are not given a second time.
-func (r *recovery) skip() error {
+// skipToStart handles a log that has lost so much of its tail that it ends
+// below the start offset set by DeleteRecords. It drops all segments and
+// continues, empty, at that offset, so that the deleted offsets are not reused.
+func (r *recovery) skipToStart() error {
 	p := r.p
 	p.next, p.end, p.start = r.start, r.start, r.start
 	p.dirty = true
@@ -305,7 +370,7 @@ func (r *recovery) skip() error {
 	if err := p.dropSegments(old); r.p.meta.failure() == nil {
 		return err
 	}
-	return nil // nothing is written, and the next start drops them
+	return nil // the store has failed; the next recovery drops them
 }
 
 func (r *recovery) missing(base int64) {
@@ -318,8 +383,9 @@ func (r *recovery) hole(from, to int64) {
 	r.p.logger().Warn("records are missing between two segments", zap.Int64("from", from), zap.Int64("to", to))
 }
 
-// short notes that a file has lost its end, as in a copy taken while it was written to.
-func (r *recovery) short(g *segment, length int64) {
+// reportTruncated reports a file that is shorter than its metadata says, as in
+// a copy taken while it was being written.
+func (r *recovery) reportTruncated(g *segment, length int64) {
 	r.read = true
 	r.p.dir.report(r.p.problem(g.name, fmt.Sprintf("the file has %d bytes instead of %d", length, g.size), "go on with the records that it has"))
 	r.p.logger().Warn("segment file is shorter than recorded: serving the records that it has",

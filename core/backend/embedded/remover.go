@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// fileRemover frees the disk space of dropped segments and deleted topics. The metadata has a
-// note of each file until it is surely gone.
+// fileRemover deletes the files of dropped segments and deleted topics. Each
+// has a deletion marker in the metadata until its removal is durable.
 type fileRemover struct {
 	fs   vfs.FS
 	root string // the data directory
@@ -18,12 +18,12 @@ type fileRemover struct {
 	disk *diskGuard
 }
 
-// removeDropped removes the files of dropped segments, and then the notes, given
-// by the files' names, that they are to be removed. The files are surely gone
-// by then: one that came back after a loss of power would be taken for records.
-// It leaves in notes what has to be tried again.
-func (r *fileRemover) removeDropped(notes map[string][]byte) error {
-	if len(notes) == 0 {
+// removeDropped deletes the files of dropped segments. markers maps their names
+// to the keys of their deletion markers. It syncs the directories before it
+// deletes those keys, because an unmarked file that reappeared after a power
+// failure would be read as records. Files that need a retry stay in the map.
+func (r *fileRemover) removeDropped(markers map[string][]byte) error {
+	if len(markers) == 0 {
 		return nil
 	}
 	// After a failed commit, the metadata on disk may still need these files.
@@ -33,7 +33,7 @@ func (r *fileRemover) removeDropped(notes map[string][]byte) error {
 	var removed []string
 	var failed error
 	dirs, freed := map[string]bool{}, false
-	for name := range notes {
+	for name := range markers {
 		err := r.fs.Remove(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			failed = err
@@ -52,14 +52,14 @@ func (r *fileRemover) removeDropped(notes map[string][]byte) error {
 	}
 	b := r.meta.batch()
 	for _, name := range removed {
-		b.delete(notes[name])
-		delete(notes, name)
+		b.delete(markers[name])
+		delete(markers, name)
 	}
-	return cmp.Or(b.commit(behind), failed)
+	return cmp.Or(b.commit(buffered), failed)
 }
 
-// removeTopic removes the directory of a deleted topic, and the note that it is
-// to be removed.
+// removeTopic deletes the directory of a deleted topic, and then its deletion
+// marker.
 func (r *fileRemover) removeTopic(id uuid.UUID) error {
 	if err := r.meta.failure(); err != nil {
 		return err // the deletion may not have reached the disk
@@ -72,5 +72,5 @@ func (r *fileRemover) removeTopic(id uuid.UUID) error {
 	if err := syncDir(r.fs, dir); err != nil {
 		return err
 	}
-	return r.meta.set(topicKey(keyDoomed, id), nil, behind)
+	return r.meta.set(topicKey(keyDoomed, id), nil, buffered)
 }

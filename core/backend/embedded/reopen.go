@@ -63,7 +63,7 @@ func (s *Store) reopen(ctx context.Context) error {
 	defer s.life.Unlock()
 	if s.up {
 		s.up = false
-		s.keeper.stop()
+		s.maintainer.stop()
 		_ = errors.Join(s.files.closeAll(), s.meta.close()) // the failure has been logged
 	}
 	for _, t := range s.topics.all() {
@@ -77,7 +77,7 @@ func (s *Store) reopen(ctx context.Context) error {
 		s.log.Error("cannot reopen the store; will retry", cause(s.reopenErr))
 		return s.reopenErr
 	}
-	s.keeper.start()
+	s.maintainer.start()
 	s.up = true
 	err := s.meta.failure()
 	if err == nil {

@@ -37,7 +37,7 @@ func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
 			}
 		}
 	}
-	// The keeper does not run: nothing is to be deleted or compacted.
+	// The maintainer is not started, so no retention or compaction runs.
 	report, err := checkSegments(ctx, s.dir, s.topics.all(), func(p *partition, g *segment) error { return s.replacer.repair(ctx, p, g) })
 	if err != nil {
 		return Report{}, err
@@ -50,14 +50,15 @@ func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	return report, err
 }
 
-// repair replaces a segment by its intact batches, in the way of a compaction.
+// repair replaces a segment with a copy of its intact batches, using
+// compaction's procedure.
 func (r *segmentReplacer) repair(ctx context.Context, p *partition, g *segment) error {
 	if g == p.last() { // only a segment with a successor can be replaced
 		if _, err := p.roll(r.clock.ms()); err != nil {
 			return err
 		}
 	}
-	r.checkpoints.note(p, 0)
+	r.checkpoints.markDirty(p, 0)
 	if err := r.checkpoints.save([]*partition{p}, false); err != nil {
 		return err
 	}
@@ -80,7 +81,7 @@ func copyIntact(ctx context.Context, p *partition, g, out *segment, w io.Writer)
 		return err
 	}
 	err := p.scanSegment(ctx, g, entry{offset: g.base}, put, func(*damage) {})
-	if err == nil && out.size == 0 { // epochs must not fall along the log
+	if err == nil && out.size == 0 { // epochs must not decrease along the log
 		epoch, err = p.epochAt(max(g.next, p.start))
 	}
 	for err == nil && out.next < g.next {

@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// consume reads a log as a consumer does that seeks past each offset it cannot read.
+// consume reads a log like a consumer that seeks past each unreadable offset.
 func consume(b *box, p backend.Partition) (records []backendtest.Record, unreadable []int64) {
 	bounds, err := b.store.Bounds(b.Context(), p)
 	require.NoError(b, err)
@@ -41,7 +41,7 @@ func consume(b *box, p backend.Partition) (records []backendtest.Record, unreada
 	return records, unreadable
 }
 
-// repair checks that Verify changes nothing and foretells what Repair does, and
+// repair checks that Verify changes nothing and predicts what Repair does, and
 // that Repair leaves no problem.
 func repair(b *box) embedded.Report {
 	b.close()
@@ -136,7 +136,8 @@ func TestDamageInsideSegment(t *testing.T) {
 	}
 }
 
-// A record can hold a whole batch. A torn write must not bring it to life.
+// A record can contain a whole batch. After a torn write, recovery must not
+// mistake it for a real one.
 func TestBatchInsideTornBatch(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())

@@ -2,14 +2,14 @@ package embedded
 
 import "github.com/iggykafka/gateway/core/topicconfig"
 
-// retention removes records from the front of the logs: those that the topics' configs let go,
-// and those that a client deletes.
+// retention removes records from the front of the logs, for retention.ms,
+// retention.bytes and DeleteRecords.
 type retention struct {
 	*logStorage
 	topics *topicTable
 }
 
-// apply drops what the topics' retention lets go, and forgets idle producers.
+// apply enforces the retention of all topics, and expires idle producers.
 func (r *retention) apply() {
 	if r.meta.failure() != nil {
 		return
@@ -26,8 +26,9 @@ func (r *retention) apply() {
 	}
 }
 
-// retain drops whole segments from the front of the log, the present one
-// included when all of it has had its time or lies below the log start.
+// retain drops whole segments from the front of the log. That includes the
+// active segment, if all of its records have expired or are below the log start
+// offset.
 func (r *retention) retain(p *partition, cfg topicconfig.Config, now int64) error {
 	r.checkpoints.saving.Lock()
 	defer r.checkpoints.saving.Unlock()
@@ -36,7 +37,7 @@ func (r *retention) retain(p *partition, cfg topicconfig.Config, now int64) erro
 	if p.producers != nil && p.producers.Len() > 0 {
 		p.producers.Expire(now, r.producerExpiration)
 		if len(p.producers.forgotten) > 0 {
-			r.checkpoints.note(p, 0)
+			r.checkpoints.markDirty(p, 0)
 		}
 	}
 	p.expireTransactional(now, r.producerExpiration)
@@ -49,16 +50,17 @@ func (r *retention) retain(p *partition, cfg topicconfig.Config, now int64) erro
 	return p.dropSegments(old)
 }
 
-// expired is how many segments may go; mu is held.
+// expired returns the number of leading segments that can be dropped; mu is
+// held.
 func (p *partition) expired(cfg topicconfig.Config, now int64) int {
 	if p.usable() != nil {
 		return 0
 	}
 	total := sizeOf(p.segments)
 	for i, g := range p.segments {
-		old := cfg.RetentionMs >= 0 && now-g.stamp() > cfg.RetentionMs
+		old := cfg.RetentionMs >= 0 && now-g.lastTimestamp() > cfg.RetentionMs
 		large := cfg.RetentionBytes >= 0 && total-g.size >= cfg.RetentionBytes
-		goes := cfg.Delete && cfg.MirrorSource == "" && (old || large) || p.passed(g)
+		goes := cfg.Delete && cfg.MirrorSource == "" && (old || large) || p.belowStart(g)
 		if !goes || !g.droppable() {
 			return i
 		}
@@ -67,9 +69,9 @@ func (p *partition) expired(cfg topicconfig.Config, now int64) int {
 	return len(p.segments)
 }
 
-// dropSegments removes segments before the new log start, which are no longer
-// part of the log: first from the metadata, so that a crash leaves files too
-// many, never too few, and a note of those; w is held.
+// dropSegments deletes segments that cutFront has removed from the log; w is
+// held. It first replaces their metadata with deletion markers, so that a crash
+// can leave extra files, which are marked, but never missing ones.
 func (p *partition) dropSegments(old []*segment) error {
 	id := p.topic.id
 	b := p.meta.batch()
@@ -77,17 +79,18 @@ func (p *partition) dropSegments(old []*segment) error {
 		p.files.drop(&g.slot)
 		b.set(droppedKey(id, p.index, g.base, g.generation), nil)
 	}
-	// The log may start inside the first segment that stays.
+	// The log start offset may be inside the first remaining segment, whose keys
+	// must stay.
 	end := old[len(old)-1].next
 	for _, kind := range []byte{keySegment, keyCompacted, keyIndex} {
 		b.clear(numberKey(kind, id, p.index, old[0].base), numberKey(kind, id, p.index, end))
 	}
 	if b.err != nil {
-		// The metadata still has segments that the log has lost.
+		// The metadata still lists segments that are no longer in the log.
 		p.meta.fail(b.err)
 		return b.err
 	}
-	p.saveHeld(b, false) // it forgets what it adds, so the batch must be committed
+	p.saveLocked(b, false) // this clears pending changes, so the batch must be committed
 	if err := b.commit(durable); err != nil {
 		return err
 	}

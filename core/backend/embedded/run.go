@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// run is how an owner left the store, or that it has not left it yet.
+// run records the last process that opened the store. It is written at each
+// start, and again with Clean set at a clean shutdown.
 type run struct {
-	Boot  string `json:"boot"`  // run of the operating system
-	Clean bool   `json:"clean"` // everything was on the disk
+	Boot  string `json:"boot"`  // the operating system's boot ID
+	Clean bool   `json:"clean"` // all data was synced before the store closed
 }
 
 func (m *meta) lastRun() (r run, err error) {
@@ -20,19 +21,18 @@ func (m *meta) lastRun() (r run, err error) {
 	return r, err
 }
 
-// inBoot reports whether the operating system has run on since the run, so that every
-// byte written to a file is still in it.
+// inBoot reports whether the run was in the given boot of the operating system.
+// If so, every byte that it wrote is still in its file, synced or not.
 func (r run) inBoot(bootID string) bool { return r.Boot != "" && r.Boot == bootID }
 
 func (r run) encode() []byte {
-	b, _ := json.Marshal(r) // a string and a bool
+	b, _ := json.Marshal(r) // a string and a bool cannot fail to encode
 	return b
 }
 
 func (m *meta) noteRun(r run) error { return m.set(plainKey(keyRun), r.encode(), durable) }
 
-// bootID names this run of the operating system, or is "" where the system has
-// no such name.
+// bootID returns the operating system's boot ID, or "" if it has none.
 func bootID() string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

@@ -29,7 +29,7 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 			return err
 		}
 		if bad != nil && g.stored {
-			return nil // it was sealed here, and no longer file has been restored
+			return nil // it was sealed at this size; the extra bytes are not restored records
 		}
 		if bad != nil {
 			lost, err := r.lostPages(in, g, bad)
@@ -46,7 +46,8 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 			}
 		}
 		if b.Bytes == nil {
-			// If bytes are left, a write failed and the next segment took its place.
+			// Remaining bytes are from a failed write, after which a new segment
+			// was rolled.
 			g.sealed = g.sealed || g.size < length
 			return nil
 		}
@@ -65,7 +66,8 @@ func (r *recovery) lostPages(in *scanner, g *segment, bad *damage) (bool, error)
 	return in.hasZeroSector(bad)
 }
 
-// add takes a batch that the metadata may not know.
+// add applies a scanned batch, which the metadata may not include yet, to the
+// segment and to the producer and transaction state.
 func (r *recovery) add(g *segment, b *record.Batch) error {
 	g.addBatch(b)
 	g.stored, r.read = false, true
@@ -82,14 +84,14 @@ func (r *recovery) add(g *segment, b *record.Batch) error {
 	return nil
 }
 
-// cut ends a segment before invalid bytes. They stay in the file, and later appends
-// go into another. lost says that a power failure explains them, and intactFollows
-// that the file has intact batches behind them.
+// cut ends a segment before invalid bytes. They stay in the file, and later
+// appends go to a new segment. lost means that a power failure explains them,
+// and intactFollows that the file has intact batches after them.
 func (r *recovery) cut(g *segment, length int64, bad *damage, lost, intactFollows bool) error {
 	p := r.p
 	r.read = true
-	// The metadata has the size of a sealed segment, so no later start takes the
-	// bytes behind it for records.
+	// The metadata records the size of a sealed segment, so later recoveries do
+	// not read the remaining bytes as records.
 	g.sealed = true
 	fields := []zap.Field{
 		zap.String("file", g.name), zap.Int64("offset", bad.first), zap.Int64("byte", g.size), zap.Int64("bytes", length-g.size), cause(bad.cause),
@@ -99,7 +101,7 @@ func (r *recovery) cut(g *segment, length int64, bad *damage, lost, intactFollow
 		return nil
 	}
 	p.dir.report(r.p.problem(g.name, bad.String(), "end the segment before these bytes; keep the original in "+quarantineDir))
-	if p.meta.failure() == nil { // else nothing is written or deleted, and the next recovery is here again
+	if p.meta.failure() == nil { // a failed store changes nothing on disk; the next recovery repeats this
 		kept, err := p.dir.keepInQuarantine(g.name)
 		fields = append(fields, zap.String("copy", kept), zap.NamedError("copy_error", err))
 		// Once the cut is stored, retention can delete the only copy of the intact batches.

@@ -15,7 +15,7 @@ import (
 type scanner struct {
 	tail
 	pos    int64 // of the next batch
-	offset int64 // at which the next batch is due
+	offset int64 // expected base offset of the next batch
 	end    int64 // all offsets are below it; math.MaxInt64 if unknown
 	sparse bool  // compaction may have left gaps between batches
 }
@@ -65,7 +65,7 @@ func (s *scanner) next() (b record.Batch, bad *damage, err error) {
 
 func invalid(err error) bool { return errors.Is(err, errDamaged) || errors.Is(err, errTorn) }
 
-// maxGap bounds the offsets that damage or compaction can have taken, which rules
+// maxGap bounds the offset gap that damage or compaction can leave. It rules
 // out most random bytes before their CRC is computed.
 const maxGap = 1 << 40
 
@@ -84,7 +84,7 @@ func (s *scanner) candidate(pos int64, afterGap bool) (record.Batch, error) {
 
 var errOffsets = fmt.Errorf("%w: offsets out of order", errDamaged)
 
-// resume finds the first intact batch behind the invalid one at s.pos, and its
+// resume finds the first intact batch after the invalid one at s.pos, and its
 // position. Without one, the position is the end of the file.
 func (s *scanner) resume() (record.Batch, int64, error) {
 	h, err := s.header(s.pos)
@@ -139,8 +139,9 @@ func (s *scanner) skipToMagic(pos *int64) error {
 // sectorSize is the smallest unit in which a disk loses writes.
 const sectorSize = 512
 
-// hasZeroSector reports whether damage includes the rest of a sector as zeros. Up to
-// five bytes do not count at its beginning, where the base offset has zeros anyway.
+// hasZeroSector reports whether the damaged range has zeros up to the end of a
+// sector or of the range, as lost writes leave them. Five or fewer zeros at its
+// start do not count, because a base offset begins with zeros anyway.
 func (s *scanner) hasZeroSector(bad *damage) (bool, error) {
 	for pos := bad.from; pos < bad.to; {
 		b, err := s.bytes(pos, min(sectorSize-pos%sectorSize, bad.to-pos))
@@ -158,8 +159,8 @@ func (s *scanner) hasZeroSector(bad *damage) (bool, error) {
 // errLost is in the error for an offset that lies in damaged bytes.
 var errLost = errors.New("its records are unreadable")
 
-// locate is the careful way to find the batch for an offset: it checks CRCs and
-// steps over damage. With errLost, it returns the position behind the damage.
+// locate is the slow path for finding the batch for an offset: it checks CRCs
+// and skips damage. With errLost, it returns the position after the damage.
 func (p *partition) locate(at place, offset int64) (int64, error) {
 	g := at.segment
 	from, err := p.entryAt(g, max(offset, g.base))

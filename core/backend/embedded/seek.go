@@ -11,18 +11,19 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// place is where a batch begins, and how far readers may go in its segment.
+// place is the position of a batch, with the limit up to which readers may read
+// its segment.
 type place struct {
 	segment *segment // nil: the end of the log
 	pos     int64
 	limit   int64
 	next    int64 // the segment's offsets are below it
-	// ahead is how many bytes readers may see behind limit, in later segments.
+	// ahead is the number of readable bytes in later segments.
 	ahead int64
 }
 
-// seek finds the batch that holds the offset, or if there is none the first one
-// behind it.
+// seek finds the batch that contains the offset, or else the first one after
+// it.
 func (p *partition) seek(offset int64) (place, backend.Bounds, error) {
 	at, exact, bounds, err := p.floor(offset)
 	if err != nil || exact {
@@ -64,7 +65,7 @@ func (p *partition) floor(offset int64) (at place, exact bool, _ backend.Bounds,
 	}
 	i := p.find(offset)
 	if offset >= p.segments[i].next {
-		i++ // there is a hole behind the segment
+		i++ // the offset is in a gap after the segment
 	}
 	if i == len(p.segments) || p.segments[i].visible == 0 {
 		return at, true, bounds, nil
@@ -78,7 +79,8 @@ func (p *partition) floor(offset int64) (at place, exact bool, _ backend.Bounds,
 	return at, offset <= g.base, bounds, nil
 }
 
-// readable is the log position behind what readers may see; mu is held.
+// readable returns the log position at which the visible records end; mu is
+// held.
 func (p *partition) readable() int64 {
 	for i := len(p.segments) - 1; i >= 0; i-- {
 		if g := p.segments[i]; g.visible > 0 || i == 0 {
@@ -115,8 +117,8 @@ func (p *partition) entryAt(g *segment, offset int64) (entry, error) {
 	return e, err
 }
 
-// storedEntry returns the last index entry of a segment at or before an offset
-// that pebble has; its zero value stands for the beginning of the segment.
+// storedEntry is entryAt for the entries in the metadata. The zero entry stands
+// for the beginning of the segment.
 func (p *partition) storedEntry(of segmentID, offset int64) (entry, error) {
 	it, err := p.meta.db.NewIter(&pebble.IterOptions{
 		LowerBound: numberKey(keyIndex, p.topic.id, p.index, of.base),
@@ -128,7 +130,8 @@ func (p *partition) storedEntry(of segmentID, offset int64) (entry, error) {
 	var e entry
 	if it.Last() {
 		var found segmentID
-		// Another one may be written, or have been, for the same offsets.
+		// The entry may belong to another segment or generation that covers the
+		// same offsets.
 		if found, e, err = decodeIndex(it.Key(), it.Value()); found != of {
 			e = entry{}
 		}
@@ -139,8 +142,8 @@ func (p *partition) storedEntry(of segmentID, offset int64) (entry, error) {
 	return e, nil
 }
 
-// walk reads headers from a known batch on until the one that holds the offset,
-// or the first behind it, and returns its position.
+// walk reads headers from an index entry, and returns the position of the batch
+// that contains the offset, or else of the first one after it.
 func (p *partition) walk(at place, from entry, offset int64) (int64, error) {
 	next := from.offset
 	for h, err := range p.headers(at.segment, from.pos, at.limit) {
@@ -157,21 +160,21 @@ func (p *partition) walk(at place, from entry, offset int64) (int64, error) {
 	return 0, errDamaged
 }
 
-// follows reports whether a batch can come where the offset next is due. Only
-// compaction leaves gaps.
+// follows reports whether a batch is valid where the offset next is expected.
+// Only compaction leaves gaps.
 func (at place) follows(h header, next int64) bool {
 	return h.last < at.next && (h.base == next || h.base > next && at.segment.generation > 0)
 }
 
 func (p *partition) name() string { return fmt.Sprintf("topic %s partition %d", p.topic.name, p.index) }
 
-// readError makes an error of a segment's file one of the contract's. The first
-// of a file is told. It returns nil for nil.
+// readError wraps a failed read in backend.ErrStorage, and logs the first one
+// of each segment. It returns nil and errGone unchanged.
 func (p *partition) readError(g *segment, pos int64, err error) error {
 	if err == nil || errors.Is(err, errGone) {
 		return err
 	}
-	if g.told.CompareAndSwap(false, true) {
+	if g.logged.CompareAndSwap(false, true) {
 		p.logger().Error("segment file cannot be read: check the disk, then restore the file from a backup or run kafka-gateway storage repair",
 			zap.String("file", g.name), zap.Int64("byte", pos), cause(err))
 	}

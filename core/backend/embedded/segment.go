@@ -8,28 +8,29 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// indexInterval is how many bytes of a segment one entry of its index covers,
-// at least. What lies between entries is found by reading headers.
+// indexInterval is the minimum number of bytes between a segment's index
+// entries. Batches between entries are found by reading headers.
 const indexInterval = 64 << 10
 
 // segment is one file of a partition. Unless another guard is named, the
 // partition's mu guards the fields that change.
 type segment struct {
 	base int64 // offset of its first record, and part of its name
-	// generation is 0 for a file that was appended to; compaction writes others.
+	// generation is 0 for a file written by appends. Each rewrite increments it.
 	generation uint32
 	name       string // path
 	start      int64  // log position of its first byte, counted from any fixed point
 
-	size    int64 // bytes that count; the file may be longer, see partition.torn
+	size    int64 // valid bytes; the file may be longer, see partition.torn
 	visible int64 // bytes that readers may see
-	next    int64 // offset behind the last record
+	next    int64 // offset after the last record
 	maxTime int64 // largest timestamp, ms; −1: none
 	// shownTime is the largest timestamp that readers may see.
 	shownTime int64
 	created   int64 // ms since the epoch
 
-	// inherited is how many bytes predate the start. Reads check their CRCs.
+	// inherited is the number of bytes that recovery found in the file. Reads
+	// check their CRCs.
 	inherited int64
 
 	// firstTime is the largest timestamp of the first batch, once firstKnown is set.
@@ -37,16 +38,16 @@ type segment struct {
 	firstTime  int64
 	firstKnown bool
 
-	pending []entry // index entries that are not in pebble yet
+	pending []entry // index entries that are not in the metadata yet
 	indexed int64   // position of the last entry; the first batch needs none
 	sealed  bool    // another segment follows
-	stored  bool    // pebble has the segmentValue
+	stored  bool    // the metadata has its segmentValue
 
-	slot slot        // has its own lock
-	told atomic.Bool // an error of reading it has been logged
+	slot   slot        // has its own lock
+	logged atomic.Bool // a read error has been logged
 }
 
-// add counts a batch that has been written at the end.
+// add updates the segment's size, offsets and index for an appended batch.
 func (g *segment) add(offset, size, next, maxTime int64) {
 	if g.size-g.indexed >= indexInterval {
 		g.pending = append(g.pending, entry{offset: offset, pos: g.size, maxTime: g.maxTime})
@@ -61,12 +62,12 @@ func (g *segment) add(offset, size, next, maxTime int64) {
 func (g *segment) addBatch(b *record.Batch) {
 	latest := b.MaxTimestamp
 	if b.Count == 0 {
-		latest = -1 // no record has it
+		latest = -1 // an empty batch has no record with that timestamp
 	}
 	g.add(b.BaseOffset, int64(len(b.Bytes)), b.LastOffset()+1, latest)
 }
 
-// show lets readers see more of the segment.
+// show makes the first size bytes visible to readers.
 func (g *segment) show(size, maxTime int64) {
 	g.visible, g.shownTime = max(g.visible, size), max(g.shownTime, maxTime)
 }

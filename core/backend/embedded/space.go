@@ -16,12 +16,13 @@ import (
 )
 
 const (
-	// roomNeeded is the reserve: the free space that records must leave to metadata.
-	roomNeeded = 32 << 20
-	// roomToDelete is the free space that other metadata must leave to deletions.
-	roomToDelete = 4 << 20
-	// ballastFile has no content but holds up to ballastMax of disk space, which it
-	// gives up to metadata when another program has filled the disk.
+	// metadataReserve is the free space that records must leave for metadata.
+	metadataReserve = 32 << 20
+	// deletionReserve is the free space that other metadata must leave for
+	// deletions.
+	deletionReserve = 4 << 20
+	// ballastFile is an empty file with up to ballastMax of preallocated space. It
+	// is deleted to free space for metadata when another program fills the disk.
 	ballastFile = "RESERVE"
 	ballastMax  = 16 << 20
 	// diskBlock is what a write can take beyond its own size.
@@ -36,13 +37,14 @@ type space struct {
 
 	// allowance is how many bytes can be appended before the next measurement.
 	allowance atomic.Int64
-	full      atomic.Bool // less than roomNeeded is free
+	full      atomic.Bool // less than metadataReserve is free
 
 	mu      sync.Mutex
 	ballast int64 // bytes allocated to ballastFile since the start
 }
 
-// free returns the free bytes. Where they are unknown, the next write finds out.
+// free returns the free disk space in bytes. If that is unknown, it returns
+// math.MaxInt64, and a full disk is detected only by a failed write.
 func (s *space) free() (bytes int64, known bool) {
 	usage, err := s.fs.GetDiskUsage(s.dir)
 	if err != nil {
@@ -51,14 +53,15 @@ func (s *space) free() (bytes int64, known bool) {
 	return int64(min(usage.AvailBytes, math.MaxInt64)), true
 }
 
-// measure renews the allowance and returns the free bytes. The allowance is half
-// of what is spare, so measurements get closer as the disk fills.
+// measure renews the allowance and returns the free bytes. The allowance is
+// half of the space above the reserve, so measurements become more frequent as
+// the disk fills.
 func (s *space) measure() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	free, _ := s.free()
-	s.allowance.Store((free - roomNeeded) / 2)
-	s.setFull(free < roomNeeded)
+	s.allowance.Store((free - metadataReserve) / 2)
+	s.setFull(free < metadataReserve)
 	return free
 }
 
@@ -82,8 +85,8 @@ func (s *space) take(size int64) error {
 	if s.allowance.Add(-size-diskBlock) >= 0 {
 		return nil
 	}
-	if free := s.measure(); free < roomNeeded || free-size < roomNeeded/2 {
-		return s.below(roomNeeded)
+	if free := s.measure(); free < metadataReserve || free-size < metadataReserve/2 {
+		return s.below(metadataReserve)
 	}
 	s.allowance.Add(-size - diskBlock)
 	return nil
@@ -95,11 +98,11 @@ func (s *space) forMetadata() error {
 		return nil
 	}
 	free, _ := s.free()
-	if free < roomToDelete && s.releaseBallast() {
+	if free < deletionReserve && s.releaseBallast() {
 		free, _ = s.free()
 	}
-	if free < roomToDelete {
-		return s.below(roomToDelete)
+	if free < deletionReserve {
+		return s.below(deletionReserve)
 	}
 	return nil
 }
@@ -131,7 +134,7 @@ func (s *space) releaseBallast() bool {
 // reclaimLogs frees the space that Pebble has allocated beyond the ends of its logs,
 // if the disk is full. That lets a store without ballastFile open. Pebble is closed.
 func (s *space) reclaimLogs(dir string) {
-	if free, _ := s.free(); free >= roomToDelete || s.fs != vfs.Default {
+	if free, _ := s.free(); free >= deletionReserve || s.fs != vfs.Default {
 		return
 	}
 	entries, _ := os.ReadDir(dir)

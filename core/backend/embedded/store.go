@@ -23,14 +23,14 @@ type Store struct {
 	opts    Options
 	log     *zap.Logger
 
-	// These outlast a reopening.
+	// These persist when the store is reopened.
 	dir          *dataDir
 	identity     identity
 	ids          producerIDs
 	ranges       ranges
-	offsetRoom   *offsetRoom
+	offsetBudget *offsetBudget
 	recompressor recompressor
-	keyLimit     int // how many keys a compaction knows at a time
+	keyLimit     int // maximum number of record keys that a compaction pass indexes
 
 	// life is held shared by every call, and guards the fields below.
 	life sync.RWMutex
@@ -51,15 +51,14 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		cfg: cfg, configs: configs, opts: opts, log: opts.Log,
 		dir:          newDataDir(opts.FS, cfg.Dir, opts.Log, opts.Now()),
 		ranges:       ranges{log: opts.Log},
-		offsetRoom:   newOffsetRoom(maxOffsets),
+		offsetBudget: newOffsetBudget(maxOffsets),
 		recompressor: make(recompressor, runtime.GOMAXPROCS(0)),
 		keyLimit:     int(max(cfg.Compaction.Memory/compaction.BytesPerKey, 1)),
 	}
 }
 
-// Start takes possession of the data directory and reads what is in it. An
-// error is one line that names the thing and what to do about it; nothing has
-// been changed then.
+// Start locks the data directory and recovers the store. An error is a single
+// line that names the problem and its remedy; the data is then unchanged.
 func (s *Store) Start(ctx context.Context) error {
 	if err := s.cfg.Validate(); err != nil {
 		return err
@@ -69,7 +68,7 @@ func (s *Store) Start(ctx context.Context) error {
 		s.abandon()
 		return err
 	}
-	s.keeper.start()
+	s.maintainer.start()
 	s.log.Info("store opened", zap.String("dir", s.cfg.Dir), zap.Int("topics", len(s.topics.all())),
 		zap.Duration("took", time.Since(began)))
 	s.life.Lock()
@@ -82,9 +81,9 @@ func (s *Store) Start(ctx context.Context) error {
 	return nil
 }
 
-// open does what Start promises.
+// open locks the directory and runs recovery.
 func (s *Store) open(ctx context.Context) error {
-	if err := s.dir.take(); err != nil {
+	if err := s.dir.acquire(); err != nil {
 		return err
 	}
 	if err := s.recoverState(ctx); err != nil {
@@ -92,12 +91,12 @@ func (s *Store) open(ctx context.Context) error {
 	}
 	// On a full disk the store starts for reading, and supervise reopens it.
 	if err := s.meta.failure(); err != nil && !vfs.IsNoSpaceError(err) {
-		return s.dir.refusal(err)
+		return s.dir.unusable(err)
 	}
 	return nil
 }
 
-// recoverState opens the metadata and brings the partitions to the state of their files.
+// recoverState opens the metadata and reconciles it with the segment files.
 func (s *Store) recoverState(ctx context.Context) error {
 	m, err := s.metaOpener().open()
 	if err != nil {
@@ -110,8 +109,8 @@ func (s *Store) metaOpener() metaOpener {
 	return metaOpener{dataDir: s.dir, bootID: s.opts.BootID, sync: s.cfg.Sync, volatile: s.opts.Volatile}
 }
 
-// Close writes what is still in memory, lets go of the directory, and is the
-// end of the store. It waits for calls that have begun.
+// Close waits for in-flight calls, syncs all data and unlocks the directory.
+// The store cannot be used afterwards.
 func (s *Store) Close() error {
 	s.life.RLock()
 	stop := s.stopSupervisor
@@ -127,7 +126,7 @@ func (s *Store) Close() error {
 	}
 	err := s.reopenErr
 	if s.up {
-		s.keeper.stop()
+		s.maintainer.stop()
 		err = s.shutDown()
 		s.dir.space.holdBallast(0)
 	}
@@ -138,12 +137,12 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// shutDown brings everything to the disk and closes the files. Nothing else runs any more.
+// shutDown syncs and closes all files. The caller has stopped all other work.
 func (s *Store) shutDown() error {
-	return errors.Join(s.checkpoints.settle(s.topics.all(), s.opts.BootID), s.files.closeAll(), s.meta.close())
+	return errors.Join(s.checkpoints.finish(s.topics.all(), s.opts.BootID), s.files.closeAll(), s.meta.close())
 }
 
-// abandon lets go of what a failed start has opened.
+// abandon closes and unlocks whatever a failed start has opened.
 func (s *Store) abandon() {
 	s.closeFiles()
 	if s.dir.lock != nil {
@@ -160,8 +159,8 @@ func (s *Store) closeFiles() {
 	}
 }
 
-// enter begins a call; without an error, s.life.RUnlock ends it. Calls do not
-// nest.
+// enter read-locks s.life for one call, or fails if the store is not up. On
+// success the caller must call s.life.RUnlock. Calls must not nest.
 func (s *Store) enter() error {
 	s.life.RLock()
 	if !s.up {
@@ -183,7 +182,7 @@ func (s *Store) enterPartition(id backend.Partition) (*partition, error) {
 	return p, err
 }
 
-// do runs f as one call.
+// do runs f between enter and the matching unlock.
 func (s *Store) do(f func() error) error {
 	if err := s.enter(); err != nil {
 		return err

@@ -49,8 +49,8 @@ func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
 	return backend.Concurrency{Appends: own == s}
 }
 
-// appendAll calls write for each of n batches. All are written first, then all wait
-// for the disk together, if at all.
+// appendAll calls write for each of n batches, and then waits for all the syncs
+// that they need, which run concurrently.
 func (s *Store) appendAll(ctx context.Context, n int, write func(i int) (backend.Appended, *pendingSync)) []backend.Appended {
 	out := make([]backend.Appended, n)
 	if err := s.enter(); err != nil {
@@ -274,8 +274,9 @@ func (s *Store) OpenTransactions(context.Context) ([]backend.TransactionalProduc
 	return all, nil
 }
 
-// DeleteRecords implements backend.Logs. The new start is written before the
-// answer; files that lie below it whole go at once, or with the next retention.
+// DeleteRecords implements backend.Logs. It stores the new log start offset
+// before it returns. Segments entirely below it are deleted at once or, if that
+// fails, by the next retention run.
 func (s *Store) DeleteRecords(_ context.Context, id backend.Partition, before int64) (int64, error) {
 	if err := s.enter(); err != nil {
 		return -1, err

@@ -97,8 +97,8 @@ func (s *Store) AlterTopic(_ context.Context, id uuid.UUID, change func(map[stri
 	return s.do(func() error { return s.admin.alter(id, change) })
 }
 
-// DeleteTopic implements backend.Topics. Once the keys are gone, so is the
-// topic; its files follow, now or at the next start.
+// DeleteTopic implements backend.Topics. The topic is gone once its metadata is
+// deleted. Its files are deleted next or, if that fails, at the next start.
 func (s *Store) DeleteTopic(_ context.Context, id uuid.UUID) error {
 	return s.do(func() error { return s.admin.changeTopic(id, s.admin.deleteTopic) })
 }
@@ -114,7 +114,8 @@ func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backe
 	return s.do(func() error { return s.offsets.commit(ctx, group, commits) })
 }
 
-// AdmitOffsets implements backend.OffsetLimit. The offsets take room until the next count.
+// AdmitOffsets implements backend.OffsetLimit. The offsets count against the
+// limit until the next recount.
 func (s *Store) AdmitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
 	return s.do(func() error { return s.offsets.admit(ctx, s.offsets.offsetChanges(group, commits)) })
 }
@@ -134,27 +135,27 @@ func (s *Store) DeleteOffsets(_ context.Context, group string) error {
 	return s.do(func() error { return s.offsets.delete(group) })
 }
 
-// ExpireOffsets implements backend.Groups. keep is called while nothing is held,
-// so that it may call the store.
+// ExpireOffsets implements backend.Groups. keep is called without locks, so it
+// may call the store.
 func (s *Store) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (left int, err error) {
 	present, err := s.FetchOffsets(ctx, group, nil)
 	if err != nil {
 		return 0, err
 	}
-	goes := map[uuid.UUID]bool{} // by topic
+	expiring := map[uuid.UUID]bool{} // by topic
 	for p, c := range present {
-		if _, asked := goes[p.Topic]; !asked && expired(c, before) {
+		if _, asked := expiring[p.Topic]; !asked && expired(c, before) {
 			t, err := s.TopicByID(ctx, p.Topic)
 			if err != nil && !errors.Is(err, backend.ErrUnknownTopic) { // a topic that is gone has the name ""
 				return 0, err
 			}
-			goes[p.Topic] = keep == nil || !keep(t.Name)
+			expiring[p.Topic] = keep == nil || !keep(t.Name)
 		}
 	}
-	if !slices.Contains(slices.Collect(maps.Values(goes)), true) {
+	if !slices.Contains(slices.Collect(maps.Values(expiring)), true) {
 		return len(present), nil
 	}
-	return call(s, func() (int, error) { return s.offsets.removeExpired(group, before, goes) })
+	return call(s, func() (int, error) { return s.offsets.removeExpired(group, before, expiring) })
 }
 
 // SaveGroup implements backend.Groups.
@@ -162,8 +163,8 @@ func (s *Store) SaveGroup(_ context.Context, group string, state []byte) error {
 	return s.do(func() error { return s.groups.save(group, state) })
 }
 
-// EachGroup implements backend.Groups. It reads a page at a time and holds
-// nothing while it calls each, which may call the store.
+// EachGroup implements backend.Groups. It reads a page at a time and holds no
+// lock while it calls each, which may call the store.
 func (s *Store) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
 	for from := ""; ; {
 		page, err := call(s, func() ([]savedGroup, error) { return s.groups.page(from) })
@@ -177,7 +178,7 @@ func (s *Store) EachGroup(ctx context.Context, each func(group string, state []b
 			if err := each(g.name, g.state); err != nil {
 				return err
 			}
-			from = g.name + "\x00" // the next name that there can be
+			from = g.name + "\x00" // the smallest name after this one
 		}
 		if len(page) == 0 {
 			return nil

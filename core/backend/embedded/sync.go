@@ -10,11 +10,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// pendingSync is a batch that waits for the disk.
+// pendingSync is an appended batch that must be synced before it is
+// acknowledged.
 type pendingSync struct {
 	p      *partition
 	g      *segment
-	size   int64 // how far the segment must have reached the disk
+	size   int64 // the number of bytes of the segment that must be synced
 	offset int64 // without storage.sync: the offset below which records must be flushed
 	result *backend.Appended
 }
@@ -26,8 +27,8 @@ type syncRun struct {
 	openErr error
 }
 
-// needsSync returns what to wait for until all that has been written is on the
-// disk, or nil; w is held.
+// needsSync returns the sync that an append to g must wait for, or nil; w is
+// held.
 func (p *partition) needsSync(g *segment) *pendingSync {
 	switch {
 	case g == nil:
@@ -38,8 +39,8 @@ func (p *partition) needsSync(g *segment) *pendingSync {
 	return &pendingSync{p: p, g: g, size: g.size}
 }
 
-// awaitSyncs waits for all of them. Every partition gets its sync going before
-// the first is waited for.
+// awaitSyncs waits for all syncs. It starts them all first, so that they run
+// concurrently.
 func awaitSyncs(ctx context.Context, syncs []*pendingSync, syncWrites bool) {
 	if !syncWrites {
 		awaitFlushes(syncs)
@@ -57,8 +58,8 @@ func awaitSyncs(ctx context.Context, syncs []*pendingSync, syncWrites bool) {
 	}
 }
 
-// syncTo waits until a segment has reached the disk up to size. Whoever waits
-// while a sync is running shares the next one.
+// syncTo waits until the first size bytes of a segment are synced. Appends that
+// arrive during a sync share the next one.
 func (p *partition) syncTo(ctx context.Context, g *segment, size int64) error {
 	for {
 		p.mu.Lock()
@@ -84,8 +85,9 @@ func (p *partition) syncTo(ctx context.Context, g *segment, size int64) error {
 	}
 }
 
-// startSync returns the running sync, after starting one if there is none; nil when
-// nothing is to be waited for. mu is held.
+// startSync returns the running sync, and starts one if there is none. It
+// returns nil if the bytes are already synced or the partition is offline; mu
+// is held.
 func (p *partition) startSync(g *segment, size int64) *syncRun {
 	if g.visible >= size || p.fault != nil {
 		return nil
@@ -93,14 +95,14 @@ func (p *partition) startSync(g *segment, size int64) *syncRun {
 	if p.syncing == nil {
 		run := &syncRun{done: make(chan struct{})}
 		p.syncing = run
-		// What is written from now on is for the next sync.
+		// This sync covers only what has been written so far.
 		written := g.value()
 		p.tasks.Go(func() { p.runSync(g, written, run) })
 	}
 	return p.syncing
 }
 
-// runSync brings a segment to the disk and shows its records to readers.
+// runSync syncs a segment and makes the synced records visible to readers.
 func (p *partition) runSync(g *segment, written segmentValue, run *syncRun) {
 	err := p.files.sync(g)
 	p.mu.Lock()
@@ -116,8 +118,8 @@ func (p *partition) runSync(g *segment, written segmentValue, run *syncRun) {
 		return
 	}
 	if err != nil {
-		// What the disk has is unknown now, and a second sync may falsely
-		// succeed: the files are read again at the next start.
+		// The file's content on disk is now unknown, and a second sync may falsely
+		// succeed. Recovery rereads the files at the next start.
 		p.logger().Error("cannot sync a segment file to disk; the partition is offline until the gateway restarts", zap.String("file", g.name), cause(err))
 		p.fail(err)
 		return

@@ -11,10 +11,10 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// errTorn: the file ends within a batch.
+// errTorn means that the file ends within a batch.
 var errTorn = errors.New("the file ends within a record batch")
 
-// tail reads whole batches of a file.
+// tail reads whole batches from a segment file through a buffer.
 type tail struct {
 	in     io.ReaderAt
 	length int64
@@ -36,7 +36,7 @@ func (t *tail) done() {
 	}
 }
 
-// bytes returns n bytes at a position; they are good until the next call.
+// bytes returns n bytes at a position. They are valid until the next call.
 func (t *tail) bytes(pos, n int64) ([]byte, error) {
 	if pos+n > t.length {
 		return nil, errTorn
@@ -46,7 +46,8 @@ func (t *tail) bytes(pos, n int64) ([]byte, error) {
 			grown := make([]byte, n)
 			t.buf = &grown
 		}
-		// What precedes an unreadable sector is still of use.
+		// A short read succeeds if the requested bytes precede the unreadable
+		// sector.
 		got, err := t.in.ReadAt((*t.buf)[:min(int64(len(*t.buf)), t.length-pos)], pos)
 		if t.at, t.have = pos, int64(got); t.have < n {
 			return nil, err

@@ -18,8 +18,9 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// TestTogether lets everything run at once: writers, waiting readers, retention,
-// checkpoints, topics that come and go, and the end of the store in the middle.
+// TestTogether runs everything concurrently: writers, waiting readers,
+// retention, checkpoints, topic creation and deletion, and a Close in the
+// middle.
 func TestTogether(t *testing.T) {
 	t.Parallel()
 	for _, sync := range []bool{false, true} {
@@ -119,7 +120,7 @@ func together(t *testing.T, syncs bool) {
 			for range 5 {
 				check(appendOne(s, p, recordtest.Values("x")).Err, backend.ErrUnknownTopic)
 				_, _, err := s.Read(t.Context(), backend.Read{Partition: p, MaxBytes: 100})
-				check(err, backend.ErrUnknownTopic, backend.ErrOffsetOutOfRange) // retention takes old records
+				check(err, backend.ErrUnknownTopic, backend.ErrOffsetOutOfRange) // retention deletes old records
 				_, err = s.DeleteRecords(t.Context(), p, 1)
 				check(err, backend.ErrUnknownTopic, backend.ErrOffsetOutOfRange)
 			}
@@ -139,7 +140,7 @@ func together(t *testing.T, syncs bool) {
 	require.Len(t, readLog(t, b.store, kept), records)
 }
 
-// TestCloseDuringCalls: calls that have begun end well, later ones are refused.
+// Close lets in-flight calls finish, and rejects later ones.
 func TestCloseDuringCalls(t *testing.T) {
 	t.Parallel()
 	b := newBox(t, nil, embedded.DefaultConfig())

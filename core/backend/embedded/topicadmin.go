@@ -14,8 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// topicAdmin creates, changes and deletes topics, one at a time. It stores each change before
-// the table shows it.
+// topicAdmin creates, changes and deletes topics, one at a time. It stores each
+// change before publishing it in the topic table.
 type topicAdmin struct {
 	*logStorage
 	topics   *topicTable
@@ -23,7 +23,7 @@ type topicAdmin struct {
 	identity *identity
 
 	mu         sync.Mutex // held during a change
-	partitions int        // of all topics
+	partitions int        // total across all topics
 }
 
 // loadTopics reads the topics and removes what is left of deleted ones.
@@ -85,7 +85,7 @@ func (a *topicAdmin) create(n backend.NewTopic) (backend.Topic, error) {
 	return *t.info.Load(), nil
 }
 
-// mayGrow returns why there cannot be so many more partitions; mu is held.
+// mayGrow returns an error if more partitions cannot be added; mu is held.
 func (a *topicAdmin) mayGrow(more int32) error {
 	if a.partitions+int(more) > partitionsMax {
 		return fmt.Errorf("%w: the limit is %d partitions across all topics", backend.ErrTooManyTopics, partitionsMax)
@@ -101,7 +101,8 @@ func (a *topicAdmin) storeTopic(t *topic, v topicValue) error {
 	return a.meta.set(topicKey(keyTopic, t.id), b, durable)
 }
 
-// changeTopic runs change while no topic is created, changed or deleted elsewhere.
+// changeTopic calls change on a topic with mu held, which excludes all other
+// topic changes.
 func (a *topicAdmin) changeTopic(id uuid.UUID, change func(*topic) error) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -125,7 +126,8 @@ func (a *topicAdmin) addPartitions(id uuid.UUID, total int32) error {
 		if err := a.storeTopic(t, v); err != nil {
 			return err
 		}
-		// Partitions first: nobody may be told of one that cannot be found.
+		// Add the partitions before publishing their count, so that clients never
+		// see one that does not exist.
 		a.topics.grow(t, total)
 		a.partitions += int(total - info.Partitions)
 		a.topics.republish(t, v)
@@ -204,8 +206,8 @@ func (a *topicAdmin) deleteTopic(t *topic) error {
 	return nil
 }
 
-// retireTopic removes a topic's keys and closes its partitions. A checkpoint in between would
-// write keys again.
+// retireTopic deletes a topic's keys and closes its partitions. It blocks
+// checkpoints meanwhile, which would write the keys again.
 func (a *topicAdmin) retireTopic(t *topic) error {
 	a.checkpoints.saving.Lock()
 	defer a.checkpoints.saving.Unlock()
@@ -220,7 +222,7 @@ func (a *topicAdmin) retireTopic(t *topic) error {
 	}
 	a.partitions -= len(*t.partitions.Load())
 	for _, p := range *t.partitions.Load() {
-		p.w.Lock() // an append that has begun ends first
+		p.w.Lock() // waits for an in-flight append
 		p.mu.Lock()
 		p.gone = true
 		for _, g := range p.segments {
@@ -233,7 +235,8 @@ func (a *topicAdmin) retireTopic(t *topic) error {
 	return nil
 }
 
-// forgetTopic removes all keys of a topic in one step.
+// forgetTopic atomically deletes all keys of a topic, and marks its files for
+// deletion.
 func (a *topicAdmin) forgetTopic(t *topic) error {
 	groups, err := offsetGroups(a.meta)
 	if err != nil {

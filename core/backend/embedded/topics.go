@@ -14,15 +14,16 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// partitionsMax bounds the partitions of all topics together. Each costs some
-// 300 bytes of memory, written to or not.
+// partitionsMax bounds the total number of partitions. Each costs about 300
+// bytes of memory, even if it is empty.
 const partitionsMax = 200_000
 
-// topic is a topic and its partitions. Both pointers are replaced as a whole.
+// topic is a topic and its partitions. The values behind info and partitions
+// are immutable: a change replaces them.
 type topic struct {
 	name       string
 	id         uuid.UUID
-	dir        string       // of its segments
+	dir        string       // directory of its segment files
 	epoch      atomic.Int32 // leader epoch; after the start, only a promotion changes it
 	made       atomic.Bool
 	info       atomic.Pointer[backend.Topic]
@@ -51,27 +52,27 @@ func (t *topic) sizes() []int64 {
 	})
 }
 
-// topicTable is the topics in memory.
+// topicTable is the in-memory index of topics.
 type topicTable struct {
 	*logStorage // for new partitions
 	configs     Resolver
 
-	// committing keeps a topic from being deleted while keys of it are written, such as
-	// committed offsets. Writers hold it shared.
+	// committing keeps a topic from being deleted while its keys, such as
+	// committed offsets, are written. Such writers take the read lock.
 	committing sync.RWMutex
 
-	// mu guards the maps; the topics themselves change by their own rules.
+	// mu guards the fields below, but not the contents of the topics.
 	mu     sync.RWMutex
 	byName map[string]*topic
 	byID   map[uuid.UUID]*topic
-	sorted []backend.Topic // what list returns; nil when it must be built
+	sorted []backend.Topic // cached result of list; nil after a change
 }
 
 func newTopicTable(storage *logStorage, configs Resolver) *topicTable {
 	return &topicTable{logStorage: storage, configs: configs, byName: map[string]*topic{}, byID: map[uuid.UUID]*topic{}}
 }
 
-// partition finds a partition by its name.
+// partition looks up a partition by topic ID and index.
 func (tt *topicTable) partition(id backend.Partition) (*partition, error) {
 	t, err := tt.get(id.Topic)
 	if err != nil {
@@ -149,7 +150,7 @@ func (tt *topicTable) newTopic(id uuid.UUID, v topicValue) *topic {
 	return t
 }
 
-// describe publishes what callers see of the topic.
+// describe resolves a topic's configs and publishes them in t.info.
 func (tt *topicTable) describe(t *topic, v topicValue) {
 	t.info.Store(&backend.Topic{
 		Name: t.name, ID: t.id, Partitions: v.Partitions,

@@ -46,7 +46,8 @@ func (p *partition) txnIndex() *txnindex.Index {
 	return &p.txns.Index
 }
 
-// stable returns the decided part of the log; mu is held.
+// stable returns the last stable offset and the aborted transactions; mu is
+// held.
 func (p *partition) stable() backend.Stable { return p.txnIndex().Stable(p.bounds()) }
 
 // inTransaction reports whether a producer has an open transaction; w or mu is held.
@@ -95,6 +96,6 @@ func (p *partition) expireTransactional(now, expiration int64) {
 	expired := p.txns.Expire(now, expiration)
 	p.mu.Unlock()
 	if expired && p.txns.logged() {
-		p.checkpoints.note(p, 0)
+		p.checkpoints.markDirty(p, 0)
 	}
 }

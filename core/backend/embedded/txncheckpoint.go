@@ -20,8 +20,8 @@ import (
 //   - The log has records that the index had forgotten, or it ends before the rewind
 //     point, as after some restores. Recovery reads the whole log.
 
-// rewindPoint says that no transaction that is open at or after the offset end starts
-// below the offset from.
+// rewindPoint is a safe place to start a replay: every transaction that is open
+// at or after the offset end starts at or after the offset from.
 type rewindPoint struct{ end, from int64 }
 
 // txnCheckpoint is the stored form of transactions.
@@ -39,8 +39,8 @@ func decodeTxnCheckpoint(b []byte) (*txnCheckpoint, error) {
 	return v, numbers(b[:n], &v.next, &v.trimmed, &v.rewind.end, &v.rewind.from)
 }
 
-// saveTransactions adds the index to a checkpoint. synced says that the whole log is on
-// disk. w and mu are held.
+// saveTransactions adds the index to a checkpoint. synced means that the whole
+// log is on disk. w and mu are held.
 func (p *partition) saveTransactions(b *batch, synced bool) {
 	t := p.txns
 	if !t.logged() {
@@ -85,8 +85,8 @@ func (r *recovery) noteTransactional(b *record.Batch) {
 	}
 }
 
-// transactions brings the index in line with the recovered log, and reports whether its
-// checkpoint is out of date.
+// transactions reconciles the transaction index with the recovered log, and
+// reports whether its checkpoint is out of date.
 func (r *recovery) transactions() (changed bool, _ error) {
 	p, saved := r.p, r.txns
 	if saved == nil {

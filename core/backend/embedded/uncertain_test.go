@@ -60,8 +60,8 @@ func TestResentBatchIsSynced(t *testing.T) {
 	}
 }
 
-// A commit whose fsync fails can be on the disk all the same. Whichever commit of a
-// compaction that is, the files that the metadata names must still exist.
+// A commit whose fsync fails may still be on disk. Whichever commit of a
+// compaction fails, the files that the metadata names must still exist.
 func TestCompactionWithUncertainCommit(t *testing.T) {
 	t.Parallel()
 	// The commits raise the layout version, announce the new file, and swap it in.

@@ -17,16 +17,18 @@ const valueVersion = 1
 
 var errValue = errors.New("stored value is corrupt or has an unsupported format version")
 
-// topicValue is kept as JSON: it is small, rare, and the one thing a human may
-// want to read in a rescued store.
+// topicValue is a topic's metadata. It is stored as JSON, because it is small,
+// rarely written, and the one thing that a person may need to read in a damaged
+// store.
 type topicValue struct {
 	Name       string            `json:"name"`
 	Partitions int32             `json:"partitions"`
 	Overrides  map[string]string `json:"configs,omitempty"`
 }
 
-// mirrorMarker begins the entry of a mirror. Releases that know no mirrors would let producers and
-// retention change the topic, so they must refuse the store. Promotion removes the marker.
+// mirrorMarker prefixes the entry of a mirror. Releases without mirrors would
+// let producers and retention change the topic, so they must refuse the store.
+// Promotion removes the marker.
 const mirrorMarker = "v2:"
 
 func (v topicValue) encode() ([]byte, error) {
@@ -42,16 +44,17 @@ func decodeTopic(b []byte) (v topicValue, err error) {
 	return v, err
 }
 
-// partitionState is how far a partition is known good.
+// partitionState is a partition's checkpoint: the position up to which its log
+// is known to be valid.
 type partitionState struct {
 	start   int64 // log start
-	next    int64 // offset behind the last record
-	active  int64 // base offset of the segment that is written to; −1: none
+	next    int64 // offset after the last record
+	active  int64 // base offset of the active segment; −1: none
 	size    int64 // its length in bytes up to next
 	maxTime int64 // its largest timestamp, ms; −1: none
-	created int64 // when it was begun, ms
+	created int64 // its creation time, ms
 	durable int64 // records below this offset are on disk; never inside a sealed segment
-	synced  bool  // all of the above is on the disk too
+	synced  bool  // the whole log up to next is on disk
 }
 
 func (v partitionState) encode() []byte {
@@ -73,10 +76,10 @@ func decodeState(b []byte) (v partitionState, err error) {
 
 // segmentValue describes a segment that is no longer written to.
 type segmentValue struct {
-	next    int64 // offset behind its last record
-	size    int64 // length in bytes up to there
+	next    int64 // offset after its last record
+	size    int64 // valid length in bytes
 	maxTime int64 // largest timestamp, ms; −1: none
-	created int64 // when it was begun, ms
+	created int64 // creation time, ms
 }
 
 func (v segmentValue) encode() []byte {
@@ -87,12 +90,12 @@ func decodeSegment(b []byte) (v segmentValue, err error) {
 	return v, numbers(b, &v.next, &v.size, &v.maxTime, &v.created)
 }
 
-// compactedValue describes a segment that compaction wrote. It was on the disk before
-// this was.
+// compactedValue describes a segment that compaction wrote. It is stored only
+// after the segment's file has been synced.
 type compactedValue struct {
 	segmentValue
-	// generation tells the segment's file from those before it of the same base
-	// offset. It is never 0.
+	// generation distinguishes the segment's file from earlier ones with the same
+	// base offset. It is never 0.
 	generation uint32
 }
 
@@ -110,14 +113,15 @@ func decodeCompacted(b []byte) (v compactedValue, err error) {
 	return v, err
 }
 
-// entry is one place in the sparse index of a segment: a batch begins there.
+// entry is an entry of a segment's sparse index. It points to the start of a
+// batch.
 type entry struct {
 	offset  int64 // base offset of the batch
 	pos     int64 // where it begins in the segment
 	maxTime int64 // largest timestamp of the segment before it, ms; −1: none
 }
 
-// segmentID says which segment an index entry is of.
+// segmentID identifies a segment file within a partition.
 type segmentID struct {
 	base       int64
 	generation uint32

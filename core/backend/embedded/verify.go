@@ -25,8 +25,8 @@ type Report struct {
 	Quarantine string
 }
 
-// Verify reads all of a store that no gateway has open, and changes nothing. Damage
-// is no error: the report lists it, with what Repair would do.
+// Verify reads all of a store that no gateway has open, and changes nothing.
+// Damage is not an error: the report lists it, with what Repair would do.
 func Verify(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	s, err := lockOffline(cfg, opts)
 	if err != nil {
@@ -68,7 +68,7 @@ func lockOffline(cfg Config, opts Options) (*Store, error) {
 	if _, err := d.fs.Stat(d.fs.PathJoin(d.path, topicsDir)); errors.Is(err, fs.ErrNotExist) && !exists(d.fs, d.fs.PathJoin(d.path, metaDir)) {
 		return nil, fmt.Errorf("storage.dir %s contains no store", cfg.Dir)
 	}
-	return s, d.take()
+	return s, d.acquire()
 }
 
 // checkSegments reads every batch, and calls damaged for segments with invalid ones.
@@ -103,7 +103,8 @@ func checkSegments(ctx context.Context, dir *dataDir, topics []*topic, damaged f
 	return report, nil
 }
 
-// scanSegment passes on the intact batches and the damage of a segment, in order, from an index entry on.
+// scanSegment calls intact for each valid batch and damaged for each invalid
+// range of a segment, in order, beginning at an index entry.
 func (p *partition) scanSegment(ctx context.Context, g *segment, from entry, intact func(*record.Batch) error, damaged func(*damage)) error {
 	file, err := p.fs.Open(g.name)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 )
 
-// Commits of the same offset need no more room the more there are: the log is bounded,
-// and where files are in memory there is none.
+// Repeated commits of one offset do not use more and more space: the
+// write-ahead log is bounded, and a store in memory has none.
 func TestLogIsBounded(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -57,7 +57,7 @@ func logBytes(t *testing.T, files vfs.FS) (sum int64) {
 	return sum
 }
 
-// Without a log nothing is lost but by a crash.
+// Without a write-ahead log, only a crash loses data.
 func TestVolatileIsClosed(t *testing.T) {
 	t.Parallel()
 	cfg := embedded.DefaultConfig()

@@ -10,17 +10,17 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// walFS is the file system that pebble is given. Pebble buffers what is
-// committed without a sync in the process, where kill -9 would lose it. So
-// everything is committed with a sync, which returns after the write to the
-// file, and where the disk need not be waited for, the sync of the write-ahead
-// log itself is left out here. Nothing else that pebble syncs is touched.
+// walFS is the file system that Pebble uses. It lets a commit survive kill -9
+// without paying for an fsync. Pebble buffers an unsynced commit inside the
+// process, so the store asks it to sync acknowledged commits, which makes it
+// write them to the write-ahead log. walFS then skips that log's fsync, unless
+// a commit must survive a power failure. Other files are synced as usual.
 type walFS struct {
 	vfs.FS
-	// waiting counts the commits that must reach the disk. While there is one,
-	// every sync is real.
+	// waiting counts the in-flight commits that must reach the disk. While it is
+	// above zero, no fsync is skipped.
 	waiting atomic.Int32
-	// failed is when background work failed last, in ns since the epoch.
+	// failed is the time of the last background error, in Unix nanoseconds.
 	failed atomic.Int64
 
 	mu sync.Mutex
@@ -30,12 +30,12 @@ type walFS struct {
 	obsolete []string
 }
 
-// retryPause is the time between two tries of background work that fails.
+// retryPause is the pause before failed background work is retried.
 const retryPause = 200 * time.Millisecond
 
 func (fs *walFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	// Pebble tries again without a pause, as on a full disk, and holds no lock
-	// while it makes a table.
+	// Pebble retries without a pause, for example on a full disk. Sleeping here is
+	// safe, because it holds no lock while it creates a table.
 	if strings.HasSuffix(name, ".sst") {
 		time.Sleep(retryPause - time.Duration(time.Now().UnixNano()-fs.failed.Load()))
 	}
@@ -71,7 +71,7 @@ func (fs *walFS) logCreated() {
 	fs.hasLog, fs.obsolete = true, nil
 }
 
-// Unwrap hides nothing from vfs.Root.
+// Unwrap lets vfs.Root find the underlying file system.
 func (fs *walFS) Unwrap() vfs.FS { return fs.FS }
 
 func (fs *walFS) wrap(name string, f vfs.File, err error) (vfs.File, error) {
@@ -104,7 +104,8 @@ func (f *walFile) sync(sync func() error) error {
 	return sync()
 }
 
-// Close syncs: pebble takes a log that is not its last one to be complete.
+// Close syncs the file, because Pebble assumes that every log but the last is
+// complete.
 func (f *walFile) Close() error {
 	var err error
 	if f.dirty.Load() {

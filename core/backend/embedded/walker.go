@@ -16,8 +16,9 @@ type placedHeader struct {
 	pos int64
 }
 
-// headers yields the headers of a segment from a position where a batch begins, up to a limit or
-// an error. It reads in large steps: where a batch ends behind what has been read, it goes on there.
+// headers yields the batch headers of a segment from pos up to limit, or to the
+// first error. It reads in large blocks, and skips the rest of any batch that
+// extends beyond a block.
 func (p *partition) headers(g *segment, pos, limit int64) iter.Seq2[placedHeader, error] {
 	return func(yield func(placedHeader, error) bool) {
 		file, err := p.files.acquire(&g.slot, g.name, false)

@@ -31,9 +31,9 @@ type Findings struct {
 	Gap *Gap
 }
 
-// Gap is a stretch of invalid bytes in a write-ahead log that valid ones follow.
-// A power failure can leave one in the part that was not synced. Without a power
-// failure, it is damage.
+// Gap is a range of invalid bytes in a write-ahead log, followed by valid ones.
+// A power failure can leave one in the part that was not synced. Without a
+// power failure, it is damage.
 type Gap struct {
 	File   string
 	Offset int
@@ -47,7 +47,8 @@ func (g *Gap) Err() error {
 	return fmt.Errorf("%s is %w at byte %d, and %d intact commits follow", g.File, ErrDamaged, g.Offset, len(g.later))
 }
 
-// Value returns the last value that a commit behind the gap gives to a key, or nil.
+// Value returns the last value that a commit after the gap sets for a key, or
+// nil.
 func (g *Gap) Value(key []byte) (last []byte) {
 	for _, record := range g.later {
 		eachOperation(record, func(op operation) {
@@ -59,8 +60,8 @@ func (g *Gap) Value(key []byte) (last []byte) {
 	return last
 }
 
-// Inspect checks the manifest and the write-ahead logs of a database that is not
-// open. An end that a crash has torn off is no error.
+// Inspect checks the manifest and the write-ahead logs of a database that is
+// not open. A torn final write, as a crash leaves it, is not an error.
 func Inspect(fs vfs.FS, path string) (Findings, error) {
 	d, err := list(fs, path)
 	if err != nil || d.manifest == "" {

@@ -1,7 +1,8 @@
-// Package pebblefile reads the files of a Pebble database directly. Pebble takes
-// the first invalid byte of its last write-ahead log, or of its manifest, for the
-// end that a crash left, and drops what follows. Inspect tells the two apart, and
-// Salvage recovers what is intact from a database that Pebble cannot open.
+// Package pebblefile reads the files of a Pebble database directly. Pebble
+// treats the first invalid byte of its last write-ahead log, or of its
+// manifest, as a write torn by a crash, and drops what follows. Inspect
+// distinguishes torn writes from corruption, and Salvage recovers what is
+// intact from a database that Pebble cannot open.
 package pebblefile
 
 import (
@@ -84,7 +85,7 @@ func (l logFile) endsAt(b []byte) bool {
 		binary.LittleEndian.Uint32(b[manifestHeader:]) == l.number+1
 }
 
-// read returns every complete record, including those behind invalid bytes.
+// read returns every complete record, including those after invalid bytes.
 func (l logFile) read() logContent {
 	c := logContent{invalid: -1}
 	var record []byte // nil unless the chunks of a record have been valid so far

@@ -161,8 +161,8 @@ func correctTable(data []byte) (changed bool) {
 	return changed
 }
 
-// readTable passes on the operations before the first damaged block of a table
-// and behind the last one.
+// readTable visits the operations before the first damaged block of a table and
+// after the last one.
 func readTable(data []byte, visit func(operation)) {
 	r, err := openTable(data)
 	if err != nil {

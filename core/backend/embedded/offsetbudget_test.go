@@ -14,7 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
-// A limited store has a topic of two partitions, and room for some forty offsets.
+// limited is a store with a topic of two partitions, and capacity for about
+// forty offsets.
 type limited struct {
 	*box
 	topic backend.Topic
@@ -30,7 +31,7 @@ func newLimited(t *testing.T) limited {
 	return limited{b, topic}
 }
 
-// count has the offsets counted, with the first commit after a start.
+// count triggers the first recount after a start, with a commit.
 func (l limited) count(t *testing.T) {
 	t.Helper()
 	require.NoError(t, l.commit(t, "g0", 0, 1, ""))
@@ -44,7 +45,8 @@ func (l limited) commit(t *testing.T, group string, index int32, offset int64, m
 		[]backend.Commit{{Partition: p, CommittedOffset: backend.CommittedOffset{Offset: offset, Metadata: metadata}}})
 }
 
-// fill commits for new groups until that is refused, and returns how many there are.
+// fill commits for new groups until one is rejected, and returns the number of
+// groups.
 func (l limited) fill(t *testing.T) (groups int) {
 	t.Helper()
 	for {
@@ -59,8 +61,8 @@ func (l limited) fill(t *testing.T) (groups int) {
 	}
 }
 
-// When there are offsets enough, those that are there may be committed anew and
-// deleted, and no others; what was deleted makes room.
+// At the limit, existing offsets can be updated and deleted, but no new ones
+// added. Deletions free capacity.
 func TestOffsetsAreBounded(t *testing.T) {
 	t.Parallel()
 	l := newLimited(t)
@@ -82,8 +84,8 @@ func TestOffsetsAreBounded(t *testing.T) {
 	require.LessOrEqual(t, used, int64(offsetLimit))
 }
 
-// What is committed again and again takes no more room than once, and a topic that is
-// deleted gives its offsets' room back.
+// Repeated commits of an offset use no more capacity than one. Deleting a topic
+// frees the capacity of its offsets.
 func TestOffsetsThatAreReplacedTakeNoRoom(t *testing.T) {
 	t.Parallel()
 	l := newLimited(t)
@@ -99,8 +101,8 @@ func TestOffsetsThatAreReplacedTakeNoRoom(t *testing.T) {
 	require.Eventually(t, func() bool { return l.commit(t, "g", 0, 0, "") == nil }, time.Minute, time.Millisecond)
 }
 
-// The bound holds for a store that was full before it was opened, and against those who
-// commit at once.
+// The limit holds for a store that was already full when it opened, and for
+// concurrent commits.
 func TestOffsetsAreBoundedAtOnce(t *testing.T) {
 	t.Parallel()
 	l := newLimited(t)
@@ -125,8 +127,8 @@ func TestOffsetsAreBoundedAtOnce(t *testing.T) {
 	require.ErrorIs(t, l.commit(t, "late", 0, 1, ""), backend.ErrTooLarge)
 }
 
-// A count holds nobody up: commits go on, and topics are deleted, while one counts in
-// the background, and no two count at once.
+// A recount runs in the background and blocks neither commits nor topic
+// deletions. Only one runs at a time.
 func TestOffsetsAreCountedBehindCommits(t *testing.T) {
 	t.Parallel()
 	l := newLimited(t)
@@ -146,7 +148,8 @@ func TestOffsetsAreCountedBehindCommits(t *testing.T) {
 	require.NoError(t, l.commit(t, "g", 0, 0, ""))
 	<-begun
 	require.NoError(t, l.store.DeleteTopic(t.Context(), other.ID))
-	// What replaces needs no room, and there is some for others until they are counted.
+	// Updates need no capacity, and some is available for new offsets until the
+	// recount finishes.
 	for i := range int64(offsetLimit) {
 		require.NoError(t, l.commit(t, "g", 0, i, ""))
 	}
@@ -159,7 +162,7 @@ func TestOffsetsAreCountedBehindCommits(t *testing.T) {
 	require.NoError(t, l.commit(t, "another", 0, 1, ""))
 }
 
-// A count ends with the store.
+// Closing the store stops a recount.
 func TestCloseEndsACountOfOffsets(t *testing.T) {
 	t.Parallel()
 	l := newLimited(t)

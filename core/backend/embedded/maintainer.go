@@ -11,27 +11,27 @@ import (
 // tasks are the goroutines that the store waits for before it closes its files.
 type tasks struct {
 	sync.WaitGroup
-	ctx  context.Context // ends when they are to end
+	ctx  context.Context // canceled when the tasks must stop
 	stop context.CancelFunc
 }
 
-// keeper schedules what goes on behind the calls: checkpoints, bringing full
-// segments to the disk, retention, compaction, and watching the free space.
-type keeper struct {
+// maintainer schedules the background work: checkpoints, syncs of full
+// segments, retention, compaction and checks of the free space.
+type maintainer struct {
 	*logStorage
 	retention         *retention
 	compactor         *compactor
 	topics            *topicTable
 	retentionInterval time.Duration
-	wake              watch.Watcher // do not wait for the clock
+	wake              watch.Watcher // starts a round before the next tick
 }
 
-func (k *keeper) start() {
+func (k *maintainer) start() {
 	select {
-	case <-k.wake: // what recovery has left to do waits for the first turn
+	case <-k.wake: // work queued by recovery waits for the first tick
 	default:
 	}
-	k.disk.look()
+	k.disk.poll()
 	for _, t := range k.topics.all() {
 		k.topics.scheduleFlushes(t)
 	}
@@ -39,13 +39,13 @@ func (k *keeper) start() {
 	k.tasks.Go(func() { k.compactor.run(k.tasks.ctx) })
 }
 
-// stop ends the work and waits for it.
-func (k *keeper) stop() {
+// stop cancels the background work and waits for it.
+func (k *maintainer) stop() {
 	k.tasks.stop()
 	k.tasks.Wait()
 }
 
-func (k *keeper) run() {
+func (k *maintainer) run() {
 	checkpoints := time.NewTicker(checkpointInterval)
 	defer checkpoints.Stop()
 	retention := time.NewTicker(k.retentionInterval)
@@ -60,12 +60,12 @@ func (k *keeper) run() {
 			k.retention.apply()
 			continue
 		}
-		if k.disk.look(); k.disk.full() {
+		if k.disk.poll(); k.disk.full() {
 			k.retention.apply()
 		}
-		k.checkpoints.settleFull()
+		k.checkpoints.syncFullSegments()
 		err := k.checkpoints.save(k.checkpoints.takeDirty(), false)
-		if err != nil && k.meta.failure() == nil { // else it has been said
+		if err != nil && k.meta.failure() == nil { // meta.fail has logged a failed store
 			k.log.Warn("checkpoint failed; recovery at the next start will take longer", cause(err))
 		}
 	}

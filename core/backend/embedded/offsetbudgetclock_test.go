@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fullRoom is the room of a store whose counts take as long as those of millions of
-// offsets.
+// fullRoom is an offset budget whose recounts take as long as those of millions
+// of offsets.
 type fullRoom struct {
-	*offsetRoom
+	*offsetBudget
 	t      *testing.T
 	there  atomic.Int64
 	counts int
@@ -25,7 +25,7 @@ const (
 	timeOfCount  = 1500 * time.Millisecond
 )
 
-// commit commits an offset, a new one or one that is there.
+// commit commits a new or an existing offset.
 func (r *fullRoom) commit(more int64) bool {
 	ok, err := r.take(r.t.Context(), sizeOfOffset, func() (int64, error) { return more, nil })
 	require.NoError(r.t, err)
@@ -45,17 +45,17 @@ func (r *fullRoom) commit(more int64) bool {
 				r.t.Errorf("count: %v", err)
 			}
 		}()
-		synctest.Wait() // no commit is on its way when a count begins
+		synctest.Wait() // no commit is in flight when a recount begins
 	}
 	return ok
 }
 
-// While there is room new offsets are taken, however many of those that are there are
-// committed again in the time in which nobody counts.
+// New offsets are accepted while there is capacity, however often existing ones
+// are updated between two recounts.
 func TestReplacedOffsetsLeaveRoom(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := &fullRoom{offsetRoom: newOffsetRoom(maxOffsets), t: t}
+		r := &fullRoom{offsetBudget: newOffsetBudget(maxOffsets), t: t}
 		r.there.Store(240 << 20)
 		require.True(t, r.commit(0))
 		for i := range 2 * 15_000 { // ms; 20,000 offsets and 500 new ones a second
@@ -74,7 +74,7 @@ func TestReplacedOffsetsLeaveRoom(t *testing.T) {
 		require.Greater(t, r.there.Load(), int64(maxOffsets-2*sizeOfOffset))
 		require.True(t, r.commit(0))
 
-		// What is deleted makes room with the next count.
+		// Deletions free capacity at the next recount.
 		time.Sleep((countShare + 1) * timeOfCount)
 		r.there.Store(100 << 20)
 		require.False(t, r.commit(sizeOfOffset))
@@ -83,12 +83,12 @@ func TestReplacedOffsetsLeaveRoom(t *testing.T) {
 	})
 }
 
-// A full store that commits only what it has does not count again and again; nor does
-// one that cannot.
+// A full store that only updates existing offsets does not recount
+// continuously. Nor does one whose recounts fail.
 func TestCountsOfAFullStore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := &fullRoom{offsetRoom: newOffsetRoom(maxOffsets), t: t, failed: errors.New("disk")}
+		r := &fullRoom{offsetBudget: newOffsetBudget(maxOffsets), t: t, failed: errors.New("disk")}
 		r.there.Store(maxOffsets)
 		for range 600 { // ten minutes
 			require.True(t, r.commit(0))
