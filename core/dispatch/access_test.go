@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// impatient allows what is about topics, as long as there is time to find out.
+// impatient allows operations on topics, unless the context is done.
 type impatient struct{ asked int }
 
 func (i *impatient) Authorize(ctx context.Context, _ security.Requester, _ kmsg.ACLOperation, on security.Resource) bool {
@@ -24,7 +24,7 @@ func (i *impatient) AuthorizeAny(ctx context.Context, _ security.Requester, _ km
 	return ctx.Err() == nil && on == kmsg.ACLResourceTypeTopic
 }
 
-// stuck never finds out.
+// stuck is an authorizer that never decides.
 type stuck struct{}
 
 func (stuck) Authorize(ctx context.Context, _ security.Requester, _ kmsg.ACLOperation, _ security.Resource) bool {
@@ -36,7 +36,7 @@ func (s stuck) AuthorizeAny(ctx context.Context, who security.Requester, op kmsg
 	return s.Authorize(ctx, who, op, security.Resource{Type: on})
 }
 
-// denials counts what an audit is told.
+// denials is an audit that counts denials.
 type denials struct {
 	security.Audit
 	told int
@@ -46,8 +46,8 @@ func (d *denials) Denied(security.Requester, kmsg.Key, kmsg.ACLOperation, securi
 	d.told++
 }
 
-// Who may do something is not told otherwise because the time of the request is over,
-// and nothing of it is audited.
+// A permitted operation is neither denied nor audited just because the request
+// has timed out.
 func TestAccessWhenTheTimeIsOver(t *testing.T) {
 	t.Parallel()
 	over, cancel := context.WithCancel(t.Context())
@@ -69,7 +69,7 @@ func TestAccessWhenTheTimeIsOver(t *testing.T) {
 	}
 }
 
-// An authorizer that does not find out is not waited for without end.
+// The wait for an authorizer that never decides is bounded.
 func TestAccessIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -78,6 +78,6 @@ func TestAccessIsBounded(t *testing.T) {
 		began := time.Now()
 		a := access{authorizer: stuck{}}
 		require.False(t, a.Authorize(ctx, kmsg.ACLOperationRead, security.Cluster, false))
-		require.Equal(t, time.Second+secondAnswer, time.Since(began))
+		require.Equal(t, time.Second+recheckTimeout, time.Since(began))
 	})
 }

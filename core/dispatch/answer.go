@@ -11,24 +11,26 @@ import (
 )
 
 const (
-	// worthPart is how many bytes a part has, at least, for the answer not to have it
-	// copied, and worthParts all of those together. Below that a copy is cheaper.
-	worthPart  = 4 << 10
-	worthParts = 16 << 10
-	// keptParts is how many parts a caller has room for between requests.
+	// A part is sent without copying only if it has at least minPartSize bytes,
+	// and such parts total at least minPartsTotal. Below that, copying is cheaper.
+	minPartSize   = 4 << 10
+	minPartsTotal = 16 << 10
+	// keptParts is the largest capacity of a part list that is reused between
+	// requests.
 	keptParts = 64
 )
 
-// Answer is an encoded response as it goes on the wire, length prefix included. What
-// the handler names as parts ([handler.Spec.Parts]), if it is large, is not copied into
-// it, but sent from where it lies. It belongs to its Caller, who has one at a time.
+// Answer is an encoded response as it is sent on the wire, including the length
+// prefix. Large fields that the handler declares as parts
+// ([handler.Spec.Parts]) are not copied into it, but sent from their own
+// buffers. It belongs to its Caller, which has one at a time.
 type Answer struct {
 	pool   *wire.Pool
 	memory *memory
-	text   *wire.Buffer // what has been encoded: all but the parts
-	sent   [][]byte     // pieces of text, and parts between them
+	text   *wire.Buffer // the encoded response, without the parts
+	sent   [][]byte     // slices of text, interleaved with the parts
 	size   int
-	parts  [][]byte // taken out of the response while it is encoded
+	parts  [][]byte // removed from the response while it is encoded
 	last   bool
 }
 
@@ -38,8 +40,8 @@ func (a *Answer) Last() bool { return a.last }
 // Size returns the length in bytes.
 func (a *Answer) Size() int { return a.size }
 
-// Memory returns how many bytes the answer keeps in use until Release. Of elastic memory,
-// it counts only what is sent.
+// Memory returns how many bytes the response keeps in use until Release. For
+// elastic memory, it counts only the bytes that are sent.
 func (a *Answer) Memory() int64 {
 	n := cap(a.text.B)
 	for _, part := range a.parts {
@@ -51,20 +53,22 @@ func (a *Answer) Memory() int64 {
 	return int64(n)
 }
 
-// Pieces returns what is sent, in order: a single piece but for records. They are the
-// caller's until Release, and may be changed.
+// Pieces returns the byte slices to send, in order. There is only one unless
+// the response has large parts, such as records. The caller owns them until
+// Release, and may modify them.
 func (a *Answer) Pieces() [][]byte { return a.sent }
 
-// Release gives back what the answer holds, and what the handler was lent for it.
-// Nothing of it may be used any more.
+// Release returns the response's buffers, and those that the handler borrowed,
+// to the pool. None of them may be used afterwards.
 func (a *Answer) Release() {
 	a.pool.Put(a.text)
-	a.memory.takeBack()
+	a.memory.releaseBuffers()
 	a.text, a.size = nil, 0
 	a.sent, a.parts = emptied(a.sent), emptied(a.parts)
 }
 
-// emptied returns a list without elements, for use again if it is not long.
+// emptied clears a list for reuse. It returns nil if the list has grown too
+// large to keep.
 func emptied(list [][]byte) [][]byte {
 	clear(list[:cap(list)])
 	if cap(list) > keptParts {
@@ -73,14 +77,14 @@ func emptied(list [][]byte) [][]byte {
 	return list[:0]
 }
 
-// newAnswer begins the answer to a caller's request.
+// newAnswer resets and returns the caller's Answer for a new response.
 func (c *Caller) newAnswer(pool *wire.Pool) *Answer {
 	a := &c.answer
 	a.pool, a.memory, a.text, a.last = pool, &c.memory, nil, false
 	return a
 }
 
-// token is an answer that is one token.
+// token encodes a response that is a bare SASL token.
 func (a *Answer) token(token []byte) {
 	a.text = a.pool.Get(wire.PrefixSize + len(token))
 	a.text.B = append(a.text.B, 0, 0, 0, 0) // the length, which finish writes
@@ -101,8 +105,8 @@ func (a *Answer) finish() {
 // payload returns the length in bytes without the prefix.
 func (a *Answer) payload() int { return a.size - wire.PrefixSize }
 
-// mark stands for a part while the response around it is encoded. Its bytes are random,
-// so that no client can bring them in.
+// mark is the placeholder for a part while the response around it is encoded.
+// Its bytes are random, so that client data cannot imitate it.
 type mark [16]byte
 
 func newMark() (m mark) {
@@ -110,8 +114,8 @@ func newMark() (m mark) {
 	return m
 }
 
-// write encodes a response, in place of what was encoded before. It reports false if a field is
-// too long for the response's version.
+// write encodes a response, replacing any earlier content. It reports false if
+// a field is too long for the response's version.
 func (a *Answer) write(r *route, m *mark, head wire.Header, resp kmsg.Response) bool {
 	a.takeOut(r, m, resp)
 	if a.text == nil {
@@ -137,9 +141,10 @@ func (a *Answer) write(r *route, m *mark, head wire.Header, resp kmsg.Response) 
 			panic("Spec.Parts names a field that this version does not have, or lists fields out of order")
 		}
 		at += from
-		end := at // of what comes before the part, its length included
+		end := at // end of the bytes that precede the part, including its length
 		if resp.IsFlexible() {
-			// There is room: the mark, which goes, has more bytes than any length.
+			// The real length fits: it overwrites the mark, which is longer than
+			// any varint.
 			end = len(binary.AppendUvarint(b[:at-1], uint64(a.memory.sizeOf(part))+1)) // #nosec G115 -- a length
 		} else {
 			binary.BigEndian.PutUint32(b[at-4:], uint32(a.memory.sizeOf(part))) // #nosec G115 -- what is longer is above every max_frame_size
@@ -154,7 +159,8 @@ func (a *Answer) write(r *route, m *mark, head wire.Header, resp kmsg.Response) 
 	return true
 }
 
-// takeOut takes the parts out of a response, if that is worth it, and leaves marks.
+// takeOut replaces the large parts of a response with marks, unless copying
+// them is cheaper.
 func (a *Answer) takeOut(r *route, m *mark, resp kmsg.Response) {
 	a.parts = a.parts[:0]
 	if r.spec.Parts == nil {
@@ -162,22 +168,22 @@ func (a *Answer) takeOut(r *route, m *mark, resp kmsg.Response) {
 	}
 	size := 0
 	r.spec.Parts(resp, func(part *[]byte) {
-		if n := a.memory.sizeOf(*part); n >= worthPart {
+		if n := a.memory.sizeOf(*part); n >= minPartSize {
 			size += n
 		}
 	})
-	if size < worthParts && !a.HasRanges() {
+	if size < minPartsTotal && !a.HasRanges() {
 		return
 	}
 	r.spec.Parts(resp, func(part *[]byte) {
-		if len(*part) >= worthPart || a.Range(*part) != nil {
+		if len(*part) >= minPartSize || a.Range(*part) != nil {
 			a.parts = append(a.parts, *part)
 			*part = m[:]
 		}
 	})
 }
 
-// putBack puts the parts back where the marks are.
+// putBack restores the parts that takeOut replaced.
 func (a *Answer) putBack(r *route, m *mark, resp kmsg.Response) {
 	if len(a.parts) == 0 {
 		return

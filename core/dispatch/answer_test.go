@@ -16,7 +16,7 @@ import (
 // fetchRoute is a route whose responses have parts.
 func fetchRoute() *route { return &route{entry: entry{spec: dispatchtest.Fetch(nil).Spec()}} }
 
-// encoded is an answer as kmsg alone writes it.
+// encoded returns a response as kmsg alone encodes it.
 func encoded(head wire.Header, resp kmsg.Response) []byte {
 	b := wire.AppendResponseHeader(nil, head.Key, resp.IsFlexible(), head.CorrelationID)
 	b = resp.AppendTo(b)
@@ -55,8 +55,8 @@ func drawFetchResponse(t *rapid.T) *kmsg.FetchResponse {
 	return resp
 }
 
-// An answer in pieces is what kmsg would have written, byte for byte, of any response, and
-// leaves the response as it was.
+// For any response, the pieces equal kmsg's encoding byte for byte, and the
+// response is left unchanged.
 func TestPieces(t *testing.T) {
 	t.Parallel()
 	var from Caller
@@ -65,7 +65,7 @@ func TestPieces(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		head := wire.Header{Key: 1, CorrelationID: rapid.Int32().Draw(t, "correlation id")}
 		a := from.newAnswer(&pool)
-		for range rapid.IntRange(1, 2).Draw(t, "times") { // a throttle has it written anew
+		for range rapid.IntRange(1, 2).Draw(t, "times") { // throttling encodes it again
 			resp := drawFetchResponse(t)
 			want := encoded(head, resp)
 			a.write(r, &m, head, resp)
@@ -81,7 +81,7 @@ func TestPieces(t *testing.T) {
 	})
 }
 
-// Records are sent from where they lie, unless there are few.
+// Records are sent without copying, unless they are small.
 func TestPartsAreNotCopied(t *testing.T) {
 	t.Parallel()
 	var from Caller
@@ -93,7 +93,7 @@ func TestPartsAreNotCopied(t *testing.T) {
 		topic := kmsg.NewFetchResponseTopic()
 		for range 3 {
 			p := kmsg.NewFetchResponseTopicPartition()
-			p.RecordBatches = make([]byte, worthParts/3+1)
+			p.RecordBatches = make([]byte, minPartsTotal/3+1)
 			topic.Partitions = append(topic.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, topic)
@@ -106,7 +106,7 @@ func TestPartsAreNotCopied(t *testing.T) {
 		a.Release()
 		require.Empty(t, a.sent[:cap(a.sent)][0], "nothing keeps the records alive")
 
-		few := [][]int{{worthParts/3 - 1, worthParts/3 - 1, worthParts/3 - 1}, {worthParts / 2, worthPart - 1, worthParts/2 - 1}}
+		few := [][]int{{minPartsTotal/3 - 1, minPartsTotal/3 - 1, minPartsTotal/3 - 1}, {minPartsTotal / 2, minPartSize - 1, minPartsTotal/2 - 1}}
 		for _, sizes := range few {
 			for i, size := range sizes {
 				topic.Partitions[i].RecordBatches = make([]byte, size)
@@ -116,8 +116,8 @@ func TestPartsAreNotCopied(t *testing.T) {
 			require.Len(t, a.Pieces(), 1)
 			a.Release()
 		}
-		topic.Partitions[1].RecordBatches = make([]byte, worthParts/2)
-		topic.Partitions[2].RecordBatches = make([]byte, worthPart-1)
+		topic.Partitions[1].RecordBatches = make([]byte, minPartsTotal/2)
+		topic.Partitions[2].RecordBatches = make([]byte, minPartSize-1)
 		a = from.newAnswer(&pool)
 		a.write(r, &m, wire.Header{Key: 1}, resp)
 		require.Equal(t, 5, len(a.Pieces()), "two of three, and what is around them")
@@ -125,7 +125,7 @@ func TestPartsAreNotCopied(t *testing.T) {
 	}
 }
 
-// Many parts leave nothing behind with the caller.
+// The caller retains no memory after a response with many parts.
 func TestManyParts(t *testing.T) {
 	t.Parallel()
 	var from Caller
@@ -136,7 +136,7 @@ func TestManyParts(t *testing.T) {
 	topic := kmsg.NewFetchResponseTopic()
 	for range 1000 {
 		p := kmsg.NewFetchResponseTopicPartition()
-		p.RecordBatches = make([]byte, worthPart)
+		p.RecordBatches = make([]byte, minPartSize)
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	resp.Topics = append(resp.Topics, topic)
@@ -149,13 +149,14 @@ func TestManyParts(t *testing.T) {
 	require.Nil(t, from.answer.parts)
 }
 
-// Parts that the version does not have are a fault of the handler, and told.
+// A part that the version does not encode is a bug in the handler, and is
+// reported.
 func TestPartsThatAreNotEncoded(t *testing.T) {
 	t.Parallel()
 	var from Caller
 	var pool wire.Pool
 	m := newMark()
-	absent := make([]byte, worthParts)
+	absent := make([]byte, minPartsTotal)
 	r := &route{entry: entry{spec: handler.Spec{Parts: func(_ kmsg.Response, each func(*[]byte)) { each(&absent) }}}}
 	for _, version := range []int16{4, 12} {
 		resp := kmsg.NewPtrFetchResponse()

@@ -42,7 +42,7 @@ func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler
 	slices.Reverse(e.chain)
 }
 
-// name returns the name of the function, as stack traces write it.
+// name returns the function's name as it appears in stack traces.
 func (m Middleware) name() string { return runtime.FuncForPC(reflect.ValueOf(m).Pointer()).Name() }
 
 // layer marks the panics that start in one plugin, or in the handler below all plugins.

@@ -8,23 +8,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// codes finds the error codes in responses of one type. The codec gives every
-// error code of the protocol a field whose name ends in "ErrorCode", so a look at
-// the type says where they are, and no list of keys is needed. The look is taken
-// once; answers are only walked along the fields that lead to codes.
+// codes finds the error codes in responses of one type. The codec names every
+// error code field "...ErrorCode", so reflection finds them without a list of
+// APIs. The type is inspected once; each response is then walked only along the
+// fields that lead to codes.
 type codes struct {
 	of    reflect.Type
 	steps []step
 }
 
-// step leads from a struct to codes.
+// step is a struct field that is an error code or contains some.
 type step struct {
 	field int
 	kind  reflect.Kind // Int16: a code. Struct, Slice, Pointer: more steps
 	next  []step
 }
 
-// codesOf looks at the type of a response.
+// codesOf inspects the type of a response.
 func codesOf(resp kmsg.Response) codes {
 	t := reflect.TypeOf(resp)
 	if t == nil || t.Kind() != reflect.Pointer || t.Elem().Kind() != reflect.Struct {
@@ -33,7 +33,7 @@ func codesOf(resp kmsg.Response) codes {
 	return codes{of: t, steps: stepsOf(t.Elem(), maxDepth)}
 }
 
-// maxDepth is more levels than any layout of the protocol has.
+// maxDepth exceeds the nesting depth of any response in the protocol.
 const maxDepth = 8
 
 func stepsOf(t reflect.Type, depth int) []step {
@@ -57,13 +57,13 @@ func stepsOf(t reflect.Type, depth int) []step {
 	return steps
 }
 
-// tally counts codes of a route's answers. A run of one code, as answers about
-// many partitions have it, is counted at its end.
+// tally counts the error codes in a response. Consecutive equal codes, which
+// are common in responses about many partitions, update the metric once.
 type tally struct {
 	route *route
 	code  int16
 	run   int
-	first int16 // the first code but 0
+	first int16 // the first non-zero code
 }
 
 func (t *tally) add(code int16) {
@@ -87,8 +87,8 @@ func (t *tally) flush() {
 	}
 }
 
-// find hands every code of a response to the tally. A response of another type
-// has none.
+// find adds every error code of a response to the tally. It ignores a response
+// of another type.
 func (c codes) find(resp kmsg.Response, t *tally) {
 	if len(c.steps) == 0 {
 		return

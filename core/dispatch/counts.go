@@ -11,19 +11,20 @@ import (
 	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
-// Count is what was counted for one key since the start.
+// Count holds the totals for one API since the gateway started.
 type Count struct {
 	Key      int16
 	Name     string
-	Requests uint64 // of served versions that are done
-	// Processing is the sum over these requests of the time that was not spent on
-	// waiting for records or for other members.
+	Requests uint64 // completed requests of supported versions
+	// Processing is the total time of these requests, excluding time spent waiting
+	// for records or for other group members.
 	Processing time.Duration
-	Errors     uint64 // places in answers that had an error code
+	Errors     uint64 // non-zero error code fields in responses
 }
 
-// Counts returns the numbers behind the metrics of the keys that were used, by
-// key. It is cheap: the registry and its other collectors are not asked.
+// Counts returns the totals of the APIs that have been used, sorted by API key.
+// It is cheap, because it reads only the dispatcher's own metrics and not the
+// whole registry.
 func (d *Dispatcher) Counts() []Count {
 	byName := make(map[string]*Count, len(d.routes))
 	for key := range d.routes {
@@ -52,7 +53,7 @@ func (d *Dispatcher) Counts() []Count {
 	return used
 }
 
-// collect returns the present values of a metric.
+// collect returns the current values of a metric.
 func collect(c prometheus.Collector) []*dto.Metric {
 	series := make(chan prometheus.Metric)
 	go func() {

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// Counts are sums over versions and codes, of keys that were used.
+// Counts sums over versions and error codes, for the APIs that were used.
 func TestCounts(t *testing.T) {
 	t.Parallel()
 	b := open(t, defaults, dispatchtest.DescribeGroups(

@@ -20,17 +20,19 @@ import (
 
 // Limits bound one request.
 type Limits struct {
-	// MaxFrame is the largest answer in bytes, its length prefix not counted.
+	// MaxFrame is the maximum size of a response in bytes, excluding its length
+	// prefix.
 	MaxFrame int
-	// RequestMemory is what one body may decode to, in bytes.
+	// RequestMemory is the maximum size of a decoded request body in bytes.
 	RequestMemory int64
 }
 
-// started is what requests are timed from: the time since then takes one look at
-// one clock, where time.Now looks at two.
+// started is the reference point for timing requests. time.Since reads only the
+// monotonic clock, whereas time.Now also reads the wall clock.
 var started = time.Now()
 
-// Dispatcher answers requests by a table. It is safe for concurrent use.
+// Dispatcher routes requests to the handlers of a [Table]. It is safe for
+// concurrent use.
 type Dispatcher struct {
 	routes  map[int16]*route
 	apis    *advertised
@@ -50,20 +52,20 @@ type Dispatcher struct {
 // for its transactions.
 type Values func(context.Context) context.Context
 
-// Option changes what a Dispatcher does.
+// Option configures a Dispatcher.
 type Option func(*Dispatcher)
 
-// WithTracer begins a span for every request of a served version. A nil tracer
-// begins none.
+// WithTracer starts a span for every request of a supported version. A nil
+// tracer disables tracing.
 func WithTracer(t *tracing.Tracer) Option { return func(d *Dispatcher) { d.tracer = t } }
 
-// WithAuthorizer lets a authorize what handlers ask about, and audit record what it
-// denies. A nil a allows everything; a nil audit records nothing.
+// WithAuthorizer sends the handlers' authorization checks to a, and records
+// denials in audit. A nil a allows everything; a nil audit records nothing.
 func WithAuthorizer(a security.Authorizer, audit security.Audit) Option {
 	return func(d *Dispatcher) { d.authorizer, d.audit = a, audit }
 }
 
-// New returns a dispatcher over a table. A nil reg registers no metrics.
+// New returns a dispatcher for a table. A nil reg registers no metrics.
 func New(t *Table, l Limits, reg prometheus.Registerer, opts ...Option) (*Dispatcher, error) {
 	m, err := newMetrics(reg)
 	if err != nil {
@@ -79,27 +81,29 @@ func New(t *Table, l Limits, reg prometheus.Registerer, opts ...Option) (*Dispat
 	return d, nil
 }
 
-// Caller holds what is known of a client. It is used by one request at a time.
+// Caller holds a client's identity and the state of its current request. It is
+// used by one request at a time.
 type Caller struct {
 	// Host is the peer's address as Kafka writes it: "/10.0.0.7".
 	Host string
-	// Peer is shown to handlers, which may add to it. It may be nil.
+	// Peer is passed to handlers, which may add to it. It may be nil.
 	Peer *handler.Peer
-	// Drain ends when the gateway shuts down; nil never ends.
+	// Drain is canceled when the gateway shuts down. It may be nil.
 	Drain context.Context
-	// Listener is where the connection came in.
+	// Listener is the listener that accepted the connection.
 	Listener handler.Listener
-	// Principal is who the client is by its connection alone.
+	// Principal is the identity that the transport established, such as by mutual
+	// TLS.
 	Principal security.Principal
-	// Session is the client's login; nil where the listener has none. It then
-	// decides who the client is.
+	// Session is the connection's SASL session, or nil if the listener does not
+	// use SASL. Its principal overrides Principal.
 	Session Session
 	// SendsRanges is set by the server if it can send parts of files; see Answer.Range.
 	SendsRanges bool
 	// Overlap is set by the server for each request, if it can overlap requests.
 	Overlap handler.Overlap
-	// clientID is that of the last request, kept because it hardly ever
-	// changes: a copy for each request would be garbage.
+	// clientID is the client ID of the last request. It rarely changes, so keeping
+	// it saves an allocation per request.
 	clientID string
 	memory   memory
 	answer   Answer
@@ -108,10 +112,10 @@ type Caller struct {
 	request  request
 }
 
-// request is what is measured of the request in work.
+// request holds the measurements of the in-flight request.
 type request struct {
-	received int           // bytes, its length prefix included
-	waited   time.Duration // by handler.Call.Park
+	received int           // bytes, including the length prefix
+	waited   time.Duration // time spent in handler.Call.Park
 	codes    tally
 }
 
@@ -121,13 +125,13 @@ func (c *Caller) setClientID(id []byte) {
 	}
 }
 
-// Dispatch answers one request, given the payload of its frame, and returns the
-// answer as it goes on the wire, in buffers of pool. It has to be released before the
-// caller's next request. Nil means that no answer is due.
+// Dispatch handles one request, given the payload of its frame, and returns the
+// encoded response in buffers from pool. The response must be released before
+// the caller's next request. It is nil if the request expects none.
 //
 // The request's body may be modified, and is not used after Dispatch returns.
-// What the call holds is charged to lease, which the caller releases once the
-// answer is written. The context ends when the client goes away.
+// The call's memory is charged to lease, which the caller releases once the
+// response is written. ctx is canceled when the client disconnects.
 //
 // The error is an *Error and means that the connection has to close.
 func (d *Dispatcher) Dispatch(
@@ -143,8 +147,8 @@ func (d *Dispatcher) Dispatch(
 	}
 	r, known := d.routes[head.Key]
 	served := known && r.spec.Contains(head.Version)
-	// Of a version that is not served only the part of the header is read that
-	// all versions share.
+	// For an unsupported version, read only the header fields that all versions
+	// share.
 	id, body, err := wire.Split(payload, served && head.Version >= r.flexibleFrom)
 	if err != nil {
 		return nil, &Error{Reason: BadHeader, Err: err}
@@ -166,7 +170,8 @@ func (d *Dispatcher) Dispatch(
 	return nil, from.fail(head, UnknownKey, ErrUnknownKey)
 }
 
-// unsupported answers a version outside the range, or refuses to.
+// unsupported returns the API's response to an unsupported version, or an error
+// if it has none.
 func (d *Dispatcher) unsupported(
 	r *route, from *Caller, head wire.Header, lease *guard.Lease, pool *wire.Pool,
 ) (*Answer, error) {
@@ -178,8 +183,9 @@ func (d *Dispatcher) unsupported(
 	return d.encode(r, from, head, r.spec.Unsupported(d.call(from, head.Key)), pool)
 }
 
-// answer takes a request of a served version from its body to its answer. It is
-// the one place that sees every call: it counts, times and survives them.
+// answer decodes and handles a request of a supported version, and encodes the
+// response. Every such request passes through it, so it also records metrics
+// and traces, charges quotas and recovers from panics.
 func (d *Dispatcher) answer(
 	ctx context.Context, r *route, from *Caller, head wire.Header, body []byte, lease *guard.Lease, pool *wire.Pool,
 ) (answer *Answer, err error) {
@@ -193,7 +199,7 @@ func (d *Dispatcher) answer(
 			answer, err = nil, d.panicked(from, head, p)
 		}
 		if answer == nil {
-			from.memory.takeBack()
+			from.memory.releaseBuffers()
 		}
 		r.answered(head.Version, time.Since(started)-began, from.request, answer)
 		if span != nil {
@@ -268,11 +274,11 @@ func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call ha
 	return r.handlerFor(from).Handle(ctx, call, req)
 }
 
-// errBadRequest marks a body that does not decode and whose key's policy is to
-// close.
+// errBadRequest marks a malformed body for an API whose policy is to close the
+// connection.
 var errBadRequest = errors.New("bad request")
 
-// refuse applies the key's policy to a body that does not decode.
+// refuse applies the API's BadRequest policy to a malformed body.
 func (r *route) refuse(req kmsg.Request, cause error) (kmsg.Response, error) {
 	r.badRequest.Inc()
 	if resp := r.spec.BadRequest.Answer(req); resp != nil {
@@ -299,7 +305,7 @@ func (d *Dispatcher) call(from *Caller, key int16) handler.Call {
 	}
 }
 
-// encode writes an answer at the version it carries.
+// encode encodes a response at the version that is set in it.
 func (d *Dispatcher) encode(
 	r *route, from *Caller, head wire.Header, resp kmsg.Response, pool *wire.Pool,
 ) (*Answer, error) {

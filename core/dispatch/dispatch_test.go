@@ -51,7 +51,7 @@ func payload(req kmsg.Request, version int16) []byte {
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("me")).AppendRequest(nil, req, correlation)[4:]
 }
 
-// raw is a payload with any body.
+// raw returns a payload with an arbitrary body.
 func raw(key, version int16, rest ...byte) []byte {
 	b := binary.BigEndian.AppendUint16(nil, uint16(key))
 	b = binary.BigEndian.AppendUint16(b, uint16(version))
@@ -59,7 +59,7 @@ func raw(key, version int16, rest ...byte) []byte {
 	return append(append(b, 0, 2, 'm', 'e'), rest...)
 }
 
-// ask dispatches a payload and returns the answer behind its length prefix.
+// ask dispatches a payload and returns the response without its length prefix.
 func (b *bench) ask(payload []byte) ([]byte, error) {
 	b.t.Helper()
 	out, err := b.Dispatch(context.Background(), &b.from, payload, &b.lease, &b.pool)
@@ -75,7 +75,7 @@ func (b *bench) ask(payload []byte) ([]byte, error) {
 	return answer[4:], nil
 }
 
-// whole returns an answer as it goes on the wire, and releases it.
+// whole returns a response's bytes as they are sent, and releases it.
 func whole(t testing.TB, out *Answer) []byte {
 	t.Helper()
 	answer := bytes.Join(out.Pieces(), nil)
@@ -85,7 +85,8 @@ func whole(t testing.TB, out *Answer) []byte {
 	return answer
 }
 
-// fails dispatches a payload that must close, for a reason.
+// fails dispatches a payload that must close the connection for the given
+// reason.
 func (b *bench) fails(payload []byte, why Reason, cause error) *Error {
 	b.t.Helper()
 	_, err := b.ask(payload)
@@ -116,7 +117,7 @@ func (b *bench) metric(sample string) float64 {
 	return 0
 }
 
-// Every version is answered in its own layout, under the right header.
+// Each version gets a response in its own layout, with the right header.
 func TestVersions(t *testing.T) {
 	t.Parallel()
 	b := open(t, defaults, dispatchtest.ApiVersions(), dispatchtest.Produce(),
@@ -148,7 +149,7 @@ func TestVersions(t *testing.T) {
 	require.Equal(t, 0.0, b.metric("requests_in_flight"))
 }
 
-// What a handler is told of its caller.
+// A handler receives the details of its caller.
 func TestCall(t *testing.T) {
 	t.Parallel()
 	var got handler.Call
@@ -177,8 +178,9 @@ func TestCall(t *testing.T) {
 	require.Empty(t, got.ClientID)
 }
 
-// A version that is not served gets the answer of the oldest layout where the
-// key has one, whatever its header looks like. Elsewhere it closes.
+// An unsupported version gets a response in the oldest layout if the API
+// defines one, whatever the request's header looks like. Otherwise the
+// connection closes.
 func TestUnsupportedVersions(t *testing.T) {
 	t.Parallel()
 	b := open(t, defaults, dispatchtest.ApiVersions(), dispatchtest.Heartbeat(nil), dispatchtest.Produce())
@@ -204,7 +206,7 @@ func TestUnsupportedVersions(t *testing.T) {
 	}
 }
 
-// A key that is not served closes, its body unread.
+// An unsupported API closes the connection without its body being read.
 func TestUnknownKeys(t *testing.T) {
 	t.Parallel()
 	b := open(t, defaults, dispatchtest.Heartbeat(nil))
@@ -220,7 +222,7 @@ func TestBadHeaders(t *testing.T) {
 	b := open(t, defaults, dispatchtest.Heartbeat(nil), dispatchtest.ApiVersions())
 	for _, p := range [][]byte{
 		nil, {0, 12}, raw(12, 0)[:9],
-		append(raw(12, 0)[:8], 0x7f, 0xff, 'x'),  // the client id runs out
+		append(raw(12, 0)[:8], 0x7f, 0xff, 'x'),  // the client ID is truncated
 		append(raw(18, 99)[:8], 0x7f, 0xff, 'x'), // at an unsupported version, too
 		raw(12, 4),                               // no tag section
 	} {
@@ -228,8 +230,8 @@ func TestBadHeaders(t *testing.T) {
 	}
 }
 
-// A body that does not decode meets the key's policy; bytes after the last
-// field are ignored.
+// A malformed body is handled by the API's policy. Bytes after the last field
+// are ignored.
 func TestBadBodies(t *testing.T) {
 	t.Parallel()
 	describe := func(context.Context, handler.Call, *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {
@@ -240,11 +242,11 @@ func TestBadBodies(t *testing.T) {
 	got, err := b.ask(raw(12, 0))
 	require.NoError(t, err)
 	require.Equal(t, invalid, got)
-	got, err = b.ask(raw(12, 4, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff)) // a varint without an end
+	got, err = b.ask(raw(12, 4, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff)) // an unterminated varint
 	require.NoError(t, err)
 	require.Equal(t, []byte{0x0a, 0x0b, 0x0c, 0x0d, 0, 0, 0, 0, 0, 0, byte(kerr.InvalidRequest.Code), 0}, got)
 
-	failed := b.fails(raw(15, 0, 0xff, 0xff, 0xff, 0xff), BadRequest, guard.ErrMalformed) // a null where none may be
+	failed := b.fails(raw(15, 0, 0xff, 0xff, 0xff, 0xff), BadRequest, guard.ErrMalformed) // null in a non-nullable field
 	require.Contains(t, failed.Error(), "DescribeGroups (key 15) v0: bad request: malformed")
 	require.Equal(t, 2.0, b.metric("bad_requests_total{Heartbeat}"))
 	require.Equal(t, 1.0, b.metric("bad_requests_total{DescribeGroups}"))
@@ -254,7 +256,7 @@ func TestBadBodies(t *testing.T) {
 	require.Equal(t, []byte{0x0a, 0x0b, 0x0c, 0x0d, 0, 0, 0, 0}, got)
 }
 
-// What a body would decode to is bounded for one request, and charged.
+// A request's decoded size is limited, and charged to the memory budget.
 func TestMemory(t *testing.T) {
 	t.Parallel()
 	var held int64
@@ -276,12 +278,12 @@ func TestMemory(t *testing.T) {
 	require.EqualValues(t, 16_000, held)
 	b.fails(of(1001), BadRequest, guard.ErrTooCostly)
 
-	// The first answer is not written yet: its lease holds what it took.
+	// The first response is not written yet, so its lease still holds its memory.
 	b.lease = budget.Lease()
 	b.fails(of(1000), OverBudget, guard.ErrBudget)
 }
 
-// What handlers do wrong closes the connection, each for its reason.
+// Each kind of handler failure closes the connection with its own reason.
 func TestHandlerFailures(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")
@@ -313,8 +315,8 @@ func TestHandlerFailures(t *testing.T) {
 	require.NoError(t, err, "the dispatcher goes on")
 }
 
-// A wrapper can break what the types of New hold: an answer of another key is
-// not sent.
+// A wrapper can bypass the type safety of handler.New. A response for another
+// API is not sent.
 func TestWrongResponse(t *testing.T) {
 	t.Parallel()
 	b := open(t, defaults, wrong{dispatchtest.Heartbeat(nil)})
@@ -327,7 +329,7 @@ func (wrong) Handle(context.Context, handler.Call, kmsg.Request) (kmsg.Response,
 	return kmsg.NewPtrListGroupsResponse(), nil
 }
 
-// Silence is no answer and no error.
+// A handler may return neither a response nor an error.
 func TestSilence(t *testing.T) {
 	t.Parallel()
 	b := open(t, defaults, dispatchtest.Produce())
@@ -338,7 +340,7 @@ func TestSilence(t *testing.T) {
 	require.Nil(t, got)
 }
 
-// An answer of exactly the limit is sent, one byte more closes.
+// A response of exactly the limit is sent. One more byte closes the connection.
 func TestAnswerSize(t *testing.T) {
 	t.Parallel()
 	const limit = 50_000
@@ -357,7 +359,7 @@ func TestAnswerSize(t *testing.T) {
 	require.True(t, strings.HasSuffix(failed.Error(), "response exceeds max_frame_size: 50001 bytes, 50000 allowed"))
 }
 
-// The registry refuses a second dispatcher: its metrics have a name.
+// A second dispatcher cannot register the same metrics.
 func TestMetricsTwice(t *testing.T) {
 	t.Parallel()
 	table, err := NewTable(nil, nil)
@@ -371,8 +373,8 @@ func TestMetricsTwice(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// FuzzDispatch: whatever the payload, there is an answer or an *Error, and what
-// is answered is well formed.
+// FuzzDispatch checks that every payload gives a well-formed response or an
+// *Error.
 func FuzzDispatch(f *testing.F) {
 	describe := func(context.Context, handler.Call, *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {
 		return kmsg.NewPtrDescribeGroupsResponse(), nil
@@ -401,8 +403,9 @@ func FuzzDispatch(f *testing.F) {
 	})
 }
 
-// Buffers that a handler borrows are charged twice, hold until the answer is released,
-// and are taken back however the call ends, whether the answer has a copy of them or not.
+// Buffers that a handler borrows are charged at twice their size, and stay
+// valid until the response is released. They return to the pool however the
+// call ends, and whether or not the response copied them.
 func TestBuffers(t *testing.T) {
 	t.Parallel()
 	var fault error

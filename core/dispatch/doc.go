@@ -1,15 +1,17 @@
-// Package dispatch turns the payload of a request frame into the bytes of its
-// answer: header, look-up, version, guard, decode, handler, encode.
+// Package dispatch turns the payload of a request frame into an encoded
+// response. It parses the header, looks up the handler, checks the version,
+// validates and decodes the body, calls the handler and encodes the result.
 //
-// It holds no key number and no switch over keys: what it knows of a key is in
-// its handler's Spec, collected once into a [Table]. What concerns every key,
-// such as panics, metrics, the memory budget and [Middleware], is dealt with in
-// one place each, around the handler call.
+// What the dispatcher needs to know about an API is in its handler's Spec,
+// collected once into a [Table]. The main exception is roles.go, which lists
+// default roles for handlers that declare none. Concerns of every API, such as
+// panics, metrics, the memory budget and [Middleware], are each handled in one
+// place around the handler call.
 //
 // # Errors
 //
-// [Dispatcher.Dispatch] returns an [*Error], and nothing else, when the
-// connection has to close without an answer. It logs nothing and counts what is
-// its own; the caller logs the error once. [NewTable] returns all faults of the
+// [Dispatcher.Dispatch] returns an [*Error], and no other type, when the
+// connection has to close without a response. It updates its own metrics but
+// logs nothing; the caller logs the error once. [NewTable] reports all invalid
 // handlers at once.
 package dispatch

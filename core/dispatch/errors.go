@@ -7,25 +7,25 @@ import (
 	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
-// Reason says, in one word, why a request closes its connection. It is the
-// value of a metric label.
+// Reason classifies why a request closes its connection. It is used as a metric
+// label.
 type Reason string
 
-// The reasons of Dispatch.
+// The reasons that Dispatch returns.
 const (
 	BadHeader          Reason = "bad_header"
 	UnknownKey         Reason = "unknown_key"
 	UnsupportedVersion Reason = "unsupported_version"
-	BadRequest         Reason = "bad_request"   // and the key's policy is to close
+	BadRequest         Reason = "bad_request"   // malformed, and the API's policy is to close
 	OverBudget         Reason = "memory_budget" // guard.ErrBudget
-	HandlerFailed      Reason = "handler_error" // a Go error of a handler
+	HandlerFailed      Reason = "handler_error" // the handler returned an error
 	Refused            Reason = "refused"       // handler.Refusal
 	AnswerTooLarge     Reason = "answer_too_large"
 	Panicked           Reason = "panic"
-	LoginRefused       Reason = "login" // a session does not admit the request
+	LoginRefused       Reason = "login" // the SASL session rejected the request
 )
 
-// The causes of an Error that have no other name.
+// Causes of an Error that originate in the dispatcher.
 var (
 	ErrUnknownKey         = errors.New("unsupported API key")
 	ErrUnsupportedVersion = errors.New("unsupported API version")
@@ -35,14 +35,14 @@ var (
 	errWrongResponse      = errors.New("handler returned a response for another API key")
 )
 
-// Error is why a request gets no answer.
+// Error explains why a request closes its connection without a response.
 type Error struct {
 	Reason   Reason
-	Key      int16 // of the request; key, version and client id are zero after BadHeader
+	Key      int16 // Key, Version and ClientID are zero for BadHeader
 	Version  int16
 	ClientID string
 	Err      error  // never nil
-	Stack    []byte // of a panic
+	Stack    []byte // set after a panic
 }
 
 // Error names the request and the cause.

@@ -45,7 +45,8 @@ type mirror struct {
 	reserve func(bytes int64) error
 }
 
-// setError reports whether a struct has a place for the error.
+// setError sets the error in a struct, and reports whether the struct has a
+// field for it.
 func (m mirror) setError(to reflect.Value) bool {
 	code := to.FieldByName("ErrorCode")
 	if !code.IsValid() {
@@ -53,14 +54,15 @@ func (m mirror) setError(to reflect.Value) bool {
 	}
 	code.SetInt(int64(m.Code))
 	assign(reflect.ValueOf(m.Message), to.FieldByName("ErrorMessage"))
-	// The codec's defaults for these are valid values.
+	// The codec's defaults for these fields would look like a valid committed
+	// offset.
 	assign(reflect.ValueOf(int64(-1)), to.FieldByName("Offset"))
 	assign(reflect.ValueOf(new("")), to.FieldByName("Metadata"))
 	return true
 }
 
-// lists fills the lists of a struct. Each mirrors the request's list of the same name, or else all
-// of its lists that the response has no name for.
+// lists fills the slice fields of a response struct. Each mirrors the request's
+// slice of the same name, and any request slice whose name the response lacks.
 func (m mirror) lists(from, to reflect.Value) error {
 	for target, list := range to.Fields() {
 		if list.Kind() != reflect.Slice || target.Type.Elem().Kind() != reflect.Struct {
@@ -117,7 +119,8 @@ func identify(from, to reflect.Value) {
 	}
 }
 
-// assign reports whether a value fits a field.
+// assign sets a field to a value if their types are compatible, and reports
+// whether it did.
 func assign(from, to reflect.Value) bool {
 	switch {
 	case !from.IsValid() || !to.IsValid():

@@ -24,7 +24,8 @@ type Forwarder interface {
 	Forward(ctx context.Context, call handler.Call, req kmsg.Request, raw Forwarded) (kmsg.Response, error)
 }
 
-// Forwarded is a request with all that handlers, authorizers and the audit log know of its client.
+// Forwarded is an encoded request, with the client details that handlers,
+// authorizers and the audit log need.
 type Forwarded struct {
 	Key, Version int16
 	Body         []byte
@@ -57,9 +58,10 @@ func (d *Dispatcher) forward(ctx context.Context, from *Caller, req kmsg.Request
 	})
 }
 
-// DispatchForwarded handles a request from another gateway's [Forwarder], and returns the body of
-// the response. It believes what f says of the client, so f must come from an authenticated
-// gateway. account applies the client's quotas, and may be nil. The memory is charged to lease.
+// DispatchForwarded handles a request from another gateway's [Forwarder], and
+// returns the body of the response. It trusts the client details in f, so f
+// must come from an authenticated gateway. account applies the client's quotas,
+// and may be nil. The memory is charged to lease.
 //
 // The error is an *Error and means that the client's connection has to close.
 func (d *Dispatcher) DispatchForwarded(ctx context.Context, f Forwarded, account handler.Account, lease *guard.Lease) (body []byte, err error) {
@@ -77,7 +79,7 @@ func (d *Dispatcher) DispatchForwarded(ctx context.Context, f Forwarded, account
 		if p := recover(); p != nil {
 			body, err = nil, d.panicked(from, head, p)
 		}
-		from.memory.takeBack()
+		from.memory.releaseBuffers()
 	}()
 	resp, err := d.respondToForwarded(ctx, r, from, f, account)
 	switch {

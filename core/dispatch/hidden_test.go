@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// hidden is a handler whose key is not shown.
+// hidden is a handler whose API is not advertised.
 type hidden struct{ handler.Handler }
 
 func (h hidden) Spec() handler.Spec {
@@ -18,7 +18,7 @@ func (h hidden) Spec() handler.Spec {
 	return spec
 }
 
-// A hidden key is served, and ApiVersions does not show it.
+// A hidden API is served, but ApiVersions does not list it.
 func TestHidden(t *testing.T) {
 	t.Parallel()
 	table, err := NewTable([]handler.Handler{hidden{dispatchtest.Heartbeat(nil)}, dispatchtest.ApiVersions()}, nil)

@@ -8,16 +8,17 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
-// bufferCharge is how many bytes are charged for each byte lent; see handler.Memory.
+// bufferCharge is the number of bytes charged to the budget per byte of buffer;
+// see handler.Memory.
 const bufferCharge = 2
 
-// memory is what one call holds: it implements handler.Memory. Each Caller has
-// one, and uses it again.
+// memory tracks the memory of one call, and implements handler.Memory. Each
+// Caller reuses one.
 type memory struct {
 	lease   *guard.Lease
 	pool    *wire.Pool
-	lent    loans
-	elastic loans // lent through handler.ElasticMemory
+	lent    pooledBuffers
+	elastic pooledBuffers // buffers from handler.ElasticMemory
 	ranges  []attached
 }
 
@@ -49,17 +50,18 @@ func (m *memory) AwaitBuffer(ctx context.Context, n int) ([]byte, error) {
 	return m.elastic.get(m.pool, n), nil
 }
 
-// takeBack ends the loans. The lease is released by whoever writes the answer.
-func (m *memory) takeBack() {
+// releaseBuffers closes the file ranges and returns all buffers to the pool.
+// The lease is released by the code that writes the response.
+func (m *memory) releaseBuffers() {
 	m.closeRanges()
 	m.lent.putAll(m.pool)
 	m.elastic.putAll(m.pool)
 }
 
-// loans are the pooled buffers that a handler has borrowed.
-type loans []*wire.Buffer
+// pooledBuffers are the buffers that a handler has borrowed from the pool.
+type pooledBuffers []*wire.Buffer
 
-func (l *loans) get(pool *wire.Pool, n int) []byte {
+func (l *pooledBuffers) get(pool *wire.Pool, n int) []byte {
 	if n == 0 {
 		return nil
 	}
@@ -68,7 +70,7 @@ func (l *loans) get(pool *wire.Pool, n int) []byte {
 	return b.B[:n]
 }
 
-func (l *loans) putAll(pool *wire.Pool) {
+func (l *pooledBuffers) putAll(pool *wire.Pool) {
 	for _, b := range *l {
 		pool.Put(b)
 	}

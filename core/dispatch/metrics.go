@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
-// metrics are what the dispatcher counts. The parts that differ by key are
-// looked up once a key, not once a request.
+// metrics are the dispatcher's metrics. Per-API series are looked up once and
+// cached in a route.
 type metrics struct {
 	requests                *prometheus.CounterVec
 	duration, processing    *prometheus.HistogramVec
@@ -26,8 +26,8 @@ type metrics struct {
 	throttled, throttledFor *prometheus.CounterVec
 }
 
-// The buckets of latencies, in seconds. Requests that wait do so for seconds;
-// what is worked on is done within milliseconds.
+// Latency buckets, in seconds. Waiting can take seconds, whereas processing
+// takes milliseconds.
 var (
 	waiting = []float64{.0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5, 30}
 	working = []float64{.00005, .0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5}
@@ -57,7 +57,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	return m, set.Register(reg)
 }
 
-// route is an entry of the table with the metrics of its key.
+// route is a table entry with the metrics of its API.
 type route struct {
 	entry
 	name        string
@@ -66,10 +66,9 @@ type route struct {
 	metrics     *metrics
 	unsupported prometheus.Counter
 	badRequest  prometheus.Counter
-	versions    []atomic.Pointer[prometheus.Counter] // from spec.Min on
+	versions    []atomic.Pointer[prometheus.Counter] // request counters, indexed by version − spec.Min
 
-	// What follows is made with the first request, so that a key that nobody
-	// uses has no series.
+	// These are created by the first request, so that an unused API has no series.
 	used                 sync.Once
 	duration, processing prometheus.Observer
 	received, sent       prometheus.Counter
@@ -88,7 +87,8 @@ func (m *metrics) route(e entry) *route {
 	}
 }
 
-// answered measures a request that is done. No answer is nil.
+// answered records the metrics of a completed request. answer is nil if there
+// is no response.
 func (r *route) answered(version int16, took time.Duration, q request, answer *Answer) {
 	r.used.Do(func() {
 		r.duration = r.metrics.duration.WithLabelValues(r.name)
@@ -105,7 +105,7 @@ func (r *route) answered(version int16, took time.Duration, q request, answer *A
 	}
 }
 
-// ofVersion returns the counter of a served version.
+// ofVersion returns the request counter of a supported version.
 func (r *route) ofVersion(version int16) prometheus.Counter {
 	known := &r.versions[version-r.spec.Min]
 	if c := known.Load(); c != nil {
@@ -116,7 +116,7 @@ func (r *route) ofVersion(version int16) prometheus.Counter {
 	return c
 }
 
-// failed counts n places of an answer that have an error code.
+// failed counts n occurrences of an error code in a response.
 func (r *route) failed(code int16, n int) {
 	r.metrics.codes.WithLabelValues(r.name, codeName(code)).Add(float64(n))
 }

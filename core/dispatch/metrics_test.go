@@ -21,7 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/tracing"
 )
 
-// The error codes of an answer are counted wherever they are in it.
+// Error codes are counted at every level of a response.
 func TestErrorCodesAreCounted(t *testing.T) {
 	t.Parallel()
 	b := open(t, defaults, dispatchtest.DescribeGroups(
@@ -46,7 +46,7 @@ func TestErrorCodesAreCounted(t *testing.T) {
 	require.Equal(t, 3, testutil.CollectAndCount(vec), "no series where there was no error")
 }
 
-// Every response of the codec that has an error code anywhere is walked to it.
+// The error codes of every response type in the codec are found.
 func TestEveryLayoutsCodesAreFound(t *testing.T) {
 	t.Parallel()
 	for key := int16(0); key <= kmsg.MaxKey; key++ {
@@ -63,8 +63,8 @@ func TestEveryLayoutsCodesAreFound(t *testing.T) {
 	}
 }
 
-// plant puts one element into every list, and a code into every place for one;
-// it returns how many there are.
+// plant adds one element to every list and sets every error code field. It
+// returns the number of codes.
 func plant(v reflect.Value, depth int) int {
 	n := 0
 	for i := range v.NumField() {
@@ -94,7 +94,7 @@ func mustMetrics(t testing.TB) *metrics {
 	return m
 }
 
-// A key has series from its first request on, and counts what it carried.
+// An API's series appear with its first request, and count its traffic.
 func TestRequestsAreMeasured(t *testing.T) {
 	t.Parallel()
 	b := open(t, defaults, dispatchtest.Heartbeat(func(ctx context.Context, call handler.Call, _ *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
@@ -102,7 +102,7 @@ func TestRequestsAreMeasured(t *testing.T) {
 		defer stop()
 		select {
 		case <-parked.Done():
-		case <-time.After(20 * time.Millisecond): // as one waits for other members
+		case <-time.After(20 * time.Millisecond): // like a wait for other group members
 		}
 		return kmsg.NewPtrHeartbeatResponse(), nil
 	}))
@@ -130,7 +130,7 @@ func (b *bench) sum(name string) float64 {
 	return 0
 }
 
-// A span tells what the request was and how it ended.
+// A span describes the request and its outcome.
 func TestRequestsAreTraced(t *testing.T) {
 	t.Parallel()
 	spans := tracetest.NewSpanRecorder()
@@ -171,7 +171,7 @@ func TestRequestsAreTraced(t *testing.T) {
 	require.Equal(t, otelcodes.Error, ended[1].Status().Code)
 }
 
-// What it costs to look for error codes in an answer about 1,000 partitions.
+// The cost of finding the error codes in a response about 1,000 partitions.
 func BenchmarkErrorCodes(b *testing.B) {
 	resp := kmsg.NewPtrListOffsetsResponse()
 	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, 1)
@@ -183,7 +183,7 @@ func BenchmarkErrorCodes(b *testing.B) {
 	}
 }
 
-// What a request costs in all, measuring included.
+// The total cost of dispatching a request, including metrics.
 func BenchmarkDispatchHeartbeat(b *testing.B) {
 	d := open(b, defaults, dispatchtest.Heartbeat(nil))
 	request := payload(kmsg.NewPtrHeartbeatRequest(), 4)

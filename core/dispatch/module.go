@@ -37,16 +37,17 @@ type dispatcherIn struct {
 	// Without an authorizer everything is allowed.
 	Authorizer security.Authorizer `optional:"true"`
 	Audit      security.Audit      `optional:"true"`
-	// Without quotas nothing is bounded.
+	// Without quotas no client is throttled.
 	Quotas security.Quotas `optional:"true"`
 	Values Values          `optional:"true"`
 	// Without a forwarder this gateway handles every request.
 	Forwarder Forwarder `optional:"true"`
 }
 
-// Module provides *Table and *Dispatcher from the handlers of the graph,
-// [Limits] and a prometheus.Registerer. With a *tracing.Tracer requests are traced, and
-// with a security.Authorizer they are authorized, with security.Quotas charged.
+// Module provides *Table and *Dispatcher. It requires the application's
+// handlers, [Limits] and a prometheus.Registerer. If they are provided, a
+// *tracing.Tracer traces requests, a security.Authorizer authorizes them, and
+// security.Quotas throttles them.
 var Module = fx.Module("dispatch", fx.Provide(
 	func(in tableIn) (*Table, error) {
 		slices.SortFunc(in.Middleware, func(a, b Middleware) int { return cmp.Compare(a.name(), b.name()) })

@@ -11,27 +11,28 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
-// WithQuotas charges what clients use to q, and throttles those that use too much.
-// A nil q bounds nothing.
+// WithQuotas charges each client's usage to q, and throttles clients that
+// exceed a quota. A nil q disables quotas.
 func WithQuotas(q security.Quotas) Option { return func(d *Dispatcher) { d.quotas = q } }
 
-// account is what the client of the request in work may use: it implements
-// handler.Account. Each Caller has one, and uses it again.
+// account is the quota state of the in-flight request, and implements
+// handler.Account. Each Caller reuses one.
 type account struct {
 	quotas security.Quotas // nil: nothing is charged
 	who    security.Requester
-	// throttle is the longest that a quota asks for, and by is that quota.
+	// throttle is the longest delay that any quota requires, and by is that quota.
 	throttle time.Duration
 	by       security.QuotaKind
 }
 
-// Throttled returns for how long the connection is to be muted, that is not read
-// from, once the answer to the last request is written (KIP-219): zero for not at
-// all.
+// Throttled returns how long the server must stop reading from the connection
+// after it has written the last response (KIP-219). It is zero if the client is
+// not throttled.
 func (c *Caller) Throttled() time.Duration { return c.account.throttle }
 
-// open prepares the caller's account for a request. Logins are free, and so is all
-// that comes before them: nobody knows yet whose account that would be.
+// open prepares the caller's account for a request. Requests up to and
+// including authentication are not charged, because the principal is not known
+// yet.
 func (d *Dispatcher) open(from *Caller, r *route) {
 	if d.quotas == nil {
 		return
@@ -43,7 +44,7 @@ func (d *Dispatcher) open(from *Caller, r *route) {
 	from.account.quotas, from.account.who = d.quotas, from.requester()
 }
 
-// forHandlers is the account as handlers see it; nil where nothing is charged.
+// forHandlers returns the account for handlers, or nil if nothing is charged.
 func (a *account) forHandlers() handler.Account {
 	if a.quotas == nil {
 		return nil
@@ -80,10 +81,10 @@ func (a *account) wait(kind security.QuotaKind, d time.Duration) {
 	}
 }
 
-// charge charges what a request took, and makes the answer say for how long its
-// client is throttled. worked is the time that was spent on it. No answer is
-// nil: a producer that wants none is muted all the same, though it is not charged
-// for time, as in Kafka.
+// charge charges a request to the client's quotas, and sets the throttle time
+// in the response. worked is its processing time. answer is nil for a Produce
+// with acks=0. As in Kafka, that producer is still throttled, but is not
+// charged for time.
 func (d *Dispatcher) charge(
 	r *route, from *Caller, head wire.Header, resp kmsg.Response, answer *Answer, worked time.Duration,
 ) {
@@ -121,6 +122,7 @@ func (d *Dispatcher) charge(
 	if t, ok := resp.(kmsg.SetThrottleResponse); ok {
 		t.SetThrottle(int32(min(a.throttle.Milliseconds(), math.MaxInt32))) // #nosec G115 -- at most MaxInt32
 	}
-	// The answer grows only by what is set here, if at all: fields have fixed sizes.
+	// Encode again. The throttle time has a fixed size, so it cannot make the
+	// response too large.
 	answer.write(r, &d.mark, head, resp)
 }

@@ -17,15 +17,15 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// ledger is a security.Quotas that writes down what it is asked and throttles as the
-// test says.
-type ledger struct {
+// fakeQuotas is a security.Quotas that records its calls and throttles as the
+// test specifies.
+type fakeQuotas struct {
 	throttle map[security.QuotaKind]time.Duration
 	used     map[security.QuotaKind]float64
 	who      []security.Requester
 }
 
-func (l *ledger) Use(who security.Requester, kind security.QuotaKind, amount float64) time.Duration {
+func (l *fakeQuotas) Use(who security.Requester, kind security.QuotaKind, amount float64) time.Duration {
 	l.who = append(l.who, who)
 	if l.used == nil {
 		l.used = map[security.QuotaKind]float64{}
@@ -34,15 +34,15 @@ func (l *ledger) Use(who security.Requester, kind security.QuotaKind, amount flo
 	return l.throttle[kind]
 }
 
-func (l *ledger) TryUse(who security.Requester, kind security.QuotaKind, amount float64) time.Duration {
+func (l *fakeQuotas) TryUse(who security.Requester, kind security.QuotaKind, amount float64) time.Duration {
 	if d := l.throttle[kind]; d > 0 {
 		return d
 	}
 	return l.Use(who, kind, amount)
 }
 
-func (l *ledger) Most(security.Requester, security.QuotaKind) float64 { return math.Inf(1) }
-func (l *ledger) ConnectionRate(string) float64                       { return 0 }
+func (l *fakeQuotas) Most(security.Requester, security.QuotaKind) float64 { return math.Inf(1) }
+func (l *fakeQuotas) ConnectionRate(string) float64                       { return 0 }
 
 func metered(t *testing.T, q security.Quotas, handlers ...handler.Handler) *bench {
 	b := open(t, defaults, handlers...)
@@ -50,7 +50,7 @@ func metered(t *testing.T, q security.Quotas, handlers ...handler.Handler) *benc
 	return b
 }
 
-// beat asks for a Heartbeat and returns the throttle in the answer, in ms.
+// beat sends a Heartbeat and returns the response's throttle time, in ms.
 func (b *bench) beat(version int16) (int32, error) {
 	b.t.Helper()
 	got, err := b.ask(payload(kmsg.NewPtrHeartbeatRequest(), version))
@@ -67,10 +67,11 @@ func (b *bench) beat(version int16) (int32, error) {
 	return resp.ThrottleMillis, nil
 }
 
-// The longest throttle is told where the version has room for it, and always mutes.
+// The longest throttle time is reported if the version has a field for it, and
+// always mutes the connection.
 func TestThrottle(t *testing.T) {
 	t.Parallel()
-	l := &ledger{throttle: map[security.QuotaKind]time.Duration{security.RequestTime: 1500 * time.Millisecond}}
+	l := &fakeQuotas{throttle: map[security.QuotaKind]time.Duration{security.RequestTime: 1500 * time.Millisecond}}
 	b := metered(t, l, dispatchtest.Heartbeat(nil))
 	for version, want := range []int32{0, 1500, 1500, 1500, 1500} {
 		got, err := b.beat(int16(version))
@@ -88,11 +89,11 @@ func TestThrottle(t *testing.T) {
 	require.Equal(t, security.Requester{Principal: b.from.Principal, Host: "10.0.0.7", ClientID: "me"}, l.who[0])
 }
 
-// Time is what was worked, not what was waited.
+// Request time counts processing, not waiting.
 func TestRequestTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l := &ledger{}
+		l := &fakeQuotas{}
 		b := metered(t, l, dispatchtest.Heartbeat(func(ctx context.Context, call handler.Call, _ *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
 			time.Sleep(2 * time.Second)
 			_, stop := call.Park(ctx)
@@ -113,7 +114,7 @@ func produceTo(acks int16, records int) *kmsg.ProduceRequest {
 	return req
 }
 
-// using is a handler with options, though it was made without them.
+// using adds options to an existing handler.
 func using(h handler.Handler, opts ...handler.Option) handler.Handler {
 	return with(h, func(s *handler.Spec) {
 		for _, opt := range opts {
@@ -122,12 +123,12 @@ func using(h handler.Handler, opts ...handler.Option) handler.Handler {
 	})
 }
 
-// Produce pays for its request; one without an answer is muted too, and pays for no
-// time, as in Kafka.
+// Produce is charged for its request size. With acks=0 it is throttled too, but
+// not charged for time, as in Kafka.
 func TestProducedBytes(t *testing.T) {
 	t.Parallel()
 	for _, acks := range []int16{-1, 0} {
-		l := &ledger{throttle: map[security.QuotaKind]time.Duration{security.ProducedBytes: time.Second}}
+		l := &fakeQuotas{throttle: map[security.QuotaKind]time.Duration{security.ProducedBytes: time.Second}}
 		b := metered(t, l, using(dispatchtest.Produce(), handler.Uses(security.ProducedBytes)))
 		frame := payload(produceTo(acks, 1000), 9)
 		got, err := b.ask(frame)
@@ -141,9 +142,9 @@ func TestProducedBytes(t *testing.T) {
 	}
 }
 
-// fetching answers DescribeGroups as if groups were records: the answer's bytes count,
-// and a throttled one is sent without them.
-func fetching(t *testing.T, l *ledger) *bench {
+// fetching serves DescribeGroups as if groups were records: the response's
+// bytes are charged, and a throttled response omits them.
+func fetching(t *testing.T, l *fakeQuotas) *bench {
 	member := "a member id that takes some bytes"
 	return metered(t, l, handler.New(0, 2, guard.Body(guard.NeverFlexible, guard.Array[string](guard.String())), handler.CloseConnection,
 		func(context.Context, handler.Call, *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {
@@ -169,7 +170,7 @@ func (b *bench) fetch() *kmsg.DescribeGroupsResponse {
 
 func TestFetchedBytes(t *testing.T) {
 	t.Parallel()
-	l := &ledger{}
+	l := &fakeQuotas{}
 	b := fetching(t, l)
 	require.Len(t, b.fetch().Groups, 1)
 	charged := l.used[security.FetchedBytes]
@@ -184,10 +185,10 @@ func TestFetchedBytes(t *testing.T) {
 	}
 }
 
-// Logins are free, and so is what comes before them.
+// Requests up to and including authentication are not charged.
 func TestNotCharged(t *testing.T) {
 	t.Parallel()
-	l := &ledger{throttle: map[security.QuotaKind]time.Duration{security.RequestTime: time.Second}}
+	l := &fakeQuotas{throttle: map[security.QuotaKind]time.Duration{security.RequestTime: time.Second}}
 	free := metered(t, l, using(dispatchtest.Heartbeat(nil), handler.Unmetered()))
 	_, err := free.beat(4)
 	require.NoError(t, err)
@@ -217,11 +218,12 @@ func (s *quotaSession) Bare() bool                              { return false }
 func (s *quotaSession) LoggedIn() bool                          { return s.in }
 func (s *quotaSession) Principal() security.Principal           { return security.User("alice") }
 
-// Changes are refused to those whose version knows the code, and charged to others.
+// Partition changes over the quota are rejected if the version supports the
+// error code, and are otherwise charged.
 func TestChange(t *testing.T) {
 	t.Parallel()
 	var strict, ok bool
-	l := &ledger{}
+	l := &fakeQuotas{}
 	b := metered(t, l, dispatchtest.Heartbeat(func(_ context.Context, call handler.Call, _ *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
 		ok = call.Change(5, strict)
 		return kmsg.NewPtrHeartbeatResponse(), nil
@@ -246,10 +248,10 @@ func TestChange(t *testing.T) {
 	require.Equal(t, math.MaxInt, handler.Call{}.MaxBytes())
 }
 
-// What closes the connection is charged nothing.
+// A request that closes the connection is not charged.
 func TestFailureIsNotThrottled(t *testing.T) {
 	t.Parallel()
-	l := &ledger{throttle: map[security.QuotaKind]time.Duration{security.RequestTime: time.Second}}
+	l := &fakeQuotas{throttle: map[security.QuotaKind]time.Duration{security.RequestTime: time.Second}}
 	b := metered(t, l, dispatchtest.Heartbeat(func(context.Context, handler.Call, *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
 		return nil, errors.New("broken")
 	}))

@@ -8,7 +8,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// Plugins that were written before handlers declared roles rely on these. The lists never grow.
+// The default roles of handlers that declare none. Plugins that predate
+// handler.Spec.Role rely on them. New APIs are never added.
 var (
 	undeclaredController = []kmsg.Key{
 		kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
@@ -25,7 +26,7 @@ var (
 	}
 )
 
-// inherit gives a spec what it does not declare of its role and its whole-request error.
+// inherit fills in a spec's Role and Fail from another spec, if they are unset.
 func inherit(s *handler.Spec, from handler.Spec) {
 	if s.Role == 0 {
 		s.Role = from.Role
@@ -35,7 +36,7 @@ func inherit(s *handler.Spec, from handler.Spec) {
 	}
 }
 
-// defaultSpec is what a handler inherits last.
+// defaultSpec returns the defaults that apply after all other inheritance.
 func defaultSpec(key kmsg.Key) handler.Spec {
 	s := handler.Spec{Role: handler.AnyGateway, Fail: fail}
 	if slices.Contains(undeclaredController, key) {

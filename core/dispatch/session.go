@@ -13,26 +13,28 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
-// Session is the login of one connection. It is used by one request at a time,
-// but for Principal and LoggedIn, which are asked from other goroutines, too. A request
-// that has yielded no longer uses it.
+// Session is the SASL state of one connection. It is used by one request at a
+// time, except that other goroutines also call Principal and LoggedIn. A
+// request that has yielded no longer uses it.
 type Session interface {
 	handler.Login
-	// Admit reports why a request may not be answered now: the client has yet to
-	// log in, its login has expired, or it failed. The error closes the connection.
-	// The version may be one that spec does not serve. clientID is the header's: bare
-	// tokens that follow belong to the last one.
+	// Admit returns an error if a request is not allowed now: the client has not
+	// authenticated yet, its session has expired, or authentication has failed.
+	// The error closes the connection. The version may be one that spec does not
+	// support. clientID comes from the request header, and also applies to bare
+	// tokens that follow.
 	Admit(spec handler.Spec, version int16, clientID string) error
-	// Bare reports whether the next frame is a token without a header, as they
-	// follow version 0 of SaslHandshake.
+	// Bare reports whether the next frame is a SASL token without a request
+	// header, as after version 0 of SaslHandshake.
 	Bare() bool
-	// Failed reports that the login was refused: the answer that says so is the
-	// last one.
+	// Failed reports whether authentication has failed. The response that reports
+	// the failure is the connection's last.
 	Failed() bool
-	// LoggedIn reports whether a login is complete, which a new one that has
-	// begun does not change.
+	// LoggedIn reports whether the client has authenticated. It stays true during
+	// a re-authentication.
 	LoggedIn() bool
-	// Principal returns who has logged in, security.Anonymous before that.
+	// Principal returns the authenticated principal, or security.Anonymous if
+	// there is none yet.
 	Principal() security.Principal
 }
 
@@ -45,11 +47,12 @@ type LimitedSession interface {
 	FailedWithinLimit() bool
 }
 
-// ErrLogin marks errors of sessions: what they refuse and why. Those in
-// handler.Authenticated are marked by the session itself.
+// ErrLogin is wrapped by the errors with which a session rejects a request. The
+// dispatcher wraps the errors of Admit; the session itself must wrap those in
+// handler.Authenticated.
 var ErrLogin = errors.New("not authenticated")
 
-// requester returns who makes the request in work.
+// requester identifies the client of the in-flight request.
 func (c *Caller) requester() security.Requester {
 	who := security.Requester{Principal: c.principal(), Listener: c.Listener.Name, ClientID: c.clientID}
 	if len(c.Host) > 0 {
@@ -65,7 +68,7 @@ func (c *Caller) principal() security.Principal {
 	return c.Principal
 }
 
-// login is the session as handlers see it.
+// login returns the session for handlers, or nil if there is none.
 func (c *Caller) login() handler.Login {
 	if c.Session == nil {
 		return nil
@@ -73,11 +76,12 @@ func (c *Caller) login() handler.Login {
 	return c.Session
 }
 
-// token answers a frame that is a bare token of a login: with a bare token.
+// token handles a frame that is a bare SASL token. The response is a bare token
+// too.
 func (d *Dispatcher) token(
 	ctx context.Context, from *Caller, token []byte, pool *wire.Pool,
 ) (answer *Answer, err error) {
-	head := wire.Header{Key: int16(kmsg.SASLHandshake)} // which announced the token
+	head := wire.Header{Key: int16(kmsg.SASLHandshake)} // errors name the handshake that preceded the token
 	defer func() {
 		if p := recover(); p != nil {
 			answer, err = nil, d.panicked(from, head, p)
@@ -89,7 +93,7 @@ func (d *Dispatcher) token(
 	switch {
 	case done.Err != nil:
 		return nil, from.fail(head, LoginRefused, done.Err)
-	case done.Code != 0: // a bare token has no room for a code
+	case done.Code != 0: // a bare token cannot carry an error code
 		return nil, from.fail(head, LoginRefused, fmt.Errorf("%w: %s", ErrLogin, done.Message))
 	}
 	answer = from.newAnswer(pool)
@@ -97,8 +101,8 @@ func (d *Dispatcher) token(
 	return answer, nil
 }
 
-// access is the authorizer as the request in work sees it: it implements
-// handler.Access. Each Caller has one, and uses it again.
+// access binds the authorizer to the in-flight request, and implements
+// handler.Access. Each Caller reuses one.
 type access struct {
 	authorizer security.Authorizer
 	audit      security.Audit
@@ -106,13 +110,14 @@ type access struct {
 	key        kmsg.Key
 }
 
-// secondAnswer bounds how long an authorizer is asked again.
-const secondAnswer = 5 * time.Second
+// recheckTimeout bounds the second attempt of an authorization check.
+const recheckTimeout = 5 * time.Second
 
-// ask asks the authorizer. A no that came when the time of the request was over, or its
-// client gone, says nothing about the right: it would tell a client with too short a
-// timeout that it is not authorized, which clients take as the end, and the audit of
-// denials that were none. So it is asked again then.
+// ask runs an authorization check. Authorizers deny once ctx is done, so a
+// denial after a timeout or disconnect proves nothing, and ask repeats the
+// check with a fresh context. Otherwise a client with a short timeout would get
+// an authorization error, which clients treat as fatal, and the audit log would
+// record a false denial.
 func (a *access) ask(ctx context.Context, allowed func(context.Context) bool) bool {
 	if allowed(ctx) {
 		return true
@@ -120,7 +125,7 @@ func (a *access) ask(ctx context.Context, allowed func(context.Context) bool) bo
 	if ctx.Err() == nil {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), secondAnswer)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recheckTimeout)
 	defer cancel()
 	return allowed(ctx)
 }

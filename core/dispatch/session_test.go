@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// scripted is a Session that a test holds.
+// scripted is a Session that the test controls.
 type scripted struct {
 	Session
 	bare     bool
@@ -45,7 +45,8 @@ func (b *bench) token(token string) ([]byte, error) {
 	return whole(b.t, out), err
 }
 
-// A bare token has no header, and neither has its answer. It may have any length.
+// A bare token has no header, and neither has its response. It may have any
+// length.
 func TestBareToken(t *testing.T) {
 	t.Parallel()
 	b := open(t, defaults)
@@ -67,7 +68,7 @@ func TestBareToken(t *testing.T) {
 	}
 }
 
-// A login that fails by bare tokens ends without an answer, whatever failed.
+// With bare tokens, every failure closes the connection without a response.
 func TestBareTokenFails(t *testing.T) {
 	t.Parallel()
 	broken := errors.New("broken")
@@ -91,8 +92,8 @@ func TestBareTokenFails(t *testing.T) {
 	}
 }
 
-// A session is asked before every request of a known key, and told the version as the
-// client sent it.
+// The session must admit every request of a known API, and gets the version
+// that the client sent.
 func TestSessionAdmits(t *testing.T) {
 	t.Parallel()
 	b := open(t, defaults, dispatchtest.ApiVersions(), dispatchtest.Heartbeat(nil))
@@ -121,7 +122,8 @@ func TestSessionAdmits(t *testing.T) {
 	}
 }
 
-// A handler that ends a login without an answer is no fault of the gateway.
+// A handler that fails authentication without a response is not reported as a
+// handler error.
 func TestLoginOfAHandler(t *testing.T) {
 	t.Parallel()
 	b := open(t, defaults, dispatchtest.Heartbeat(func(context.Context, handler.Call, *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {

@@ -14,47 +14,49 @@ import (
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
-// Middleware wraps the handler of every key, for what concerns them all, such
-// as an authorizer. The wrapper's Handle is called in place of the handler's;
-// its Spec and NewRequest are not used. An error that it returns closes the
-// connection. Requests do not overlap unless the wrapper is [handler.Overlapping].
+// Middleware wraps the handler of every API, for cross-cutting concerns such as
+// authorization. The wrapper's Handle is called in place of the handler's; its
+// Spec and NewRequest are not used. An error that it returns closes the
+// connection. Requests do not overlap unless the wrapper is
+// [handler.Overlapping].
 type Middleware func(handler.Handler) handler.Handler
 
-// Table holds the handlers by key. It is checked once, when it is made, and
-// does not change.
+// Table holds the handlers by API key. It is validated when it is created, and
+// is immutable.
 type Table struct {
 	entries map[int16]entry
 	specs   []handler.Spec
 	apis    []handler.Range
 }
 
-// entry is one key: its handler, wrapped, and what it was asked once.
+// entry is one API: its handler inside all middleware, and its cached Spec.
 type entry struct {
 	handler.Handler
 	spec   handler.Spec
 	served handler.Handler // see handler.Call.Served
-	// flexibleFrom is the first served version with a flexible body, or
-	// one above the range.
+	// flexibleFrom is the first supported version with a flexible body, or
+	// spec.Max+1 if there is none.
 	flexibleFrom int16
 	chain        []string // see Table.Chain
 	overlaps     bool     // see Table.Overlap
 	serialBy     string
 }
 
-// NewTable makes a table of the handlers, each replacement taking the place of
-// the handler of its key, and of the middleware around them, outermost first.
-// The order of handlers and replacements does not matter.
+// NewTable builds a table from handlers. Each replacement overrides the handler
+// of its API, and the middleware wraps them all, outermost first. The order of
+// handlers and replacements does not matter.
 //
-// It reports every fault at once, sorted by key, with the functions named: two
-// handlers or two replacements for a key, a replacement for a key that nobody
-// serves, and whatever is wrong with a handler's Spec.
+// It reports all problems at once, sorted by API key, and names the functions
+// involved: two handlers or two replacements for one API, a replacement for an
+// API without a handler, and any invalid Spec.
 func NewTable(handlers, replacements []handler.Handler, middleware ...Middleware) (*Table, error) {
 	return newTable(handlers, replacements, middleware, nil)
 }
 
-// newTable is NewTable with the middleware of plugins, which goes around all other.
+// newTable is NewTable with the middleware of plugins, which wraps all other
+// middleware.
 func newTable(handlers, replacements []handler.Handler, middleware []Middleware, links []chain.Link[handler.Handler]) (*Table, error) {
-	var f faults
+	var f problems
 	served := f.collect("handler", handlers)
 	replaced := f.collect("replacement", replacements)
 	for key, h := range replaced {
@@ -62,7 +64,8 @@ func newTable(handlers, replacements []handler.Handler, middleware []Middleware,
 		if !ok {
 			f.add(key, "the replacement %s replaces nothing: no handler serves this API key", h.spec.Origin)
 		} else if h.spec.Origin == old.spec.Origin && typeOf(h) != typeOf(old) {
-			// It wraps what was there and shows the same Spec: tell it apart.
+			// The replacement wraps the original and returns its Spec, so give it
+			// a distinct origin.
 			h.spec.Origin = typeOf(h) + " around " + h.spec.Origin
 		}
 		inherit(&h.spec, old.spec)
@@ -88,12 +91,11 @@ func newTable(handlers, replacements []handler.Handler, middleware []Middleware,
 	return t, nil
 }
 
-// APIs returns what ApiVersions answers: one row a key that is not hidden, sorted
-// by key. The
-// slice is shared: read only.
+// APIs returns the version ranges that ApiVersions advertises: one for each API
+// that is not hidden, sorted by API key. The slice is shared: read only.
 func (t *Table) APIs() []handler.Range { return t.apis }
 
-// Specs returns the Spec of every key, sorted by key. The slice is shared:
+// Specs returns the Spec of every API, sorted by API key. The slice is shared:
 // read only.
 func (t *Table) Specs() []handler.Spec { return t.specs }
 
@@ -111,24 +113,24 @@ func flexibleFrom(req kmsg.Request, r handler.Range) int16 {
 	return r.Max + 1
 }
 
-// faults collects what is wrong with the handlers.
-type faults []fault
+// problems collects the validation errors of handlers.
+type problems []problem
 
-type fault struct {
+type problem struct {
 	key  int16
 	text string
 }
 
-func (f *faults) add(key int16, format string, args ...any) {
-	*f = append(*f, fault{key, fmt.Sprintf(format, args...)})
+func (f *problems) add(key int16, format string, args ...any) {
+	*f = append(*f, problem{key, fmt.Sprintf(format, args...)})
 }
 
-// err returns all faults, sorted, as one error; nil when there is none.
-func (f faults) err() error {
+// err returns all problems, sorted, as one error, or nil if there are none.
+func (f problems) err() error {
 	if len(f) == 0 {
 		return nil
 	}
-	slices.SortFunc(f, func(a, b fault) int {
+	slices.SortFunc(f, func(a, b problem) int {
 		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.text, b.text))
 	})
 	lines := make([]string, 0, len(f)+1)
@@ -143,11 +145,12 @@ func (f faults) err() error {
 	return errors.New(strings.Join(lines, "\n  "))
 }
 
-// noKey sorts first what cannot be blamed on a key.
+// noKey is the key of a problem that concerns no particular API. It sorts
+// first.
 const noKey int16 = -1 << 15
 
 // collect checks handlers of one kind and returns them by key.
-func (f *faults) collect(kind string, handlers []handler.Handler) map[int16]entry {
+func (f *problems) collect(kind string, handlers []handler.Handler) map[int16]entry {
 	byKey := make(map[int16]entry, len(handlers))
 	origins := make(map[int16][]string, len(handlers))
 	for _, h := range handlers {
@@ -169,8 +172,8 @@ func (f *faults) collect(kind string, handlers []handler.Handler) map[int16]entr
 	return byKey
 }
 
-// check adds what is wrong with one handler by itself.
-func (f *faults) check(e entry) {
+// check validates a single handler.
+func (f *problems) check(e entry) {
 	s := e.spec
 	bad := func(format string, args ...any) { f.add(s.Key, "%s: "+format, append([]any{s.Origin}, args...)...) }
 	if s.Min < 0 || s.Min > s.Max {

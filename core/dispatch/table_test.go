@@ -37,7 +37,7 @@ func TestTable(t *testing.T) {
 	require.Equal(t, int16(3), table.Specs()[0].Min)
 }
 
-// A replacement takes the place of the handler of its key, whatever the order.
+// A replacement overrides the handler of its API, in any order.
 func TestReplacement(t *testing.T) {
 	t.Parallel()
 	other := answering(func(*kmsg.HeartbeatRequest) int16 { return 99 })
@@ -50,7 +50,7 @@ func TestReplacement(t *testing.T) {
 	require.Equal(t, int16(99), resp.(*kmsg.HeartbeatResponse).ErrorCode)
 }
 
-// A replacement that wraps the handler of its key is named with its own type.
+// A replacement that wraps the original handler is named by its own type.
 func TestReplacementThatWraps(t *testing.T) {
 	t.Parallel()
 	type audited struct{ handler.Handler }
@@ -64,7 +64,7 @@ func TestReplacementThatWraps(t *testing.T) {
 	require.Equal(t, inner.Spec().Origin, table.Specs()[0].Origin)
 }
 
-// answering is a Heartbeat handler that answers a code.
+// answering returns a Heartbeat handler that responds with an error code.
 func answering(code func(*kmsg.HeartbeatRequest) int16) handler.Handler {
 	return dispatchtest.Heartbeat(
 		func(_ context.Context, _ handler.Call, req *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
@@ -92,12 +92,12 @@ func named(origin string) handler.Handler {
 	return with(dispatchtest.Heartbeat(nil), func(s *handler.Spec) { s.Origin = origin })
 }
 
-// mute is a handler without requests.
+// mute is a handler whose NewRequest returns nil.
 type mute struct{ changed }
 
 func (mute) NewRequest() kmsg.Request { return nil }
 
-// All faults are reported together, sorted, with both functions named.
+// All problems are reported together, sorted, with both functions named.
 func TestFaults(t *testing.T) {
 	t.Parallel()
 	set := func(origin string, change func(*handler.Spec)) handler.Handler {
@@ -158,7 +158,7 @@ func TestMiddleware(t *testing.T) {
 	require.Equal(t, []string{"outer", "inner"}, trace)
 }
 
-// A layer that denies everything closes every connection, and no handler is
+// Middleware that denies everything closes every connection, and no handler is
 // called.
 func TestDenyAll(t *testing.T) {
 	t.Parallel()

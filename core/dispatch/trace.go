@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
-// begin begins the span of a request; nil where requests are not traced.
+// begin starts the span of a request. The span is nil if tracing is disabled.
 func (d *Dispatcher) begin(ctx context.Context, r *route, from *Caller, head wire.Header) (context.Context, trace.Span) {
 	if d.tracer == nil {
 		return ctx, nil
@@ -31,8 +31,9 @@ func (d *Dispatcher) begin(ctx context.Context, r *route, from *Caller, head wir
 	return ctx, span
 }
 
-// end ends it. An error code in the answer is the client's matter and only named;
-// what closes the connection is an error of the span.
+// end ends the span of a request. An error code in the response is recorded
+// only as an attribute. An error that closes the connection marks the span as
+// failed.
 func end(span trace.Span, q request, answer *Answer, err error) {
 	defer span.End()
 	if !span.IsRecording() {

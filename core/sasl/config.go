@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Config is what the section "sasl" says of all logins. Each mechanism has a
-// section of its own below it.
+// Config holds the settings of the section "sasl" that apply to all mechanisms.
+// Each mechanism has its own subsection.
 type Config struct {
 	// Mechanisms lists the SASL mechanisms that listeners may offer (default "": every
 	// mechanism that is built in and has the configuration it needs). OAUTHBEARER
@@ -51,49 +51,50 @@ func DefaultConfig() Config {
 	}
 }
 
-// Bounds that are not the user's choice.
+// Limits on the configurable values.
 const (
-	// minTokenSize leaves room for a password of the usual length.
+	// minTokenSize fits a password of the usual length.
 	minTokenSize = 512
 	maxTokenSize = 1 << 20
-	// longestDelay is below every deadline of clients that wait for an answer.
+	// longestDelay is below the time that clients wait for a response.
 	longestDelay = 30 * time.Second
-	// longestReauth fits the int64 of nanoseconds with room to add it to a time.
+	// longestReauth can be added to a time without overflowing int64 nanoseconds.
 	longestReauth = 365 * 24 * time.Hour
-	// shortestReauth is Kafka's least time between two logins on a connection.
+	// shortestReauth is Kafka's minimum interval between re-authentications on a
+	// connection.
 	shortestReauth = time.Second
 )
 
-// Validate reports every value that cannot work, one line each.
+// Validate reports every invalid value, one per line.
 func (c Config) Validate() error {
-	var faults []error
-	fault := func(key, format string, args ...any) {
-		faults = append(faults, fmt.Errorf("sasl.%s: %s", key, fmt.Sprintf(format, args...)))
+	var errs []error
+	invalid := func(key, format string, args ...any) {
+		errs = append(errs, fmt.Errorf("sasl.%s: %s", key, fmt.Sprintf(format, args...)))
 	}
 	seen := map[string]bool{}
 	for _, name := range c.Mechanisms {
 		if seen[name] {
-			fault("mechanisms", "%s is listed twice", name)
+			invalid("mechanisms", "%s is listed twice", name)
 		}
 		seen[name] = true
 	}
 	if c.MaxReauth != 0 && (c.MaxReauth < shortestReauth || c.MaxReauth > longestReauth) {
-		fault("max_reauth", "%s is neither 0s nor between %s and %s", c.MaxReauth, shortestReauth, longestReauth)
+		invalid("max_reauth", "%s is neither 0s nor between %s and %s", c.MaxReauth, shortestReauth, longestReauth)
 	}
 	if c.MaxTokenSize < minTokenSize || c.MaxTokenSize > maxTokenSize {
-		fault("max_token_size", "%d is out of range; set %d to %d", c.MaxTokenSize, minTokenSize, maxTokenSize)
+		invalid("max_token_size", "%d is out of range; set %d to %d", c.MaxTokenSize, minTokenSize, maxTokenSize)
 	}
 	if c.MaxLogins < 1 {
-		fault("max_logins", "%d would block all authentication; set 1 or more", c.MaxLogins)
+		invalid("max_logins", "%d would block all authentication; set 1 or more", c.MaxLogins)
 	}
 	if c.MaxLoginsPerAddress < 1 {
-		fault("max_logins_per_address", "%d would block all authentication; set 1 or more", c.MaxLoginsPerAddress)
+		invalid("max_logins_per_address", "%d would block all authentication; set 1 or more", c.MaxLoginsPerAddress)
 	}
 	if c.FailureDelay < 0 || c.FailureDelay > longestDelay {
-		fault("failure_delay", "%s is out of range; set 0s to %s", c.FailureDelay, longestDelay)
+		invalid("failure_delay", "%s is out of range; set 0s to %s", c.FailureDelay, longestDelay)
 	}
 	if c.MaxFailureDelay < c.FailureDelay || c.MaxFailureDelay > longestDelay {
-		fault("max_failure_delay", "%s is out of range; set it to between sasl.failure_delay, %s, and %s", c.MaxFailureDelay, c.FailureDelay, longestDelay)
+		invalid("max_failure_delay", "%s is out of range; set it to between sasl.failure_delay, %s, and %s", c.MaxFailureDelay, c.FailureDelay, longestDelay)
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

@@ -15,7 +15,8 @@ const (
 	slotsPerAccount = 32
 	slotsPerAddress = 64
 	sharedSlots     = 256
-	// sharedAfter is after how many recent failures an address needs the shared slots.
+	// sharedAfter is the number of recent failures after which an address needs
+	// the shared slots.
 	sharedAfter = 3
 )
 

@@ -52,7 +52,7 @@ func slowly(t *testing.T, all, perAddress int) (*slow, *sasl.Sasl) {
 	return m, s
 }
 
-// So many logins are checked at once, and no more.
+// No more than sasl.max_logins authentications are checked at once.
 func TestLoginsAtOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -72,7 +72,7 @@ func TestLoginsAtOnce(t *testing.T) {
 	})
 }
 
-// A thousand logins of one address leave room for those of others.
+// A thousand authentications from one address leave slots for other addresses.
 func TestOneAddressHoldsItsShare(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -97,8 +97,8 @@ func TestOneAddressHoldsItsShare(t *testing.T) {
 	})
 }
 
-// Who waits too long for its turn is sent away without an answer, and so is one whose
-// check takes too long.
+// If the wait for a slot or the check itself times out, the connection closes
+// without a response.
 func TestTurnsThatDoNotCome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -122,8 +122,8 @@ func TestTurnsThatDoNotCome(t *testing.T) {
 	})
 }
 
-// guessed is a mechanism that looks at a token for a time, and lets in
-// whoever says so.
+// guessed is a mechanism whose checks take some time, and whose token decides
+// the outcome.
 type guessed struct{}
 
 const looking = 10 * time.Millisecond
@@ -148,7 +148,7 @@ func (guessedExchange) Next(ctx context.Context, token []byte) ([]byte, *sasl.Lo
 	return nil, &sasl.Login{Principal: security.User("alice")}, nil
 }
 
-// hung is a mechanism that never answers.
+// hung is a mechanism that never returns a result.
 type hung struct{}
 
 func (hung) Name() string { return "HUNG" }
@@ -162,9 +162,10 @@ func (hungExchange) Next(ctx context.Context, _ []byte) ([]byte, *sasl.Login, er
 	return nil, nil, fmt.Errorf("%w: %w", sasl.ErrUnavailable, ctx.Err())
 }
 
-// Of a suspect whose guesses come faster than they are looked at, for longer than anybody
-// waits, many logins that mean no harm are in soon, even those of several tokens; in order
-// of arrival all of them would wait for as long as anybody does.
+// An address sends guesses faster than they are checked, until its queue is
+// longer than clients wait. Many legitimate clients at that address still
+// authenticate soon, even with several tokens. In arrival order, all of them
+// would time out.
 func TestNeighboursOfAGuesser(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -205,8 +206,8 @@ func TestNeighboursOfAGuesser(t *testing.T) {
 	})
 }
 
-// Of a suspect whose queue is not longer than anybody waits, all are let in: those who have to
-// wait for some seconds, too.
+// If a throttled address's queue is shorter than clients wait, all legitimate
+// clients authenticate, even those that wait for some seconds.
 func TestNeighboursOfAFewGuessers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -239,9 +240,10 @@ func TestNeighboursOfAFewGuessers(t *testing.T) {
 	})
 }
 
-// Guessers at many addresses, who are looked at more slowly than anybody waits, do not keep out
-// those who share an address with somebody whose password is wrong: neither who logs in, nor who
-// is in and logs in again.
+// Brute-force attempts from many addresses queue for longer than clients wait.
+// They do not lock out clients that share an address with someone whose
+// password is wrong, either at the first authentication or at a
+// re-authentication.
 func TestNeighboursOfAWrongPassword(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -296,8 +298,8 @@ func TestNeighboursOfAWrongPassword(t *testing.T) {
 	})
 }
 
-// A client that goes away while its login is looked at is not one that nobody could check:
-// an alert goes by those.
+// A client that disconnects during its check is not counted as unavailable,
+// because alerts use that count.
 func TestLeftIsNotUnavailable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

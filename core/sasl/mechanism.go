@@ -1,7 +1,7 @@
-// Package sasl logs clients in by SASL: the state machine of a connection until
-// it is logged in, and again whenever its login has to be renewed. What proves
-// who a client is, a [Mechanism], is a plugin; the rooms of security/ hold those
-// that the gateway brings.
+// Package sasl authenticates clients with SASL. It implements a connection's
+// state machine for the first authentication and for re-authentication.
+// Credentials are verified by a pluggable [Mechanism]; the built-in ones are in
+// the packages under security/.
 package sasl
 
 import (
@@ -14,12 +14,13 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Mechanism is one way to log in. Every implementation passes
+// Mechanism is a SASL mechanism. Every implementation must pass
 // securitytest.Mechanisms.
 type Mechanism interface {
-	// Name is its name in SASL: "PLAIN", "SCRAM-SHA-256".
+	// Name returns its SASL name, such as "PLAIN" or "SCRAM-SHA-256".
 	Name() string
-	// Begin begins a login. who is what is known of the client so far.
+	// Begin starts an authentication exchange. who is what is known about the
+	// client so far.
 	Begin(who security.Requester) Exchange
 }
 
@@ -39,21 +40,24 @@ func claimedUser(m Mechanism, token []byte) string {
 	return ""
 }
 
-// Exchange is one login under way. It is used by one goroutine at a time, and
-// owns nothing that has to be given back.
+// Exchange is one authentication in progress. It is used by one goroutine at a
+// time. It is never closed, so it must hold no resources.
 type Exchange interface {
-	// Next takes a token of the client and returns what the server says to it. The
-	// token is valid only until Next returns. A non-nil Login means that the client
-	// has proved who it is, and that the answer is the last one. An error ends the
-	// exchange: a *Refused says why to the client, any other only to the log; the
-	// client gets Kafka's general message then. One that is ErrUnavailable, such as an
-	// *Unavailable, or that of a context, closes the connection without an answer.
+	// Next processes a token from the client and returns the server's reply. The
+	// token is valid only until Next returns. A non-nil Login means that the
+	// client has authenticated, and that the reply is the last one.
+	//
+	// An error ends the exchange. A *Refused sets the message for the client. Any
+	// other error is only logged, and the client gets Kafka's generic message. An
+	// error that matches ErrUnavailable, such as an *Unavailable, or a context
+	// error closes the connection without a response.
 	Next(ctx context.Context, token []byte) (answer []byte, done *Login, err error)
 }
 
-// ErrUnavailable marks errors after which nobody knows whether the client proved who
-// it is, such as a server that does not answer. The client may try again, which
-// stock clients do when their connection closes, but not after a refusal.
+// ErrUnavailable means that the credentials could not be checked, for example
+// because a server is unreachable. The connection is closed without a response,
+// because standard clients retry after a disconnect but not after an
+// authentication failure.
 var ErrUnavailable = security.ErrUnavailable
 
 // ErrCacheMismatch marks an [ErrUnavailable] that a cached credential would have avoided. The
@@ -61,21 +65,21 @@ var ErrUnavailable = security.ErrUnavailable
 // counts toward the failure limit.
 var ErrCacheMismatch = errors.New("the credential differs from the cached one")
 
-// Unavailable is ErrUnavailable of a user.
+// Unavailable is an ErrUnavailable that names the user.
 type Unavailable struct {
-	// User is whom the client said to be: for the audit.
+	// User is the name that the client claimed, for the audit log.
 	User string
-	// Cause is why nobody knows.
+	// Cause is why the credentials could not be checked.
 	Cause error
 }
 
-// Error tells what the audit shows.
+// Error returns the text for the audit log.
 func (u *Unavailable) Error() string { return unchecked(u.Cause).Error() }
 
 // Unwrap returns ErrUnavailable with the cause.
 func (u *Unavailable) Unwrap() error { return unchecked(u.Cause) }
 
-// unchecked makes an error ErrUnavailable, if it is not.
+// unchecked wraps an error in ErrUnavailable, unless it already matches it.
 func unchecked(err error) error {
 	if errors.Is(err, ErrUnavailable) {
 		return err
@@ -83,29 +87,29 @@ func unchecked(err error) error {
 	return fmt.Errorf("%w: %w", ErrUnavailable, err)
 }
 
-// Login is a login that succeeded.
+// Login is the result of a successful authentication.
 type Login struct {
 	Principal security.Principal
-	// Until is when what the client showed stops being valid; zero is never.
+	// Until is when the client's credential expires; zero means never.
 	Until time.Time
 }
 
-// Refused is why a client was not let in.
+// Refused describes a failed authentication.
 type Refused struct {
-	// User is whom the client said to be, as far as it is known: for the audit.
+	// User is the name that the client claimed, if known, for the audit log.
 	User string
-	// Message is what the client is told; it must not help somebody who guesses.
-	// Empty stands for Kafka's own general message.
+	// Message is sent to the client, and must not help a brute-force attack. If it
+	// is empty, Kafka's generic message is sent.
 	Message string
-	// Answer is sent in place of an error, where the mechanism has its own way to
-	// refuse and the client has to answer to it; nil otherwise. Whatever the client
-	// answers gets Message.
+	// Answer is an error challenge, for mechanisms that report a failure in a
+	// token and expect a reply; otherwise it is nil. Whatever the client replies,
+	// it then gets Message.
 	Answer []byte
-	// Cause is for the audit; nil where Message says it all.
+	// Cause is for the audit log. It may be nil if Message is enough.
 	Cause error
 }
 
-// Error tells what the audit shows.
+// Error returns the text for the audit log.
 func (r *Refused) Error() string {
 	switch {
 	case r.Cause != nil:
@@ -119,7 +123,7 @@ func (r *Refused) Error() string {
 // Unwrap returns the cause.
 func (r *Refused) Unwrap() error { return r.Cause }
 
-// cut shortens a text to n bytes of whole characters.
+// cut truncates a string to at most n bytes, and removes invalid UTF-8.
 func cut(s string, n int) string {
 	if len(s) > n {
 		s = s[:n]

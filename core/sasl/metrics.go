@@ -8,20 +8,20 @@ import (
 	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
-// result says in one word how a login ended. It is the value of a metric label.
+// result is the outcome of an authentication. It is used as a metric label.
 type result string
 
 const (
 	succeeded   result = "success"
 	refused     result = "refused"
-	unavailable result = "unavailable" // nobody could tell
-	left        result = "left"        // the client went away meanwhile
+	unavailable result = "unavailable" // the credentials could not be checked
+	left        result = "left"        // the client disconnected
 )
 
-// unknownMechanism stands for all names that clients make up.
+// unknownMechanism is the label for every mechanism name that is not offered.
 const unknownMechanism = "unknown"
 
-// metrics are what is counted of logins.
+// metrics are the authentication metrics.
 type metrics struct {
 	logins, renewals *prometheus.CounterVec
 	duration         *prometheus.HistogramVec
@@ -43,7 +43,8 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	return m, set.Register(reg)
 }
 
-// ended counts the end of a login.
+// ended records a finished authentication. again is true for a
+// re-authentication.
 func (m *metrics) ended(mechanism string, again bool, how result, took time.Duration) {
 	counter := m.logins
 	if again {

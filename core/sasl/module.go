@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
-// Out is what adds a mechanism to those that sasl.mechanisms may name.
+// Out adds a mechanism to those that sasl.mechanisms can select.
 type Out struct {
 	fx.Out
 	Mechanism Mechanism `group:"gateway.mechanisms"`
@@ -24,8 +24,10 @@ type params struct {
 	Turns      *security.Turns `optional:"true"`
 }
 
-// Module provides *Sasl, which is server.Logins, from the mechanisms of the graph,
-// a [Config] and a prometheus.Registerer. It knows the suspects of *security.Turns where they are there.
+// Module provides *Sasl, also as server.Logins. It requires the application's
+// mechanisms, a [Config] and a prometheus.Registerer. If a *security.Turns is
+// provided, the IP addresses that it throttles are treated as described at
+// [WithSuspects].
 var Module = fx.Module("sasl", fx.Provide(
 	fx.Annotate(
 		func(p params) (*Sasl, error) {

@@ -14,27 +14,27 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// Sasl begins the logins of connections. It is safe for concurrent use.
+// Sasl creates the SASL sessions of connections. It is safe for concurrent use.
 type Sasl struct {
 	cfg        Config
-	mechanisms []Mechanism // those that may be used, in the order of the configuration
+	mechanisms []Mechanism // the enabled ones, in configuration order
 	suspects   *security.Suspects
 	limits     *limiter
 	metrics    *metrics
 	audit      security.Audit
 }
 
-// Option gives a Sasl something to work with.
+// Option configures a Sasl.
 type Option func(*Sasl)
 
 // WithSuspects treats the addresses whose handshakes are throttled like those that
 // repeatedly fail to authenticate.
 func WithSuspects(those *security.Suspects) Option { return func(s *Sasl) { s.suspects = those } }
 
-// New returns a Sasl over the mechanisms that there are, of which cfg.Mechanisms
-// chooses. Names that no mechanism has, or two have, and mechanisms that miss
-// something stop it; so does a cfg that is not valid. A nil audit records
-// nothing, and a nil reg registers no metrics.
+// New returns a Sasl with the mechanisms that cfg.Mechanisms selects from all.
+// It fails if cfg is invalid, a name is unknown or ambiguous, or a selected
+// mechanism is not ready. A nil audit records nothing, and a nil reg registers
+// no metrics.
 func New(cfg Config, all []Mechanism, audit security.Audit, reg prometheus.Registerer, opts ...Option) (*Sasl, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -55,11 +55,11 @@ func New(cfg Config, all []Mechanism, audit security.Audit, reg prometheus.Regis
 	return s, nil
 }
 
-// Conditional is what a Mechanism implements that cannot work as every gateway is
-// configured.
+// Conditional is an optional interface of a Mechanism that needs configuration
+// before it can be used.
 type Conditional interface {
-	// Ready reports what is missing, as "set sasl.oauthbearer.jwks". Without
-	// anything missing it returns nil.
+	// Ready returns nil if the mechanism can be used. Otherwise the error names
+	// what is missing, such as "set sasl.oauthbearer.jwks".
 	Ready() error
 }
 
@@ -70,7 +70,7 @@ func ready(m Mechanism) error {
 	return nil
 }
 
-// choose returns the mechanisms of the names; without names all that are ready.
+// choose returns the named mechanisms or, without names, all that are ready.
 func choose(names []string, all []Mechanism) ([]Mechanism, error) {
 	byName := map[string]Mechanism{}
 	var known []string
@@ -81,28 +81,28 @@ func choose(names []string, all []Mechanism) ([]Mechanism, error) {
 		byName[m.Name()] = m
 		known = append(known, m.Name())
 	}
-	slices.Sort(known) // the order of a value group is random
+	slices.Sort(known) // fx value groups are unordered
 	if len(names) == 0 {
 		names = slices.DeleteFunc(slices.Clone(known), func(name string) bool { return ready(byName[name]) != nil })
 	}
 	var chosen []Mechanism
-	var faults []error
+	var errs []error
 	for _, name := range names {
 		m := byName[name]
 		if m == nil {
-			faults = append(faults, fmt.Errorf("sasl.mechanisms: %w", choice.NoneOf(name, known)))
+			errs = append(errs, fmt.Errorf("sasl.mechanisms: %w", choice.NoneOf(name, known)))
 			continue
 		}
 		if err := ready(m); err != nil {
-			faults = append(faults, fmt.Errorf("sasl.mechanisms: %s: %w", name, err))
+			errs = append(errs, fmt.Errorf("sasl.mechanisms: %s: %w", name, err))
 		}
 		chosen = append(chosen, m)
 	}
-	return chosen, errors.Join(faults...)
+	return chosen, errors.Join(errs...)
 }
 
-// Offered returns the mechanisms of a listener that lists these, in the order of the
-// configuration; none stands for all that are configured.
+// Offered returns the enabled mechanisms that are in a listener's list, in
+// configuration order. An empty list selects all of them.
 func (s *Sasl) Offered(mechanisms []string) []string { return namesOf(s.offered(mechanisms)) }
 
 func (s *Sasl) offered(mechanisms []string) []Mechanism {
@@ -114,11 +114,11 @@ func (s *Sasl) offered(mechanisms []string) []Mechanism {
 	})
 }
 
-// MaxToken is the longest token of a client, in bytes.
+// MaxToken returns the maximum size of a client's token, in bytes.
 func (s *Sasl) MaxToken() int { return s.cfg.MaxTokenSize }
 
-// Check says what is wrong with the mechanisms of a listener: one that is not
-// configured, or, where none is listed, that none is. Nil when they will do.
+// Check validates a listener's list of mechanisms. It fails if one of them is
+// not enabled, or if no mechanism is enabled at all.
 func (s *Sasl) Check(mechanisms []string) error {
 	known := namesOf(s.mechanisms)
 	if len(known) == 0 {
@@ -132,9 +132,9 @@ func (s *Sasl) Check(mechanisms []string) error {
 	return nil
 }
 
-// Session begins the login of a connection to a listener that offers the
-// mechanisms; none stands for all that are configured. who is the client as its
-// connection tells.
+// Session returns the SASL session for a new connection. mechanisms is the
+// listener's list; an empty one offers all that are enabled. who is the client
+// as the transport identifies it.
 func (s *Sasl) Session(who security.Requester, mechanisms []string) dispatch.Session {
 	return &session{sasl: s, who: who, offered: s.offered(mechanisms)}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/sasl/sasltest"
 )
 
-// off is a mechanism that misses something.
+// off is a mechanism that is not ready.
 type off struct{ sasltest.Words }
 
 func (off) Ready() error { return errors.New("set sasl.off") }

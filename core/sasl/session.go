@@ -16,29 +16,31 @@ import (
 )
 
 const (
-	// versionsRequests is how many ApiVersions a client may send before its login:
-	// one that is answered with an error, and one without.
+	// versionsRequests is how many ApiVersions requests a client may send before
+	// it authenticates: one that fails, and one that succeeds.
 	versionsRequests = 2
-	// tokens is how many tokens a login may have.
+	// tokens is the maximum number of tokens in one exchange.
 	tokens = 8
-	// stepTimeout bounds how long one token is worked on, its turn included.
+	// stepTimeout bounds the processing of one token, including the wait for a
+	// slot.
 	stepTimeout = 10 * time.Second
-	// leastInterval lies between the beginnings of two logins on a connection that
-	// is logged in, as in Kafka.
-	leastInterval = time.Second
-	// maxMessage and maxMechanism cut texts that hold what clients sent, in bytes.
+	// minReauthInterval is the minimum time between the starts of two
+	// re-authentications on a connection, as in Kafka.
+	minReauthInterval = time.Second
+	// maxMessage and maxMechanism limit strings that contain client input, in
+	// bytes.
 	maxMessage   = 1 << 10
 	maxMechanism = 64
 )
 
-// Kafka's texts.
+// Error messages, worded as in Kafka.
 const (
 	alreadyLoggedIn = "SaslAuthenticate request received after successful authentication"
 	badCredentials  = "Authentication failed during %s due to invalid credentials with SASL mechanism %s"
 	otherPrincipal  = "Cannot change principals during re-authentication from %s.%s: %s.%s"
 )
 
-// What closes a connection.
+// Errors that close the connection.
 var (
 	errBeforeLogin    = errors.New("only ApiVersions and SaslHandshake are allowed before authentication")
 	errDuringLogin    = errors.New("only SaslAuthenticate is allowed during authentication")
@@ -53,44 +55,44 @@ var (
 	errIllegalState   = errors.New("unexpected SaslHandshake during authentication")
 )
 
-// stage is where a session stands.
+// stage is the state of a session.
 type stage uint8
 
 const (
 	beforeHandshake stage = iota
 	beforeToken           // a handshake has chosen a mechanism
-	wrongMechanism        // a renewal has begun that the next token ends (as Kafka)
+	wrongMechanism        // re-authentication with another mechanism; as in Kafka, the next frame fails
 	loggedIn
-	over // refused: whatever comes closes
+	over // authentication has failed: any request closes the connection
 )
 
-// session is the login of one connection: the state machine of Kafka's
-// SaslServerAuthenticator. It implements dispatch.Session.
+// session is the SASL state of one connection. It follows the state machine of
+// Kafka's SaslServerAuthenticator, and implements dispatch.Session.
 type session struct {
 	sasl    *Sasl
 	who     security.Requester
 	offered []Mechanism
-	// principal is nil before the first login is complete. The goroutine that reads
-	// one frame ahead looks at it, too; everything else belongs to the request in
-	// work.
+	// principal is nil until the first authentication succeeds. The connection's
+	// read-ahead goroutine also reads it. Only the in-flight request uses the
+	// other fields.
 	principal atomic.Pointer[security.Principal]
 
 	stage     stage
-	versions  int       // ApiVersions so far
-	versioned bool      // one of them was answered without an error
-	renewal   bool      // the client was logged in before
-	begun     time.Time // the last renewal
-	expires   time.Time // of the login; zero is never
-	used      Mechanism // by the last login
+	versions  int       // number of ApiVersions requests so far
+	versioned bool      // one of them succeeded
+	renewal   bool      // the client is re-authenticating, or has done so
+	begun     time.Time // start of the last re-authentication
+	expires   time.Time // when the session expires; zero means never
+	used      Mechanism // mechanism of the last successful authentication
 
-	// The login in work.
+	// The exchange in progress.
 	bare      bool
 	mechanism Mechanism
 	exchange  Exchange
 	account   account // as claimed in the first token
 	tokens    int
 	took      time.Duration
-	refused   *Refused // the client has to answer to Refused.Answer first
+	refused   *Refused // a failure that is reported after the client replies to its challenge
 
 	failedWithinLimit bool
 }
@@ -149,8 +151,9 @@ const (
 	keyVersions     = int16(kmsg.ApiVersions)
 )
 
-// notLoggedIn tells the audit of a connection that ends with its first request, as
-// one of a client that does not log in does, and returns the reason.
+// notLoggedIn returns why. If it is an error and the client has never
+// authenticated, it also records the rejected connection in the audit log. That
+// is typical of a client without SASL.
 func (s *session) notLoggedIn(why error) error {
 	if why != nil && s.sasl.audit != nil && !s.LoggedIn() {
 		s.sasl.audit.ConnectionRefused(s.who, why)
@@ -158,7 +161,7 @@ func (s *session) notLoggedIn(why error) error {
 	return why
 }
 
-// admitFirst admits the requests before a handshake.
+// admitFirst checks a request that precedes the handshake.
 func (s *session) admitFirst(spec handler.Spec) error {
 	switch {
 	case !spec.BeforeLogin, spec.Key == keyAuthenticate:
@@ -177,10 +180,11 @@ func (s *session) Versions() { s.versioned = true }
 
 func (s *session) expired(now time.Time) bool { return !s.expires.IsZero() && !now.Before(s.expires) }
 
-// renewable reports whether a handshake may begin a new login (KIP-368): only of
-// logins that end, and not twice within a second.
+// renewable reports whether a handshake may start a re-authentication
+// (KIP-368). That requires a session that expires, and is allowed at most once
+// a second.
 func (s *session) renewable(now time.Time) bool {
-	return !s.expires.IsZero() && (s.begun.IsZero() || now.Sub(s.begun) >= leastInterval)
+	return !s.expires.IsZero() && (s.begun.IsZero() || now.Sub(s.begun) >= minReauthInterval)
 }
 
 // Handshake implements handler.Login.
@@ -189,7 +193,7 @@ func (s *session) Handshake(version int16, mechanism string) (mechanisms []strin
 	case loggedIn:
 		now := time.Now()
 		if !s.renewable(now) {
-			return nil, kerr.IllegalSaslState.Code // and the login holds
+			return nil, kerr.IllegalSaslState.Code // the session stays valid
 		}
 		s.renewal, s.begun = true, now
 	case beforeHandshake:
@@ -260,7 +264,7 @@ func (s *session) Authenticate(ctx context.Context, token []byte) handler.Authen
 	return handler.Authenticated{Token: notNil(answer)}
 }
 
-// next has the mechanism look at a token, when it is its turn.
+// next waits for the limiter's slots, and then passes a token to the mechanism.
 func (s *session) next(ctx context.Context, token []byte) (answer []byte, done *Login, err error) {
 	began := time.Now()
 	defer func() { s.took += time.Since(began) }()
@@ -288,12 +292,13 @@ func (s *session) next(ctx context.Context, token []byte) (answer []byte, done *
 	return s.exchange.Next(ctx, token)
 }
 
-// couldNotCheck reports whether a mechanism's error leaves open if the credentials are valid.
+// couldNotCheck reports whether a mechanism's error leaves it unknown if the
+// credentials are valid.
 func couldNotCheck(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// fails goes on after an error of the mechanism.
+// fails handles an error from the mechanism.
 func (s *session) fails(ctx context.Context, err error) handler.Authenticated {
 	var why *Refused
 	var unknown *Unavailable
@@ -315,7 +320,8 @@ func (s *session) fails(ctx context.Context, err error) handler.Authenticated {
 	return s.refuse(ctx, why)
 }
 
-// refuse tells the client, after a while.
+// refuse records a failed authentication, and returns the error response after
+// the failure delay.
 func (s *session) refuse(ctx context.Context, why *Refused) handler.Authenticated {
 	s.end(s.mechanism.Name(), why.User, why, refused)
 	if err := wait(ctx, s.sasl.limits.refusalDelay(s.who.Host)); err != nil {
@@ -332,7 +338,8 @@ func (s *session) refuse(ctx context.Context, why *Refused) handler.Authenticate
 	return handler.Authenticated{Code: kerr.SaslAuthenticationFailed.Code, Message: cut(message, maxMessage)}
 }
 
-// broken ends the login without an answer.
+// broken records a failed authentication, and closes the connection without a
+// response.
 func (s *session) broken(user string, why error, how result) handler.Authenticated {
 	s.end(s.mechanism.Name(), user, why, how)
 	return closed(why)
@@ -342,7 +349,8 @@ func closed(why error) handler.Authenticated {
 	return handler.Authenticated{Err: fmt.Errorf("%w: %w", dispatch.ErrLogin, why)}
 }
 
-// end records a login that failed. Nothing but the end of the connection follows.
+// end records a failed authentication in the metrics and the audit log. The
+// connection closes next.
 func (s *session) end(mechanism, user string, why error, how result) {
 	s.stage, s.exchange, s.refused = over, nil, nil
 	away := errors.Is(why, context.Canceled)
@@ -355,7 +363,8 @@ func (s *session) end(mechanism, user string, why error, how result) {
 	}
 }
 
-// complete lets the client in.
+// complete finishes a successful exchange and sets the session's lifetime. It
+// still fails if the principal has changed or the credential has expired.
 func (s *session) complete(ctx context.Context, answer []byte, done Login) handler.Authenticated {
 	if before := s.principal.Load(); before != nil && *before != done.Principal {
 		return s.refuse(ctx, &Refused{User: done.Principal.Name, Message: fmt.Sprintf(otherPrincipal,
@@ -368,7 +377,7 @@ func (s *session) complete(ctx context.Context, answer []byte, done Login) handl
 		if lifetime == 0 || left < lifetime {
 			lifetime = left
 		}
-		if lifetime = lifetime.Truncate(time.Millisecond); lifetime <= 0 { // 0 would mean without end
+		if lifetime = lifetime.Truncate(time.Millisecond); lifetime <= 0 { // 0 would mean no expiry
 			return s.refuse(ctx, &Refused{User: done.Principal.Name, Cause: errExpired})
 		}
 	}

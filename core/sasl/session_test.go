@@ -27,7 +27,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var client = security.Requester{Principal: security.Anonymous, Host: "10.0.0.7", Listener: "L"}
 
-// The keys of the tests, as their handlers declare them.
+// The APIs that the tests use, as their handlers declare them.
 var (
 	versions     = before(kmsg.ApiVersions, 5)
 	handshake    = before(kmsg.SASLHandshake, 1)
@@ -39,7 +39,7 @@ func before(key kmsg.Key, most int16) handler.Spec {
 	return handler.Spec{Range: handler.Range{Key: int16(key), Max: most}, BeforeLogin: true}
 }
 
-// login brings a session to where a client is logged in.
+// login authenticates a session.
 func login(t *testing.T, s dispatch.Session, token string) handler.Authenticated {
 	t.Helper()
 	require.NoError(t, s.Admit(handshake, 1, "app"))
@@ -51,8 +51,8 @@ func login(t *testing.T, s dispatch.Session, token string) handler.Authenticated
 	return a
 }
 
-// Before a handshake, as Kafka: one ApiVersions that is answered without an error, and
-// one before it.
+// As in Kafka, a client may send one successful ApiVersions before the
+// handshake, and one failed one before that.
 func TestBeforeHandshake(t *testing.T) {
 	t.Parallel()
 	s := sasltest.New(t, nil)
@@ -79,7 +79,8 @@ func TestBeforeHandshake(t *testing.T) {
 	require.Error(t, three.Admit(versions, 0, "app"))
 }
 
-// During a login only tokens are admitted, and a handshake that answers 34.
+// During authentication, only tokens are admitted, and a handshake, which gets
+// ILLEGAL_SASL_STATE.
 func TestDuringLogin(t *testing.T) {
 	t.Parallel()
 	s := sasltest.New(t, nil).Session(client, nil)
@@ -93,7 +94,8 @@ func TestDuringLogin(t *testing.T) {
 	require.Equal(t, security.Anonymous, s.Principal())
 }
 
-// Who is logged in may do everything; a login that has no end is not renewed.
+// An authenticated client may send any request. A session that never expires
+// cannot re-authenticate.
 func TestAfterLogin(t *testing.T) {
 	t.Parallel()
 	s := sasltest.New(t, nil).Session(client, nil)
@@ -112,8 +114,8 @@ func TestAfterLogin(t *testing.T) {
 	require.False(t, s.Failed())
 }
 
-// A login is good until the earlier of sasl.max_reauth and its credential's end.
-// Then nothing but a renewal goes on (KIP-368).
+// A session lasts until sasl.max_reauth or its credential's expiry, whichever
+// is earlier. After that, only re-authentication is allowed (KIP-368).
 func TestLifetime(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -147,7 +149,7 @@ func TestLifetime(t *testing.T) {
 	}
 }
 
-// A connection that is closed because its login has expired is counted.
+// A connection that is closed because its session has expired is counted.
 func TestExpiredIsCounted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -168,8 +170,8 @@ kafka_gateway_expired_sessions_total 1
 	})
 }
 
-// A second lies between the beginnings of two renewals, and the first may come at
-// once.
+// Re-authentications must start at least a second apart, but the first may
+// start at once.
 func TestRenewals(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -184,7 +186,7 @@ func TestRenewals(t *testing.T) {
 		login(t, s, "alice right")
 		require.Equal(t, security.User("alice"), s.Principal())
 
-		// Too early to be renewed, and over.
+		// The session has expired, but it is too early to re-authenticate.
 		time.Sleep(2 * time.Second)
 		login(t, s, "alice right")
 		time.Sleep(1500 * time.Millisecond)
@@ -201,8 +203,8 @@ func TestRenewals(t *testing.T) {
 	})
 }
 
-// A renewal that is under way does not change who the client is, and admits nothing
-// else.
+// During a re-authentication, the principal stays the same and no other request
+// is admitted.
 func TestDuringRenewal(t *testing.T) {
 	t.Parallel()
 	s := sasltest.New(t, func(c *sasl.Config) { c.MaxReauth = time.Hour }).Session(client, nil)
@@ -214,8 +216,8 @@ func TestDuringRenewal(t *testing.T) {
 	require.Error(t, s.Admit(metadata, 13, "app"))
 }
 
-// A client that names another mechanism learns of it with its next request, whatever
-// that is.
+// A re-authentication with another mechanism fails at the client's next
+// request, of any kind.
 func TestRenewalWithAnotherMechanism(t *testing.T) {
 	t.Parallel()
 	s := sasltest.New(t, func(c *sasl.Config) { c.MaxReauth = time.Hour }).Session(client, nil)
@@ -227,8 +229,8 @@ func TestRenewalWithAnotherMechanism(t *testing.T) {
 	require.True(t, s.Failed())
 }
 
-// Failures are answered later and later, until there was none for a minute. What
-// other addresses do does not matter, those of one IPv6 network do.
+// The delay grows with each failure, and resets after a minute without one.
+// Other addresses do not affect it, except those in the same IPv6 network.
 func TestDelays(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -261,7 +263,7 @@ func TestDelays(t *testing.T) {
 	})
 }
 
-// The wait ends with the connection, and nobody is answered.
+// A disconnect ends the delay, and no response is sent.
 func TestDelayEndsWithTheConnection(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -277,7 +279,7 @@ func TestDelayEndsWithTheConnection(t *testing.T) {
 	})
 }
 
-// Bounds of what a client may send.
+// The size and number of tokens are limited.
 func TestTokens(t *testing.T) {
 	t.Parallel()
 	sasls := sasltest.New(t, func(c *sasl.Config) { c.MaxTokenSize = 512 })
@@ -300,7 +302,7 @@ func TestTokens(t *testing.T) {
 	require.False(t, s.LoggedIn())
 }
 
-// Other goroutines look at a session while it works.
+// Other goroutines may read a session while it is in use.
 func TestLooks(t *testing.T) {
 	t.Parallel()
 	s := sasltest.New(t, func(c *sasl.Config) { c.MaxReauth = time.Hour }).Session(client, nil)
@@ -324,8 +326,8 @@ func TestLooks(t *testing.T) {
 	looks.Wait()
 }
 
-// Whatever comes in whatever order: who is logged in stays who it was, and after a
-// failure nothing is admitted.
+// For any sequence of requests, an authenticated principal never changes, and
+// nothing is admitted after a failure.
 func TestAnyOrder(t *testing.T) {
 	t.Parallel()
 	sasls := sasltest.New(t, func(c *sasl.Config) { c.MaxReauth = time.Hour })
@@ -361,7 +363,8 @@ func TestAnyOrder(t *testing.T) {
 	})
 }
 
-// Only what the listener offers can be chosen, in the order of the configuration.
+// Only the listener's mechanisms can be chosen, and they are offered in
+// configuration order.
 func TestMechanismsOfAListener(t *testing.T) {
 	t.Parallel()
 	sasls := sasltest.New(t, nil)
@@ -375,7 +378,7 @@ func TestMechanismsOfAListener(t *testing.T) {
 	require.Zero(t, code)
 }
 
-// refusals is an audit that keeps what it is told.
+// refusals is an audit that records its events.
 type refusals struct{ told []string }
 
 func (r *refusals) LoginRefused(who security.Requester, mechanism, user string, why error) {
@@ -388,7 +391,7 @@ func (r *refusals) ConnectionRefused(who security.Requester, why error) {
 
 func (*refusals) Denied(security.Requester, kmsg.Key, kmsg.ACLOperation, security.Resource) {}
 
-// Each failed login is told of once, and counted once.
+// Each failed authentication is audited once and counted once.
 func TestFailuresAreTold(t *testing.T) {
 	t.Parallel()
 	audit, reg := &refusals{}, prometheus.NewRegistry()
@@ -446,8 +449,8 @@ kafka_gateway_reauthentications_total{mechanism="unknown",result="refused"} 1
 `), "kafka_gateway_logins_total", "kafka_gateway_reauthentications_total"))
 }
 
-// Who makes a request before logging in is told of as a connection that was refused,
-// under the id of that request; who is logged in is not.
+// A request before authentication is audited as a rejected connection, with
+// that request's client ID. A request of an authenticated client is not.
 func TestRequestsBeforeLoginAreTold(t *testing.T) {
 	t.Parallel()
 	audit := &refusals{}

@@ -13,15 +13,15 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// A suspect that keeps sending what is not wrong, with an account or without, does not keep
-// out those at another suspect address.
+// A throttled address that keeps sending tokens that do not fail, with or
+// without a valid user, does not lock out another throttled address.
 func TestNoSuspectKeepsTheTurn(t *testing.T) {
 	t.Parallel()
 	const one, two, shared = "10.0.0.1", "10.0.0.2", "10.0.0.3"
 	for name, floods := range map[string]map[string][]string{
-		"right logins":               {one: {"right"}},
-		"logins that are only begun": {one: {"more"}},
-		"those beside guesses":       {one: {"more"}, two: {"right", "wrong"}},
+		"successful authentications":       {one: {"right"}},
+		"unfinished exchanges":             {one: {"more"}},
+		"unfinished exchanges and guesses": {one: {"more"}, two: {"right", "wrong"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -1,7 +1,8 @@
-// Package dispatchtest holds handlers for the tests of everything above the
-// handler contract: a few real keys, each answered by a function that the test
-// gives. Between them they have both policies, flexible and legacy versions, an
-// answer to unsupported versions, records, and silence.
+// Package dispatchtest provides handlers for testing the dispatcher and the
+// server. Each serves a real API, mostly with a function that the test
+// supplies. Together they cover both BadRequest policies, flexible and legacy
+// versions, a response to unsupported versions, records, and requests without a
+// response.
 package dispatchtest
 
 import (
@@ -14,11 +15,12 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// Func answers the requests of one key.
+// Func handles the requests of one API.
 type Func[Q, R any] func(context.Context, handler.Call, Q) (R, error)
 
-// ApiVersions serves versions 0 to 4 of key 18 by listing the table, and
-// answers every other version as Kafka does: layout 0, code 35, one row.
+// ApiVersions serves versions 0 to 4 of API 18 by listing the table. For other
+// versions it responds as Kafka does: in version 0, with UNSUPPORTED_VERSION
+// and only its own version range.
 func ApiVersions() handler.Handler {
 	shape := guard.Body(3, guard.String().Since(3), guard.String().Since(3))
 	policy := handler.InvalidRequest(func(r *kmsg.ApiVersionsResponse, code int16) { r.ErrorCode = code })
@@ -47,7 +49,8 @@ func row(api handler.Range) kmsg.ApiVersionsResponseApiKey {
 	return kmsg.ApiVersionsResponseApiKey{ApiKey: api.Key, MinVersion: api.Min, MaxVersion: api.Max}
 }
 
-// Heartbeat serves versions 0 to 4 of key 12. A nil fn answers code 0.
+// Heartbeat serves versions 0 to 4 of API 12. With a nil fn, every request
+// succeeds.
 func Heartbeat(fn Func[*kmsg.HeartbeatRequest, *kmsg.HeartbeatResponse]) handler.Handler {
 	shape := guard.Body(4, guard.String(), guard.Int32(), guard.String(),
 		guard.String().Since(3).NullableSince(3))
@@ -60,13 +63,14 @@ func Heartbeat(fn Func[*kmsg.HeartbeatRequest, *kmsg.HeartbeatResponse]) handler
 	return handler.New(0, 4, shape, policy, fn)
 }
 
-// DescribeGroups serves versions 0 to 6 of key 15; bad bodies close.
+// DescribeGroups serves versions 0 to 6 of API 15. A malformed body closes the
+// connection.
 func DescribeGroups(fn Func[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse]) handler.Handler {
 	shape := guard.Body(5, guard.Array[string](guard.String()), guard.Bool().Since(3))
 	return handler.New(0, 6, shape, handler.CloseConnection, fn)
 }
 
-// Produce serves versions 3 to 11 of key 0 and answers nothing to acks=0.
+// Produce serves versions 3 to 11 of API 0, and sends no response for acks=0.
 func Produce() handler.Handler {
 	shape := guard.Body(9, guard.String().Nullable(), guard.Int16(), guard.Int32(),
 		guard.Array[kmsg.ProduceRequestTopic](guard.String(),
@@ -93,8 +97,8 @@ func produce(_ context.Context, _ handler.Call, req *kmsg.ProduceRequest) (*kmsg
 	return resp, nil
 }
 
-// Fetch serves versions 4 to 11 of key 1: its answer holds records as they are
-// given, in one partition.
+// Fetch serves versions 4 to 11 of API 1. Its response has one partition, with
+// the bytes that records returns.
 func Fetch(records func(context.Context, handler.Call, *kmsg.FetchRequest) ([]byte, error)) handler.Handler {
 	shape := guard.Body(12, guard.Int32(), guard.Int32(), guard.Int32(), guard.Int32(), guard.Int8(),
 		guard.Int32().Since(7), guard.Int32().Since(7),

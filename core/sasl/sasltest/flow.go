@@ -16,20 +16,20 @@ import (
 	"github.com/iggykafka/gateway/internal/test/rawclient"
 )
 
-// flowPatience bounds one answer.
-const flowPatience = time.Minute
+// flowTimeout bounds the wait for one response.
+const flowTimeout = time.Minute
 
-// Flow goes through one connection to a server, step by step, and returns what the
-// server did, a line for each step, until it closes the connection. The steps are
-// lines:
+// Flow runs a script on one connection to a server. It returns one line per step
+// with the server's response, and stops when the server closes the connection. Each
+// line of the script is a step:
 //
 //	versions 3                    ApiVersions
-//	versions 3 unnamed            the same without the name of the client
+//	versions 3 unnamed            the same with an empty client software name
 //	handshake 1 PLAIN             SaslHandshake
 //	token 1 "\x00alice\x00alice"  SaslAuthenticate
 //	bare "\x00alice\x00alice"     a bare token
 //	metadata 1                    Metadata without topics
-//	wait 1000                     nothing, for so many ms
+//	wait 1000                     sleep, in ms
 func Flow(t *testing.T, addr, steps string) string {
 	t.Helper()
 	c, err := rawclient.Dial(addr, "flow")
@@ -40,7 +40,7 @@ func Flow(t *testing.T, addr, steps string) string {
 		if line = strings.TrimSpace(line); line == "" {
 			continue
 		}
-		require.NoError(t, c.SetDeadline(time.Now().Add(flowPatience)))
+		require.NoError(t, c.SetDeadline(time.Now().Add(flowTimeout)))
 		said, err := step(c, line)
 		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
 			said, err = "closed", io.EOF
@@ -56,10 +56,10 @@ func Flow(t *testing.T, addr, steps string) string {
 	return out.String()
 }
 
-// step does one step and tells what came back.
+// step runs one step and describes the response.
 func step(c *rawclient.Conn, line string) (string, error) {
 	word, rest, _ := strings.Cut(line, " ")
-	if word == "wait" { // for the end of a login, of which neither side tells
+	if word == "wait" { // for the session to expire, which neither side announces
 		d, err := time.ParseDuration(rest + "ms")
 		time.Sleep(d)
 		return "over", err
@@ -78,7 +78,7 @@ func step(c *rawclient.Conn, line string) (string, error) {
 		r := kmsg.NewPtrApiVersionsRequest()
 		r.ClientSoftwareName, r.ClientSoftwareVersion, req = "flow", "1", r
 		if strings.HasSuffix(rest, " unnamed") {
-			r.ClientSoftwareName = "" // which no client may have (KIP-511)
+			r.ClientSoftwareName = "" // an empty name is invalid (KIP-511)
 		}
 	case "metadata":
 		r := kmsg.NewPtrMetadataRequest()
@@ -105,10 +105,10 @@ func step(c *rawclient.Conn, line string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return tell(resp), nil
+	return describe(resp), nil
 }
 
-func tell(resp kmsg.Response) string {
+func describe(resp kmsg.Response) string {
 	switch r := resp.(type) {
 	case *kmsg.ApiVersionsResponse:
 		return fmt.Sprintf("code %d", r.ErrorCode)

@@ -1,5 +1,5 @@
-// Package sasltest has logins for tests: a scripted one, and a real one over
-// mechanisms that need nothing.
+// Package sasltest provides SASL sessions for tests: a scripted one, and a real
+// one with mechanisms that need no configuration.
 package sasltest
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Login is a scripted handler.Login that keeps what it was asked.
+// Login is a scripted handler.Login that records its calls.
 type Login struct {
 	Mechanisms []string
 	Code       int16
@@ -45,10 +45,16 @@ func (l *Login) Authenticate(_ context.Context, token []byte) handler.Authentica
 	return l.Answer
 }
 
-// Words is a mechanism with a name of its choice. A token is "user word": the word
-// "right" logs in, "wrong" is refused, "more" asks for another token, "told" is
-// refused by an answer, "broken", "away" and "slow" cannot be checked, "brief" logs in
-// for a second, and "late" with what has expired. Anything else is an error.
+// Words is a fake mechanism whose value is its name. A token is "user word",
+// and the word selects the outcome:
+//
+//   - "right" succeeds.
+//   - "brief" succeeds for one second, and "late" with an expired credential.
+//   - "more" asks for another token.
+//   - "wrong" fails, and "told" fails with an error challenge.
+//   - "broken", "away" and "slow" cannot be checked.
+//
+// Anything else is an error.
 type Words string
 
 // Name implements sasl.Mechanism.
@@ -88,8 +94,8 @@ func (words) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login, error
 	return nil, nil, fmt.Errorf("no word that I know")
 }
 
-// New returns a Sasl over the mechanisms WORDS and OTHER whose failures are
-// answered at once. change may be nil.
+// New returns a Sasl with the mechanisms WORDS and OTHER, and no delay after
+// failures. change may be nil.
 func New(t testing.TB, change func(*sasl.Config)) *sasl.Sasl {
 	t.Helper()
 	cfg := sasl.DefaultConfig()
@@ -103,9 +109,9 @@ func New(t testing.TB, change func(*sasl.Config)) *sasl.Sasl {
 	return s
 }
 
-// Scenario returns the login of one connection, and commands for scenarios about
-// it: "handshake mechanism=WORDS version=1" and "token version=1" with the token
-// as input say what came before, and "session" shows where the login stands.
+// Scenario returns the session of one connection, and datadriven commands for
+// it. "handshake mechanism=WORDS version=1" and "token version=1", with the
+// token as input, advance the session. "session" prints its state.
 func Scenario(t *testing.T) (handler.Login, map[string]func(*testing.T, *datadriven.TestData) string) {
 	s := New(t, func(c *sasl.Config) { c.MaxReauth = time.Hour }).
 		Session(security.Requester{Principal: security.Anonymous, Host: "10.0.0.7"}, nil)
