@@ -11,16 +11,16 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// longest bounds the texts of one ACL together, in bytes: many times what names of
-// resources and principals need.
-const longest = 4096
+// maxACLSize bounds the total size of an ACL's strings, in bytes. It is far
+// more than resource and principal names need.
+const maxACLSize = 4096
 
-// lastOperation is TWO_PHASE_COMMIT (KIP-939), the last that Kafka 4.4 has; the codec
-// has no name for it.
+// lastOperation is TWO_PHASE_COMMIT (KIP-939), the highest operation in Kafka
+// 4.4. The codec has no constant for it.
 const lastOperation = kmsg.ACLOperation(15)
 
-// within returns a value, and the zero value, Kafka's UNKNOWN, for one that Kafka
-// does not know.
+// within returns v if it is in [0, last], and otherwise 0, which is Kafka's
+// UNKNOWN.
 func within[T ~int8](v, last T) T {
 	if v < 0 || v > last {
 		return 0
@@ -28,14 +28,14 @@ func within[T ~int8](v, last T) T {
 	return v
 }
 
-// principalOf returns who an ACL is about.
+// principalOf parses an ACL's principal.
 func principalOf(acl security.ACL) security.Principal {
 	kind, name, _ := strings.Cut(acl.Principal, ":")
 	return security.Principal{Type: kind, Name: name}
 }
 
-// check says what is wrong with an ACL that is to be created, in Kafka's words and
-// in its order.
+// check validates a new ACL, with the same messages and order of checks as
+// Kafka.
 func check(acl security.ACL) error {
 	invalid := func(format string, args ...any) error { return security.Refuse(kerr.InvalidRequest, format, args...) }
 	isCluster := acl.Type == kmsg.ACLResourceTypeCluster
@@ -68,22 +68,22 @@ func checkTexts(acl security.ACL, invalid func(string, ...any) error) error {
 		}
 	}
 	switch {
-	case size > longest:
-		return invalid("The ACL's resource name, principal and host total %d bytes; the limit is %d", size, longest)
+	case size > maxACLSize:
+		return invalid("The ACL's resource name, principal and host total %d bytes; the limit is %d", size, maxACLSize)
 	case !strings.Contains(acl.Principal, ":"):
 		return invalid("Could not parse principal from `%s` (no colon is present separating the principal type from the principal name)", acl.Principal)
 	case acl.Host == "":
 		return invalid("Host pattern cannot be null or empty")
 	case strings.Contains(acl.Host, "/"):
-		if _, fault := parseNetwork(acl.Host); fault != "" {
-			return invalid("Invalid CIDR notation '%s': %s", acl.Host, fault)
+		if _, problem := parseNetwork(acl.Host); problem != "" {
+			return invalid("Invalid CIDR notation '%s': %s", acl.Host, problem)
 		}
 	}
 	return nil
 }
 
-// Compare orders ACLs by resource, and those of one by principal, host and what they
-// say.
+// Compare orders ACLs by resource, and then by principal, host, operation and
+// permission.
 func Compare(a, b security.ACL) int {
 	return cmp.Or(
 		cmp.Compare(a.Type, b.Type),

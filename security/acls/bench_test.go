@@ -30,7 +30,7 @@ func filled(t testing.TB, n int) *List {
 	return l
 }
 
-// A question takes no longer because there are ACLs about other names or users:
+// ACLs for other names or users do not slow down a check:
 //
 //	go test ./security/acls -run - -bench .
 func BenchmarkAuthorize(b *testing.B) {

@@ -20,7 +20,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// over returns a list over a store.
+// over returns a list that is backed by a store.
 func over(t testing.TB, entries backend.Entries) *List {
 	l := New(entries, Config{Max: 100})
 	require.NoError(t, l.Load(t.Context()))
@@ -42,7 +42,7 @@ func create(t testing.TB, l *List, acls ...security.ACL) {
 	}
 }
 
-// may asks whether a user of 127.0.0.1 may do something with a topic.
+// may reports whether a user at 127.0.0.1 may perform an operation on a topic.
 func may(l *List, user string, op kmsg.ACLOperation, topic string) bool {
 	return from(l, user, "127.0.0.1", op, topic)
 }
@@ -73,7 +73,8 @@ func TestConform(t *testing.T) {
 	})
 }
 
-// stored is a store by another name than that of one of its methods.
+// stored renames backend.Entries, so that embedding it does not hide its
+// Entries method.
 type stored interface{ backend.Entries }
 
 // failingEntries fails with err, if there is one.
@@ -89,7 +90,7 @@ func (f *failingEntries) ChangeEntries(ctx context.Context, kind string, changes
 	return f.stored.ChangeEntries(ctx, kind, changes)
 }
 
-// A list that is not loaded, or could not be, allows nothing.
+// A list that has not been loaded, or failed to load, denies everything.
 func TestNotLoaded(t *testing.T) {
 	t.Parallel()
 	unavailable := backendtest.Failing(nil, backend.ErrUnavailable)
@@ -100,7 +101,7 @@ func TestNotLoaded(t *testing.T) {
 	require.False(t, l.AuthorizeAny(t.Context(), who, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic))
 }
 
-// ACLs outlive the list; what was deleted stays so.
+// Created and deleted ACLs survive a restart.
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	store := embeddedtest.Open(t)
@@ -132,7 +133,7 @@ func filterOf(acl security.ACL) security.ACLFilter {
 	}
 }
 
-// A stored ACL that cannot be read stops the start: it may have denied something.
+// An unreadable stored ACL fails the startup, because it might be a deny rule.
 func TestUnreadableEntries(t *testing.T) {
 	t.Parallel()
 	name, value := encode(acl("a", "t", kmsg.ACLOperationRead))
@@ -148,7 +149,7 @@ func TestUnreadableEntries(t *testing.T) {
 	}
 }
 
-// Storage that fails changes nothing, and the error is its own.
+// If the backend fails, nothing changes and its error is returned.
 func TestFailingStorage(t *testing.T) {
 	t.Parallel()
 	store := &failingEntries{stored: embeddedtest.Open(t)}
@@ -171,7 +172,7 @@ func TestFailingStorage(t *testing.T) {
 	require.True(t, may(l, "a", kmsg.ACLOperationRead, "old"))
 }
 
-// There are no more ACLs than the configuration allows.
+// The number of ACLs is limited by the configuration.
 func TestMax(t *testing.T) {
 	t.Parallel()
 	l := New(embeddedtest.Open(t), Config{Max: 2})
@@ -191,8 +192,8 @@ func TestMax(t *testing.T) {
 	require.Equal(t, 2, l.Len())
 }
 
-// Many ACLs in one request are stored in pieces, and an error leaves in force what was
-// stored.
+// A large request is stored in chunks. After an error, the stored chunks are in
+// effect.
 func TestPieces(t *testing.T) {
 	t.Parallel()
 	store := &countedEntries{stored: embeddedtest.Open(t)}
@@ -217,7 +218,7 @@ func TestPieces(t *testing.T) {
 
 var errTooMany = errors.New("too many changes")
 
-// countedEntries fails after so many changes.
+// countedEntries fails after a given number of changes.
 type countedEntries struct {
 	stored
 	changes, most int

@@ -1,20 +1,21 @@
-// Package acls is the authorizer that keeps access control lists, as Kafka's
-// StandardAuthorizer does (KIP-11, KIP-290, KIP-679, KIP-1276).
+// Package acls is the authorizer that uses access control lists, like Kafka's
+// StandardAuthorizer (KIP-11, KIP-290, KIP-679, KIP-1276).
 //
-// An ACL allows or denies a principal, from a host, one operation on the resources
-// that its pattern concerns: on the one of a name, on all whose names begin with a
-// prefix, or, with the literal name "*", on all of a type. To decide, those ACLs
-// count that concern the resource and are about the principal or about User:*, from
-// the client's address, a network that it lies in, or from anywhere:
+// An ACL allows or denies one operation, for a principal and a host, on the
+// resources that its pattern matches: one name, all names with a prefix, or,
+// with the literal name "*", all resources of a type. An ACL applies to a
+// request if it matches the resource, names the principal or User:*, and names
+// the client's address, a network that contains it, or any host. Among the ACLs
+// that apply:
 //
-//   - one that denies the operation, or ALL, decides: no;
-//   - else one that allows it, or ALL, decides: yes. READ, WRITE, DELETE and ALTER
-//     allow DESCRIBE, too, and ALTER_CONFIGS allows DESCRIBE_CONFIGS; denying them
-//     denies nothing else;
-//   - else the answer is no. Only where authorization.allow_if_no_acl is set and no
-//     ACL at all concerns the resource, it is yes.
+//   - If one denies the operation or ALL, access is denied.
+//   - Otherwise, if one allows the operation or ALL, access is allowed.
+//     Allowing READ, WRITE, DELETE or ALTER implies DESCRIBE, and ALTER_CONFIGS
+//     implies DESCRIBE_CONFIGS. Denials imply nothing.
+//   - Otherwise access is denied, unless authorization.allow_if_no_acl is set
+//     and no ACL at all matches the resource.
 //
-// ACLs are kept in the backend, as entries of the kind "acl", and in memory, as an
-// index that is made anew at each change and never changed: questions are answered
-// without a lock, and take no longer for ACLs about other names.
+// ACLs are stored in the backend as entries of the kind "acl". Checks use an
+// immutable in-memory index that is rebuilt at each change, so they take no
+// lock and are not slowed down by ACLs for other names.
 package acls

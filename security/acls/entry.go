@@ -15,7 +15,7 @@ import (
 // kind is the kind of the backend's entries that hold ACLs.
 const kind = format.KindACL
 
-// entry is an ACL as it is stored; enumerations are Kafka's numbers.
+// entry is the stored form of an ACL. Enumerations use Kafka's numeric codes.
 type entry struct {
 	Type       int8   `json:"type"`
 	Pattern    int8   `json:"pattern"`
@@ -26,21 +26,21 @@ type entry struct {
 	Permission int8   `json:"permission"`
 }
 
-// encode returns an ACL's entry, whose name is made from the value, so that an ACL has
-// one entry however often it is created.
+// encode returns an ACL's entry. The name is a hash of the value, so creating
+// an ACL twice stores it once.
 func encode(acl security.ACL) (name string, value []byte) {
 	value, err := json.Marshal(entry{
 		int8(acl.Type), int8(acl.Pattern), acl.Name, acl.Principal, acl.Host, int8(acl.Operation), int8(acl.Permission),
 	})
 	if err != nil {
-		panic(err) // numbers and texts can be encoded
+		panic(err) // numbers and strings always encode
 	}
 	sum := sha256.Sum256(value)
 	return hex.EncodeToString(sum[:]), value
 }
 
-// decode reads an entry. One that does not say what its name was made from was not
-// written by a gateway, or has been damaged.
+// decode parses an entry. One whose name is not the hash of its value is
+// corrupt or was not written by a gateway, and is rejected.
 func decode(name string, value []byte) (security.ACL, error) {
 	if err := format.CheckEntry(kind, name, value); err != nil {
 		return security.ACL{}, err

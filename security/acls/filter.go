@@ -9,8 +9,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// checkFilter says what is wrong with a filter of ACLs to delete. One that describes
-// may hold values that nobody knows: it chooses nothing.
+// checkFilter validates a filter for DeleteAcls. Filters for DescribeAcls are
+// not validated: unknown values simply match nothing.
 func checkFilter(f security.ACLFilter) error {
 	switch {
 	case within(f.Type, kmsg.ACLResourceTypeUser) == 0, within(f.Pattern, kmsg.ACLResourcePatternTypePrefixed) == 0:
@@ -21,7 +21,8 @@ func checkFilter(f security.ACLFilter) error {
 	return nil
 }
 
-// Chooses reports whether a filter chooses an ACL (Kafka's AclBindingFilter.matches).
+// Chooses reports whether a filter matches an ACL, like Kafka's
+// AclBindingFilter.matches.
 func Chooses(f security.ACLFilter, acl security.ACL) bool {
 	return (f.Type == kmsg.ACLResourceTypeAny || f.Type == acl.Type) &&
 		choosesPattern(f, acl) &&

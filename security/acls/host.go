@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// host is what an ACL says of the client's address. Texts that are no address, as
-// names of hosts, match nothing, since addresses are what they are compared with.
+// host is the parsed host of an ACL. It is compared with client IP addresses,
+// so a host name matches nothing.
 type host struct {
 	text    string
-	address netip.Addr   // valid where the text is an address
-	network netip.Prefix // valid where it is a network in CIDR notation
+	address netip.Addr   // valid if text is an IP address
+	network netip.Prefix // valid if text is a network in CIDR notation
 }
 
 func newHost(text string) host {
@@ -21,24 +21,24 @@ func newHost(text string) host {
 		h.network, _ = parseNetwork(text)
 	} else {
 		address, _ := netip.ParseAddr(text)
-		h.address = address.Unmap() // as clients' addresses are
+		h.address = address.Unmap() // client addresses are unmapped too
 	}
 	return h
 }
 
-// matches reports whether a client's address is the host's, or in its network. An
-// IPv6 address has several texts, of which Java and Go prefer different ones, so
-// addresses are compared as numbers.
+// matches reports whether a client's address equals the host or is in its
+// network. It compares parsed addresses, because Java and Go format IPv6
+// addresses differently.
 func (h host) matches(text string, address netip.Addr) bool {
 	return h.text == text ||
 		h.address.IsValid() && h.address == address ||
 		h.network.IsValid() && h.network.Contains(address)
 }
 
-// parseNetwork reads a network in CIDR notation, as Kafka does: an IPv4 network may
-// have leading zeros, and bits behind the prefix are ignored. A fault says what is
-// wrong with it in the words of Kafka's library.
-func parseNetwork(text string) (network netip.Prefix, fault string) {
+// parseNetwork parses CIDR notation as Kafka does: an IPv4 network may have
+// leading zeros, and bits after the prefix are ignored. For invalid input, it
+// returns the message of the library that Kafka uses.
+func parseNetwork(text string) (network netip.Prefix, problem string) {
 	address, bits, _ := strings.Cut(text, "/")
 	if strings.Contains(text, ":") {
 		return parseNetwork6(text, address, bits)
@@ -65,7 +65,7 @@ func parseNetwork(text string) (network netip.Prefix, fault string) {
 	return netip.PrefixFrom(netip.AddrFrom4(ip), n), ""
 }
 
-func parseNetwork6(text, address, bits string) (network netip.Prefix, fault string) {
+func parseNetwork6(text, address, bits string) (network netip.Prefix, problem string) {
 	n, err := strconv.Atoi(bits)
 	switch {
 	case err != nil:
@@ -83,7 +83,7 @@ func parseNetwork6(text, address, bits string) (network netip.Prefix, fault stri
 	return netip.PrefixFrom(ip, n), ""
 }
 
-// digits reports whether a text is a number of up to so many digits.
+// digits reports whether s consists of 1 to most decimal digits.
 func digits(s string, most int) bool {
 	return s != "" && len(s) <= most && strings.Trim(s, "0123456789") == ""
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What Kafka 4.4 says of networks; "" where it takes them.
+// Kafka 4.4's error messages for networks; "" if it accepts one.
 func TestParseNetwork(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{

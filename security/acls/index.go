@@ -11,44 +11,45 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Names that stand for everything.
+// Wildcards.
 const (
 	anyName = "*"
 	anyHost = "*"
 )
 
-// everybody is the principal of ACLs that are about all principals.
+// everybody is the wildcard principal.
 var everybody = security.User("*")
 
-// pattern is the ACLs of one pattern of resources.
+// pattern holds the ACLs of one resource pattern.
 type pattern struct {
 	name     string
 	prefixed bool
 	rules    map[security.Principal]*rules
-	// shorter is the longest other prefix that begins this one, of prefixed
-	// patterns.
+	// shorter links a prefixed pattern to the longest other pattern that is a
+	// prefix of it.
 	shorter *pattern
 }
 
-// of returns what the pattern's ACLs say of a client.
+// of returns the operations that the pattern's ACLs allow and deny for a
+// client.
 func (p *pattern) of(c *client) sets {
 	return p.rules[c.principal].of(c).and(p.rules[everybody].of(c))
 }
 
-// resources is the patterns of one type of resources.
+// resources holds the patterns of one resource type.
 type resources struct {
 	literal  map[string]*pattern
-	prefixed []*pattern // by name
-	// about is the patterns with ACLs that are about a principal.
+	prefixed []*pattern // sorted by name
+	// about lists, for each principal, the patterns that have ACLs for it.
 	about map[security.Principal][]*pattern
 }
 
-// index answers questions about a fixed list of ACLs.
+// index is an immutable lookup structure for a list of ACLs.
 type index struct {
 	types [kmsg.ACLResourceTypeUser + 1]resources
 }
 
-// newIndex makes an index of ACLs, of which no two are the same.
+// newIndex indexes a list of distinct ACLs.
 func newIndex(acls []security.ACL) *index {
 	ix := &index{}
 	var prefixes [len(ix.types)]map[string]*pattern
@@ -81,28 +82,29 @@ func newIndex(acls []security.ACL) *index {
 	return ix
 }
 
-// link sorts the prefixed patterns and ties each to the next shorter one.
+// link sorts the prefixed patterns and sets their shorter links.
 func (r *resources) link(names map[string]*pattern) {
 	r.prefixed = slices.SortedFunc(maps.Values(names), func(a, b *pattern) int { return cmp.Compare(a.name, b.name) })
 	for i, p := range r.prefixed {
 		if i > 0 {
-			p.shorter = beginning(r.prefixed[i-1], p.name)
+			p.shorter = longestPrefix(r.prefixed[i-1], p.name)
 		}
 	}
 }
 
-// beginning returns the longest of p and its shorter ones that a name begins with.
-func beginning(p *pattern, name string) *pattern {
+// longestPrefix returns the first pattern in p's chain of shorter links that is
+// a prefix of name, or nil.
+func longestPrefix(p *pattern, name string) *pattern {
 	for p != nil && !strings.HasPrefix(name, p.name) {
 		p = p.shorter
 	}
 	return p
 }
 
-// prefix returns the longest prefixed pattern that concerns a name; the others are
-// its shorter ones. The last pattern that does not sort behind the name is the one,
-// or has it among its shorter ones: what sorts between a prefix and the name begins
-// with the prefix, too.
+// prefix returns the longest prefixed pattern that matches a name; its shorter
+// links lead to the other matches. The result is in the chain of the last
+// pattern that sorts at or before the name, because every string that sorts
+// between a prefix and the name also has that prefix.
 func (r *resources) prefix(name string) *pattern {
 	i, found := slices.BinarySearchFunc(r.prefixed, name, func(p *pattern, name string) int { return cmp.Compare(p.name, name) })
 	switch {
@@ -111,40 +113,41 @@ func (r *resources) prefix(name string) *pattern {
 	case i == 0:
 		return nil
 	}
-	return beginning(r.prefixed[i-1], name)
+	return longestPrefix(r.prefixed[i-1], name)
 }
 
-// authorize decides; ifNone is the answer where no ACL concerns the resource.
+// authorize reports whether an operation is allowed. It returns ifNone if no
+// ACL matches the resource.
 func (ix *index) authorize(c *client, op kmsg.ACLOperation, on security.Resource, ifNone bool) bool {
 	if on.Type < 0 || int(on.Type) >= len(ix.types) {
 		return ifNone
 	}
 	r := &ix.types[on.Type]
-	var said sets
-	concerned := false
+	var ops sets
+	matched := false
 	if p := r.literal[on.Name]; p != nil {
-		said, concerned = said.and(p.of(c)), true
+		ops, matched = ops.and(p.of(c)), true
 	}
 	if p := r.literal[anyName]; p != nil {
-		said, concerned = said.and(p.of(c)), true
+		ops, matched = ops.and(p.of(c)), true
 	}
 	for p := r.prefix(on.Name); p != nil; p = p.shorter {
-		said, concerned = said.and(p.of(c)), true
+		ops, matched = ops.and(p.of(c)), true
 	}
-	if !concerned {
+	if !matched {
 		return ifNone
 	}
 	asked := only(op)
-	return said.denied&asked == 0 && said.allowed&asked != 0
+	return ops.denied&asked == 0 && ops.allowed&asked != 0
 }
 
-// probe is the name that AuthorizeAny asks about first, as Kafka does.
+// probe is the resource name that AuthorizeAny checks first, as Kafka does.
 const probe = "hardcode"
 
-// authorizeAny decides whether there is a name for which the answer could be yes. It
-// follows Kafka's Authorizer.authorizeByResourceType: first one name stands for those
-// that only patterns for all names concern, and after that operations count by name,
-// not by what they imply.
+// authorizeAny reports whether the operation could be allowed on any resource
+// of a type. It follows Kafka's Authorizer.authorizeByResourceType. It first
+// checks the probe name, which stands for names that only wildcards match. The
+// remaining checks ignore implied operations.
 func (ix *index) authorizeAny(c *client, op kmsg.ACLOperation, on kmsg.ACLResourceType, ifNone bool) bool {
 	if ix.authorize(c, op, security.Resource{Type: on, Name: probe}, ifNone) {
 		return true
@@ -154,10 +157,10 @@ func (ix *index) authorizeAny(c *client, op kmsg.ACLOperation, on kmsg.ACLResour
 	}
 	r, asked := &ix.types[on], only(op)
 	if p := r.literal[anyName]; p != nil {
-		switch said := p.of(c); {
-		case said.denied&asked != 0:
+		switch ops := p.of(c); {
+		case ops.denied&asked != 0:
 			return false
-		case said.named&asked != 0:
+		case ops.named&asked != 0:
 			return true
 		}
 	}
@@ -167,8 +170,8 @@ func (ix *index) authorizeAny(c *client, op kmsg.ACLOperation, on kmsg.ACLResour
 	return slices.ContainsFunc(r.about[c.principal], open) || slices.ContainsFunc(r.about[everybody], open)
 }
 
-// dominated reports whether everything that a pattern concerns is denied by a
-// pattern that concerns as much or more.
+// dominated reports whether an equal or wider pattern denies the operation on
+// everything that p matches.
 func (r *resources) dominated(c *client, asked set, p *pattern) bool {
 	if !p.prefixed && p.of(c).denied&asked != 0 {
 		return true

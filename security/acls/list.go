@@ -17,43 +17,46 @@ import (
 	"github.com/iggykafka/gateway/internal/common/entrysync"
 )
 
-// Config says how a List answers.
+// Config configures a List.
 type Config struct {
-	// AllowIfNone is the answer about a resource that no ACL concerns.
+	// AllowIfNone allows access to resources that no ACL matches.
 	AllowIfNone bool
-	// Max is how many ACLs there may be.
+	// Max is the maximum number of ACLs.
 	Max int
 }
 
-// List is the ACLs of the gateway: a security.Authorizer and a security.ACLs. It is
-// safe for concurrent use. Until it is loaded it allows nothing, nor while it cannot load a
-// change that was made through another gateway.
+// List holds the gateway's ACLs, and implements security.Authorizer and
+// security.ACLs. It is safe for concurrent use. It denies everything until it
+// is loaded, and while it cannot load a change that was made through another
+// gateway.
 type List struct {
 	config  Config
 	entries backend.Entries
 
-	// index is what questions are answered by; nil before the list is loaded.
+	// index serves authorization checks. It is nil until the list is loaded.
 	index atomic.Pointer[index]
 
-	// outcomes reloads the list. Whoever changes the list holds its lock, storage included.
-	outcomes *entrysync.Reader
+	// reloader keeps the list in sync with the backend. Its lock is held for the
+	// whole of a change, including the write to the backend.
+	reloader *entrysync.Reader
 	mu       sync.RWMutex
-	acls     map[security.ACL]struct{} // by mu
+	acls     map[security.ACL]struct{} // guarded by mu
 }
 
 // New returns a list that is not loaded yet.
 func New(entries backend.Entries, config Config) *List {
 	l := &List{config: config, entries: entries, acls: map[security.ACL]struct{}{}}
-	l.outcomes = entrysync.New(entries, kind, l.load)
+	l.reloader = entrysync.New(entries, kind, l.load)
 	return l
 }
 
-// Close ends what a change has left to do whose outcome is not known yet.
-func (l *List) Close() { l.outcomes.Close() }
+// Close stops any background reload, such as that after a change with an
+// unknown outcome.
+func (l *List) Close() { l.reloader.Close() }
 
-// Load reads the stored ACLs. One that cannot be read is an error, since nobody knows
-// what it denied.
-func (l *List) Load(ctx context.Context) error { return l.outcomes.Load(ctx) }
+// Load reads the stored ACLs. An unreadable one is an error, because it might
+// be a deny rule.
+func (l *List) Load(ctx context.Context) error { return l.reloader.Load(ctx) }
 
 func (l *List) load(ctx context.Context) error {
 	stored, err := l.entries.Entries(ctx, kind)
@@ -72,7 +75,7 @@ func (l *List) load(ctx context.Context) error {
 	return nil
 }
 
-// publish makes a list the one that counts.
+// publish puts a list into effect.
 func (l *List) publish(acls map[security.ACL]struct{}) {
 	l.mu.Lock()
 	l.acls = acls
@@ -87,9 +90,9 @@ func (l *List) Len() int {
 	return len(l.acls)
 }
 
-// current returns the index, or nil if nothing may be allowed.
+// current returns the index, or nil if everything must be denied.
 func (l *List) current(ctx context.Context) *index {
-	if l.outcomes.Await(ctx) != nil || ctx.Err() != nil {
+	if l.reloader.Await(ctx) != nil || ctx.Err() != nil {
 		return nil
 	}
 	return l.index.Load()
@@ -117,13 +120,13 @@ func (l *List) AuthorizeAny(ctx context.Context, who security.Requester, op kmsg
 
 // DescribeACLs implements security.ACLs.
 func (l *List) DescribeACLs(ctx context.Context, filter security.ACLFilter) ([]security.ACL, error) {
-	if err := l.outcomes.Await(ctx); err != nil {
+	if err := l.reloader.Await(ctx); err != nil {
 		return nil, err
 	}
 	return l.chosen(filter), ctx.Err()
 }
 
-// chosen returns what a filter chooses, sorted.
+// chosen returns the ACLs that match a filter, sorted.
 func (l *List) chosen(filter security.ACLFilter) []security.ACL {
 	var chosen []security.ACL
 	l.mu.RLock()
@@ -137,13 +140,13 @@ func (l *List) chosen(filter security.ACLFilter) []security.ACL {
 	return chosen
 }
 
-// CreateACLs implements security.ACLs. When there would be too many, none of the new
-// ones is created.
+// CreateACLs implements security.ACLs. If the new ACLs would exceed the limit,
+// none of them is created.
 func (l *List) CreateACLs(ctx context.Context, acls []security.ACL) []error {
-	if err := l.outcomes.Lock(ctx); err != nil {
+	if err := l.reloader.Lock(ctx); err != nil {
 		return slices.Repeat([]error{err}, len(acls))
 	}
-	defer l.outcomes.Unlock()
+	defer l.reloader.Unlock()
 	errs := make([]error, len(acls))
 	added := map[security.ACL]struct{}{}
 	for i, acl := range acls {
@@ -170,14 +173,15 @@ func (l *List) CreateACLs(ctx context.Context, acls []security.ACL) []error {
 	return errs
 }
 
-// DeleteACLs implements security.ACLs. All filters choose from the list as it is
-// before the call. Where storage fails, every filter that chose something fails, and
-// may be asked for again: what is left is what was not deleted.
+// DeleteACLs implements security.ACLs. All filters are matched against the list
+// as it was before the call. If the backend fails, every filter that matched
+// something fails. It can be retried, and then matches the ACLs that were not
+// deleted.
 func (l *List) DeleteACLs(ctx context.Context, filters []security.ACLFilter) []security.DeletedACLs {
-	if err := l.outcomes.Lock(ctx); err != nil {
+	if err := l.reloader.Lock(ctx); err != nil {
 		return slices.Repeat([]security.DeletedACLs{{Err: err}}, len(filters))
 	}
-	defer l.outcomes.Unlock()
+	defer l.reloader.Unlock()
 	results := make([]security.DeletedACLs, len(filters))
 	removed := map[security.ACL]struct{}{}
 	for i, filter := range filters {
@@ -199,10 +203,11 @@ func (l *List) DeleteACLs(ctx context.Context, filters []security.ACLFilter) []s
 	return results
 }
 
-// change stores that ACLs are added or removed, and then puts it in force. The
-// changes are stored in pieces as large as storage takes; after an error, those that
-// were stored before it are in force, and where it leaves open what was stored, that is
-// as soon as it is known. It is called with the lock of l.outcomes held.
+// change stores added or removed ACLs, and then puts them into effect. It
+// writes them in chunks of the largest size that the backend accepts. After an
+// error, the chunks already stored are in effect. A chunk with an unknown
+// outcome takes effect once a reload shows that it was stored. The caller holds
+// the lock of l.reloader.
 func (l *List) change(ctx context.Context, acls map[security.ACL]struct{}, remove bool) error {
 	if len(acls) == 0 {
 		return nil
@@ -216,11 +221,12 @@ func (l *List) change(ctx context.Context, acls map[security.ACL]struct{}, remov
 		}
 	})
 	l.publish(next)
-	l.outcomes.Ended(err)
+	l.reloader.Ended(err)
 	return err
 }
 
-// store stores changes, and calls done for each that is stored.
+// store writes the changes in chunks, and calls done for each ACL that is
+// stored.
 func (l *List) store(ctx context.Context, acls map[security.ACL]struct{}, remove bool, done func(security.ACL)) error {
 	piece, size := map[string][]byte{}, 0
 	var inPiece []security.ACL

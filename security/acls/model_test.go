@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// model is a list of ACLs that is read from the first to the last, as Kafka's
-// documentation says it.
+// model is a list of ACLs that is evaluated by linear search, following Kafka's
+// documentation.
 type model struct {
 	acls        []security.ACL
 	allowIfNone bool
@@ -102,7 +102,8 @@ func allows(allowed, op kmsg.ACLOperation) bool {
 	return allowed == kmsg.ACLOperationAll || allowed == op
 }
 
-// What is drawn is from few values, so that ACLs meet each other and the questions.
+// Values are drawn from small sets, so that ACLs overlap with each other and
+// with the checks.
 var (
 	someUsers    = rapid.SampledFrom([]string{"User:a", "User:a", "User:a", "User:*", "User:b", "Group:a", "User:"})
 	someHosts    = rapid.SampledFrom([]string{"*", "*", "*", "10.0.0.1", "10.0.0.2", "10.0.0.0/31", "::1", "2001:db8::/32"})
@@ -116,7 +117,7 @@ var (
 	)
 )
 
-// What is asked of every list.
+// The checks that are run against every list.
 var (
 	askedBy = []security.Principal{security.User("a"), security.User("c"), {Type: "Group", Name: "a"}, security.User("")}
 	askedAt = []string{"10.0.0.1", "10.0.0.2", "::1", "2001:db8::7"}
@@ -135,7 +136,7 @@ func drawACL(t *rapid.T) security.ACL {
 	}
 }
 
-// The index answers as the list that is read from the first to the last.
+// The index gives the same results as a linear search.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -154,7 +155,7 @@ func TestModel(t *testing.T) {
 	})
 }
 
-// same asks the model and the index about all names, and about any.
+// same compares the model with the index, for every name and for AuthorizeAny.
 func same(t *rapid.T, m model, ix *index, who security.Principal, host string, op kmsg.ACLOperation) {
 	const topic = kmsg.ACLResourceTypeTopic
 	for _, name := range askedOf {
@@ -168,8 +169,8 @@ func same(t *rapid.T, m model, ix *index, who security.Principal, host string, o
 	}
 }
 
-// A list to which ACLs are added and from which they are removed answers as one that
-// had the result from the start.
+// After additions and removals, a list behaves like one that was created with
+// the result.
 func TestChangesModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -206,8 +207,8 @@ func TestChangesModel(t *testing.T) {
 	})
 }
 
-// describesAs compares what a filter chooses of a list with what it chooses of acls, and
-// returns that.
+// describesAs compares a filter's matches in a list with its matches in acls,
+// and returns them.
 func describesAs(t *rapid.T, l *List, acls []security.ACL, f security.ACLFilter) (chosen []security.ACL) {
 	for _, a := range acls {
 		if matches(f, a) {
@@ -233,7 +234,7 @@ func drawFilter(t *rapid.T) security.ACLFilter {
 	}
 }
 
-// matches is what KIP-290 says of filters.
+// matches implements filters as KIP-290 specifies them.
 func matches(f security.ACLFilter, a security.ACL) bool {
 	switch {
 	case f.Type != kmsg.ACLResourceTypeAny && f.Type != a.Type,

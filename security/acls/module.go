@@ -11,12 +11,12 @@ import (
 	"github.com/iggykafka/gateway/security/authorizer"
 )
 
-// Candidate adds the authorizer "acls" to those that the configuration may name. It
-// loads its list from the backend at the start.
+// Candidate adds the authorizer "acls" to those that the configuration can
+// select. It loads its list from the backend at startup.
 var Candidate = fx.Module("acls", fx.Provide(func(c authorizer.Config, b backend.Backend, log *zap.Logger, life fx.Lifecycle) authorizer.Out {
 	return authorizer.Out{Candidate: authorizer.Candidate{Name: "acls", Make: func() (security.Authorizer, error) {
 		list := New(b, Config{AllowIfNone: c.AllowIfNoACL, Max: c.MaxACLs})
-		list.outcomes.Log = log.Named("authorization")
+		list.reloader.Log = log.Named("authorization")
 		life.Append(fx.StartStopHook(func(ctx context.Context) error {
 			if err := list.Load(ctx); err != nil {
 				return err

@@ -11,7 +11,7 @@ import (
 // set is a set of operations: bit n for the operation with the number n.
 type set uint32
 
-// all is every operation, those included that this package does not know.
+// all is every operation, including those that this package does not know.
 const all = ^set(0)
 
 func only(op kmsg.ACLOperation) set {
@@ -21,7 +21,7 @@ func only(op kmsg.ACLOperation) set {
 	return 1 << op
 }
 
-// implied returns what an ACL that allows an operation allows.
+// implied returns the operations that are allowed by an ACL that allows op.
 func implied(op kmsg.ACLOperation) set {
 	switch op {
 	case kmsg.ACLOperationAll:
@@ -34,10 +34,10 @@ func implied(op kmsg.ACLOperation) set {
 	return only(op)
 }
 
-// sets is what ACLs say together.
+// sets holds the operations that some ACLs allow and deny.
 type sets struct {
-	allowed set // with what is implied
-	named   set // allowed by name, or by ALL
+	allowed set // including implied operations
+	named   set // allowed explicitly or by ALL, without implied operations
 	denied  set
 }
 
@@ -58,7 +58,7 @@ func (s sets) and(other sets) sets {
 	return sets{s.allowed | other.allowed, s.named | other.named, s.denied | other.denied}
 }
 
-// rules is what the ACLs of one pattern say of one principal.
+// rules holds the ACLs of one pattern for one principal, by host.
 type rules struct {
 	anywhere sets
 	from     []hostSets
@@ -85,7 +85,8 @@ func (r *rules) add(acl security.ACL) {
 	r.from = append(r.from, h)
 }
 
-// of returns what the rules say of a client at an address. A nil r says nothing.
+// of returns the operations allowed and denied for a client's address. A nil r
+// has none.
 func (r *rules) of(from *client) sets {
 	if r == nil {
 		return sets{}
@@ -99,7 +100,8 @@ func (r *rules) of(from *client) sets {
 	return s
 }
 
-// client is a requester whose address is parsed when the first ACL asks for it.
+// client is a requester. Its address is parsed lazily, when an ACL first needs
+// it.
 type client struct {
 	principal security.Principal
 	host      string

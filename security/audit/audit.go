@@ -1,12 +1,13 @@
-// Package audit tells operators what was refused: logins, operations that an
-// authorizer denied, connections that ended before their first request was served.
-// Each is one line of the log, named "audit", and each is counted. Logins that could not be
-// checked are told of, too, but are no refusals: while whoever knows the passwords is away
-// it must not look as if somebody guessed.
+// Package audit logs and counts security events: failed authentications,
+// operations that an authorizer denied, and connections that were rejected
+// before their first request was served. Each event is one line of the logger
+// "audit". Authentications that could not be checked are logged too, but are
+// not counted as failures, so that an outage of the password source does not
+// look like a brute-force attack.
 //
-// Clients choose how often they are refused, and much of what a line says. So there
-// are no more lines a minute than configured, of each kind and from each address;
-// texts of clients are cut, and what is not printable is escaped.
+// Clients control how often these events occur, and much of their content. So
+// lines are rate limited, per event type and per IP address. Strings from
+// clients are truncated, and unprintable characters are escaped.
 package audit
 
 import (
@@ -21,7 +22,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
-// Audit implements security.Audit over a log.
+// Audit implements security.Audit with a logger.
 type Audit struct {
 	log                         *zap.Logger
 	logins, denied, connections *kind
@@ -60,9 +61,10 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Audit, error)
 	return a, nil
 }
 
-// LoginRefused implements security.Audit. A why that is security.ErrUnavailable is that of a
-// login that could not be checked. The mechanism is one of the gateway's, whichever module
-// brought it, or "unknown": core/sasl sees to it that clients make up none.
+// LoginRefused implements security.Audit. If why matches
+// security.ErrUnavailable, the credentials could not be checked. mechanism is
+// safe as a metric label: core/sasl passes only the name of a registered
+// mechanism, or "unknown".
 func (a *Audit) LoginRefused(who security.Requester, mechanism, user string, why error) {
 	message := "a login could not be checked"
 	if !errors.Is(why, security.ErrUnavailable) {
@@ -97,7 +99,7 @@ func (a *Audit) ConnectionRefused(who security.Requester, why error) {
 	if !ok {
 		return
 	}
-	if who.ClientID != "" { // most are refused before they could tell
+	if who.ClientID != "" { // most are rejected before they send one
 		more = append(more, text("client_id", who.ClientID))
 	}
 	a.log.Info("a connection was refused", append(more,

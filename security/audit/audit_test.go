@@ -66,8 +66,8 @@ kafka_gateway_refused_logins_total{mechanism="unknown"} 1
 `), "kafka_gateway_denied_operations_total", "kafka_gateway_refused_logins_total"))
 }
 
-// A login that could not be checked is told of as that, with its user, and is none that
-// was refused.
+// An authentication that could not be checked is logged as such, with its user,
+// and is not counted as a failure.
 func TestUncheckedLogins(t *testing.T) {
 	t.Parallel()
 	a, lines, reg := newAudit(t, DefaultConfig())
@@ -80,8 +80,8 @@ func TestUncheckedLogins(t *testing.T) {
 	require.Zero(t, n)
 }
 
-// Many lines of one address do not keep others from having theirs, and what was
-// left out is told.
+// Many lines from one address do not suppress those of others, and the number
+// of suppressed lines is reported.
 func TestRates(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -146,7 +146,7 @@ func TestTextsAreCutAndEscaped(t *testing.T) {
 		strings.Repeat("a", 254) + "日日":      strings.Repeat("a", 254) + "…",
 		strings.Repeat("a", 253) + "日" + "b": strings.Repeat("a", 253) + "日…",
 	} {
-		require.Equal(t, want, plain(given))
+		require.Equal(t, want, sanitize(given))
 	}
 	a, lines, _ := newAudit(t, DefaultConfig())
 	huge := strings.Repeat("x\n", 1<<20)

@@ -20,10 +20,10 @@ type Config struct {
 	Rate int `koanf:"rate,zero"`
 }
 
-// DefaultConfig returns the section as it is without being set.
+// DefaultConfig returns the defaults.
 func DefaultConfig() Config { return Config{Enabled: true, RatePerSource: 10, Rate: 120} }
 
-// Validate reports everything that is wrong with the section, a line for each key.
+// Validate reports every invalid value, one per line.
 func (c Config) Validate() error {
 	var faults []error
 	if c.RatePerSource < 0 {

@@ -13,12 +13,12 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// maxSources bounds the addresses whose lines are counted one by one. When there
-// are more, the one that was quiet the longest is forgotten, and may cause lines
-// again; the rate over all of them holds in any case.
+// maxSources bounds the number of addresses that have their own rate limiter.
+// The least recently seen one is evicted, which resets its limit. The overall
+// rate limit still applies.
 const maxSources = 4096
 
-// kind limits the lines of one kind.
+// kind rate limits the lines of one event type.
 type kind struct {
 	counted   prometheus.Counter
 	perSource int
@@ -26,19 +26,19 @@ type kind struct {
 	mu      sync.Mutex
 	all     *rate.Limiter
 	sources *simplelru.LRU[netip.Addr, *rate.Limiter]
-	leftOut int // since the last line
+	leftOut int // lines suppressed since the last one that was logged
 }
 
 func newKind(cfg Config, counted prometheus.Counter) *kind {
 	sources, err := simplelru.NewLRU[netip.Addr, *rate.Limiter](maxSources, nil)
 	if err != nil {
-		panic(err) // for a size below 1
+		panic(err) // only for a size below 1
 	}
 	return &kind{counted: counted, perSource: cfg.RatePerSource, all: perMinute(cfg.Rate), sources: sources}
 }
 
-// perMinute returns a limiter of n a minute, as many of them at once; any number
-// for 0.
+// perMinute returns a limiter for n events per minute, with a burst of n. 0
+// means unlimited.
 func perMinute(n int) *rate.Limiter {
 	if n == 0 {
 		return rate.NewLimiter(rate.Inf, 0)
@@ -46,7 +46,8 @@ func perMinute(n int) *rate.Limiter {
 	return rate.NewLimiter(rate.Every(time.Minute/time.Duration(n)), n)
 }
 
-// line reports whether a line may be written now, and if so what else it tells.
+// line reports whether a line may be logged now. If lines were suppressed
+// before it, more has a field with their number.
 func (k *kind) line(host string) (more []zap.Field, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

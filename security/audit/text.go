@@ -9,15 +9,15 @@ import (
 	"go.uber.org/zap"
 )
 
-// maxText bounds what a line says of one thing that a client chose, in bytes.
+// maxText bounds each client-supplied string in a line, in bytes.
 const maxText = 256
 
-// text is a field with what a client chose.
-func text(name, value string) zap.Field { return zap.String(name, plain(value)) }
+// text returns a log field for a client-supplied string.
+func text(name, value string) zap.Field { return zap.String(name, sanitize(value)) }
 
-// plain cuts a text and escapes what is not printable, so that it can neither fill
-// the disk nor look like something else.
-func plain(s string) string {
+// sanitize truncates a string and escapes unprintable characters, so that it
+// can neither fill the disk nor forge log content.
+func sanitize(s string) string {
 	cut := len(s) > maxText
 	if cut {
 		s = s[:maxText]
@@ -25,7 +25,7 @@ func plain(s string) string {
 			if r, size := utf8.DecodeLastRuneInString(s); r != utf8.RuneError || size > 1 {
 				break
 			}
-			s = s[:len(s)-1] // a part of a character
+			s = s[:len(s)-1] // part of a split character
 		}
 	}
 	var b strings.Builder

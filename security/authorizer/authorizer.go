@@ -1,14 +1,14 @@
-// Package authorizer is the authorizer that the configuration names: of those in the
-// list that builds the gateway it makes one and leaves the others alone.
+// Package authorizer selects the authorizer that the configuration names. It
+// creates that one of the registered candidates, and no other.
 //
-// An authorizer stands in the list by an option that provides an [Out], its name and
-// how it is made:
+// An authorizer is registered by an fx option that provides an [Out] with its
+// name and constructor:
 //
 //	fx.Options(authorizer.Module, acls.Candidate)
 //
-// and another module adds its own in the same way. One that also implements
-// security.ACLs is managed with the keys 29 to 31, by kafka-acls. Super users are
-// asked for here, so no authorizer needs to know them.
+// Other modules add theirs in the same way. An authorizer that also implements
+// security.ACLs can be managed with kafka-acls (DescribeAcls, CreateAcls and
+// DeleteAcls). This package handles super users, so authorizers need not.
 package authorizer
 
 import (
@@ -20,11 +20,11 @@ import (
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
-// Candidate is an authorizer that authorization.authorizer may name.
+// Candidate is an authorizer that authorization.authorizer can select.
 type Candidate struct {
 	Name string
-	// Make makes it, once, if it is the chosen one. Only then may it have hooks in
-	// the graph's lifecycle.
+	// Make creates the authorizer. It is called once, and only if this candidate
+	// is selected, so fx lifecycle hooks belong inside it.
 	Make func() (security.Authorizer, error)
 }
 
@@ -32,7 +32,8 @@ var key = choice.Key[Candidate]{
 	Name: "authorization.authorizer", Kind: "authorizers", NameOf: func(c Candidate) string { return c.Name }, Words: []string{None},
 }
 
-// withSuperUsers lets users do everything before it asks an authorizer.
+// withSuperUsers allows super users everything, and asks the authorizer about
+// all others.
 type withSuperUsers struct {
 	users map[security.Principal]bool
 	security.Authorizer

@@ -41,7 +41,7 @@ func candidate(name string, a security.Authorizer, err error) fx.Option {
 	})
 }
 
-// list is the authorizers of a gateway that is configured so.
+// list returns the authorizer modules with a changed configuration.
 func list(t testing.TB, log *zap.Logger, change func(*authorizer.Config), more ...fx.Option) fx.Option {
 	cfg := authorizer.DefaultConfig()
 	change(&cfg)
@@ -64,7 +64,8 @@ func TestNone(t *testing.T) {
 	require.Nil(t, got.ACLs)
 }
 
-// The list of ACLs is chosen, and its authorizer conforms with super users in front.
+// The ACL authorizer can be selected, and passes the conformance suite with the
+// super user check in front.
 func TestACLs(t *testing.T) {
 	t.Parallel()
 	securitytest.Authorizers(t, func(t *testing.T) securitytest.Authorizing {
@@ -101,7 +102,8 @@ func TestACLs(t *testing.T) {
 	})
 }
 
-// An authorizer of another module is one more candidate. One without ACLs has none.
+// Another module can add an authorizer. If it does not manage ACLs,
+// security.ACLs is nil.
 func TestAFurtherCandidate(t *testing.T) {
 	t.Parallel()
 	named := func(name string) func(*authorizer.Config) {
@@ -150,7 +152,7 @@ func TestValidate(t *testing.T) {
 		"authorization.cache_time: 0s is out of range; set 1s to 1h0m0s")
 }
 
-// Who locks everybody out is told so, once.
+// A configuration that locks everyone out logs one warning.
 func TestLockedOut(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

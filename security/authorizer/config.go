@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// None is the authorizer of a gateway where everybody may do everything.
+// None disables authorization: every operation is allowed.
 const None = "none"
 
 // Config is the section "authorization".
@@ -36,12 +36,12 @@ type Config struct {
 	StaleTime time.Duration `koanf:"stale_time"`
 }
 
-// DefaultConfig returns the section of a gateway that was told nothing.
+// DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{Authorizer: None, MaxACLs: 10_000, CacheTime: 10 * time.Second, StaleTime: 5 * time.Minute}
 }
 
-// Validate names every fault of the section, one a line, each with its key.
+// Validate reports every invalid value with its key, one per line.
 func (c Config) Validate() error {
 	_, err := c.superUsers()
 	faults := []error{err}
@@ -54,7 +54,7 @@ func (c Config) Validate() error {
 	return errors.Join(faults...)
 }
 
-// Bounds that are not the user's choice.
+// Limits on the configurable values.
 const (
 	shortestCache = time.Second
 	longestCache  = time.Hour
@@ -70,7 +70,7 @@ func (c Config) superUsers() (map[security.Principal]bool, error) {
 		if err != nil {
 			faults = append(faults, fmt.Errorf("authorization.super_users: %w", err))
 		}
-		if strings.Contains(p.Name, ";"+p.Type+":") { // as Kafka's super.users is written
+		if strings.Contains(p.Name, ";"+p.Type+":") { // the syntax of Kafka's super.users
 			faults = append(faults, fmt.Errorf("authorization.super_users: %q contains several principals: write a list such as [\"User:a\", \"User:b\"], or separate them with commas", text))
 		}
 		users[p] = true

@@ -7,15 +7,15 @@ import (
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
-// Out is what adds a candidate to the list.
+// Out registers a candidate.
 type Out struct {
 	fx.Out
 	Candidate Candidate `group:"gateway.authorizers"`
 }
 
-// Module provides the chosen security.Authorizer, and its security.ACLs; each is nil
-// where there is none. It asks for a [Config]. A name that no candidate has, and one
-// that two have, stop the start.
+// Module provides the selected security.Authorizer and its security.ACLs;
+// either is nil if there is none. It requires a [Config]. An unknown or
+// ambiguous name fails the startup.
 var Module = fx.Module("authorizer", fx.Provide(provide, words))
 
 type params struct {

@@ -37,7 +37,7 @@ func (s *slow) User(ctx context.Context, name string) (iggcon.UserInfoDetails, e
 		<-ctx.Done()
 		return iggcon.UserInfoDetails{}, ctx.Err()
 	}
-	time.Sleep(takes) // in a bubble, where it takes no time
+	time.Sleep(takes) // virtual time in a synctest bubble
 	return user, err
 }
 
@@ -71,7 +71,8 @@ func (a *Authorizer) reads(t *testing.T, user string) bool {
 	return a.may(t, user, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "t")
 }
 
-// One question is good for half of the time; then it is asked anew in the background.
+// A lookup is used for half of the cache time, and is then refreshed in the
+// background.
 func TestAskedInTheBackground(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -95,8 +96,8 @@ func TestAskedInTheBackground(t *testing.T) {
 	})
 }
 
-// What was taken away holds for no longer than the time, also of a user who did
-// nothing meanwhile.
+// A revoked permission lasts no longer than the cache time, even for a user who
+// was idle meanwhile.
 func TestTakenAway(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -108,7 +109,7 @@ func TestTakenAway(t *testing.T) {
 	})
 }
 
-// Many who ask together share a question.
+// Concurrent checks share one lookup.
 func TestOneQuestion(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -127,8 +128,8 @@ func TestOneQuestion(t *testing.T) {
 	})
 }
 
-// In an outage what was known holds for a time, without anybody waiting for it again
-// and again; what was not known is denied.
+// During an outage, cached permissions stay valid for a time, without repeated
+// waits for the server. Users that are not cached are denied.
 func TestOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -152,8 +153,8 @@ func TestOutage(t *testing.T) {
 	})
 }
 
-// A silent server holds who is known, and active, for no time at all, and others no
-// longer than they want to wait.
+// An unresponsive server does not delay cached, active users at all, and delays
+// others only until their deadline.
 func TestSilence(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -165,9 +166,9 @@ func TestSilence(t *testing.T) {
 			time.Sleep(time.Second)
 			before := time.Now()
 			require.True(t, a.reads(t, "alice"))
-			require.LessOrEqual(t, time.Since(before), askLimit/2)
+			require.LessOrEqual(t, time.Since(before), lookupTimeout/2)
 		}
-		require.LessOrEqual(t, time.Since(began), 50*time.Second+askLimit/2, "nor again and again")
+		require.LessOrEqual(t, time.Since(began), 50*time.Second+lookupTimeout/2, "nor again and again")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		before := time.Now()
@@ -180,7 +181,8 @@ func TestSilence(t *testing.T) {
 	})
 }
 
-// A server that refuses to answer leaves nothing of what was known, and the log tells.
+// If the server rejects a lookup, the cached permissions are dropped and an
+// error is logged.
 func TestRefusal(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -200,8 +202,8 @@ func TestRefusal(t *testing.T) {
 	})
 }
 
-// Only users of that very name have rights: not who has not logged in, nor principals
-// of another type.
+// Only a user with exactly that name has permissions. Unauthenticated clients
+// and principals of other types have none.
 func TestNames(t *testing.T) {
 	t.Parallel()
 	s := everybody(false)
@@ -269,12 +271,12 @@ func TestRevokedAfterAnOutage(t *testing.T) {
 		s.set(func(s *slow) { s.err = errAway })
 		time.Sleep(cacheTime)
 		require.True(t, a.reads(t, "alice"))
-		time.Sleep(cacheTime + askLimit)
+		time.Sleep(cacheTime + lookupTimeout)
 		require.True(t, a.reads(t, "alice"), "the outage continues")
 		synctest.Wait()
 
 		s.set(func(s *slow) { s.err, s.takes, s.users["alice"] = nil, time.Second, nil })
-		time.Sleep(cacheTime + askLimit)
+		time.Sleep(cacheTime + lookupTimeout)
 		require.False(t, a.reads(t, "alice"))
 	})
 }

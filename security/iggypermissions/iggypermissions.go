@@ -1,19 +1,19 @@
-// Package iggypermissions is the authorizer "iggy": what a client may do is what the
-// Iggy user of its name may do.
+// Package iggypermissions is the authorizer "iggy": a client has the
+// permissions of the Iggy user with the same name.
 //
-// The gateway asks the Iggy server for users with its own account, which needs the
-// permission read_users. What it is told is held true for [Config.CacheTime] and asked
-// anew in the background before that is over, so that requests are answered from
-// memory. Who is no user there, or an inactive one, may do nothing, and neither may
-// somebody of whom nothing could be found out.
+// The gateway looks up users with its own Iggy account, which needs the
+// permission read_users. Results are cached for [Config.CacheTime] and
+// refreshed in the background before they expire, so that requests are
+// authorized from memory. Unknown and inactive users are denied everything, as
+// is a user who could not be looked up.
 //
-// While the server does not answer, what was known before is held true for
-// [Config.StaleTime]. Nobody can use a right to a topic meanwhile, since the topics are
-// there, too; but a denial is final to Kafka clients, where an outage is not, and
-// consumers would leave their groups.
+// While the server is unreachable, cached permissions stay valid for
+// [Config.StaleTime]. They give no access to topics meanwhile, because the
+// topics are on the same server. But Kafka clients retry after an outage and
+// treat a denial as fatal, so a denial would make consumers leave their groups.
 //
-// Permissions are mapped to Kafka's operations by the table in rights.go. They can be
-// listed with kafka-acls, and not changed: that is for Iggy's own tools.
+// The tables in rights.go map Iggy permissions to Kafka operations. kafka-acls
+// can list them; only Iggy's own tools can change them.
 package iggypermissions
 
 import (
@@ -38,20 +38,22 @@ import (
 )
 
 const (
-	// maxUsers is of how many users is remembered what they may do. Of more the one that
-	// asked least lately is forgotten, and costs a question when it comes again.
+	// maxUsers bounds the number of cached users. The least recently used one is
+	// evicted, and is looked up again when it returns.
 	maxUsers = 10_000
-	// retry is the time between two questions about a user that were not answered.
+	// retry is the pause after a failed lookup of a user.
 	retry = time.Second
-	// askLimit bounds one question, whoever waits for it.
-	askLimit = 10 * time.Second
-	// placesFresh is how old the numbers of streams and topics may be.
+	// lookupTimeout bounds one lookup, independently of the requests that wait for
+	// it.
+	lookupTimeout = 10 * time.Second
+	// placesFresh is how long the IDs of streams and topics are cached.
 	placesFresh = time.Second
-	// tellEvery is the time between two lines about what the gateway may not ask.
-	tellEvery = time.Minute
+	// logInterval is the minimum time between two log lines about rejected
+	// lookups.
+	logInterval = time.Minute
 )
 
-// Server knows users, and where topics are; *iggy.Store is one.
+// Server looks up users and the locations of topics. *iggy.Store implements it.
 type Server interface {
 	User(ctx context.Context, name string) (iggcon.UserInfoDetails, error)
 	UserNames(ctx context.Context) ([]string, error)
@@ -60,41 +62,42 @@ type Server interface {
 	Mapped() bool
 }
 
-// Config says how long what is known is held true.
+// Config configures the cache and the size of listings.
 type Config struct {
-	// CacheTime is how long while the server answers.
+	// CacheTime is how long permissions are cached while the server is reachable.
 	CacheTime time.Duration
-	// StaleTime is how long while it does not; no shorter than CacheTime.
+	// StaleTime is how long they are used while it is unreachable; at least
+	// CacheTime.
 	StaleTime time.Duration
-	// MaxACLs is how many entries a list of the permissions may have.
+	// MaxACLs is the maximum number of ACLs in a listing of the permissions.
 	MaxACLs int
 }
 
-// Authorizer is a security.Authorizer and, to look at, a security.ACLs. It is safe for
-// concurrent use. Close ends it.
+// Authorizer implements security.Authorizer and a read-only security.ACLs. It
+// is safe for concurrent use, and must be closed.
 type Authorizer struct {
-	server  Server
-	cfg     Config
-	log     *zap.Logger
-	told    atomic.Int64 // when the log was told last, in ns since the epoch
-	flights singleflight.Group
-	work    *tasks.Group
+	server   Server
+	cfg      Config
+	log      *zap.Logger
+	loggedAt atomic.Int64 // time of the last error log, in Unix nanoseconds
+	flights  singleflight.Group
+	work     *tasks.Group
 
 	mu    sync.Mutex
 	users *simplelru.LRU[string, entry]
 
-	places recent[iggy.Places] // where topics are
+	places recent[iggy.Places] // locations of topics
 	list   recent[[]security.ACL]
 }
 
-// entry is what is known of a user.
+// entry is the cached state of a user.
 type entry struct {
-	grants *grants   // nil: nothing
-	read   time.Time // when that was asked for
-	failed time.Time // when the last question failed; zero: it did not
+	grants *grants   // nil if not known
+	read   time.Time // when the lookup of grants began
+	failed time.Time // when the last lookup failed; zero if it succeeded
 }
 
-// recent is an answer of the server, which serves everybody who asks within a moment.
+// recent briefly caches one response of the server.
 type recent[T any] struct{ last atomic.Pointer[reading[T]] }
 
 type reading[T any] struct {
@@ -102,7 +105,8 @@ type reading[T any] struct {
 	asked time.Time
 }
 
-// get returns the last answer if it is still fresh, and else asks.
+// get returns the cached value if it is younger than fresh, and otherwise calls
+// ask.
 func (r *recent[T]) get(ctx context.Context, fresh time.Duration, ask func(context.Context) (T, error)) (T, error) {
 	now := time.Now()
 	if last := r.last.Load(); last != nil && now.Sub(last.asked) < fresh {
@@ -115,7 +119,7 @@ func (r *recent[T]) get(ctx context.Context, fresh time.Duration, ask func(conte
 	return value, err
 }
 
-// New returns an authorizer over a server.
+// New returns an authorizer for a server.
 func New(server Server, cfg Config, log *zap.Logger) *Authorizer {
 	users, err := simplelru.NewLRU[string, entry](maxUsers, nil)
 	if err != nil {
@@ -125,8 +129,9 @@ func New(server Server, cfg Config, log *zap.Logger) *Authorizer {
 	return &Authorizer{server: server, cfg: cfg, log: log, users: users, work: tasks.New()}
 }
 
-// Check returns an error where the gateway may not ask for users, so that nobody could
-// do anything. A server that does not answer is no error: it is asked again.
+// Check returns an error if the gateway's Iggy user may not read users, in
+// which case everything would be denied. An unreachable server is not an error,
+// because lookups are retried.
 func (a *Authorizer) Check(ctx context.Context) error {
 	if _, err := a.server.UserNames(ctx); client.Code(err) == ierror.UnauthorizedCode {
 		return errors.New("authorization.authorizer: iggy: the gateway's user in the Iggy server, iggy.username, needs the permission read_users")
@@ -134,7 +139,7 @@ func (a *Authorizer) Check(ctx context.Context) error {
 	return nil
 }
 
-// Close ends the questions to the server, and waits for them.
+// Close cancels the in-flight lookups and waits for them.
 func (a *Authorizer) Close() { a.work.Stop() }
 
 // Authorize implements security.Authorizer.
@@ -160,8 +165,8 @@ func (a *Authorizer) AuthorizeAny(ctx context.Context, who security.Requester, o
 
 var nothing = &grants{}
 
-// grantsOf returns what a principal may do. Who has not logged in is nobody, whatever
-// users are called.
+// grantsOf returns a principal's permissions. An unauthenticated client has
+// none, even if an Iggy user is named ANONYMOUS.
 func (a *Authorizer) grantsOf(ctx context.Context, p security.Principal) *grants {
 	if p.Type != security.UserType || p.Name == "" || p == security.Anonymous || ctx.Err() != nil {
 		return nothing
@@ -177,7 +182,7 @@ func (a *Authorizer) grantsOf(ctx context.Context, p security.Principal) *grants
 		return nil, a.work.Do(func(shared context.Context) error { a.refresh(shared, p.Name); return nil })
 	})
 	if a.holds(e, now) {
-		return e.grants // and it will be known anew soon
+		return e.grants // the refresh continues in the background
 	}
 	select {
 	case <-asked:
@@ -190,18 +195,18 @@ func (a *Authorizer) grantsOf(ctx context.Context, p security.Principal) *grants
 	return a.held(e, time.Now())
 }
 
-// holds reports whether what is known of a user is still held true.
+// holds reports whether a cached entry is still valid.
 func (a *Authorizer) holds(e entry, now time.Time) bool {
 	limit := a.cfg.CacheTime
-	// Only a recent failure shows that the server is still unreachable. An active user's
-	// next request to it begins within CacheTime, and ends within askLimit.
-	if !e.failed.IsZero() && now.Sub(e.failed) < a.cfg.CacheTime+askLimit {
+	// Only a recent failure shows that the server is still unreachable. An active
+	// user's next lookup begins within CacheTime, and ends within lookupTimeout.
+	if !e.failed.IsZero() && now.Sub(e.failed) < a.cfg.CacheTime+lookupTimeout {
 		limit = a.cfg.StaleTime
 	}
 	return e.grants != nil && now.Sub(e.read) < limit
 }
 
-// held is what is held true of a user.
+// held returns an entry's permissions if it is still valid, and otherwise none.
 func (a *Authorizer) held(e entry, now time.Time) *grants {
 	if !a.holds(e, now) {
 		return nothing
@@ -216,21 +221,21 @@ func (a *Authorizer) known(user string) entry {
 	return e
 }
 
-// refresh asks for a user and remembers the answer.
+// refresh looks up a user and caches the result.
 func (a *Authorizer) refresh(ctx context.Context, user string) {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	began := time.Now()
 	g, err := a.ask(ctx, user)
 	if err != nil {
-		a.tell(err)
+		a.logRejection(err)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch e, _ := a.users.Peek(user); {
 	case err == nil:
 		a.users.Add(user, entry{grants: g, read: began})
-	case answered(err): // and nothing is known any more
+	case answered(err): // the server rejected the lookup: drop the cached permissions
 		a.users.Add(user, entry{failed: time.Now()})
 	default:
 		e.failed = time.Now()
@@ -238,7 +243,7 @@ func (a *Authorizer) refresh(ctx context.Context, user string) {
 	}
 }
 
-// ask asks the server what a user may do.
+// ask fetches a user's permissions from the server.
 func (a *Authorizer) ask(ctx context.Context, name string) (*grants, error) {
 	user, err := a.server.User(ctx, name)
 	switch {
@@ -258,18 +263,20 @@ func (a *Authorizer) ask(ctx context.Context, name string) (*grants, error) {
 	return newGrants(user, at), nil
 }
 
-// answered reports whether the server refused a question, other than by being away.
+// answered reports whether an error is a rejection by the server, as opposed to
+// an outage.
 func answered(err error) bool {
 	return client.Code(err) != 0 && !errors.Is(err, backend.ErrUnavailable)
 }
 
-// tell tells the log, now and then, of what the server refuses to answer.
-func (a *Authorizer) tell(err error) {
+// logRejection logs a lookup that the server rejected, at most once per
+// logInterval.
+func (a *Authorizer) logRejection(err error) {
 	if !answered(err) {
-		return // others tell that
+		return // outages are logged elsewhere
 	}
-	now, last := time.Now().UnixNano(), a.told.Load()
-	if last != 0 && now-last < int64(tellEvery) || !a.told.CompareAndSwap(last, now) {
+	now, last := time.Now().UnixNano(), a.loggedAt.Load()
+	if last != 0 && now-last < int64(logInterval) || !a.loggedAt.CompareAndSwap(last, now) {
 		return
 	}
 	a.log.Error("cannot read user permissions from Iggy, so operations are denied; give the gateway's Iggy user the read_users permission", zap.Error(err))

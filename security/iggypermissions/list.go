@@ -16,27 +16,27 @@ import (
 	"github.com/iggykafka/gateway/security/acls"
 )
 
-// listFresh is how old a list of all permissions may be that is shown again. A request
-// that deletes ACLs asks for it once for each of its filters.
+// listFresh is how long the listing of all permissions is cached. A DeleteAcls
+// request reads it once per filter.
 const listFresh = time.Second
 
-// errReadOnly is the answer to who would change permissions.
+// errReadOnly is returned for every attempt to change permissions.
 var errReadOnly = security.Refuse(kerr.InvalidRequest,
 	"ACLs are read-only because authorization.authorizer is iggy; change user permissions with Iggy's own tools.")
 
-// CreateACLs implements security.ACLs: it refuses all.
+// CreateACLs implements security.ACLs. It always fails.
 func (a *Authorizer) CreateACLs(_ context.Context, list []security.ACL) []error {
 	return slices.Repeat([]error{errReadOnly}, len(list))
 }
 
-// DeleteACLs implements security.ACLs: it refuses all.
+// DeleteACLs implements security.ACLs. It always fails.
 func (a *Authorizer) DeleteACLs(_ context.Context, filters []security.ACLFilter) []security.DeletedACLs {
 	return slices.Repeat([]security.DeletedACLs{{Err: errReadOnly}}, len(filters))
 }
 
-// DescribeACLs implements security.ACLs: the permissions of all users that may log in,
-// as ACLs that would allow the same. Permissions for a stream are shown by the topics
-// that are there, unless all topics are in that stream.
+// DescribeACLs implements security.ACLs. It lists the permissions of all active
+// users as equivalent ACLs. A stream permission is shown for each existing
+// topic of the stream, or as a wildcard if all topics are in that stream.
 func (a *Authorizer) DescribeACLs(ctx context.Context, filter security.ACLFilter) ([]security.ACL, error) {
 	all, err := a.list.get(ctx, listFresh, a.listAll)
 	if err = cmp.Or(err, ctx.Err()); err != nil {
@@ -51,7 +51,8 @@ func (a *Authorizer) DescribeACLs(ctx context.Context, filter security.ACLFilter
 	return chosen, nil
 }
 
-// listAll asks for all users. It ends with an error once there are too many entries.
+// listAll fetches all users and converts their permissions. It fails once there
+// are more than MaxACLs.
 func (a *Authorizer) listAll(ctx context.Context) ([]security.ACL, error) {
 	at, err := a.places.get(ctx, placesFresh, a.server.Places)
 	if err != nil {
@@ -79,19 +80,19 @@ func (a *Authorizer) listAll(ctx context.Context) ([]security.ACL, error) {
 	return all, nil
 }
 
-// unlisted is the error of a question that the server refused, or did not answer.
+// unlisted converts the error of a failed lookup into the error of a listing.
 func (a *Authorizer) unlisted(err error) error {
-	a.tell(err)
+	a.logRejection(err)
 	if !answered(err) {
 		return err
 	}
 	return security.Refuse(kerr.UnknownServerError, "The Iggy server rejected the gateway's request for user permissions.")
 }
 
-// aclsOf returns ACLs that allow what a user may do.
+// aclsOf returns the ACLs that are equivalent to a user's permissions.
 func (a *Authorizer) aclsOf(who security.Principal, g *grants, at iggy.Places) []security.ACL {
 	if who == security.Anonymous {
-		return nil // it may do nothing by that name
+		return nil // grantsOf denies this name everything
 	}
 	var list []security.ACL
 	allow := func(kind kmsg.ACLResourceType, name string, op kmsg.ACLOperation) {
@@ -102,7 +103,7 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, at iggy.Places) [
 	}
 	everywhere := g.global
 	if !a.server.Mapped() {
-		for _, r := range g.streams { // there is one
+		for _, r := range g.streams { // there is only one stream
 			everywhere |= r
 		}
 	}
@@ -125,8 +126,8 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, at iggy.Places) [
 	return list
 }
 
-// operations calls each for the operations on topics that rights let do and that others
-// do not.
+// operations calls each for the topic operations that r allows and others does
+// not.
 func operations(r, others rights, each func(kmsg.ACLOperation)) {
 	for _, rule := range topicRules {
 		if holds(r, rule.operation) && !holds(others, rule.operation) {

@@ -22,15 +22,15 @@ import (
 	"github.com/iggykafka/gateway/security/acls"
 )
 
-// everyACL chooses all.
+// everyACL matches all ACLs.
 var everyACL = security.ACLFilter{
 	Type: kmsg.ACLResourceTypeAny, Pattern: kmsg.ACLResourcePatternTypeAny,
 	Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny,
 }
 
-// fake is a server with the stream kafka (1), of which topic one is number 1 and topic
-// two number 2, and, where it is mapped, the stream elsewhere (2) with topic far,
-// number 1.
+// fake is a server with the stream "kafka" (ID 1), which has the topics "one"
+// (1) and "two" (2). If it is mapped, it also has the stream "elsewhere" (2)
+// with the topic "far" (1).
 type fake struct {
 	users  map[string]*iggcon.Permissions
 	mapped bool
@@ -89,7 +89,7 @@ func everybody(mapped bool) *fake {
 	return f
 }
 
-// The ACLs that are shown allow just what the authorizer allows.
+// The listed ACLs allow exactly what the authorizer allows.
 func TestACLsSayTheSame(t *testing.T) {
 	t.Parallel()
 	for _, mapped := range []bool{false, true} {
@@ -108,7 +108,7 @@ func TestACLsSayTheSame(t *testing.T) {
 			require.Equal(t, len(shown), list.Len(), "none twice")
 			topics := []string{"one", "two", "far", "new"}
 			if mapped {
-				topics = topics[:3] // of a stream among others what is there is shown
+				topics = topics[:3] // with several streams, only existing topics are listed
 			}
 			for user := range f.users {
 				who := security.Requester{Principal: security.User(user), Host: "10.0.0.7"}
@@ -146,7 +146,7 @@ func TestFiltersChoose(t *testing.T) {
 	require.Equal(t, []security.ACL{one, two}, got)
 }
 
-// What is shown cannot be changed, and the reason is told.
+// The listed ACLs cannot be changed, and the error explains why.
 func TestReadOnly(t *testing.T) {
 	t.Parallel()
 	a := open(t, everybody(false))
@@ -162,7 +162,8 @@ func TestReadOnly(t *testing.T) {
 	}
 }
 
-// A list is bounded, and asked for once by a request with many filters.
+// A listing is limited in size, and is fetched once for a request with many
+// filters.
 func TestListIsBounded(t *testing.T) {
 	t.Parallel()
 	f := everybody(false)
@@ -180,7 +181,7 @@ func TestListIsBounded(t *testing.T) {
 	require.Contains(t, text, "authorization.max_acls")
 }
 
-// docs/iggy.md has the table of the mapping, as this makes it.
+// The table in docs/iggy.md matches the mapping in the code.
 func TestTableInTheDocs(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "iggy.md"))
@@ -191,7 +192,7 @@ func TestTableInTheDocs(t *testing.T) {
 	}
 }
 
-// table is the mapping in words.
+// table renders the mapping as text.
 func table() string {
 	words := map[rights]string{
 		poll: "Poll the topic", send: "Send to the topic", create: "Create topics in the topic's stream",

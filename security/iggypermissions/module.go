@@ -12,12 +12,12 @@ import (
 	"github.com/iggykafka/gateway/security/authorizer"
 )
 
-// Name is what authorization.authorizer calls this authorizer.
+// Name is this authorizer's name in authorization.authorizer.
 const Name = "iggy"
 
-// Candidate adds the authorizer "iggy" to those that the configuration may name. It
-// needs an Iggy server as the backend, and asks at the start whether it may ask for
-// users there.
+// Candidate adds the authorizer "iggy" to those that the configuration can
+// select. It requires the Iggy backend, and checks at startup that the gateway
+// may read users.
 var Candidate = fx.Module("iggypermissions", fx.Provide(provide))
 
 type params struct {

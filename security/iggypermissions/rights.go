@@ -7,27 +7,28 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 )
 
-// rights are what a user may do with a topic.
+// rights is a set of permissions on a topic.
 type rights uint8
 
 const (
 	poll   rights = 1 << iota // read its messages
 	send                      // write messages to it
-	show                      // look at its settings
+	show                      // read its settings
 	manage                    // change and delete it
-	create                    // make it
+	create                    // create it
 
 	all = poll | send | show | manage | create
 )
 
-// rule is which rights an operation on a topic takes: one of them is enough.
+// rule lists the rights that allow an operation on a topic. Any one of them is
+// enough.
 type rule struct {
 	operation kmsg.ACLOperation
 	anyOf     rights
 }
 
-// topicRules are the operations on topics. Kafka clients ask for DESCRIBE before they
-// do anything with a topic, so it comes with every right to its messages.
+// topicRules are the operations on topics. Kafka clients need DESCRIBE before
+// they do anything with a topic, so the rights to poll and to send include it.
 var topicRules = []rule{
 	{kmsg.ACLOperationRead, poll},
 	{kmsg.ACLOperationWrite, send},
@@ -39,20 +40,21 @@ var topicRules = []rule{
 	{kmsg.ACLOperationAlterConfigs, manage},
 }
 
-// grants is what one user may do. The zero value may nothing. It is never changed.
+// grants holds one user's permissions. It is immutable, and the zero value
+// allows nothing.
 type grants struct {
-	global  rights            // to all topics
-	streams map[string]rights // to all topics of a stream
-	topics  map[string]rights // to a topic, by its name to Kafka clients
-	// everywhere are those to all topics that there can be, and somewhere those to at
+	global  rights            // on all topics
+	streams map[string]rights // on all topics of a stream
+	topics  map[string]rights // on one topic, by its Kafka name
+	// everywhere are the rights on every possible topic, and somewhere those on at
 	// least one.
 	everywhere, somewhere rights
 
 	readServers, manageServers, manageUsers bool
 }
 
-// newGrants puts together what a user may do, where it may do it. Permissions for
-// streams and topics that hold nothing of Kafka's are left out.
+// newGrants converts an Iggy user's permissions. It ignores those for streams
+// and topics that the gateway does not expose to Kafka clients.
 func newGrants(user iggcon.UserInfoDetails, at iggy.Places) *grants {
 	g := &grants{}
 	p := user.Permissions
@@ -95,8 +97,9 @@ func (g *grants) addStreams(streams map[int]*iggcon.StreamPermissions, at iggy.P
 	}
 }
 
-// What Iggy's permissions let a user do, as its server decides it: those to manage
-// streams or topics let it do everything, those to read them also read messages.
+// globalRights, streamRights and topicRights follow the Iggy server's rules:
+// managing streams or topics allows everything, and reading them also allows
+// polling messages.
 
 func globalRights(p iggcon.GlobalPermissions) rights {
 	return rightsOf(p.ManageStreams || p.ManageTopics, p.ReadStreams || p.ReadTopics, p.PollMessages, p.SendMessages)
@@ -106,7 +109,7 @@ func streamRights(p iggcon.StreamPermissions) rights {
 	return rightsOf(p.ManageStream || p.ManageTopics, p.ReadStream || p.ReadTopics, p.PollMessages, p.SendMessages)
 }
 
-// topicRights has no right to create: the topic is there.
+// topicRights never includes create, because the topic already exists.
 func topicRights(p iggcon.TopicPermissions) rights {
 	return rightsOf(p.ManageTopic, p.ReadTopic, p.PollMessages, p.SendMessages) &^ create
 }
@@ -127,7 +130,8 @@ func rightsOf(managed, read, polls, sends bool) (r rights) {
 	return r
 }
 
-// otherRule is an operation on something that is no topic, and who may do it.
+// otherRule is an operation on a resource other than a topic, and the condition
+// that allows it.
 type otherRule struct {
 	operation kmsg.ACLOperation
 	may       func(*grants) bool
@@ -143,12 +147,13 @@ func createsEverywhere(g *grants) bool { return g.everywhere&create != 0 }
 func readsServers(g *grants) bool      { return g.readServers }
 func managesServers(g *grants) bool    { return g.manageServers }
 
-// managesAll is who could take every right: a user of Kafka's that is made with key 51
-// has the rights of the Iggy user of its name.
+// managesAll reports whether a user could obtain every permission. ALTER on the
+// cluster requires that, because it allows AlterUserScramCredentials, and a
+// SCRAM user gets the permissions of the Iggy user with the same name.
 func managesAll(g *grants) bool { return g.manageServers && g.manageUsers }
 
-// otherRules are the operations on everything else, by type of the resource. Nobody
-// but super users may do what is not there, such as CLUSTER_ACTION.
+// otherRules are the operations on all other resource types. Only super users
+// may perform an operation that is not listed, such as CLUSTER_ACTION.
 var otherRules = map[kmsg.ACLResourceType][]otherRule{
 	kmsg.ACLResourceTypeGroup: {
 		{kmsg.ACLOperationRead, pollsSomewhere, "Poll at least one topic"},
@@ -171,12 +176,14 @@ var otherRules = map[kmsg.ACLResourceType][]otherRule{
 	},
 }
 
-// topic reports whether the user may do an operation on a topic of a stream.
+// topic reports whether the user may perform an operation on a topic of a
+// stream.
 func (g *grants) topic(op kmsg.ACLOperation, stream, name string) bool {
 	return holds(g.global|g.streams[stream]|g.topics[name], op)
 }
 
-// anyTopic reports whether there is a topic that the user may do it on, or could be.
+// anyTopic reports whether the user may perform an operation on at least one
+// existing or future topic.
 func (g *grants) anyTopic(op kmsg.ACLOperation) bool { return holds(g.somewhere, op) }
 
 func holds(r rights, op kmsg.ACLOperation) bool {
@@ -188,7 +195,8 @@ func holds(r rights, op kmsg.ACLOperation) bool {
 	return false
 }
 
-// other reports whether the user may do an operation on what is no topic.
+// other reports whether the user may perform an operation on a resource that is
+// not a topic.
 func (g *grants) other(op kmsg.ACLOperation, kind kmsg.ACLResourceType) bool {
 	for _, rule := range otherRules[kind] {
 		if rule.operation == op {

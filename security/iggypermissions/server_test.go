@@ -32,7 +32,8 @@ const (
 	tick = 5 * time.Millisecond
 )
 
-// store starts a store over a server, with the stream "kafka" and what change adds.
+// store starts a store on a server, with the stream "kafka" and the settings of
+// change.
 func store(t *testing.T, address string, change func(*iggy.Config)) *iggy.Store {
 	t.Helper()
 	cfg := iggy.DefaultConfig()
@@ -67,7 +68,7 @@ func id[T uint32 | string](t *testing.T, value T) iggcon.Identifier {
 	return made
 }
 
-// open returns an authorizer over a store, whose answers are never old.
+// open returns an authorizer whose cached permissions are never stale.
 func open(t *testing.T, s Server) *Authorizer {
 	a := New(s, Config{CacheTime: 2 * time.Nanosecond, StaleTime: time.Hour, MaxACLs: 10_000}, zap.NewNop())
 	t.Cleanup(a.Close)
@@ -78,7 +79,7 @@ func (a *Authorizer) may(t *testing.T, user string, op kmsg.ACLOperation, kind k
 	return a.Authorize(t.Context(), security.Requester{Principal: security.User(user), Host: "127.0.0.1"}, op, security.Resource{Type: kind, Name: name})
 }
 
-// flags returns a value with each of its flags set alone, by name.
+// flags returns one value for each flag, with only that flag set, by name.
 func flags[T any](prefix string) map[string]T {
 	all := map[string]T{}
 	for i := range reflect.TypeFor[T]().NumField() {
@@ -92,7 +93,7 @@ func flags[T any](prefix string) map[string]T {
 	return all
 }
 
-// permissionsOf returns every permission alone, and some of them together.
+// permissionsOf returns each single permission, and some combinations.
 func permissionsOf(stream, topic int) map[string]*iggcon.Permissions {
 	all := map[string]*iggcon.Permissions{"none": nil, "empty": {}}
 	for name, p := range flags[iggcon.GlobalPermissions]("global ") {
@@ -123,8 +124,8 @@ func pick[T any](random *rand.Rand, from map[string]T) T {
 	return from[names[random.IntN(len(names))]]
 }
 
-// The mapping is what the real server decides: for each permission, what it lets a user
-// do by Iggy's own protocol is what the authorizer lets it do by Kafka's.
+// The mapping agrees with the real server: for each permission, the authorizer
+// allows over Kafka's protocol what the server allows over Iggy's.
 func TestTheServerDecidesTheSame(t *testing.T) {
 	t.Parallel()
 	server := iggytest.Real(t, iggytest.NoFsync())
@@ -160,7 +161,7 @@ func TestTheServerDecidesTheSame(t *testing.T) {
 	}
 }
 
-// native is a user that does things by Iggy's own protocol.
+// native is a user that makes requests with Iggy's own protocol.
 type native struct {
 	*testing.T
 	iggcon.Client
@@ -168,7 +169,7 @@ type native struct {
 	user string
 }
 
-// may makes a request and reports whether the server let it happen.
+// may reports whether the server allowed the request that returned err.
 func (u native) may(err error) bool {
 	u.Helper()
 	var refused ierror.IggyError
@@ -203,7 +204,7 @@ func (u native) topic(name string) map[kmsg.ACLOperation]bool {
 	}
 }
 
-// mayDelete deletes a topic and makes it anew, which has its number again.
+// mayDelete deletes a topic and recreates it, which gives it the same ID.
 func (u native) mayDelete(stream, topic iggcon.Identifier, name string) bool {
 	u.Helper()
 	if !u.may(u.DeleteTopic(stream, topic)) {
@@ -220,7 +221,7 @@ func (u native) servers() map[kmsg.ACLOperation]bool {
 	return map[kmsg.ACLOperation]bool{kmsg.ACLOperationDescribe: reads, kmsg.ACLOperationDescribeConfigs: reads}
 }
 
-// A gateway that may not look at users says so when it starts.
+// A gateway that may not read users fails at startup.
 func TestReadUsers(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
@@ -245,8 +246,8 @@ func TestReadUsers(t *testing.T) {
 	})
 }
 
-// Permissions that are given and taken, users that come, go, and are made inactive: the
-// authorizer follows.
+// The authorizer follows as permissions are granted and revoked, and as users
+// are created, deleted and deactivated.
 func TestUsersChange(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
@@ -291,8 +292,8 @@ func TestUsersChange(t *testing.T) {
 	})
 }
 
-// While the server is away what was known is held true, and nothing else; when it is
-// back, so are its answers.
+// While the server is unreachable, only cached permissions are valid. Lookups
+// resume when it returns.
 func TestServerAway(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
@@ -316,7 +317,8 @@ func TestServerAway(t *testing.T) {
 	})
 }
 
-// The permissions of the stream that a pattern leads to apply, also to topics that are yet to be created.
+// The permissions of the stream that a pattern maps to apply, also to topics
+// that do not exist yet.
 func TestPermissionsFollowPatterns(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {

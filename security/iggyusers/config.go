@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Name is what sasl.plain.passwords calls the users of the Iggy server.
+// Name is this password source's name in sasl.plain.passwords.
 const Name = "iggy"
 
 // Config is the section "sasl.iggy".
@@ -33,25 +33,25 @@ func DefaultConfig() Config {
 	return Config{CacheTime: 30 * time.Second, MaxLogins: 2, LoginRate: 10, Timeout: 5 * time.Second}
 }
 
-// Bounds that are not the user's choice.
+// Limits on the configurable values.
 const (
 	longestCache = time.Hour
-	// longestTimeout is below the time that a token of a login has in all.
+	// longestTimeout is within the time that core/sasl allows for one token.
 	longestTimeout = 10 * time.Second
 	mostLogins     = 1000
 )
 
-// Validate reports every value that cannot work, one line each.
+// Validate reports every invalid value, one per line.
 func (c Config) Validate() error {
-	var faults []error
-	fault := func(wrong bool, key, format string, args ...any) {
+	var errs []error
+	check := func(wrong bool, key, format string, args ...any) {
 		if wrong {
-			faults = append(faults, fmt.Errorf("sasl.iggy.%s: %s", key, fmt.Sprintf(format, args...)))
+			errs = append(errs, fmt.Errorf("sasl.iggy.%s: %s", key, fmt.Sprintf(format, args...)))
 		}
 	}
-	fault(c.CacheTime < 0 || c.CacheTime > longestCache, "cache_time", "%s is out of range; set 0s to %s", c.CacheTime, longestCache)
-	fault(c.MaxLogins < 1 || c.MaxLogins > mostLogins, "max_logins", "%d is out of range; set 1 to %d", c.MaxLogins, mostLogins)
-	fault(c.LoginRate < 1 || c.LoginRate > mostLogins, "login_rate", "%d is out of range; set 1 to %d", c.LoginRate, mostLogins)
-	fault(c.Timeout <= 0 || c.Timeout > longestTimeout, "timeout", "%s is out of range; set above 0s, to %s", c.Timeout, longestTimeout)
-	return errors.Join(faults...)
+	check(c.CacheTime < 0 || c.CacheTime > longestCache, "cache_time", "%s is out of range; set 0s to %s", c.CacheTime, longestCache)
+	check(c.MaxLogins < 1 || c.MaxLogins > mostLogins, "max_logins", "%d is out of range; set 1 to %d", c.MaxLogins, mostLogins)
+	check(c.LoginRate < 1 || c.LoginRate > mostLogins, "login_rate", "%d is out of range; set 1 to %d", c.LoginRate, mostLogins)
+	check(c.Timeout <= 0 || c.Timeout > longestTimeout, "timeout", "%s is out of range; set above 0s, to %s", c.Timeout, longestTimeout)
+	return errors.Join(errs...)
 }

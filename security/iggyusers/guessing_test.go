@@ -14,7 +14,8 @@ import (
 	"github.com/iggykafka/gateway/security/plain"
 )
 
-// While Iggy is busy or unreachable, the cache alone tells a right password from a wrong one.
+// While Iggy is busy or unreachable, the cache alone distinguishes a correct
+// password from a wrong one.
 func TestGuessesAtACachedPasswordAreLimited(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -1,22 +1,22 @@
-// Package iggyusers lets the users of an Iggy server log in by PLAIN, with the names
-// and passwords that they have there: it is the candidate "iggy" of
+// Package iggyusers lets the users of an Iggy server authenticate with PLAIN,
+// using their Iggy names and passwords. It is the choice "iggy" of
 // sasl.plain.passwords.
 //
-// Only the server knows the passwords, so that a login of a client is a login there,
-// on a connection of its own. It costs the server some 30 ms of the thread that also
-// serves messages, which is why
+// Only the server can check a password, so each check is an Iggy login on a
+// separate connection. That blocks the server's thread that also serves
+// messages for about 30 ms, so checks are kept rare:
 //
-//   - a password that was right is remembered for [Config.CacheTime], and clients that
-//     come again with it are let in without a question;
-//   - clients that come with the same user and password at once share one login;
-//   - there is a bound on how many logins the server works on at once, on how many a
-//     second begin, and on how many wait. Those that failed are slowed down before that,
-//     by address (sasl.failure_delay).
+//   - A correct password is cached for [Config.CacheTime].
+//   - Concurrent clients with the same user and password share one check.
+//   - The concurrency, rate and queue length of checks are limited. Before
+//     that, core/sasl slows down addresses that have failed
+//     (sasl.failure_delay).
 //
-// internal/util/passwordcache says what is remembered of a password. Nothing is remembered of
-// passwords that were wrong, so a new password is good at once. The old one is good until it is forgotten, at the latest after CacheTime, or as
-// soon as the new one was used. So it is with a user that was deleted or made inactive.
-// Connections that are open stay open; sasl.max_reauth bounds that.
+// internal/util/passwordcache describes what is cached. Wrong passwords are
+// not, so a new password works at once. The old one works until the new one is
+// used, and for at most CacheTime. The same delay applies to a deleted or
+// inactive user. Open connections stay open; sasl.max_reauth limits for how
+// long.
 package iggyusers
 
 import (
@@ -39,54 +39,57 @@ import (
 )
 
 const (
-	// maxRemembered is of how many users a password is remembered, some 200 bytes each
-	// and the name. Of more the one that was used least lately is forgotten, and costs
-	// a login when it comes again.
+	// maxRemembered bounds the number of cached passwords, at about 200 bytes each
+	// plus the user name. The least recently used one is evicted, and is checked
+	// again when it returns.
 	maxRemembered = 10_000
-	// maxWaiting is how many logins wait for the server. More are refused at once: each
-	// holds one of sasl.max_logins, which clients with remembered passwords need, too.
+	// maxWaiting bounds the checks that are queued for the server. Further ones
+	// fail at once, because each holds one of the sasl.max_logins slots, which
+	// clients with cached passwords need too.
 	maxWaiting = 8
-	// leastRefusal is how long a refusal takes at least. The server answers sooner where
-	// there is no such user, which would tell who there is. The login keeps its turn
-	// meanwhile: what the next one waits would tell, too.
-	leastRefusal = 250 * time.Millisecond
+	// minRefusalTime is the minimum duration of a failed check. The server
+	// responds faster for an unknown user, which would reveal which users exist.
+	// The attempt keeps its authentication slot meanwhile, or the wait of the next
+	// one would reveal the same.
+	minRefusalTime = 250 * time.Millisecond
 )
 
-// Server knows the passwords; *iggy.Store is one. CheckPassword returns
-// client.ErrWrongPassword, client.ErrInactive, or an error that means that nobody
-// knows, at the latest when ctx ends.
+// Server checks passwords; *iggy.Store implements it. CheckPassword fails with
+// client.ErrWrongPassword or client.ErrInactive. Any other error means that the
+// password could not be checked. It returns no later than when ctx is done.
 type Server interface {
 	CheckPassword(ctx context.Context, user, password string) error
 }
 
-// errBusy: the server would have to check more passwords than it may.
+// errBusy means that the limits on password checks are exhausted.
 var errBusy = errors.New("too many password checks are waiting for the Iggy server; see the sasl.iggy settings")
 
-// Passwords are those of an Iggy server: plain.Passwords. It is safe for concurrent use.
+// Passwords implements plain.Passwords with the users of an Iggy server. It is
+// safe for concurrent use.
 type Passwords struct {
 	server Server
 	cfg    Config
-	known  *passwordcache.Passwords[time.Time] // until when
+	known  *passwordcache.Passwords[time.Time] // the value is the expiry time
 
 	flights singleflight.Group
-	waiting chan struct{} // those that wait and those that are asked
+	waiting chan struct{} // semaphore for queued and running checks
 	asking  chan struct{}
 	rate    *rate.Limiter
-	least   time.Duration // leastRefusal
+	least   time.Duration // minRefusalTime
 	work    *tasks.Group
 }
 
-// New returns the passwords of a server; Close ends it.
+// New returns a password source for a server. It must be closed.
 func New(server Server, cfg Config) *Passwords {
 	return &Passwords{
 		server: server, cfg: cfg, known: passwordcache.New[time.Time](maxRemembered),
 		waiting: make(chan struct{}, maxWaiting+cfg.MaxLogins), asking: make(chan struct{}, cfg.MaxLogins),
 		rate:  rate.NewLimiter(rate.Limit(cfg.LoginRate), max(1, cfg.LoginRate)),
-		least: leastRefusal, work: tasks.New(),
+		least: minRefusalTime, work: tasks.New(),
 	}
 }
 
-// Close ends what is asked of the server, and waits for it.
+// Close cancels the in-flight checks and waits for them.
 func (p *Passwords) Close() { p.work.Stop() }
 
 // Verify implements plain.Passwords.
@@ -115,13 +118,13 @@ func (p *Passwords) check(ctx context.Context, began time.Time, user, password s
 	}
 }
 
-// refusal is what Verify returns for what the server said, no sooner than leastRefusal
-// after the beginning where that is a refusal.
+// refusal converts the server's result into that of Verify. It delays a
+// rejection until minRefusalTime after began.
 func (p *Passwords) refusal(ctx context.Context, began time.Time, err error) error {
 	switch {
 	case errors.Is(err, client.ErrWrongPassword):
-		// The audit says whose passwords were asked: one that was set for SCRAM is not
-		// among them.
+		// Name the password source for the audit log: a password that was set for
+		// SCRAM does not work here.
 		err = fmt.Errorf("%w in the Iggy server", plain.ErrWrong)
 	case errors.Is(err, client.ErrInactive):
 		err = fmt.Errorf("%w: %w", plain.ErrWrong, err)
@@ -131,7 +134,7 @@ func (p *Passwords) refusal(ctx context.Context, began time.Time, err error) err
 	return cmp.Or(backoff.Sleep(ctx, time.Until(began.Add(p.least))), err)
 }
 
-// remembers reports whether the password was right a short time ago.
+// remembers reports whether the password is cached and has not expired.
 func (p *Passwords) remembers(user string, mark passwordcache.Mark) bool {
 	until, ok := p.known.Right(user, mark)
 	if ok && !time.Now().Before(until) {
@@ -141,7 +144,8 @@ func (p *Passwords) remembers(user string, mark passwordcache.Mark) bool {
 	return ok
 }
 
-// ask asks the server, in its turn, and remembers what is right.
+// ask checks a password with the server, within the queue, concurrency and rate
+// limits, and updates the cache.
 func (p *Passwords) ask(ctx context.Context, user, password string, mark passwordcache.Mark) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timeout)
 	defer cancel()
@@ -166,8 +170,9 @@ func (p *Passwords) ask(ctx context.Context, user, password string, mark passwor
 	return err
 }
 
-// learn remembers a password that was right when it was asked for, and forgets what is
-// known of a user that may not log in.
+// learn updates the cache with the result of a check. A correct password
+// expires CacheTime after the check began. A wrong one, or that of an inactive
+// user, is evicted.
 func (p *Passwords) learn(user string, mark passwordcache.Mark, began time.Time, err error) {
 	switch {
 	case err == nil && p.cfg.CacheTime > 0:

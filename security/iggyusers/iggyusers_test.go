@@ -30,7 +30,7 @@ type fake struct {
 	takes     time.Duration
 	silent    bool
 	asked     int
-	now, most int // at once
+	now, most int // concurrent checks
 }
 
 func (f *fake) CheckPassword(ctx context.Context, user, password string) error {
@@ -45,7 +45,7 @@ func (f *fake) CheckPassword(ctx context.Context, user, password string) error {
 		<-ctx.Done()
 		return fmt.Errorf("%w: %w", backend.ErrUnavailable, ctx.Err())
 	}
-	time.Sleep(takes) // in a bubble, where it takes no time
+	time.Sleep(takes) // virtual time in a synctest bubble
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
@@ -88,7 +88,7 @@ func (p *Passwords) try(t *testing.T, user, password string) error {
 	return p.Verify(t.Context(), security.Requester{Host: "10.0.0.7"}, user, password)
 }
 
-// A right password is remembered for a time, and by its user alone.
+// A correct password is cached for a time, and only for its user.
 func TestRemembered(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -121,8 +121,8 @@ func TestNothingIsRememberedWithoutATime(t *testing.T) {
 	})
 }
 
-// A new password is good at once, and the old one stops when the new one was used, or
-// when it is forgotten.
+// A new password works at once. The old one stops working when the new one is
+// used, or when it expires from the cache.
 func TestChangedPassword(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -139,8 +139,8 @@ func TestChangedPassword(t *testing.T) {
 	})
 }
 
-// Who was deleted or made inactive stops in time, the latter as soon as the server says
-// so to anybody.
+// A deleted or inactive user is rejected after the cache time. An inactive one
+// is rejected as soon as any check reveals it.
 func TestDeletedAndInactive(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -161,7 +161,7 @@ func TestDeletedAndInactive(t *testing.T) {
 	})
 }
 
-// Refusals take the same time, whatever the server took for them.
+// Rejections take the same time, however fast the server responds.
 func TestRefusalsTakeTheSameTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -170,12 +170,12 @@ func TestRefusalsTakeTheSameTime(t *testing.T) {
 			f.set(func() { f.takes = takes })
 			began := time.Now()
 			require.ErrorIs(t, p.try(t, "nobody", "secret"), plain.ErrWrong)
-			require.Equal(t, leastRefusal, time.Since(began))
+			require.Equal(t, minRefusalTime, time.Since(began))
 		}
 	})
 }
 
-// Clients that come together with the same password share one question.
+// Concurrent clients with the same password share one check.
 func TestOneQuestionForMany(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -194,8 +194,8 @@ func TestOneQuestionForMany(t *testing.T) {
 	})
 }
 
-// The server is not asked more than it may be, and who finds no place is told at once,
-// while remembered users get in.
+// Checks stay within their limits. A client that finds the queue full fails at
+// once, while cached users still authenticate.
 func TestBounds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -234,8 +234,8 @@ func TestBounds(t *testing.T) {
 	})
 }
 
-// A silent server holds nobody longer than the timeout, and a client that goes away
-// no longer than it stays; nothing is taken for a wrong password.
+// A wait for an unresponsive server ends at the timeout, or when the client
+// disconnects. Neither counts as a wrong password.
 func TestSilentServer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -262,7 +262,8 @@ func TestSilentServer(t *testing.T) {
 	})
 }
 
-// A server that is away, or answers with something else, is told from one that refuses.
+// An unreachable server, or an unexpected error, is distinguished from a
+// rejection.
 func TestServerAway(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -286,7 +287,7 @@ func TestValidate(t *testing.T) {
 			"sasl.iggy.timeout: 1m0s is out of range; set above 0s, to 10s")
 }
 
-// PLAIN over an Iggy server is a mechanism like others.
+// PLAIN with an Iggy server passes the mechanism conformance suite.
 func TestConform(t *testing.T) {
 	securitytest.Mechanisms(t, func(t *testing.T) securitytest.Mechanism {
 		f, p := open(t, func(c *Config) { c.LoginRate, c.MaxLogins = mostLogins, mostLogins })
@@ -299,9 +300,9 @@ func TestConform(t *testing.T) {
 			Mechanism: plain.New(p), User: "alice", Right: token("\x00alice\x00secret"), Replays: true,
 			Secrets: []string{"secret", "another"},
 			Wrong: map[string]func() (securitytest.Login, error){
-				"another password": token("\x00alice\x00another"),
-				"unknown user":     token("\x00nobody\x00secret"),
-				"somebody else":    token("bob\x00alice\x00secret"),
+				"another password":       token("\x00alice\x00another"),
+				"unknown user":           token("\x00nobody\x00secret"),
+				"other authorization ID": token("bob\x00alice\x00secret"),
 			},
 		}
 	})

@@ -9,9 +9,9 @@ import (
 	"github.com/iggykafka/gateway/security/plain"
 )
 
-// Candidate adds the users of the Iggy server to those that sasl.plain.passwords may
-// name, and has "auto" choose them where an Iggy server is the backend. It asks for a
-// [Config], and else for the defaults.
+// Candidate adds the Iggy server's users to the choices of
+// sasl.plain.passwords. "auto" selects them if the backend is Iggy. The
+// [Config] is optional.
 var Candidate = fx.Module("iggyusers", fx.Provide(provide))
 
 type params struct {

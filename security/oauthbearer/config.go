@@ -73,8 +73,9 @@ func DefaultConfig() Config {
 	}
 }
 
-// algorithms are those whose keys may be public. None of them is "none", and none is
-// an HMAC, whose key could be a public one by mistake.
+// algorithms are the supported public-key signature algorithms. "none" is
+// excluded. So is HMAC, for which a public key could be mistaken for the
+// secret.
 var algorithms = []string{
 	jwt.SigningMethodRS256.Name, jwt.SigningMethodRS384.Name, jwt.SigningMethodRS512.Name,
 	jwt.SigningMethodPS256.Name, jwt.SigningMethodPS384.Name, jwt.SigningMethodPS512.Name,
@@ -82,14 +83,14 @@ var algorithms = []string{
 	jwt.SigningMethodEdDSA.Alg(),
 }
 
-// Bounds that are not the user's choice.
+// Limits on the configurable values.
 const (
 	leastRefresh  = 10 * time.Second
 	longestSkew   = 10 * time.Minute
 	longestPeriod = 365 * 24 * time.Hour
 )
 
-// Validate reports every value that cannot work, one line each.
+// Validate reports every invalid value, one per line.
 func (c Config) Validate() error {
 	var faults []error
 	fault := func(key, format string, args ...any) {
@@ -99,7 +100,7 @@ func (c Config) Validate() error {
 		if err := checkURL(u); err != nil {
 			fault("jwks", "%v", err)
 		}
-	} else if strings.Contains(c.JWKS, "://") { // not shown: it may have a password in it
+	} else if strings.Contains(c.JWKS, "://") { // not quoted, because it may contain a password
 		fault("jwks", "is not a valid URL; set it to a URL such as https://HOST/PATH, or to a file path")
 	}
 	if u, isURL := c.url(); c.JWKSCA != "" && (!isURL || u.Scheme != "https") {
@@ -133,8 +134,9 @@ func (c Config) Validate() error {
 	return errors.Join(faults...)
 }
 
-// checkExpected refuses, as Kafka 4.4 does, to take the tokens that an issuer
-// made for somebody else because nobody said whose are expected.
+// checkExpected requires an expected issuer and audience, or an explicit
+// opt-out, as Kafka 4.4 does. Without them, tokens meant for other applications
+// would be accepted.
 func (c Config) checkExpected(fault func(key, format string, args ...any)) {
 	if c.Issuer == "" && !c.AllowUnverifiedIssuer {
 		fault("expected_issuer", "is not set, so tokens from any issuer would be accepted; set it, or set sasl.oauthbearer.allow_unverified_issuer")
@@ -144,8 +146,8 @@ func (c Config) checkExpected(fault func(key, format string, args ...any)) {
 	}
 }
 
-// warn tells of tokens that are let in whoever they were made for, and of a section that
-// is of no use.
+// warn logs a warning if the issuer or audience is not verified, or if the
+// section is configured without a JWKS.
 func (c Config) warn(log *zap.Logger) {
 	if c.JWKS == "" {
 		if c.Issuer != "" || len(c.Audience)+len(c.Scope) > 0 {
@@ -161,7 +163,7 @@ func (c Config) warn(log *zap.Logger) {
 	}
 }
 
-// url returns where the keys are, and whether that is a URL rather than a file.
+// url parses JWKS, and reports whether it is a URL rather than a file path.
 func (c Config) url() (*url.URL, bool) {
 	u, err := url.Parse(c.JWKS)
 	if err != nil || !strings.Contains(c.JWKS, "://") {
@@ -170,8 +172,8 @@ func (c Config) url() (*url.URL, bool) {
 	return u, true
 }
 
-// checkURL says why keys must not come from u: whoever can change them on the way can
-// log in as anybody.
+// checkURL rejects a URL that is unsafe for fetching keys. An attacker who can
+// change them in transit can authenticate as anyone.
 func checkURL(u *url.URL) error {
 	switch {
 	case u.Host == "":

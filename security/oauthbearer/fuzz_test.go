@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Fuzz sends any message: nobody gets in without a signature, and what is refused is
-// refused in order.
+// Fuzz sends arbitrary messages. None authenticates without a signature, and
+// every rejection is well formed.
 func Fuzz(f *testing.F) {
 	const token = "eyJhbGciOiJFUzI1NiIsImtpZCI6Im9uZSJ9.eyJzdWIiOiJhbGljZSIsImV4cCI6OTk5OTk5OTk5OX0.AAAA"
 	for _, seed := range []string{
@@ -26,7 +26,7 @@ func Fuzz(f *testing.F) {
 	s := script(answer{set: setOf(f, "one")})
 	keys := keysOf(f, s)
 	keys.log = zap.NewNop()
-	require.NoError(f, keys.look(context.Background()))
+	require.NoError(f, keys.load(context.Background()))
 	tokens, err := NewTokens(DefaultConfig(), keys)
 	require.NoError(f, err)
 	m := New(tokens)

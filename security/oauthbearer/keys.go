@@ -18,47 +18,47 @@ import (
 )
 
 const (
-	// maxSet is the largest key set, in bytes.
+	// maxSet is the maximum size of a key set, in bytes.
 	maxSet = 1 << 20
-	// maxKeys is how many keys a set may have: a token that names none is tried with
-	// each.
+	// maxKeys is the maximum number of keys in a set. A token without a key ID is
+	// tried with each.
 	maxKeys = 100
-	// fetchTimeout bounds one look at the key set.
+	// fetchTimeout bounds one load of the key set.
 	fetchTimeout = 10 * time.Second
-	// leastInterval lies between two looks, so that tokens with keys that nobody has
-	// cannot make the gateway ask without end.
-	leastInterval = 10 * time.Second
+	// minReloadInterval is the minimum time between two loads, so that tokens with
+	// unknown key IDs cannot make the gateway flood the issuer.
+	minReloadInterval = 10 * time.Second
 )
 
-// errKey: a token that names a key which is not in the set.
+// errKey means that a token's key ID is not in the set.
 var errKey = fmt.Errorf("%w: the token's signing key is not in the JWKS", jwkset.ErrKeyNotFound)
 
-// Keys is a set of keys that is read again and again. It is safe for concurrent use,
-// and implements jwkset.Storage for readers.
+// Keys is a key set that is reloaded periodically. It is safe for concurrent
+// use, and implements jwkset.Storage for readers.
 type Keys struct {
 	jwkset.Storage
 	source  source
-	place   string // of the set, as it is told
+	place   string // the file or redacted URL, for messages
 	refresh time.Duration
 	log     *zap.Logger
 
-	reading *semaphore.Weighted // held while the set is read; guards looked and broken
-	looked  time.Time           // when the last look ended
-	broken  error               // why what was read last is no set
-	failed  atomic.Bool         // the last look did
-	loads   atomic.Uint64       // how often the keys were replaced
-	watcher *tasks.Group
+	reading  *semaphore.Weighted // held during a load; guards loadedAt and broken
+	loadedAt time.Time           // when the last load ended
+	broken   error               // why the last content was not a valid key set
+	failed   atomic.Bool         // the last load failed
+	loads    atomic.Uint64       // how often the keys were replaced
+	watcher  *tasks.Group
 }
 
-// source is where a set of keys is.
+// source is a file or URL that provides a key set.
 type source interface {
 	// read returns the set if it may have changed, nil if it has not.
 	read(ctx context.Context) ([]byte, error)
-	// every is how often it is worth a look, at most.
+	// every returns the longest interval between two polls.
 	every() time.Duration
 }
 
-// NewKeys returns the keys that a configuration names; Start reads them.
+// NewKeys returns the key set that a configuration names. Start loads it.
 func NewKeys(c Config, log *zap.Logger) *Keys {
 	k := &Keys{
 		Storage: jwkset.NewMemoryStorage(), reading: semaphore.NewWeighted(1),
@@ -72,18 +72,18 @@ func NewKeys(c Config, log *zap.Logger) *Keys {
 	return k
 }
 
-// Start reads the keys and looks for new ones until Stop. A file that cannot be read
-// is an error; of a server that does not answer now only the log is told.
+// Start loads the keys, and reloads them in the background until Stop. An
+// unreadable file is an error. An unreachable server is only logged.
 func (k *Keys) Start(ctx context.Context) error {
 	if err := k.checkRemote(); err != nil {
 		return err
 	}
-	if err := k.look(ctx); err != nil {
+	if err := k.load(ctx); err != nil {
 		if k.inFile() {
 			return unusable(err)
 		}
 		k.log.Warn("cannot load the JWKS; OAUTHBEARER authentication is unavailable until a retry succeeds",
-			zap.Duration("every", leastInterval), zap.Error(err))
+			zap.Duration("every", minReloadInterval), zap.Error(err))
 	}
 	k.watcher = tasks.New() // Start may follow Stop
 	k.watcher.Go(k.watch)
@@ -104,37 +104,37 @@ func (k *Keys) inFile() bool {
 	return is
 }
 
-// Check says what is wrong with the file of the keys, as the start would. A server is not
-// asked: the gateway starts without its answer.
+// Check validates the local files as Start would. It does not contact a server,
+// because the gateway starts even if that is unreachable.
 func (c Config) Check() error {
 	k := NewKeys(c, zap.NewNop())
 	if c.JWKS == "" || !k.inFile() {
 		return k.checkRemote()
 	}
-	if err := k.look(context.Background()); err != nil {
+	if err := k.load(context.Background()); err != nil {
 		return unusable(err)
 	}
 	return nil
 }
 
-// unusable is the fault of a file, with the key that names it.
+// unusable prefixes an error of the JWKS file with its configuration key.
 func unusable(err error) error { return fmt.Errorf("sasl.oauthbearer.jwks: %w", err) }
 
-// Stop ends the looking.
+// Stop stops the background reloads.
 func (k *Keys) Stop() { k.watcher.Stop() }
 
-// watch looks at the set until ctx ends: a set that could not be read soon again.
+// watch reloads the set until ctx is done. It retries sooner after a failure.
 func (k *Keys) watch(ctx context.Context) {
 	failing := k.failed.Load()
 	for {
 		pause := min(k.refresh, k.source.every())
 		if failing || k.empty() {
-			pause = leastInterval
+			pause = minReloadInterval
 		}
 		if backoff.Sleep(ctx, pause) != nil {
 			return
 		}
-		err := k.look(ctx)
+		err := k.load(ctx)
 		if err != nil && !failing && ctx.Err() == nil {
 			k.log.Warn("cannot refresh the JWKS; the previously loaded keys stay in use", zap.Error(err))
 		}
@@ -150,21 +150,22 @@ func (k *Keys) empty() bool {
 	return err != nil || len(all) == 0
 }
 
-// KeyRead returns a key by its id. One that is not known may be new.
+// KeyRead returns a key by its ID. An unknown ID triggers a reload, because the
+// key may be new.
 func (k *Keys) KeyRead(ctx context.Context, id string) (jwkset.JWK, error) {
 	if key, err := k.Storage.KeyRead(ctx, id); err == nil {
 		return key, nil
 	}
-	k.lookAgain(ctx)
+	k.reloadIfDue(ctx)
 	if key, err := k.Storage.KeyRead(ctx, id); err == nil {
 		return key, nil
 	}
 	return jwkset.JWK{}, errKey
 }
 
-// lookAgain refreshes the set, unless that was done within leastInterval. If a refresh
-// is in flight, lookAgain waits for it instead, or for the end of ctx.
-func (k *Keys) lookAgain(ctx context.Context) {
+// reloadIfDue reloads the set, unless that was done within minReloadInterval.
+// If a reload is in flight, it waits for that instead, or until ctx is done.
+func (k *Keys) reloadIfDue(ctx context.Context) {
 	if !k.reading.TryAcquire(1) {
 		// A waiting login holds one of sasl.max_logins. Waiting for an issuer that is
 		// known to fail would lock out the clients whose keys are loaded.
@@ -173,28 +174,28 @@ func (k *Keys) lookAgain(ctx context.Context) {
 		}
 	}
 	defer k.reading.Release(1)
-	if time.Since(k.looked) >= leastInterval {
+	if time.Since(k.loadedAt) >= minReloadInterval {
 		// Other logins wait for the result, so this client's disconnect must not cancel
 		// the refresh. A failure is recorded in k.failed.
-		_ = k.lookLocked(context.WithoutCancel(ctx))
+		_ = k.loadLocked(context.WithoutCancel(ctx))
 	}
 }
 
-func (k *Keys) look(ctx context.Context) error {
+func (k *Keys) load(ctx context.Context) error {
 	if err := k.reading.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	defer k.reading.Release(1)
-	return k.lookLocked(ctx)
+	return k.loadLocked(ctx)
 }
 
-// unsure reports whether a key that is not known may be good all the same, because the
-// set could not be read.
+// unsure reports whether an unknown key could still be valid, because the set
+// could not be loaded.
 func (k *Keys) unsure() bool { return k.failed.Load() || k.empty() }
 
-func (k *Keys) lookLocked(ctx context.Context) (err error) {
+func (k *Keys) loadLocked(ctx context.Context) (err error) {
 	defer func() {
-		k.looked = time.Now()
+		k.loadedAt = time.Now()
 		k.failed.Store(err != nil)
 	}()
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
@@ -203,7 +204,7 @@ func (k *Keys) lookLocked(ctx context.Context) (err error) {
 	switch {
 	case err != nil:
 		return err
-	case raw == nil: // as before, and no better
+	case raw == nil: // unchanged, so an invalid set is still invalid
 		return k.broken
 	}
 	keys, err := parseSet(raw)
@@ -215,13 +216,12 @@ func (k *Keys) lookLocked(ctx context.Context) (err error) {
 	return k.KeyReplaceAll(ctx, keys)
 }
 
-// parseSet reads the keys of a set that tokens may be signed with. Others are left
-// out: those of kinds that are not known, and secrets, which are no public keys. Errors say
-// what is wrong with the place that the set is from.
+// parseSet returns the public keys of a key set. It skips keys of unknown types
+// and secret keys. Its errors are worded to follow the name of the file or URL.
 func parseSet(raw []byte) ([]jwkset.JWK, error) {
 	var set struct {
 		Keys      []json.RawMessage `json:"keys"`
-		Elsewhere string            `json:"jwks_uri"` // what an issuer's configuration (OpenID Connect Discovery) has instead
+		Elsewhere string            `json:"jwks_uri"` // set in an OpenID Connect discovery document, which has no keys
 	}
 	if err := json.Unmarshal(raw, &set); err != nil {
 		return nil, errors.New("does not contain a JSON Web Key Set (RFC 7517)")

@@ -44,13 +44,13 @@ func setOf(t testing.TB, ids ...string) []byte {
 	return raw
 }
 
-// scripted is a source that a test holds.
+// scripted is a source that the test controls.
 type scripted struct {
 	now   atomic.Pointer[answer]
 	reads atomic.Int32
 }
 
-// answer is what a source has. With a channel, who reads waits for it.
+// answer is a source's result. If it has a channel, a read waits for it.
 type answer struct {
 	set  []byte
 	err  error
@@ -84,7 +84,7 @@ func keysOf(t testing.TB, s *scripted) *Keys {
 	return k
 }
 
-// A key that is not known is looked for, but not again and again.
+// An unknown key triggers a reload, but not every time.
 func TestUnknownKeyIsLookedFor(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -100,7 +100,7 @@ func TestUnknownKeyIsLookedFor(t *testing.T) {
 			require.ErrorIs(t, err, jwkset.ErrKeyNotFound)
 		}
 		require.EqualValues(t, 1, s.reads.Load(), "it was looked a moment ago")
-		time.Sleep(leastInterval)
+		time.Sleep(minReloadInterval)
 		_, err = k.KeyRead(t.Context(), "two")
 		require.NoError(t, err)
 		_, err = k.KeyRead(t.Context(), "one")
@@ -109,8 +109,8 @@ func TestUnknownKeyIsLookedFor(t *testing.T) {
 	})
 }
 
-// A start without keys says how soon they are looked for again, whatever jwks_refresh is,
-// and their coming is told.
+// A start without keys logs the retry interval, which is independent of
+// jwks_refresh. Their later arrival is logged too.
 func TestNoKeysYet(t *testing.T) {
 	t.Parallel()
 	set := setOf(t, "one")
@@ -121,13 +121,13 @@ func TestNoKeysYet(t *testing.T) {
 		k.log = zap.New(core)
 		require.NoError(t, k.Start(t.Context()))
 		defer k.Stop()
-		time.Sleep(3*leastInterval + time.Second)
+		time.Sleep(3*minReloadInterval + time.Second)
 		told := lines.TakeAll()
 		require.Len(t, told, 1)
 		require.Equal(t, "cannot load the JWKS; OAUTHBEARER authentication is unavailable until a retry succeeds", told[0].Message)
-		require.Equal(t, map[string]any{"every": leastInterval, "error": "no line"}, told[0].ContextMap())
+		require.Equal(t, map[string]any{"every": minReloadInterval, "error": "no line"}, told[0].ContextMap())
 		s.now.Store(&answer{set: set})
-		time.Sleep(leastInterval)
+		time.Sleep(minReloadInterval)
 		synctest.Wait()
 		told = lines.TakeAll()
 		require.Len(t, told, 1)
@@ -135,7 +135,8 @@ func TestNoKeysYet(t *testing.T) {
 	})
 }
 
-// The keys are read again in time; those that are known stay when that fails.
+// The keys are reloaded periodically. If that fails, the loaded ones stay in
+// use.
 func TestRefresh(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -149,7 +150,7 @@ func TestRefresh(t *testing.T) {
 		_, err := k.Storage.KeyRead(t.Context(), "one")
 		require.NoError(t, err)
 		s.now.Store(&answer{set: setOf(t, "two")})
-		time.Sleep(leastInterval)
+		time.Sleep(minReloadInterval)
 		require.EqualValues(t, 3, s.reads.Load(), "after a failure it is looked again soon")
 		_, err = k.Storage.KeyRead(t.Context(), "two")
 		require.NoError(t, err)
@@ -174,8 +175,7 @@ func TestRefreshAfterARestart(t *testing.T) {
 	})
 }
 
-// A server that does not answer does not keep the gateway from starting, and is asked
-// again soon.
+// An unreachable server does not prevent the startup, and is retried soon.
 func TestServerIsNotThereYet(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -184,7 +184,7 @@ func TestServerIsNotThereYet(t *testing.T) {
 		require.NoError(t, k.Start(t.Context()))
 		defer k.Stop()
 		s.now.Store(&answer{set: setOf(t, "one")})
-		time.Sleep(leastInterval + time.Second)
+		time.Sleep(minReloadInterval + time.Second)
 		_, err := k.KeyRead(t.Context(), "one")
 		require.NoError(t, err)
 	})
@@ -234,7 +234,7 @@ func TestFile(t *testing.T) {
 	require.NoError(t, err)
 
 	require.NoError(t, os.WriteFile(path, setOf(t, "two", "three"), 0o600))
-	require.NoError(t, k.look(t.Context()))
+	require.NoError(t, k.load(t.Context()))
 	_, err = k.KeyRead(t.Context(), "three")
 	require.NoError(t, err)
 	raw, err := k.source.read(t.Context())
@@ -245,8 +245,8 @@ func TestFile(t *testing.T) {
 	require.EqualError(t, NewKeys(c, zap.NewNop()).Start(t.Context()), "sasl.oauthbearer.jwks: "+c.JWKS+" is a directory, not a file"+takes)
 }
 
-// A file that is no set any more is no better at the next look, though it has not changed:
-// a token whose key is not known may be good.
+// An invalid file still counts as failed at the next poll, although it is
+// unchanged. So a token with an unknown key is not rejected as invalid.
 func TestFileStaysBroken(t *testing.T) {
 	t.Parallel()
 	c := DefaultConfig()
@@ -258,17 +258,17 @@ func TestFileStaysBroken(t *testing.T) {
 	defer k.Stop()
 	require.NoError(t, os.WriteFile(c.JWKS, set[:len(set)/2], 0o600))
 	for range 3 {
-		require.EqualError(t, k.look(t.Context()), c.JWKS+" does not contain a JSON Web Key Set (RFC 7517)")
+		require.EqualError(t, k.load(t.Context()), c.JWKS+" does not contain a JSON Web Key Set (RFC 7517)")
 		require.True(t, k.unsure())
 	}
 	require.NoError(t, os.WriteFile(c.JWKS, set, 0o600))
 	for range 2 {
-		require.NoError(t, k.look(t.Context()))
+		require.NoError(t, k.load(t.Context()))
 		require.False(t, k.unsure())
 	}
 }
 
-// What looks as if it let somebody in, and does not, is told of.
+// Settings that are ineffective or unsafe cause a warning.
 func TestWarnings(t *testing.T) {
 	t.Parallel()
 	for want, c := range map[string]Config{
@@ -287,7 +287,7 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
-// What must not be in a set is left out; what is private stays out of memory.
+// Unusable keys are skipped, and private key material is not kept.
 func TestParseSet(t *testing.T) {
 	t.Parallel()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -347,7 +347,7 @@ func TestRemote(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-// The authority of a server may be one that only its own organization knows.
+// The server's certificate may come from a private CA.
 func TestRemoteOfAStranger(t *testing.T) {
 	t.Parallel()
 	srv := httptest.NewUnstartedServer(http.NotFoundHandler())

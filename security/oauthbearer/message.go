@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// What is wrong with a message; nothing of the message itself, which may hold a
-// token that is good.
+// Errors for malformed messages. They never quote the message, which may
+// contain a valid token.
 var (
 	errMessage   = errors.New("malformed OAUTHBEARER client message")
 	errBinding   = errors.New("the client requested channel binding, which is not supported")
@@ -15,13 +15,13 @@ var (
 	errExtension = errors.New("malformed SASL extension: expected name=value with a name of letters and a printable value")
 )
 
-// The parts of a message, as Kafka takes them.
+// The syntax of a message's parts, as Kafka accepts it.
 var (
 	tokenText     = regexp.MustCompile(`^[-_.a-zA-Z0-9]+$`)
 	extensionText = regexp.MustCompile(`^[a-zA-Z]+=[\x21-\x7E \t\r\n]+$`)
 )
 
-// separator stands between the parts of a message, and twice at its end.
+// separator separates the parts of a message, and ends it when doubled.
 const separator = "\x01"
 
 // parse reads a client's message (RFC 7628 §3.1):
@@ -53,7 +53,8 @@ func parse(message string) (as, token string, err error) {
 		return "", "", errMessage
 	}
 	for _, pair := range pairs[1:] {
-		// "auth" again would let two readers see two tokens (RFC 7628 §3.1).
+		// A second "auth" could make two parsers see different tokens (RFC 7628
+		// 3.1).
 		if !extensionText.MatchString(pair) || strings.HasPrefix(pair, "auth=") {
 			return "", "", errExtension
 		}

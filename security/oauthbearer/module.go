@@ -14,8 +14,8 @@ type params struct {
 	Lifecycle fx.Lifecycle
 }
 
-// Module adds OAUTHBEARER to the mechanisms that sasl.mechanisms may name. It needs a
-// [Config] with a key set, and cannot be used without.
+// Module adds OAUTHBEARER to the mechanisms that sasl.mechanisms can select.
+// The mechanism is usable only if the [Config] names a key set.
 var Module = fx.Module("oauthbearer", fx.Provide(func(p params) (sasl.Out, error) {
 	p.Config.warn(p.Log.Named("oauthbearer"))
 	if p.Config.JWKS == "" {

@@ -1,13 +1,13 @@
-// Package oauthbearer logs clients in by OAUTHBEARER (RFC 7628, KIP-255, KIP-768):
-// the client shows a signed JSON Web Token, which somebody else has given it.
+// Package oauthbearer implements SASL/OAUTHBEARER (RFC 7628, KIP-255, KIP-768):
+// the client presents a signed JSON Web Token from an identity provider.
 //
-// A token is good if it is signed with a key of the key set, by an algorithm that is
-// allowed, has not expired, and has the issuer, audience and scopes that are
-// expected. A claim of it names the user. The login lasts as long as the token
+// A token is valid if it is signed with a key of the key set and an allowed
+// algorithm, has not expired, and has the expected issuer, audience and scopes.
+// One of its claims names the user. The session expires with the token
 // (KIP-368).
 //
-// A failure takes two steps: the server answers with a little JSON, to which the
-// client says the byte 1, and only then fails the login.
+// A failure takes two steps. The server sends a JSON error as a challenge, the
+// client replies with the byte 0x01, and only then does authentication fail.
 package oauthbearer
 
 import (
@@ -22,19 +22,19 @@ import (
 // Name is the mechanism's name.
 const Name = "OAUTHBEARER"
 
-// Kafka's texts.
+// Error messages, worded as in Kafka.
 const (
 	invalidToken = `{"status":"invalid_token"}` // #nosec G101 -- a text for clients
 	otherUser    = "Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)"
 )
 
-// errOff is why the mechanism cannot be used.
+// errOff is returned by Ready if the mechanism is disabled.
 var errOff = errors.New("no JWKS is configured; set sasl.oauthbearer.jwks")
 
 // Mechanism is OAUTHBEARER. It implements sasl.Mechanism.
 type Mechanism struct{ tokens *Tokens }
 
-// New returns the mechanism over what judges tokens. Nil switches it off.
+// New returns the mechanism with a token verifier. A nil verifier disables it.
 func New(t *Tokens) *Mechanism { return &Mechanism{t} }
 
 // Name implements sasl.Mechanism.
@@ -51,7 +51,7 @@ func (m *Mechanism) Ready() error {
 // Begin implements sasl.Mechanism.
 func (m *Mechanism) Begin(security.Requester) sasl.Exchange { return &exchange{tokens: m.tokens} }
 
-// exchange is one login: one message.
+// exchange is one authentication, which has a single message.
 type exchange struct {
 	tokens *Tokens
 	over   bool
@@ -85,7 +85,7 @@ func (e *exchange) Next(ctx context.Context, message []byte) ([]byte, *sasl.Logi
 	return []byte{}, &sasl.Login{Principal: security.User(claims.user), Until: claims.until}, nil
 }
 
-// refused is the failure in two steps.
+// refused returns a two-step failure, with answer as its error challenge.
 func (e *exchange) refused(user, answer string, why error) error {
 	return &sasl.Refused{User: user, Message: answer, Answer: []byte(answer), Cause: why}
 }

@@ -55,7 +55,7 @@ func newIssuer(t testing.TB, id string, alg jwt.SigningMethod) issuer {
 	return issuer{key, jwk.Marshal(), alg, id}
 }
 
-// token signs claims; without an expiry or a time of issue they get one.
+// token signs claims, and adds an expiry and an issue time if they are missing.
 func (i issuer) token(t testing.TB, claims jwt.MapClaims) string {
 	t.Helper()
 	if _, set := claims["exp"]; !set {
@@ -129,21 +129,22 @@ func TestConform(t *testing.T) {
 			Mechanism: open(t, file(t, set(mine)), nil), User: "alice", Right: begin(message(right)), Replays: true,
 			Secrets: []string{right, right[strings.LastIndexByte(right, '.')+1:]},
 			Wrong: map[string]func() (securitytest.Login, error){
-				"another key":   begin(message(other.token(t, jwt.MapClaims{"sub": "alice"}))),
-				"expired":       begin(message(mine.token(t, jwt.MapClaims{"sub": "alice", "exp": hour}))),
-				"no user":       begin(message(mine.token(t, jwt.MapClaims{}))),
-				"no token":      begin([]byte("n,,\x01auth=Bearer \x01\x01")),
-				"somebody else": begin([]byte("n,a=bob,\x01auth=Bearer " + right + "\x01\x01")),
-				"basic":         begin([]byte("n,,\x01auth=Basic " + right + "\x01\x01")),
-				"binding":       begin([]byte("y,,\x01auth=Bearer " + right + "\x01\x01")),
-				"two tokens":    begin([]byte("n,,\x01auth=Bearer " + right + "\x01auth=Bearer " + right + "\x01\x01")),
-				"no end":        begin([]byte("n,,\x01auth=Bearer " + right + "\x01")),
+				"another key":            begin(message(other.token(t, jwt.MapClaims{"sub": "alice"}))),
+				"expired":                begin(message(mine.token(t, jwt.MapClaims{"sub": "alice", "exp": hour}))),
+				"no user":                begin(message(mine.token(t, jwt.MapClaims{}))),
+				"no token":               begin([]byte("n,,\x01auth=Bearer \x01\x01")),
+				"other authorization ID": begin([]byte("n,a=bob,\x01auth=Bearer " + right + "\x01\x01")),
+				"basic":                  begin([]byte("n,,\x01auth=Basic " + right + "\x01\x01")),
+				"binding":                begin([]byte("y,,\x01auth=Bearer " + right + "\x01\x01")),
+				"two tokens":             begin([]byte("n,,\x01auth=Bearer " + right + "\x01auth=Bearer " + right + "\x01\x01")),
+				"unterminated":           begin([]byte("n,,\x01auth=Bearer " + right + "\x01")),
 			},
 		}
 	})
 }
 
-// unsigned is a token that nobody has signed, or by a public key as if it were secret.
+// unsigned returns a token with no signature, or one that uses a public key as
+// an HMAC secret.
 func unsigned(t *testing.T, alg jwt.SigningMethod, key any) string {
 	t.Helper()
 	token := jwt.NewWithClaims(alg, jwt.MapClaims{"sub": "alice", "exp": time.Now().Add(time.Hour).Unix()})
@@ -172,34 +173,34 @@ func TestTokens(t *testing.T) {
 	now := time.Now()
 	for name, c := range map[string]struct {
 		token string
-		want  string // the answer; empty for a login
+		want  string // the error challenge; empty for success
 	}{
-		"good":                    {good(func(jwt.MapClaims) {}), ""},
-		"scopes as a list":        {good(func(c jwt.MapClaims) { c["scp"] = []string{"write", "read"} }), ""},
-		"one audience":            {good(func(c jwt.MapClaims) { c["aud"] = "gateway" }), ""},
-		"within the clock skew":   {good(func(c jwt.MapClaims) { c["exp"] = now.Add(-time.Second).Unix() }), ""},
-		"expired":                 {good(func(c jwt.MapClaims) { c["exp"] = now.Add(-time.Hour).Unix() }), `{"status":"invalid_token"}`},
-		"never expires":           {good(func(c jwt.MapClaims) { c["exp"] = nil }), `{"status":"invalid_token"}`},
-		"expiry is no number":     {good(func(c jwt.MapClaims) { c["exp"] = "tomorrow" }), `{"status":"invalid_token"}`},
-		"not yet":                 {good(func(c jwt.MapClaims) { c["nbf"] = now.Add(time.Hour).Unix() }), `{"status":"invalid_token"}`},
-		"another issuer":          {good(func(c jwt.MapClaims) { c["iss"] = "https://issuer/" }), `{"status":"invalid_token"}`},
-		"no issuer":               {good(func(c jwt.MapClaims) { delete(c, "iss") }), `{"status":"invalid_token"}`},
-		"another audience":        {good(func(c jwt.MapClaims) { c["aud"] = "billing" }), `{"status":"invalid_token"}`},
-		"no audience":             {good(func(c jwt.MapClaims) { delete(c, "aud") }), `{"status":"invalid_token"}`},
-		"nobody knows since when": {good(func(c jwt.MapClaims) { c["iat"] = nil }), `{"status":"invalid_token"}`},
-		"issued at no number":     {good(func(c jwt.MapClaims) { c["iat"] = "today" }), `{"status":"invalid_token"}`},
-		"no principal":            {good(func(c jwt.MapClaims) { delete(c, "email") }), `{"status":"invalid_token"}`},
-		"principal is no text":    {good(func(c jwt.MapClaims) { c["email"] = 7 }), `{"status":"invalid_token"}`},
-		"empty principal":         {good(func(c jwt.MapClaims) { c["email"] = "" }), `{"status":"invalid_token"}`},
-		"a scope is missing":      {good(func(c jwt.MapClaims) { c["scp"] = "read" }), `{"status":"insufficient_scope","scope":"read write"}`},
-		"no scope":                {good(func(c jwt.MapClaims) { delete(c, "scp") }), `{"status":"insufficient_scope","scope":"read write"}`},
-		"scope is a number":       {good(func(c jwt.MapClaims) { c["scp"] = 1 }), `{"status":"insufficient_scope","scope":"read write"}`},
-		"signed by nobody":        {unsigned(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType), `{"status":"invalid_token"}`},
-		"the public key is none":  {unsigned(t, jwt.SigningMethodHS256, public), `{"status":"invalid_token"}`},
-		"not allowed":             {unsigned(t, jwt.SigningMethodRS512, mine.key), `{"status":"invalid_token"}`},
-		"no token":                {"a.b.c", `{"status":"invalid_token"}`},
-		"two parts":               {"a.b", `{"status":"invalid_token"}`},
-		"dots":                    {strings.Repeat(".", 1000), `{"status":"invalid_token"}`},
+		"good":                      {good(func(jwt.MapClaims) {}), ""},
+		"scopes as a list":          {good(func(c jwt.MapClaims) { c["scp"] = []string{"write", "read"} }), ""},
+		"one audience":              {good(func(c jwt.MapClaims) { c["aud"] = "gateway" }), ""},
+		"within the clock skew":     {good(func(c jwt.MapClaims) { c["exp"] = now.Add(-time.Second).Unix() }), ""},
+		"expired":                   {good(func(c jwt.MapClaims) { c["exp"] = now.Add(-time.Hour).Unix() }), `{"status":"invalid_token"}`},
+		"never expires":             {good(func(c jwt.MapClaims) { c["exp"] = nil }), `{"status":"invalid_token"}`},
+		"exp is not a number":       {good(func(c jwt.MapClaims) { c["exp"] = "tomorrow" }), `{"status":"invalid_token"}`},
+		"not valid yet":             {good(func(c jwt.MapClaims) { c["nbf"] = now.Add(time.Hour).Unix() }), `{"status":"invalid_token"}`},
+		"another issuer":            {good(func(c jwt.MapClaims) { c["iss"] = "https://issuer/" }), `{"status":"invalid_token"}`},
+		"no issuer":                 {good(func(c jwt.MapClaims) { delete(c, "iss") }), `{"status":"invalid_token"}`},
+		"another audience":          {good(func(c jwt.MapClaims) { c["aud"] = "billing" }), `{"status":"invalid_token"}`},
+		"no audience":               {good(func(c jwt.MapClaims) { delete(c, "aud") }), `{"status":"invalid_token"}`},
+		"no iat":                    {good(func(c jwt.MapClaims) { c["iat"] = nil }), `{"status":"invalid_token"}`},
+		"iat is not a number":       {good(func(c jwt.MapClaims) { c["iat"] = "today" }), `{"status":"invalid_token"}`},
+		"no principal":              {good(func(c jwt.MapClaims) { delete(c, "email") }), `{"status":"invalid_token"}`},
+		"principal is not a string": {good(func(c jwt.MapClaims) { c["email"] = 7 }), `{"status":"invalid_token"}`},
+		"empty principal":           {good(func(c jwt.MapClaims) { c["email"] = "" }), `{"status":"invalid_token"}`},
+		"a scope is missing":        {good(func(c jwt.MapClaims) { c["scp"] = "read" }), `{"status":"insufficient_scope","scope":"read write"}`},
+		"no scope":                  {good(func(c jwt.MapClaims) { delete(c, "scp") }), `{"status":"insufficient_scope","scope":"read write"}`},
+		"scope is a number":         {good(func(c jwt.MapClaims) { c["scp"] = 1 }), `{"status":"insufficient_scope","scope":"read write"}`},
+		"algorithm none":            {unsigned(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType), `{"status":"invalid_token"}`},
+		"public key as HMAC secret": {unsigned(t, jwt.SigningMethodHS256, public), `{"status":"invalid_token"}`},
+		"not allowed":               {unsigned(t, jwt.SigningMethodRS512, mine.key), `{"status":"invalid_token"}`},
+		"no token":                  {"a.b.c", `{"status":"invalid_token"}`},
+		"two parts":                 {"a.b", `{"status":"invalid_token"}`},
+		"dots":                      {strings.Repeat(".", 1000), `{"status":"invalid_token"}`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -210,7 +211,8 @@ func TestTokens(t *testing.T) {
 				require.True(t, done.Until.After(time.Now()))
 				return
 			}
-			// Two steps: the client gets JSON, answers to it, and is refused then.
+			// A failure has two steps: the client gets a JSON challenge, replies,
+			// and is then rejected.
 			var why *sasl.Refused
 			require.ErrorAs(t, err, &why)
 			require.Equal(t, c.want, string(why.Answer))
@@ -229,7 +231,7 @@ func TestUntil(t *testing.T) {
 	require.True(t, end.Equal(done.Until))
 }
 
-// What a Kafka 4.4 broker takes, and what it answers.
+// The messages that a Kafka 4.4 broker accepts, and its responses.
 func TestMessages(t *testing.T) {
 	t.Parallel()
 	mine := newIssuer(t, "mine", jwt.SigningMethodES256)
@@ -260,7 +262,7 @@ func TestMessages(t *testing.T) {
 		switch errors.As(err, &why); want {
 		case "":
 			require.NoError(t, err, "%q", message)
-		case "general": // the texts of Kafka's SaslException are not told
+		case "general": // Kafka does not send the text of a SaslException
 			require.NotNil(t, why, "%q", message)
 			require.Empty(t, why.Message)
 			require.Nil(t, why.Answer)
@@ -271,8 +273,8 @@ func TestMessages(t *testing.T) {
 	}
 }
 
-// A token with a header that has to be understood is none to whoever does not know it
-// (RFC 7515, 4.1.11): what it says may mean something else by that.
+// A token with an unknown critical header is invalid (RFC 7515, 4.1.11),
+// because that header may change its meaning.
 func TestCriticalHeader(t *testing.T) {
 	t.Parallel()
 	mine := newIssuer(t, "mine", jwt.SigningMethodES256)
@@ -306,7 +308,8 @@ func TestAlgorithms(t *testing.T) {
 	}
 }
 
-// A token need not name its key. One that is there to encrypt signs nothing.
+// A token need not have a key ID. A key that is meant for encryption does not
+// verify signatures.
 func TestWhichKey(t *testing.T) {
 	t.Parallel()
 	one, two := newIssuer(t, "one", jwt.SigningMethodES256), newIssuer(t, "two", jwt.SigningMethodES256)

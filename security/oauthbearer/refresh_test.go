@@ -19,7 +19,7 @@ func rotating(t *testing.T) (k *Keys, s *scripted, finish func()) {
 	t.Cleanup(k.Stop)
 	slow := answer{set: setOf(t, "new"), wait: make(chan struct{})}
 	s.now.Store(&slow)
-	time.Sleep(leastInterval)
+	time.Sleep(minReloadInterval)
 	return k, s, func() { close(slow.wait) }
 }
 
@@ -38,7 +38,7 @@ func readKey(ctx context.Context, k *Keys, id string, n int) <-chan error {
 
 func TestConcurrentLoginsShareOneRefresh(t *testing.T) {
 	t.Parallel()
-	for name, idle := range map[string]time.Duration{"started by a login": 0, "periodic": time.Hour - leastInterval} {
+	for name, idle := range map[string]time.Duration{"started by a login": 0, "periodic": time.Hour - minReloadInterval} {
 		synctest.Test(t, func(t *testing.T) {
 			k, s, finish := rotating(t)
 			time.Sleep(idle)
@@ -92,7 +92,7 @@ func TestLoginsDoNotWaitForAFailingIssuer(t *testing.T) {
 		require.NoError(t, k.Start(t.Context()))
 		defer k.Stop()
 		s.now.Store(&answer{wait: make(chan struct{})})
-		time.Sleep(leastInterval + time.Second) // the retry hangs
+		time.Sleep(minReloadInterval + time.Second) // the retry hangs
 		require.Len(t, readKey(t.Context(), k, "new", 10), 10)
 		require.True(t, k.unsure())
 	})

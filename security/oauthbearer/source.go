@@ -24,7 +24,7 @@ type file struct {
 	modified time.Time
 }
 
-func (*file) every() time.Duration { return leastInterval }
+func (*file) every() time.Duration { return minReloadInterval }
 
 func (f *file) read(context.Context) ([]byte, error) {
 	info, err := os.Stat(f.path)
@@ -41,20 +41,20 @@ func (f *file) read(context.Context) ([]byte, error) {
 	return raw, nil
 }
 
-// remote is a key set behind a URL.
+// remote is a key set that is fetched from a URL.
 type remote struct {
 	url *url.URL
 	// ca and tokenFile are optional. They are read for each request, so that they can be rotated.
 	ca, tokenFile string
 }
 
-// maxRedirects is how often a server may send on to another place.
+// maxRedirects is the maximum number of HTTP redirects to follow.
 const maxRedirects = 3
 
 // prepare reads the files, and returns a client and the headers for one request.
 func (r *remote) prepare() (*http.Client, http.Header, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.DisableKeepAlives = true // looks are rare
+	transport.DisableKeepAlives = true // requests are rare
 	if r.ca != "" {
 		pem, err := smallfile.Read(r.ca, maxSet)
 		roots := x509.NewCertPool()
@@ -75,7 +75,7 @@ func (r *remote) prepare() (*http.Client, http.Header, error) {
 	return &http.Client{Transport: transport, CheckRedirect: redirect}, header, nil
 }
 
-// redirect says why a server may not send on to another place.
+// redirect is the http.Client's CheckRedirect. It rejects unsafe redirects.
 func redirect(to *http.Request, via []*http.Request) error {
 	if to.URL.Host != via[0].URL.Host { // net/http would pass it to subdomains and other ports
 		to.Header.Del("Authorization")

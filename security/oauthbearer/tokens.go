@@ -16,36 +16,37 @@ import (
 	"github.com/iggykafka/gateway/core/sasl"
 )
 
-// What is wrong with a token, beside what the jwt library finds.
+// Token errors, in addition to those of the jwt library.
 var (
 	errUser   = errors.New("the token's principal claim is missing or invalid")
 	errScope  = errors.New("the token lacks a required scope")
 	errToken  = errors.New("invalid token")
 	errUnsure = errors.New("the JWKS could not be loaded and the token's signing key is unknown")
-	// What has to be understood and is not makes a token invalid (RFC 7515, 4.1.11).
+	// A critical header that is not understood makes a token invalid (RFC 7515,
+	// 4.1.11).
 	errCritical = errors.New("the token has an unsupported critical (crit) header")
-	errIssued   = errors.New("the token has no valid issued-at (iat) claim") // Kafka asks for that
+	errIssued   = errors.New("the token has no valid issued-at (iat) claim") // Kafka requires it
 )
 
-// maxUser is the longest name of a user, in bytes.
+// maxUser is the maximum length of a user name, in bytes.
 const maxUser = 1 << 10
 
-// Tokens judges tokens. It is safe for concurrent use.
+// Tokens verifies tokens. It is safe for concurrent use.
 type Tokens struct {
 	cfg    Config
 	keys   *Keys
 	parser *jwt.Parser
-	// lacksScope is the answer to a token without the required scopes.
+	// lacksScope is the error challenge for a token without the required scopes.
 	lacksScope string
 }
 
-// claims is what a good token says.
+// claims holds the user and expiry time of a verified token.
 type claims struct {
 	user  string
 	until time.Time
 }
 
-// NewTokens returns a judge of tokens that are signed with keys.
+// NewTokens returns a verifier for tokens that are signed with keys.
 func NewTokens(c Config, keys *Keys) (*Tokens, error) {
 	options := []jwt.ParserOption{
 		jwt.WithValidMethods(c.Algorithms), jwt.WithExpirationRequired(), jwt.WithLeeway(c.ClockSkew), jwt.WithStrictDecoding(),
@@ -66,9 +67,9 @@ func NewTokens(c Config, keys *Keys) (*Tokens, error) {
 	return &Tokens{cfg: c, keys: keys, parser: jwt.NewParser(options...), lacksScope: string(lacks)}, nil
 }
 
-// verify returns what a token says. With errScope the user is known, too; with
-// sasl.ErrUnavailable nobody knows whether the token is good. Errors hold
-// nothing of the token but names of claims and of algorithms.
+// verify validates a token and returns its claims. With errScope, it returns
+// the user too. sasl.ErrUnavailable means that the token could not be checked.
+// Errors contain nothing from the token except names of claims and algorithms.
 func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 	read := jwt.MapClaims{}
 	parsed, err := t.parse(ctx, token, read)
@@ -90,7 +91,7 @@ func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 		return claims{}, errToken
 	}
 	c := claims{user: user, until: expires.Time}
-	if !time.Now().Before(c.until) { // the clock skew let it through
+	if !time.Now().Before(c.until) { // expired, but within the allowed clock skew
 		c.until = c.until.Add(t.cfg.ClockSkew)
 	}
 	has := scopes(read[t.cfg.ScopeClaim])
@@ -117,7 +118,7 @@ func (t *Tokens) parse(ctx context.Context, token string, read jwt.MapClaims) (*
 	loads := t.keys.loads.Load()
 	parsed, err := t.parser.ParseWithClaims(token, read, keyOf)
 	if unnamed && keyUnknown(err) { // Keys.KeyRead does this for a named key
-		if t.keys.lookAgain(ctx); t.keys.loads.Load() != loads {
+		if t.keys.reloadIfDue(ctx); t.keys.loads.Load() != loads {
 			parsed, err = t.parser.ParseWithClaims(token, read, keyOf)
 		}
 	}
@@ -151,8 +152,8 @@ func (t *Tokens) keysFor(ctx context.Context, token *jwt.Token) (set jwt.Verific
 	return set, err
 }
 
-// reasons are the library's errors that may be told: they name a fault, and nothing
-// of the token.
+// reasons are the library's errors that are safe to log, because they contain
+// nothing from the token.
 var reasons = []error{
 	jwt.ErrTokenExpired, jwt.ErrTokenNotValidYet, jwt.ErrTokenInvalidIssuer, jwt.ErrTokenInvalidAudience,
 	jwt.ErrTokenRequiredClaimMissing, jwt.ErrTokenSignatureInvalid, errKey, jwt.ErrTokenUnverifiable,
@@ -168,7 +169,7 @@ func reason(err error) error {
 	return errors.New("token verification failed")
 }
 
-// scopes reads a claim of scopes: a text with spaces, or a list of texts.
+// scopes parses a scope claim: a space-separated string or a list of strings.
 func scopes(claim any) []string {
 	switch claim := claim.(type) {
 	case string:

@@ -69,14 +69,15 @@ func TestTokensWithoutKeyIDShareOneRefresh(t *testing.T) {
 		require.EqualValues(t, 2, s.reads.Load())
 
 		s.now.Store(&answer{err: errors.New("unreachable")})
-		time.Sleep(leastInterval)
+		time.Sleep(minReloadInterval)
 		require.NoError(t, <-verifyToken(t.Context(), t, k, token, 1))
 		require.EqualValues(t, 2, s.reads.Load(), "a token with a loaded key causes no refresh")
 		require.ErrorIs(t, <-verifyToken(t.Context(), t, k, foreign, 1), sasl.ErrUnavailable)
 	})
 }
 
-// Clients do not retry after a refusal, so a login that cannot wait any longer gets none.
+// Clients do not retry after an authentication failure, so a timeout must not
+// be reported as one.
 func TestTimeoutDuringARefreshIsNoRefusal(t *testing.T) {
 	t.Parallel()
 	for _, id := range []string{"new", ""} {

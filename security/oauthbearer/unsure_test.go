@@ -18,8 +18,9 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// A token whose key is not known because the set could not be read is not refused:
-// stock clients would give up for good. One with a key that is known is judged.
+// A token whose key is unknown because the set could not be loaded is not
+// rejected, because standard clients would give up permanently. A token with a
+// known key is verified as usual.
 func TestWhileTheSetCannotBeRead(t *testing.T) {
 	t.Parallel()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -57,17 +58,17 @@ func TestWhileTheSetCannotBeRead(t *testing.T) {
 		unsure("one")
 		unsure("")
 		s.now.Store(&answer{set: one})
-		time.Sleep(leastInterval + time.Second)
+		time.Sleep(minReloadInterval + time.Second)
 		require.NoError(t, login("one"))
 		require.NoError(t, login(""))
 		refused("two")
 
 		s.now.Store(&answer{err: errors.New("no line")})
-		time.Sleep(leastInterval)
+		time.Sleep(minReloadInterval)
 		unsure("two")
 		require.NoError(t, login("one"), "the keys that are known stay in use")
 		s.now.Store(&answer{set: one})
-		time.Sleep(2 * leastInterval)
+		time.Sleep(2 * minReloadInterval)
 		refused("two")
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/security/plain"
 )
 
-// Auto stands for the candidate that says so, and else for the users of SCRAM.
+// Auto selects the candidate with Auto set, and otherwise the SCRAM users.
 func TestAuto(t *testing.T) {
 	t.Parallel()
 	candidate := func(name string, auto bool) plain.Candidate {

@@ -6,13 +6,13 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Checker says whether a user has a password; security/scram's Passwords does. The
-// error means that it could not be found out.
+// Checker reports whether a password is correct for a user; scram.Passwords
+// implements it. An error means that the password could not be checked.
 type Checker interface {
 	Check(ctx context.Context, user, password string) (bool, error)
 }
 
-// Checked returns Passwords that ask a Checker.
+// Checked adapts a Checker to Passwords.
 func Checked(c Checker) Passwords { return checked{c} }
 
 type checked struct{ checker Checker }

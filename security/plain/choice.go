@@ -7,23 +7,25 @@ import (
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
-// Candidate is what sasl.plain.passwords may name.
+// Candidate is a password source that sasl.plain.passwords can select.
 type Candidate struct {
 	Name string
-	// Auto says that it is the choice of a configuration that leaves it open.
+	// Auto makes this the candidate that the value "auto" selects.
 	Auto bool
-	// Make makes it, once, if it is the chosen one.
+	// Make creates the source. It is called once, and only if this candidate is
+	// selected.
 	Make func() (Passwords, error)
 }
 
-// key has [Auto] as a word, which Choose makes a name of.
+// key describes sasl.plain.passwords. It also accepts [Auto], which Choose
+// resolves to a name.
 var key = choice.Key[Candidate]{
 	Name: "sasl.plain.passwords", Kind: "candidates", NameOf: func(c Candidate) string { return c.Name }, Words: []string{Auto},
 }
 
-// Choose returns PLAIN over the candidate of a name; [Auto] stands for the one that
-// says so of itself, and else for [Scram]. Without any candidate it returns one that is
-// not ready; a name that no candidate has, and one that two have, are errors.
+// Choose returns PLAIN with the named password source. [Auto] selects the
+// candidate with Auto set, or else [Scram]. Without any candidates, it returns
+// a mechanism that is not ready. An unknown or ambiguous name is an error.
 func Choose(name string, candidates []Candidate) (*Mechanism, error) {
 	if name == Auto {
 		name = chooseAuto(candidates)
@@ -38,7 +40,7 @@ func Choose(name string, candidates []Candidate) (*Mechanism, error) {
 	return New(passwords), nil
 }
 
-// chooseAuto returns the name of the candidate that Auto stands for.
+// chooseAuto returns the name of the candidate that Auto selects.
 func chooseAuto(candidates []Candidate) string {
 	if i := slices.IndexFunc(candidates, func(c Candidate) bool { return c.Auto }); i >= 0 {
 		return candidates[i].Name

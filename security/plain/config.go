@@ -10,9 +10,9 @@ type Config struct {
 }
 
 const (
-	// Auto leaves the choice to the candidates.
+	// Auto selects the candidate with Candidate.Auto set, or else Scram.
 	Auto = "auto"
-	// Scram is the candidate over SCRAM credentials.
+	// Scram is the candidate that checks passwords against SCRAM credentials.
 	Scram = "scram"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/security/plain"
 )
 
-// Fuzz sends any token: nobody gets in without the password.
+// Fuzz sends arbitrary tokens. None authenticates without the password.
 func Fuzz(f *testing.F) {
 	for _, seed := range []string{"", "\x00", "\x00alice\x00x", "alice\x00alice\x00" + secret, "a\x00b\x00c\x00d", "\xff\x00\xff\x00\xff"} {
 		f.Add([]byte(seed))

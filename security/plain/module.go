@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/security/scram"
 )
 
-// Out is what adds a candidate to those that sasl.plain.passwords may name.
+// Out adds a candidate to those that sasl.plain.passwords can select.
 type Out struct {
 	fx.Out
 	Candidate Candidate `group:"gateway.passwords"`
@@ -21,9 +21,9 @@ type params struct {
 	Scram      *scram.Passwords `optional:"true"`
 }
 
-// Module adds PLAIN to the mechanisms that sasl.mechanisms may name, over the
-// candidate that its [Config] names. With security/scram's module the candidate
-// "scram" is there.
+// Module adds PLAIN to the mechanisms that sasl.mechanisms can select, with the
+// password source that its [Config] names. The source "scram" is available if
+// scram.Module is included.
 var Module = fx.Module("plain", fx.Provide(
 	func(p params) (sasl.Out, error) {
 		if p.Config.Passwords == "" {
@@ -35,7 +35,8 @@ var Module = fx.Module("plain", fx.Provide(
 	func(p params) choice.Out { return key.Tell(p.candidates()) },
 ))
 
-// candidates returns those of other modules, and "scram" where there is such a module.
+// candidates returns the candidates of other modules, and "scram" if its module
+// is included.
 func (p params) candidates() []Candidate {
 	if p.Scram == nil {
 		return p.Candidates

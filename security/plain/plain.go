@@ -1,12 +1,13 @@
-// Package plain logs clients in by PLAIN (RFC 4616): user name and password as they
-// are. It belongs on listeners that encrypt.
+// Package plain implements SASL/PLAIN (RFC 4616). The client sends its user
+// name and password unencrypted, so use it only on listeners with TLS.
 //
-// What knows the passwords is a plugin, [Passwords]. The configuration names one of
-// the candidates of the graph; "scram" checks a password against the user's SCRAM
-// credentials, so that the users of keys 50 and 51 may log in by PLAIN, too.
+// Passwords are verified by a pluggable [Passwords], which the configuration
+// selects from the registered candidates. "scram" checks a password against the
+// user's SCRAM credentials, so that users created with
+// AlterUserScramCredentials can use PLAIN too.
 //
-// As in Kafka, a client may not act for somebody else: the authorization id is
-// empty or the user's name. The texts of refusals are Kafka's.
+// As in Kafka, a client cannot act as another user: the authorization ID must
+// be empty or equal to the user name. Error messages are the same as Kafka's.
 package plain
 
 import (
@@ -23,16 +24,17 @@ import (
 // Name is the mechanism's name.
 const Name = "PLAIN"
 
-// MaxName is the longest user name and the longest password, in bytes: that of RFC
-// 4616 for characters of four bytes.
+// MaxName is the maximum length of a user name or password, in bytes: RFC
+// 4616's limit of 255, for four-byte characters.
 const MaxName = 4 * 255
 
-// Passwords knows which password a user has. It is asked from many goroutines at
-// once, as many as sasl.max_logins.
+// Passwords verifies passwords. It is called from up to sasl.max_logins
+// goroutines at once.
 type Passwords interface {
-	// Verify returns nil if the user has the password, and ErrWrong if there is no
-	// such user or it has another one, which takes the same time. Any other error
-	// means that nobody knows. Errors hold no password.
+	// Verify returns nil if the password is correct. It returns ErrWrong for an
+	// unknown user or a wrong password, and must take the same time for both. Any
+	// other error means that the password could not be checked. Errors must not
+	// contain the password.
 	Verify(ctx context.Context, who security.Requester, user, password string) error
 }
 
@@ -40,7 +42,7 @@ type Passwords interface {
 // not exist.
 var ErrWrong = errors.New("wrong user name or password")
 
-// Kafka's texts.
+// Error messages, worded as in Kafka.
 const (
 	badToken   = "Invalid SASL/PLAIN response: expected 3 tokens, got %d" // #nosec G101 -- a text for clients
 	noUser     = "Authentication failed: username not specified"
@@ -55,7 +57,7 @@ type Mechanism struct {
 	missing   error
 }
 
-// New returns the mechanism over passwords.
+// New returns the mechanism with a password source.
 func New(p Passwords) *Mechanism { return &Mechanism{passwords: p} }
 
 // Name implements sasl.Mechanism.
@@ -75,7 +77,7 @@ func (*Mechanism) User(token []byte) string {
 	return user
 }
 
-// exchange is one login: one token.
+// exchange is one authentication, which has a single token.
 type exchange struct {
 	passwords Passwords
 	who       security.Requester
@@ -105,8 +107,8 @@ func (e *exchange) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login,
 	return []byte{}, &sasl.Login{Principal: security.User(user)}, nil
 }
 
-// parse reads a token: authorization id, user and password, with zero bytes
-// between them.
+// parse splits a token into authorization ID, user and password, which NUL
+// bytes separate.
 func parse(token string) (as, user, password string, err error) {
 	fields := strings.SplitN(token, "\x00", 4)
 	if len(fields) != 3 {
@@ -119,7 +121,7 @@ func parse(token string) (as, user, password string, err error) {
 	case password == "":
 		return "", "", "", &sasl.Refused{User: user, Message: noPassword}
 	case len(user) > MaxName || len(password) > MaxName || !utf8.ValidString(user) || !utf8.ValidString(password):
-		return "", "", "", &sasl.Refused{Message: wrong} // nobody can have these
+		return "", "", "", &sasl.Refused{Message: wrong} // no user can have such credentials
 	}
 	return as, user, password, nil
 }

@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// passwords by name of the user.
+// passwords maps user names to passwords.
 type passwords map[string]string
 
 func (p passwords) Verify(ctx context.Context, _ security.Requester, user, password string) error {
@@ -47,14 +47,14 @@ func conform(m sasl.Mechanism) securitytest.Mechanism {
 		Mechanism: m, User: "alice", Right: token("", "alice", secret), Replays: true,
 		Secrets: []string{secret, "another password"},
 		Wrong: map[string]func() (securitytest.Login, error){
-			"another password": token("", "alice", "another password"),
-			"unknown user":     token("", "nobody", secret),
-			"somebody else":    token("bob", "alice", secret),
-			"no password":      token("", "alice", ""),
-			"no user":          token("", "", secret),
-			"two fields":       token("alice", secret),
-			"four fields":      token("", "alice", secret, ""),
-			"no text":          token("", "alice\xff", secret),
+			"another password":       token("", "alice", "another password"),
+			"unknown user":           token("", "nobody", secret),
+			"other authorization ID": token("bob", "alice", secret),
+			"no password":            token("", "alice", ""),
+			"no user":                token("", "", secret),
+			"two fields":             token("alice", secret),
+			"four fields":            token("", "alice", secret, ""),
+			"invalid UTF-8":          token("", "alice\xff", secret),
 		},
 	}
 }
@@ -65,7 +65,7 @@ func TestConform(t *testing.T) {
 	})
 }
 
-// What a Kafka 4.4 broker answers.
+// The responses of a Kafka 4.4 broker.
 func TestMessages(t *testing.T) {
 	t.Parallel()
 	m := plain.New(passwords{"alice": secret})
@@ -92,12 +92,13 @@ func TestMessages(t *testing.T) {
 	require.Equal(t, security.User("alice"), done.Principal)
 }
 
-// failing does not know any password.
+// failing is a password source that always fails.
 type failing struct{ why error }
 
 func (f failing) Verify(context.Context, security.Requester, string, string) error { return f.why }
 
-// Whoever cannot tell refuses nobody, and the audit learns of whom it could not.
+// A password that cannot be checked is not rejected, and the audit log gets the
+// user name.
 func TestNobodyKnows(t *testing.T) {
 	t.Parallel()
 	for said, why := range map[string]error{
@@ -116,7 +117,7 @@ func TestNobodyKnows(t *testing.T) {
 	}
 }
 
-// The users with SCRAM credentials have the same passwords here.
+// Users with SCRAM credentials can use the same passwords with PLAIN.
 func TestOverScram(t *testing.T) {
 	t.Parallel()
 	users := &securitytest.Users{}
@@ -163,7 +164,7 @@ func TestChoice(t *testing.T) {
 	require.Error(t, m.Ready())
 }
 
-// A program may bring passwords of its own.
+// A program can add its own password source.
 func TestModule(t *testing.T) {
 	t.Parallel()
 	var out struct {

@@ -10,20 +10,21 @@ import (
 )
 
 const (
-	// shards is how many locks the accounts are spread over.
+	// shards is the number of independently locked maps of accounts.
 	shards = 32
-	// longestName is up to where a name is kept as it is, in bytes. A longer one is
-	// kept as its hash, so that a client id of 32 KiB costs no more than a short one.
+	// longestName is the length, in bytes, above which a name is stored as its
+	// hash, so that a client ID of 32 KiB costs no more than a short one.
 	longestName = 128
-	// overflow is how many accounts there may be for each one of a user.
+	// overflow reserves 1/overflow of each shard's capacity for per-user overflow
+	// accounts.
 	overflow = 8
 )
 
-// accounts keeps the use of clients. It is safe for concurrent use.
+// accounts tracks the usage of clients. It is safe for concurrent use.
 type accounts struct {
 	windows windows
-	most    int // accounts of clients in one shard
-	users   int // accounts of users in one shard
+	most    int // maximum size of a shard's byKey
+	users   int // maximum size of a shard's byUser
 	seed    maphash.Seed
 	shards  [shards]shard
 }
@@ -31,27 +32,29 @@ type accounts struct {
 type shard struct {
 	mu    sync.Mutex
 	byKey map[key]*account
-	// byUser are the accounts of clients for whom there is no room, one for each of
-	// their users: whoever makes up client ids takes nothing from other users.
+	// byUser has one overflow account per user, for clients that do not fit in
+	// byKey. A user who invents client IDs therefore cannot use up the quota of
+	// other users.
 	byUser map[key]*account
-	// swept is when idle accounts were looked for.
+	// swept is when idle accounts were last removed.
 	swept time.Duration
-	// shared are the accounts of those for whom there is no room there either, by kind.
+	// shared has one account per quota kind, for clients that do not fit in byUser
+	// either.
 	shared [security.PartitionChanges + 1]account
 }
 
-// key is whose account it is.
+// key identifies an account.
 type key struct {
 	kind         security.QuotaKind
 	user, client string
 }
 
-// account is the use of one client, or of several that share a quota.
+// account is the usage of one client, or of several that share a quota.
 type account struct {
 	mu     sync.Mutex
-	quota  float64 // at the last use
-	rate   rate    // of all kinds but PartitionChanges
-	bucket bucket  // of that
+	quota  float64 // the quota in effect at the last use
+	rate   rate    // for all kinds but PartitionChanges
+	bucket bucket  // for PartitionChanges
 }
 
 func newAccounts(w windows, most int) *accounts {
@@ -64,7 +67,8 @@ func newAccounts(w windows, most int) *accounts {
 	return a
 }
 
-// of returns the account of a key, which a client of a user asks for.
+// of returns the account for a key. If the shard is full, it returns the
+// overflow account of user, or else the shared one.
 func (a *accounts) of(k key, user string, now time.Duration) *account {
 	k.user, k.client = short(k.user), short(k.client)
 	s := &a.shards[(maphash.String(a.seed, k.client)^maphash.String(a.seed, k.user)*3)%shards]
@@ -73,22 +77,22 @@ func (a *accounts) of(k key, user string, now time.Duration) *account {
 	if found := s.byKey[k]; found != nil {
 		return found
 	}
-	// A sweep takes as long as it finds accounts, so it is done once a window.
+	// A sweep visits every account, so it runs at most once per window.
 	if now-s.swept >= a.windows.size {
 		s.swept = now
 		sweep(s.byKey, now, a.windows)
 		sweep(s.byUser, now, a.windows)
 	}
-	if found := room(s.byKey, k, a.most); found != nil {
+	if found := getOrAdd(s.byKey, k, a.most); found != nil {
 		return found
 	}
-	if found := room(s.byUser, key{kind: k.kind, user: short(user)}, a.users); found != nil {
+	if found := getOrAdd(s.byUser, key{kind: k.kind, user: short(user)}, a.users); found != nil {
 		return found
 	}
 	return &s.shared[k.kind]
 }
 
-// sweep removes the accounts that are like new ones.
+// sweep removes idle accounts.
 func sweep(all map[key]*account, now time.Duration, w windows) {
 	for k, account := range all {
 		if account.idle(now, k.kind, w) {
@@ -97,8 +101,9 @@ func sweep(all map[key]*account, now time.Duration, w windows) {
 	}
 }
 
-// room returns the account of a key, a new one if there is room for it; nil if not.
-func room(all map[key]*account, k key, most int) *account {
+// getOrAdd returns the account for a key, and creates it if necessary. It
+// returns nil if that would exceed most accounts.
+func getOrAdd(all map[key]*account, k key, most int) *account {
 	if found := all[k]; found != nil || len(all) >= most {
 		return found
 	}
@@ -127,7 +132,7 @@ func short(name string) string {
 	return string(hash[:])
 }
 
-// use adds use and returns for how long the client is to be throttled.
+// use records usage and returns how long the client must be throttled.
 func (c *account) use(now time.Duration, w windows, kind security.QuotaKind, quota, amount float64) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -140,13 +145,15 @@ func (c *account) use(now time.Duration, w windows, kind security.QuotaKind, quo
 	c.rate.add(now, w, amount)
 	over := c.rate.over(now, w, quota)
 	if kind == security.RequestTime {
-		// Within a window a client should get on, however slow its requests are.
+		// Cap the delay at one window, so that a client with slow requests still
+		// makes progress.
 		over = min(over, w.size)
 	}
 	return over
 }
 
-// tryUse adds use if the client is not over its quota, or says for how long it is.
+// tryUse records usage only if the client is within its quota. Otherwise it
+// returns how long the client must wait.
 func (c *account) tryUse(now time.Duration, w windows, kind security.QuotaKind, quota, amount float64) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -166,7 +173,8 @@ func (c *account) tryUse(now time.Duration, w windows, kind security.QuotaKind, 
 	return 0
 }
 
-// idle reports whether the account is like a new one.
+// idle reports whether the account is equivalent to a new one, and so can be
+// removed.
 func (c *account) idle(now time.Duration, kind security.QuotaKind, w windows) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -7,8 +7,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// BenchmarkUse is what a request pays for quotas: without any, with some of others,
-// and with one of its own.
+// BenchmarkUse measures the cost per request: without quotas, with quotas for
+// other clients, and with one for this client.
 func BenchmarkUse(b *testing.B) {
 	who := security.Requester{Principal: security.User("alice"), ClientID: "app"}
 	value := 1e18
@@ -39,7 +39,7 @@ func BenchmarkUse(b *testing.B) {
 	}
 }
 
-// BenchmarkStrangers is the cost of clients that never come twice.
+// BenchmarkStrangers measures the cost of clients that each appear only once.
 func BenchmarkStrangers(b *testing.B) {
 	c := DefaultConfig()
 	c.ProducerByteRate = 1000

@@ -11,10 +11,10 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// ranges are the values that a quota may have.
+// ranges is the upper bound of a quota's value.
 type ranges struct {
-	most  float64 // 0: any
-	named string  // what most is the largest of
+	most  float64 // 0: unbounded, and fractions are allowed
+	named string  // the Kafka type whose maximum that is, for messages
 }
 
 var (
@@ -23,7 +23,7 @@ var (
 	ints      = ranges{math.MaxInt32, "an INT"}
 )
 
-// The quotas that users and clients have, and those of addresses.
+// The valid quota keys for users and clients, and for IP addresses.
 var (
 	clientQuotas = map[string]ranges{
 		security.ProducedBytes.String():    longs,
@@ -34,8 +34,8 @@ var (
 	addressQuotas = map[string]ranges{security.ConnectionRateQuota: ints}
 )
 
-// Check says what is wrong with a change of quotas, as a security.Refusal in Kafka's
-// words. Addresses are numbers here: names are not looked up.
+// Check validates a quota change. The error is a security.Refusal with Kafka's
+// message. An IP entity must be a literal address: host names are not resolved.
 func Check(c security.QuotaChange) error {
 	quotas, err := checkEntity(c.Entity)
 	if err != nil {
@@ -55,10 +55,12 @@ func invalid(format string, args ...any) error {
 	return security.Refuse(kerr.InvalidRequest, format, args...)
 }
 
-// longestEntity bounds a user, client id or address with a quota, in bytes.
+// longestEntity is the maximum length of an entity's user, client ID or
+// address, in bytes.
 const longestEntity = 4096
 
-// checkEntity returns the quotas that an entity may have.
+// checkEntity validates an entity, and returns the quota keys that are valid
+// for it.
 func checkEntity(e security.QuotaEntity) (map[string]ranges, error) {
 	if len(e) == 0 {
 		return nil, invalid("Invalid empty client quota entity")
@@ -93,7 +95,7 @@ func checkEntity(e security.QuotaEntity) (map[string]ranges, error) {
 	return addressQuotas, nil
 }
 
-// nearlyWhole is how far a value may be from a whole number where one is asked for.
+// nearlyWhole is the tolerance for a value that must be an integer.
 const nearlyWhole = 1e-6
 
 func checkValue(quotas map[string]ranges, key string, v float64) error {

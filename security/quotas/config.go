@@ -9,10 +9,10 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// The keepers of the project.
+// The built-in quota managers.
 const (
-	None   = "none"   // nobody bounds anything
-	Stored = "stored" // the quotas in the backend
+	None   = "none"   // disables quotas
+	Stored = "stored" // enforces the quotas stored in the backend
 )
 
 // Config is the section "quotas".
@@ -53,18 +53,18 @@ type Config struct {
 	MaxQuotas int `koanf:"max_quotas"`
 }
 
-// DefaultConfig returns the section of a gateway that was told nothing.
+// DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{Keeper: Stored, Windows: 11, WindowSize: time.Second, MaxAccounts: 100_000, MaxQuotas: 10_000}
 }
 
-// The most that the section allows.
+// Limits on the configurable values.
 const (
 	mostWindows = 1000
-	longest     = time.Hour // of a window
+	longest     = time.Hour // maximum window size
 )
 
-// Validate names every fault of the section, one a line, each with its key.
+// Validate reports every invalid value with its key, one per line.
 func (c Config) Validate() error {
 	var faults []error
 	fault := func(key, format string, args ...any) {
@@ -99,7 +99,7 @@ func (c Config) Validate() error {
 	return errors.Join(faults...)
 }
 
-// of returns the rate of a kind, 0 for none.
+// of returns the configured rate for a quota kind, or 0 if it is unlimited.
 func (c Config) of(kind security.QuotaKind) float64 {
 	switch kind {
 	case security.ProducedBytes:

@@ -21,7 +21,8 @@ func TestConform(t *testing.T) {
 	})
 }
 
-// What cannot be read stops the start: it might have bounded somebody.
+// An unreadable stored quota fails the startup, because some client would
+// escape its limit.
 func TestBrokenStore(t *testing.T) {
 	t.Parallel()
 	for name, value := range map[string]string{
@@ -35,7 +36,7 @@ func TestBrokenStore(t *testing.T) {
 	}
 }
 
-// Clients cannot make quotas without end, nor with names of any length.
+// The number of quotas and the length of their names are limited.
 func TestMaxQuotas(t *testing.T) {
 	t.Parallel()
 	stored := memory{}
@@ -53,7 +54,7 @@ func TestMaxQuotas(t *testing.T) {
 	require.EqualError(t, errs[1], "Quotas are already set for 2 entities; quotas.max_quotas is 2.")
 	require.NoError(t, errs[2])
 	require.NoError(t, errs[3], "there is room again")
-	set(t, q, entity("user", "bob"), "consumer_byte_rate", 1) // it has some already
+	set(t, q, entity("user", "bob"), "consumer_byte_rate", 1) // this entity already has a quota
 	require.Len(t, stored, 2)
 
 	longest := strings.Repeat("u", 4096)

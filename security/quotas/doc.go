@@ -1,35 +1,41 @@
-// Package quotas bounds what clients use, as Kafka does: bytes produced and fetched
-// (KIP-13), the time that requests take (KIP-124), partitions created and deleted
-// (KIP-599), and connections of an address (KIP-612).
+// Package quotas enforces client quotas as Kafka does: bytes produced and
+// fetched (KIP-13), request time (KIP-124), partitions created and deleted
+// (KIP-599), and connections per IP address (KIP-612).
 //
-// # Whose quota
+// # Precedence
 //
-// A quota is for a user, a client id, both together, or the default of each
-// (KIP-55); [Quotas] keeps them in the backend, for kafka-configs to manage
-// (KIP-546). Of all that fit a client one counts, the first of
+// A quota is set for a user, a client ID, both together, or the default of
+// either (KIP-55). [Quotas] stores them in the backend, and kafka-configs
+// manages them (KIP-546). The first match in this list applies:
 //
-//	user and client id · user and any client id · user ·
-//	any user and client id · any user and any client id · any user ·
-//	client id · any client id · what the configuration says
+//  1. user and client ID
+//  2. user and default client ID
+//  3. user
+//  4. default user and client ID
+//  5. default user and default client ID
+//  6. default user
+//  7. client ID
+//  8. default client ID
+//  9. the gateway's configuration
 //
-// All clients to which the same quota applies under the same name share one account:
-// a quota of a user is for all connections of that user together. One of "any user"
-// is not shared by users: each has an account.
+// Clients that match the same quota under the same name share one account, so a
+// user's quota covers all of that user's connections together. The default user
+// quota is not shared: each user gets a separate account.
 //
-// # How much is too much
+// # Throttling
 //
-// What a client uses is summed up over the last windows, 11 of a second each. Above
-// the quota the client is throttled for as long as it takes until its rate, with the
-// clock alone running on, is the quota again: sum/quota less the time that the sum
-// was for. Requests are not refused for that; their answers say how long, and the
-// connection is not read for the time (KIP-219). Request time is throttled by one
-// window at a time. Partitions come from a bucket instead, which holds what the
-// quota gives in all windows together, so that they can be refused.
+// Usage is summed over the most recent windows, by default 11 of one second. A
+// client above its quota is throttled until its rate would be back at the quota
+// without further use: sum/quota, minus the time that the sum covers. Its
+// requests are not rejected. Responses carry the throttle time, and the
+// connection is not read for that long (KIP-219). The delay for request time is
+// at most one window. Partition changes use a token bucket instead, so that
+// they can be rejected; it holds the quota of all windows together.
 //
 // # Memory
 //
-// Clients choose their client ids, so the number of accounts is bounded. An account
-// without use in all its windows is forgotten, which changes nothing. While there
-// are too many, the new clients of a user share an account; those of other users have
-// theirs.
+// Clients choose their client IDs, so the number of accounts is bounded. An
+// account with no usage in any window is removed, which has no visible effect.
+// At the limit, a user's new clients share one account, separate from those of
+// other users.
 package quotas

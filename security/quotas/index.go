@@ -6,14 +6,14 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// The types of entities, in Kafka's words.
+// Kafka's names for the entity types.
 const (
 	userType   = "user"
 	clientType = "client-id"
 	ipType     = "ip"
 )
 
-// index finds the quota of a client. It does not change. A quota is above zero, so 0
+// index finds the quota of a client. It is immutable. Quotas are positive, so 0
 // means none.
 type index struct {
 	kinds     [security.PartitionChanges + 1]levels
@@ -21,9 +21,9 @@ type index struct {
 	anyone    float64 // the quota of all other addresses
 }
 
-// levels are the quotas of one kind, in the order in which they are looked for.
+// levels are the quotas of one kind, in order of precedence.
 type levels struct {
-	some bool // there is a quota at all
+	some bool // at least one quota is set
 
 	pairs            map[pair]float64
 	userAnyClient    map[string]float64
@@ -38,15 +38,15 @@ type levels struct {
 
 type pair struct{ user, client string }
 
-// found is the quota of a client, and whose account it is: that of the user, of the
-// client id, or of both.
+// found is a client's quota, and whether its account is keyed by user, by
+// client ID, or by both.
 type found struct {
 	quota            float64 // 0: none
 	byUser, byClient bool
 }
 
-// find finds the quota of a client. A client without an id, or a user without a
-// name, has no quota by it, also not the default one.
+// find returns the quota of a client. An empty user name or client ID matches
+// no quota of that type, not even the default.
 func (l *levels) find(user, client string) found {
 	if user != "" {
 		if client != "" {
@@ -83,7 +83,7 @@ func (l *levels) find(user, client string) found {
 	return found{l.configured, true, true}
 }
 
-// newIndex makes the index of entries.
+// newIndex indexes the stored entries and the configured defaults.
 func newIndex(entries map[string]security.QuotaEntry, c Config) *index {
 	ix := &index{addresses: map[netip.Addr]float64{}, anyone: c.ConnectionCreationRate}
 	for _, kind := range security.QuotaKinds {

@@ -16,7 +16,7 @@ import (
 // DescribeQuotas implements security.QuotaList. The maps of the entries are shared:
 // read only.
 func (q *Quotas) DescribeQuotas(ctx context.Context, filters []security.QuotaFilter, strict bool) ([]security.QuotaEntry, error) {
-	if err := q.outcomes.Await(ctx); err != nil {
+	if err := q.reloader.Await(ctx); err != nil {
 		return nil, err
 	}
 	var chosen []security.QuotaEntry
@@ -31,7 +31,8 @@ func (q *Quotas) DescribeQuotas(ctx context.Context, filters []security.QuotaFil
 	return chosen, nil
 }
 
-// matches reports whether an entity has all the types of the filters.
+// matches reports whether an entity matches every filter. With strict, it must
+// have no other types.
 func matches(e security.QuotaEntity, filters []security.QuotaFilter, strict bool) bool {
 	if strict && len(e) != len(filters) {
 		return false
@@ -68,15 +69,15 @@ func compare(a, b security.QuotaEntity) int {
 	return order
 }
 
-// AlterQuotas implements security.QuotaList. Changes that are right are made in one
-// step, those of one entity in their order. One that would make an entity more than
-// there may be is refused. After an error that leaves open what was stored, that is in
-// force as soon as it is known.
+// AlterQuotas implements security.QuotaList. The valid changes are stored
+// atomically, and those of one entity apply in order. A change that would
+// exceed quotas.max_quotas is rejected. If the outcome of the write is unknown,
+// the changes take effect once a reload shows that they were stored.
 func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange, validateOnly bool) []error {
-	if err := q.outcomes.Lock(ctx); err != nil {
+	if err := q.reloader.Lock(ctx); err != nil {
 		return slices.Repeat([]error{err}, len(changes))
 	}
-	defer q.outcomes.Unlock()
+	defer q.reloader.Unlock()
 	errs := make([]error, len(changes))
 	list := map[string]security.QuotaEntry{}
 	maps.Copy(list, q.list)
@@ -103,7 +104,7 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 		return errs
 	}
 	if err := q.entries.ChangeEntries(ctx, kind, stored); err != nil {
-		q.outcomes.Ended(err)
+		q.reloader.Ended(err)
 		for i := range errs {
 			if errs[i] == nil {
 				errs[i] = fmt.Errorf("store the quotas: %w", err)
@@ -115,7 +116,7 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 	return errs
 }
 
-// changed returns an entry after a change.
+// changed returns a copy of an entry with a change applied.
 func changed(e security.QuotaEntry, c security.QuotaChange) security.QuotaEntry {
 	after := security.QuotaEntry{Entity: maps.Clone(c.Entity), Values: security.QuotaValues{}}
 	maps.Copy(after.Values, e.Values)

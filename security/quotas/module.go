@@ -12,27 +12,29 @@ import (
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
-// Candidate keeps quotas, if quotas.keeper names it. One that also implements
-// security.QuotaList is managed with the keys 48 and 49, by kafka-configs.
+// Candidate is a quota manager that quotas.keeper can select. One that also
+// implements security.QuotaList can be managed with kafka-configs
+// (DescribeClientQuotas and AlterClientQuotas).
 type Candidate struct {
 	Name string
-	// Make makes it, once, if it is the chosen one. Only then may it have hooks in
-	// the graph's lifecycle.
+	// Make creates the manager. It is called once, and only if this candidate is
+	// selected, so fx lifecycle hooks belong inside it.
 	Make func() (security.Quotas, error)
 }
 
-// Out is what adds a candidate to the list.
+// Out registers a candidate.
 type Out struct {
 	fx.Out
 	Candidate Candidate `group:"gateway.quotas"`
 }
 
-// Module provides the chosen security.Quotas, and its security.QuotaList; each is nil
-// where there is none. It asks for a [Config], and else for the defaults. A name that
-// no candidate has, and one that two have, stop the start.
+// Module provides the selected security.Quotas and its security.QuotaList;
+// either is nil if there is none. The [Config] is optional. An unknown or
+// ambiguous name fails the startup.
 var Module = fx.Module("quotas", fx.Provide(provide, words))
 
-// StoredCandidate adds the keeper "stored", the quotas in the backend, to the list.
+// StoredCandidate registers the quota manager "stored", which keeps quotas in
+// the backend.
 var StoredCandidate = fx.Provide(func(p storedParams) Out {
 	return Out{Candidate: Candidate{Name: Stored, Make: func() (security.Quotas, error) { return p.make() }}}
 })
@@ -49,7 +51,7 @@ type storedParams struct {
 func (p storedParams) make() (*Quotas, error) {
 	q := New(p.Backend, orDefault(p.Config))
 	if p.Log != nil {
-		q.outcomes.Log = p.Log.Named("quotas")
+		q.reloader.Log = p.Log.Named("quotas")
 	}
 	p.Lifecycle.Append(fx.StartStopHook(func(ctx context.Context) error { return q.Load(ctx) }, q.Close))
 	if p.Metrics == nil {
@@ -73,7 +75,7 @@ type results struct {
 	List   security.QuotaList
 }
 
-// orDefault is the section, or its defaults where there is none.
+// orDefault returns c, or the defaults if c is the zero value.
 func orDefault(c Config) Config {
 	if c == (Config{}) {
 		return DefaultConfig()
@@ -81,18 +83,18 @@ func orDefault(c Config) Config {
 	return c
 }
 
-var keepers = choice.Key[Candidate]{
+var managers = choice.Key[Candidate]{
 	Name: "quotas.keeper", Kind: "keepers", NameOf: func(c Candidate) string { return c.Name }, Words: []string{None},
 }
 
-func words(p params) choice.Out { return keepers.Tell(p.Candidates) }
+func words(p params) choice.Out { return managers.Tell(p.Candidates) }
 
 func provide(p params) (results, error) {
 	c := orDefault(p.Config)
 	if err := c.Validate(); err != nil {
 		return results{}, err
 	}
-	made, err := choice.Make(keepers, c.Keeper, p.Candidates, "quota manager", func(c Candidate) (security.Quotas, error) { return c.Make() })
+	made, err := choice.Make(managers, c.Keeper, p.Candidates, "quota manager", func(c Candidate) (security.Quotas, error) { return c.Make() })
 	if made == nil {
 		return results{}, err
 	}

@@ -21,7 +21,7 @@ type graph struct {
 	List   security.QuotaList
 }
 
-// compose makes a graph with a configuration, and further options.
+// compose builds an fx application with a configuration and further options.
 func compose(keeper string, reg prometheus.Registerer, got *graph, opts ...fx.Option) (*fx.App, error) {
 	c := DefaultConfig()
 	c.Keeper = keeper
@@ -55,7 +55,7 @@ func candidate(name string, q security.Quotas, err error) fx.Option {
 	})
 }
 
-// bounds are quotas that nobody can manage.
+// bounds is a quota manager whose quotas cannot be listed or changed.
 type bounds struct{ security.Quotas }
 
 func TestModule(t *testing.T) {
@@ -73,7 +73,8 @@ func TestModule(t *testing.T) {
 	require.Equal(t, 1, n)
 }
 
-// Another module's keeper is chosen by its name; the others are not made.
+// Another module's quota manager can be selected by name. The other candidates
+// are not created.
 func TestAnotherKeeper(t *testing.T) {
 	t.Parallel()
 	var got graph

@@ -13,39 +13,41 @@ import (
 	"github.com/iggykafka/gateway/internal/common/entrysync"
 )
 
-// Quotas are the quotas of the gateway: a security.Quotas and a security.QuotaList.
-// It is safe for concurrent use. Until it is loaded only those of the configuration
-// count.
+// Quotas holds the gateway's quotas, and implements security.Quotas and
+// security.QuotaList. It is safe for concurrent use. Until it is loaded, only
+// the quotas in the configuration apply.
 type Quotas struct {
 	config  Config
 	entries backend.Entries
 	epoch   time.Time
 	windows windows
-	// index is what clients are looked up in.
+	// index serves the lookups of clients' quotas.
 	index    atomic.Pointer[index]
 	accounts *accounts
 
-	// outcomes reloads the list. Whoever changes the list holds its lock, storage included.
-	outcomes *entrysync.Reader
+	// reloader keeps the list in sync with the backend. Its lock is held for the
+	// whole of a change, including the write to the backend.
+	reloader *entrysync.Reader
 	mu       sync.RWMutex
-	list     map[string]security.QuotaEntry // by name of the stored entry; by mu
+	list     map[string]security.QuotaEntry // by name of the stored entry; guarded by mu
 }
 
-// New returns quotas that are not loaded yet. The configuration has been checked.
+// New returns quotas that are not loaded yet. The configuration must be valid.
 func New(entries backend.Entries, c Config) *Quotas {
 	w := windows{c.Windows, c.WindowSize}
 	q := &Quotas{config: c, entries: entries, epoch: time.Now(), windows: w, accounts: newAccounts(w, c.MaxAccounts)}
 	q.index.Store(newIndex(nil, c))
-	q.outcomes = entrysync.New(entries, kind, q.load)
+	q.reloader = entrysync.New(entries, kind, q.load)
 	return q
 }
 
-// Close ends what a change has left to do whose outcome is not known yet.
-func (q *Quotas) Close() { q.outcomes.Close() }
+// Close stops any background reload, such as that after a change with an
+// unknown outcome.
+func (q *Quotas) Close() { q.reloader.Close() }
 
-// Load reads the stored quotas. One that cannot be read is an error, since nobody
-// knows whom it bounded.
-func (q *Quotas) Load(ctx context.Context) error { return q.outcomes.Load(ctx) }
+// Load reads the stored quotas. An unreadable one is an error, because some
+// client would escape its limit.
+func (q *Quotas) Load(ctx context.Context) error { return q.reloader.Load(ctx) }
 
 func (q *Quotas) load(ctx context.Context) error {
 	stored, err := q.entries.Entries(ctx, kind)
@@ -62,7 +64,7 @@ func (q *Quotas) load(ctx context.Context) error {
 	return nil
 }
 
-// publish makes a list the one that counts.
+// publish puts a list into effect.
 func (q *Quotas) publish(list map[string]security.QuotaEntry) {
 	q.mu.Lock()
 	q.list = list
@@ -98,7 +100,7 @@ func (q *Quotas) Most(who security.Requester, kind security.QuotaKind) float64 {
 	}
 	n := q.windows.count
 	if kind != security.PartitionChanges {
-		n-- // the rate is measured over at least so many windows
+		n-- // the rate is measured over at least this many windows
 	}
 	return f.quota / unit(kind) * (time.Duration(n) * q.windows.size).Seconds()
 }
@@ -126,8 +128,8 @@ func (q *Quotas) account(f found, who security.Requester, kind security.QuotaKin
 	return q.accounts.of(k, who.Principal.Name, now), now
 }
 
-// unit is what one unit of use is in the quota of a kind: a second of time is 100
-// percent of a processor's.
+// unit returns the factor that converts usage to the unit of a quota: one
+// second of request time per second is 100 percent of a processor.
 func unit(kind security.QuotaKind) float64 {
 	if kind == security.RequestTime {
 		return 100

@@ -38,7 +38,7 @@ func (m memory) ChangeEntries(_ context.Context, kind string, changes map[string
 	return backend.CheckEntries(kind, changes)
 }
 
-// entity makes an entity of types and names; "*" is the default.
+// entity builds an entity from pairs of type and name; "*" is the default.
 func entity(pairs ...string) security.QuotaEntity {
 	e := security.QuotaEntity{}
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -64,7 +64,8 @@ func client(user, id string) security.Requester {
 	return security.Requester{Principal: security.User(user), ClientID: id}
 }
 
-// The first of Kafka's eight levels that fits counts, and below them the configuration.
+// The first of Kafka's eight levels that matches applies, and otherwise the
+// configuration.
 func TestPrecedence(t *testing.T) {
 	t.Parallel()
 	levels := []security.QuotaEntity{
@@ -103,9 +104,9 @@ func TestPrecedence(t *testing.T) {
 	require.Empty(t, q.list)
 }
 
-// A throttle is the time until the rate is the quota again. The numbers are those of
-// a Kafka 4.4 broker with a quota of 10000 bytes a second, which was sent 40000, 40000
-// and 200000 bytes at once.
+// The throttle time is how long the rate takes to fall to the quota. The
+// numbers come from a Kafka 4.4 broker with a quota of 10000 bytes per second,
+// which was sent 40000, 40000 and 200000 bytes in a burst.
 func TestThrottleOfKafka(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -116,13 +117,14 @@ func TestThrottleOfKafka(t *testing.T) {
 		require.Zero(t, q.Use(who, security.ProducedBytes, 40_102))
 		throttle := q.Use(who, security.ProducedBytes, 200_102)
 		require.InDelta(t, 18.03, throttle.Seconds(), 0.01)
-		// The client did as it was told.
+		// The client honors the throttle time.
 		time.Sleep(throttle)
 		require.Zero(t, q.Use(who, security.ProducedBytes, 10))
 	})
 }
 
-// A client that goes on as soon as it may gets its quota, in the long run exactly.
+// A client that resumes as soon as it may gets exactly its quota in the long
+// run.
 func TestRate(t *testing.T) {
 	t.Parallel()
 	for _, size := range []float64{16_384, 1 << 20, 4 << 20} {
@@ -144,7 +146,8 @@ func TestRate(t *testing.T) {
 	}
 }
 
-// Clients of one user share its quota; those of "any user" do not.
+// Clients of one user share that user's quota. Different users do not share the
+// default user quota.
 func TestAccounts(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -165,7 +168,8 @@ func TestAccounts(t *testing.T) {
 	})
 }
 
-// Request time is in percent of a processor, and throttled by a window at most.
+// Request time is a percentage of one processor, and is throttled for at most
+// one window.
 func TestRequestTime(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -178,7 +182,8 @@ func TestRequestTime(t *testing.T) {
 	})
 }
 
-// Partitions come from a bucket of all windows, which may be emptied below zero once.
+// Partition changes use a token bucket that holds all windows, and one request
+// may take it below zero.
 func TestPartitionChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -199,7 +204,7 @@ func TestPartitionChanges(t *testing.T) {
 	})
 }
 
-// Of many that ask at once, one takes what is there.
+// Of many concurrent calls, only one gets the remaining quota.
 func TestTryUseIsOneStep(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -222,7 +227,7 @@ func TestTryUseIsOneStep(t *testing.T) {
 	})
 }
 
-// What is given back counts no more.
+// Refunded usage no longer counts.
 func TestGiveBack(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -235,7 +240,8 @@ func TestGiveBack(t *testing.T) {
 	})
 }
 
-// Client ids are chosen by clients: their accounts are bounded, and idle ones go.
+// Clients choose their IDs, so the number of accounts is bounded and idle ones
+// are removed.
 func TestManyClients(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -251,7 +257,7 @@ func TestManyClients(t *testing.T) {
 		require.LessOrEqual(t, q.accounts.len(), 320)
 		require.Greater(t, throttled, 5000, "those for whom there is no room share accounts")
 		time.Sleep(12 * time.Second)
-		for i := range 2000 { // every lock's share gets some
+		for i := range 2000 { // enough to reach every shard
 			q.Use(client("alice", fmt.Sprint(i)), security.ProducedBytes, 1)
 		}
 		for i := range q.accounts.shards {
@@ -268,8 +274,8 @@ func TestManyClients(t *testing.T) {
 	})
 }
 
-// Whoever makes up client ids until there is no room takes nothing from other users,
-// neither where the quota is of users and clients nor where it is of clients alone.
+// A user who fills the table with invented client IDs does not affect other
+// users, whether the quota is per user and client or per client alone.
 func TestManyClientsOfOneUser(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]func(*Quotas){
@@ -293,7 +299,7 @@ func TestManyClientsOfOneUser(t *testing.T) {
 	}
 }
 
-// A removed quota bounds nothing, at once.
+// Removing a quota takes effect at once.
 func TestRemoved(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -322,8 +328,9 @@ func TestConnectionRate(t *testing.T) {
 	require.Equal(t, 5.0, q.ConnectionRate("no address"))
 }
 
-// Without a quota that fits, nothing is allocated, and with one only the first time.
-func TestUseAllocatesNothing(t *testing.T) { // alone: all allocations of the process count
+// Use allocates nothing without a matching quota, and otherwise only on the
+// first call.
+func TestUseAllocatesNothing(t *testing.T) { // not parallel: it counts the whole process's allocations
 	q := New(memory{}, DefaultConfig())
 	who := client("alice", "app")
 	use := func() { q.Use(who, security.ProducedBytes, 1) }

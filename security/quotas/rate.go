@@ -5,30 +5,30 @@ import (
 	"time"
 )
 
-// windows say over which time use is summed up.
+// windows is the number and length of the windows over which usage is summed.
 type windows struct {
 	count int
 	size  time.Duration
 }
 
-// all is how long the windows are together.
+// all returns the total length of the windows.
 func (w windows) all() time.Duration { return time.Duration(w.count) * w.size }
 
-// rate sums up use over windows, in the way of Kafka's SampledStat and Rate: a
-// window begins with the first use after the end of the one before. Times are since
-// any fixed moment.
+// rate sums usage over windows, like Kafka's SampledStat and Rate. A window
+// begins with the first use after the previous one has ended. Times are
+// relative to an arbitrary fixed point.
 type rate struct {
 	samples []sample
 	current int
 }
 
-// sample is the use of one window.
+// sample is the usage in one window.
 type sample struct {
 	start, last time.Duration
 	sum         float64
 }
 
-// add adds use.
+// add records usage.
 func (r *rate) add(now time.Duration, w windows, amount float64) {
 	if len(r.samples) == 0 {
 		r.samples = append(make([]sample, 0, 2), sample{start: now})
@@ -41,8 +41,9 @@ func (r *rate) add(now time.Duration, w windows, amount float64) {
 	s.last = now
 }
 
-// advance begins a window, in the place of the oldest one if all are taken. One more
-// is kept than counts: the oldest may overlap the time that is looked at.
+// advance begins a window, and reuses the oldest sample if all are taken. It
+// keeps one extra sample, because the oldest may still overlap the measured
+// period.
 func (r *rate) advance(now time.Duration, w windows) *sample {
 	r.current = (r.current + 1) % (w.count + 1)
 	if r.current == len(r.samples) {
@@ -52,9 +53,9 @@ func (r *rate) advance(now time.Duration, w windows) *sample {
 	return &r.samples[r.current]
 }
 
-// measure returns what was used, and the time that it was used in. That is never
-// less than all windows but one: a client that has just come may use at once what
-// it may use in that time.
+// measure returns the usage and the time span that it covers. The span is at
+// least all windows but one, so a new client may use that much of its quota in
+// a burst.
 func (r *rate) measure(now time.Duration, w windows) (sum float64, span time.Duration) {
 	oldest := now
 	for i := range r.samples {
@@ -72,8 +73,8 @@ func (r *rate) measure(now time.Duration, w windows) (sum float64, span time.Dur
 	return sum, max(span, time.Millisecond)
 }
 
-// over returns how long it takes until the rate is the quota again, if nothing more
-// is used; zero when it is not above. The quota is so much a second.
+// over returns how long it takes, without further use, for the rate to fall to
+// the quota, which is per second. It is zero if the rate is within the quota.
 func (r *rate) over(now time.Duration, w windows, quota float64) time.Duration {
 	sum, span := r.measure(now, w)
 	if sum/span.Seconds() <= quota {
@@ -82,7 +83,7 @@ func (r *rate) over(now time.Duration, w windows, quota float64) time.Duration {
 	return milliseconds(sum/quota - span.Seconds())
 }
 
-// idle reports whether nothing was used that still counts.
+// idle reports whether all usage has left the windows.
 func (r *rate) idle(now time.Duration, w windows) bool {
 	for i := range r.samples {
 		if now-r.samples[i].last < w.all() {
@@ -92,15 +93,16 @@ func (r *rate) idle(now time.Duration, w windows) bool {
 	return true
 }
 
-// bucket holds what may be used at once, in the way of Kafka's TokenBucket: it fills
-// with the quota, and use may empty it below zero.
+// bucket is a token bucket like Kafka's TokenBucket. It refills at the rate of
+// the quota, and usage may take it below zero.
 type bucket struct {
 	tokens float64
 	filled time.Duration
 	begun  bool
 }
 
-// fill adds what has come since it was asked last. A new one is full.
+// fill adds the tokens that have accrued since the last call. A new bucket
+// starts full.
 func (b *bucket) fill(now time.Duration, w windows, quota float64) {
 	most := quota * w.all().Seconds()
 	if !b.begun {
@@ -110,12 +112,12 @@ func (b *bucket) fill(now time.Duration, w windows, quota float64) {
 	b.filled = now
 }
 
-// add takes use out. The bucket was filled just before.
+// add takes tokens for usage. The caller has just called fill.
 func (b *bucket) add(w windows, quota, amount float64) {
 	b.tokens = min(quota*w.all().Seconds(), b.tokens-amount)
 }
 
-// over returns how long it takes until the bucket is not below zero.
+// over returns how long it takes until the bucket is back at zero.
 func (b *bucket) over(quota float64) time.Duration {
 	if b.tokens >= 0 {
 		return 0
@@ -123,20 +125,20 @@ func (b *bucket) over(quota float64) time.Duration {
 	return milliseconds(-b.tokens / quota)
 }
 
-// idle reports whether the bucket is like a new one: it has had the time to fill
-// from below zero, too.
+// idle reports whether the bucket has had time to refill completely, even from
+// below zero.
 func (b *bucket) idle(now time.Duration, w windows, quota float64) bool {
 	return !b.begun || b.tokens+quota*(now-b.filled).Seconds() >= quota*w.all().Seconds()
 }
 
-// mostThrottle bounds a throttle: the field of answers has so many milliseconds.
-const mostThrottle = math.MaxInt32 * time.Millisecond
+// maxThrottle is the largest throttle time that a response can carry.
+const maxThrottle = math.MaxInt32 * time.Millisecond
 
 // milliseconds rounds seconds to whole milliseconds, as Kafka does, within the
 // bounds of the protocol.
 func milliseconds(seconds float64) time.Duration {
-	if seconds >= mostThrottle.Seconds() {
-		return mostThrottle
+	if seconds >= maxThrottle.Seconds() {
+		return maxThrottle
 	}
 	return time.Duration(math.Round(seconds*1000)) * time.Millisecond
 }

@@ -9,15 +9,15 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// kind is the kind of the backend's entries: one for each entity, whose name is the
-// entity and whose value are the quotas, both as JSON objects. JSON writes maps in
-// the order of their keys, so an entity has one name.
+// kind is the kind of the backend entries that hold quotas. Each entity has one
+// entry: its name is the entity and its value is the quotas, both as JSON
+// objects. encoding/json sorts map keys, so an entity always has the same name.
 const kind = format.KindQuota
 
 // nameOf returns the name of an entity's entry.
 func nameOf(e security.QuotaEntity) string { return string(mustJSON(e)) }
 
-// mustJSON writes what cannot fail to be written: maps of texts and finite numbers.
+// mustJSON encodes values that cannot fail: maps of strings and finite numbers.
 func mustJSON(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {

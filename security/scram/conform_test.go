@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/security/securitytest"
 )
 
-// It looks for goroutines that are left, so nothing runs beside it.
+// The suite checks for goroutine leaks, so this test is not parallel.
 func TestConform(t *testing.T) {
 	const secret, salt, iterations = "alice's secret of some length", "some salt", 4096
 	for number, hash := range map[int8]xdg.HashGeneratorFcn{security.ScramSHA256: xdg.SHA256, security.ScramSHA512: xdg.SHA512} {
@@ -41,9 +41,9 @@ func TestConform(t *testing.T) {
 					Mechanism: m, User: "alice", Right: login("alice", secret, ""),
 					Secrets: []string{secret, string(c.StoredKey), string(c.ServerKey), string(salted)},
 					Wrong: map[string]func() (securitytest.Login, error){
-						"another password": login("alice", "another", ""),
-						"unknown user":     login("nobody", secret, ""),
-						"somebody else":    login("alice", secret, "bob"),
+						"another password":       login("alice", "another", ""),
+						"unknown user":           login("nobody", secret, ""),
+						"other authorization ID": login("alice", secret, "bob"),
 					},
 				}
 			})

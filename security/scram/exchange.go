@@ -11,23 +11,24 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// exchange is one login.
+// exchange is one SCRAM authentication.
 type exchange struct {
 	mechanism    *Mechanism
 	conversation *scram.ServerConversation
 	step         int
 	user         string
 	known        bool // the user has a credential
-	// clientNonce is the client's part of the nonce, nonce all of it.
+	// clientNonce is the client's part of the nonce, and nonce is the combined
+	// one.
 	clientNonce, nonce string
 }
 
-// maxToken is the longest message of a client, in bytes. A name and a nonce of a
-// few hundred bytes are long.
+// maxToken is the maximum size of a client message, in bytes. Real names and
+// nonces have a few hundred bytes at most.
 const maxToken = 8 << 10
 
-// What the audit shows. None of it has anything of a message: a last message that
-// was cut is still good for guessing passwords.
+// Errors for the audit log. They never quote a message, because even a
+// truncated client-final message allows offline password guessing.
 var (
 	errFirst     = errors.New("malformed SCRAM client-first message")
 	errBinding   = errors.New("the client requested channel binding, which is not supported")
@@ -40,7 +41,7 @@ var (
 	errCompleted = errors.New("unexpected SCRAM message after the exchange ended")
 )
 
-// otherUser is what Kafka tells a client that wants to act for somebody else.
+// otherUser is Kafka's message for a client that tries to act as another user.
 const otherUser = "Authentication failed: Client requested an authorization id that is different from username"
 
 // Next implements sasl.Exchange.
@@ -56,7 +57,7 @@ func (e *exchange) Next(_ context.Context, token []byte) ([]byte, *sasl.Login, e
 	return nil, nil, e.refused(errCompleted)
 }
 
-// first answers the message that names the user.
+// first handles the client-first message, which names the user.
 func (e *exchange) first(token []byte) ([]byte, error) {
 	message := string(token)
 	if err := checkFirst(message); err != nil {
@@ -72,13 +73,14 @@ func (e *exchange) first(token []byte) ([]byte, error) {
 	if as := e.conversation.AuthzID(); as != "" && as != e.conversation.Username() {
 		return nil, &sasl.Refused{User: e.user, Message: otherUser}
 	}
-	e.clientNonce = strings.TrimPrefix(strings.Split(message, ",")[3], "r=") // checkFirst saw to it
+	e.clientNonce = strings.TrimPrefix(strings.Split(message, ",")[3], "r=") // checkFirst has validated the field
 	nonce, _, _ := strings.Cut(answer, ",")
 	e.nonce = strings.TrimPrefix(nonce, "r=")
 	return []byte(answer), nil
 }
 
-// lookup is the conversation's way to a credential.
+// lookup is the conversation's callback for a user's credential. It returns a
+// fake one for an unknown user.
 func (e *exchange) lookup(name string) (scram.StoredCredentials, error) {
 	user, err := prepare(name)
 	if err != nil || user == "" {
@@ -94,7 +96,8 @@ func (e *exchange) lookup(name string) (scram.StoredCredentials, error) {
 	}, nil
 }
 
-// last answers the message that proves that the client has the password.
+// last handles the client-final message, which proves that the client has the
+// password.
 func (e *exchange) last(token []byte) ([]byte, *sasl.Login, error) {
 	if len(token) > maxToken {
 		return nil, nil, e.refused(errFinal)
@@ -113,8 +116,8 @@ func (e *exchange) last(token []byte) ([]byte, *sasl.Login, error) {
 	return []byte(answer), &sasl.Login{Principal: security.User(e.user)}, nil
 }
 
-// doubled reports whether a last message has the client's part of the nonce twice.
-// Kafka takes such messages up to 3.7.1 (CVE-2024-56128), and refuses them in 4.4.
+// doubled reports whether a client-final message has the client's nonce twice.
+// Kafka accepts that up to 3.7.1 (CVE-2024-56128), and rejects it in 4.4.
 func (e *exchange) doubled(message string) bool {
 	_, rest, _ := strings.Cut(message, ",r=")
 	nonce, _, _ := strings.Cut(rest, ",")
@@ -123,8 +126,8 @@ func (e *exchange) doubled(message string) bool {
 
 func (e *exchange) refused(why error) error { return &sasl.Refused{User: e.user, Cause: why} }
 
-// checkFirst holds what Kafka asks of a first message, and the conversation does
-// not: n,[a=authzid],n=name,r=nonce[,extensions].
+// checkFirst applies Kafka's rules for a client-first message that the library
+// does not enforce. The syntax is n,[a=authzid],n=name,r=nonce[,extensions].
 func checkFirst(message string) error {
 	if len(message) > maxToken {
 		return errFirst
@@ -154,8 +157,8 @@ func checkFirst(message string) error {
 	return nil
 }
 
-// printable reports whether s is of the characters that RFC 5802 calls so. A comma
-// is none, and has been split at.
+// printable reports whether s is "printable" as RFC 5802 defines it. That also
+// excludes commas, at which the caller has already split.
 func printable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < 0x21 || r > 0x7e })
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// fakes makes credentials of users that do not exist. They are made from a secret, so
-// that a name has the same salt whenever it is asked for: that of the users, or, where
-// they have none, one of the process.
+// fakes creates credentials for users that do not exist. They are derived from
+// a secret, so that a name always gets the same salt. The secret is that of the
+// credential store or, if it has none, a random one per process.
 type fakes struct {
-	kept security.ScramFakes // nil: there are none
+	kept security.ScramFakes // nil if the store keeps no secret
 	own  []byte
 }
 
@@ -32,7 +32,8 @@ func (f fakes) secret() []byte {
 	return f.own
 }
 
-// shapeOf tells how most credentials look, as far as it is known.
+// shapeOf returns the typical iteration count and salt format of the real
+// credentials, or Kafka's defaults if the store cannot report them.
 func shapeOf(users security.ScramCredentials, mechanism int8) security.ScramShape {
 	if s, ok := users.(security.ScramShapes); ok {
 		return s.TypicalScramShape(mechanism)
@@ -40,8 +41,8 @@ func shapeOf(users security.ScramCredentials, mechanism int8) security.ScramShap
 	return security.KafkaScramShape
 }
 
-// credential returns the false credential of a user. Salts are far below the 16,320
-// bytes that Expand can make, so it does not fail.
+// credential returns the fake credential of a user. Expand cannot fail here,
+// because salts are far below its limit of 16,320 bytes.
 func (f fakes) credential(mechanism int8, user string, shape security.ScramShape) security.ScramCredential {
 	size := security.ScramHash(mechanism)().Size()
 	raw, _ := hkdf.Expand(sha512.New, f.secret(), security.ScramName(mechanism)+"/"+user, shape.SaltLength+2*size)

@@ -7,8 +7,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Module adds both mechanisms to those that sasl.mechanisms may name. It needs
-// security.ScramCredentials.
+// Module adds SCRAM-SHA-256 and SCRAM-SHA-512 to the mechanisms that
+// sasl.mechanisms can select. It requires security.ScramCredentials.
 var Module = fx.Module("scram", fx.Provide(
 	func(users security.ScramCredentials) sasl.Out {
 		return sasl.Out{Mechanism: New(security.ScramSHA256, users)}

@@ -9,44 +9,46 @@ import (
 	"github.com/iggykafka/gateway/internal/util/passwordcache"
 )
 
-// Passwords checks passwords that clients send as they are (by PLAIN) against SCRAM
+// Passwords checks plaintext passwords, as PLAIN sends them, against SCRAM
 // credentials.
 //
-// A check costs as many rounds of HMAC as the credentials have iterations: some
-// milliseconds of a processor. No more run at once than there are [security.Turns], so
-// that others get a processor, too. A password that was right is remembered for as long
-// as the credential is the same one: clients that come again cost next to nothing.
+// A check costs one round of HMAC per iteration of the credential, or some
+// milliseconds of CPU. [security.Turns] limits how many run at once, to leave
+// CPU for other work. A correct password is cached for as long as its
+// credential is unchanged, so returning clients cost almost nothing.
 type Passwords struct {
 	mechanisms []*Mechanism
 	turns      *security.Turns
-	known      *passwordcache.Passwords[right]
+	known      *passwordcache.Passwords[verified]
 }
 
-// maxRemembered is of how many users a password is remembered, some 300 bytes each.
+// maxRemembered bounds the number of cached passwords, at about 300 bytes each.
 const maxRemembered = 10_000
 
-// right is the credential by which a password was right.
-type right struct {
+// verified identifies the credential that a cached password matched.
+type verified struct {
 	mechanism *Mechanism
 	storedKey []byte
 }
 
-// NewPasswords returns a checker of passwords over credentials. It shares the turns
-// with others that compute for strangers; nil stands for turns of its own.
+// NewPasswords returns a password checker for credentials. turns is the CPU
+// limiter that it shares with other work for unauthenticated clients; nil
+// creates a separate one.
 func NewPasswords(users security.ScramCredentials, turns *security.Turns) *Passwords {
 	if turns == nil {
 		turns = security.NewTurns()
 	}
-	p := &Passwords{turns: turns, known: passwordcache.New[right](maxRemembered)}
+	p := &Passwords{turns: turns, known: passwordcache.New[verified](maxRemembered)}
 	for _, number := range security.ScramMechanisms {
 		p.mechanisms = append(p.mechanisms, New(number, users))
 	}
 	return p
 }
 
-// Check reports whether a user has a password: that of either mechanism. It takes
-// the same time whether the user exists or not; less for a password that was right
-// before. The error is that of ctx, which ended before there was a processor for it.
+// Check reports whether a password matches the user's credential for either
+// mechanism. It takes the same time whether or not the user exists, and less
+// for a cached password. The only error is that of ctx, if it is done before
+// the check can start.
 func (p *Passwords) Check(ctx context.Context, user, password string) (bool, error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
@@ -64,13 +66,14 @@ func (p *Passwords) Check(ctx context.Context, user, password string) (bool, err
 		c, known := m.credential(user)
 		if equal := m.proves(password, c, p.turns.Yield); equal && known {
 			is = true
-			p.known.Remember(user, mark, right{m, c.StoredKey})
+			p.known.Remember(user, mark, verified{m, c.StoredKey})
 		}
 	}
 	return is, nil
 }
 
-// remembers reports whether a password was right, and still is.
+// remembers reports whether a password is cached and its credential is
+// unchanged.
 func (p *Passwords) remembers(user string, mark passwordcache.Mark) bool {
 	was, ok := p.known.Right(user, mark)
 	if !ok {
@@ -84,7 +87,8 @@ func (p *Passwords) remembers(user string, mark passwordcache.Mark) bool {
 	return true
 }
 
-// proves reports whether a password is that of a credential, and calls yield again and again meanwhile.
+// proves reports whether a password matches a credential. It calls yield
+// periodically during the computation.
 func (m *Mechanism) proves(password string, c security.ScramCredential, yield func()) bool {
 	salted, err := pbkdf2.Key(yielding(m.hash, yield), password, c.Salt, int(c.Iterations), m.hash().Size())
 	if err != nil {

@@ -1,19 +1,20 @@
-// Package scram logs clients in by SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802,
-// RFC 7677), as Kafka has them since KIP-84, over the credentials of users.
+// Package scram implements SASL/SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802, RFC
+// 7677) as Kafka does (KIP-84).
 //
-// The conversation itself is that of github.com/xdg-go/scram. Here is what Kafka
-// adds to it and leaves out:
+// github.com/xdg-go/scram runs the conversation. This package adds Kafka's
+// rules:
 //
-//   - there is no channel binding: the first message begins with "n,";
-//   - a client may act for nobody but the user who logs in;
-//   - the extension tokenauth=true asks for a login by a delegation token
-//     (KIP-48), of which there are none;
-//   - who is refused gets Kafka's general message and no word of SCRAM's own
-//     ("e=..."), whatever was wrong.
+//   - There is no channel binding: the first message must begin with "n,".
+//   - A client cannot act as a user other than the one who authenticates.
+//   - The extension tokenauth=true, which requests authentication with a
+//     delegation token (KIP-48), is rejected, because the gateway has no such
+//     tokens.
+//   - A failure returns Kafka's generic message, never a SCRAM error ("e=...").
 //
-// Kafka refuses a user that does not exist at once, so a stranger can find out who
-// does. Here such a login goes on, with a salt that is made from the name, and
-// ends as one with a wrong password does.
+// Kafka rejects an unknown user at the first message, which lets an
+// unauthenticated client learn which users exist. Here the exchange continues
+// with a salt derived from the name, and fails as it would for a wrong
+// password.
 package scram
 
 import (
@@ -26,7 +27,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Mechanism is one of the two. It implements sasl.Mechanism.
+// Mechanism is SCRAM-SHA-256 or SCRAM-SHA-512. It implements sasl.Mechanism.
 type Mechanism struct {
 	number int8
 	hash   scram.HashGeneratorFcn
@@ -50,7 +51,7 @@ func (m *Mechanism) Name() string { return security.ScramName(m.number) }
 // Begin implements sasl.Mechanism.
 func (m *Mechanism) Begin(security.Requester) sasl.Exchange {
 	e := &exchange{mechanism: m}
-	// It fails for no lookup at all.
+	// NewServer fails only for a nil lookup function.
 	server, _ := m.hash.NewServer(e.lookup)
 	e.conversation = server.NewConversation()
 	return e
@@ -73,8 +74,8 @@ func (*Mechanism) User(token []byte) string {
 // unescapeName decodes a user name in a SCRAM message (RFC 5802, section 5.1).
 var unescapeName = strings.NewReplacer("=2C", ",", "=3D", "=")
 
-// credential returns what to check a user against. For one without a credential
-// it is a false one, which nobody can prove to have.
+// credential returns the credential to check a user against. An unknown user
+// gets a fake one that no password matches.
 func (m *Mechanism) credential(user string) (c security.ScramCredential, known bool) {
 	fake := m.fakes.credential(m.number, user, shapeOf(m.users, m.number))
 	c, known = m.users.ScramCredential(user, m.number)
@@ -84,6 +85,6 @@ func (m *Mechanism) credential(user string) (c security.ScramCredential, known b
 	return c, true
 }
 
-// prepare brings a name into the form in which names are compared (RFC 4013). In
-// ASCII that is the name itself.
+// prepare normalizes a user name with SASLprep (RFC 4013). Printable ASCII is
+// unchanged.
 func prepare(name string) (string, error) { return stringprep.SASLprep.Prepare(name) }

@@ -46,13 +46,13 @@ func withUsers(t *testing.T, passwords map[string]string) *securitytest.Users {
 
 func same(s string) string { return s }
 
-// attempt is one login: what the client says may be changed on its way.
+// attempt is one authentication, whose client messages the test can alter.
 type attempt struct {
 	mechanism              int8
 	user, password, authz  string
 	first, last            func(string) string
-	serverFirst, serverEnd string // what came back
-	proved                 bool   // the server, to the client
+	serverFirst, serverEnd string // the server's messages
+	proved                 bool   // the client accepted the server's signature
 }
 
 func (a *attempt) run(t *testing.T, users security.ScramCredentials) (*sasl.Login, error) {
@@ -111,8 +111,8 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-// Extensions of the last message, and those of the first that ask for nothing,
-// are let pass.
+// Extensions in the client-final message are ignored, as are those in the
+// client-first message that request nothing.
 func TestExtensions(t *testing.T) {
 	t.Parallel()
 	users := withUsers(t, map[string]string{"alice": "secret"})
@@ -133,7 +133,8 @@ func cutProof(with string) func(string) string {
 	return func(s string) string { return s[:strings.Index(s, ",p=")] + with }
 }
 
-// Who is refused gets Kafka's general message, but for an authorization id.
+// A rejected client gets Kafka's generic message, except for a wrong
+// authorization ID.
 func TestRefused(t *testing.T) {
 	t.Parallel()
 	users := withUsers(t, map[string]string{"alice": "secret"})
@@ -142,34 +143,34 @@ func TestRefused(t *testing.T) {
 		attempt
 		user, cause, message string
 	}{
-		"wrong password":       {attempt: attempt{password: "wrong"}, user: "alice", cause: "the password is wrong"},
-		"no such user":         {attempt: attempt{user: "bob"}, user: "bob", cause: "the user has no credential for this mechanism"},
-		"another user's":       {attempt: attempt{authz: "bob"}, user: "alice", message: "Authentication failed: Client requested an authorization id that is different from username"},
-		"channel binding":      {attempt: attempt{first: replace("n,,", "p=tls-unique,,")}, cause: "the client requested channel binding, which is not supported"},
-		"could bind":           {attempt: attempt{first: replace("n,,", "y,,")}, cause: "the client requested channel binding, which is not supported"},
-		"delegation token":     {attempt: attempt{first: func(s string) string { return s + ",tokenauth=true" }}, cause: "the client requested delegation token authentication, which is not supported"},
-		"an odd extension":     {attempt: attempt{first: func(s string) string { return s + ",x" }}, cause: first},
-		"a mandatory one":      {attempt: attempt{first: replace("n,,n=", "n,,m=1,n=")}, cause: first},
-		"an added extension":   {attempt: attempt{first: func(s string) string { return s + ",x=y" }}, user: "alice", cause: "the password is wrong"},
-		"empty":                {attempt: attempt{first: constant("")}, cause: first},
-		"garbage":              {attempt: attempt{first: constant("garbage")}, cause: first},
-		"no gs2 flag":          {attempt: attempt{first: replace("n,,", "x,,")}, cause: first},
-		"no nonce":             {attempt: attempt{first: constant("n,,n=alice,r=")}, cause: first},
-		"a nonce with a space": {attempt: attempt{first: constant("n,,n=alice,r=a b")}, cause: first},
-		"a nonce in Unicode":   {attempt: attempt{first: constant("n,,n=alice,r=ü")}, cause: first},
-		"an unescaped name":    {attempt: attempt{first: constant("n,,n=a=b,r=abc")}, cause: first},
-		"no name":              {attempt: attempt{first: constant("n,,n=,r=abc")}, cause: oddName},
-		"a control character":  {attempt: attempt{first: constant("n,,n=a\x00b,r=abc")}, cause: oddName},
-		"no UTF-8":             {attempt: attempt{first: constant("n,,n=a\xff,r=abc")}, cause: oddName},
-		"too long":             {attempt: attempt{first: constant("n,,n=alice,r=" + strings.Repeat("a", 8<<10))}, cause: first},
-		"another binding":      {attempt: attempt{last: replace("c=biws", "c=eSws")}, user: "alice", cause: last},
-		"another nonce":        {attempt: attempt{last: replace("r=", "r=x")}, user: "alice", cause: last},
-		"a doubled nonce":      {attempt: attempt{last: doubleNonce}, user: "alice", cause: "the SCRAM client-final message repeats the client nonce, which violates RFC 5802; librdkafka before 2.6.1 does this, so upgrade the client"},
-		"a short proof":        {attempt: attempt{last: cutProof(",p=AAAA")}, user: "alice", cause: last},
-		"no proof":             {attempt: attempt{last: cutProof("")}, user: "alice", cause: last},
-		"no base64":            {attempt: attempt{last: cutProof(",p=A!")}, user: "alice", cause: last},
-		"an empty last":        {attempt: attempt{last: constant("")}, user: "alice", cause: last},
-		"a long last":          {attempt: attempt{last: func(s string) string { return strings.Replace(s, ",p=", ",x="+strings.Repeat("a", 8<<10)+",p=", 1) }}, user: "alice", cause: last},
+		"wrong password":         {attempt: attempt{password: "wrong"}, user: "alice", cause: "the password is wrong"},
+		"no such user":           {attempt: attempt{user: "bob"}, user: "bob", cause: "the user has no credential for this mechanism"},
+		"another user's":         {attempt: attempt{authz: "bob"}, user: "alice", message: "Authentication failed: Client requested an authorization id that is different from username"},
+		"channel binding":        {attempt: attempt{first: replace("n,,", "p=tls-unique,,")}, cause: "the client requested channel binding, which is not supported"},
+		"gs2 flag y":             {attempt: attempt{first: replace("n,,", "y,,")}, cause: "the client requested channel binding, which is not supported"},
+		"delegation token":       {attempt: attempt{first: func(s string) string { return s + ",tokenauth=true" }}, cause: "the client requested delegation token authentication, which is not supported"},
+		"malformed extension":    {attempt: attempt{first: func(s string) string { return s + ",x" }}, cause: first},
+		"mandatory extension":    {attempt: attempt{first: replace("n,,n=", "n,,m=1,n=")}, cause: first},
+		"an added extension":     {attempt: attempt{first: func(s string) string { return s + ",x=y" }}, user: "alice", cause: "the password is wrong"},
+		"empty":                  {attempt: attempt{first: constant("")}, cause: first},
+		"garbage":                {attempt: attempt{first: constant("garbage")}, cause: first},
+		"no gs2 flag":            {attempt: attempt{first: replace("n,,", "x,,")}, cause: first},
+		"no nonce":               {attempt: attempt{first: constant("n,,n=alice,r=")}, cause: first},
+		"a nonce with a space":   {attempt: attempt{first: constant("n,,n=alice,r=a b")}, cause: first},
+		"a nonce in Unicode":     {attempt: attempt{first: constant("n,,n=alice,r=ü")}, cause: first},
+		"an unescaped name":      {attempt: attempt{first: constant("n,,n=a=b,r=abc")}, cause: first},
+		"no name":                {attempt: attempt{first: constant("n,,n=,r=abc")}, cause: oddName},
+		"a control character":    {attempt: attempt{first: constant("n,,n=a\x00b,r=abc")}, cause: oddName},
+		"invalid UTF-8":          {attempt: attempt{first: constant("n,,n=a\xff,r=abc")}, cause: oddName},
+		"too long":               {attempt: attempt{first: constant("n,,n=alice,r=" + strings.Repeat("a", 8<<10))}, cause: first},
+		"another binding":        {attempt: attempt{last: replace("c=biws", "c=eSws")}, user: "alice", cause: last},
+		"another nonce":          {attempt: attempt{last: replace("r=", "r=x")}, user: "alice", cause: last},
+		"a doubled nonce":        {attempt: attempt{last: doubleNonce}, user: "alice", cause: "the SCRAM client-final message repeats the client nonce, which violates RFC 5802; librdkafka before 2.6.1 does this, so upgrade the client"},
+		"a short proof":          {attempt: attempt{last: cutProof(",p=AAAA")}, user: "alice", cause: last},
+		"no proof":               {attempt: attempt{last: cutProof("")}, user: "alice", cause: last},
+		"proof is not base64":    {attempt: attempt{last: cutProof(",p=A!")}, user: "alice", cause: last},
+		"empty final message":    {attempt: attempt{last: constant("")}, user: "alice", cause: last},
+		"final message too long": {attempt: attempt{last: func(s string) string { return strings.Replace(s, ",p=", ",x="+strings.Repeat("a", 8<<10)+",p=", 1) }}, user: "alice", cause: last},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -220,7 +221,7 @@ const (
 	last  = "invalid SCRAM client-final message"
 )
 
-// An exchange is good for one login.
+// An exchange can be used for only one authentication.
 func TestOver(t *testing.T) {
 	t.Parallel()
 	users := withUsers(t, map[string]string{"alice": "secret"})
@@ -234,8 +235,8 @@ func TestOver(t *testing.T) {
 	}
 }
 
-// A stranger cannot tell who exists: the first answer has the same form, and is
-// the same whenever it is asked for.
+// An unauthenticated client cannot learn which users exist: the server-first
+// message for an unknown user has the same form, and the same salt every time.
 func TestUnknownLooksLikeKnown(t *testing.T) {
 	t.Parallel()
 	users := withUsers(t, map[string]string{"alice": "secret"})
@@ -261,7 +262,7 @@ func TestUnknownLooksLikeKnown(t *testing.T) {
 	}
 }
 
-// shaped are credentials that tell how most of them look.
+// shaped is a credential store that reports its typical shape.
 type shaped struct{ securitytest.Users }
 
 func (*shaped) TypicalScramShape(int8) security.ScramShape {
@@ -276,8 +277,8 @@ func TestUnknownLooksLikeMost(t *testing.T) {
 	require.Regexp(t, `,s=[A-Za-z0-9+/]{4},i=5000$`, a.serverFirst)
 }
 
-// Logins under way go by the credential that they began with, later ones by the
-// new one.
+// An authentication in progress keeps the credential that it began with. Later
+// ones use the new one.
 func TestAlteredMeanwhile(t *testing.T) {
 	t.Parallel()
 	users := withUsers(t, map[string]string{"alice": "secret"})
@@ -319,8 +320,8 @@ func TestPasswords(t *testing.T) {
 	}
 }
 
-// A password that was right needs no processor again, until the credential is another
-// one; one that was wrong needs it each time.
+// A correct password is not hashed again until its credential changes. A wrong
+// one is hashed every time.
 func TestPasswordsAreRemembered(t *testing.T) {
 	t.Parallel()
 	users := withUsers(t, map[string]string{"alice": "secret"})
@@ -357,7 +358,7 @@ func TestPasswordsAreRemembered(t *testing.T) {
 	require.False(t, right)
 	computes("wrong")
 
-	same := credential(t, security.ScramSHA256, "secret") // its other one goes
+	same := credential(t, security.ScramSHA256, "secret") // the user's other credential is deleted
 	for _, change := range []*security.ScramCredential{same, nil} {
 		require.NoError(t, users.AlterScramCredentials(t.Context(), []security.ScramChange{
 			{User: "alice", Mechanism: security.ScramSHA256, Credential: change},
@@ -370,7 +371,7 @@ func TestPasswordsAreRemembered(t *testing.T) {
 	}
 }
 
-// blocking are credentials that hold up who looks at them.
+// blocking is a credential store whose lookups block.
 type blocking struct {
 	securitytest.Users
 	looked, held chan struct{}
@@ -382,8 +383,9 @@ func (b *blocking) ScramCredential(user string, mechanism int8) (security.ScramC
 	return b.Users.ScramCredential(user, mechanism)
 }
 
-// However many passwords are to be checked, some processors are left for others, and
-// so they are when others compute for strangers; who waits gives up with its client.
+// Password checks always leave some processors free, also when they share the
+// limit with other work for unauthenticated clients. A queued check is canceled
+// when its client disconnects.
 func TestPasswordsAreBounded(t *testing.T) {
 	t.Parallel()
 	users := &blocking{looked: make(chan struct{}, 1000), held: make(chan struct{})}
@@ -407,7 +409,7 @@ func TestPasswordsAreBounded(t *testing.T) {
 	for range most {
 		require.NoError(t, <-done)
 	}
-	for range most { // handshakes have all turns
+	for range most { // handshakes hold all permits
 		require.NoError(t, turns.Take(t.Context()))
 	}
 	ctx, cancel = context.WithTimeout(t.Context(), time.Millisecond)
@@ -438,7 +440,7 @@ func FuzzNext(f *testing.F) {
 	})
 }
 
-// secretive are users with a secret for those that do not exist.
+// secretive is a credential store with a secret for fake credentials.
 type secretive struct {
 	securitytest.Users
 	secret []byte
@@ -446,8 +448,8 @@ type secretive struct {
 
 func (s *secretive) ScramFakeSecret() []byte { return s.secret }
 
-// With a secret of the users a name has the same salt after a restart, as those have
-// that exist; another secret makes other salts.
+// With a stored secret, an unknown name keeps its salt across a restart, as
+// real users do. Another secret gives other salts.
 func TestUnknownAfterARestart(t *testing.T) {
 	t.Parallel()
 	salt := func(users *secretive) string {

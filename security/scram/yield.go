@@ -6,8 +6,8 @@ import (
 	"hash"
 )
 
-// yieldEvery is after how many sums a check of a password yields. An iteration of PBKDF2 has two;
-// so many take a tenth of a millisecond or two.
+// yieldEvery is the number of hash sums between two yields of a password check.
+// A PBKDF2 iteration has two sums; this many take 0.1 to 0.2 ms.
 const yieldEvery = 512
 
 // savedHash is a hash whose state HMAC can save, which halves its work.
@@ -17,7 +17,7 @@ type savedHash interface {
 	encoding.BinaryUnmarshaler
 }
 
-// countedHash tells of each of its sums.
+// countedHash calls count for each sum.
 type countedHash struct {
 	savedHash
 	count func()
@@ -28,10 +28,11 @@ func (h countedHash) Sum(b []byte) []byte {
 	return h.savedHash.Sum(b)
 }
 
-// yielding makes hashes like those of newHash, one of the standard library, that call yield now and then: crypto/pbkdf2
-// computes for milliseconds, and can be interrupted in no other way. They are for one goroutine.
+// yielding wraps newHash, a standard library constructor, so that its hashes
+// call yield periodically. crypto/pbkdf2 runs for milliseconds and has no other
+// hook for pausing. The hashes must be used by one goroutine.
 func yielding(newHash func() hash.Hash, yield func()) func() hash.Hash {
-	if fips140.Enabled() { // it approves of its own types alone
+	if fips140.Enabled() { // FIPS mode accepts only its own hash types
 		return newHash
 	}
 	sums := 0

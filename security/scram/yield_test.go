@@ -9,7 +9,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// A check that kept its processor from beginning to end was what requests waited for in a flood of guesses.
+// A check must yield its processor, or requests would wait behind a flood of
+// brute-force attempts.
 func TestACheckYields(t *testing.T) {
 	t.Parallel()
 	for _, number := range security.ScramMechanisms {

@@ -16,21 +16,22 @@ import (
 // Authorizing is an authorizer under test.
 type Authorizing struct {
 	Authorizer security.Authorizer
-	// May are questions that it answers with yes; there is at least one.
+	// May are requests that it must allow; there is at least one.
 	May []Question
-	// MayAny are questions that it answers with yes, without their names.
+	// MayAny are requests that AuthorizeAny must allow. Their resource names are
+	// ignored.
 	MayAny []Question
-	// MayNot are questions that it answers with no.
+	// MayNot are requests that it must deny.
 	MayNot []Question
-	// Fail, if it is not nil, makes it unable to find out whatever it has to find
-	// out.
+	// Fail, if not nil, makes the authorizer's source of permissions fail.
 	Fail func()
-	// Managed says that ACLs can be created, for topics at least. The authorizer is
-	// a security.ACLs then, and no ACL concerns the topics "securitytest-…".
+	// Managed means that ACLs can be created, at least for topics. The authorizer
+	// must then implement security.ACLs, and have no ACL that matches the topics
+	// "securitytest-…".
 	Managed bool
 }
 
-// Question is a question to an authorizer.
+// Question is one authorization check.
 type Question struct {
 	Who       security.Requester
 	Operation kmsg.ACLOperation
@@ -50,8 +51,9 @@ func (q Question) askAny(ctx context.Context, a security.Authorizer) bool {
 	return a.AuthorizeAny(ctx, q.Who, q.Operation, q.On.Type)
 }
 
-// Authorizers is the conformance suite of security.Authorizer, and of security.ACLs
-// where an authorizer is managed by them. open returns one that is ready to be asked.
+// Authorizers is the conformance suite for security.Authorizer, and for
+// security.ACLs if the authorizer is managed. open returns an authorizer that
+// is ready for use.
 func Authorizers(t *testing.T, open func(t *testing.T) Authorizing) {
 	t.Helper()
 	for _, test := range []struct {
@@ -85,7 +87,7 @@ func asked(t *testing.T, a Authorizing) {
 	}
 }
 
-// everything asks for each operation on each type of resource.
+// everything returns a check for each operation on each resource type.
 func everything(who security.Requester, name string) (all []Question) {
 	for kind := kmsg.ACLResourceTypeTopic; kind <= kmsg.ACLResourceTypeUser; kind++ {
 		for op := kmsg.ACLOperationRead; op <= kmsg.ACLOperationDescribeTokens; op++ {
@@ -106,7 +108,8 @@ func askedByStrangers(t *testing.T, a Authorizing) {
 	}
 }
 
-// oddQuestions must neither panic nor be answered with yes.
+// oddQuestions checks that invalid operations and resource types are denied
+// without a panic.
 func oddQuestions(t *testing.T, a Authorizing) {
 	for _, q := range a.May {
 		for _, n := range []int8{-128, -1, 0, 1, 32, 33, 100, 127} {
@@ -157,7 +160,8 @@ func manyAtOnce(t *testing.T, a Authorizing) {
 	group.Wait()
 }
 
-// failedToFindOut: nobody is allowed anything because it could not be found out.
+// failedToFindOut checks that a failing source of permissions grants no extra
+// access.
 func failedToFindOut(t *testing.T, a Authorizing) {
 	if a.Fail == nil {
 		t.Skip("it has nothing to find out")
@@ -171,7 +175,7 @@ func failedToFindOut(t *testing.T, a Authorizing) {
 
 const prefix = "securitytest-"
 
-// grant is an ACL for a topic and for reading.
+// grant returns an ACL that allows a user to read a topic.
 func grant(user, topic string) security.ACL {
 	return security.ACL{
 		Type: kmsg.ACLResourceTypeTopic, Pattern: kmsg.ACLResourcePatternTypeLiteral, Name: topic,
@@ -187,7 +191,7 @@ func reads(user, topic string) Question {
 	}
 }
 
-// filter chooses one ACL.
+// filter returns a filter that matches exactly one ACL.
 func filter(acl security.ACL) security.ACLFilter {
 	return security.ACLFilter{
 		Type: acl.Type, Pattern: acl.Pattern, Name: &acl.Name, Principal: &acl.Principal, Host: &acl.Host,
@@ -195,7 +199,7 @@ func filter(acl security.ACL) security.ACLFilter {
 	}
 }
 
-// lists returns the list of a managed authorizer, and skips the test of another.
+// lists returns the ACLs of a managed authorizer, and otherwise skips the test.
 func lists(t *testing.T, a Authorizing) security.ACLs {
 	t.Helper()
 	if !a.Managed {
@@ -255,7 +259,8 @@ func narrow(t *testing.T, a Authorizing) {
 	}
 }
 
-// changing: whoever asks sees each change whole, and other ACLs as they are.
+// changing checks that a change is in effect when it returns, and does not
+// disturb concurrent checks of other ACLs.
 func changing(t *testing.T, a Authorizing) {
 	acls := lists(t, a)
 	create(t, acls, grant("securitytest-a", prefix+"stays"))

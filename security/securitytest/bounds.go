@@ -13,10 +13,11 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Bounds is what every security.Quotas passes, one whose quotas nobody can list or
-// change included: [Quotas], which is for those that are a security.QuotaList, contains
-// it. open returns a keeper that nobody has used; it runs in a bubble of synctest, where
-// it must not start a goroutine that outlives the test.
+// Bounds is the conformance suite for every security.Quotas, even one whose
+// quotas cannot be listed or changed. [Quotas], the suite for a
+// security.QuotaList, includes it. open returns an unused quota manager. It
+// runs in a synctest bubble, and must not start a goroutine that outlives the
+// test.
 func Bounds(t *testing.T, open func(t *testing.T) security.Quotas) {
 	for name, test := range map[string]func(*testing.T, security.Quotas){
 		"Answers":    boundsAnswers,
@@ -32,7 +33,7 @@ func Bounds(t *testing.T, open func(t *testing.T) security.Quotas) {
 	}
 }
 
-// bounded are clients of all sorts.
+// bounded returns a variety of clients.
 func bounded() []security.Requester {
 	long := strings.Repeat("ü", 1000)
 	return []security.Requester{
@@ -40,15 +41,15 @@ func bounded() []security.Requester {
 	}
 }
 
-// requireThrottle fails the test unless d is how long a client may be throttled.
+// requireThrottle fails the test unless d is a valid throttle time.
 func requireThrottle(t *testing.T, d time.Duration) {
 	t.Helper()
 	require.GreaterOrEqual(t, d, time.Duration(0))
 	require.Zero(t, d%time.Millisecond, "%v is not in whole milliseconds", d)
 }
 
-// Whoever asks gets an answer that a client can be told, at once, and whatever is used
-// costs nobody who is not bounded.
+// Every call returns a valid throttle time without blocking, and a client
+// without a quota is never throttled.
 func boundsAnswers(t *testing.T, q security.Quotas) {
 	began := time.Now()
 	for _, who := range bounded() {
@@ -74,10 +75,10 @@ func boundsAnswers(t *testing.T, q security.Quotas) {
 	require.Equal(t, began, time.Now(), "it blocks")
 }
 
-// eachBound runs a test for every client and kind that the keeper bounds.
+// eachBound runs a test for each quota kind that limits a sample client.
 func eachBound(q security.Quotas, test func(who security.Requester, kind security.QuotaKind, most float64)) {
 	for _, kind := range security.QuotaKinds {
-		// One client: others may share its account.
+		// Use only one client, because others may share its account.
 		who := Requester("alice", "app")
 		if most := q.Most(who, kind); !math.IsInf(most, 1) {
 			test(who, kind, most)
@@ -85,7 +86,7 @@ func eachBound(q security.Quotas, test func(who security.Requester, kind securit
 	}
 }
 
-// A client may use at once what it is told, and not much more.
+// A client may use the amount that Most returns in a burst, but not much more.
 func boundsMost(t *testing.T, q security.Quotas) {
 	eachBound(q, func(who security.Requester, kind security.QuotaKind, most float64) {
 		require.Zero(t, q.Use(who, kind, most), "%v", kind)
@@ -93,7 +94,7 @@ func boundsMost(t *testing.T, q security.Quotas) {
 	})
 }
 
-// What is refused is not charged, and who waits is let in again.
+// Rejected usage is not charged, and a client that waits is admitted again.
 func boundsTryUse(t *testing.T, q security.Quotas) {
 	eachBound(q, func(who security.Requester, kind security.QuotaKind, most float64) {
 		require.NotZero(t, q.Use(who, kind, 3*most+1), "%v", kind)
@@ -115,7 +116,7 @@ func boundsGivenBack(t *testing.T, q security.Quotas) {
 	})
 }
 
-// It is asked from many goroutines at once, and no use is lost.
+// Concurrent calls lose no usage.
 func boundsManyAtOnce(t *testing.T, q security.Quotas) {
 	eachBound(q, func(who security.Requester, kind security.QuotaKind, most float64) {
 		var all sync.WaitGroup

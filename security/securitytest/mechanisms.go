@@ -18,50 +18,52 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Login is one login of a client: it is told what the server said, nothing at first,
-// and returns its next token.
+// Login is the client side of one authentication. It gets the server's last
+// challenge, which is nil at first, and returns its next token.
 type Login func(challenge []byte) (token []byte, err error)
 
-// Token is a client with one token.
+// Token returns a client that sends one fixed token.
 func Token(token []byte) Login {
 	return func([]byte) ([]byte, error) { return token, nil }
 }
 
-// Mechanism is what [Mechanisms] needs to know of a mechanism.
+// Mechanism describes a mechanism under test to [Mechanisms].
 type Mechanism struct {
 	Mechanism sasl.Mechanism
-	// User is the name of who logs in by Right.
+	// User is the user that Right authenticates as.
 	User string
-	// Right begins a login that succeeds; each call begins another one.
+	// Right starts an authentication that succeeds. Each call starts a new one.
 	Right func() (Login, error)
-	// Wrong begin logins that must fail, by what is wrong with them.
+	// Wrong start authentications that must fail. The keys name the cases.
 	Wrong map[string]func() (Login, error)
-	// Secrets are texts that no error may hold, nor anything that is said to a client.
+	// Secrets are strings that must not appear in any error or message to a
+	// client.
 	Secrets []string
-	// Replays says that tokens are good more than once, because they are the secret.
+	// Replays means that a token can be reused, because it is the secret itself.
 	Replays bool
 }
 
-// mostTokens is how many tokens a login may have.
+// mostTokens is the maximum number of tokens in one exchange.
 const mostTokens = 8
 
-// wrongTokens is how many wrong tokens are tried in the place of each right one. Clients
-// of some mechanisms take milliseconds for theirs.
+// wrongTokens is how many corrupted variants of each token are tried. It is
+// small because the clients of some mechanisms take milliseconds per token.
 const wrongTokens = 40
 
-// mechanismName is what names of mechanisms look like (RFC 4422 §3.1).
+// mechanismName is the syntax of a mechanism's name (RFC 4422
+// 3.1).
 var mechanismName = regexp.MustCompile(`^[A-Z0-9_-]{1,20}$`)
 
-// attempt is a login as it went.
+// attempt records one authentication.
 type attempt struct {
-	tokens [][]byte // of the client
-	said   [][]byte // by the server
+	tokens [][]byte // sent by the client
+	said   [][]byte // sent by the server
 	done   *sasl.Login
 	err    error
 }
 
-// Mechanisms is what every sasl.Mechanism must pass. It counts goroutines: the test
-// that calls it must not be parallel.
+// Mechanisms is the conformance suite for sasl.Mechanism. It checks for
+// goroutine leaks, so the calling test must not be parallel.
 func Mechanisms(t *testing.T, open func(t *testing.T) Mechanism) {
 	t.Helper()
 	alone(t)
@@ -82,7 +84,8 @@ func Mechanisms(t *testing.T, open func(t *testing.T) Mechanism) {
 	}
 }
 
-// run goes through a login; change may alter each token, by its number from 0.
+// run performs an authentication. change, if not nil, may alter each token,
+// given its index.
 func (m Mechanism) run(ctx context.Context, begin func() (Login, error), change func(int, []byte) []byte) (a attempt) {
 	client, err := begin()
 	if err != nil {
@@ -118,7 +121,7 @@ func (m Mechanism) right(t *testing.T) attempt {
 	return a
 }
 
-// refused checks that a login failed, and that nobody learns a secret by it.
+// refused checks that an authentication failed without revealing a secret.
 func (m Mechanism) refused(t *testing.T, a attempt) {
 	t.Helper()
 	require.Error(t, a.err)
@@ -131,7 +134,7 @@ func (m Mechanism) refused(t *testing.T, a attempt) {
 	for _, secret := range m.Secrets {
 		require.NotContains(t, said, secret)
 	}
-	// What mechanisms are told must not come back either: a part of it may be secret.
+	// Tokens must not be echoed either, because part of one may be secret.
 	for _, token := range a.tokens {
 		if len(token) > 32 {
 			require.NotContains(t, said, string(token))
@@ -173,7 +176,7 @@ func testGarbage(t *testing.T, m Mechanism) {
 				if round%2 == 0 {
 					return noise(random, random.IntN(64))
 				}
-				// Almost right: a bit of it is another one.
+				// Flip one bit of the valid token.
 				changed := bytes.Clone(token)
 				changed[random.IntN(len(changed))] ^= 1 << random.IntN(8)
 				return changed
@@ -246,11 +249,11 @@ func testReplay(t *testing.T, m Mechanism) {
 func testTwice(t *testing.T, m Mechanism) {
 	a := m.right(t)
 	for _, first := range []func(sasl.Exchange){
-		func(e sasl.Exchange) { // refused once
+		func(e sasl.Exchange) { // fails on garbage
 			_, _, err := e.Next(t.Context(), []byte("garbage"))
 			require.Error(t, err)
 		},
-		func(e sasl.Exchange) { // refused by nothing
+		func(e sasl.Exchange) { // fails on an empty token
 			_, _, err := e.Next(t.Context(), nil)
 			require.Error(t, err)
 		},
@@ -306,7 +309,8 @@ func testManyAtOnce(t *testing.T, m Mechanism) {
 	require.Equal(t, cap(results)/2, in)
 }
 
-// testTokensAreLent scribbles over each token once it was looked at.
+// testTokensAreLent overwrites each token after Next returns, to check that the
+// mechanism does not retain it.
 func testTokensAreLent(t *testing.T, m Mechanism) {
 	client, err := m.Right()
 	require.NoError(t, err)
@@ -330,7 +334,8 @@ func testTokensAreLent(t *testing.T, m Mechanism) {
 	t.Fatal("the login does not end")
 }
 
-// testNothingIsOwned leaves logins where they are: nobody closes an Exchange.
+// testNothingIsOwned abandons exchanges and checks for leaks, because an
+// Exchange is never closed.
 func testNothingIsOwned(t *testing.T, m Mechanism) {
 	running := goleak.IgnoreCurrent()
 	for range 1000 {

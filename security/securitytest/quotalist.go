@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// shownQuotas writes entries as text, in their order.
+// shownQuotas formats entries as text, in order.
 func shownQuotas(entries []security.QuotaEntry) []string {
 	var lines []string
 	for _, e := range entries {
@@ -104,14 +104,15 @@ func quotaAlter(t *testing.T, open func() QuotaKeeper) {
 	require.Equal(t, []string{"user=alice map[consumer_byte_rate:6 producer_byte_rate:7]", "user=bob map[producer_byte_rate:8]"}, all(), "a fault is its own")
 }
 
-// refusals are those of a Kafka 4.4 broker.
+// quotaRefusals checks that invalid changes fail with the messages of a Kafka
+// 4.4 broker.
 func quotaRefusals(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	for _, c := range []struct {
 		entity security.QuotaEntity
 		key    string
 		value  float64
-		want   string // "": no fault
+		want   string // "": no error
 	}{
 		{Entity(), byteRate, 1, "Invalid empty client quota entity"},
 		{Entity("user", ""), byteRate, 1, "Empty user not supported"},
@@ -153,7 +154,7 @@ func quotaRefusals(t *testing.T, open func() QuotaKeeper) {
 	}
 }
 
-// storeFails: what could not be stored is not in force.
+// quotaStoreFails checks that a change that could not be stored has no effect.
 func quotaStoreFails(t *testing.T, open func(t *testing.T, entries backend.Entries) QuotaKeeper) {
 	entries := &Entries{}
 	q := open(t, entries)

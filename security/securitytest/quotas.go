@@ -16,17 +16,17 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// QuotaKeeper is what keeps quotas and bounds clients by them.
+// QuotaKeeper is a quota manager that both stores and enforces quotas.
 type QuotaKeeper interface {
 	security.Quotas
 	security.QuotaList
 }
 
-// Quotas is the suite that every keeper passes whose quotas can be listed and changed;
-// of others [Bounds] holds, which is a part of it. open returns one that is
-// loaded, over entries that outlive it; it runs in a bubble of synctest, where it must
-// not start a goroutine that outlives the test. Rates are those of windows of a second,
-// eleven of them.
+// Quotas is the conformance suite for quota managers whose quotas can be listed
+// and changed. It includes [Bounds], which is the suite for all others. open
+// returns a loaded manager that stores its quotas in entries, which outlive it.
+// It runs in a synctest bubble, and must not start a goroutine that outlives
+// the test. The manager must use eleven windows of one second.
 func Quotas(t *testing.T, open func(t *testing.T, entries backend.Entries) QuotaKeeper) {
 	for name, test := range map[string]func(t *testing.T, open func() QuotaKeeper){
 		"Nothing":          quotaNothing,
@@ -55,7 +55,7 @@ func Quotas(t *testing.T, open func(t *testing.T, entries backend.Entries) Quota
 	t.Run("Bounds", func(t *testing.T) { Bounds(t, func(t *testing.T) security.Quotas { return everybody(t, open) }) })
 }
 
-// everybody is a keeper that bounds everybody in everything.
+// everybody returns a manager with a default quota of every kind.
 func everybody(t *testing.T, open func(t *testing.T, entries backend.Entries) QuotaKeeper) security.Quotas {
 	q := open(t, &Entries{})
 	for _, kind := range security.QuotaKinds {
@@ -65,7 +65,8 @@ func everybody(t *testing.T, open func(t *testing.T, entries backend.Entries) Qu
 	return q
 }
 
-// Entity makes an entity of types and names; "*" is the default of a type.
+// Entity builds an entity from pairs of type and name. "*" is the default of a
+// type.
 func Entity(pairs ...string) security.QuotaEntity {
 	e := security.QuotaEntity{}
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -77,7 +78,7 @@ func Entity(pairs ...string) security.QuotaEntity {
 	return e
 }
 
-// QuotaChange makes a change of one quota; a value of 0 removes it.
+// QuotaChange returns a change of one quota; a value of 0 removes it.
 func QuotaChange(e security.QuotaEntity, key string, value float64) security.QuotaChange {
 	change := security.QuotaChange{Entity: e, Values: map[string]*float64{key: nil}}
 	if value != 0 {
@@ -86,14 +87,14 @@ func QuotaChange(e security.QuotaEntity, key string, value float64) security.Quo
 	return change
 }
 
-// SetQuota makes a change of one quota that must succeed.
+// SetQuota changes one quota, and fails the test on an error.
 func SetQuota(t testing.TB, q security.QuotaList, e security.QuotaEntity, key string, value float64) {
 	t.Helper()
 	errs := q.AlterQuotas(context.Background(), []security.QuotaChange{QuotaChange(e, key, value)}, false)
 	require.Equal(t, []error{nil}, errs)
 }
 
-// Requester is a requester with a client id.
+// Requester returns a requester with a user name and a client ID.
 func Requester(user, id string) security.Requester {
 	return security.Requester{Principal: security.User(user), Host: "10.0.0.7", ClientID: id}
 }
@@ -141,7 +142,8 @@ func quotaRates(t *testing.T, open func() QuotaKeeper) {
 	require.Zero(t, use("alice", "a", 10_000))
 	require.Equal(t, 5*time.Second, use("alice", "b", 5000), "all clients of the user")
 	time.Sleep(5 * time.Second)
-	// A rate is measured over ten seconds at least, so these have changed nothing.
+	// A rate is measured over at least ten seconds, so the sleep has not lowered
+	// it.
 	require.Equal(t, 6*time.Second, use("alice", "a", 1000))
 	time.Sleep(6 * time.Second)
 	require.Zero(t, use("alice", "a", 1000), "what is older than all windows is forgotten")
@@ -249,14 +251,14 @@ func quotaOthers(t *testing.T, open func() QuotaKeeper) {
 	}
 }
 
-// Entries is backend.Entries in memory, of one kind after the other.
+// Entries is an in-memory backend.Entries.
 type Entries struct {
 	mu     sync.Mutex
 	values map[string]map[string][]byte
 	err    error
 }
 
-// FailWith makes all that follows fail; nil ends that.
+// FailWith makes all later calls fail with err, until it is called with nil.
 func (e *Entries) FailWith(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -15,16 +15,17 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Credential makes a credential that is as good as one of a password, at once.
+// Credential returns a well-formed credential without the cost of hashing a
+// password.
 func Credential(mechanism int8, name string, iterations int32) security.ScramCredential {
 	salted := bytes.Repeat([]byte(name), 1+64/(1+len(name)))
 	return security.NewScramCredential(mechanism, salted, []byte("salt of "+name[:min(len(name), 16)]), iterations)
 }
 
-// Users are credentials in memory, for tests of what uses them: a
-// security.ScramCredentials. The zero value has none.
+// Users is an in-memory security.ScramCredentials for tests. The zero value has
+// no users.
 type Users struct {
-	// Err, if it is set, is what everything fails with but ScramCredential.
+	// Err, if set, is returned by ScramUsers and AlterScramCredentials.
 	Err error
 
 	mu          sync.Mutex
@@ -103,11 +104,11 @@ func (u *Users) set(change security.ScramChange) {
 	u.credentials[change.User][change.Mechanism] = c
 }
 
-// OpenScram opens credentials without users, and tells how to open the same ones
-// again as after a restart; reopen is nil for those that keep nothing.
+// OpenScram opens an empty credential store. reopen opens the same store again,
+// as after a restart; it is nil if the store is not persistent.
 type OpenScram func(t *testing.T) (c security.ScramCredentials, reopen func() security.ScramCredentials)
 
-// ScramCredentials is the suite that every security.ScramCredentials passes.
+// ScramCredentials is the conformance suite for security.ScramCredentials.
 func ScramCredentials(t *testing.T, open OpenScram) {
 	for _, test := range []struct {
 		name string
@@ -139,7 +140,7 @@ func (h *scramHarness) set(user string, mechanism int8, c *security.ScramCredent
 	require.NoError(h, h.AlterScramCredentials(h.Context(), []security.ScramChange{{User: user, Mechanism: mechanism, Credential: c}}))
 }
 
-// holds looks at all users, and looks again after a restart.
+// holds checks the list of users, and checks it again after a restart.
 func (h *scramHarness) holds(want ...security.ScramUser) {
 	h.Helper()
 	look := func(c security.ScramCredentials) {
@@ -154,12 +155,12 @@ func (h *scramHarness) holds(want ...security.ScramUser) {
 	}
 }
 
-// has looks at one credential.
+// has checks one credential.
 func (h *scramHarness) has(user string, mechanism int8, want security.ScramCredential) {
 	h.Helper()
 	c, ok := h.ScramCredential(user, mechanism)
 	require.True(h, ok)
-	// Not as a whole: a failure would print keys.
+	// Not require.Equal, which would print the keys on a failure.
 	require.True(h, c.Iterations == want.Iterations && bytes.Equal(c.Salt, want.Salt) &&
 		bytes.Equal(c.StoredKey, want.StoredKey) && bytes.Equal(c.ServerKey, want.ServerKey), "another credential")
 }
@@ -237,7 +238,8 @@ func scramMany(h *scramHarness) {
 	h.holds(want...)
 }
 
-// What a caller passes may be the bytes of a request, which are used again.
+// The store must copy its arguments, which may point into a reused request
+// buffer.
 func scramOwned(h *scramHarness) {
 	c, want := Credential(security.ScramSHA256, "x", 4096), Credential(security.ScramSHA256, "x", 4096)
 	h.set("x", security.ScramSHA256, &c)

@@ -21,38 +21,38 @@ import (
 // Transported is a transport under test, and its clients.
 type Transported struct {
 	Transport server.Transport
-	// Clients are clients that are let in; there is at least one.
+	// Clients are clients that must be accepted; there is at least one.
 	Clients []TransportClient
-	// Strangers are clients that are refused.
+	// Strangers are clients that must be rejected.
 	Strangers []TransportClient
-	// Listens says that a client has to say something before it is let in.
+	// Listens means that the transport waits for a handshake from the client.
 	Listens bool
 }
 
 // TransportClient is the other end of a transport.
 type TransportClient struct {
 	Name string
-	// Connect agrees with the transport at the other end of nc.
+	// Connect performs the client's side of the handshake on nc.
 	Connect func(ctx context.Context, nc net.Conn) (net.Conn, error)
-	// Principal is whom the transport has to take it for.
+	// Principal is the principal that the transport must report for this client.
 	Principal security.Principal
 }
 
-// patience bounds what has to happen at all.
-const patience = 30 * time.Second
+// waitTimeout bounds every wait for something that must happen.
+const waitTimeout = 30 * time.Second
 
 // returns runs a call that must not block on the peer. If it does, closing the
 // connection below releases it, and the test fails.
 func returns(t *testing.T, below net.Conn, name string, call func()) {
 	t.Helper()
-	release := time.AfterFunc(2*patience, func() { below.Close() })
+	release := time.AfterFunc(2*waitTimeout, func() { below.Close() })
 	call()
 	require.Truef(t, release.Stop(), "%s blocked until the connection was closed", name)
 }
 
-// Transports is the conformance suite of server.Transport. open makes a transport
-// for each test; the suite closes it. It counts goroutines: the test that calls it
-// must not be parallel.
+// Transports is the conformance suite for server.Transport. open creates a
+// transport for each test, and the suite closes it. It checks for goroutine
+// leaks, so the calling test must not be parallel.
 func Transports(t *testing.T, open func(t *testing.T) Transported) {
 	alone(t)
 	before := goleak.IgnoreCurrent()
@@ -83,11 +83,11 @@ func Transports(t *testing.T, open func(t *testing.T) Transported) {
 	}
 }
 
-// alone ends a test that others run beside: their goroutines would be taken for
-// those of what is tested.
+// alone makes a parallel test panic, because the goroutines of other tests
+// would be reported as leaks.
 func alone(t *testing.T) {
 	t.Helper()
-	t.Setenv("SECURITYTEST_ALONE", "true") // which panics in a parallel test
+	t.Setenv("SECURITYTEST_ALONE", "true") // Setenv panics in a parallel test
 }
 
 // pair returns the two ends of a TCP connection.
@@ -104,13 +104,14 @@ func pair(t *testing.T) (server, client net.Conn) {
 	return server, client
 }
 
-// secured is a connection with both its ends, and the one below the server's.
+// secured holds both ends of a secured connection, and the server's underlying
+// connection.
 type secured struct{ server, client, below net.Conn }
 
 // secure connects a client.
 func secure(t *testing.T, on Transported, c TransportClient) (secured, security.Principal) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	below, raw := pair(t)
 	connected := make(chan error, 1)
@@ -136,14 +137,15 @@ func principals(t *testing.T, on Transported) {
 		require.NoError(t, s.server.Close())
 		_, err := s.below.Write([]byte{0})
 		require.ErrorIs(t, err, net.ErrClosed, "what is below is closed, too")
-		require.NoError(t, s.client.SetReadDeadline(time.Now().Add(patience)))
+		require.NoError(t, s.client.SetReadDeadline(time.Now().Add(waitTimeout)))
 		_, err = io.ReadAll(s.client)
 		require.NoError(t, err, "the client is told of the end")
 		s.client.Close()
 	}
 }
 
-// refused connects and returns why the transport did not let the client in.
+// refused runs a client that must be rejected, and returns the transport's
+// error.
 func refused(t *testing.T, on Transported, within time.Duration, client func(ctx context.Context, raw net.Conn)) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
@@ -168,13 +170,13 @@ func refused(t *testing.T, on Transported, within time.Duration, client func(ctx
 
 func strangers(t *testing.T, on Transported) {
 	for _, c := range on.Strangers {
-		err := refused(t, on, patience, func(ctx context.Context, raw net.Conn) {
+		err := refused(t, on, waitTimeout, func(ctx context.Context, raw net.Conn) {
 			nc, err := c.Connect(ctx, raw)
 			if err != nil {
 				raw.Close()
 				return
 			}
-			_, _ = io.ReadAll(nc) // a client may hear of a refusal only now
+			_, _ = io.ReadAll(nc) // a client may see the rejection only when it reads
 		})
 		require.NotErrorIs(t, err, context.DeadlineExceeded, c.Name)
 	}
@@ -186,12 +188,12 @@ func garbage(t *testing.T, on Transported) {
 	}
 	for _, bytes := range []string{
 		"GET / HTTP/1.1\r\n\r\n",
-		"\x00\x00\x00\x10\x00\x12\x00\x03\x00\x00\x00\x01\x00\x01c\x00\x01a\x01b\x00", // ApiVersions in the clear
-		"\x16\x03\x01\x00\x05\x01\x00\x00\x01\x00",                                    // a hello without anything
+		"\x00\x00\x00\x10\x00\x12\x00\x03\x00\x00\x00\x01\x00\x01c\x00\x01a\x01b\x00", // plaintext ApiVersions
+		"\x16\x03\x01\x00\x05\x01\x00\x00\x01\x00",                                    // an empty ClientHello
 		"\x16\x03\x01\xff\xff",
 		"\x15\x03\x01\x00\x02\x02\x28",
 	} {
-		refused(t, on, patience, func(_ context.Context, raw net.Conn) {
+		refused(t, on, waitTimeout, func(_ context.Context, raw net.Conn) {
 			_, _ = raw.Write([]byte(bytes))
 			_ = raw.(*net.TCPConn).CloseWrite()
 			_, _ = io.Copy(io.Discard, raw)
@@ -210,12 +212,12 @@ func silent(t *testing.T, on Transported) {
 		})
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 	}
-	refused(t, on, patience, func(_ context.Context, raw net.Conn) { raw.Close() })
+	refused(t, on, waitTimeout, func(_ context.Context, raw net.Conn) { raw.Close() })
 }
 
 func bothWays(t *testing.T, on Transported) {
 	s, _ := secure(t, on, on.Clients[0])
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	require.NoError(t, s.below.SetDeadline(deadline))
 	require.NoError(t, s.client.SetDeadline(deadline))
 	sizes := []int{1, 5, 100, 16 << 10, 16<<10 + 1, 3, 1 << 20, 40_000, 1, 5 << 20, 17}
@@ -266,13 +268,13 @@ func halfClosed(t *testing.T, on Transported) {
 	half, can := s.client.(interface{ CloseWrite() error })
 	require.True(t, can, "a client of a transport can end its half")
 	require.NoError(t, half.CloseWrite())
-	require.NoError(t, s.below.SetReadDeadline(time.Now().Add(patience)))
+	require.NoError(t, s.below.SetReadDeadline(time.Now().Add(waitTimeout)))
 	got, err := io.ReadAll(s.server)
 	require.NoError(t, err)
 	require.Equal(t, "question", string(got))
 	_, err = s.server.Write([]byte("answer"))
 	require.NoError(t, err)
-	require.NoError(t, s.client.SetReadDeadline(time.Now().Add(patience)))
+	require.NoError(t, s.client.SetReadDeadline(time.Now().Add(waitTimeout)))
 	answer := make([]byte, len("answer"))
 	_, err = io.ReadFull(s.client, answer)
 	require.NoError(t, err)
@@ -280,7 +282,7 @@ func halfClosed(t *testing.T, on Transported) {
 }
 
 func gone(t *testing.T, on Transported) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	below, raw := pair(t)
 	go func() {
@@ -292,10 +294,10 @@ func gone(t *testing.T, on Transported) {
 	}()
 	nc, _, err := on.Transport.Secure(ctx, below)
 	if err != nil {
-		return // it was gone before the end of the handshake
+		return // the client disconnected during the handshake
 	}
 	defer nc.Close()
-	require.NoError(t, below.SetReadDeadline(time.Now().Add(patience)))
+	require.NoError(t, below.SetReadDeadline(time.Now().Add(waitTimeout)))
 	_, err = nc.Read(make([]byte, 1))
 	require.Error(t, err)
 	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
@@ -309,7 +311,7 @@ func readDeadline(t *testing.T, on Transported) {
 		n, err := s.server.Read(one)
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 		require.Zero(t, n)
-		require.NoError(t, s.below.SetReadDeadline(time.Now().Add(patience)))
+		require.NoError(t, s.below.SetReadDeadline(time.Now().Add(waitTimeout)))
 		_, err = s.client.Write([]byte{want})
 		require.NoError(t, err)
 		_, err = io.ReadFull(s.server, one)
@@ -331,13 +333,13 @@ func closeEndsRead(t *testing.T, on Transported) {
 	select {
 	case err := <-ended:
 		require.Error(t, err)
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		require.Fail(t, "the read goes on")
 	}
 }
 
-// closeWhileFull closes a connection that is full, with a write under way and
-// without one.
+// closeWhileFull closes a connection whose send buffer is full, with and
+// without a write in flight.
 func closeWhileFull(t *testing.T, on Transported) {
 	for _, writing := range []bool{true, false} {
 		s, _ := secure(t, on, on.Clients[0])
@@ -354,7 +356,7 @@ func closeWhileFull(t *testing.T, on Transported) {
 			}
 		}()
 		if writing {
-			require.Eventually(t, func() bool { return full(s.below) }, patience, 10*time.Millisecond)
+			require.Eventually(t, func() bool { return full(s.below) }, waitTimeout, 10*time.Millisecond)
 		} else {
 			require.ErrorIs(t, <-ended, os.ErrDeadlineExceeded)
 			require.NoError(t, s.below.SetWriteDeadline(time.Time{}))
@@ -366,7 +368,7 @@ func closeWhileFull(t *testing.T, on Transported) {
 	}
 }
 
-// full tells whether nothing more can be written to a connection now.
+// full reports whether a connection's send buffer is full.
 func full(nc net.Conn) bool {
 	raw, err := nc.(*net.TCPConn).SyscallConn()
 	if err != nil {
@@ -380,7 +382,7 @@ func outlive(t *testing.T, on Transported) {
 	require.NoError(t, on.Transport.Close())
 	_, err := s.server.Write([]byte("still here"))
 	require.NoError(t, err)
-	require.NoError(t, s.client.SetReadDeadline(time.Now().Add(patience)))
+	require.NoError(t, s.client.SetReadDeadline(time.Now().Add(waitTimeout)))
 	got := make([]byte, len("still here"))
 	_, err = io.ReadFull(s.client, got)
 	require.NoError(t, err)

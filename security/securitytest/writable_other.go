@@ -4,5 +4,6 @@ package securitytest
 
 import "syscall"
 
-// writable cannot be found out here; a connection is taken to be full.
+// writable cannot be determined on this platform, so every connection counts as
+// full.
 func writable(syscall.RawConn) bool { return false }

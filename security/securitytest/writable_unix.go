@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// writable tells whether a socket takes more bytes now.
+// writable reports whether a write to a socket would succeed without blocking.
 func writable(raw syscall.RawConn) (can bool) {
 	_ = raw.Control(func(fd uintptr) {
 		ask := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}

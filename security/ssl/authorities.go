@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// Authority is an authority of clients, and when it ends: clients with certificates of it
-// are refused then.
+// Authority is a client CA and its expiry time, after which the client
+// certificates that it issued are rejected.
 type Authority struct {
 	Subject string
 	Ends    time.Time
 }
 
-// readAuthorities reads the authorities of clients.
+// readAuthorities parses the client CA certificates.
 func (m *material) readAuthorities(c choice, content []byte, now time.Time) error {
 	all, err := certificates(c, content)
 	if err != nil {
@@ -31,15 +31,17 @@ func (m *material) readAuthorities(c choice, content []byte, now time.Time) erro
 	return nil
 }
 
-// renews reports whether a certificate is a later one of the same authority, with its key
-// and without a gap that is yet to come: what the old one has signed stays good.
+// renews reports whether next is a renewal of old: it has the same subject and
+// key, expires later, and leaves no future gap in validity. Certificates that
+// old issued then stay valid.
 func renews(next, old *x509.Certificate, now time.Time) bool {
 	gap := next.NotBefore.After(old.NotAfter) && next.NotBefore.After(now)
 	return next.NotAfter.After(old.NotAfter) && !gap && bytes.Equal(next.RawSubject, old.RawSubject) &&
 		bytes.Equal(next.RawSubjectPublicKeyInfo, old.RawSubjectPublicKeyInfo)
 }
 
-// expired is how many authorities have ended. They are the first ones.
+// expired returns the number of expired client CAs. They are first in
+// m.authorities.
 func (m *material) expired(now time.Time) int {
 	n := slices.IndexFunc(m.authorities, func(a Authority) bool { return !now.After(a.Ends) })
 	if n < 0 {
@@ -48,8 +50,8 @@ func (m *material) expired(now time.Time) int {
 	return n
 }
 
-// nextToEnd is the first authority to end of those that have not, or the last one that
-// has; there is at least one.
+// nextToEnd returns the next client CA to expire, or the last one if all have
+// expired. There must be at least one.
 func (m *material) nextToEnd(now time.Time) Authority {
 	return m.authorities[min(m.expired(now), len(m.authorities)-1)]
 }

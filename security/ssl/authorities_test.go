@@ -18,8 +18,8 @@ import (
 
 const day = 24 * time.Hour
 
-// The next authority of clients to end is told of each day before it does, and once that
-// it has. One that was renewed with its key does not matter.
+// The next client CA to expire causes a daily warning beforehand, and one when
+// it has expired. A CA that was renewed with the same key causes none.
 func TestAuthorityThatEnds(t *testing.T) {
 	t.Parallel()
 	log, lines := watched(t)
@@ -48,7 +48,7 @@ func TestAuthorityThatEnds(t *testing.T) {
 	require.NoError(t, src.start(now))
 	for _, at := range []struct {
 		after time.Duration
-		next  time.Duration // to end, in days
+		next  time.Duration // until the next expiry, in days
 		told  []string
 	}{
 		{0, 20, nil},
@@ -60,7 +60,7 @@ func TestAuthorityThatEnds(t *testing.T) {
 		{20*day + 2*time.Hour, 30, nil},
 		{30*day + time.Hour, 365, []string{over(2)}},
 	} {
-		src.look(now.Add(at.after))
+		src.poll(now.Add(at.after))
 		var told []string
 		for _, line := range lines.TakeAll() {
 			text := line.Message
@@ -85,7 +85,8 @@ func TestAuthorityThatEnds(t *testing.T) {
 	require.Len(t, ends.Authorities, 3)
 }
 
-// When all have ended, the last one that did is when clients were refused.
+// When all client CAs have expired, the last expiry is reported, because that
+// is when clients were locked out.
 func TestAuthoritiesThatHaveEnded(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "required")
@@ -97,8 +98,8 @@ func TestAuthoritiesThatHaveEnded(t *testing.T) {
 	require.InDelta(t, float64(ended.Unix()), testutil.ToFloat64(p.metrics.authorities.WithLabelValues(s.cfg.ClientCA)), 0)
 }
 
-// Clients with certificates of an authority that was renewed are let in, with or without
-// its old certificate in the file.
+// Certificates from a renewed CA are accepted, with or without its old
+// certificate in the file.
 func TestRenewedAuthority(t *testing.T) {
 	t.Parallel()
 	log, lines := watched(t)

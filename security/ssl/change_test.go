@@ -9,8 +9,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// Many handshakes at once while the files change: each is under one certificate or
-// the other, and none fails for it.
+// Concurrent handshakes during a change of the files use either the old or the
+// new certificate, and none fails.
 func TestHandshakesWhileFilesChange(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "requested")
@@ -37,7 +37,7 @@ func TestHandshakesWhileFilesChange(t *testing.T) {
 	for range 3 {
 		before := on.own.current.Load()
 		s.renew(t)
-		require.Eventually(t, func() bool { return on.own.current.Load() != before }, patience, 10*time.Millisecond)
+		require.Eventually(t, func() bool { return on.own.current.Load() != before }, waitTimeout, 10*time.Millisecond)
 	}
 	close(stop)
 	all.Wait()

@@ -50,7 +50,8 @@ func DefaultConfig() Config {
 	return Config{ClientAuth: "none", MinVersion: "TLSv1.2", PrincipalMappingRules: "DEFAULT", ExpiryWarning: 14 * 24 * time.Hour}
 }
 
-// clientAuths are the values of client_auth. What is shown is always verified.
+// clientAuths are the values of client_auth. A certificate that a client
+// presents is always verified.
 var clientAuths = map[string]tls.ClientAuthType{
 	"none":      tls.NoClientCert,
 	"requested": tls.VerifyClientCertIfGiven,
@@ -60,8 +61,8 @@ var clientAuths = map[string]tls.ClientAuthType{
 // versions are the values of min_version.
 var versions = map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13}
 
-// Validate reports everything that is wrong with the section itself, a line for
-// each key. The files are looked at when a listener needs them.
+// Validate reports every invalid value, one per line. It does not read the
+// files; that happens when a listener needs them.
 func (c Config) Validate() error {
 	_, rules := parseMapping(c.PrincipalMappingRules)
 	if rules != nil {
@@ -81,11 +82,11 @@ func oneOf[V any](key, word string, words map[string]V) error {
 	return fmt.Errorf("%s: %q is none of %s", key, word, strings.Join(slices.Sorted(maps.Keys(words)), ", "))
 }
 
-// choice is one value, and the key that it was chosen by.
+// choice is a configuration value and the key that set it, for error messages.
 type choice struct{ key, value string }
 
-// prefer returns a value of the listener's own, whose section is at, or else that of the
-// section tls.
+// prefer returns the listener's own value if it is set, and otherwise that of
+// the section tls. at is the key prefix of the listener's section.
 func prefer(at, name, own, section string) choice {
 	if own != "" {
 		return choice{at + name, own}
@@ -93,26 +94,26 @@ func prefer(at, name, own, section string) choice {
 	return choice{"tls." + name, section}
 }
 
-// clientAuth is the choice of client_auth.
+// clientAuth resolves and validates a listener's client_auth.
 func clientAuth(at, own, section string) (tls.ClientAuthType, choice, error) {
 	c := prefer(at, "client_auth", own, cmp.Or(section, "none"))
 	return clientAuths[c.value], c, oneOf(c.key, c.value, clientAuths)
 }
 
-// of returns the files of a listener, and what it asks of clients. A key that the
-// listener sets goes before that of the section.
+// of returns a listener's files and client authentication mode. The listener's
+// settings override those of the section tls.
 func (c Config) of(l server.NamedListener) (f files, auth tls.ClientAuthType, err error) {
 	at := l.Section
 	auth, chosen, err := clientAuth(at, l.ClientAuth, c.ClientAuth)
 	f = files{certificate: prefer(at, "certificate", l.Certificate, c.Certificate), clientCA: prefer(at, "client_ca", l.ClientCA, c.ClientCA)}
 	if l.Certificate != "" {
-		f.key = choice{at + "key", l.Key} // that of the section tls is of its certificate
+		f.key = choice{at + "key", l.Key} // tls.key belongs to tls.certificate, so it is no fallback
 	} else {
 		f.key = prefer(at, "key", l.Key, c.Key)
 	}
 	switch {
 	case err == nil && auth == tls.NoClientCert:
-		f.clientCA = choice{} // nobody is asked
+		f.clientCA = choice{} // client certificates are not requested
 	case f.clientCA.value == "" && err == nil:
 		err = fmt.Errorf("%s: %s needs CA certificates to verify clients; set tls.client_ca to a PEM file that contains them", chosen.key, chosen.value)
 	}
@@ -122,18 +123,18 @@ func (c Config) of(l server.NamedListener) (f files, auth tls.ClientAuthType, er
 	return f, auth, err
 }
 
-// Ends is when what is in the files of a listener ends.
+// Ends holds the expiry times of a listener's certificates.
 type Ends struct {
-	Certificate string    // its file
-	Expires     time.Time // the certificate, or one of its chain that ends earlier
-	ClientCA    string    // its file; "" where no client is asked
+	Certificate string    // path of the certificate file
+	Expires     time.Time // the earliest expiry in the chain
+	ClientCA    string    // path of the CA file; "" if client certificates are not requested
 	Authorities []Authority
 	// ExpiredIssuer describes an expired certificate of the chain that clients may not need.
 	ExpiredIssuer string
 }
 
-// Ends reads the files of a listener and returns when what is in them ends. The error
-// has a line for each key that is wrong.
+// Ends reads a listener's files and returns their expiry times. The error has
+// one line for each invalid key.
 func (c Config) Ends(l server.NamedListener) (Ends, error) {
 	f, _, err := c.of(l)
 	ends := Ends{Certificate: f.certificate.value, ClientCA: f.clientCA.value}

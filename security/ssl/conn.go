@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// conn is a connection that is secured.
+// conn is a TLS connection and its underlying connection.
 type conn struct {
 	*tls.Conn
 	below net.Conn

@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
-// Every fault says which key is wrong, and what to set.
+// Every error names the invalid key and what to set.
 func TestFaultsAtTheStart(t *testing.T) {
 	t.Parallel()
 	ca := ssltest.NewAuthority(t)
@@ -85,8 +85,7 @@ tls.min_version: "1.1" is none of TLSv1.2, TLSv1.3
 tls.principal_mapping_rules: "CN" is not a valid rule (error at "CN"); write RULE:pattern/replacement/ with an optional L or U suffix, or DEFAULT`)
 }
 
-// An expired certificate may be one between the listener's own and an authority, or a
-// clock may be wrong.
+// The expired certificate may be an intermediate, or the clock may be wrong.
 func TestExpired(t *testing.T) {
 	t.Parallel()
 	ca := ssltest.NewAuthority(t)

@@ -13,36 +13,39 @@ import (
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
-// maxFile bounds a PEM file, in bytes: hundreds of authorities.
+// maxFile is the maximum size of a PEM file in bytes, enough for hundreds of
+// CAs.
 const maxFile = 1 << 20
 
 // files are the files of a listener, each with the key that names it.
 type files struct{ certificate, key, clientCA choice }
 
-// parts are the files that change together: the certificate with its key, and the
-// authorities of clients.
+// parts splits the files into the groups that are reloaded together: the
+// certificate with its key, and the client CAs.
 func (f files) parts() (own, clients files) {
 	return files{certificate: f.certificate, key: f.key}, files{clientCA: f.clientCA}
 }
 
-// material is what files hold.
+// material is the parsed content of TLS files.
 type material struct {
 	certificate tls.Certificate
-	ends        time.Time      // of the first certificate of the chain to expire; zero without one
+	ends        time.Time      // the earliest expiry in the chain; zero without a certificate
 	clients     *x509.CertPool // nil without client_ca
-	authorities []Authority    // those in clients that no later one renews, the first to end first
+	authorities []Authority    // the client CAs without those that were renewed, by expiry
 	warnings    []string
-	// expiredIssuer is the warning about an expired certificate that ends leaves out.
+	// expiredIssuer is the warning about an expired certificate that does not
+	// count for ends.
 	expiredIssuer string
 	sum           [sha256.Size]byte
 }
 
-// fault is what is wrong with the file that a key names.
-func (c choice) fault(format string, args ...any) error {
+// errorf returns an error about a file, prefixed with its configuration key and
+// path.
+func (c choice) errorf(format string, args ...any) error {
 	return fmt.Errorf("%s: %s %w", c.key, c.value, fmt.Errorf(format, args...))
 }
 
-// raw are the contents of files.
+// raw is the unparsed content of TLS files.
 type raw struct{ certificate, key, clientCA []byte }
 
 func (f files) read() (r raw, err error) {
@@ -62,7 +65,7 @@ func (f files) read() (r raw, err error) {
 func (c choice) read() ([]byte, error) {
 	content, err := smallfile.Read(c.value, maxFile)
 	if err != nil {
-		return nil, c.fault("%w; set %s to a PEM file", err, c.key)
+		return nil, c.errorf("%w; set %s to a PEM file", err, c.key)
 	}
 	return smallfile.PEM(content), nil
 }
@@ -76,7 +79,7 @@ func (r raw) sum() [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// check says what is wrong with the files.
+// check reads and validates the files.
 func (f files) check() error {
 	content, err := f.read()
 	if err != nil {
@@ -86,7 +89,8 @@ func (f files) check() error {
 	return err
 }
 
-// parse makes sure that what was read can be used, now.
+// parse parses the content of the files, and checks that it is valid at the
+// time now.
 func (f files) parse(r raw, now time.Time) (*material, error) {
 	m := &material{sum: r.sum()}
 	var own, clients error
@@ -158,14 +162,14 @@ func (m *material) checkExpiry(file choice, chain []*x509.Certificate, now time.
 	return nil
 }
 
-// expired is the fault of a certificate, which is not the first one if an authority's
-// between it and one that clients know ends earlier.
+// expired returns the error for an expired certificate. number is its index in
+// the chain: above 0, it is an intermediate CA.
 func (c choice) expired(number int, ends, now time.Time) error {
 	which := "has expired"
 	if number > 0 {
 		which = fmt.Sprintf("contains a certificate (number %d) that has expired", number+1)
 	}
-	return c.fault("%s at %s; renew it, or correct this machine's clock, which shows %s",
+	return c.errorf("%s at %s; renew it, or correct this machine's clock, which shows %s",
 		which, ends.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 }
 
@@ -182,8 +186,9 @@ func (m *material) warn(format string, args ...any) {
 	m.warnings = append(m.warnings, fmt.Sprintf(format, args...))
 }
 
-// warnOfOthers warns of files that every user of the machine can get at: with the key one
-// pretends to be the gateway, with authorities of one's own one logs in as anybody.
+// warnOfOthers warns about files that any local user can access. Reading the
+// key allows impersonating the gateway, and changing the client CAs allows
+// authenticating as anyone.
 func (m *material) warnOfOthers(key, clientCA choice) {
 	switch read, change := others(key); {
 	case change:
@@ -196,7 +201,8 @@ func (m *material) warnOfOthers(key, clientCA choice) {
 	}
 }
 
-// others says what every user of the machine can do to the file, if there is one.
+// others reports whether the file is world-readable and world-writable. Both
+// are false if no file is set.
 func others(c choice) (read, change bool) {
 	if c.value == "" {
 		return false, false

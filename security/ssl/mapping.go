@@ -23,19 +23,20 @@ var (
 	ruleParser   = regexp.MustCompile(`^(?:` + rulePattern + `)`)
 )
 
-// mapping turns the name of a certificate into the name of a principal, by the
-// first rule whose pattern matches all of it.
+// mapping turns a certificate's subject into a principal name, using the first
+// rule whose pattern matches the whole subject.
 type mapping []rule
 
 type rule struct {
-	pattern     *regexp.Regexp // nil for DEFAULT: the name as it is
-	whole       *regexp.Regexp // pattern, if it matches all of a text
-	atEnd       *regexp.Regexp // pattern, if it matches the empty text at the end
-	replacement string         // as Java's String.replaceAll takes it
+	pattern     *regexp.Regexp // nil for DEFAULT, which keeps the subject unchanged
+	whole       *regexp.Regexp // pattern, anchored at both ends
+	atEnd       *regexp.Regexp // pattern, for an empty match at the end of the text
+	replacement string         // in the syntax of Java's String.replaceAll
 	change      func(string) string
 }
 
-// errNoRule is a name that no rule matches. Kafka closes such a connection, too.
+// errNoRule means that no rule matches a subject. Kafka closes such a
+// connection too.
 var errNoRule = errors.New("no rule of tls.principal_mapping_rules matches")
 
 // parseMapping reads rules. An empty text is DEFAULT.
@@ -87,13 +88,14 @@ func parseRule(text string) (r rule, empty bool, err error) {
 	}
 	r.whole = regexp.MustCompile(`\A(?:` + found[2] + `)\z`)
 	r.atEnd = regexp.MustCompile(`\A(?s:.*)((?:` + found[2] + `)\z)`)
-	// A replacement may be wrong for some names alone; as Java does not look before
-	// it is used, neither may a rule be refused here that is never used.
+	// The replacement is not validated here. Java checks it only when it is used,
+	// so a rule that Kafka accepts and never applies must be accepted too.
 	return r, false, nil
 }
 
-// classesOfJava tells whether a pattern has a class that Java and RE2 read
-// differently: a union such as [a-c[x]], an intersection such as [a-z&&[^b]].
+// classesOfJava reports whether a pattern has a character class that Java and
+// RE2 interpret differently: a union such as [a-c[x]], or an intersection such
+// as [a-z&&[^b]].
 func classesOfJava(pattern string) bool {
 	within := false
 	for i := 0; i < len(pattern); i++ {
@@ -117,13 +119,14 @@ func classesOfJava(pattern string) bool {
 
 func same(s string) string { return s }
 
-// lower and upper change letters as Java does, which may change their number. A
-// Caser is for one goroutine.
+// lower and upper convert case as Java does, which can change a string's
+// length. Each call creates a Caser, because one is not safe for concurrent
+// use.
 func lower(s string) string { return cases.Lower(language.English).String(s) }
 func upper(s string) string { return cases.Upper(language.English).String(s) }
 
-// lineEnds are what a dot matches in RE2 and not in Java. A name with one of them
-// is nobody's honest name: no pattern matches it.
+// lineEnds are the characters that a dot matches in RE2 but not in Java. No
+// legitimate subject contains one, so such a subject matches no pattern.
 const lineEnds = "\r\u0085\u2028\u2029"
 
 // name returns the principal's name.
@@ -145,8 +148,9 @@ func (m mapping) name(distinguished string) (string, error) {
 	return "", errNoRule
 }
 
-// replaceAll is Java's String.replaceAll: every match of the pattern, which need
-// not be the whole that made the rule apply, is replaced.
+// replaceAll behaves like Java's String.replaceAll. It replaces every match of
+// the pattern, and these can differ from the whole-string match that selected
+// the rule.
 func (r rule) replaceAll(text string) (string, error) {
 	var b strings.Builder
 	last := 0
@@ -159,7 +163,8 @@ func (r rule) replaceAll(text string) (string, error) {
 		last = match[1]
 	}
 	b.WriteString(text[last:])
-	// After a match that reaches the end Java finds an empty one there, too.
+	// After a match that reaches the end of the text, Java also tries an empty
+	// match there.
 	if n := len(text); last == n && len(matches) > 0 && matches[len(matches)-1][0] < n {
 		if match := r.atEnd.FindStringSubmatchIndex(text); match != nil && match[2] == n {
 			if err := r.expand(&b, text, append([]int{n, n}, match[4:]...)); err != nil {
@@ -170,9 +175,9 @@ func (r rule) replaceAll(text string) (string, error) {
 	return b.String(), nil
 }
 
-// expand writes the replacement of one match: $1, ${name}, and a backslash before
-// what is meant as it stands. A group that the pattern does not have is text, where
-// the pattern has any group at all.
+// expand writes the replacement for one match. It expands $1 and ${name}, and a
+// backslash escapes the next character. A numbered group that does not exist is
+// written literally, unless the pattern has no groups at all.
 func (r rule) expand(b *strings.Builder, text string, match []int) error {
 	for rest := r.replacement; rest != ""; {
 		switch {
@@ -189,7 +194,7 @@ func (r rule) expand(b *strings.Builder, text string, match []int) error {
 			switch {
 			case err != nil:
 				return err
-			case group < 0: // text
+			case group < 0: // a literal $
 				b.WriteByte('$')
 			case match[2*group] >= 0:
 				b.WriteString(text[match[2*group]:match[2*group+1]])
@@ -200,8 +205,8 @@ func (r rule) expand(b *strings.Builder, text string, match []int) error {
 	return nil
 }
 
-// group reads a reference to a group at the start of text, and returns its number,
-// -1 where it is text, and how long it is.
+// group parses a group reference at the start of text. It returns the group's
+// number, or -1 for a literal $, and the length of the reference.
 func (r rule) group(text string) (number, length int, err error) {
 	groups := r.pattern.NumSubexp()
 	if strings.HasPrefix(text, "${") {
@@ -218,7 +223,7 @@ func (r rule) group(text string) (number, length int, err error) {
 	if digits == 1 {
 		return 0, 0, r.wrong("$ is not followed by a group number")
 	}
-	// As many digits as still make a group.
+	// Use the most digits that still name an existing group.
 	for length = 2; length <= digits; length++ {
 		n, err := strconv.Atoi(text[1:length])
 		if err != nil || n > groups {

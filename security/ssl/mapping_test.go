@@ -11,7 +11,7 @@ import (
 
 var controls = strings.NewReplacer("<cr>", "\r", "<nl>", "\n", "<tab>", "\t")
 
-// rows reads a table of testdata: fields with tabs between them.
+// rows reads a tab-separated table from testdata.
 func rows(t *testing.T, file string) (all [][]string) {
 	t.Helper()
 	raw, err := os.ReadFile(file)
@@ -65,7 +65,8 @@ func TestRulesAreThoseOfKafka(t *testing.T) {
 	}
 }
 
-// What RE2 does not know is told at the start, not when somebody connects.
+// Patterns that RE2 does not support are reported at startup, not when a client
+// connects.
 func TestPatternsOfJavaAlone(t *testing.T) {
 	t.Parallel()
 	for _, pattern := range []string{`CN=(?=a).*`, `CN=(?!a).*`, `(?<=x)CN`, `(?<!x)CN`, `CN=(.)\1`, `CN=.*+`, `(?>CN)=.*`, `CN=[a-z&&[^b]]`, `CN=[a-c[x-z]]`, `CN=[a-z&&b]`, `CN=[[:alpha:]]`, `\h`, `[`, `(`} {
@@ -83,7 +84,7 @@ func TestBracketsThatAreNoClass(t *testing.T) {
 	}
 }
 
-// Java's dot matches no end of a line, and neither do rules here.
+// As in Java, a dot in a rule does not match a line terminator.
 func TestNamesWithEndsOfLines(t *testing.T) {
 	t.Parallel()
 	m, err := parseMapping("RULE:CN=.*/x/")

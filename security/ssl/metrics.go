@@ -9,16 +9,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics are about the files, by that of the certificate, and about handshakes.
+// metrics cover the TLS files, labeled by certificate file, and the handshakes.
 type metrics struct {
 	expires       *prometheus.GaugeVec
-	authorities   *prometheus.GaugeVec // by their file
+	authorities   *prometheus.GaugeVec // labeled by CA file
 	reloads       *prometheus.CounterVec
 	reloadFailing *prometheus.GaugeVec
 	handshakes    *prometheus.CounterVec
 
 	mu     sync.Mutex
-	broken map[string]map[*source]bool // those that cannot be used as they are, by certificate
+	broken map[string]map[*source]bool // sources whose files cannot be reloaded, by certificate file
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
@@ -43,8 +43,8 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	return m, errors.Join(reg.Register(m.expires), reg.Register(m.authorities), reg.Register(m.reloads), reg.Register(m.reloadFailing), reg.Register(m.handshakes))
 }
 
-// inUse notes what the files of a source hold. All series of its certificate are there from
-// then on.
+// inUse records the expiry of a source's current files, and initializes all
+// series of its certificate.
 func (m *metrics) inUse(s *source, ends time.Time) {
 	if !ends.IsZero() {
 		m.expires.WithLabelValues(s.served).Set(float64(ends.Unix()))
@@ -55,20 +55,20 @@ func (m *metrics) inUse(s *source, ends time.Time) {
 	m.failed(s, false)
 }
 
-// authority notes when the next authority in the file of a source ends.
+// authority records when the next client CA of a source expires.
 func (m *metrics) authority(s *source, ends time.Time) {
 	m.authorities.WithLabelValues(s.clientCA.value).Set(float64(ends.Unix()))
 }
 
-// results are those of a change, by whether it could be used.
+// results are the label values for a successful and a failed reload.
 var results = map[bool]string{true: "ok", false: "failed"}
 
 func (m *metrics) reloaded(s *source, ok bool) {
 	m.reloads.WithLabelValues(s.served, results[ok]).Inc()
 }
 
-// failed notes whether the files of a source cannot be used. Other sources have the same
-// certificate, or other authorities with it.
+// failed records whether a source's reload is failing. Several sources can
+// share a certificate's series, which is 1 while any of them fails.
 func (m *metrics) failed(s *source, failing bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -84,7 +84,8 @@ func (m *metrics) failed(s *source, failing bool) {
 	m.reloadFailing.WithLabelValues(s.served).Set(float64(min(len(broken), 1)))
 }
 
-// forget notes that a source is not used any more; the certificate itself is the last one.
+// forget removes the series of a closed source. A certificate's own source is
+// closed after those of its client CAs.
 func (m *metrics) forget(s *source) {
 	m.failed(s, false)
 	if s.certificate.value == "" {

@@ -10,8 +10,8 @@ import (
 	words "github.com/iggykafka/gateway/internal/util/choice"
 )
 
-// Module adds the protocols SSL and SASL_SSL to those that listeners may name. It
-// needs a Config, a *zap.Logger and a prometheus.Registerer.
+// Module adds SSL and SASL_SSL to the protocols that listeners can use. It
+// requires a Config, a *zap.Logger and a prometheus.Registerer.
 var Module = fx.Module("ssl", fx.Provide(
 	New,
 	func(p *Protocols) server.ProtocolOut { return server.ProtocolOut{Protocol: p.SSL()} },

@@ -23,25 +23,26 @@ var keywords = map[string]string{
 	"0.9.2342.19200300.100.1.1":  "UID",
 }
 
-// NameOf returns the name of a certificate's owner as the default mapping rule makes a
-// principal of it.
+// NameOf returns a certificate's subject as the default mapping rule uses it
+// for the principal name.
 func NameOf(certificate *x509.Certificate) (string, error) {
 	return distinguishedName(certificate.RawSubject)
 }
 
-// attribute is one "CN=name" of a name.
+// attribute is one attribute of a distinguished name, such as "CN=name".
 type attribute struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue
 }
 
-// relativeSET holds several attributes only where they are joined by "+". The end
-// of its name tells asn1 that it is a SET.
+// relativeSET is a relative distinguished name: usually one attribute, or
+// several joined by "+". The suffix of the type's name tells encoding/asn1 that
+// it is a SET.
 type relativeSET []attribute
 
-// distinguishedName writes the DER of a certificate's subject as Java's
-// X500Principal.getName() does, which is what Kafka gives to its mapping rules and,
-// without any, takes for the principal's name.
+// distinguishedName formats a DER-encoded subject like Java's
+// X500Principal.getName(). Kafka passes that string to its mapping rules, and
+// by default uses it as the principal name.
 func distinguishedName(subject []byte) (string, error) {
 	var parts []relativeSET
 	rest, err := asn1.Unmarshal(subject, &parts)
@@ -49,7 +50,7 @@ func distinguishedName(subject []byte) (string, error) {
 		return "", fmt.Errorf("the subject of the certificate cannot be read: %w", err)
 	}
 	var b strings.Builder
-	for i := len(parts) - 1; i >= 0; i-- { // the last one comes first
+	for i := len(parts) - 1; i >= 0; i-- { // RFC 2253 reverses the order
 		for j, a := range parts[i] {
 			if j > 0 {
 				b.WriteByte('+')
@@ -78,8 +79,8 @@ func (a attribute) write(b *strings.Builder) {
 	writeEscaped(b, asUTF8(a.Value.Bytes))
 }
 
-// isText tells whether Java takes a value for a text. All are read as if they
-// were UTF-8.
+// isText reports whether Java treats a value as a string. It decodes all of
+// them as UTF-8.
 func isText(v asn1.RawValue) bool {
 	switch v.Tag {
 	case asn1.TagPrintableString, asn1.TagUTF8String, asn1.TagT61String, asn1.TagIA5String,
@@ -89,7 +90,7 @@ func isText(v asn1.RawValue) bool {
 	return false
 }
 
-// asUTF8 replaces what is no UTF-8, as Java's decoder does.
+// asUTF8 replaces invalid UTF-8, as Java's decoder does.
 func asUTF8(raw []byte) string {
 	if utf8.Valid(raw) {
 		return string(raw)
@@ -97,8 +98,8 @@ func asUTF8(raw []byte) string {
 	return string([]rune(string(raw)))
 }
 
-// escaped are the characters that Java puts a backslash before, wherever they
-// stand.
+// escaped are the characters that Java escapes with a backslash at any
+// position.
 const escaped = `,=+<>#;"\`
 
 // writeEscaped writes a value. Blanks and carriage returns at its ends are escaped
@@ -108,7 +109,7 @@ func writeEscaped(b *strings.Builder, value string) {
 	inner := strings.TrimFunc(value, blank)
 	lead := len(value) - len(strings.TrimLeftFunc(value, blank))
 	if inner == "" {
-		lead = 0 // all of it is at the end
+		lead = 0 // all blanks count as trailing
 	}
 	for i, r := range value {
 		switch {

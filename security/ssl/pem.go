@@ -10,13 +10,13 @@ import (
 	"strings"
 )
 
-// What can be in the wrong file, as it is told.
+// Descriptions of a file's content, for error messages.
 const (
 	aCertificate = "a certificate"
 	aPrivateKey  = "a private key"
 )
 
-// blocks are those of a PEM file. What lies between them is comment.
+// blocks yields the blocks of a PEM file, and ignores text between them.
 func blocks(content []byte) iter.Seq[*pem.Block] {
 	return func(yield func(*pem.Block) bool) {
 		for rest := content; ; {
@@ -32,8 +32,8 @@ func isPrivateKey(b *pem.Block) bool {
 	return b.Type == "PRIVATE KEY" || strings.HasSuffix(b.Type, " PRIVATE KEY")
 }
 
-// whatIsIn tells what the first block of a file is that people take for another one; ""
-// is none of these.
+// whatIsIn describes the first block of a file that is one of the commonly
+// confused types, or returns "".
 func whatIsIn(content []byte) string {
 	for block := range blocks(content) {
 		switch {
@@ -50,30 +50,31 @@ func whatIsIn(content []byte) string {
 	return ""
 }
 
-// lacks is the fault of a file without the thing that it should hold: a certificate or a
+// lacks returns the error for a file without the expected certificate or
 // private key.
 func (c choice) lacks(thing string, content []byte) error {
 	what := whatIsIn(content)
 	switch {
 	case len(bytes.TrimSpace(content)) == 0:
-		return c.fault("is empty; set %s to the PEM file with the %s", c.key, thing)
+		return c.errorf("is empty; set %s to the PEM file with the %s", c.key, thing)
 	case what != "":
-		return c.fault("contains %[2]s instead of a %[1]s; set %[3]s to the PEM file with the %[1]s", thing, what, c.key)
+		return c.errorf("contains %[2]s instead of a %[1]s; set %[3]s to the PEM file with the %[1]s", thing, what, c.key)
 	case bytes.HasPrefix(content, []byte{0x30}) || bytes.HasPrefix(content, []byte{0xfe, 0xed}):
-		return c.fault("contains no PEM %s; the file looks like DER, PKCS#12 or a Java key store, so convert it to PEM (openssl)", thing)
+		return c.errorf("contains no PEM %s; the file looks like DER, PKCS#12 or a Java key store, so convert it to PEM (openssl)", thing)
 	}
-	return c.fault("contains no PEM %s; set %s to the PEM file with the %[1]s", thing, c.key)
+	return c.errorf("contains no PEM %s; set %s to the PEM file with the %[1]s", thing, c.key)
 }
 
-// chain returns the certificates of a listener, its own first.
+// chain returns a listener's certificate chain, leaf first.
 func (f files) chain(r raw) ([]*x509.Certificate, error) {
 	if f.key.value != "" && whatIsIn(r.certificate) == aPrivateKey && whatIsIn(r.key) == aCertificate {
-		return nil, f.certificate.fault("contains the private key and %s contains the certificate; swap %s and %s", f.key.value, f.certificate.key, f.key.key)
+		return nil, f.certificate.errorf("contains the private key and %s contains the certificate; swap %s and %s", f.key.value, f.certificate.key, f.key.key)
 	}
 	return certificates(f.certificate, r.certificate)
 }
 
-// keyPair puts the certificate and its private key together.
+// keyPair combines the certificate with its private key, and explains a
+// mismatch.
 func keyPair(f files, r raw, chain []*x509.Certificate) (tls.Certificate, error) {
 	if err := f.checkKey(r.key); err != nil {
 		return tls.Certificate{}, err
@@ -84,29 +85,29 @@ func keyPair(f files, r raw, chain []*x509.Certificate) (tls.Certificate, error)
 	}
 	reason := strings.TrimPrefix(err.Error(), "tls: ")
 	if !strings.Contains(reason, "does not match") {
-		return both, f.keyFile().fault("contains an unusable private key: %s", reason)
+		return both, f.keyFile().errorf("contains an unusable private key: %s", reason)
 	}
 	for i, c := range chain {
 		alone := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 		if _, err := tls.X509KeyPair(alone, r.key); err == nil {
-			return both, f.certificate.fault("has the private key's certificate at position %d; put it first, before the CA certificates", i+1)
+			return both, f.certificate.errorf("has the private key's certificate at position %d; put it first, before the CA certificates", i+1)
 		}
 	}
-	return both, f.keyFile().fault("contains a private key that does not match the first certificate in %s; set %s to the PEM file with the matching key", f.certificate.value, f.key.key)
+	return both, f.keyFile().errorf("contains a private key that does not match the first certificate in %s; set %s to the PEM file with the matching key", f.certificate.value, f.key.key)
 }
 
-// checkKey says what is wrong with the file that should hold the private key.
+// checkKey checks that the key file contains an unencrypted private key.
 func (f files) checkKey(content []byte) error {
 	for block := range blocks(content) {
 		switch {
 		case block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "":
-			return f.keyFile().fault("contains an encrypted private key; decrypt it (openssl pkey) and protect the file with file permissions")
+			return f.keyFile().errorf("contains an encrypted private key; decrypt it (openssl pkey) and protect the file with file permissions")
 		case isPrivateKey(block):
 			return nil
 		}
 	}
 	if f.key.value == "" {
-		return f.certificate.fault("contains a certificate but no private key; set %s to the PEM file with the private key", f.key.key)
+		return f.certificate.errorf("contains a certificate but no private key; set %s to the PEM file with the private key", f.key.key)
 	}
 	return f.key.lacks("private key", content)
 }
@@ -122,16 +123,16 @@ func certificates(c choice, content []byte) (all []*x509.Certificate, err error)
 		}
 		parsed, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, c.fault("contains a certificate (number %d) that cannot be parsed: %w", len(all)+1, err)
+			return nil, c.errorf("contains a certificate (number %d) that cannot be parsed: %w", len(all)+1, err)
 		}
 		all = append(all, parsed)
 	}
 	if len(all) == 0 {
 		return nil, c.lacks("certificate", content)
 	}
-	// encoding/pem passes over a block that it cannot read, as over a comment.
+	// encoding/pem silently skips a malformed block, so compare the counts.
 	if begun := len(certificateBegins.FindAllIndex(content, -1)); begun > len(all) {
-		return nil, c.fault("contains %d certificates, of which only %d can be read; the file is truncated or corrupt", begun, len(all))
+		return nil, c.errorf("contains %d certificates, of which only %d can be read; the file is truncated or corrupt", begun, len(all))
 	}
 	return all, nil
 }

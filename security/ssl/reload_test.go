@@ -26,7 +26,7 @@ func watched(t *testing.T) (*zap.Logger, *observer.ObservedLogs) {
 	return zap.New(core), lines
 }
 
-const patience = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
 // serial returns the serial number of the certificate that new clients see.
 func serial(t *testing.T, s site, on *transport) string {
@@ -44,15 +44,15 @@ func TestNewFilesAreUsed(t *testing.T) {
 	before := serial(t, s, on)
 	next := s.ca.Issue(t, ssltest.Server(), ssltest.Until(time.Now().Add(48*time.Hour)))
 	next.Write(t, s.folder)
-	require.Eventually(t, func() bool { return serial(t, s, on) != before }, patience, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return serial(t, s, on) != before }, waitTimeout, 50*time.Millisecond)
 	require.Eventually(t, func() bool {
 		return lines.FilterMessage("TLS files reloaded").Len() == 1 && lines.FilterMessage("the TLS certificate expires soon; replace the file").Len() == 1
-	}, patience, 10*time.Millisecond)
+	}, waitTimeout, 10*time.Millisecond)
 	ends := testutil.ToFloat64(p.metrics.expires.WithLabelValues(s.cfg.Certificate))
 	require.InDelta(t, float64(time.Now().Add(48*time.Hour).Unix()), ends, 60)
 }
 
-// Kubernetes swaps a link that a secret's files are reached by.
+// Kubernetes updates a secret by swapping a symbolic link to its files.
 func TestALinkIsSwapped(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "none")
@@ -70,7 +70,7 @@ func TestALinkIsSwapped(t *testing.T) {
 	before := serial(t, s, on)
 	require.NoError(t, os.Symlink("two", filepath.Join(root, "..data_tmp")))
 	require.NoError(t, os.Rename(filepath.Join(root, "..data_tmp"), filepath.Join(root, "..data")))
-	require.Eventually(t, func() bool { return serial(t, s, on) != before }, patience, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return serial(t, s, on) != before }, waitTimeout, 50*time.Millisecond)
 }
 
 func TestBrokenFilesChangeNothing(t *testing.T) {
@@ -92,7 +92,7 @@ func TestBrokenFilesChangeNothing(t *testing.T) {
 	} {
 		broken()
 		told++
-		require.Eventually(t, func() bool { return lines.Len() == told }, patience, 10*time.Millisecond, "%v", lines.All())
+		require.Eventually(t, func() bool { return lines.Len() == told }, waitTimeout, 10*time.Millisecond, "%v", lines.All())
 		require.Equal(t, "cannot reload the changed TLS files; the previous ones stay in use", lines.All()[told-1].Message)
 		require.Equal(t, before, serial(t, s, on))
 		require.InDelta(t, 1, testutil.ToFloat64(p.metrics.reloadFailing.WithLabelValues(s.cfg.Certificate)), 0)
@@ -100,15 +100,15 @@ func TestBrokenFilesChangeNothing(t *testing.T) {
 	require.NoError(t, os.WriteFile(s.cfg.Certificate, good, 0o600))
 	require.Eventually(t, func() bool {
 		return testutil.ToFloat64(p.metrics.reloadFailing.WithLabelValues(s.cfg.Certificate)) == 0
-	}, patience, 10*time.Millisecond)
+	}, waitTimeout, 10*time.Millisecond)
 	require.Equal(t, before, serial(t, s, on))
 	require.Equal(t, told+1, lines.Len())
 	require.Equal(t, "TLS files are valid again and match those in use", lines.All()[told].Message)
 }
 
-// Listeners with one certificate, of which one asks clients for theirs, are told of
-// together: a change has one line and counts once, and authorities that cannot be used are
-// not forgotten because the certificate can.
+// Listeners that share a certificate are reported together, even if only one
+// requests client certificates. A change is logged and counted once, and a
+// valid certificate does not hide invalid client CAs.
 func TestOneChangeOfSeveralListeners(t *testing.T) {
 	t.Parallel()
 	log, lines := watched(t)
@@ -129,13 +129,13 @@ func TestOneChangeOfSeveralListeners(t *testing.T) {
 	require.Equal(t, 2, testutil.CollectAndCount(p.metrics.reloads), "before there was any")
 	before := serial(t, s, first)
 	s.ca.Issue(t, ssltest.Server(), ssltest.Until(time.Now().Add(48*time.Hour))).Write(t, s.folder)
-	// Whoever else watches the files has seen them by the second change.
-	require.Eventually(t, func() bool { return serial(t, s, first) != before && reloads("ok") > 0 }, patience, 10*time.Millisecond)
+	// Any other watcher has seen the files by the second change.
+	require.Eventually(t, func() bool { return serial(t, s, first) != before && reloads("ok") > 0 }, waitTimeout, 10*time.Millisecond)
 	require.NoError(t, os.WriteFile(s.cfg.ClientCA, []byte("nobody"), 0o600))
-	require.Eventually(t, func() bool { return reloads("failed") > 0 }, patience, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return reloads("failed") > 0 }, waitTimeout, 10*time.Millisecond)
 	for _, all := range p.sources {
-		all.watch.Stop() // and look no more by themselves
-		all.look(time.Now())
+		all.watch.Stop() // the test polls from here on
+		all.poll(time.Now())
 	}
 	require.InDelta(t, 1, failing(), 0)
 	require.InDelta(t, 1, reloads("ok"), 0)
@@ -148,8 +148,8 @@ func TestOneChangeOfSeveralListeners(t *testing.T) {
 	require.Equal(t, s.cfg.Certificate, broken[0].ContextMap()["certificate"])
 }
 
-// What is wrong with files of a listener's own is told with the full names of their keys,
-// as at the start.
+// Reload errors for a listener's own files name the full configuration keys, as
+// at startup.
 func TestBrokenFilesOfAListener(t *testing.T) {
 	t.Parallel()
 	log, lines := watched(t)
@@ -169,11 +169,11 @@ func TestBrokenFilesOfAListener(t *testing.T) {
 	for _, want := range []string{gone("client_ca", s.cfg.ClientCA), gone("certificate", s.cfg.Certificate) + "\n" + gone("key", s.cfg.Key)} {
 		require.Eventually(t, func() bool {
 			return slices.ContainsFunc(lines.All(), func(l observer.LoggedEntry) bool { return l.ContextMap()["error"] == want })
-		}, patience, 10*time.Millisecond, want)
+		}, waitTimeout, 10*time.Millisecond, want)
 	}
 }
 
-// A connection goes on with the certificate that it began with.
+// An open connection keeps the certificate that it began with.
 func TestOpenConnectionsStay(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "none")
@@ -181,7 +181,7 @@ func TestOpenConnectionsStay(t *testing.T) {
 	nc, client := established(t, on, s.client(t))
 	before := serial(t, s, on)
 	s.ca.Issue(t, ssltest.Server()).Write(t, s.folder)
-	require.Eventually(t, func() bool { return serial(t, s, on) != before }, patience, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return serial(t, s, on) != before }, waitTimeout, 50*time.Millisecond)
 	_, err := nc.Write([]byte("x"))
 	require.NoError(t, err)
 	n, err := client.Read(make([]byte, 1))
@@ -189,11 +189,11 @@ func TestOpenConnectionsStay(t *testing.T) {
 	require.Equal(t, 1, n)
 }
 
-// Without being told of changes the files are looked at once a minute, and what
-// ends soon is told of once a day.
+// Without change notifications, the files are polled once a minute. An
+// approaching expiry is logged once a day.
 func TestPoll(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, "none") // outside of the bubble: its clock has another time
+	s := newSite(t, "none") // outside the synctest bubble, whose clock differs
 	next := s.ca.Issue(t, ssltest.Server())
 	synctest.Test(t, func(t *testing.T) {
 		log, lines := watched(t)
@@ -202,7 +202,7 @@ func TestPoll(t *testing.T) {
 		f := files{certificate: choice{"tls.certificate", s.cfg.Certificate}, key: choice{"tls.key", s.cfg.Key}}
 		src := &source{files: f, served: s.cfg.Certificate, log: log, metrics: m, warning: 14 * 24 * time.Hour, watch: &filewatch.Watch{}}
 		require.NoError(t, src.start(time.Now()))
-		src.watch.Start(settle, log, src.look)
+		src.watch.Start(settle, log, src.poll)
 		defer src.close()
 		next.Write(t, s.folder)
 		time.Sleep(filewatch.PollEvery - time.Second)
@@ -232,7 +232,7 @@ func TestPoll(t *testing.T) {
 	})
 }
 
-// What works, but not well, is told at the start.
+// Files that work but are questionable cause warnings at startup.
 func TestWarnings(t *testing.T) {
 	t.Parallel()
 	log, lines := watched(t)
@@ -259,7 +259,7 @@ func TestWarnings(t *testing.T) {
 	}, told)
 }
 
-// Authorities of clients that have expired let nobody in, which is told.
+// Expired client CAs reject all clients, and that is logged.
 func TestExpiredAuthority(t *testing.T) {
 	t.Parallel()
 	log, lines := watched(t)
@@ -278,7 +278,7 @@ func TestExpiredAuthority(t *testing.T) {
 	require.Regexp(t, "^"+cfg.ClientCA+": 1 of 1 client CA certificates have expired \\(first: CN=old, at .*\\); client certificates that they issued are rejected$", lines.All()[0].Message)
 }
 
-// shared returns a folder that every user of the machine can get to.
+// shared returns a directory that every local user can access.
 func shared(t *testing.T) string {
 	t.Helper()
 	folder := t.TempDir()
@@ -287,7 +287,7 @@ func shared(t *testing.T) string {
 	return folder
 }
 
-// Who can get at the files is told, if they are in a folder that one gets to.
+// World-accessible files cause a warning, if their directory is accessible too.
 func TestFilesOfOthers(t *testing.T) {
 	t.Parallel()
 	const (
@@ -299,12 +299,12 @@ func TestFilesOfOthers(t *testing.T) {
 		folder, key, ca os.FileMode
 		want            []string
 	}{
-		"as they should be":     {0o755, 0o600, 0o644, nil},
-		"a key that is read":    {0o755, 0o604, 0o644, []string{readKey}},
-		"a key that is changed": {0o755, 0o606, 0o644, []string{changeKey}},
-		"other authorities":     {0o755, 0o600, 0o646, []string{changeCA}},
-		"other files":           {0o757, 0o600, 0o644, []string{changeKey, changeCA}},
-		"nobody gets there":     {0o750, 0o666, 0o666, nil},
+		"safe permissions":         {0o755, 0o600, 0o644, nil},
+		"world-readable key":       {0o755, 0o604, 0o644, []string{readKey}},
+		"world-writable key":       {0o755, 0o606, 0o644, []string{changeKey}},
+		"world-writable CA file":   {0o755, 0o600, 0o646, []string{changeCA}},
+		"world-writable directory": {0o757, 0o600, 0o644, []string{changeKey, changeCA}},
+		"private directory":        {0o750, 0o666, 0o666, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -11,36 +11,37 @@ import (
 )
 
 const (
-	// settle is how long files must be left alone before they are read again: who
-	// replaces a certificate replaces its key, too.
+	// settle is how long the files must be unchanged before they are reloaded,
+	// because a certificate and its key are replaced one after the other.
 	settle = 250 * time.Millisecond
-	// remindEvery is how often the log tells of a certificate that is about to
-	// expire.
+	// remindEvery is the interval between warnings about a certificate that is
+	// about to expire.
 	remindEvery = 24 * time.Hour
 )
 
-// source holds what files hold now: a certificate with its key, or the authorities of
-// clients. Listeners that have the same ones share it, so that a change is told once.
+// source watches files and holds their current content: either a certificate
+// with its key, or client CAs. Listeners with the same files share a source, so
+// that a change is logged once.
 type source struct {
 	files
-	served  string // the certificate of the listeners, by which metrics go
+	served  string // the listeners' certificate file, which labels the metrics
 	current atomic.Pointer[material]
 
 	log     *zap.Logger
 	metrics *metrics
-	warning time.Duration // before the end of the certificate
+	warning time.Duration // how long before an expiry the warnings begin
 
-	users int // listeners; guarded by Protocols
+	users int // number of listeners; guarded by Protocols.mu
 	watch *filewatch.Watch
 
-	failing  bool     // the files cannot be used as they are
-	refused  [32]byte // the sum of what was told of as unusable
-	broken   string   // why the files could not be read, as it was told
+	failing  bool     // the files on disk are unusable
+	refused  [32]byte // hash of the last content that was logged as invalid
+	broken   string   // the last read error that was logged
 	reminded time.Time
-	over     int // authorities of which was told that they have expired
+	over     int // number of client CAs whose expiry has been logged
 }
 
-// openSource begins to watch the files, and reads them.
+// openSource loads the files and starts watching them.
 func openSource(served string, f files, c Config, log *zap.Logger, m *metrics) (*source, error) {
 	log = log.With(zap.String("certificate", served))
 	if f.clientCA.value != "" {
@@ -52,11 +53,11 @@ func openSource(served string, f files, c Config, log *zap.Logger, m *metrics) (
 		s.watch.Stop()
 		return nil, err
 	}
-	s.watch.Start(settle, s.log, s.look)
+	s.watch.Start(settle, s.log, s.poll)
 	return s, nil
 }
 
-// start takes what the files hold at first.
+// start loads the files for the first time.
 func (s *source) start(now time.Time) error {
 	content, err := s.read()
 	if err != nil {
@@ -76,13 +77,13 @@ func (s *source) close() {
 	s.metrics.forget(s)
 }
 
-// look sees what time and others have done to the files.
-func (s *source) look(now time.Time) {
+// poll reloads the files if they have changed, and warns about expiry.
+func (s *source) poll(now time.Time) {
 	s.reload(now)
 	s.remind(now)
 }
 
-// reload takes what the files hold now, if it is another thing and can be used.
+// reload reads the files, and switches to their content if it is new and valid.
 func (s *source) reload(now time.Time) {
 	content, err := s.read()
 	if err != nil {
@@ -104,7 +105,7 @@ func (s *source) reload(now time.Time) {
 		}
 		return
 	case s.refused:
-		return // told already
+		return // already logged
 	}
 	next, err := s.parse(content, now)
 	if err != nil {
@@ -137,7 +138,7 @@ func (s *source) use(m *material) {
 	}
 }
 
-// remind warns of what ends soon, or has ended.
+// remind warns about certificates that have expired or will soon.
 func (s *source) remind(now time.Time) {
 	if m := s.current.Load(); len(m.authorities) > 0 {
 		s.remindOfAuthorities(m, now)
@@ -145,8 +146,8 @@ func (s *source) remind(now time.Time) {
 	s.remindOfCertificate(s.current.Load().ends, now)
 }
 
-// remindOfAuthorities warns of authorities of clients: once of those that have ended, and
-// each day of the next one.
+// remindOfAuthorities warns about client CAs: once when one has expired, and
+// daily when the next one expires soon.
 func (s *source) remindOfAuthorities(m *material, now time.Time) {
 	next := m.nextToEnd(now)
 	s.metrics.authority(s, next.Ends)
@@ -165,7 +166,8 @@ func (s *source) remindOfAuthorities(m *material, now time.Time) {
 		zap.String("authority", next.Subject), zap.Time("expires", next.Ends))
 }
 
-// remindOfCertificate warns of the certificate; without one it ends at no time.
+// remindOfCertificate warns about the listener's certificate. ends is zero if
+// the source has none.
 func (s *source) remindOfCertificate(ends, now time.Time) {
 	if left := ends.Sub(now); ends.IsZero() || left > s.warning || now.Sub(s.reminded) < remindEvery {
 		return

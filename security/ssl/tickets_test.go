@@ -11,8 +11,9 @@ import (
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
-// Who resumes a session is who began it, whatever certificate there is beside it: a client that has the session of one
-// user and the certificate of another is never taken for the other without the proof, nor is one without a certificate.
+// A resumed session keeps its original principal. A client with one user's
+// session and another user's certificate, or with no certificate, never gets a
+// principal that it has not proved.
 func TestResumedByAnother(t *testing.T) {
 	t.Parallel()
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {

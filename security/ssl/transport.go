@@ -44,16 +44,16 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Protocols, er
 	return &Protocols{cfg: cfg, rules: rules, log: log.Named("tls"), metrics: m, sources: map[identity]*source{}}, nil
 }
 
-// SSL is the protocol without a login.
+// SSL returns the protocol with TLS and no SASL.
 func (p *Protocols) SSL() server.Protocol { return server.Protocol{Name: "SSL", Open: p.Open} }
 
-// SASLSSL is the protocol with a login by SASL.
+// SASLSSL returns the protocol with TLS and SASL authentication.
 func (p *Protocols) SASLSSL() server.Protocol {
 	return server.Protocol{Name: "SASL_SSL", Login: true, Open: p.Open}
 }
 
-// Open opens a listener. A key that the listener sets goes before that of the
-// section. The error has a line for each key that is wrong.
+// Open returns the transport for a listener, whose settings override those of
+// the section tls. The error has one line for each invalid key.
 func (p *Protocols) Open(l server.NamedListener) (server.Transport, error) {
 	f, auth, err := p.cfg.of(l)
 	own, clients := f.parts()
@@ -84,12 +84,11 @@ func (p *Protocols) ServerConfig(l server.NamedListener) (*tls.Config, io.Closer
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: current}, opened, nil
 }
 
-// identity is what listeners have in common that share a source, by whichever keys they
-// name the files. Faults have the keys of the first of them.
+// identity is the set of paths by which listeners share a source, whichever
+// configuration keys set them. Errors name the keys of the first listener.
 type identity struct{ served, key, clientCA string }
 
-// source returns the source of files, which other listeners with the same certificate
-// may have, too.
+// source returns the shared source for files, and opens it on first use.
 func (p *Protocols) source(served string, f files) (*source, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -119,26 +118,27 @@ func (p *Protocols) release(s *source) {
 type transport struct {
 	protocols *Protocols
 	own       *source // the certificate
-	clients   *source // the authorities of clients; nil where none are asked
+	clients   *source // the client CAs; nil if client certificates are not requested
 	auth      tls.ClientAuthType
 	built     atomic.Pointer[built]
 	closed    atomic.Bool
 }
 
-// nobody are the clients where none are asked.
-var nobody material
+// noClientCAs is the empty material of a listener that requests no client
+// certificates.
+var noClientCAs material
 
-// built is the configuration for what the files held.
+// built caches a tls.Config with the material that it was built from.
 type built struct {
 	own, clients *material
 	config       *tls.Config
 }
 
-// config returns the configuration for what the files hold now. Each has its own
-// keys for tickets, so that no session outlives a change of the files, nor serves
-// another listener.
+// config returns the tls.Config for the current files. Each Config has its own
+// session ticket keys, so no session is resumed after a change of the files or
+// on another listener.
 func (t *transport) config() *tls.Config {
-	own, clients := t.own.current.Load(), &nobody
+	own, clients := t.own.current.Load(), &noClientCAs
 	if t.clients != nil {
 		clients = t.clients.current.Load()
 	}
@@ -150,7 +150,8 @@ func (t *transport) config() *tls.Config {
 		ClientCAs:    clients.clients,
 		ClientAuth:   t.auth,
 		MinVersion:   versions[t.protocols.cfg.MinVersion],
-		// Answers are large, or have to be whole before a client can use them.
+		// Small initial records do not help: responses are large, or useless to a
+		// client until they are complete.
 		DynamicRecordSizingDisabled: true,
 	}}
 	t.built.Store(b)
@@ -173,7 +174,7 @@ func (t *transport) Secure(ctx context.Context, nc net.Conn) (net.Conn, security
 	return &conn{Conn: secured, below: nc}, who, nil
 }
 
-// principal is who the client is by its certificate.
+// principal derives the client's principal from its certificate.
 func (p *Protocols) principal(state tls.ConnectionState) (security.Principal, error) {
 	if len(state.PeerCertificates) == 0 {
 		return security.Anonymous, nil
@@ -188,7 +189,7 @@ func (p *Protocols) principal(state tls.ConnectionState) (security.Principal, er
 	return security.User(name), nil
 }
 
-// named is name, with the name that failed in the error.
+// named is like name, but adds the subject to the error.
 func (m mapping) named(distinguished string) (string, error) {
 	name, err := m.name(distinguished)
 	if err != nil {
@@ -197,12 +198,12 @@ func (m mapping) named(distinguished string) (string, error) {
 	return name, nil
 }
 
-// unreadable is the error of a record that its keys do not fit, of a type without a name.
-// OpenSSL's clients send one in TLS 1.3: the alert that they refuse the certificate is not
-// encrypted yet.
+// unreadable is the text of the error for a record that cannot be decrypted;
+// crypto/tls does not export its type. OpenSSL clients cause it in TLS 1.3, by
+// rejecting the certificate with an alert that is not yet encrypted.
 const unreadable = "local error: tls: bad record MAC"
 
-// explain says what went wrong in a handshake.
+// explain adds the likely cause to a handshake error.
 func explain(ctx context.Context, err error) error {
 	var noTLS tls.RecordHeaderError
 	switch {
@@ -216,7 +217,7 @@ func explain(ctx context.Context, err error) error {
 	return fmt.Errorf("the TLS handshake failed: %w", err)
 }
 
-// Close implements server.Transport. Open connections go on.
+// Close implements server.Transport. Open connections are unaffected.
 func (t *transport) Close() error {
 	if t.closed.Swap(true) {
 		return nil

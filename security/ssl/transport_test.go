@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
-// site is a configuration with files in a folder.
+// site is a configuration with its files in a directory.
 type site struct {
 	ca     *ssltest.Authority
 	folder string
@@ -50,7 +50,7 @@ func (s site) open(t *testing.T, log *zap.Logger) (*Protocols, *transport) {
 	return p, opened.(*transport)
 }
 
-// client is a client with the certificates that are given.
+// client returns a client configuration with the given certificates.
 func (s site) client(t *testing.T, shows ...ssltest.Issued) *tls.Config {
 	t.Helper()
 	cfg := &tls.Config{RootCAs: s.ca.Pool(), ServerName: "127.0.0.1"}
@@ -114,7 +114,8 @@ func pair(t *testing.T) (ours, theirs net.Conn) {
 	return ours, theirs
 }
 
-// established returns both ends of a connection, which the test's end closes.
+// established returns both ends of a connection, and closes them when the test
+// ends.
 func established(t *testing.T, on server.Transport, cfg *tls.Config) (ours, theirs net.Conn) {
 	t.Helper()
 	below, raw := pair(t)
@@ -131,7 +132,7 @@ func established(t *testing.T, on server.Transport, cfg *tls.Config) (ours, thei
 	return ours, theirs
 }
 
-// meet has a client connect once, and returns who it is.
+// meet connects a client once, and returns its principal.
 func meet(t *testing.T, on server.Transport, client *tls.Config) (security.Principal, tls.ConnectionState, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -144,7 +145,7 @@ func meet(t *testing.T, on server.Transport, client *tls.Config) (security.Princ
 	go func() {
 		c := tls.Client(theirs, client)
 		err := c.HandshakeContext(ctx)
-		if err == nil { // with a ticket, which comes before what is read
+		if err == nil { // the session ticket arrives before the data
 			_, err = io.ReadFull(c, make([]byte, 1))
 		}
 		state = c.ConnectionState()
@@ -201,8 +202,8 @@ func TestMinVersion(t *testing.T) {
 	require.InDelta(t, 1, testutil.ToFloat64(p.metrics.handshakes.WithLabelValues("", "failed")), 0)
 }
 
-// A session that is resumed keeps its principal, and does not outlive the
-// authority that its certificate is of.
+// A resumed session keeps its principal, and cannot be resumed once its CA has
+// been replaced.
 func TestResumption(t *testing.T) {
 	t.Parallel()
 	for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
@@ -217,7 +218,7 @@ func TestResumption(t *testing.T) {
 			require.Equal(t, n > 0, state.DidResume)
 		}
 		require.InDelta(t, 2, testutil.ToFloat64(p.metrics.handshakes.WithLabelValues(tls.VersionName(version), "resumed")), 0)
-		ssltest.NewAuthority(t).Write(t, s.folder) // over client_ca
+		ssltest.NewAuthority(t).Write(t, s.folder) // overwrites client_ca
 		require.Eventually(t, func() bool {
 			_, _, err := meet(t, on, client)
 			return err != nil
@@ -225,7 +226,8 @@ func TestResumption(t *testing.T) {
 	}
 }
 
-// Sessions of one listener mean nothing at another, which may ask for more.
+// A session cannot be resumed on another listener, which may have stricter
+// requirements.
 func TestSessionsBelongToAListener(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "none")
@@ -241,7 +243,8 @@ func TestSessionsBelongToAListener(t *testing.T) {
 	require.Error(t, err)
 }
 
-// Listeners with the same files share a source; their own keys go first.
+// Listeners with the same files share a source. A listener's own settings take
+// precedence.
 func TestListenersOwnKeys(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "none")
@@ -260,8 +263,8 @@ func TestListenersOwnKeys(t *testing.T) {
 	require.Len(t, p.sources, 1)
 }
 
-// OpenSSL's clients that do not trust the certificate say so in the clear, which no server
-// can tell from bytes that were changed.
+// OpenSSL clients that do not trust the certificate send a plaintext alert,
+// which a server cannot distinguish from corrupted data.
 func TestClientThatDoesNotTrust(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "none")
@@ -272,20 +275,21 @@ func TestClientThatDoesNotTrust(t *testing.T) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = tls.Client(&inTheClear{Conn: theirs}, s.client(t)).HandshakeContext(t.Context())
+		_ = tls.Client(&plaintextAlert{Conn: theirs}, s.client(t)).HandshakeContext(t.Context())
 	}()
 	_, _, err := on.Secure(t.Context(), ours)
 	<-done
 	require.ErrorContains(t, err, "when they do not trust the gateway's certificate")
 }
 
-// inTheClear sends an alert, unknown_ca, in place of whatever follows the hello.
-type inTheClear struct {
+// plaintextAlert sends an unknown_ca alert in place of whatever follows the
+// ClientHello.
+type plaintextAlert struct {
 	net.Conn
 	greeted bool
 }
 
-func (c *inTheClear) Write(b []byte) (int, error) {
+func (c *plaintextAlert) Write(b []byte) (int, error) {
 	if c.greeted {
 		_, err := c.Conn.Write([]byte{21, 3, 3, 0, 2, 2, 48})
 		return len(b), err

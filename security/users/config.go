@@ -14,10 +14,10 @@ type Config struct {
 	MaxCredentials int `koanf:"max_credentials"`
 }
 
-// DefaultConfig returns the part of a gateway that was told nothing.
+// DefaultConfig returns the defaults.
 func DefaultConfig() Config { return Config{MaxCredentials: 100_000} }
 
-// Validate names what is wrong, with its key.
+// Validate reports an invalid value with its key.
 func (c Config) Validate() error {
 	if c.MaxCredentials < 0 {
 		return fmt.Errorf("sasl.max_credentials: %d is out of range; set a positive number, or 0 for unlimited", c.MaxCredentials)

@@ -1,17 +1,18 @@
-// Package users keeps the SCRAM credentials of users: those that clients make
-// with AlterUserScramCredentials (KIP-554), in the store of the gateway, and those
-// of a file that its operator writes, from which the first administrator comes.
+// Package users keeps SCRAM credentials. They come from two places: clients
+// create them in the backend with AlterUserScramCredentials (KIP-554), and the
+// operator lists them in a users file, which bootstraps the first
+// administrator.
 //
-// The [Store] answers logins from memory. What it is told to change it writes to
-// the backend first, in one step, so that a restart finds all of a change or
-// nothing; only then is it in force.
+// The [Store] serves authentication from memory. A change takes effect only
+// after it is written to the backend. That write is atomic, so a restart finds
+// all of a change or none.
 //
-// A line of the users file, and the value of an entry in the store, look as
-// PostgreSQL writes them (pg_authid.rolpassword), with the user's name before it:
+// Credentials use PostgreSQL's format (pg_authid.rolpassword), both in the
+// backend and in the users file, where the user name precedes them:
 //
 //	alice:SCRAM-SHA-512$4096:<salt>$<stored key>:<server key>
 //
-// Salt and keys are in base64. A user of the file has only what the file says:
-// entries of the same name in the store are not looked at, and clients cannot
-// alter it.
+// The salt and keys are in base64. A user in the file has only the file's
+// credentials: stored entries with that name are ignored, and clients cannot
+// alter the user.
 package users

@@ -11,8 +11,9 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// fakesEntry is the entry of the secret that the salts of users are made from who do
-// not exist. It is no name of a credential's entry, which has a "/".
+// fakesEntry names the entry with the secret from which the fake salts of
+// unknown users are derived. It cannot collide with a credential's entry, whose
+// name has a "/".
 const fakesEntry = format.SCRAMSecret
 
 // fakesSize is the length of the secret, in bytes.
@@ -26,7 +27,7 @@ func (s *Store) ScramFakeSecret() []byte {
 	return s.fakes
 }
 
-// takeFakes takes the secret out of what is stored.
+// takeFakes moves the secret from the loaded entries to s.fakes.
 func (s *Store) takeFakes(stored map[string][]byte) {
 	if secret := stored[fakesEntry]; len(secret) == fakesSize {
 		s.fakes = slices.Clone(secret)
@@ -34,8 +35,8 @@ func (s *Store) takeFakes(stored map[string][]byte) {
 	delete(stored, fakesEntry)
 }
 
-// newFakes adds a secret to a change where there is none yet, and returns it. It is
-// called by who makes changes.
+// newFakes returns the secret. If there is none yet, it generates one and adds
+// it to changes. The caller is the only one making a change.
 func (s *Store) newFakes(changes map[string][]byte) []byte {
 	if secret := s.ScramFakeSecret(); secret != nil {
 		return secret
@@ -46,9 +47,10 @@ func (s *Store) newFakes(changes map[string][]byte) []byte {
 	return secret
 }
 
-// shareFakes makes the secret when the gateway becomes the controller, so that gateways which
-// start together do not each store their own. It does so without users too, because another
-// gateway may have a users file. After a failure, the next change of a credential stores one.
+// shareFakes creates the secret when the gateway becomes the controller, so
+// that gateways which start together do not each store their own. It does so
+// without users too, because another gateway may have a users file. After a
+// failure, the next change of a credential stores one.
 func (s *Store) shareFakes(ctx context.Context) error {
 	if s.ScramFakeSecret() != nil {
 		return nil
@@ -61,7 +63,8 @@ func (s *Store) shareFakes(ctx context.Context) error {
 	return nil
 }
 
-// keepFakes makes the secret for users who are there already.
+// keepFakes creates and stores the secret at startup, if there are users but no
+// secret yet.
 func (s *Store) keepFakes(ctx context.Context) {
 	if s.file == "" && len(s.stored) == 0 || s.fakes != nil {
 		return

@@ -15,22 +15,22 @@ import (
 	"github.com/iggykafka/gateway/security/users"
 )
 
-// What the salts of users are made from who do not exist outlives a restart, from the
-// first user on, of the store or of the file. A gateway without users keeps nothing.
+// The secret for fake salts survives a restart once there is a user, in the
+// backend or in the file. A gateway without users stores none.
 func TestFakesOutliveARestart(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "users")
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
 	c := securitytest.Credential(security.ScramSHA256, "x", 4096)
 	for name, begin := range map[string]func(*testing.T, *entries){
-		"by the store": func(t *testing.T, e *entries) {
+		"stored user": func(t *testing.T, e *entries) {
 			s := start(t, e, users.Config{}, zap.NewNop())
 			require.Nil(t, s.ScramFakeSecret())
 			require.Empty(t, e.values)
 			require.NoError(t, s.AlterScramCredentials(t.Context(), change("alice", security.ScramSHA256, &c)))
 		},
-		"by the file": func(t *testing.T, e *entries) { start(t, e, users.Config{UsersFile: path}, zap.NewNop()) },
-		"by a store of before": func(t *testing.T, e *entries) {
+		"user in the file": func(t *testing.T, e *entries) { start(t, e, users.Config{UsersFile: path}, zap.NewNop()) },
+		"user stored by an earlier release": func(t *testing.T, e *entries) {
 			first := &entries{}
 			require.NoError(t, start(t, first, users.Config{}, zap.NewNop()).AlterScramCredentials(t.Context(), change("alice", security.ScramSHA256, &c)))
 			e.values = map[string][]byte{"SCRAM-SHA-256/alice": first.values["SCRAM-SHA-256/alice"], "fakes": []byte("damaged")}

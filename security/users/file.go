@@ -18,18 +18,20 @@ import (
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
-// maxFile is the largest users file, in bytes: about 100,000 users.
+// maxFile is the maximum size of the users file in bytes, enough for about
+// 100,000 users.
 const maxFile = 32 << 20
 
-// quiet is how long the folder of the file must be left alone before it is read again:
-// editors and configuration management change a file in several steps.
+// quiet is how long the file's directory must be unchanged before a reload,
+// because editors and configuration management change a file in several steps.
 const quiet = 100 * time.Millisecond
 
-// repeat is how long after a fault the same one of another file is told of again: who
-// saves the file again wants to know, but a change in several steps has one fault.
+// repeat is the time after which the same error is logged again for a changed
+// file. Saving the file again should report it again, but one change in several
+// steps should not.
 const repeat = 5 * time.Second
 
-// follow reads the file, and again whenever it changes.
+// follow loads the file, and reloads it whenever it changes.
 func (s *Store) follow(w *filewatch.Watch) error {
 	s.seen, _ = os.Stat(s.file)
 	if err := s.readFile(); err != nil {
@@ -37,14 +39,14 @@ func (s *Store) follow(w *filewatch.Watch) error {
 		return err
 	}
 	s.watch = w
-	w.Start(quiet, s.log, s.look)
+	w.Start(quiet, s.log, s.poll)
 	return nil
 }
 
-// look reads the file again if it is another one than before, or could not be read: what
-// keeps it from being read may lie outside of it, such as its permissions. A file that
-// cannot be read leaves in force what was, and is told of once.
-func (s *Store) look(at time.Time) {
+// poll reloads the file if it has changed. It also retries after an error,
+// whose cause may lie outside the content, such as in its permissions. If the
+// reload fails, the previous users stay in effect and the error is logged once.
+func (s *Store) poll(at time.Time) {
 	now, _ := os.Stat(s.file)
 	changed := !same(s.seen, now)
 	if !changed && s.fault == "" {
@@ -52,8 +54,8 @@ func (s *Store) look(at time.Time) {
 	}
 	s.seen = now
 	if err := s.readFile(); err != nil {
-		if s.fault != err.Error() || changed && at.Sub(s.told) >= repeat {
-			s.told = at
+		if s.fault != err.Error() || changed && at.Sub(s.loggedAt) >= repeat {
+			s.loggedAt = at
 			s.log.Error("cannot reload the changed users file; the previous users stay in effect", zap.Error(err))
 		}
 		s.fault = err.Error()
@@ -72,7 +74,7 @@ func same(a, b os.FileInfo) bool {
 	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size()
 }
 
-// Check says why the file cannot be read, as the start would.
+// Check validates the users file as Start would.
 func (c Config) Check() error {
 	if c.UsersFile == "" {
 		return nil
@@ -97,7 +99,7 @@ func read(file string) (map[id]security.ScramCredential, map[string]bool, error)
 	return fixed, names, nil
 }
 
-// readFile puts the users of the file in force.
+// readFile loads the file and puts its users into effect.
 func (s *Store) readFile() error {
 	fixed, names, err := read(s.file)
 	if err != nil {
@@ -114,7 +116,7 @@ func (s *Store) readFile() error {
 	return nil
 }
 
-// warnOfOthers tells of a file that others on the machine can get at.
+// warnOfOthers warns if the file is world-readable or world-writable.
 func (s *Store) warnOfOthers() {
 	switch read, change := permissions.Others(s.file); {
 	case change:
@@ -124,10 +126,11 @@ func (s *Store) warnOfOthers() {
 	}
 }
 
-// parseFile reads all lines. An error names the line and has nothing of it.
+// parseFile parses all lines. An error gives the line number, but never the
+// line's content.
 func parseFile(raw []byte) (map[id]security.ScramCredential, map[string]bool, error) {
 	found, names := map[id]security.ScramCredential{}, map[string]bool{}
-	raw = bytes.TrimPrefix(raw, []byte("\ufeff")) // as some editors begin a file
+	raw = bytes.TrimPrefix(raw, []byte("\ufeff")) // some editors write a byte order mark
 	if bytes.HasPrefix(raw, []byte{0xff, 0xfe}) {
 		return nil, nil, errors.New("is encoded in UTF-16, as some Windows shells write it; convert it to UTF-8")
 	}

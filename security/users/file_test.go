@@ -17,8 +17,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/filewatch"
 )
 
-// Where the system tells of no change the file is looked at once a minute: it is read when
-// it is another one, and what is wrong with it is told once, however often it is looked at.
+// Without change notifications, the file is polled once a minute and reloaded
+// if it has changed. An error is logged once, however often it is polled.
 func TestPoll(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "users")
@@ -67,7 +67,8 @@ func TestPoll(t *testing.T) {
 	})
 }
 
-// A file that is changed in several steps, or again at once, has its fault told once.
+// An error is logged once for a file that is changed in several steps, or twice
+// in quick succession.
 func TestOneFaultOfAChange(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "users")
@@ -79,15 +80,15 @@ func TestOneFaultOfAChange(t *testing.T) {
 	now := time.Now()
 	for i, half := range []string{"bro", "broken", "broken\n"} {
 		require.NoError(t, os.WriteFile(path, []byte(half), 0o600))
-		s.look(now.Add(time.Duration(i) * 200 * time.Millisecond))
+		s.poll(now.Add(time.Duration(i) * 200 * time.Millisecond))
 	}
 	require.Len(t, lines.TakeAll(), 1)
 	require.NoError(t, os.WriteFile(path, []byte("broken again"), 0o600))
-	s.look(now.Add(repeat))
+	s.poll(now.Add(repeat))
 	require.Len(t, lines.TakeAll(), 1, "saved again")
 }
 
-// What kept a file from being read may go without a change of the file.
+// The cause of a read error can go away without a change to the file.
 func TestReadAfterAFault(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() == 0 {
@@ -101,11 +102,11 @@ func TestReadAfterAFault(t *testing.T) {
 	defer s.Stop()
 	require.NoError(t, os.WriteFile(path, []byte("# nobody\n"), 0o600))
 	require.NoError(t, os.Chmod(path, 0))
-	s.look(time.Now())
+	s.poll(time.Now())
 	require.Equal(t, zapcore.ErrorLevel, lines.TakeAll()[0].Level)
-	s.look(time.Now())
+	s.poll(time.Now())
 	require.Zero(t, lines.Len())
 	require.NoError(t, os.Chmod(path, 0o600))
-	s.look(time.Now())
+	s.poll(time.Now())
 	require.Equal(t, zapcore.InfoLevel, lines.TakeAll()[0].Level)
 }

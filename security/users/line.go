@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// id is which credential: every user may have one of each mechanism.
+// id identifies a credential. A user has at most one per mechanism.
 type id struct {
 	user      string
 	mechanism int8
@@ -40,9 +40,10 @@ func formatCredential(mechanism int8, c security.ScramCredential) string {
 
 var errFormat = errors.New("is not name:MECHANISM$iterations:salt$storedkey:serverkey")
 
-// parseLine reads a line of the users file. No error has anything of the line.
+// parseLine parses a line of the users file. Errors never quote the line.
 func parseLine(line string) (id, security.ScramCredential, error) {
-	// The name may hold colons, what follows it has no "-" after its mechanism.
+	// The name may contain anything, so search from the end: the credential has no
+	// "-" after its mechanism.
 	at := strings.LastIndex(line, ":SCRAM-SHA-")
 	if at < 0 {
 		return id{}, security.ScramCredential{}, errFormat
@@ -55,7 +56,7 @@ func parseLine(line string) (id, security.ScramCredential, error) {
 	return id{name, mechanism}, c, err
 }
 
-// parse reads a credential. No error has anything of it.
+// parse parses a credential. Errors never quote it.
 func parse(text string) (mechanism int8, c security.ScramCredential, err error) {
 	name, rest, _ := strings.Cut(text, "$")
 	for _, m := range security.ScramMechanisms {

@@ -21,8 +21,8 @@ func TestLineEnds(t *testing.T) {
 	}
 }
 
-// FuzzFile reads any file without a panic, tells nothing of it in an error, and
-// reads back what it has read.
+// FuzzFile checks that parsing never panics, never quotes the file in an error,
+// and round-trips what it accepts.
 func FuzzFile(f *testing.F) {
 	c := security.NewScramCredential(security.ScramSHA256, []byte("salted"), []byte("salt"), 4096)
 	good := FormatLine("a:SCRAM-SHA-512$b", security.ScramSHA256, c)
@@ -48,7 +48,7 @@ func FuzzFile(f *testing.F) {
 	})
 }
 
-// Some editors begin a file with a mark of its encoding.
+// Some editors begin a file with a byte order mark.
 func TestByteOrderMark(t *testing.T) {
 	t.Parallel()
 	c := security.NewScramCredential(security.ScramSHA256, []byte("salted"), []byte("salt"), 4096)

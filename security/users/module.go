@@ -10,14 +10,15 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Out is what puts other credentials in the place of the [Store].
+// Out replaces the [Store] with another source of credentials.
 type Out struct {
 	fx.Out
 	Credentials security.ScramCredentials `group:"gateway.scramcredentials"`
 }
 
-// Module provides security.ScramCredentials: those that an [Out] hands over, or
-// else a [Store], which needs a [Config], a backend.Backend and a log.
+// Module provides security.ScramCredentials: those of an [Out] if there is one,
+// and otherwise a [Store], which requires a [Config], a backend.Backend and a
+// logger.
 var Module = fx.Module("users", fx.Provide(provide))
 
 type params struct {

@@ -6,7 +6,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// shapes counts the shapes of credentials, by mechanism.
+// shapes counts credentials by mechanism and shape: their iteration count and
+// salt format.
 type shapes map[int8]map[security.ScramShape]int
 
 func (s shapes) add(mechanism int8, c security.ScramCredential) {
@@ -23,8 +24,8 @@ func (s shapes) remove(mechanism int8, c security.ScramCredential) {
 	}
 }
 
-// typical returns the most frequent shape of two counts together, of equally frequent
-// ones always the same.
+// typical returns the most frequent shape in two counts combined. Ties are
+// broken by the lower iteration count, and then the shorter salt.
 func typical(one, other map[security.ScramShape]int) security.ScramShape {
 	best, most := security.KafkaScramShape, 0
 	look := func(shape security.ScramShape) {

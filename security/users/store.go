@@ -21,7 +21,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/filewatch"
 )
 
-// kind is what the backend calls the entries.
+// kind is the kind of the backend entries that hold credentials.
 const kind = format.KindSCRAM
 
 // Store keeps credentials in memory and in a backend. It implements
@@ -29,35 +29,36 @@ const kind = format.KindSCRAM
 type Store struct {
 	entries backend.Entries
 	file    string
-	most    int // credentials that may be stored; 0: any number
+	most    int // maximum number of stored credentials; 0: unlimited
 	log     *zap.Logger
 
-	watch *filewatch.Watch // of the file, once it has been read
-	seen  os.FileInfo      // the file when it was last read; nil for none
-	fault string           // why it could not be read then, as it was told
-	told  time.Time        // of that fault
+	watch    *filewatch.Watch // watches the file after its first load
+	seen     os.FileInfo      // the file when it was last read; nil for none
+	fault    string           // the error of that read, if any
+	loggedAt time.Time        // when that error was last logged
 
-	outcomes *entrysync.Reader // reloads stored; its lock is held during a change
+	reloader *entrysync.Reader // reloads stored; its lock is held during a change
 	shared   bool              // several gateways are active
 
 	mu     sync.RWMutex
-	stored map[id]security.ScramCredential // of the backend
-	fixed  map[id]security.ScramCredential // of the file
+	stored map[id]security.ScramCredential // from the backend
+	fixed  map[id]security.ScramCredential // from the file
 	names  map[string]bool                 // the users of the file
-	shapes shapes                          // of stored
-	// fixedShapes are those of fixed.
+	shapes shapes                          // counts the shapes in stored
+	// fixedShapes counts the shapes in fixed.
 	fixedShapes shapes
 	fakes       []byte // see fakes.go
 }
 
-// New returns a store over entries; Start fills it. The file may be "" for none.
+// New returns a store that keeps credentials in entries. Start loads them.
+// c.UsersFile may be empty.
 func New(c Config, entries backend.Entries, log *zap.Logger) *Store {
 	s := &Store{
 		entries: entries, file: c.UsersFile, most: c.MaxCredentials, log: log,
 		stored: map[id]security.ScramCredential{}, shapes: shapes{},
 	}
-	s.outcomes = entrysync.New(entries, kind, s.load)
-	s.outcomes.Log = log
+	s.reloader = entrysync.New(entries, kind, s.load)
+	s.reloader.Log = log
 	if r, ok := backend.As[roles.Roles](entries); ok {
 		s.shared = true
 		r.OnPromotion(s.shareFakes)
@@ -65,12 +66,13 @@ func New(c Config, entries backend.Entries, log *zap.Logger) *Store {
 	return s
 }
 
-// Start reads what is stored, and the file, which it watches from then on. A file
-// that cannot be read stops the start, since it may hold the only administrator. An
-// entry of the store that cannot be read is logged and left alone: its user cannot
-// log in until the credential is set again. An entry in a newer format stops the start.
+// Start loads the stored credentials and the users file, and watches the file.
+// An unreadable file is an error, because it may hold the only administrator.
+// An unreadable stored entry is logged and skipped: its user cannot
+// authenticate until the credential is set again. An entry in a newer format is
+// an error.
 func (s *Store) Start(ctx context.Context) error {
-	if err := s.outcomes.Load(ctx); err != nil {
+	if err := s.reloader.Load(ctx); err != nil {
 		return fmt.Errorf("users: reading the stored credentials: %w", err)
 	}
 	if !s.shared {
@@ -82,16 +84,16 @@ func (s *Store) Start(ctx context.Context) error {
 	return s.follow(filewatch.New(s.file))
 }
 
-// Stop ends the watch over the file, and what a change has left to do.
+// Stop stops watching the file, and stops any background reload.
 func (s *Store) Stop() {
-	s.outcomes.Close()
+	s.reloader.Close()
 	if s.watch != nil {
 		s.watch.Stop()
 		s.watch = nil
 	}
 }
 
-// load reads what is stored, in place of what was known of it.
+// load replaces the stored credentials in memory with those in the backend.
 func (s *Store) load(ctx context.Context) error {
 	found, err := s.entries.Entries(ctx, kind)
 	if err != nil {
@@ -118,11 +120,11 @@ func (s *Store) load(ctx context.Context) error {
 	return nil
 }
 
-// entryName is the name of a credential's entry. The user, which may be any text,
-// is its end.
+// entryName returns the name of a credential's entry. The user name comes last,
+// because it can be any string.
 func entryName(key id) string { return security.ScramName(key.mechanism) + "/" + key.user }
 
-// parseEntry reads an entry. No error has anything of its value.
+// parseEntry parses an entry. Errors never quote its value.
 func parseEntry(name string, value []byte) (id, security.ScramCredential, error) {
 	_, user, found := strings.Cut(name, "/")
 	mechanism, c, err := parse(string(value))
@@ -136,7 +138,7 @@ func parseEntry(name string, value []byte) (id, security.ScramCredential, error)
 	return key, c, nil
 }
 
-// put changes what is in force; s.mu is held. A nil credential goes.
+// put sets a credential in memory, or deletes it if c is nil; s.mu is held.
 func (s *Store) put(key id, c *security.ScramCredential) {
 	if old, ok := s.stored[key]; ok {
 		s.shapes.remove(key.mechanism, old)
@@ -151,7 +153,7 @@ func (s *Store) put(key id, c *security.ScramCredential) {
 // ScramCredential implements security.ScramCredentials. While a change through another gateway
 // cannot be loaded, it finds only the users of the file.
 func (s *Store) ScramCredential(user string, mechanism int8) (security.ScramCredential, bool) {
-	current := s.outcomes.Await(context.Background()) == nil
+	current := s.reloader.Await(context.Background()) == nil
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	key := id{user, mechanism}
@@ -168,7 +170,7 @@ func (s *Store) ScramCredential(user string, mechanism int8) (security.ScramCred
 
 // ScramUsers implements security.ScramCredentials.
 func (s *Store) ScramUsers(ctx context.Context) ([]security.ScramUser, error) {
-	if err := s.outcomes.Await(ctx); err != nil {
+	if err := s.reloader.Await(ctx); err != nil {
 		return nil, err
 	}
 	s.mu.RLock()
@@ -197,13 +199,14 @@ func (s *Store) ScramUsers(ctx context.Context) ([]security.ScramUser, error) {
 	return users, nil
 }
 
-// AlterScramCredentials implements security.ScramCredentials. After an error that leaves
-// open what was stored, that is in force as soon as it is known.
+// AlterScramCredentials implements security.ScramCredentials. If the outcome of
+// the write is unknown, the changes take effect once a reload shows that they
+// were stored.
 func (s *Store) AlterScramCredentials(ctx context.Context, changes []security.ScramChange) error {
-	if err := s.outcomes.Lock(ctx); err != nil {
+	if err := s.reloader.Lock(ctx); err != nil {
 		return err
 	}
-	defer s.outcomes.Unlock()
+	defer s.reloader.Unlock()
 	values := make(map[string][]byte, len(changes))
 	for _, change := range changes {
 		if err := s.check(change); err != nil {
@@ -215,12 +218,12 @@ func (s *Store) AlterScramCredentials(ctx context.Context, changes []security.Sc
 			values[name] = []byte(formatCredential(change.Mechanism, *change.Credential))
 		}
 	}
-	if err := s.room(changes); err != nil {
+	if err := s.checkLimit(changes); err != nil {
 		return err
 	}
 	fakes := s.newFakes(values)
 	if err := s.entries.ChangeEntries(ctx, kind, values); err != nil {
-		s.outcomes.Ended(err)
+		s.reloader.Ended(err)
 		return err
 	}
 	s.mu.Lock()
@@ -238,7 +241,8 @@ func (s *Store) AlterScramCredentials(ctx context.Context, changes []security.Sc
 	return nil
 }
 
-// check refuses what could not be read again.
+// check rejects a change to a user of the file, and one that could not be
+// parsed once stored.
 func (s *Store) check(change security.ScramChange) error {
 	s.mu.RLock()
 	fixed := s.names[change.User]
@@ -259,8 +263,9 @@ func (s *Store) check(change security.ScramChange) error {
 	return nil
 }
 
-// TypicalScramShape implements security.ScramShapes. It counts the credentials of the
-// file, and of the store those too that the file hides.
+// TypicalScramShape implements security.ScramShapes. It counts the credentials
+// of the file and of the backend, including stored ones that the file
+// overrides.
 func (s *Store) TypicalScramShape(mechanism int8) security.ScramShape {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

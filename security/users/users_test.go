@@ -30,8 +30,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds what a loaded machine may take.
-const patience = time.Minute
+// waitTimeout is a timeout that is long enough for a loaded machine.
+const waitTimeout = time.Minute
 
 // entries is a backend in memory.
 type entries struct {
@@ -86,7 +86,7 @@ func TestConform(t *testing.T) {
 	})
 }
 
-// Over the embedded store, which is opened again for each look.
+// The suite runs on the embedded store, which is reopened for each check.
 func TestConformEmbedded(t *testing.T) {
 	t.Parallel()
 	securitytest.ScramCredentials(t, func(t *testing.T) (security.ScramCredentials, func() security.ScramCredentials) {
@@ -116,7 +116,7 @@ func change(user string, mechanism int8, c *security.ScramCredential) []security
 	return []security.ScramChange{{User: user, Mechanism: mechanism, Credential: c}}
 }
 
-// What the backend does not take does not come into force.
+// A change that the backend rejects has no effect.
 func TestFailingBackend(t *testing.T) {
 	t.Parallel()
 	e := &entries{}
@@ -136,7 +136,8 @@ func TestFailingBackend(t *testing.T) {
 	require.ErrorContains(t, users.New(users.Config{}, e, zap.NewNop()).Start(t.Context()), "users: reading the stored credentials: no disk")
 }
 
-// What could not be read again is not stored, and nothing beside it.
+// A credential that could not be parsed again is rejected, together with the
+// rest of its change.
 func TestRefused(t *testing.T) {
 	t.Parallel()
 	e := &entries{}
@@ -162,8 +163,8 @@ func TestRefused(t *testing.T) {
 	require.Empty(t, all)
 }
 
-// A stored credential that cannot be read keeps its own user out, and is mended by
-// setting it again.
+// An unreadable stored credential locks out only its own user, until it is set
+// again.
 func TestUnreadableEntries(t *testing.T) {
 	t.Parallel()
 	e := &entries{}
@@ -198,7 +199,7 @@ func TestUnreadableEntries(t *testing.T) {
 	require.True(t, ok)
 }
 
-// requireNoKeys fails when a text has a part of a credential.
+// requireNoKeys fails the test if a text contains any part of a credential.
 func requireNoKeys(t *testing.T, text string, c security.ScramCredential) {
 	t.Helper()
 	_, line, _ := strings.Cut(users.FormatLine("", security.ScramSHA256, c), "$")
@@ -216,7 +217,7 @@ func file(t *testing.T, lines ...string) string {
 	return path
 }
 
-// The users of the file are there besides the stored ones, before which they go.
+// Users from the file exist alongside stored ones, and take precedence.
 func TestFile(t *testing.T) {
 	t.Parallel()
 	own, theirs := securitytest.Credential(security.ScramSHA512, "own", 8192), securitytest.Credential(security.ScramSHA512, "theirs", 4096)
@@ -252,8 +253,8 @@ func TestFile(t *testing.T) {
 	}
 }
 
-// A file that is wrong stops the start. What is told is which line, not what is in
-// it.
+// An invalid file fails the startup. The error gives the line number, but not
+// its content.
 func TestWrongFile(t *testing.T) {
 	t.Parallel()
 	c := securitytest.Credential(security.ScramSHA256, "secret", 4096)
@@ -285,8 +286,8 @@ func TestWrongFile(t *testing.T) {
 	}
 }
 
-// The file is read again when it changes, however that is done. While it is wrong
-// or away, what it said stays in force.
+// The file is reloaded however it is changed. While it is invalid or missing,
+// the previous users stay in effect.
 func TestFileChanges(t *testing.T) {
 	t.Parallel()
 	c := securitytest.Credential(security.ScramSHA256, "secret", 4096)
@@ -304,11 +305,11 @@ func TestFileChanges(t *testing.T) {
 				names = append(names, u.Name)
 			}
 			return slices.Equal(want, names)
-		}, patience, 10*time.Millisecond)
+		}, waitTimeout, 10*time.Millisecond)
 	}
 	errorsAre := func(n int) {
 		t.Helper()
-		require.Eventually(t, func() bool { return seen.FilterLevelExact(zapcore.ErrorLevel).Len() >= n }, patience, 10*time.Millisecond)
+		require.Eventually(t, func() bool { return seen.FilterLevelExact(zapcore.ErrorLevel).Len() >= n }, waitTimeout, 10*time.Millisecond)
 	}
 	becomes("alice")
 	require.NoError(t, os.WriteFile(path, []byte(line("alice")+"\n"+line("bob")), 0o600))
@@ -330,7 +331,7 @@ func TestFileChanges(t *testing.T) {
 	}
 }
 
-// A folder in which something happens all the time hides no change.
+// Constant activity in the directory does not hide a change.
 func TestFileInABusyFolder(t *testing.T) {
 	t.Parallel()
 	c := securitytest.Credential(security.ScramSHA256, "secret", 4096)
@@ -354,10 +355,10 @@ func TestFileInABusyFolder(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, ok := s.ScramCredential("bob", security.ScramSHA256)
 		return ok
-	}, patience, 10*time.Millisecond)
+	}, waitTimeout, 10*time.Millisecond)
 }
 
-// blocking is a backend that takes its time.
+// blocking is a backend whose calls block.
 type blocking struct {
 	entries
 	asked, held chan struct{}
@@ -369,7 +370,7 @@ func (b *blocking) ChangeEntries(ctx context.Context, kind string, changes map[s
 	return b.entries.ChangeEntries(ctx, kind, changes)
 }
 
-// Whoever waits for another's change gives up with its client.
+// A wait for another change ends when the client disconnects.
 func TestWaitingEnds(t *testing.T) {
 	t.Parallel()
 	e := &blocking{asked: make(chan struct{}), held: make(chan struct{})}
@@ -387,7 +388,7 @@ func TestWaitingEnds(t *testing.T) {
 	require.True(t, ok)
 }
 
-// Kubernetes keeps files behind a link to a link that it changes.
+// Kubernetes mounts files behind two symbolic links, and swaps the inner one.
 func TestFileBehindLinks(t *testing.T) {
 	t.Parallel()
 	c := securitytest.Credential(security.ScramSHA256, "secret", 4096)
@@ -408,10 +409,10 @@ func TestFileBehindLinks(t *testing.T) {
 	require.Eventually(t, func() bool {
 		_, ok := s.ScramCredential("bob", security.ScramSHA256)
 		return ok
-	}, patience, 10*time.Millisecond)
+	}, waitTimeout, 10*time.Millisecond)
 }
 
-// Logins of users that do not exist look like most others.
+// Fake credentials have the most common shape of the real ones.
 func TestTypicalShape(t *testing.T) {
 	t.Parallel()
 	s := start(t, &entries{}, users.Config{}, zap.NewNop())
@@ -432,7 +433,7 @@ func TestTypicalShape(t *testing.T) {
 	require.Equal(t, security.KafkaScramShape, s.TypicalScramShape(security.ScramSHA256))
 }
 
-// Those of the file count as well: they are the first whose names a stranger tries.
+// Users from the file count too, because an attacker tries their names first.
 func TestTypicalShapeOfTheFile(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "users")
@@ -450,10 +451,10 @@ func TestTypicalShapeOfTheFile(t *testing.T) {
 	}
 	require.EqualValues(t, 9000, iterations(), "four of seven")
 	require.NoError(t, os.WriteFile(path, []byte(line("a", 6000)), 0o600))
-	require.Eventually(t, func() bool { return iterations() == 5000 }, patience, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return iterations() == 5000 }, waitTimeout, 10*time.Millisecond)
 }
 
-// A file that others on the machine can read, or change, is told of.
+// A world-readable or world-writable file causes a warning.
 func TestFileOfOthers(t *testing.T) {
 	t.Parallel()
 	for mode, want := range map[os.FileMode]string{0o600: "", 0o640: "", 0o644: "world-readable", 0o666: "world-writable"} {

@@ -1,5 +1,5 @@
-// Package aclstest has lists of ACLs for tests of handlers, and commands for their
-// scenarios.
+// Package aclstest provides ACL lists and datadriven commands for handler
+// tests.
 package aclstest
 
 import (
@@ -17,10 +17,10 @@ import (
 	"github.com/iggykafka/gateway/security/acls"
 )
 
-// Max is how many ACLs an Open list may have.
+// Max is the maximum number of ACLs in a list from Open.
 const Max = 1000
 
-// Open returns an empty list over a store of its own.
+// Open returns an empty list with its own store.
 func Open(t testing.TB) *acls.List {
 	t.Helper()
 	l := acls.New(embeddedtest.Open(t), acls.Config{Max: Max})
@@ -28,7 +28,7 @@ func Open(t testing.TB) *acls.List {
 	return l
 }
 
-// Topic is an ACL that allows a user to read a topic, from everywhere.
+// Topic returns an ACL that allows a user to read a topic from any host.
 func Topic(user, topic string) security.ACL {
 	return security.ACL{
 		Type: kmsg.ACLResourceTypeTopic, Pattern: kmsg.ACLResourcePatternTypeLiteral, Name: topic,
@@ -37,7 +37,7 @@ func Topic(user, topic string) security.ACL {
 	}
 }
 
-// Create creates ACLs that must be right.
+// Create creates ACLs, and fails the test on any error.
 func Create(t testing.TB, l security.ACLs, list ...security.ACL) {
 	t.Helper()
 	for _, err := range l.CreateACLs(t.Context(), list) {
@@ -45,7 +45,7 @@ func Create(t testing.TB, l security.ACLs, list ...security.ACL) {
 	}
 }
 
-// All chooses every ACL.
+// All returns a filter that matches every ACL.
 func All() security.ACLFilter {
 	return security.ACLFilter{
 		Type: kmsg.ACLResourceTypeAny, Pattern: kmsg.ACLResourcePatternTypeAny,
@@ -53,10 +53,10 @@ func All() security.ACLFilter {
 	}
 }
 
-// Commands are what scenarios may use:
+// Commands returns the datadriven commands for scenarios:
 //
-//	create    creates the ACLs of its lines, "ALLOW User:a * READ TOPIC LITERAL t"
-//	acls      shows all ACLs in the same way
+//	create    creates one ACL per input line, such as "ALLOW User:a * READ TOPIC LITERAL t"
+//	acls      prints all ACLs in the same format
 func Commands(l security.ACLs) map[string]func(*testing.T, *datadriven.TestData) string {
 	return map[string]func(*testing.T, *datadriven.TestData) string{
 		"create": func(t *testing.T, d *datadriven.TestData) string {

@@ -13,7 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Scenarios runs the files of testdata over a handler of a list, with [Commands].
+// Scenarios runs the files in testdata, with [Commands], against the handler
+// that of returns for an empty list.
 func Scenarios(t *testing.T, of func(security.ACLs) handler.Handler) {
 	t.Helper()
 	handlertest.Scenarios(t, "testdata", func(t *testing.T) handlertest.Env {
@@ -22,15 +23,16 @@ func Scenarios(t *testing.T, of func(security.ACLs) handler.Handler) {
 	})
 }
 
-// Result is what a handler answers about one of the things that it was asked for.
+// Result is a handler's outcome for one item of a request.
 type Result struct {
 	Code    int16
 	Message *string
 }
 
-// Errors puts a request for two things, at every version, to a handler without a list, and
-// of lists that fail. The answer must decode in the layout of its version; results returns
-// what it says of each.
+// Errors checks a handler's error responses at every version, without an ACL
+// list and with lists that fail. request must return a request with two items.
+// The response must round-trip through its version's encoding; results extracts
+// the outcome of each item.
 func Errors(t *testing.T, of func(security.ACLs) handler.Handler, request func(version int16) kmsg.Request, results func(kmsg.Response) []Result) {
 	t.Helper()
 	for _, c := range []struct {

@@ -1,4 +1,4 @@
-// Package ssltest makes authorities and certificates for tests.
+// Package ssltest creates CAs and certificates for tests.
 //
 //	ca := ssltest.NewAuthority(t)
 //	server := ca.Issue(t, ssltest.Server())
@@ -24,7 +24,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Authority signs certificates.
+// Authority is a certificate authority (CA).
 type Authority struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
@@ -32,13 +32,13 @@ type Authority struct {
 	PEM []byte
 }
 
-// NewAuthority returns an authority that nobody knows yet.
+// NewAuthority returns a new self-signed CA.
 func NewAuthority(t testing.TB) *Authority {
 	t.Helper()
 	return ofKey(t, newKey(t))
 }
 
-// Renew returns another certificate of the authority, with its name and its key.
+// Renew returns the CA with a new certificate for the same name and key.
 func (a *Authority) Renew(t testing.TB, opts ...Option) *Authority {
 	t.Helper()
 	return ofKey(t, a.key, opts...)
@@ -59,14 +59,14 @@ func ofKey(t testing.TB, key *ecdsa.PrivateKey, opts ...Option) *Authority {
 	return &Authority{parsed, key, encode("CERTIFICATE", der)}
 }
 
-// Pool trusts the authority.
+// Pool returns a pool that trusts the CA.
 func (a *Authority) Pool() *x509.CertPool {
 	pool := x509.NewCertPool()
 	pool.AddCert(a.certificate)
 	return pool
 }
 
-// Write puts the authority's certificate into a folder, and returns the file.
+// Write writes the CA's certificate to a directory, and returns the path.
 func (a *Authority) Write(t testing.TB, folder string) string {
 	t.Helper()
 	return write(t, folder, "ca.pem", a.PEM)
@@ -75,7 +75,7 @@ func (a *Authority) Write(t testing.TB, folder string) string {
 // Option changes a certificate before it is signed.
 type Option func(*x509.Certificate)
 
-// Server makes a certificate one of 127.0.0.1 and localhost.
+// Server issues the certificate for 127.0.0.1 and localhost.
 func Server() Option {
 	return func(c *x509.Certificate) {
 		c.Subject = pkix.Name{CommonName: "localhost"}
@@ -84,7 +84,7 @@ func Server() Option {
 	}
 }
 
-// Client makes a certificate one of a client with a common name.
+// Client issues the certificate for a client with a common name.
 func Client(name string) Option {
 	return func(c *x509.Certificate) {
 		c.Subject = pkix.Name{CommonName: name}
@@ -92,7 +92,7 @@ func Client(name string) Option {
 	}
 }
 
-// Until ends a certificate at a time.
+// Until sets a certificate's expiry time.
 func Until(end time.Time) Option {
 	return func(c *x509.Certificate) {
 		c.NotAfter = end
@@ -105,7 +105,7 @@ func Until(end time.Time) Option {
 // Issued is a certificate and its key, in PEM.
 type Issued struct{ Certificate, Key []byte }
 
-// Issue signs a certificate, which is good for a year.
+// Issue signs a certificate that is valid for a year.
 func (a *Authority) Issue(t testing.TB, opts ...Option) Issued {
 	t.Helper()
 	template := newTemplate(t)
@@ -120,7 +120,7 @@ func (a *Authority) Issue(t testing.TB, opts ...Option) Issued {
 	return Issued{encode("CERTIFICATE", der), encode("PRIVATE KEY", pkcs8)}
 }
 
-// Pair returns the certificate as TLS takes it.
+// Pair returns the certificate and key as a tls.Certificate.
 func (i Issued) Pair(t testing.TB) tls.Certificate {
 	t.Helper()
 	pair, err := tls.X509KeyPair(i.Certificate, i.Key)
@@ -128,10 +128,11 @@ func (i Issued) Pair(t testing.TB) tls.Certificate {
 	return pair
 }
 
-// Files are the files of a certificate.
+// Files are the paths of a certificate and its key.
 type Files struct{ Certificate, Key string }
 
-// Write puts certificate and key into a folder, over those that are there.
+// Write writes the certificate and key to a directory, replacing existing
+// files.
 func (i Issued) Write(t testing.TB, folder string) Files {
 	t.Helper()
 	return Files{write(t, folder, "cert.pem", i.Certificate), write(t, folder, "key.pem", i.Key)}

@@ -6,10 +6,11 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// room refuses changes that add credentials to more than there may be; where there are
-// too many already, what takes some away is never refused. It is called by who makes
-// changes, which name no credential twice.
-func (s *Store) room(changes []security.ScramChange) error {
+// checkLimit rejects changes that would raise the number of credentials above
+// the limit. If the limit is already exceeded, changes that do not raise the
+// number are still accepted. The caller holds the lock of s.reloader, and
+// changes names no credential twice.
+func (s *Store) checkLimit(changes []security.ScramChange) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	before := len(s.stored)

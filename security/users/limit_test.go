@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/security/users"
 )
 
-// Clients cannot make users without end.
+// The number of credentials that clients can create is limited.
 func TestMaxCredentials(t *testing.T) {
 	t.Parallel()
 	s := start(t, &entries{}, users.Config{MaxCredentials: 2}, zap.NewNop())
