@@ -9,13 +9,58 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
-// A request that yields (handler.Overlap) keeps its goroutine, its lease and its Caller, and
-// hands the connection to a new leader. It writes its response after the previous request has
-// ended, so requests that have yielded end in order.
+// Read-ahead and overlap
 //
-// A request that begins while others are in progress charges the part of the memory budget that
-// is set aside for early requests. If that is spent, it waits for those others. So no request
-// waits for memory that is held by one that waits for it.
+// Kafka clients pipeline requests, and expect a connection to handle and answer
+// them in order. The simplest server does that on one goroutine: read, handle,
+// write, repeat. That is the fast path here too (conn.run), but it has two
+// problems. While a request waits, as a Fetch or JoinGroup does, nobody reads the
+// socket, so a disconnect goes unnoticed. And a producer's next request cannot
+// start until the backend has stored the previous one, so the backend cannot
+// batch them. Read-ahead solves the first problem, and overlap the second. Both
+// work by passing the right to read, the leadership, to a new goroutine.
+//
+// # Invariants
+//
+//   - Only the leader reads from the connection. It handles the request that it
+//     has read, so requests begin in the order in which they arrived.
+//   - A request begins only when every earlier one has ended or yielded. At most
+//     handler.MaxOverlap are in progress, and a request for an API that does not
+//     overlap waits until all earlier ones have ended.
+//   - A request writes its response only after the previous one has ended, so
+//     responses are in order and never interleave. After an error, the responses to
+//     earlier requests are still sent, and no later one is.
+//   - A request that is read or begun while earlier ones are in progress is
+//     charged to a separate part of the memory budget (earlyMemory). If that is
+//     spent, it waits for those requests, not for memory. So no request waits for
+//     memory that is held by one that waits for it.
+//
+// # Outline
+//
+// Read-ahead is in follower.go. If a request is in flight for longer than
+// lookAhead, the timer in watch.go starts a follower; a large request over TLS
+// starts one at once. The follower takes over reading, and reads at most one
+// frame. If the read fails, it cancels the connection's context, which ends the
+// waiting request. Otherwise it waits on conn.ended for that request's result, and
+// then continues in conn.run. The old leader sends its result and exits.
+//
+// Overlap is in this file. A Produce handler calls turn.Yield once the backend has
+// queued its batches, which fixes their order, and it only has to wait. The request
+// keeps its goroutine, its lease and its Caller, and joins conn.pipeline. The
+// follower, or else a new goroutine, becomes the leader, and conn.admit decides
+// when the next request may begin. Each request remembers its predecessor
+// (turn.before) and waits for it in conn.answer. An error travels along that chain
+// to the leader, which closes the connection in conn.end.
+//
+// A client that was throttled recently does not yield, so that pipelining cannot
+// take it further over its quota.
+//
+// # Why not a reader and a writer goroutine for each connection?
+//
+// That design has no hand-over of leadership, and is easier to follow. But every
+// request would pass between goroutines, although most finish well within
+// lookAhead, and every idle connection would hold several goroutines. Here, an
+// idle connection has one, and a fast request is read, handled and answered on it.
 
 // yielded is a request that has yielded. It implements guard.Before. A nil *yielded has ended.
 type yielded struct {
