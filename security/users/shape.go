@@ -25,12 +25,14 @@ func (s shapes) remove(mechanism int8, c security.ScramCredential) {
 }
 
 // typical returns the most frequent shape in two counts combined. Ties are
-// broken by the lower iteration count, and then the shorter salt.
+// broken by the lower iteration count, then the shorter salt, then a text salt.
+// The result must not vary, or the responses for an unknown user would.
 func typical(one, other map[security.ScramShape]int) security.ScramShape {
 	best, most := security.KafkaScramShape, 0
 	look := func(shape security.ScramShape) {
 		n := one[shape] + other[shape]
-		if cmp.Or(cmp.Compare(n, most), cmp.Compare(best.Iterations, shape.Iterations), cmp.Compare(best.SaltLength, shape.SaltLength)) > 0 {
+		order := cmp.Or(cmp.Compare(n, most), cmp.Compare(best.Iterations, shape.Iterations), cmp.Compare(best.SaltLength, shape.SaltLength))
+		if order > 0 || order == 0 && shape.SaltIsText {
 			best, most = shape, n
 		}
 	}
