@@ -46,7 +46,10 @@ type relativeSET []attribute
 func distinguishedName(subject []byte) (string, error) {
 	var parts []relativeSET
 	rest, err := asn1.Unmarshal(subject, &parts)
-	if err != nil || len(rest) > 0 {
+	if err == nil && len(rest) > 0 {
+		err = fmt.Errorf("%d bytes follow the name", len(rest))
+	}
+	if err != nil {
 		return "", fmt.Errorf("the subject of the certificate cannot be read: %w", err)
 	}
 	var b strings.Builder
