@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -107,18 +106,20 @@ func (s *server) serve(c net.Conn) {
 	}
 }
 
-// histories returns the letters that each session has sent, without pings, sorted.
+var requestNames = map[byte]string{'R': "register", 'B': "bind", 'L': "logout", 'a': "answered", 'x': "lost", 'w': "waiting"}
+
+// histories returns the requests that each session has sent, without pings, sorted.
 func (s *server) histories() (all []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	bySession := map[byte]string{}
 	for _, r := range s.seen {
 		if r[0] != '.' {
-			bySession[r[1]] += fmt.Sprintf("%c", r[0])
+			bySession[r[1]] += " " + requestNames[r[0]]
 		}
 	}
 	for _, history := range bySession {
-		all = append(all, history)
+		all = append(all, history[1:])
 	}
 	slices.Sort(all)
 	return all
@@ -156,7 +157,7 @@ func TestSessionOutlivesItsConnection(t *testing.T) {
 		return err == nil
 	}, soon, tick)
 	p.Close()
-	require.Equal(t, []string{"RL", "RL", "RxBaL"}, s.histories())
+	require.Equal(t, []string{"register logout", "register logout", "register lost bind answered logout"}, s.histories())
 }
 
 func TestLostWriteCanBeRepeated(t *testing.T) {
@@ -171,7 +172,7 @@ func TestLostWriteCanBeRepeated(t *testing.T) {
 	}))
 	require.Eventually(t, func() bool { return p.opts.Generation.Load() == 4 && p.Up() }, soon, tick)
 	p.Close()
-	require.Equal(t, []string{"RL", "RL", "RL", "RxBBxL"}, s.histories())
+	require.Equal(t, []string{"register logout", "register logout", "register logout", "register lost bind bind lost logout"}, s.histories())
 }
 
 // A request on a connection of its own can wait for any time. It delays nothing, and ends with its context.
@@ -185,7 +186,7 @@ func TestSeparateConnectionDelaysNothing(t *testing.T) {
 			return err
 		})
 	}()
-	require.Eventually(t, func() bool { return slices.Contains(s.histories(), "Rw") }, soon, tick)
+	require.Eventually(t, func() bool { return slices.Contains(s.histories(), "register waiting") }, soon, tick)
 	_, err := p.Do(t.Context(), Request{Frame: request('a'), Lane: Poll})
 	require.NoError(t, err)
 	cancel()
@@ -217,7 +218,7 @@ func TestSpareConnectionsOpenOnDemand(t *testing.T) {
 		waiting.Go(func() { _, _ = p.Do(t.Context(), Request{Frame: request('w'), Lane: Poll}) })
 	}
 	require.Eventually(t, func() bool {
-		return len(slices.DeleteFunc(s.histories(), func(h string) bool { return h != "Rw" })) == Permanent+1
+		return len(slices.DeleteFunc(s.histories(), func(h string) bool { return h != "register waiting" })) == Permanent+1
 	}, soon, tick)
 	open(2)
 
