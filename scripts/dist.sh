@@ -43,7 +43,7 @@ for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64};
 	CGO_ENABLED=0 GOOS=$os GOARCH=$arch "${GO:-go}" build -trimpath \
 		-ldflags "-s -w -X github.com/iggykafka/gateway/app.version=v$version" \
 		-o "$work/$name/kafka-gateway" ./app/kafka-gateway
-	cp README.md LICENSE config.example.yaml "$work/$name"
+	cp -R README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE config.example.yaml docs "$work/$name"
 	tar -C "$work" -czf "dist/$name.tar.gz" "$name"
 	if [ "$os" != linux ]; then
 		continue
