@@ -68,8 +68,10 @@ func TestMutantsAreFound(t *testing.T) {
 	if !*mutate {
 		t.Skip("run make mutants")
 	}
+	selected := 0
 	for _, m := range mutants {
 		t.Run(m.name, func(t *testing.T) {
+			selected++
 			t.Parallel()
 			binary, finding := m.build(t), regexp.MustCompile("("+m.finding+").{0,120}")
 			for i, seed := range m.seeds() {
@@ -86,4 +88,5 @@ func TestMutantsAreFound(t *testing.T) {
 			t.Errorf("the mutant has survived the seeds %v", m.seeds())
 		})
 	}
+	require.NotZero(t, selected, "MUTANT matches no name in mutants_test.go")
 }
