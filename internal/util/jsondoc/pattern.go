@@ -3,7 +3,6 @@ package jsondoc
 import (
 	"errors"
 	"regexp"
-	"time"
 
 	"github.com/dlclark/regexp2/v2"
 	"github.com/santhosh-tekuri/jsonschema/v6"
@@ -60,10 +59,13 @@ type backtrackingPattern struct {
 // MatchString ends the validation if it cannot decide. To report a mismatch would let the
 // document pass "not" and "patternProperties".
 func (p backtrackingPattern) MatchString(text string) bool {
-	p.MatchTimeout = time.Until(p.budget.deadline)
-	matched, err := p.Regexp.MatchString(text)
-	if err != nil || p.MatchTimeout <= 0 {
-		panic(ErrTooComplex)
+	for { // the engine's timeout is in real time, so it can expire while CPU time is left
+		p.MatchTimeout = p.budget.checkTime()
+		switch matched, err := p.Regexp.MatchString(text); {
+		case err == nil:
+			return matched
+		case errors.Is(err, regexp2.ErrBacktrackingStackLimit):
+			panic(ErrTooComplex)
+		}
 	}
-	return matched
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +16,8 @@ import (
 // exponential time on some documents. A step applies one subschema to one value, and may
 // allocate an error, so the limit on steps also bounds memory.
 const (
-	timeLimit                = time.Second
+	timeLimit                = time.Second           // of CPU time, so that load or a pause rejects nothing
+	unmetered                = 10 * time.Millisecond // comes first, because the CPU clock is slow to read
 	baseSteps, stepsPerValue = 250_000, 1000
 	stepsPerClockReading     = 64
 )
@@ -74,6 +76,9 @@ func (s *Schema) Validate(doc any) (err error) {
 		}
 	}
 	defer func() {
+		if in.budget.cpuDeadline != 0 {
+			runtime.UnlockOSThread()
+		}
 		if cause := recover(); cause == ErrTooComplex {
 			err = ErrTooComplex
 		} else if cause != nil {
@@ -85,14 +90,34 @@ func (s *Schema) Validate(doc any) (err error) {
 	}()
 	values := 0
 	_ = checkLimits(doc, 0, &values) // only to count them
-	in.budget = budget{time.Now().Add(timeLimit), baseSteps + stepsPerValue*values}
+	in.budget = budget{recheckAt: time.Now().Add(unmetered), steps: baseSteps + stepsPerValue*values}
 	return in.schema.Validate(doc)
 }
 
 // budget is what is left for the current validation.
 type budget struct {
-	deadline time.Time
-	steps    int
+	// recheckAt is the earliest time at which the CPU time can be spent.
+	recheckAt time.Time
+	// cpuDeadline is in terms of threadTime. Once it is set, the goroutine is locked to its thread.
+	cpuDeadline time.Duration
+	steps       int
+}
+
+// checkTime panics if the CPU time is spent. Otherwise it returns how long it will last at least.
+func (b *budget) checkTime() time.Duration {
+	if left := time.Until(b.recheckAt); left > 0 {
+		return left
+	}
+	if b.cpuDeadline == 0 {
+		runtime.LockOSThread()
+		b.cpuDeadline = threadTime() + timeLimit
+	}
+	left := b.cpuDeadline - threadTime()
+	if left <= 0 {
+		panic(ErrTooComplex)
+	}
+	b.recheckAt = time.Now().Add(left)
+	return left
 }
 
 // attach makes every schema that v leads to charge the budget. It uses the format check, which
@@ -127,8 +152,11 @@ func (b *budget) charging(next *jsonschema.Format) *jsonschema.Format {
 		next = &jsonschema.Format{Validate: func(any) error { return nil }}
 	}
 	return &jsonschema.Format{Name: next.Name, Validate: func(value any) error {
-		if b.steps--; b.steps < 0 || b.steps%stepsPerClockReading == 0 && time.Now().After(b.deadline) {
+		if b.steps--; b.steps < 0 {
 			panic(ErrTooComplex)
+		}
+		if b.steps%stepsPerClockReading == 0 {
+			b.checkTime()
 		}
 		return next.Validate(value)
 	}}
