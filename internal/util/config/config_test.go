@@ -148,3 +148,14 @@ func FuzzYAML(f *testing.F) {
 		}
 	})
 }
+
+func TestBracketsThatAreNoList(t *testing.T) {
+	for _, text := range []string{`[^"]+`, `[^"]`, `["']`, `[a-z]'s`, `[a],"b"`, `[a] #1,b`, `[a: 1,b]`, `[::1]:1,[::2]:2`, `[::1],[::2]`} {
+		var s sample
+		require.Empty(t, treeOf(&s).Load(Sources{Flags: map[string]string{"tags": text}}).Problems(), text)
+		require.Equal(t, strings.Split(text, ","), s.Tags, text)
+	}
+	s, problems := loadFile(t, `tags: "[a,b]"`)
+	require.Empty(t, problems)
+	require.Equal(t, []string{"[a", "b]"}, s.Tags)
+}

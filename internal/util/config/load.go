@@ -23,6 +23,7 @@ type setting struct {
 	text        string
 	items       []string // not nil for a YAML list
 	empty       bool     // YAML's null or {}
+	inFile      bool     // where YAML has decided whether it is a list
 }
 
 // Load sets the keys from the sources. It does not stop at a problem.
@@ -144,7 +145,7 @@ func set(k Key, s setting) error {
 	case s.items != nil:
 		return k.SetStrings(s.items)
 	}
-	if k.Kind() == List || k.Joined {
+	if !s.inFile && (k.Kind() == List || k.Joined) {
 		if items, isList, err := flowList(s.text); err != nil {
 			return err
 		} else if isList {

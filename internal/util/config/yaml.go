@@ -204,7 +204,7 @@ func (f *flattener) leaf(key string, p pair) (err error) {
 		return fmt.Errorf("has more than %d keys", maxKeys)
 	}
 	f.seen[key] = true
-	s := setting{key: key, empty: isNull(p.value) || p.value.Kind == yaml.MappingNode}
+	s := setting{key: key, inFile: true, empty: isNull(p.value) || p.value.Kind == yaml.MappingNode}
 	if p.value.Kind == yaml.SequenceNode {
 		s.items, err = f.list(p.value)
 	} else if !s.empty {
@@ -258,19 +258,24 @@ func scalar(n *yaml.Node) (string, error) {
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
+// quotedItem matches the beginning of a list whose first item is in quotes.
+var quotedItem = regexp.MustCompile(`^\[\s*("(\\.|[^"\\])*"|'(''|[^'])*')\s*([,\]]|$)`)
+
 // flowList reads a text such as ["a,b", "c"], with which a variable or flag can put a comma in an
-// item. Other texts with brackets, such as [a-z] and [::1]:9092,[::2]:9092, are not lists.
+// item. Other texts with brackets, such as [a-z], [^"]+ and [::1]:9092,[::2]:9092, are not lists.
 func flowList(text string) (items []string, isList bool, err error) {
 	text = strings.TrimSpace(text)
-	if !strings.HasPrefix(text, "[") || text != "[]" && !strings.ContainsAny(text, `,"'`) {
+	quoted := quotedItem.MatchString(text)
+	several := strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") && strings.Contains(text, ",")
+	if !quoted && !several && text != "[]" {
 		return nil, false, nil
 	}
-	top, err := onlyDocument([]byte(text))
-	if err == nil && top.Kind == yaml.SequenceNode {
-		items, err = new(flattener).list(top)
-		return items, true, err
+	if top, err := onlyDocument([]byte(text)); err == nil && top.Kind == yaml.SequenceNode {
+		if items, err = new(flattener).list(top); err == nil {
+			return items, true, nil
+		}
 	}
-	if strings.ContainsAny(text, `"'`) {
+	if quoted {
 		return nil, true, errors.New(`is not a valid list; write it as ["first", "second"]`)
 	}
 	return nil, false, nil
