@@ -3,11 +3,14 @@ package schemas
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"io"
 	"net/http"
 	"net/url"
 	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/sr"
 )
 
 const (
@@ -29,6 +32,7 @@ type failover struct {
 type attempt struct {
 	server int
 	resp   *http.Response
+	body   []byte
 	err    error
 }
 
@@ -37,17 +41,29 @@ func isTransient(status int) bool {
 	return status >= http.StatusInternalServerError || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
 }
 
+// isFinal reports whether a response comes from a registry that has understood the request. A
+// server with a wrong URL or other credentials must not become the preferred one.
+func (a attempt) isFinal() bool {
+	if a.resp.StatusCode < http.StatusMultipleChoices {
+		return true
+	}
+	var refused sr.ResponseError
+	return a.resp.StatusCode != http.StatusUnauthorized && json.Unmarshal(a.body, &refused) == nil &&
+		refused.ErrorCode != 0 && refused.ErrorCode != a.resp.StatusCode
+}
+
 func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(req.Context())
 	defer cancel()
 	results, first := make(chan attempt, len(f.urls)), int(f.preferred.Load())
+	var fallback *http.Response // for example, that no server has the route
 	for started, failed := 0, 0; ; {
 		var hedge <-chan time.Time
 		if started < len(f.urls) {
 			server := (first + started) % len(f.urls)
 			go func() {
-				resp, err := f.send(req.Clone(ctx), f.urls[server])
-				results <- attempt{server, resp, err}
+				resp, body, err := f.send(req.Clone(ctx), f.urls[server])
+				results <- attempt{server, resp, body, err}
 			}()
 			started, hedge = started+1, time.After(hedgeAfter)
 		}
@@ -55,10 +71,17 @@ func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 		case <-hedge:
 		case a := <-results:
 			if a.err == nil && !isTransient(a.resp.StatusCode) {
-				f.preferred.Store(int64(a.server))
-				return a.resp, nil
+				if a.isFinal() {
+					f.preferred.Store(int64(a.server))
+					return a.resp, nil
+				}
+				fallback = a.resp
 			}
-			if failed++; failed == len(f.urls) {
+			switch failed++; {
+			case failed < len(f.urls):
+			case fallback != nil:
+				return fallback, nil
+			default:
 				return a.resp, a.err
 			}
 		}
@@ -66,25 +89,25 @@ func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // send reads the body too, because a server can also hang in the middle of it.
-func (f *failover) send(req *http.Request, base *url.URL) (resp *http.Response, err error) {
+func (f *failover) send(req *http.Request, base *url.URL) (resp *http.Response, body []byte, err error) {
 	target := base.JoinPath(req.URL.EscapedPath())
 	if target, err = url.Parse(target.String() + "?" + req.URL.RawQuery); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	req.URL, req.Host, target.ForceQuery = target, "", false
 	if req.GetBody != nil {
 		if req.Body, err = req.GetBody(); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	if resp, err = f.transport.RoundTrip(req); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(http.MaxBytesReader(nil, resp.Body, maxResponseBytes))
+	body, err = io.ReadAll(http.MaxBytesReader(nil, resp.Body, maxResponseBytes))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	resp.Body = io.NopCloser(bytes.NewReader(body))
-	return resp, nil
+	return resp, body, nil
 }

@@ -46,7 +46,9 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 		if err != nil {
 			return nil, lookupError(id, err)
 		}
-		names = slices.DeleteFunc(c.names(c.withIndexes(payload, header)), func(name string) bool { return strings.Trim(name, ".") == "" })
+		names = slices.DeleteFunc(c.names(c.withIndexes(payload, header)), func(name string) bool {
+			return strings.Trim(name, ".") == "" || strings.Contains(name, subjectSeparator)
+		})
 	}
 	for _, strategy := range strategies {
 		subjects = append(subjects, strategy.subjects(from.Topic, names)...)

@@ -188,6 +188,8 @@ func TestRecordNameStrategies(t *testing.T) {
 	require.ErrorContains(t, validate(t, r, from, append(proto, 0), nil, TopicRecordName), "orders-shop.First")
 	titled := server.Register(t, "Note", sr.Schema{Type: sr.TypeJSON, Schema: `{"title":"` + server.Prefix + `Note"}`})
 	require.NoError(t, validate(t, r, from, append(titled, '1'), nil, RecordName))
+	forged := server.Register(t, "forged", sr.Schema{Type: sr.TypeJSON, Schema: `{"title":"x\u0000` + server.Prefix + `forged"}`})
+	require.ErrorContains(t, validate(t, r, from, append(forged, '1'), nil, TopicRecordName), "has no record name or title")
 	untitled := server.Register(t, "untitled", sr.Schema{Type: sr.TypeJSON, Schema: `{}`})
 	require.ErrorContains(t, validate(t, r, from, append(untitled, '1'), nil, RecordName), "has no record name or title")
 	require.NotErrorIs(t, validate(t, r, from, []byte("\x00\x7f\x00\x00\x00"), nil, RecordName), ErrUnavailable)
@@ -204,6 +206,7 @@ func TestFailover(t *testing.T) {
 		}
 	}
 	for name, first := range map[string]roundTripper{
+		"302": status(302), "401": status(401), "403": status(403), "404": status(404),
 		"408": status(408), "429": status(429), "500": status(500), "503": status(503),
 		"refused": func(*http.Request) (*http.Response, error) { return nil, io.EOF },
 		"cut off": func(*http.Request) (*http.Response, error) {
@@ -227,7 +230,7 @@ func TestFailover(t *testing.T) {
 					if req.URL.Host == "a" {
 						return first(req)
 					}
-					return status(404)(req)
+					return &http.Response{StatusCode: 404, Body: io.NopCloser(strings.NewReader(`{"error_code":40401}`))}, nil
 				})
 				for range 2 {
 					resp, err := (&http.Client{Transport: f}).Post(anyRegistry+"/subjects/a%2Fb?deleted=true", "", strings.NewReader("body"))
