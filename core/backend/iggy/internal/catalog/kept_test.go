@@ -97,6 +97,22 @@ func TestSwappedStreamsKeepTheirOwnState(t *testing.T) {
 	}
 }
 
+// The coordinator deletes a group that has none left, and with it the time at which its members left.
+func TestKeptOffsetsCountAsLeft(t *testing.T) {
+	t.Parallel()
+	f, id := newKeeper(t)
+	f.server.RenameStream("kafka", "other")
+	require.Zero(t, f.idOf("t"))
+	left := func() int {
+		n, err := f.ExpireOffsets(t.Context(), "g", time.Now(), nil)
+		require.NoError(t, err)
+		return n
+	}
+	require.Equal(t, 1, left())
+	require.NoError(t, f.Discard(t.Context(), id, "User:admin"))
+	require.Zero(t, left())
+}
+
 func TestDeniedRequestsEraseNothing(t *testing.T) {
 	t.Parallel()
 	f, id := newKeeper(t)

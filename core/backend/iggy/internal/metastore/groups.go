@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/offsetvalue"
@@ -213,10 +215,18 @@ func (g *Groups) ExpireOffsets(ctx context.Context, group string, before time.Ti
 
 // findExpired returns the keys and values of the expired offsets, and the number of others.
 func (g *Groups) findExpired(group string, before time.Time, keep func(topic string) bool) (expired []journal.Change, others int, err error) {
+	kept := map[uuid.UUID]bool{}
 	for p, value := range g.stored(group, nil) {
 		topic, exists := g.topics.TopicOf(p)
 		if !exists {
-			continue // it will be removed with its topic
+			// It is removed with its topic. While that may return, the group has to stay too.
+			if _, asked := kept[p.Topic]; !asked {
+				kept[p.Topic] = g.kept(p)
+			}
+			if kept[p.Topic] {
+				others++
+			}
+			continue
 		}
 		offset, err := decodeOffset(group, value)
 		if err != nil {
