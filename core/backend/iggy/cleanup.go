@@ -56,7 +56,7 @@ func (s *Store) readyForCleanup(ctx context.Context) bool {
 	}
 	for t := range s.logs.Topics() {
 		if t.Managed && len(t.Partitions) > 0 {
-			return (s.clock.Reliable() || s.clock.Sync(ctx) == nil && s.clock.Reliable()) && s.refreshTotals(ctx) == nil
+			return s.clock.Confirm(ctx) && s.refreshTotals(ctx) == nil
 		}
 	}
 	return false

@@ -51,7 +51,7 @@ func New(now func() time.Time, latest func(context.Context) (Write, error)) *Clo
 func (c *Clock) Sync(ctx context.Context) error {
 	began := c.now()
 	w, err := c.latest(ctx)
-	if err != nil {
+	if err != nil || w.Appended.IsZero() { // a server that fails to read the journal may show it as empty
 		return err
 	}
 	c.mu.Lock()
@@ -99,6 +99,20 @@ func (c *Clock) Reliable() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.synced.IsZero() && (c.running || c.skew().Abs() < negligible)
+}
+
+// Before returns an append time in µs that the server's clock had passed at a moment, or 0 if that is
+// unknown.
+func (c *Clock) Before(ctx context.Context, moment time.Time) uint64 {
+	if c == nil || !c.Confirm(ctx) {
+		return 0
+	}
+	return uint64(c.now().Add(c.Skew() - time.Since(moment) - negligible).UnixMicro()) // #nosec G115 -- after 1970
+}
+
+// Confirm is Reliable, after a Sync if that is needed.
+func (c *Clock) Confirm(ctx context.Context) bool {
+	return c.Reliable() || c.Sync(ctx) == nil && c.Reliable()
 }
 
 // BehindMs returns how far the server's clock is behind in ms, or 0 if it is not.

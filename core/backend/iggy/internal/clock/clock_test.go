@@ -67,6 +67,17 @@ func TestOutageIsNoSkew(t *testing.T) {
 	})
 }
 
+func TestEmptyJournalIsNoSkew(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j := newJournal()
+		require.False(t, j.Confirm(t.Context()))
+		j.write(t, 0, -time.Hour)
+		j.last = Write{}
+		require.NoError(t, j.Sync(t.Context()))
+		require.Equal(t, -time.Hour, j.Skew())
+	})
+}
+
 func TestClockThatDiffersMustRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j := newJournal()

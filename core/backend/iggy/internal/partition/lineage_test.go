@@ -1,12 +1,16 @@
 package partition
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -54,6 +58,64 @@ func TestPartlyRefilledLogHasLostEverything(t *testing.T) {
 	f.cutTo(0)
 	f.records.add(0, 1, natives("A", "B")...)
 	require.Equal(t, backend.Loss{To: 4}, f.pendingLoss())
+}
+
+// newOldLog has one partition with four records of an hour ago, and a clock.
+func newOldLog(t *testing.T) *writerFakes {
+	t.Helper()
+	f := newWriterFakes(t, 1, func(f *fakes) {
+		f.cfg.Clock = clock.New(time.Now, func(context.Context) (clock.Write, error) {
+			return clock.Write{Sent: time.Now(), Appended: time.Now()}, nil
+		})
+	})
+	f.records.add(0, uint64(time.Now().Add(-time.Hour).UnixMicro()), natives("a", "b", "c", "d")...)
+	require.Zero(t, f.pendingLoss())
+	return f
+}
+
+// showEmpty has the gateway see the log as a server shows it while it loads it.
+func (f *writerFakes) showEmpty() {
+	f.Helper()
+	var loaded fakeLog
+	f.records.change(0, func(l *fakeLog) { loaded, *l = *l, fakeLog{last: -1} })
+	require.Equal(f, backend.Loss{To: 4}, f.pendingLoss())
+	f.records.change(0, func(l *fakeLog) { *l = loaded })
+}
+
+func TestLogWithoutAWitnessIsRecognizedByItsAge(t *testing.T) {
+	t.Parallel()
+	for name, loseWitness := range map[string]func(*writerFakes){
+		"retention": func(f *writerFakes) { f.records.change(0, func(l *fakeLog) { l.first = 2 }) },
+		"release 0.4.0": func(f *writerFakes) {
+			require.NoError(f, f.Store.Close())
+			require.NoError(f, f.journal.Commit(f.Context(), []journal.Change{{Key: metastore.LineageKey(f.id(0))}}))
+			f.again()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newOldLog(t)
+			loseWitness(f)
+			f.showEmpty()
+			require.Zero(t, f.pendingLoss())
+
+			f.cutTo(0)
+			require.Equal(t, backend.Loss{To: 4}, f.pendingLoss())
+			f.records.add(0, uint64(time.Now().UnixMicro()), natives(numbers(6)...)...)
+			f.records.change(0, func(l *fakeLog) { l.first = 3 })
+			require.Equal(t, backend.Loss{To: 4}, f.pendingLoss(), "new messages restore nothing")
+		})
+	}
+}
+
+func TestLostTailIsFoundBehindALogThatLookedEmpty(t *testing.T) {
+	t.Parallel()
+	f := newOldLog(t)
+	f.cutTo(2)
+	f.showEmpty()
+	want := backend.Loss{From: 2, To: 4}
+	require.Equal(t, want, f.pendingLoss())
+	f.records.add(0, uint64(time.Now().UnixMicro()), natives("C", "D")...)
+	require.Equal(t, want, f.pendingLoss())
 }
 
 func TestMovingStartIsNoLoss(t *testing.T) {

@@ -68,7 +68,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.loss.LoadIncarnation()
 	p.deferred.writing = part.NewMutex()
 	p.deferred.unchecked.Store(1)
-	p.log = &stored.Log{Identity: who, Server: env.Server, Barrier: caps.Barrier, StaleReads: caps.StaleReads, Bounds: b, Loss: p.loss}
+	p.log = &stored.Log{Identity: who, Server: env.Server, Barrier: caps.Barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock, Bounds: b, Loss: p.loss}
 	damage := &recovery.Damage{
 		Identity: who, Bounds: b, Hidden: b.Hidden, Stored: p.log, TornWrites: caps.TornWrites, SparseOffsets: caps.SparseOffsets,
 		FailedReads: env.FailedReads, Skipped: &env.skipped,

@@ -146,7 +146,7 @@ type PollStart struct {
 	Floor       int64
 	Truncations int
 	Lineage     Lineage
-	began       time.Time
+	Began       time.Time
 	// Synced is true if a barrier has ruled out a stale response.
 	Synced bool
 }
@@ -157,7 +157,7 @@ func (b *Tracker) BeginPoll() PollStart {
 	if !b.pos.floorLoaded {
 		b.pos.floorLoaded, b.pos.floor = true, max(b.pos.End, b.knownEnd(b.lineage))
 	}
-	return PollStart{Floor: b.pos.floor, Truncations: b.pos.Truncations, Lineage: b.lineage, began: time.Now()}
+	return PollStart{Floor: b.pos.floor, Truncations: b.pos.Truncations, Lineage: b.lineage, Began: time.Now()}
 }
 
 // MinEnd returns the offset below which the log cannot end.
@@ -176,8 +176,8 @@ func (b *Tracker) ObserveEnd(before PollStart, end int64, certain bool) bool {
 	if certain {
 		b.History.enter(b.pos.End)
 	}
-	if certain && (end == b.pos.End || b.pos.Frozen) && before.began.After(b.pos.endAt) {
-		b.pos.endAt = before.began
+	if certain && (end == b.pos.End || b.pos.Frozen) && before.Began.After(b.pos.endAt) {
+		b.pos.endAt = before.Began
 	}
 	if grew {
 		b.Checkpoint.Observe(end)

@@ -54,10 +54,13 @@ type Lineage struct {
 	// Last is the latest message that was known at the last handover, shutdown or loss. Storing it
 	// more often would multiply the size of a checkpoint.
 	Last Landmark `json:"last,omitzero"`
-	// Lost is true from the detection of a loss until it is accepted, or until its Witness is back.
+	// Lost is true from the detection of a loss until it is accepted, or until the records are back.
 	Lost bool `json:"lost,omitempty"`
 	// From is the first lost offset.
 	From int64 `json:"from,omitempty"`
+	// Noticed is a time of the server in µs from before the log was first seen to end at From, or 0.
+	// Any message that replaces a lost one is appended later.
+	Noticed uint64 `json:"noticed,omitempty"`
 }
 
 // Witness returns one of the lost messages, if any is known. Last comes second, because it may be
@@ -124,14 +127,26 @@ func (b *Tracker) MarkLast() {
 }
 
 // MarkLost records a loss from an offset on, and returns where all that is lost so far begins.
-func (b *Tracker) MarkLost(from int64) int64 {
+// noticed is for Lineage.Noticed.
+func (b *Tracker) MarkLost(from int64, noticed uint64) int64 {
 	b.MarkLast()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if l := &b.lineage; !l.Lost || from < l.From {
-		l.Lost, l.From = true, from
+	l := &b.lineage
+	if !l.Lost {
+		l.Lost, l.From, l.Noticed = true, from, noticed
 	}
-	return b.lineage.From
+	l.From = min(l.From, from)
+	return l.From
+}
+
+// MarkPartlyRestored limits a loss to the offsets from end on, unless the lineage has changed since before.
+func (b *Tracker) MarkPartlyRestored(before Lineage, end int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.lineage == before {
+		b.lineage.From = end
+	}
 }
 
 // MarkRestored ends a loss whose records are back.

@@ -68,7 +68,10 @@ func (r *Loss) HandleTruncation(ctx context.Context, before bounds.PollStart, s 
 	}
 	r.Bounds.Checkpoint.Observe(before.Floor)
 	if s.From < r.Bounds.KnownEnd() {
-		s.From = r.Bounds.MarkLost(s.From)
+		if s.PartlyRestored {
+			r.Bounds.MarkPartlyRestored(before.Lineage, s.From)
+		}
+		s.From = r.Bounds.MarkLost(s.From, s.Noticed)
 	}
 	err := r.CheckLoss(ctx, s)
 	if err == nil {

@@ -15,6 +15,10 @@ type Shortfall struct {
 	// From is the first lost offset. End is where the log ends now, which new messages may have
 	// moved beyond From.
 	From, End int64
+	// Noticed is for bounds.Lineage.Noticed.
+	Noticed uint64
+	// PartlyRestored is true if the records before From were missing too, and are back.
+	PartlyRestored bool
 }
 
 // ObserveReuse handles a send that has got the offsets from base to end, although the log had
@@ -28,6 +32,23 @@ func (l *Log) ObserveReuse(ctx context.Context, before bounds.PollStart, base, e
 		return nil
 	}
 	return err
+}
+
+// observeShort is observe for a log that ends below an offset that it has reached.
+func (l *Log) observeShort(ctx context.Context, before bounds.PollStart, end int64) error {
+	known := before.Lineage
+	s, err := l.assess(ctx, known, end)
+	switch {
+	case err != nil || s.From < end:
+	case !known.Lost:
+		s.Noticed = l.Clock.Before(ctx, before.Began)
+	case known.From < end:
+		s.PartlyRestored, err = l.restored(ctx, known, end)
+	}
+	if err != nil {
+		return err
+	}
+	return l.Loss.HandleTruncation(ctx, before, s)
 }
 
 // assess finds out where the loss of a log begins that now ends at an offset.
@@ -61,14 +82,21 @@ func (l *Log) replaced(ctx context.Context, known, first bounds.Landmark, end in
 	return present.Offset == known.Offset && !known.Is(present), err
 }
 
-// restored reports whether a log that has reached its former end again has its former records too.
+// restored reports whether a log that has reached an offset again has its former records up to there.
 // A server can show a log as empty while it loads it, and an operator can put files back.
-func (l *Log) restored(ctx context.Context, witness bounds.Landmark) (bool, error) {
-	if !witness.Known() {
+func (l *Log) restored(ctx context.Context, known bounds.Lineage, end int64) (bool, error) {
+	if witness := known.Witness(); witness.Known() && witness.Offset < end {
+		present, err := l.peek(ctx, iggcon.OffsetPollingStrategy(uint64(witness.Offset))) // #nosec G115 -- a wrong offset only finds nothing
+		if err != nil || present.Offset == witness.Offset && present.Known() {
+			return witness.Is(present), err
+		}
+	}
+	// Release 0.4.0 stores no witness, and retention may have deleted it.
+	if known.Noticed == 0 {
 		return false, nil
 	}
-	present, err := l.peek(ctx, iggcon.OffsetPollingStrategy(uint64(witness.Offset))) // #nosec G115 -- a wrong offset only finds nothing
-	return witness.Is(present), err
+	last, err := l.peek(ctx, iggcon.OffsetPollingStrategy(uint64(end-1))) // #nosec G115 -- above known.From
+	return last.Known() && last.Appended < known.Noticed, err
 }
 
 // peek returns the first message of a poll, or none if it is missing or unreadable. The response

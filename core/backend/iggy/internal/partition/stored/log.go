@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -42,6 +43,7 @@ type Log struct {
 	Server     driver.Storage
 	Barrier    driver.Barrier // may be nil
 	StaleReads bool
+	Clock      *clock.Clock // may be nil
 	Bounds     *bounds.Tracker
 	Loss       Loss
 
@@ -128,18 +130,14 @@ func (l *Log) observe(ctx context.Context, polled driver.Polled, before bounds.P
 			return err
 		}
 	}
-	s, err := l.assess(ctx, before.Lineage, end)
-	if err != nil {
-		return err
-	}
-	return l.Loss.HandleTruncation(ctx, before, s)
+	return l.observeShort(ctx, before, end)
 }
 
 // observeFullLength is observe for a log that is as long as it has ever been.
 func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, before bounds.PollStart, end int64, certain, fromStart bool) error {
 	first, last := landmarks(polled)
 	if known := before.Lineage; known.Lost {
-		if back, err := l.restored(ctx, known.Witness()); err != nil {
+		if back, err := l.restored(ctx, known, before.Floor); err != nil {
 			return err
 		} else if back {
 			return l.Loss.HandleRestoration(ctx, before)
