@@ -16,8 +16,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
-// tableOf returns the table of the composed gateway. The gateway is put together
-// but not started: nothing listens and no file is opened.
+// tableOf returns the dispatch table of the composed gateway. It builds the gateway without
+// starting it, so it opens no listener and no file.
 func tableOf(l loaded, modules []fx.Option) (*dispatch.Table, error) {
 	var table *dispatch.Table
 	_, err := l.build(zap.NewNop(), fx.Options(modules...), fx.Populate(&table))
@@ -51,7 +51,7 @@ func showAPIs(w io.Writer, l loaded, modules []fx.Option) error {
 	return columns.Flush()
 }
 
-// produceOverlap says how many Produce requests a connection can have in progress, and why.
+// produceOverlap describes how many Produce requests a connection can have in flight, and why.
 func produceOverlap(table *dispatch.Table) string {
 	switch overlaps, serialBy := table.Overlap(kmsg.Produce.Int16()); {
 	case overlaps:
@@ -62,8 +62,8 @@ func produceOverlap(table *dispatch.Table) string {
 	return "one at a time, because the handler, the backend or a backend decorator has not opted in to more"
 }
 
-// showChecks writes what the handlers of the composed gateway ask an authorizer, a row
-// for each check of each key.
+// showChecks writes the authorization checks that the gateway's handlers declare, one row for each
+// check of each API.
 func showChecks(w io.Writer, l loaded, modules []fx.Option) error {
 	table, err := tableOf(l, modules)
 	if err != nil {
@@ -94,8 +94,8 @@ func checkRows(table *dispatch.Table) [][]string {
 	return rows
 }
 
-// shortName drops from an origin what is the same for all functions of ours,
-// and the mark of a method value.
+// shortName removes this module's import path from a function's name, and the suffix that Go gives
+// to method values.
 func shortName(origin string) string {
 	return strings.TrimSuffix(strings.ReplaceAll(origin, "github.com/iggykafka/gateway/", ""), "-fm")
 }

@@ -1,6 +1,6 @@
-// Package app turns a list of modules into a program: configuration, logs,
-// signals, exit codes. Package gateway has the list that the project ships;
-// app/kafka-gateway/main.go is a whole program and meant to be copied.
+// Package app turns a list of modules into a program, with configuration, logging, signal handling
+// and exit codes. Package gateway has the standard list of modules. app/kafka-gateway/main.go is a
+// complete program that is meant to be copied.
 package app
 
 import (
@@ -25,16 +25,14 @@ import (
 // Exit codes of the program.
 const (
 	exitOK     = 0
-	exitFailed = 1 // the gateway could not start, or could not go on
+	exitFailed = 1 // the gateway could not start, or failed while running
 	exitUsage  = 2 // the command line is wrong
 )
 
-// Main runs the program: it reads the command line, does what it says with the
-// gateway that modules make up, and exits. SIGTERM and SIGINT end the gateway
-// in order; a second one ends it at once.
+// Main runs the command line against the gateway that consists of the modules, and exits. SIGTERM
+// and SIGINT shut the gateway down gracefully. A second signal stops it immediately.
 func Main(modules ...fx.Option) {
-	// Room for two: the second signal must not be lost while the first is
-	// being obeyed.
+	// The buffer holds two signals, so that the second is not lost while the first is handled.
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, os.Interrupt)
 	exitOnSecondSignal()
@@ -65,7 +63,7 @@ func exitOnSecondSignal() {
 	}()
 }
 
-// program is one run of the program, and all that it has of the world.
+// program is one run of the program. It holds all inputs and outputs, so tests can replace them.
 type program struct {
 	name    string // of the binary, for help and completion; empty means the standard one
 	args    []string
@@ -76,8 +74,8 @@ type program struct {
 	signals <-chan os.Signal
 	modules []fx.Option
 	limits  resources.Limits
-	// tune sets up the Go runtime of the process for so many bytes of heap; nil where it
-	// is shared with others.
+	// tune configures the Go runtime for a heap of that many bytes. It is nil if the gateway shares
+	// its process with other code.
 	tune func(heap int64) (undo func())
 }
 
@@ -92,10 +90,10 @@ func (p program) run(ctx context.Context) int {
 	case errors.Is(r.Err, errReported):
 		return exitFailed
 	case !r.Started || errors.As(r.Err, new(cli.UsageError)):
-		p.complain(seeHelp(r.Command, r.Err))
+		p.printError(seeHelp(r.Command, r.Err))
 		return exitUsage
 	default:
-		p.complain(r.Err)
+		p.printError(r.Err)
 		return exitFailed
 	}
 }
@@ -103,9 +101,9 @@ func (p program) run(ctx context.Context) int {
 // errReported fails a command whose output already shows the problem.
 var errReported = errors.New("the problem has been reported")
 
-// complain writes an error, with the program's name before each line. Parts of it
-// may come from strangers.
-func (p program) complain(err error) {
+// printError writes an error, with the program's name before each line. It escapes control
+// characters, because parts of the message may come from untrusted clients or servers.
+func (p program) printError(err error) {
 	for line := range strings.Lines(err.Error()) {
 		line = strings.ReplaceAll(strings.TrimSpace(line), "\t", " ")
 		fmt.Fprintf(p.err, "kafka-gateway: %s\n", cli.Printable(line))

@@ -15,13 +15,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// outcome is what a run of the program left behind.
+// outcome is the output and the exit code of a run of the program.
 type outcome struct {
 	code     int
 	out, err string
 }
 
-// execute runs the program without modules, for what needs none.
+// execute runs the program without modules, for commands that need none.
 func execute(args ...string) outcome { return executeWith(nil, args...) }
 
 func executeWith(environ []string, args ...string) outcome {
@@ -111,10 +111,10 @@ func TestAskingTwiceToStopDoesNotBlock(t *testing.T) {
 	require.Len(t, failed, 1)
 }
 
-// What strangers put into an error does not reach the terminal as it is.
+// Untrusted text in an error is escaped before it reaches the terminal.
 func TestComplaintsArePlain(t *testing.T) {
 	t.Parallel()
 	var errs bytes.Buffer
-	program{err: &errs}.complain(errors.New("group \x1b[2Jg\u009b1m\u202e:\tno\n\twhy"))
+	program{err: &errs}.printError(errors.New("group \x1b[2Jg\u009b1m\u202e:\tno\n\twhy"))
 	require.Equal(t, "kafka-gateway: group \\x1b[2Jg\\u009b1m\\u202e: no\nkafka-gateway: why\n", errs.String())
 }

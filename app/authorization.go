@@ -18,39 +18,39 @@ import (
 	"github.com/iggykafka/gateway/security/plain"
 )
 
-// checkAuthorization refuses super users that nobody asks about: who names them takes
-// everybody else for bounded. An authorizer that is switched off by its key is meant.
-func (l *loaded) checkAuthorization(fault func(key, format string, args ...any)) {
+// checkAuthorization rejects super users without an authorizer, because an operator who lists them
+// expects all other users to be restricted. Explicitly setting the authorizer to none is accepted.
+func (l *loaded) checkAuthorization(reject func(key, format string, args ...any)) {
 	_, chosen := l.origin["authorization.authorizer"]
 	if a := l.Authorization; a.Authorizer == authorizer.None && !chosen && len(a.SuperUsers) > 0 {
-		fault("authorization.super_users", "has no effect without an authorizer; set authorization.authorizer to acls, or to none to allow everything")
+		reject("authorization.super_users", "has no effect without an authorizer; set authorization.authorizer to acls, or to none to allow everything")
 	}
 }
 
-// warnOfOpenness tells of what looks as if it secured the gateway and does not.
-func (l loaded) warnOfOpenness(log *zap.Logger) {
-	l.warnOfAuthorization(log.Named("authorization"))
-	l.warnOfUnused(log)
+// warnAboutSecurity logs settings that appear to secure the gateway but do not.
+func (l loaded) warnAboutSecurity(log *zap.Logger) {
+	l.warnAboutAuthorization(log.Named("authorization"))
+	l.warnAboutUnusedSections(log)
 	all := l.Server.All()
-	if !slices.ContainsFunc(all, l.knowsClients) {
+	if !slices.ContainsFunc(all, l.authenticatesClients) {
 		return
 	}
 	for _, at := range all {
-		if !l.knowsClients(at) && !onlyHere(at.Listen) {
+		if !l.authenticatesClients(at) && !isLoopback(at.Listen) {
 			log.Warn("clients of this listener are User:ANONYMOUS, although other listeners authenticate theirs; "+
 				"make sure that untrusted clients cannot reach it", zap.String("listener", at.Name), zap.String("listen", at.Listen))
 		}
 	}
 }
 
-// warnOfAuthorization tells of an authorizer that cannot tell clients apart, or lets
-// those do everything who have not said who they are.
-func (l loaded) warnOfAuthorization(log *zap.Logger) {
+// warnAboutAuthorization logs a warning if the authorizer sees every client as anonymous, or if
+// unauthenticated clients on other machines are super users.
+func (l loaded) warnAboutAuthorization(log *zap.Logger) {
 	all := l.Server.All()
-	open := slices.IndexFunc(all, func(n server.NamedListener) bool { return !l.asksForLogins(n) && !onlyHere(n.Listen) })
+	open := slices.IndexFunc(all, func(n server.NamedListener) bool { return !l.usesSASL(n) && !isLoopback(n.Listen) })
 	switch {
 	case l.Authorization.Authorizer == authorizer.None:
-	case !slices.ContainsFunc(all, l.knowsClients):
+	case !slices.ContainsFunc(all, l.authenticatesClients):
 		log.Warn("every client is User:ANONYMOUS to the authorizer, because no listener authenticates clients: "+
 			"give one the protocol SASL_SSL or SASL_PLAINTEXT, or SSL with client_auth, or set authorization.authorizer to none",
 			zap.String("authorizer", l.Authorization.Authorizer))
@@ -60,35 +60,35 @@ func (l loaded) warnOfAuthorization(log *zap.Logger) {
 	}
 }
 
-// warnOfUnused tells of sections that were filled in for listeners that do not exist.
-func (l loaded) warnOfUnused(log *zap.Logger) {
-	all, was := l.Server.All(), DefaultConfig()
-	if !reflect.DeepEqual(l.SASL, was.SASL) && !l.Admin.BasicAuth && !slices.ContainsFunc(all, l.asksForLogins) {
+// warnAboutUnusedSections logs the sections that are configured although no listener uses them.
+func (l loaded) warnAboutUnusedSections(log *zap.Logger) {
+	all, defaults := l.Server.All(), DefaultConfig()
+	if !reflect.DeepEqual(l.SASL, defaults.SASL) && !l.Admin.BasicAuth && !slices.ContainsFunc(all, l.usesSASL) {
 		log.Warn("the sasl section is not used: give a listener the protocol SASL_SSL or SASL_PLAINTEXT")
 	}
 	if l.Admin.Certificate != "" { // the admin listener uses these two
-		was.TLS.MinVersion, was.TLS.ExpiryWarning = l.TLS.MinVersion, l.TLS.ExpiryWarning
+		defaults.TLS.MinVersion, defaults.TLS.ExpiryWarning = l.TLS.MinVersion, l.TLS.ExpiryWarning
 	}
-	if l.TLS != was.TLS && !slices.ContainsFunc(all, encrypted) {
+	if l.TLS != defaults.TLS && !slices.ContainsFunc(all, encrypted) {
 		log.Warn("the tls section is not used: give a listener the protocol SASL_SSL or SSL")
 	}
-	if !l.ScaleOut.Enabled && l.ScaleOut != was.ScaleOut {
+	if !l.ScaleOut.Enabled && l.ScaleOut != defaults.ScaleOut {
 		log.Warn("the scale_out section is not used: set scale_out.enabled to true")
 	}
-	l.warnOfClientCA(log)
+	l.warnAboutClientCA(log)
 }
 
-// warnOfNobody tells of a gateway that asks for logins which nobody can have yet.
-func (l loaded) warnOfNobody(ctx context.Context, log *zap.Logger, users security.ScramCredentials) {
+// warnAboutMissingUsers logs a warning if the gateway requires authentication but has no users yet.
+func (l loaded) warnAboutMissingUsers(ctx context.Context, log *zap.Logger, users security.ScramCredentials) {
 	elsewhere := l.SASL.OAuthBearer.JWKS != ""
 	switch l.SASL.Plain.Passwords {
 	case plain.Scram:
 	case plain.Auto:
 		elsewhere = elsewhere || l.Storage.Backend == string(chosen.Iggy)
-	default: // of an Iggy server, or of a module that has users of its own
+	default: // the passwords come from an Iggy server, or from a module with its own users
 		elsewhere = true
 	}
-	if users == nil || elsewhere || !l.Admin.BasicAuth && !slices.ContainsFunc(l.Server.All(), l.asksForLogins) {
+	if users == nil || elsewhere || !l.Admin.BasicAuth && !slices.ContainsFunc(l.Server.All(), l.usesSASL) {
 		return
 	}
 	if all, err := users.ScramUsers(ctx); err == nil && len(all) == 0 {
@@ -96,17 +96,17 @@ func (l loaded) warnOfNobody(ctx context.Context, log *zap.Logger, users securit
 	}
 }
 
-// warnOfClientCA tells of authorities of clients' certificates where no client is asked for
-// one: whoever named them takes those without for kept out.
-func (l loaded) warnOfClientCA(log *zap.Logger) {
+// warnAboutClientCA logs a warning if a client CA is configured but no client certificates are
+// requested. The operator probably expects clients without a certificate to be rejected.
+func (l loaded) warnAboutClientCA(log *zap.Logger) {
 	const advice = "client_ca is not used, because no listener requests client certificates: set client_auth to required or requested"
 	encrypts, asks := false, false
 	for _, at := range l.Server.All() {
 		if !encrypted(at) {
 			continue
 		}
-		encrypts, asks = true, asks || l.asksForCertificates(at)
-		if at.ClientCA != "" && !l.asksForCertificates(at) {
+		encrypts, asks = true, asks || l.requestsCertificates(at)
+		if at.ClientCA != "" && !l.requestsCertificates(at) {
 			log.Warn(advice, zap.String("listener", at.Name))
 		}
 	}
@@ -115,25 +115,25 @@ func (l loaded) warnOfClientCA(log *zap.Logger) {
 	}
 }
 
-// asksForCertificates reports whether a listener with TLS asks clients for a certificate.
-func (l loaded) asksForCertificates(n server.NamedListener) bool {
+// requestsCertificates reports whether a listener with TLS asks clients for a certificate.
+func (l loaded) requestsCertificates(n server.NamedListener) bool {
 	return cmp.Or(n.ClientAuth, l.TLS.ClientAuth) != "none"
 }
 
 func encrypted(n server.NamedListener) bool { return strings.HasSuffix(n.Protocol, "SSL") }
 
-func (loaded) asksForLogins(n server.NamedListener) bool {
+func (loaded) usesSASL(n server.NamedListener) bool {
 	return strings.HasPrefix(n.Protocol, "SASL")
 }
 
-// knowsClients reports whether a listener tells clients apart, by a login or by
-// certificates. One with a protocol of another module is taken to.
-func (l loaded) knowsClients(n server.NamedListener) bool {
-	return n.Protocol != server.Plaintext && (n.Protocol != "SSL" || l.asksForCertificates(n))
+// authenticatesClients reports whether a listener identifies clients by SASL or by certificates. A
+// protocol that another module provides is assumed to do so.
+func (l loaded) authenticatesClients(n server.NamedListener) bool {
+	return n.Protocol != server.Plaintext && (n.Protocol != "SSL" || l.requestsCertificates(n))
 }
 
-// onlyHere reports whether an address can be reached from this machine alone.
-func onlyHere(listen string) bool {
+// isLoopback reports whether a listen address is reachable only from this machine.
+func isLoopback(listen string) bool {
 	host, _, _ := net.SplitHostPort(listen) // empty after an error
 	return network.Loopback(host)
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/security/securitytest"
 )
 
-// What looks as if it secured the gateway and does not is told of.
+// Settings that appear to secure the gateway but do not cause a warning.
 func TestOpennessIsToldOf(t *testing.T) {
 	t.Parallel()
 	const (
@@ -64,7 +64,7 @@ func TestOpennessIsToldOf(t *testing.T) {
 		l, err := load("", nil, c.flags)
 		require.NoError(t, err, c.flags)
 		core, logs := observer.New(zap.WarnLevel)
-		l.warnOfOpenness(zap.New(core))
+		l.warnAboutSecurity(zap.New(core))
 		require.Equal(t, len(c.want), logs.Len(), "%v: %v", c.flags, logs.All())
 		for i, line := range logs.All() {
 			require.Contains(t, line.Message, c.want[i], c.flags)
@@ -72,7 +72,7 @@ func TestOpennessIsToldOf(t *testing.T) {
 	}
 }
 
-// A gateway that asks for logins says that nobody has one yet.
+// A gateway that requires authentication warns if it has no users yet.
 func TestNoUsersIsToldOf(t *testing.T) {
 	t.Parallel()
 	some := &securitytest.Users{}
@@ -102,13 +102,13 @@ func TestNoUsersIsToldOf(t *testing.T) {
 		l, err := load("", nil, c.flags)
 		require.NoError(t, err, c.flags)
 		core, logs := observer.New(zap.WarnLevel)
-		l.warnOfNobody(t.Context(), zap.New(core), c.users)
+		l.warnAboutMissingUsers(t.Context(), zap.New(core), c.users)
 		require.Equal(t, c.told, logs.Len() == 1, "%v: %v", c.flags, logs.All())
 	}
 }
 
-// Super users without an authorizer stop the start, unless it was switched off by its
-// key.
+// Super users without an authorizer prevent startup, unless the authorizer is explicitly set to
+// none.
 func TestSuperUsersNeedAnAuthorizer(t *testing.T) {
 	t.Parallel()
 	flags := map[string]string{"authorization.super_users": "User:admin"}
@@ -122,7 +122,7 @@ func TestSuperUsersNeedAnAuthorizer(t *testing.T) {
 	}
 }
 
-// Faults of the section stop the start, each with its key.
+// Errors in the section prevent startup, and each names its key.
 func TestAuthorizationIsChecked(t *testing.T) {
 	t.Parallel()
 	_, err := load("", nil, map[string]string{"authorization.super_users": "admin", "authorization.max_acls": "0"})
@@ -130,7 +130,7 @@ func TestAuthorizationIsChecked(t *testing.T) {
 	require.ErrorContains(t, err, "authorization.max_acls: 0 is out of range")
 }
 
-// Doctor looks at every file that decides who clients are, or is a secret.
+// Doctor checks every file that controls authentication or holds a secret.
 func TestFilesOfTheConfiguration(t *testing.T) {
 	t.Parallel()
 	l, err := load("", nil, map[string]string{

@@ -14,10 +14,9 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/storedconfigs"
 )
 
-// broker returns the configs of this node as DescribeConfigs shows them: under
-// Kafka's names, and marked as set where the user's configuration set the key
-// that they come from. Keys of ours without a counterpart in Kafka are not
-// shown, because admin tools would not know what to make of them.
+// broker returns this node's configs for DescribeConfigs, under Kafka's names. A config is marked
+// as set if the user set the key that it comes from. Keys without a Kafka equivalent are omitted,
+// because admin tools could not interpret them.
 func (l loaded) broker(topics *topicconfig.Catalog) settings.Broker {
 	b := brokerConfigs(l.withinOpenFiles(), func(key string) bool { _, set := l.origin[key]; return set })
 	defaults := brokerConfigs(DefaultConfig(), func(string) bool { return false }).Values
@@ -88,7 +87,7 @@ func brokerConfigs(c Config, isSet func(key string) bool) brokerView {
 		b.Values["log.retention.check.interval.ms"] = fmt.Sprint(iggy.RetentionInterval.Milliseconds())
 	}
 
-	// No key of ours changes these.
+	// These values are not configurable.
 	maps.Copy(b.Values, map[string]string{
 		"default.replication.factor":               "1",
 		"offsets.topic.num.partitions":             "1",

@@ -14,17 +14,16 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// bounds are the least and the largest value of a number, in its own unit:
-// bytes, or nanoseconds for a duration.
+// bounds are the minimum and maximum of a number, in its own unit: bytes, or nanoseconds for a
+// duration.
 type bounds struct{ least, most int64 }
 
-// aLongTime bounds durations, so that adding one to the time of day never
-// overflows.
-const aLongTime = int64(100 * 365 * 24 * time.Hour)
+// maxDuration limits durations, so that adding one to the current time never overflows.
+const maxDuration = int64(100 * 365 * 24 * time.Hour)
 
-// boundsOf returns the bounds of a number. Most numbers are limits over what
-// is stored or waited for: nothing works with a limit of zero, so it is
-// refused rather than read as "no limit". The exceptions have the tag option zero.
+// boundsOf returns the valid range of a numeric key. Most such keys are size limits or timeouts,
+// which cannot work with zero. Zero is therefore rejected instead of meaning "no limit", unless the
+// field has the tag option zero.
 func boundsOf(k config.Key) bounds {
 	b := bounds{1, math.MaxInt64}
 	if k.Zero {
@@ -32,7 +31,7 @@ func boundsOf(k config.Key) bounds {
 	}
 	switch _, bits := k.Int(); {
 	case k.Kind() == config.Duration:
-		b.most = aLongTime
+		b.most = maxDuration
 	case bits == 32:
 		b.most = math.MaxInt32
 	}
@@ -52,7 +51,7 @@ func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	unknown := normalizeChoices(keys, choices)
 	normalizeAddresses(keys, r)
 	l.validateSections(r)
-	// A section's own message says more than the general ones below.
+	// Skip keys that a section has rejected: its message is more specific than those below.
 	keys = slices.DeleteFunc(keys, func(k config.Key) bool { return r.Rejected(k.Name) || l.unused(k.Name) })
 	for _, k := range keys {
 		if n, bits := k.Int(); bits > 0 && !strings.HasPrefix(k.Name, "plugins.") {
@@ -81,7 +80,7 @@ func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	}
 }
 
-// checkScaleOut reports what keeps an enabled scale_out section from working with the others.
+// checkScaleOut reports conflicts between an enabled scale_out section and the other sections.
 func (l *loaded) checkScaleOut(choices map[string][]string, r *config.Report) {
 	if !l.ScaleOut.Enabled {
 		return
@@ -111,8 +110,7 @@ func (l *loaded) validateSections(r *config.Report) {
 	}
 }
 
-// unused reports whether nothing looks at a key, because it belongs to another
-// backend than the chosen one.
+// unused reports whether a key is ignored because it belongs to a backend that is not selected.
 func (l *loaded) unused(key string) bool {
 	section, name, _ := strings.Cut(key, ".")
 	toIggy := l.Storage.Backend == string(chosen.Iggy)

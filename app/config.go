@@ -28,10 +28,9 @@ import (
 	"github.com/iggykafka/gateway/security/users"
 )
 
-// Config is the whole configuration of the gateway. The tags are the keys'
-// names: a section's name and a dot go before those in it. Each comment says
-// the unit, the default and what zero means; --help and config.example.yaml
-// show these very comments.
+// Config is the whole configuration of the gateway. The struct tags are the names of the keys; a
+// key in a section is written section.name. Each field's comment gives the unit, the default and
+// the meaning of zero. --help and config.example.yaml are generated from these comments.
 type Config struct {
 	// Server holds the keys about connections and requests; they have no
 	// section.
@@ -122,7 +121,7 @@ type Log struct {
 	Format string `koanf:"format"`
 }
 
-// DefaultConfig returns the configuration of a gateway that was told nothing.
+// DefaultConfig returns the configuration in which every key has its default value.
 func DefaultConfig() Config {
 	return Config{
 		Server:                server.DefaultConfig(),

@@ -15,7 +15,7 @@ import (
 type configFlags struct {
 	program  program
 	defaults loaded // with the sections of the plugins
-	err      error  // why the plugins are unknown
+	err      error  // the error from finding the plugins' sections
 	file     string
 	keys     *pflag.FlagSet
 }
@@ -48,7 +48,7 @@ func newConfigFlags(p program) *configFlags {
 func (f *configFlags) addTo(c *cobra.Command) {
 	c.Flags().StringVar(&f.file, "config", "", "YAML configuration `FILE` (default: $"+config.FileVar+")")
 	c.Flags().AddFlagSet(f.keys)
-	// If the modules do not fit together, that is the error, not a plugin's unknown flag.
+	// If the modules cannot be wired together, their flags are unknown. Report the former error.
 	c.FParseErrWhitelist.UnknownFlags = f.err != nil
 }
 

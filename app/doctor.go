@@ -80,7 +80,7 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, json
 		report = append(l.otherBackendSettings(), apacheVariables(p.environ)...)
 		report = slices.Concat(report, kafkaVariables(p.environ), trailingBlanks(setup.Files), l.diagnoseDependencies(ctx))
 		_, err := tableOf(l, p.modules)
-		if files := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); files != nil { // which only the start reads
+		if files := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); files != nil { // otherwise these files are read only at startup
 			err = errors.Join(err, l.cause(files))
 		}
 		setup.Fault = err
@@ -90,7 +90,8 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, json
 	return p.printReport(report, json)
 }
 
-// trailingBlanks names the files of one secret that end in more than a line end.
+// trailingBlanks reports the single-secret files that have whitespace after the secret, other than
+// a line ending.
 func trailingBlanks(files []doctor.File) (findings []doctor.Finding) {
 	for _, f := range files {
 		if !strings.HasSuffix(f.Key, "_file") || f.Key == "sasl.users_file" {
@@ -116,8 +117,8 @@ func (p program) printReport(report doctor.Report, json bool) error {
 	return errReported
 }
 
-// setup is what the configuration says of a gateway on this machine; of one at
-// other addresses only these are known.
+// setup describes the gateway for doctor. With bootstrap addresses, the cluster is remote and
+// nothing else is known about it. Otherwise the configuration describes a local gateway.
 func (l loaded) setup(bootstrap []string) doctor.Setup {
 	if len(bootstrap) > 0 {
 		return doctor.Setup{Bootstrap: bootstrap}
@@ -147,7 +148,7 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 	return s
 }
 
-// listeners are the listeners as doctor sees them.
+// listeners converts the configured listeners to doctor's type.
 func (l loaded) listeners() (all []doctor.Listener) {
 	for _, at := range l.Server.All() {
 		offered := at.Mechanisms
@@ -172,8 +173,8 @@ func (l loaded) listeners() (all []doctor.Listener) {
 	return all
 }
 
-// files are the files and folders of the configuration that decide who clients are and
-// what they may do, or hold secrets.
+// files returns the configured files and directories that control authentication or authorization,
+// or that hold secrets.
 func (l loaded) files() (all []doctor.File) {
 	add := func(key, path string, secret bool) {
 		if path != "" {
@@ -201,14 +202,14 @@ func (l loaded) files() (all []doctor.File) {
 	for _, at := range append([]server.NamedListener{{Section: "tls.", ListenerConfig: server.ListenerConfig{
 		Certificate: l.TLS.Certificate, Key: l.TLS.Key, ClientCA: l.TLS.ClientCA,
 	}}}, l.Server.All()...) {
-		add(at.Section+"certificate", at.Certificate, at.Key == "") // with the key in it
+		add(at.Section+"certificate", at.Certificate, at.Key == "") // without a key file, it contains the private key
 		add(at.Section+"key", at.Key, true)
 		add(at.Section+"client_ca", at.ClientCA, false)
 	}
 	return all
 }
 
-// inspectIggy says what the Iggy server lets be seen of its settings.
+// inspectIggy connects to the Iggy server and checks the settings that the server exposes.
 func (l loaded) inspectIggy(ctx context.Context) []doctor.Finding {
 	l.Iggy.Standby = l.Iggy.Standby || l.ScaleOut.Enabled
 	advice, err := iggy.InspectDeployment(ctx, l.Iggy, l.Authorization.Authorizer == iggypermissions.Name, l.shared, zap.NewNop())

@@ -22,7 +22,7 @@ import (
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
-// ofIggy runs doctor over an Iggy server and returns what it says of that.
+// ofIggy runs doctor against an Iggy server, and returns the findings about that server.
 func ofIggy(t *testing.T, address, password string, flags ...string) (findings []doctor.Finding) {
 	t.Helper()
 	got := executeWith([]string{"KAFKA_GATEWAY_IGGY__PASSWORD=" + password}, append([]string{"doctor", "--json", "--listen=127.0.0.1:1", "--admin.listen=",
@@ -40,8 +40,8 @@ func ofIggy(t *testing.T, address, password string, flags ...string) (findings [
 	return findings
 }
 
-// What is wrong with an Iggy server is told in words that name it, and what to do.
-func TestDoctorOverIggy(t *testing.T) { // alone: the SDK's lines go to the standard log
+// Each problem with an Iggy server is reported with its cause and a remedy.
+func TestDoctorOverIggy(t *testing.T) { // not parallel: the SDK writes to the standard log
 	server := iggytest.Real(t, iggytest.At(iggytest.V08), iggytest.NoFsync(), iggytest.Lossy(1))
 	cfg := iggy.DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
@@ -73,7 +73,7 @@ func TestDoctorOverIggy(t *testing.T) { // alone: the SDK's lines go to the stan
 	require.Contains(t, away[0].Remedy, "start the Iggy server")
 }
 
-func TestDoctorNamesUnsafeTopicsOfIggy09(t *testing.T) { // alone, as above
+func TestDoctorNamesUnsafeTopicsOfIggy09(t *testing.T) { // not parallel, as above
 	iggytest.EachOf(t, []iggytest.Version{iggytest.V09, iggytest.V09Release}, func(t *testing.T, start iggytest.Start) {
 		server := start(t, iggytest.Lossy(0))
 		require.Equal(t, doctor.OK, ofIggy(t, server.Address(), iggytest.Password)[0].Status)
@@ -97,7 +97,7 @@ func TestDoctorNamesUnsafeTopicsOfIggy09(t *testing.T) { // alone, as above
 	})
 }
 
-func TestDoctorOfAnUnsupportedIggy(t *testing.T) { // alone, as above
+func TestDoctorOfAnUnsupportedIggy(t *testing.T) { // not parallel, as above
 	const want = "found protocol 0.12.3; supported are Iggy 0.8, Iggy 0.9 (protocol 0.11) and Iggy 0.10 (protocol 0.12.2)"
 	server := iggytest.StandIn(t, iggytest.At(iggytest.V010), iggytest.Protocol(0, 12, 3))
 	for _, protocol := range []string{"--iggy.protocol=auto", "--iggy.protocol=0.9", "--iggy.protocol=0.10"} {
@@ -109,9 +109,9 @@ func TestDoctorOfAnUnsupportedIggy(t *testing.T) { // alone, as above
 	}
 }
 
-// The authorizer that asks Iggy what users may do needs a permission for that; without
-// it the gateway would not start. Nothing is said where nobody asks.
-func TestDoctorOfIggysUsers(t *testing.T) { // alone, as above
+// The authorizer that uses Iggy's permissions needs a permission of its own to read them, or the
+// gateway does not start. With other authorizers, doctor does not report this.
+func TestDoctorOfIggysUsers(t *testing.T) { // not parallel, as above
 	server := iggytest.Real(t, iggytest.NoFsync())
 	root, err := tcp.NewIggyTcpClient(tcp.WithServerAddress(iggytest.SDKAddress(t, server)))
 	require.NoError(t, err)
@@ -137,8 +137,8 @@ func TestDoctorOfIggysUsers(t *testing.T) { // alone, as above
 	}, blind[1])
 }
 
-// An admin listener on all addresses is told of, although this machine reaches it
-// on one that is only its own.
+// An admin listener on all interfaces causes a warning, although doctor reaches it through
+// loopback.
 func TestDoctorOfAnAdminListenerForAll(t *testing.T) {
 	t.Parallel()
 	got := executeWith(nil, "doctor", "--listen=127.0.0.1:1", "--admin.listen=0.0.0.0:2")
@@ -161,7 +161,7 @@ func TestDoctorConnectsToTheServersOfCommandConfig(t *testing.T) {
 	require.Contains(t, configured, "the admin listener on 0.0.0.0:2", "the configuration is still checked")
 }
 
-// Where certificates last a few days, a fixed time would warn of every one.
+// With certificates that last a few days, a fixed warning period would warn about every one.
 func TestDoctorWarnsFromExpiryWarningOn(t *testing.T) {
 	t.Parallel()
 	files := ssltest.NewAuthority(t).Issue(t, ssltest.Server(), ssltest.Until(time.Now().Add(48*time.Hour))).Write(t, t.TempDir())

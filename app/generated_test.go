@@ -21,8 +21,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/config"
 )
 
-// The texts of the keys and the example file are made from the source; this
-// test makes them, or finds them outdated.
+// The help texts of the keys and the example file are generated from the source. This test
+// regenerates them, or fails if they are outdated.
 func TestGenerated(t *testing.T) {
 	var docs bytes.Buffer
 	collect(t, &docs, "", reflect.TypeFor[Config]())
@@ -101,7 +101,7 @@ func sentence(name, comment string) string {
 
 var defaultInText = regexp.MustCompile(`\b[Dd]efault ((?:[^:;).]|\.\d)+)`)
 
-// Every key says what it means, and the default that it names is the true one.
+// Every key has a help text, and the default in it is the actual one.
 func TestEveryKeySaysItsDefault(t *testing.T) {
 	for _, k := range defaults().tree().Reference() {
 		want, isText := k.String(), k.Kind() == config.Text

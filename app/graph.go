@@ -19,8 +19,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/wiring"
 )
 
-// Options gives the modules of a gateway what they ask for: each its section of
-// the configuration, the log, the metrics. It serves nothing by itself:
+// Options provides the dependencies of a gateway's modules: their configuration sections, the
+// logger and the metrics registry. It serves nothing without the modules:
 //
 //	fx.New(app.Options(app.DefaultConfig(), log), gateway.Plugins()).Run()
 //
@@ -29,7 +29,7 @@ func Options(c Config, log *zap.Logger) fx.Option {
 	return loaded{Config: c, limits: resources.Limits{OpenFiles: resources.OpenFiles()}}.options(log)
 }
 
-// build puts a gateway together without starting it. Its error names the plugins involved.
+// build wires a gateway without starting it. Its error names the plugins involved.
 func (l loaded) build(log *zap.Logger, modules ...fx.Option) (*fx.App, error) {
 	app, err := wiring.New(fxEvents(log), l.options(log), modules...)
 	if err != nil {
@@ -44,7 +44,7 @@ func cause(err error) error { return wiring.Cause(err) }
 func (l loaded) options(log *zap.Logger) fx.Option {
 	c := l.withinOpenFiles()
 	if c.Storage.Backend == string(chosen.Memory) {
-		c.Storage.Dir = "memory" // only a name now, for messages
+		c.Storage.Dir = "memory" // not a directory: the name only appears in messages
 	}
 	return fx.Options(
 		fx.WithLogger(func() fxevent.Logger { return fxEvents(log) }),

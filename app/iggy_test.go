@@ -9,8 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 )
 
-// What logs the gateway in is nobody else's business: not of those who look at
-// the configuration, nor of those who read what is wrong with it.
+// The Iggy credentials appear neither in the printed configuration nor in configuration errors.
 func TestSecretsAreNotShown(t *testing.T) {
 	t.Parallel()
 	path := write(t, "iggy: {token: hunter2}")
@@ -52,7 +51,7 @@ iggy:
 	require.Equal(t, want, l.Iggy)
 }
 
-// Nothing is said about the keys of a backend that is not used.
+// The keys of a backend that is not selected are not validated.
 func TestKeysOfOtherBackendsAreNotLookedAt(t *testing.T) {
 	t.Parallel()
 	_, err := load(write(t, "{storage: {backend: iggy, dir: '', open_files: 0, retention_interval: 0s}}"), nil, nil)

@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 )
 
-// Sections with names of the user's choice come from all sources, each key on its
-// own, over the defaults of their type.
+// Sections with user-defined names are merged from all sources, key by key, over the defaults of
+// their type.
 func TestListenersFromAllSources(t *testing.T) {
 	t.Parallel()
 	path := write(t, `
@@ -72,8 +72,8 @@ listeners:
 	require.NoError(t, err, "all is commented out")
 }
 
-// Flags of listeners are flags like all others; config shows what they say, and help
-// and the example how they are written.
+// Listener flags work like all others. config shows their values, and the help and the example show
+// their syntax.
 func TestFlagsOfListeners(t *testing.T) {
 	t.Parallel()
 	got := execute("config", "--listeners.external.listen", "127.0.0.1:9093", "--listeners.external.protocol=SSL")
@@ -106,7 +106,7 @@ func TestReadyLineOfListeners(t *testing.T) {
 	require.Empty(t, r.err.String())
 }
 
-// The admin listener is no listener of Kafka clients, and needs a port of its own as well.
+// The admin listener does not serve Kafka clients, but it also needs its own port.
 func TestPortOfAdmin(t *testing.T) {
 	t.Parallel()
 	path, found := faults(t, "{admin: {listen: '127.0.0.1:9095'}, listeners: {other: {listen: '0.0.0.0:9095', advertise: x}}}", nil, nil)

@@ -27,7 +27,7 @@ type loaded struct {
 	origin  map[string]string // by key; other keys have their default
 	limits  resources.Limits  // of the process
 
-	// These outlast the graphs of a running gateway. If they are nil, each graph gets new ones.
+	// These outlive the fx graphs of a running gateway. If they are nil, each graph gets new ones.
 	secrets *scaleout.Secrets
 	shared  *iggy.SharedSettings
 }

@@ -161,8 +161,8 @@ func TestFileThatCannotBeRead(t *testing.T) {
 	}
 }
 
-// A service named kafka-gateway gives every container of its namespace such
-// variables, and people have some of ours for other commands; none is a key.
+// A Kubernetes service named kafka-gateway gives such variables to every container in its
+// namespace, and users set some for the client commands. None of them is a configuration key.
 func TestVariablesOfOthers(t *testing.T) {
 	t.Parallel()
 	_, err := load("", []string{
@@ -185,7 +185,7 @@ func TestValuesReadBackAsWritten(t *testing.T) {
 	require.Equal(t, DefaultConfig(), l.Config)
 }
 
-// A password that YAML takes for something else is not shown.
+// A password that YAML parses as another type is not shown in the error.
 func TestYAMLWithoutQuotes(t *testing.T) {
 	t.Parallel()
 	for content, why := range map[string]string{

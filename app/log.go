@@ -10,9 +10,8 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// newLogger returns a logger that writes to w as the section "log" says, whose
-// values have been checked. Only errors carry a stack trace, and only at debug:
-// elsewhere the message itself has to tell an operator what to do.
+// newLogger returns a logger that writes to w. The configuration must be valid. Only errors carry a
+// stack trace, and only at debug level, so a message itself must tell the operator what to do.
 func newLogger(c Log, w io.Writer) (*zap.Logger, error) {
 	level, err := zapcore.ParseLevel(c.Level)
 	if err != nil {
@@ -27,23 +26,23 @@ func newLogger(c Log, w io.Writer) (*zap.Logger, error) {
 		style.ConsoleSeparator = "  "
 		encoder = zapcore.NewConsoleEncoder(style)
 	}
-	core := short{Core: zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(w)), level)}
+	core := truncatingCore{Core: zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(w)), level)}
 	if level <= zapcore.DebugLevel {
 		return zap.New(core, zap.AddStacktrace(zapcore.ErrorLevel), zap.AddCaller()), nil
 	}
-	// Clients must not be able to fill the disk by what they are refused for.
-	leftOut := new(atomic.Int64)
+	// Sample repeated messages, so that clients cannot fill the disk with rejected requests.
+	dropped := new(atomic.Int64)
 	count := zapcore.SamplerHook(func(_ zapcore.Entry, did zapcore.SamplingDecision) {
 		if did == zapcore.LogDropped {
-			leftOut.Add(1)
+			dropped.Add(1)
 		}
 	})
-	return zap.New(sampled{zapcore.NewSamplerWithOptions(short{core.Core, leftOut}, time.Minute, sameLines, 0, count), core}), nil
+	return zap.New(samplingCore{zapcore.NewSamplerWithOptions(truncatingCore{core.Core, dropped}, time.Minute, maxRepeatsPerMinute, 0, count), core}), nil
 }
 
-// fxEvents returns a logger for what fx does. At debug it tells which
-// constructors ran and which hooks started and stopped what, with the time each
-// took; who provides what can be read in the code.
+// fxEvents returns a logger for fx's events. At debug level, it logs the constructors and the start
+// and stop hooks that ran, with their durations. It omits which module provides which type, because
+// the code shows that.
 func fxEvents(log *zap.Logger) fxevent.Logger {
 	if !log.Core().Enabled(zapcore.DebugLevel) {
 		return fxevent.NopLogger

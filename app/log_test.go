@@ -15,26 +15,26 @@ import (
 	"go.uber.org/zap"
 )
 
-// A flood of the same line is cut off, except at debug; other lines are not, and the
-// next one tells how many were left out.
+// Repeats of one line are dropped, except at debug level. Other lines are kept, and the next one
+// reports how many were dropped.
 func TestSameLines(t *testing.T) {
 	t.Parallel()
-	for level, want := range map[string]int{"info": sameLines + 2, "debug": 3*sameLines + 2} {
+	for level, want := range map[string]int{"info": maxRepeatsPerMinute + 2, "debug": 3*maxRepeatsPerMinute + 2} {
 		var out bytes.Buffer
 		log, err := newLogger(Log{Level: level, Format: "json"}, &out)
 		require.NoError(t, err)
-		for i := range 3 * sameLines {
+		for i := range 3 * maxRepeatsPerMinute {
 			log.Warn("connection refused", zap.Int("client", i))
 		}
 		log.Named("other").With(zap.Int("of", 1)).Warn("something else")
 		log.Warn("once more")
 		require.Equal(t, want, bytes.Count(out.Bytes(), []byte("\n")), level)
 		require.Equal(t, level == "info", bytes.Contains(out.Bytes(), []byte(`"msg":"something else","of":1,"left_out_before":200`)), level)
-		require.Equal(t, want-sameLines == 2, bytes.Count(out.Bytes(), []byte("left_out_before")) == 1)
+		require.Equal(t, want-maxRepeatsPerMinute == 2, bytes.Count(out.Bytes(), []byte("left_out_before")) == 1)
 	}
 }
 
-// What clients choose cannot make lines long, whoever writes them.
+// Text from clients cannot make a line long, whichever code logs it.
 func TestLongFields(t *testing.T) {
 	t.Parallel()
 	huge := strings.Repeat("é", 1<<20)
@@ -56,7 +56,7 @@ func TestLongFields(t *testing.T) {
 	}
 }
 
-// stumbling is an error and a text that panics, a nil pointer as well as another one.
+// stumbling is an error whose method panics if the pointer is nil or the text is empty.
 type stumbling struct{ text string }
 
 func (s *stumbling) Error() string { return s.say() }
@@ -76,7 +76,7 @@ type longText struct{ fmt.Stringer }
 
 func (longText) String() string { return strings.Repeat("x", 2*maxField) }
 
-// A field that panics when it is asked costs its own text, and not the program.
+// A field whose method panics loses its text, but does not crash the program.
 func TestFieldsThatPanic(t *testing.T) {
 	t.Parallel()
 	for _, level := range []string{"info", "debug"} {
@@ -104,7 +104,7 @@ func TestFieldsThatPanic(t *testing.T) {
 	}
 }
 
-// The standard log is ours while the program runs, and nobody's afterwards.
+// The standard log is redirected while the program runs, and restored afterwards.
 func TestStandardLogOfLibraries(t *testing.T) {
 	before, flags := stdlog.Writer(), stdlog.Flags()
 	for level, seen := range map[string]bool{"debug": true, "info": false} {
@@ -119,15 +119,15 @@ func TestStandardLogOfLibraries(t *testing.T) {
 	require.Equal(t, flags, stdlog.Flags())
 }
 
-// The audit limits its lines itself, and tells how many it left out.
+// The audit log is not sampled: it has its own rate limit, and reports what it drops.
 func TestAuditIsNotThinnedOut(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	log, err := newLogger(Log{Level: "info", Format: "json"}, &out)
 	require.NoError(t, err)
 	log = log.Named("audit").With(zap.String("listener", "l"))
-	for range 3 * sameLines {
+	for range 3 * maxRepeatsPerMinute {
 		log.Info("a login was refused")
 	}
-	require.Equal(t, 3*sameLines, bytes.Count(out.Bytes(), []byte(`"listener":"l"`)))
+	require.Equal(t, 3*maxRepeatsPerMinute, bytes.Count(out.Bytes(), []byte(`"listener":"l"`)))
 }

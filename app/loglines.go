@@ -10,19 +10,20 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// short cuts the fields of lines, which may hold what clients chose.
-type short struct {
+// truncatingCore truncates long log fields, whose content may come from clients.
+type truncatingCore struct {
 	zapcore.Core
-	// leftOut, unless nil, counts the lines that were left out. The next line reports them.
-	leftOut *atomic.Int64
+	// dropped, unless nil, counts the lines that sampling has dropped. The next line reports the
+	// count.
+	dropped *atomic.Int64
 }
 
-// maxField bounds one text of a line, in bytes: enough for every message of the
-// gateway's own, and far below what one request can name.
+// maxField is the maximum length of a field's text, in bytes. It fits all of the gateway's own
+// messages, and is far below what a single request can contain.
 const maxField = 2 << 10
 
 // Check implements zapcore.Core.
-func (s short) Check(line zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+func (s truncatingCore) Check(line zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if s.Enabled(line.Level) {
 		return to.AddCore(line, s)
 	}
@@ -30,10 +31,10 @@ func (s short) Check(line zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.Chec
 }
 
 // Write implements zapcore.Core.
-func (s short) Write(line zapcore.Entry, fields []zapcore.Field) error {
-	fields = shortened(fields)
-	if s.leftOut != nil {
-		if n := s.leftOut.Swap(0); n > 0 {
+func (s truncatingCore) Write(line zapcore.Entry, fields []zapcore.Field) error {
+	fields = truncateFields(fields)
+	if s.dropped != nil {
+		if n := s.dropped.Swap(0); n > 0 {
 			fields = append(fields, zap.Int64("left_out_before", n))
 		}
 	}
@@ -41,14 +42,14 @@ func (s short) Write(line zapcore.Entry, fields []zapcore.Field) error {
 }
 
 // With implements zapcore.Core.
-func (s short) With(fields []zapcore.Field) zapcore.Core {
-	return short{s.Core.With(shortened(fields)), s.leftOut}
+func (s truncatingCore) With(fields []zapcore.Field) zapcore.Core {
+	return truncatingCore{s.Core.With(truncateFields(fields)), s.dropped}
 }
 
-// shortened cuts texts, and what errors and other values say of themselves. Stacks,
-// which nobody chooses, are zap.ByteString.
-func shortened(fields []zapcore.Field) []zapcore.Field {
-	kept := slices.Clone(fields) // they are the caller's
+// truncateFields truncates strings, errors and fmt.Stringer values. Stack traces are kept whole:
+// they are zap.ByteString fields, and clients do not control them.
+func truncateFields(fields []zapcore.Field) []zapcore.Field {
+	kept := slices.Clone(fields) // the slice belongs to the caller
 	for i, f := range kept {
 		if text := textOf(f); len(text) > maxField {
 			kept[i] = zap.String(f.Key, strings.ToValidUTF8(text[:maxField], "")+"…")
@@ -57,9 +58,9 @@ func shortened(fields []zapcore.Field) []zapcore.Field {
 	return kept
 }
 
-// textOf returns the text of a field, "" for one without. A nil pointer in an
-// interface, or a method with a fault of its own, may panic: zap, which asks again when
-// it writes the field, says so in the line, so that nothing is left to do here.
+// textOf returns the text of a field, or "" if it has none. Error and String methods may panic, for
+// example on a nil pointer. The panic is ignored here, because zap calls the method again when it
+// writes the field and reports the panic in the line.
 func textOf(f zapcore.Field) (text string) {
 	defer func() {
 		if recover() != nil {
@@ -79,9 +80,9 @@ func textOf(f zapcore.Field) (text string) {
 	return f.String
 }
 
-// sampled leaves lines out, but for those of the audit, which has limits of its own
-// and tells how many it left out.
-type sampled struct {
+// samplingCore drops repeated lines, except those of the audit log. The audit log has its own rate
+// limit, and reports how many lines it has dropped.
+type samplingCore struct {
 	zapcore.Core
 	all zapcore.Core
 }
@@ -89,7 +90,7 @@ type sampled struct {
 const auditName = "audit"
 
 // Check implements zapcore.Core.
-func (s sampled) Check(line zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+func (s samplingCore) Check(line zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if line.LoggerName == auditName {
 		return s.all.Check(line, to)
 	}
@@ -97,10 +98,10 @@ func (s sampled) Check(line zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.Ch
 }
 
 // With implements zapcore.Core.
-func (s sampled) With(fields []zapcore.Field) zapcore.Core {
-	return sampled{s.Core.With(fields), s.all.With(fields)}
+func (s samplingCore) With(fields []zapcore.Field) zapcore.Core {
+	return samplingCore{s.Core.With(fields), s.all.With(fields)}
 }
 
-// sameLines is how many lines with the same message a minute has, whatever their
-// fields. Those that follow are left out, and the next line says how many they were.
-const sameLines = 100
+// maxRepeatsPerMinute is how many lines with the same message are logged per minute, whatever their
+// fields. Further ones are dropped, and the next line reports how many.
+const maxRepeatsPerMinute = 100

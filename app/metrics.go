@@ -5,8 +5,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 )
 
-// newRegistry returns a registry of this process's own metrics; modules add
-// theirs. Each gateway has its own, so that a test can run many.
+// newRegistry returns a registry with the Go, process and build metrics. Modules add their own.
+// Each gateway has a separate registry, so that a test can run several gateways.
 func newRegistry() *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(
@@ -17,7 +17,7 @@ func newRegistry() *prometheus.Registry {
 	return registry
 }
 
-// buildInfo is 1; its labels say what runs.
+// buildInfo returns a gauge that is always 1, with the versions in its labels.
 func buildInfo() prometheus.Collector {
 	build := readBuild()
 	labels := prometheus.Labels{"version": buildVersion(build), "revision": "unknown", "goversion": build.GoVersion}

@@ -22,8 +22,8 @@ func failing(t *testing.T, modules []fx.Option, args ...string) string {
 	return out.String() + errs.String()
 }
 
-// One start names every value that no module has, beside the other faults, and so does
-// each command that needs the configuration.
+// One start reports every value that no module provides, together with the other errors. So does
+// each command that loads the configuration.
 func TestWordsOfModules(t *testing.T) {
 	t.Parallel()
 	path := write(t, `
@@ -56,8 +56,8 @@ listeners:
 	}
 }
 
-// The names of further modules count, and those of modules that were left out do not.
-// Nothing that modules invoke runs for that.
+// The names of added modules are valid values, and those of omitted modules are not. The check runs
+// none of the modules' fx.Invoke functions.
 func TestWordsOfFurtherModules(t *testing.T) {
 	t.Parallel()
 	mine := fx.Options(
@@ -73,7 +73,7 @@ func TestWordsOfFurtherModules(t *testing.T) {
 	require.NotContains(t, got, "groups.coordinator")
 }
 
-// What only the start finds wrong has its origin, too.
+// Errors that are found only at startup also name the origin of the value.
 func TestOriginOfLateFaults(t *testing.T) {
 	t.Parallel()
 	path := write(t, "sasl: {mechanisms: [OAUTHBEARER]}")

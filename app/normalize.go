@@ -36,7 +36,7 @@ func normalizeChoices(keys []config.Key, ofModules map[string][]string) map[stri
 	unknown := map[string][]error{}
 	for _, k := range keys {
 		choices, own := ofModules[k.Pattern], ownChoices[k.Pattern]
-		// Modules can add backends, so the built-in list says nothing if their graph is broken.
+		// Modules can add backends, so the built-in list may be incomplete if their graph failed.
 		if choices == nil && (ofModules != nil || k.Name != "storage.backend") {
 			choices = own
 		}

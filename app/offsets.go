@@ -22,8 +22,8 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 )
 
-// exportOffsets writes all committed offsets to a file, or to standard output
-// when none is named. Nothing is written before all are known.
+// exportOffsets writes all committed offsets to a file, or to standard output if name is empty. It
+// writes nothing until it has read them all.
 func (p program) exportOffsets(ctx context.Context, l loaded, name string) error {
 	return p.withStore(ctx, l, func(ctx context.Context, store backend.Backend) error {
 		var out bytes.Buffer
@@ -48,8 +48,8 @@ func (p program) writeExport(name string, lines *bytes.Buffer, n int) (err error
 	return err
 }
 
-// importOffsets commits what a file says, or standard input when none is named.
-// It is read as a whole before the store is opened.
+// importOffsets commits the offsets in a file, or in standard input if name is empty. It reads the
+// whole input before it opens the store.
 func (p program) importOffsets(ctx context.Context, l loaded, name string) error {
 	in := p.in
 	if name != "" {
@@ -72,13 +72,13 @@ func (p program) importOffsets(ctx context.Context, l loaded, name string) error
 		return errors.New("interrupted; nothing was imported")
 	case err := <-read:
 		if err != nil {
-			return refused(name, err)
+			return importError(name, err)
 		}
 	}
 	return p.withStore(ctx, l, func(ctx context.Context, store backend.Backend) error {
 		done, err := offsetfile.Import(ctx, store, file, time.Now())
 		if errors.As(err, new(*offsetfile.Faults)) {
-			return refused(name, err)
+			return importError(name, err)
 		}
 		if err != nil {
 			return fmt.Errorf("import: %w; %s of %s had been imported, and can be again", err,
@@ -92,8 +92,8 @@ func (p program) importOffsets(ctx context.Context, l loaded, name string) error
 	})
 }
 
-// refused is the error of a file that cannot be imported.
-func refused(name string, err error) error {
+// importError adds the name of the input to the reasons why it cannot be imported.
+func importError(name string, err error) error {
 	if name == "" {
 		name = "standard input"
 	}
@@ -107,11 +107,10 @@ func refused(name string, err error) error {
 	return fmt.Errorf("%s\nnothing was imported", &text)
 }
 
-// withStore opens the backend of the composed gateway, and nothing else of it:
-// nothing listens. It closes the backend when work has ended. A signal ends
-// everything there and then.
+// withStore opens only the gateway's backend, without any listener, calls work, and closes the
+// backend. A signal cancels work immediately.
 func (p program) withStore(ctx context.Context, l loaded, work func(context.Context, backend.Backend) error) error {
-	if err := l.hasStore(); err != nil {
+	if err := l.checkStoreExists(); err != nil {
 		return err
 	}
 	log, closeLog, err := p.openLog(l)
@@ -119,14 +118,14 @@ func (p program) withStore(ctx context.Context, l loaded, work func(context.Cont
 		return err
 	}
 	defer closeLog()
-	l.warnOfOtherBackend(log)
+	l.warnAboutOtherBackend(log)
 	l.Admin.Listen = ""
-	l.Iggy.Standby, l.ScaleOut.Enabled = false, false // a command reports an active gateway, and does not wait for its end
+	l.Iggy.Standby, l.ScaleOut.Enabled = false, false // fail if a gateway is active, instead of waiting for it to stop
 	failed := make(chan struct{}, 1)
 	var store backend.Backend
 	app, err := l.build(log,
 		fx.Options(p.modules...),
-		fx.Decorate(func() *server.Server { return nil }), // so none is made
+		fx.Decorate(func() *server.Server { return nil }), // keeps the server from being created
 		fx.Decorate(func() coordinator.Coordinator { return nil }),
 		fx.Decorate(func(fx.Shutdowner) fx.Shutdowner { return shutdowner{failed} }),
 		fx.Populate(&store),
@@ -135,7 +134,7 @@ func (p program) withStore(ctx context.Context, l loaded, work func(context.Cont
 		return err
 	}
 	if err := p.start(ctx, app); err != nil {
-		return ofAnother(l.cause(err))
+		return explainOwnedStore(l.cause(err))
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -152,15 +151,15 @@ func (p program) withStore(ctx context.Context, l loaded, work func(context.Cont
 	return errors.Join(err, p.stop(app, stopGrace))
 }
 
-// hasStore refuses a folder that is not there, as where a relative storage.dir is looked for
-// from another folder than the gateway's: to make an empty store of it would look as if
-// nobody had committed anything.
-func (l loaded) hasStore() error {
+// checkStoreExists returns an error if storage.dir does not exist. That happens when the path is
+// relative and the command runs in a different directory than the gateway. Creating an empty store
+// would suggest that no offsets were ever committed.
+func (l loaded) checkStoreExists() error {
 	if l.Storage.Backend != string(chosen.Embedded) {
 		return nil
 	}
 	if _, err := os.Stat(l.Storage.Dir); !errors.Is(err, fs.ErrNotExist) {
-		return nil // others are told of when the store is opened
+		return nil // opening the store reports any other error
 	}
 	folder, err := filepath.Abs(l.Storage.Dir)
 	if err != nil {
@@ -169,8 +168,8 @@ func (l loaded) hasStore() error {
 	return fmt.Errorf("storage.dir: there is no store in %s: pass the gateway's --config or --storage.dir", folder)
 }
 
-// ofAnother says of a store that a gateway holds that this one has to be stopped.
-func ofAnother(err error) error {
+// explainOwnedStore adds advice to stop the gateway, if the error is that one owns the store.
+func explainOwnedStore(err error) error {
 	if errors.As(err, new(*journal.OwnedError)) {
 		return fmt.Errorf("%w (offsets are exported and imported while no gateway runs)", err)
 	}

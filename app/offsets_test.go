@@ -54,8 +54,8 @@ const someOffsets = `{"group":"billing","topic":"orders","partition":0,"offset":
 {"group":"shipping","topic":"orders","partition":1,"offset":1,"time":"2026-01-02T15:04:05Z"}
 `
 
-// A folder without a store is not made one: an export of nothing would pass for that of
-// the gateway, whose folder is another.
+// No store is created in a directory that has none. The empty export could be mistaken for that of
+// the gateway, which uses another directory.
 func TestOffsetsOfNoStore(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "data")
 	for _, command := range []string{"export", "import"} {
@@ -82,7 +82,7 @@ kafka-gateway: imported 3 committed offsets of 2 groups
 	require.Equal(t, someOffsets, offsets(t, other, "", "export").out)
 }
 
-// An import that is refused has changed nothing, and says everything that is wrong.
+// A rejected import changes nothing, and reports all problems.
 func TestImportIsRefused(t *testing.T) {
 	folder := t.TempDir()
 	makeTopic(t, folder)
@@ -103,7 +103,7 @@ kafka-gateway: nothing was imported
 	require.Contains(t, got.err, folder+"/none: no such file")
 }
 
-// The folder of a gateway that runs is its own.
+// The directory of a running gateway cannot be opened.
 func TestOffsetsOfARunningGateway(t *testing.T) {
 	folder := t.TempDir()
 	l, err := load("", nil, map[string]string{"storage.dir": folder, "log.level": "warn"})

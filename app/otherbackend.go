@@ -50,7 +50,7 @@ func (l loaded) otherBackendSettings() (findings doctor.Report) {
 	return findings
 }
 
-func (l loaded) warnOfOtherBackend(log *zap.Logger) { warn(log, l.otherBackendSettings()) }
+func (l loaded) warnAboutOtherBackend(log *zap.Logger) { warn(log, l.otherBackendSettings()) }
 
 // warn logs findings about the configuration.
 func warn(log *zap.Logger, findings doctor.Report) {

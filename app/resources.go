@@ -15,7 +15,7 @@ import (
 // runtime, name lookups, certificate files and the like.
 const processFiles = 32
 
-// descriptors says how many file descriptors each of their users may have.
+// descriptors is the number of file descriptors allotted to each purpose.
 type descriptors struct {
 	connections int // max_connections
 	segments    int // storage.open_files; 0 with other backends

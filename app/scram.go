@@ -65,11 +65,11 @@ func (p program) writeCredentials(ctx context.Context, name string, mechanisms [
 		return err
 	}
 	if prepared, err := stringprep.SASLprep.Prepare(password); err != nil || prepared != password {
-		p.complain(errors.New("clients normalize some characters of this password differently; " +
+		p.printError(errors.New("clients normalize some characters of this password differently; " +
 			"an ASCII password works with all of them"))
 	}
 	if blanks := smallfile.TrailingBlanks([]byte(password)); blanks != "" {
-		p.complain(fmt.Errorf("the password has %s, which clients must send too", blanks))
+		p.printError(fmt.Errorf("the password has %s, which clients must send too", blanks))
 	}
 	for _, mechanism := range mechanisms {
 		line, err := scramLine(name, mechanism, iterations, password)
@@ -81,8 +81,8 @@ func (p program) writeCredentials(ctx context.Context, name string, mechanisms [
 	return nil
 }
 
-// scramLine makes a line of the users file, with a salt of its own. Salts look like
-// those of Kafka's tools, as do those that logins of unknown users are shown.
+// scramLine returns a line of the users file, with a new random salt. The salt has the same form as
+// those of Kafka's tools and as the fake salts sent for unknown users.
 func scramLine(name string, mechanism int8, iterations int32, password string) (string, error) {
 	hash, salt := security.ScramHash(mechanism), []byte(strings.ToLower(rand.Text()))
 	salted, err := pbkdf2.Key(hash, password, salt, int(iterations), hash().Size())

@@ -24,7 +24,7 @@ func scramCommand(t *testing.T, in string, args ...string) outcome {
 	return outcome{code, out.String(), errs.String()}
 }
 
-// What the command prints is what a gateway reads.
+// A gateway can read the command's output as its users file.
 func TestScramLines(t *testing.T) {
 	t.Parallel()
 	all := scramCommand(t, "secret word\r\nmore\n", "admin")
@@ -76,7 +76,7 @@ func TestScramFaults(t *testing.T) {
 	require.Contains(t, scramCommand(t, "", "--help").out, "kafka-gateway scram admin >> users")
 }
 
-// A password that clients read differently is told of, not shown.
+// A password that clients normalize differently causes a warning, which does not show the password.
 func TestScramWarns(t *testing.T) {
 	t.Parallel()
 	for _, password := range []string{"ª", "\U0001f511x", "a\x01b"} {

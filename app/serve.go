@@ -19,14 +19,14 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
 )
 
-// stopGrace is what the gateway gets beyond the drain time to close its files.
+// stopGrace is the time that the gateway has to close its files, in addition to the drain time.
 const stopGrace = 5 * time.Second
 
-// errSecondSignal ends the program without order, as asked.
+// errSecondSignal means that a second signal interrupted the graceful shutdown.
 var errSecondSignal = errors.New("ended by a second signal before all requests were answered")
 
-// serve runs a gateway until a signal, the end of ctx, or a failure. The error
-// is what the user has to know, in one line.
+// serve runs a gateway until it gets a signal, ctx is canceled, or it fails. The error is a single
+// line for the user.
 func (p program) serve(ctx context.Context, l loaded) error {
 	log, closeLog, err := p.openLog(l)
 	if err != nil {
@@ -34,10 +34,10 @@ func (p program) serve(ctx context.Context, l loaded) error {
 	}
 	defer closeLog()
 	if p.tune != nil {
-		defer p.tune(l.Server.MemoryBudget / 8 * 7)() // stacks of threads and the like come on top
+		defer p.tune(l.Server.MemoryBudget / 8 * 7)() // leave an eighth for stacks and other non-heap memory
 	}
-	l.warnOfOpenness(log)
-	l.warnOfOtherBackend(log)
+	l.warnAboutSecurity(log)
+	l.warnAboutOtherBackend(log)
 	warn(log, apacheVariables(p.environ))
 	warn(log, kafkaVariables(p.environ))
 	l.logLimits(log)
@@ -84,7 +84,7 @@ type graph struct {
 	server *server.Server
 	users  security.ScramCredentials // may be nil
 	iggy   *iggy.Store               // nil with another backend
-	failed chan struct{}             // receives when a module cannot go on
+	failed chan struct{}             // receives when a module has a fatal error
 }
 
 func (p program) buildGraph(l loaded, log *zap.Logger) (g *graph, err error) {
@@ -101,7 +101,7 @@ func (p program) buildGraph(l loaded, log *zap.Logger) (g *graph, err error) {
 
 // serveClients prints the ready line of a started gateway, and waits until it has to stop.
 func (p program) serveClients(ctx context.Context, l loaded, log *zap.Logger, g *graph) error {
-	l.warnOfNobody(ctx, log, g.users)
+	l.warnAboutMissingUsers(ctx, log, g.users)
 	fmt.Fprintf(p.out, "kafka-gateway is ready on %s\n", addresses(g.server.Bound()))
 	select {
 	case s := <-p.signals:
@@ -113,8 +113,9 @@ func (p program) serveClients(ctx context.Context, l loaded, log *zap.Logger, g 
 	return nil
 }
 
-// addresses names the listeners for the ready line. One that is plain is its address
-// alone; of several the first comes last, so that the line ends in its address.
+// addresses formats the listeners for the ready line. A single plaintext listener is shown as just
+// its address. With several, the first one is listed last, so that the line always ends in its
+// address.
 func addresses(bound []server.Bound) string {
 	if len(bound) == 1 && bound[0].Protocol == server.Plaintext {
 		return bound[0].Addr.String()
@@ -126,9 +127,8 @@ func addresses(bound []server.Bound) string {
 	return strings.Join(all, ", ")
 }
 
-// openLog returns the program's log, and what is to be done at its end. What
-// libraries write to the standard log is for their makers, and goes there at
-// debug.
+// openLog returns the program's logger and a function that closes it. It redirects the standard log
+// to that logger at debug level, because what libraries write there is meant for their developers.
 func (p program) openLog(l loaded) (*zap.Logger, func(), error) {
 	log, err := newLogger(l.Log, p.err)
 	if err != nil {
@@ -141,14 +141,14 @@ func (p program) openLog(l loaded) (*zap.Logger, func(), error) {
 	}
 	return log, func() {
 		restore()
-		stdlog.SetOutput(before) // zap takes it for standard error
+		stdlog.SetOutput(before) // zap's restore sets it to standard error
 		_ = log.Sync()           // standard error may be a terminal, which cannot sync
 	}, nil
 }
 
-// start starts the gateway, for as long as it takes: a store that was not
-// closed well reads its tail first. A signal meanwhile ends the program there
-// and then, which the store stands as it stands any other sudden end.
+// start starts the gateway without a timeout, because after an unclean shutdown the store first has
+// to scan the end of its logs. A signal during startup ends the program immediately. The store
+// recovers from that as from any crash.
 func (p program) start(ctx context.Context, app *fx.App) error {
 	started := make(chan error, 1)
 	go func() { started <- app.Start(ctx) }()
@@ -160,8 +160,8 @@ func (p program) start(ctx context.Context, app *fx.App) error {
 	}
 }
 
-// stop drains and closes the gateway. Another signal breaks that off: the
-// program ends, and the work that is left with it.
+// stop drains and closes the gateway. After another signal it returns immediately, and the program
+// exits without finishing the remaining work.
 func (p program) stop(app *fx.App, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
@@ -178,19 +178,19 @@ func (p program) stop(app *fx.App, within time.Duration) error {
 	}
 }
 
-// shutdowner lets a module that cannot go on end the program.
+// shutdowner lets a module with a fatal error stop the program.
 type shutdowner struct{ failed chan<- struct{} }
 
 func (s shutdowner) Shutdown(...fx.ShutdownOption) error {
 	select {
 	case s.failed <- struct{}{}:
-	default: // has been asked already
+	default: // a shutdown is already requested
 	}
 	return nil
 }
 
-// cause returns what an operator has to know of an error of the graph. Lines that begin with
-// a key, or with several, say where its value came from, as all faults of a configuration do.
+// cause reduces an fx error to what an operator needs. If a line begins with one or more
+// configuration keys, it appends the origin of the value, as for all configuration errors.
 func (l loaded) cause(err error) error {
 	err = cause(err)
 	lines := strings.Split(err.Error(), "\n")
@@ -203,15 +203,15 @@ func (l loaded) cause(err error) error {
 			}
 		}
 	}
-	return placed{strings.Join(lines, "\n"), err}
+	return errorWithOrigins{strings.Join(lines, "\n"), err}
 }
 
-// placed is an error with another text.
-type placed struct {
+// errorWithOrigins wraps an error, with a message that includes the origins of values.
+type errorWithOrigins struct {
 	text string
 	error
 }
 
-func (p placed) Error() string { return p.text }
+func (p errorWithOrigins) Error() string { return p.text }
 
-func (p placed) Unwrap() error { return p.error }
+func (p errorWithOrigins) Unwrap() error { return p.error }

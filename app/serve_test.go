@@ -84,7 +84,7 @@ func TestServe(t *testing.T) {
 	require.Empty(t, r.err.String())
 }
 
-// What a module cannot go on after ends the program, in order, with a failure.
+// A module's fatal error shuts the program down gracefully, with a failure exit code.
 func TestModuleEndsTheProgram(t *testing.T) {
 	stop := make(chan struct{})
 	r := serveWith(t, []fx.Option{gateway.Plugins(), fx.Invoke(func(s fx.Shutdowner) {
@@ -118,7 +118,7 @@ func TestFailuresAtStartAndStopAreOneLine(t *testing.T) {
 	require.Equal(t, "kafka-gateway: the shutdown failed: disk full\n", r.err.String())
 }
 
-// What is wrong with a composition is one line for those who composed it.
+// An invalid composition of modules is reported in one line.
 func TestModulesThatDoNotFit(t *testing.T) {
 	for _, c := range []struct {
 		modules []fx.Option

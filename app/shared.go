@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/wiring"
 )
 
-// ownKeys match the keys in which the gateways of a deployment may differ for good: their
+// ownKeys match the keys in which the gateways of a deployment may differ permanently: their
 // identity, addresses, capacity and monitoring, and how they reach Iggy.
 var ownKeys = []string{
 	"node_id", "*listen", "*advertise", "scale_out.*", "storage.*", "admin.*", "log.*", "metrics.*", "tracing.*",

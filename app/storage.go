@@ -35,7 +35,7 @@ func (p program) maintainStorage(ctx context.Context, l loaded, action string, e
 	if l.Storage.Backend != string(chosen.Embedded) {
 		return fmt.Errorf("storage %s works only on the embedded store, but storage.backend is %s", action, l.Storage.Backend)
 	}
-	if err := l.hasStore(); err != nil {
+	if err := l.checkStoreExists(); err != nil {
 		return err
 	}
 	ctx = p.interruptible(ctx)

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// YAML makes a number, a truth or a day of what looks like one, and not the text that was
-// written.
+// YAML parses text that looks like a number, a boolean or a date as that type, and loses the text
+// as written.
 func TestTextIsAsWritten(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
@@ -85,7 +85,7 @@ node_id: 2024-01-02
 	}, found)
 }
 
-// What follows a line of --- is not passed over: it may be what secures the gateway.
+// A second document after --- is not ignored, because it may hold security settings.
 func TestYAMLOfSeveralDocuments(t *testing.T) {
 	t.Parallel()
 	for _, content := range []string{"node_id: 3\n---\nauthorization: {authorizer: acls}\n", "---\n---\nnode_id: 3\n"} {
@@ -99,7 +99,7 @@ func TestYAMLOfSeveralDocuments(t *testing.T) {
 	}
 }
 
-// Of a key that is written with dots and in its section, chance would choose the value.
+// If a key is written both with dots and in its section, the value that wins would be arbitrary.
 func TestYAMLWithAKeyInTwoSpellings(t *testing.T) {
 	t.Parallel()
 	_, found := faults(t, "tls.client_auth: required\ntls: {client_auth: none}\n", nil, nil)
@@ -109,7 +109,7 @@ func TestYAMLWithAKeyInTwoSpellings(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// Spaces may be part of a password. The end of a line, which a file or a block leaves, is not.
+// Spaces may be part of a password. The line ending that a file or a YAML block adds is not.
 func TestSecretsKeepTheirSpaces(t *testing.T) {
 	t.Parallel()
 	l, err := load(write(t, `iggy.password: " a b "`), nil, nil)
@@ -120,7 +120,7 @@ func TestSecretsKeepTheirSpaces(t *testing.T) {
 	require.Equal(t, " a b ", l.Iggy.Password)
 }
 
-// Between braces a comma ends a value, and what follows it would be shown as an unknown key.
+// In a flow mapping a comma ends a value, and the rest would be shown as an unknown key.
 func TestSecretsWithCommas(t *testing.T) {
 	t.Parallel()
 	for _, content := range []string{

@@ -46,7 +46,7 @@ func (r *aclRow) note(result string, code int16, message *string) error {
 }
 
 func responseError(code int16, message *string) error {
-	return because(kerr.ErrorForCode(code), orEmpty(message))
+	return withMessage(kerr.ErrorForCode(code), orEmpty(message))
 }
 
 type aclRows []aclRow

@@ -15,20 +15,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Unreachable says why a cluster cannot be talked to, and what to do about it.
+// Unreachable is the error for a failed connection to a cluster, with advice on how to fix it.
 type Unreachable struct {
 	Addresses []string
 	Err       error
 	Advice    string
 }
 
-// Error returns all of it, in one line.
+// Error returns the problem and the advice in one line.
 func (u *Unreachable) Error() string { return fmt.Sprintf("%s (%s)", u.What(), u.Advice) }
 
-// What returns it without the advice.
+// What returns the problem without the advice.
 func (u *Unreachable) What() string {
 	what := "no Kafka broker responds at"
-	if u.Advice != isItThere {
+	if u.Advice != adviceNoBroker {
 		what = "cannot connect to"
 	}
 	return fmt.Sprintf("%s %s: %v", what, strings.Join(u.Addresses, ", "), u.Err)
@@ -37,25 +37,25 @@ func (u *Unreachable) What() string {
 // Unwrap returns the cause.
 func (u *Unreachable) Unwrap() error { return u.Err }
 
-// errClosed: the server took the connection, and closed it.
+// errClosed means that the server accepted the connection and then closed it.
 var errClosed = errors.New("the connection was closed without a response")
 
 const (
-	// unchecked is what closes the connection of who logs in where the listener fits.
-	unchecked = "the Iggy server or JWKS endpoint that checks credentials may be unreachable; see the gateway's audit log"
-	isItThere = "start the gateway, or name another address with --bootstrap"
-	// limits is the advice for connections that were reset, as the gateway does with
-	// those that it has no place for.
-	limits = "a limit may have closed the connection: max_connections, max_connections_per_address or quotas.connection_creation_rate; " +
+	// adviceAuthUnavailable is for a connection that was closed during SASL although the client's
+	// settings match the listener.
+	adviceAuthUnavailable = "the Iggy server or JWKS endpoint that checks credentials may be unreachable; see the gateway's audit log"
+	adviceNoBroker        = "start the gateway, or name another address with --bootstrap"
+	// adviceLimits is for a connection that was reset. The gateway resets connections that exceed one
+	// of its limits.
+	adviceLimits = "a limit may have closed the connection: max_connections, max_connections_per_address or quotas.connection_creation_rate; " +
 		"the gateway's metric kafka_gateway_connections_refused_total says which"
 )
 
-// unreachable returns the cause and the advice for a connection that did not come
-// about.
+// unreachable returns the cause of a failed connection, with advice.
 func unreachable(addresses []string, err error, try *attempt) *Unreachable {
-	var op *net.OpError // an alert of TLS comes as one of this operation, and of a type without a name
+	var op *net.OpError // a TLS alert has no exported type: it is an OpError with the Op "remote error"
 	remote := errors.As(err, &op) && op.Op == "remote error"
-	if err = plain(err); errors.Is(err, context.DeadlineExceeded) {
+	if err = simplify(err); errors.Is(err, context.DeadlineExceeded) {
 		err = errors.New("no response in time")
 	}
 	return &Unreachable{addresses, err, advice(err, remote, try)}
@@ -78,35 +78,36 @@ func advice(err error, remote bool, try *attempt) string {
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return "the user name or password is wrong, or the user has no credential for this --mechanism; the gateway's audit log has the reason"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):
-		return offers(nil)
+		return mechanismAdvice(nil)
 	case errors.Is(err, kerr.IllegalSaslState):
 		return "the listener does not use SASL: omit the credentials, or name another listener in --bootstrap"
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
-		return limits
+		return adviceLimits
 	case errors.Is(err, errClosed):
 		return try.closed()
 	}
-	return isItThere
+	return adviceNoBroker
 }
 
-// closed is the advice for connections that the server closed without an answer.
+// closed returns the advice for a connection that the server closed without a response.
 func (a *attempt) closed() string {
-	encrypts, logsIn := a.tls != nil, a.settled.login != nil
+	encrypts, usesSASL := a.tls != nil, a.connectionSettings.login != nil
 	switch {
 	case encrypts && !a.spokeTLS.Load():
 		return "the listener may not use TLS: omit --tls, --ca and --cert"
-	case encrypts && !logsIn:
+	case encrypts && !usesSASL:
 		return "the listener may require SASL: --user and --password-file"
 	case encrypts:
-		return unchecked
-	case logsIn:
-		return "the listener may require TLS, with --tls or --ca; if it does not, " + unchecked
+		return adviceAuthUnavailable
+	case usesSASL:
+		return "the listener may require TLS, with --tls or --ca; if it does not, " + adviceAuthUnavailable
 	}
 	return "the listener may require TLS, with --tls or --ca, or SASL, with --user and --password-file"
 }
 
-// offers is the advice for who logs in by a mechanism that the listener has not.
-func offers(mechanisms []string) string {
+// mechanismAdvice returns the advice for a SASL mechanism that the listener does not support.
+// mechanisms are the supported ones, if they are known.
+func mechanismAdvice(mechanisms []string) string {
 	if len(mechanisms) == 0 {
 		return "the listener offers other SASL mechanisms: --mechanism, --token-file"
 	}
@@ -120,10 +121,10 @@ func offers(mechanisms []string) string {
 	return fmt.Sprintf("the listener offers %s: %s", strings.Join(mechanisms, ", "), strings.Join(flags, "; "))
 }
 
-// offered asks a listener by which mechanisms clients may log in, without doing so. It
-// returns nil when that cannot be found out.
-func (a *attempt) offered(ctx context.Context, addresses []string) []string {
-	if a.settled.login == nil {
+// supportedMechanisms gets a listener's SASL mechanisms from a handshake, without authenticating.
+// It returns nil if that fails.
+func (a *attempt) supportedMechanisms(ctx context.Context, addresses []string) []string {
+	if a.connectionSettings.login == nil {
 		return nil
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(addresses...), kgo.ClientID(clientID), kgo.Dialer(a.dial))
@@ -132,10 +133,10 @@ func (a *attempt) offered(ctx context.Context, addresses []string) []string {
 	}
 	defer client.Close()
 	shake := kmsg.NewPtrSASLHandshakeRequest()
-	shake.Mechanism = a.settled.login.Name()
+	shake.Mechanism = a.connectionSettings.login.Name()
 	for _, broker := range client.SeedBrokers() {
-		if answer, err := broker.Request(ctx, shake); err == nil {
-			return answer.(*kmsg.SASLHandshakeResponse).SupportedMechanisms
+		if response, err := broker.Request(ctx, shake); err == nil {
+			return response.(*kmsg.SASLHandshakeResponse).SupportedMechanisms
 		}
 	}
 	return nil

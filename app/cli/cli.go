@@ -2,9 +2,9 @@
 // topics, groups, offsets, transactions, ACLs, users and quotas. Its commands are ordinary
 // Kafka clients, so they work against the gateway and against any Kafka broker.
 //
-// Each command prints a table for people, or with --json one JSON document for
-// programs. What the cluster refuses is an error and exit code 1; what it did of
-// a request before that is printed all the same.
+// Each command prints a table, or one JSON document with --json. If the cluster rejects a request,
+// the command returns an error and exits with code 1. The parts of the request that succeeded are
+// still printed.
 package cli
 
 import (
@@ -31,18 +31,18 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// BootstrapVar is the environment variable that names the cluster where no flag
-// does.
+// BootstrapVar is the environment variable with the bootstrap addresses. Flags override it.
 const BootstrapVar = "KAFKA_GATEWAY_BOOTSTRAP"
 
-// DefaultBootstrap is where a gateway listens that was told nothing.
+// DefaultBootstrap is the address of a gateway with the default configuration.
 const DefaultBootstrap = "127.0.0.1:9092"
 
-// A UsageError says that the command line is wrong.
+// A UsageError means that the command line is invalid.
 type UsageError struct{ error }
 
-// Run runs a command line, without the program's name. It returns a UsageError,
-// or what went wrong. Control characters in the error's message are escaped.
+// Run runs a command line, without the program's name. It returns a UsageError if the command line
+// is invalid, and otherwise the command's error. Control characters in the error's message are
+// escaped.
 func Run(ctx context.Context, args, environ []string, out, errs io.Writer) error {
 	return run(ctx, args, environ, os.Stdin, out, errs)
 }
@@ -61,7 +61,7 @@ func run(ctx context.Context, args, environ []string, in io.Reader, out, errs io
 	return r.Err
 }
 
-// Commands returns the first words that are commands of this package.
+// Commands returns the names of this package's top-level commands, sorted.
 func Commands() []string {
 	var words []string
 	for _, c := range commands(&options{}) {
@@ -157,8 +157,8 @@ type options struct {
 	wrapConn   func(net.Conn) net.Conn // may be nil
 }
 
-// action is the work of a command: it asks the cluster and returns what to print.
-// What it returns beside an error is printed, too.
+// action is the body of a command. It sends requests to the cluster and returns the result to
+// print. A result that is returned together with an error is printed too.
 type action func(ctx context.Context, admin cluster, args []string) (result, error)
 
 // does returns a RunE that connects, runs the action within --timeout and prints its result.
@@ -173,7 +173,7 @@ func (o *options) does(work action) func(*cobra.Command, []string) error {
 		err = o.explain(c, err)
 		if found != nil {
 			err = errors.Join(o.print(c.OutOrStdout(), found), err)
-			o.mention(c.ErrOrStderr(), found)
+			o.printNotes(c.ErrOrStderr(), found)
 		}
 		return escaped(err)
 	}
@@ -186,7 +186,7 @@ func (o *options) do(ctx context.Context, work action, args []string) (result, e
 	}
 	defer admin.Close()
 	found, err := work(ctx, admin, args)
-	for found == nil && notYet(err) && pause(ctx) {
+	for found == nil && coordinatorNotReady(err) && pause(ctx) {
 		found, err = work(ctx, admin, args)
 	}
 	return o.conditions.apply(found, err)
@@ -199,7 +199,7 @@ func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (cluster, error)
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	try, err := o.connection.try()
+	try, err := o.connection.newAttempt()
 	if err != nil {
 		return cluster{}, err
 	}
@@ -220,13 +220,13 @@ func (o *options) explain(c *cobra.Command, err error) error {
 	if err == nil || errors.As(err, new(*Unreachable)) || errors.As(err, new(UsageError)) {
 		return err
 	}
-	switch err = plain(err); {
+	switch err = simplify(err); {
 	case c.Context().Err() == context.Canceled:
 		return errInterrupted
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("no response within %v (--timeout)", o.timeout)
 	case denied(err):
-		return o.refused(c, err)
+		return o.explainDenial(c, err)
 	}
 	return err
 }
@@ -239,33 +239,33 @@ func escaped(err error) error {
 	return escape.Error(err)
 }
 
-// notYet tells that groups will be there soon: a broker that was just started
-// loads them, or makes the topic for them.
-func notYet(err error) bool {
+// coordinatorNotReady reports whether an error is temporary because a broker that has just started
+// is still loading its groups or creating its offsets topic.
+func coordinatorNotReady(err error) bool {
 	return errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.CoordinatorLoadInProgress)
 }
 
-// pause waits a little, and reports false when there is no time for that.
+// pause waits before a retry. It returns false if ctx ends first.
 func pause(ctx context.Context) bool { return backoff.Sleep(ctx, 500*time.Millisecond) == nil }
 
-// errInterrupted: a signal came before the answer.
+// errInterrupted means that a signal arrived before the response.
 var errInterrupted = errors.New("interrupted")
 
 const (
-	// clientID is what the cluster's log and quotas know the commands by.
+	// clientID identifies the commands in the cluster's logs and quotas.
 	clientID = "kafka-gateway-cli"
-	// dialTimeout bounds a connection that does not come about, to one address.
+	// dialTimeout limits a connection attempt to one address.
 	dialTimeout = 5 * time.Second
 )
 
-// Connect returns a client of the cluster, once one of the addresses answers. Else
-// the error is an [Unreachable], or a UsageError.
+// Connect returns a client as soon as one of the addresses responds. Otherwise it returns an
+// [Unreachable] or a UsageError.
 func Connect(ctx context.Context, addresses []string, how Connection) (*kgo.Client, error) {
 	return connect(ctx, addresses, how, nil)
 }
 
 func connect(ctx context.Context, addresses []string, how Connection, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
-	try, err := how.try()
+	try, err := how.newAttempt()
 	if err != nil {
 		return nil, err
 	}
@@ -291,7 +291,7 @@ func (a *attempt) connect(ctx context.Context, addresses []string, wrapConn func
 		}
 		failed := unreachable(addresses, err, a)
 		if errors.Is(err, kerr.UnsupportedSaslMechanism) {
-			failed.Advice = offers(a.offered(ctx, addresses))
+			failed.Advice = mechanismAdvice(a.supportedMechanisms(ctx, addresses))
 		}
 		return nil, failed
 	}

@@ -93,7 +93,7 @@ func (s *scenario) do(t *testing.T, d *datadriven.TestData) string {
 	return ""
 }
 
-// volatile are what differs from run to run.
+// volatile matches the output that differs from run to run.
 var volatile = []struct {
 	pattern *regexp.Regexp
 	with    string
@@ -184,8 +184,7 @@ func TestNobodyAnswers(t *testing.T) {
 	require.ErrorContains(t, err, "no Kafka broker responds at "+address+": connect: connection refused")
 }
 
-// A server that takes connections and says nothing costs the time that was
-// allowed, and no more.
+// A server that accepts connections and never responds delays a command only until its timeout.
 func TestSilence(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
@@ -195,7 +194,7 @@ func TestSilence(t *testing.T) {
 	require.ErrorContains(t, err, "no Kafka broker responds")
 }
 
-// A signal ends the command, which says so.
+// A signal stops the command, which reports the interruption.
 func TestInterrupted(t *testing.T) {
 	t.Parallel()
 	silent, err := net.Listen("tcp", "127.0.0.1:0")

@@ -12,32 +12,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// cluster is what commands ask. kadm fails a whole request for one thing that the
-// cluster refuses for want of a permission, and does not say which it is. Here an
-// error of that kind names what was asked for, and where several things are looked at
-// those that are refused have the error each, as with every other error. A refusal of
-// everything, which is asked for by no names, stays the error of all of it.
+// cluster is the admin client that commands use. It wraps kadm, which fails a whole request if
+// authorization is denied for one resource, without identifying it. The methods here add the
+// requested names to such an error. Those that describe several resources set the error on each
+// denied one, as kadm does for other errors. A request without names, which means all resources,
+// still fails as a whole.
 type cluster struct {
 	*kadm.Client
 	raw *kgo.Client
 }
 
-// maxNamed is how many things an error names.
+// maxNamed is the maximum number of names in an error message.
 const maxNamed = 5
 
-// about names what was asked for in an error of a permission: no names are everything
-// that there is, of which the cluster does not say what it refuses.
-func about(err error, names ...string) error {
+// nameInDenial adds the requested names to an authorization error, and returns other errors
+// unchanged. No names means a request for all resources, where the cluster does not report which
+// one it denied.
+func nameInDenial(err error, names ...string) error {
 	if !denied(err) {
 		return err
 	}
 	if len(names) == 0 {
-		return plain(err)
+		return simplify(err)
 	}
-	return fmt.Errorf("%s: %w", list(names), plain(err))
+	return fmt.Errorf("%s: %w", list(names), simplify(err))
 }
 
-// list writes names, as many as an error may name.
+// list joins up to maxNamed names, and adds the number of the remaining ones.
 func list(names []string) string {
 	what := strings.Join(names[:min(len(names), maxNamed)], ", ")
 	if more := len(names) - maxNamed; more > 0 {
@@ -46,18 +47,18 @@ func list(names []string) string {
 	return what
 }
 
-// alone asks for each name by itself, after a refusal of all of them. Errors but
-// refusals, which go to refused, end it.
-func alone[T any](ctx context.Context, names []string, ask func(context.Context, ...string) (T, error), found func(T), refused func(name string, err error)) error {
+// requestEach sends a separate request for each name, to find out which ones are denied. It passes
+// responses to found and authorization errors to onDenied, and stops at any other error.
+func requestEach[T any](ctx context.Context, names []string, request func(context.Context, ...string) (T, error), found func(T), onDenied func(name string, err error)) error {
 	for _, name := range names {
-		answer, err := ask(ctx, name)
+		response, err := request(ctx, name)
 		switch {
 		case denied(err):
-			refused(name, plain(err))
+			onDenied(name, simplify(err))
 		case err != nil:
 			return err
 		default:
-			found(answer)
+			found(response)
 		}
 	}
 	return nil
@@ -67,10 +68,10 @@ func alone[T any](ctx context.Context, names []string, ask func(context.Context,
 func (c cluster) ListTopicsWithInternal(ctx context.Context, topics ...string) (kadm.TopicDetails, error) {
 	found, err := c.Client.ListTopicsWithInternal(ctx, topics...)
 	if !denied(err) || len(topics) == 0 {
-		return found, about(err)
+		return found, nameInDenial(err)
 	}
 	found = kadm.TopicDetails{}
-	return found, alone(ctx, topics, c.Client.ListTopicsWithInternal,
+	return found, requestEach(ctx, topics, c.Client.ListTopicsWithInternal,
 		func(one kadm.TopicDetails) { maps.Copy(found, one) },
 		func(topic string, err error) { found[topic] = kadm.TopicDetail{Topic: topic, Err: err} })
 }
@@ -80,10 +81,10 @@ func (c cluster) ListTopicsWithInternal(ctx context.Context, topics ...string) (
 func (c cluster) DescribeTopicConfigs(ctx context.Context, topics ...string) (kadm.ResourceConfigs, error) {
 	found, err := c.Client.DescribeTopicConfigs(ctx, topics...)
 	if !denied(err) || len(topics) == 0 {
-		return found, about(err)
+		return found, nameInDenial(err)
 	}
 	found = nil
-	err = alone(ctx, topics, c.Client.DescribeTopicConfigs,
+	err = requestEach(ctx, topics, c.Client.DescribeTopicConfigs,
 		func(one kadm.ResourceConfigs) { found = append(found, one...) },
 		func(topic string, err error) { found = append(found, kadm.ResourceConfig{Name: topic, Err: err}) })
 	return found, err
@@ -94,10 +95,10 @@ func (c cluster) DescribeTopicConfigs(ctx context.Context, topics ...string) (ka
 func (c cluster) Lag(ctx context.Context, groups ...string) (kadm.DescribedGroupLags, error) {
 	found, err := c.Client.Lag(ctx, groups...)
 	if !denied(err) || len(groups) == 0 {
-		return found, about(err)
+		return found, nameInDenial(err)
 	}
 	found = kadm.DescribedGroupLags{}
-	return found, alone(ctx, groups, c.Client.Lag,
+	return found, requestEach(ctx, groups, c.Client.Lag,
 		func(one kadm.DescribedGroupLags) { maps.Copy(found, one) },
 		func(group string, err error) {
 			if errors.Is(err, kerr.TopicAuthorizationFailed) {
@@ -107,25 +108,25 @@ func (c cluster) Lag(ctx context.Context, groups ...string) (kadm.DescribedGroup
 		})
 }
 
-// The others are kadm's, and name in a refusal what they were asked for. The callers of
-// any further method do that with about.
+// The following methods wrap kadm's, and add the requested names to authorization errors. Callers
+// of other kadm methods use nameInDenial themselves.
 
 func (c cluster) ListStartOffsets(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := c.Client.ListStartOffsets(ctx, topics...)
-	return listed, about(err, topics...)
+	return listed, nameInDenial(err, topics...)
 }
 
 func (c cluster) ListEndOffsets(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := c.Client.ListEndOffsets(ctx, topics...)
-	return listed, about(err, topics...)
+	return listed, nameInDenial(err, topics...)
 }
 
 func (c cluster) ListOffsetsAfterMilli(ctx context.Context, ms int64, topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := c.Client.ListOffsetsAfterMilli(ctx, ms, topics...)
-	return listed, about(err, topics...)
+	return listed, nameInDenial(err, topics...)
 }
 
 func (c cluster) FetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
 	fetched, err := c.Client.FetchOffsets(ctx, group)
-	return fetched, about(err, group)
+	return fetched, nameInDenial(err, group)
 }

@@ -22,7 +22,8 @@ func (k *conditions) addTo(c *cobra.Command) {
 	}
 }
 
-// excuse returns the result that replaces an error, or "" if the error stands.
+// excuse returns the result to report instead of an error, or "" if the flags do not cover the
+// error.
 func (k conditions) excuse(err error) string {
 	is := func(targets ...error) bool {
 		return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })

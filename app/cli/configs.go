@@ -57,7 +57,7 @@ func (o *options) showsConfigs(c *cobra.Command, target configTarget) *cobra.Com
 		rows := configRows{}
 		for _, r := range resp.Resources {
 			if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-				return nil, about(because(err, orEmpty(r.ErrorMessage)), of.label)
+				return nil, nameInDenial(withMessage(err, orEmpty(r.ErrorMessage)), of.label)
 			}
 			for _, config := range r.Configs {
 				if *all || config.Source != kmsg.ConfigSourceDefaultConfig {
@@ -104,7 +104,7 @@ func (o *options) altersConfigs(c *cobra.Command, target configTarget) *cobra.Co
 		}
 		var d done
 		for _, r := range resp.Resources {
-			d.note(of.label, changed, because(kerr.ErrorForCode(r.ErrorCode), orEmpty(r.ErrorMessage)))
+			d.note(of.label, changed, withMessage(kerr.ErrorForCode(r.ErrorCode), orEmpty(r.ErrorMessage)))
 		}
 		return d.outcome()
 	})

@@ -26,22 +26,21 @@ import (
 	"github.com/iggykafka/gateway/security/ssl"
 )
 
-// Connection says how to talk to a cluster, and who to be there. The zero value is
-// a connection in the clear, of nobody. Secrets are in files: a command line can be
-// read by every user of a machine.
+// Connection holds the TLS settings and credentials for a cluster. The zero value is an
+// unauthenticated plaintext connection. Secrets are read from files, because every user of a
+// machine can see a command line.
 type Connection struct {
-	// TLS encrypts; CA is a PEM file with the authorities to trust in place of the
-	// machine's. Certificate and Key are PEM files of a client that shows one.
+	// TLS enables encryption. CA is a PEM file with the CA certificates to trust instead of the
+	// system's. Certificate and Key are the PEM files of a client certificate.
 	TLS                  bool
 	CA, Certificate, Key string
-	// User logs in with the password that is in PasswordFile, by Mechanism: PLAIN,
-	// SCRAM-SHA-256 or SCRAM-SHA-512 (default).
+	// User is the SASL user, whose password is in PasswordFile. Mechanism is PLAIN, SCRAM-SHA-256 or
+	// SCRAM-SHA-512 (default).
 	User, PasswordFile, Mechanism string
-	// TokenFile holds a token to log in with by OAUTHBEARER. It is read again for
-	// each login.
+	// TokenFile holds an OAUTHBEARER token. It is read again for each authentication.
 	TokenFile string
-	// CommandConfig is a file of properties as Kafka's own tools take it; the other
-	// fields go before it.
+	// CommandConfig is a client properties file, as used by Kafka's tools. The other fields override
+	// it.
 	CommandConfig string
 }
 
@@ -58,10 +57,10 @@ func (c *Connection) AddFlags(set *pflag.FlagSet) {
 	set.StringVar(&c.CommandConfig, "command-config", "", "client properties `file`, as used by Kafka's tools; flags override it")
 }
 
-// Given tells whether anything is asked for.
+// Given reports whether any field is set.
 func (c Connection) Given() bool { return c != Connection{} }
 
-// The mechanisms that a user with a password may log in by.
+// The supported SASL mechanisms. All but OAUTHBEARER use a password.
 const (
 	mechanismPlain  = "PLAIN"
 	mechanismSHA256 = "SCRAM-SHA-256"
@@ -69,20 +68,20 @@ const (
 	mechanismOAuth  = "OAUTHBEARER"
 )
 
-// attempt is one try to talk to a cluster.
+// attempt is one attempt to connect to a cluster. It records what is needed to explain a failure.
 type attempt struct {
 	Connection
-	settled
-	spokeTLS atomic.Bool // some server did, whatever it did then
+	connectionSettings
+	spokeTLS atomic.Bool // a server responded with a TLS handshake, even if the connection failed later
 }
 
-// try begins one. Errors are those of Settle.
-func (c Connection) try() (*attempt, error) {
-	s, err := c.settle()
+// newAttempt reads the connection's files. Its errors are those of Settle.
+func (c Connection) newAttempt() (*attempt, error) {
+	s, err := c.resolve()
 	if err != nil {
 		return nil, err
 	}
-	a := &attempt{Connection: c, settled: s}
+	a := &attempt{Connection: c, connectionSettings: s}
 	if s.tls == nil {
 		return a, nil
 	}
@@ -111,8 +110,8 @@ func (a *attempt) options(wrapConn func(net.Conn) net.Conn) (opts []kgo.Opt) {
 	case a.tls != nil:
 		opts = append(opts, kgo.DialTLSConfig(a.tls))
 	}
-	if a.settled.login != nil {
-		opts = append(opts, kgo.SASL(a.settled.login))
+	if a.connectionSettings.login != nil {
+		opts = append(opts, kgo.SASL(a.connectionSettings.login))
 	}
 	return opts
 }
@@ -125,49 +124,49 @@ func (a *attempt) dial(ctx context.Context, network, address string) (net.Conn, 
 	return (&tls.Dialer{NetDialer: tcp, Config: a.tls}).DialContext(ctx, network, address)
 }
 
-// Settle reads the files, and returns how to encrypt, nil for not at all, and how
-// to log in, nil for not at all. Errors are of type UsageError, name the flag or the
-// property, and hold no secret.
+// Settle reads the connection's files, and returns the TLS configuration and the SASL mechanism.
+// Each is nil if it is not used. Errors are of type UsageError, name the flag or property, and
+// contain no secret.
 func (c Connection) Settle() (*tls.Config, sasl.Mechanism, error) {
-	s, err := c.settle()
+	s, err := c.resolve()
 	return s.tls, s.login, err
 }
 
 // Brokers returns the bootstrap.servers of CommandConfig, or nil. Its errors are those of Settle.
 func (c Connection) Brokers() ([]string, error) {
-	s, err := c.settle()
+	s, err := c.resolve()
 	return s.properties.brokers(), err
 }
 
-// settled is what flags and properties come to.
-type settled struct {
+// connectionSettings is the result of applying the flags on top of the properties.
+type connectionSettings struct {
 	properties clientProperties // nil without a file
 
-	tls   *tls.Config // nil: in the clear
+	tls   *tls.Config // nil for plaintext
 	login sasl.Mechanism
-	user  string // of login, "" where only the server knows
+	user  string // the SASL user, or "" if only the server can determine it
 	// blanks names the trailing blanks of the password or token file, or is empty.
 	blanks string
 }
 
-func (c Connection) settle() (s settled, err error) {
+func (c Connection) resolve() (s connectionSettings, err error) {
 	if c.CommandConfig != "" {
 		if s, err = readProperties(c.CommandConfig); err != nil {
-			return settled{}, UsageError{fmt.Errorf("--command-config %s: %w", c.CommandConfig, err)}
+			return connectionSettings{}, UsageError{fmt.Errorf("--command-config %s: %w", c.CommandConfig, err)}
 		}
 	}
 	if err := errors.Join(c.secure(&s), c.login(&s)); err != nil {
-		return settled{}, UsageError{err}
+		return connectionSettings{}, UsageError{err}
 	}
 	return s, nil
 }
 
-// who says as whom a client talks to the cluster, as far as that can be seen from here:
-// the server makes a name of certificates and tokens by its own rules.
-func (c Connection) who() string {
-	s, err := c.settle()
+// describeUser describes the client's identity for error messages. The principal may differ,
+// because the server derives it from a certificate or token by its own rules.
+func (c Connection) describeUser() string {
+	s, err := c.resolve()
 	switch {
-	case err != nil: // of files that have changed since
+	case err != nil: // the files have changed since the client connected
 		return "an unknown user"
 	case s.user != "":
 		return fmt.Sprintf("user %s, authenticated with %s", s.user, s.login.Name())
@@ -176,15 +175,15 @@ func (c Connection) who() string {
 	case s.tls != nil && len(s.tls.Certificates) > 0 && s.tls.Certificates[0].Leaf != nil:
 		name, err := ssl.NameOf(s.tls.Certificates[0].Leaf)
 		if err != nil {
-			name = err.Error() // no server will take it
+			name = err.Error() // no server will accept this certificate
 		}
 		return "the owner of the certificate " + name + ", if the listener asks for one"
 	}
 	return "an unauthenticated user"
 }
 
-// secure applies the flags about TLS.
-func (c Connection) secure(s *settled) error {
+// secure applies the TLS flags.
+func (c Connection) secure(s *connectionSettings) error {
 	if !c.TLS && c.CA == "" && c.Certificate == "" && c.Key == "" {
 		return nil
 	}
@@ -221,7 +220,7 @@ func (c Connection) secure(s *settled) error {
 // maxFileSize limits the files of a connection: certificates, keys, secrets and properties.
 const maxFileSize = 1 << 20
 
-// readFile reads a text file, or a pipe, with one of those.
+// readFile reads one of those text files, which may also be a pipe.
 func readFile(name string) ([]byte, error) {
 	path, err := config.ExpandPath(name, os.Environ())
 	if err != nil {
@@ -268,8 +267,8 @@ func pool(content []byte) (*x509.CertPool, error) {
 	return p, nil
 }
 
-// login applies the flags about logging in.
-func (c Connection) login(s *settled) error {
+// login applies the SASL flags.
+func (c Connection) login(s *connectionSettings) error {
 	switch {
 	case c.TokenFile != "":
 		if c.User != "" || c.PasswordFile != "" || c.Mechanism != "" && !strings.EqualFold(c.Mechanism, mechanismOAuth) {
@@ -294,15 +293,15 @@ func (c Connection) login(s *settled) error {
 	if err != nil {
 		return err
 	}
-	if s.login, err = byPassword(cmp.Or(c.Mechanism, mechanismSHA512), c.User, password); err != nil {
+	if s.login, err = passwordMechanism(cmp.Or(c.Mechanism, mechanismSHA512), c.User, password); err != nil {
 		return fmt.Errorf("--mechanism: %w", err)
 	}
 	s.user, s.blanks = c.User, blanks
 	return nil
 }
 
-// byPassword returns how a user logs in.
-func byPassword(mechanism, user, password string) (sasl.Mechanism, error) {
+// passwordMechanism returns the named SASL mechanism with a user's credentials.
+func passwordMechanism(mechanism, user, password string) (sasl.Mechanism, error) {
 	mechanism, err := parse.Enum(mechanism, mechanismPlain, mechanismSHA256, mechanismSHA512)
 	switch mechanism {
 	case mechanismPlain:
@@ -315,8 +314,9 @@ func byPassword(mechanism, user, password string) (sasl.Mechanism, error) {
 	return nil, err
 }
 
-// firstLine reads a file that holds one secret, which editors end by a new line. Spaces may be
-// part of a password, so blanks names trailing ones for the case that it is rejected.
+// firstLine reads a file that holds one secret, and removes the line ending that editors add. It
+// keeps trailing spaces, which may be part of a password. blanks describes them, as a hint in case
+// the secret is rejected.
 func firstLine(flag, name string) (secret, blanks string, err error) {
 	content, err := readFile(name)
 	if err != nil {

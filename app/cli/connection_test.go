@@ -21,7 +21,7 @@ import (
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
-// guarded is a gateway with TLS, and alice, whose password is the content of a file.
+// guarded is a gateway with TLS and the user alice, whose password is in a file.
 type guarded struct {
 	open, ssl, saslSSL string
 	folder             string
@@ -123,9 +123,8 @@ func TestLogins(t *testing.T) {
 	}
 }
 
-// A gateway closes the connection of a login that it cannot check, as while the Iggy
-// server is away: whoever logs in is told of that, and of encryption only where that can
-// be the reason.
+// A gateway closes the connection if it cannot verify credentials, as when the Iggy server is
+// unreachable. The advice names that cause, and mentions TLS only if TLS can be the cause.
 func TestClosedDuringTheLogin(t *testing.T) {
 	t.Parallel()
 	g := guarded{folder: t.TempDir()}
@@ -164,7 +163,7 @@ func TestClosedDuringTheLogin(t *testing.T) {
 	}
 }
 
-// Who asks for a mechanism that a listener has not is told those that it has.
+// The error for an unsupported mechanism lists the mechanisms that the listener supports.
 func TestOtherMechanisms(t *testing.T) {
 	t.Parallel()
 	var plain string
@@ -182,8 +181,7 @@ func TestOtherMechanisms(t *testing.T) {
 	require.Equal(t, "the listener offers other SASL mechanisms: --mechanism, --token-file", cli.Offers(nil))
 }
 
-// What is wrong with flags and properties is said before anybody is asked, and
-// without the secret.
+// Invalid flags and properties are reported before connecting, and without the secret.
 func TestWrongLogins(t *testing.T) {
 	t.Parallel()
 	g := guarded{folder: t.TempDir()}

@@ -229,7 +229,7 @@ func fatal(fetches kgo.Fetches, notes io.Writer) error {
 		case f.Topic == "":
 			return f.Err
 		default:
-			return fmt.Errorf("%s/%d: %w", f.Topic, f.Partition, plain(f.Err))
+			return fmt.Errorf("%s/%d: %w", f.Topic, f.Partition, simplify(f.Err))
 		}
 	}
 	return nil

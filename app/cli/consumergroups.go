@@ -24,7 +24,7 @@ func describeByType(ctx context.Context, admin cluster, name string) (*groupFull
 	return nil, nil
 }
 
-// serves is false if the cluster says that it lacks an API.
+// serves reports whether the cluster supports an API. It returns true if ApiVersions fails.
 func serves(ctx context.Context, admin cluster, api kmsg.Key) bool {
 	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, admin.raw)
 	return err != nil || slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == api.Int16() })

@@ -118,7 +118,7 @@ func (b *failedBatch) asWhole() error {
 
 // explain describes the failed batch that begins with a record.
 func (d *delivery) explain(r *inputRecord, err error) *failedBatch {
-	b := &failedBatch{rejection: rejection{record: unset}, partition: r.Partition, first: r.location, cause: plain(err)}
+	b := &failedBatch{rejection: rejection{record: unset}, partition: r.Partition, first: r.location, cause: simplify(err)}
 	var found rejection
 	var byBroker bool
 	code, hasCode := errors.AsType[*kerr.Error](err)

@@ -54,7 +54,7 @@ func planTrim(ctx context.Context, admin cluster, topic string, partitions []int
 			err = cmp.Or[error](err, kerr.OffsetOutOfRange)
 		}
 		d.note(fmt.Sprintf("%s/%d", topic, p),
-			fmt.Sprintf("would start at offset %d, deleting %s", first, english.Plural(int(first-start.Offset), "record", "")), untrimmed(err, end))
+			fmt.Sprintf("would start at offset %d, deleting %s", first, english.Plural(int(first-start.Offset), "record", "")), explainTrimError(err, end))
 	}
 	return d.outcome()
 }

@@ -8,21 +8,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Lag is what groups describe asks for.
+// Lag returns the lag as groups describe requests it.
 func Lag(ctx context.Context, client *kgo.Client, groups ...string) (kadm.DescribedGroupLags, error) {
 	return cluster{kadm.NewClient(client), client}.Lag(ctx, groups...)
 }
 
-// Who is as whom a client talks to the cluster.
-func (c Connection) Who() string { return c.who() }
+// Who describes the identity of a client.
+func (c Connection) Who() string { return c.describeUser() }
 
-// Offers is the advice for who logs in by another mechanism.
-func Offers(mechanisms []string) string { return offers(mechanisms) }
+// Offers returns the advice for an unsupported SASL mechanism.
+func Offers(mechanisms []string) string { return mechanismAdvice(mechanisms) }
 
-// Rights is what each command takes.
-func Rights() map[string]string { return rights }
+// Rights describes the permissions that each command needs.
+func Rights() map[string]string { return requiredPermissions }
 
-// Leaves are the names of the commands that do something.
+// Leaves are the names of the commands without subcommands.
 func Leaves() (leaves []string) {
 	root := &cobra.Command{Use: "kafka-gateway"}
 	AddCommands(root, nil)

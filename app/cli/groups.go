@@ -63,7 +63,7 @@ func groupsList(o *options) *cobra.Command {
 	return c
 }
 
-// groupFull is a group in full.
+// groupFull is the detailed description of a group.
 type groupFull struct {
 	Group        string      `json:"group"`
 	State        string      `json:"state"`
@@ -73,7 +73,7 @@ type groupFull struct {
 	Epoch        int32       `json:"epoch,omitempty"` // not in a classic group
 	Members      []memberRow `json:"members"`
 	Offsets      []lagRow    `json:"offsets"`
-	Lag          int64       `json:"lag"` // of all partitions where it is known
+	Lag          int64       `json:"lag"` // the sum over all partitions with a known lag
 }
 
 type memberRow struct {
@@ -99,7 +99,7 @@ type lagRow struct {
 }
 
 func (l *lagRow) setError(err error) {
-	l.Error = plain(err).Error()
+	l.Error = simplify(err).Error()
 	l.failed = errors.As(err, new(*kerr.Error)) && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID)
 }
 
@@ -174,7 +174,7 @@ func describeGroups(ctx context.Context, admin cluster, names []string) (result,
 	}
 	full, failed := groupsFull{}, error(nil)
 	for _, g := range lags.Sorted() {
-		if gone(g) {
+		if noClassicGroup(g) {
 			switch found, err := describeByType(ctx, admin, g.Group); {
 			case found != nil:
 				full = append(full, *found)
@@ -182,11 +182,11 @@ func describeGroups(ctx context.Context, admin cluster, names []string) (result,
 			case err != nil:
 				g.DescribeErr = err
 			default:
-				g = leftBehind(ctx, admin, g)
+				g = withCommittedOffsets(ctx, admin, g)
 			}
 		}
 		if err := cmp.Or(g.DescribeErr, g.FetchErr); err != nil {
-			failed = errors.Join(failed, fmt.Errorf("%s: %w", g.Group, plain(err)))
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", g.Group, simplify(err)))
 			continue
 		}
 		full = append(full, describe(g))
@@ -199,15 +199,15 @@ func describeGroups(ctx context.Context, admin cluster, names []string) (result,
 	return full, failed
 }
 
-// gone reports that the coordinator has no classic group of that name.
-func gone(g kadm.DescribedGroupLag) bool {
+// noClassicGroup reports whether the coordinator has no classic group of that name.
+func noClassicGroup(g kadm.DescribedGroupLag) bool {
 	return errors.Is(g.DescribeErr, kerr.GroupIDNotFound) || g.DescribeErr == nil && g.State == "Dead"
 }
 
-// leftBehind adds to a group that the coordinator does not know what was committed
-// in its name: that is all a stopped consumer leaves where groups go with their
-// members. Without any the group is not found.
-func leftBehind(ctx context.Context, admin cluster, g kadm.DescribedGroupLag) kadm.DescribedGroupLag {
+// withCommittedOffsets describes a group that the coordinator does not know by its committed
+// offsets. With the memory coordinator, those are all that remains after the last member leaves. If
+// there are none, it sets the error GROUP_ID_NOT_FOUND.
+func withCommittedOffsets(ctx context.Context, admin cluster, g kadm.DescribedGroupLag) kadm.DescribedGroupLag {
 	committed, err := admin.FetchOffsets(ctx, g.Group)
 	if err != nil || len(committed) == 0 {
 		g.DescribeErr = cmp.Or[error](err, kerr.GroupIDNotFound)
@@ -223,7 +223,7 @@ func leftBehind(ctx context.Context, admin cluster, g kadm.DescribedGroupLag) ka
 	return g
 }
 
-// noMembers is the state of a group that only its offsets are left of.
+// noMembers is the state shown for a group that has only committed offsets.
 const noMembers = "no members"
 
 func describe(g kadm.DescribedGroupLag) groupFull {
@@ -269,17 +269,18 @@ func groupsDelete(o *options) *cobra.Command {
 			if dryRun {
 				return planGroupDeletion(ctx, admin, args)
 			}
-			// One at a time: of several, kadm does not tell which are deleted when one is refused.
-			answers := kadm.DeleteGroupResponses{}
-			err := alone(ctx, args, admin.DeleteGroups,
-				func(one kadm.DeleteGroupResponses) { maps.Copy(answers, one) },
-				func(group string, err error) { answers[group] = kadm.DeleteGroupResponse{Group: group, Err: err} })
+			// Delete one group at a time: if one of several is denied, kadm does not report which ones were
+			// deleted.
+			responses := kadm.DeleteGroupResponses{}
+			err := requestEach(ctx, args, admin.DeleteGroups,
+				func(one kadm.DeleteGroupResponses) { maps.Copy(responses, one) },
+				func(group string, err error) { responses[group] = kadm.DeleteGroupResponse{Group: group, Err: err} })
 			if err != nil {
 				return nil, err
 			}
 			var d done
-			for _, answer := range answers.Sorted() {
-				d.note(answer.Group, "deleted", because(answer.Err, answer.ErrMessage))
+			for _, response := range responses.Sorted() {
+				d.note(response.Group, "deleted", withMessage(response.Err, response.ErrMessage))
 			}
 			return d.outcome()
 		})}
@@ -314,12 +315,12 @@ func groupsForget(o *options) *cobra.Command {
 			if share {
 				return forgetShareOffsets(ctx, admin, args[0], chosen.Topics())
 			}
-			answers, err := admin.DeleteOffsets(ctx, args[0], chosen)
+			responses, err := admin.DeleteOffsets(ctx, args[0], chosen)
 			if err != nil {
-				return nil, about(err, args[0])
+				return nil, nameInDenial(err, args[0])
 			}
 			return forgotten(chosen, func(topic string, p int32) (string, error) {
-				if failed, answered := answers.Lookup(topic, p); answered {
+				if failed, responded := responses.Lookup(topic, p); responded {
 					return "forgotten", failed
 				}
 				return "", errors.New("no response")

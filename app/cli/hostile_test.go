@@ -15,12 +15,11 @@ import (
 	"github.com/iggykafka/gateway/app/gatewaytest"
 )
 
-// What moves a terminal's cursor, changes its colours, or turns the line: ESC,
-// the one-byte CSI of C1, a carriage return, right-to-left override, nothing to
-// be seen, and bytes that are no text.
+// Characters that move a terminal's cursor, change its colours or reverse a line: ESC, the one-byte
+// CSI of C1, a carriage return, right-to-left override, an invisible character, and invalid UTF-8.
 const hostile = "g\x1b[2J\u009b31m\r\t\u202e\u200b\x7f\xff"
 
-// requirePlain fails the test when a text holds what a terminal obeys.
+// requirePlain fails the test if a text contains terminal control characters.
 func requirePlain(t *testing.T, text string) {
 	t.Helper()
 	for _, r := range text {
@@ -28,8 +27,7 @@ func requirePlain(t *testing.T, text string) {
 	}
 }
 
-// Names that strangers chose arrive at the terminal as something to look at; JSON
-// keeps what they are.
+// Names from untrusted clients are escaped for the terminal. JSON output preserves their value.
 func TestHostileNames(t *testing.T) {
 	t.Parallel()
 	addr := gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) { c.Groups.Coordinator = "durable" }))

@@ -36,7 +36,7 @@ const unset = -1
 type inputRecord struct {
 	kgo.Record
 	location
-	// doubt describes what the reader found that the user may not have meant.
+	// doubt is a warning about input that is valid but may not be what the user meant.
 	doubt string
 	// keyOrigin and valueOrigin are what the input says about decoding the field with a schema.
 	keyOrigin, valueOrigin origin

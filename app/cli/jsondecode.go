@@ -103,7 +103,7 @@ func (d recordDecoder) token() (json.Token, error) {
 }
 
 // fields calls field with the name of each field of an open object, in lower case and after
-// renaming. That has to read the value.
+// renaming. The callback must read the field's value.
 func (d recordDecoder) fields(what string, renamed map[string]string, field func(name string) error) error {
 	var seen []string
 	for {

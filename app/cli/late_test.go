@@ -32,8 +32,8 @@ func (l *late) Handle(ctx context.Context, call handler.Call, req kmsg.Request) 
 	return resp, err
 }
 
-// A coordinator that is not there yet is asked for again: a new Kafka broker makes
-// its topic of offsets first, for seconds.
+// FindCoordinator is retried while the coordinator is unavailable. A new Kafka broker needs seconds
+// to create its offsets topic.
 func TestCoordinatorIsNotThereYet(t *testing.T) {
 	t.Parallel()
 	finder := &late{}

@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/app/gatewaytest"
 )
 
-// Who is refused by a limit is not told to start the gateway.
+// A client that a connection limit rejects is not advised to start the gateway.
 func TestRefusedByALimit(t *testing.T) {
 	t.Parallel()
 	addr := gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) { c.Server.MaxConnectionsPerAddress = 1 }))

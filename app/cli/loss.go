@@ -77,9 +77,9 @@ func resolveLoss(ctx context.Context, admin cluster, topic string, partition int
 		if failed, err := storageFailed(ctx, admin, topic, partition); !failed {
 			return "", err
 		}
-		return "", because(kerr.KafkaStorageError, "the partition is not served, and accepting a loss does not help; see the gateway's log")
+		return "", withMessage(kerr.KafkaStorageError, "the partition is not served, and accepting a loss does not help; see the gateway's log")
 	default:
-		return "", cmp.Or(because(r.Err, r.ErrMessage), errors.New("the cluster has elected a leader; it is not a gateway"))
+		return "", cmp.Or(withMessage(r.Err, r.ErrMessage), errors.New("the cluster has elected a leader; it is not a gateway"))
 	}
 }
 

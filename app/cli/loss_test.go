@@ -83,7 +83,7 @@ func TestAcceptLoss(t *testing.T) {
 		await("orders/0 " + unchanged)
 		require.Equal(t, "orders/0 "+unchanged, run("", accept+" --execute"))
 
-		for round := range 2 { // no consent is left for the next loss
+		for round := range 2 { // accepting one loss does not accept the next
 			run(fmt.Sprintf("c%d\nd%d\n", round, round), "produce orders -p 0")
 			require.Equal(t, fmt.Sprintf("survivor-1 survivor-2 c%d d%d", round, round), run("", "consume orders -p 0 --offset 0:end"))
 			lose()

@@ -102,7 +102,7 @@ func (s *side) addFlags(flags *pflag.FlagSet) {
 
 var connectionFlag = regexp.MustCompile(`--(bootstrap|tls|ca|cert|key|user|password-file|token-file|mechanism|command-config)\b`)
 
-// reword gives the flags that a text names the side's prefix.
+// reword adds the side's prefix to the connection flags that a text mentions.
 func (s *side) reword(text string) string {
 	return strings.ReplaceAll(connectionFlag.ReplaceAllString(text, "--"+s.flag+"-$1"), "-bootstrap", "")
 }
@@ -124,7 +124,8 @@ func (s *side) connect(ctx context.Context, timeout time.Duration) (*kgo.Client,
 	return nil, fmt.Errorf("%s: %s", s.name, text)
 }
 
-// migrateAction is the work of a subcommand. What it returns beside an error is printed, too.
+// migrateAction is the body of a subcommand. A result that is returned together with an error is
+// printed too.
 type migrateAction func(ctx context.Context, m *migrate.Migration, display display) (result, error)
 
 // display is the status line, and the writer of messages above it.
@@ -154,11 +155,11 @@ func (o *migrateOptions) tidyLists() {
 
 // user returns the side's user in the form of migrate.Options.TargetUser.
 func (s *side) user() string {
-	settled, _ := s.connection.settle() // connect has reported any error
-	if settled.user == "" && (settled.login != nil || settled.tls != nil && len(settled.tls.Certificates) > 0) {
+	resolved, _ := s.connection.resolve() // connect has reported any error
+	if resolved.user == "" && (resolved.login != nil || resolved.tls != nil && len(resolved.tls.Certificates) > 0) {
 		return "*"
 	}
-	return settled.user
+	return resolved.user
 }
 
 // do connects to the sides, runs the action and prints its result.
@@ -184,7 +185,7 @@ func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateActio
 	case err != nil && c.Context().Err() != nil:
 		err = errInterrupted
 	case denied(err):
-		err = fmt.Errorf("%w; %s needs %s", err, nameOf(c), rights[nameOf(c)])
+		err = fmt.Errorf("%w; %s needs %s", err, nameOf(c), requiredPermissions[nameOf(c)])
 	}
 	if found != nil {
 		err = errors.Join((&options{json: o.json}).print(c.OutOrStdout(), found), err)

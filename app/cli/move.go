@@ -29,13 +29,13 @@ func topicsMove(o *options) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		answers, err := admin.AlterPartitionAssignments(ctx, req)
+		responses, err := admin.AlterPartitionAssignments(ctx, req)
 		if err != nil {
-			return nil, about(err, args...)
+			return nil, nameInDenial(err, args...)
 		}
 		var d done
-		for _, a := range answers.Sorted() {
-			switch name, err := fmt.Sprintf("%s/%d", a.Topic, a.Partition), because(a.Err, a.ErrMessage); {
+		for _, a := range responses.Sorted() {
+			switch name, err := fmt.Sprintf("%s/%d", a.Topic, a.Partition), withMessage(a.Err, a.ErrMessage); {
 			case errors.Is(err, kerr.NoReassignmentInProgress):
 				d.note(name, "has no assignment", nil)
 			case *cancel:

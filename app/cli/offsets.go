@@ -22,7 +22,7 @@ type offsetRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`    // −1: there is none
-	Timestamp int64  `json:"timestamp"` // ms since the epoch; −1: not asked for
+	Timestamp int64  `json:"timestamp"` // ms since the epoch; −1: not a lookup by timestamp
 }
 
 type offsetRows []offsetRow
@@ -70,7 +70,7 @@ func offsetsList(o *options) *cobra.Command {
 			rows, failed := offsetRows{}, error(nil)
 			listed.Each(func(l kadm.ListedOffset) {
 				if l.Err != nil {
-					failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", l.Topic, l.Partition, plain(l.Err)))
+					failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", l.Topic, l.Partition, simplify(l.Err)))
 					return
 				}
 				rows = append(rows, offsetRow{l.Topic, l.Partition, l.Offset, l.Timestamp})
@@ -85,7 +85,7 @@ func offsetsList(o *options) *cobra.Command {
 	return c
 }
 
-// list asks for the offsets at the position.
+// list returns the offset at the position for each partition of the topics.
 func (p *position) list(ctx context.Context, admin cluster, topics []string) (kadm.ListedOffsets, error) {
 	switch p.word {
 	case "earliest":
@@ -94,12 +94,12 @@ func (p *position) list(ctx context.Context, admin cluster, topics []string) (ka
 		return admin.ListEndOffsets(ctx, topics...)
 	case "max-timestamp":
 		listed, err := admin.ListMaxTimestampOffsets(ctx, topics...)
-		return listed, about(err, topics...)
+		return listed, nameInDenial(err, topics...)
 	}
 	return admin.ListOffsetsAfterMilli(ctx, p.UnixMilli(), topics...)
 }
 
-// existing returns the named topics, or all; one that is not there is an error.
+// existing returns the named topics, or all topics without names. A missing topic is an error.
 func existing(ctx context.Context, admin cluster, names ...string) (kadm.TopicDetails, error) {
 	list := admin.ListTopics // without the internal ones
 	if len(names) > 0 {
@@ -108,7 +108,7 @@ func existing(ctx context.Context, admin cluster, names ...string) (kadm.TopicDe
 	found, err := list(ctx, names...)
 	for _, topic := range found.Sorted() {
 		if topic.Err != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", topic.Topic, plain(topic.Err)))
+			err = errors.Join(err, fmt.Errorf("%s: %w", topic.Topic, simplify(topic.Err)))
 		}
 	}
 	return found, err

@@ -50,7 +50,7 @@ func (o *outages) observe(broker kgo.BrokerMetadata, err error) {
 			o.down = map[string]bool{}
 		}
 		o.down[address] = true
-		o.messages = append(o.messages, fmt.Sprintf("warning: lost the broker at %s: %v; retrying", address, plain(err)))
+		o.messages = append(o.messages, fmt.Sprintf("warning: lost the broker at %s: %v; retrying", address, simplify(err)))
 	case err == nil && o.down[address]:
 		delete(o.down, address)
 		o.messages = append(o.messages, "note: reconnected to the broker at "+address)

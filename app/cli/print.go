@@ -23,13 +23,13 @@ import (
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
-// result is what a command found: the value itself is its JSON, and it can write
+// result is the output of a command. With --json, the value itself is encoded. Otherwise it writes
 // itself as a table.
 type result interface {
 	table(t *table)
 }
 
-// table is rows of cells, the first of which are titles.
+// table holds rows of cells, including the header rows.
 type table struct{ rows [][]string }
 
 func (t *table) row(cells ...any) {
@@ -40,7 +40,7 @@ func (t *table) row(cells ...any) {
 	t.rows = append(t.rows, row)
 }
 
-// gap leaves a line empty.
+// gap adds an empty line.
 func (t *table) gap() { t.rows = append(t.rows, nil) }
 
 func (o *options) print(w io.Writer, found result) error {
@@ -61,8 +61,8 @@ func (o *options) print(w io.Writer, found result) error {
 // and servers choose error messages.
 func Printable(text string) string { return escape.Text(text) }
 
-// WriteJSON writes a value as indented JSON, with control and invisible characters as
-// JSON escapes, which mean the same to programs.
+// WriteJSON writes a value as indented JSON. Control and invisible characters are written as JSON
+// escapes, which does not change the decoded value.
 func WriteJSON(w io.Writer, value any) error { return writeJSON(w, value, "  ") }
 
 // writeJSON writes one line if indent is empty.
@@ -91,7 +91,7 @@ func writeJSON(w io.Writer, value any, indent string) error {
 // done is the outcome of a command that changed something.
 type done []change
 
-// change is what became of one thing.
+// change is the outcome for one resource.
 type change struct {
 	Name   string `json:"name"`
 	Result string `json:"result"`
@@ -99,16 +99,16 @@ type change struct {
 	err    error
 }
 
-// note adds an outcome: result when err is nil.
+// note adds the outcome for a resource: result if err is nil, and otherwise a failure.
 func (d *done) note(name, result string, err error) {
 	c := change{Name: name, Result: result}
-	if err = plain(err); err != nil {
+	if err = simplify(err); err != nil {
 		c.Result, c.Error, c.err = "failed", err.Error(), err
 	}
 	*d = append(*d, c)
 }
 
-// table shows what succeeded; the rest is the error.
+// table shows the changes that succeeded. The command's error reports the others.
 func (d done) table(t *table) {
 	for _, c := range d {
 		if c.Error == "" {
@@ -117,7 +117,7 @@ func (d done) table(t *table) {
 	}
 }
 
-// outcome returns the changes in order of their names, and what failed of them.
+// outcome returns the changes sorted by name, and the joined errors of those that failed.
 func (d done) outcome() (result, error) {
 	slices.SortStableFunc(d, func(a, b change) int { return strings.Compare(a.Name, b.Name) })
 	var failed error
@@ -129,17 +129,18 @@ func (d done) outcome() (result, error) {
 	return d, failed
 }
 
-// because joins an error code and the text that came with it.
-func because(err error, text string) error {
+// withMessage combines a Kafka error code with the response's error message, if that adds
+// information.
+func withMessage(err error, text string) error {
 	var code *kerr.Error
-	if !errors.As(err, &code) || text == "" || text == code.Description || isDenial(code) && repeats(text) {
-		return plain(err)
+	if !errors.As(err, &code) || text == "" || text == code.Description || isDenial(code) && onlyRepeatsCode(text) {
+		return simplify(err)
 	}
 	return explained{code, text}
 }
 
-// explained is an error code with the text that came with it, or none, in place of the
-// one that it always has.
+// explained is a Kafka error code whose generic description is replaced by text, which may be
+// empty.
 type explained struct {
 	code *kerr.Error
 	text string
@@ -154,13 +155,14 @@ func (e explained) Error() string {
 
 func (e explained) Unwrap() error { return e.code }
 
-// plain leaves of an error what people need.
-func plain(err error) error {
+// simplify removes the client library's wrapping from an error, and rewords some errors for the
+// user.
+func simplify(err error) error {
 	var shards *kadm.ShardErrors
 	if errors.As(err, &shards) && len(shards.Errs) == 1 {
 		err = shards.Errs[0].Err
 	}
-	if short, ok := brief(err); ok {
+	if short, ok := bareDenial(err); ok {
 		return short
 	}
 	var op *net.OpError
@@ -175,7 +177,7 @@ func plain(err error) error {
 	return err
 }
 
-// named demands at least one argument, and no empty one.
+// named requires at least one argument, and rejects empty ones.
 func named(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -188,7 +190,7 @@ func named(what string) cobra.PositionalArgs {
 	}
 }
 
-// one demands exactly one argument.
+// one requires exactly one argument.
 func one(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if err := named(what)(c, args); err != nil {
@@ -201,10 +203,10 @@ func one(what string) cobra.PositionalArgs {
 	}
 }
 
-// none demands that there are no arguments.
+// none rejects all arguments.
 func none(c *cobra.Command, args []string) error { return command.NoArgs(c, args) }
 
-// family is a command that only holds others.
+// family returns a command that only holds subcommands.
 func family(use, short string, members ...*cobra.Command) *cobra.Command {
 	return command.Family(use, short, members...)
 }

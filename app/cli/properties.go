@@ -52,7 +52,8 @@ func (p clientProperties) brokers() []string {
 // writes, but are not applied, and the flags that take their place.
 var flagsOfProperties = [][2]string{{"group.id", "group"}, {"isolation.level", "read-committed"}, {"schema.registry.url", "registry"}}
 
-// warnAboutIgnored names those of them that produce or consume has an unused flag for.
+// warnAboutIgnored warns about each of flagsOfProperties that is set, if the command has the
+// corresponding flag and it was not given.
 func (p clientProperties) warnAboutIgnored(c *cobra.Command) {
 	for _, pair := range flagsOfProperties {
 		value, flag := p[pair[0]], c.Flags().Lookup(pair[1])
@@ -63,7 +64,7 @@ func (p clientProperties) warnAboutIgnored(c *cobra.Command) {
 }
 
 // readProperties reads a client's properties file, and applies its security settings.
-func readProperties(name string) (s settled, err error) {
+func readProperties(name string) (s connectionSettings, err error) {
 	content, err := readFile(name)
 	if err != nil {
 		return s, errors.New(strings.TrimPrefix(err.Error(), name+" ")) // the caller names the file
@@ -88,7 +89,7 @@ func readProperties(name string) (s settled, err error) {
 	return s, err
 }
 
-// tls is what the keys ssl.* say.
+// tls builds the TLS configuration from the ssl.* properties.
 func (p clientProperties) tls() (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	var err error
@@ -102,7 +103,7 @@ func (p clientProperties) tls() (*tls.Config, error) {
 		return nil, err
 	}
 	if check, set := p["ssl.endpoint.identification.algorithm"]; set && (check == "" || check == "none") {
-		withoutNames(c)
+		skipHostnameCheck(c)
 	}
 	return c, nil
 }
@@ -197,7 +198,7 @@ func (p clientProperties) storeError(name string, err error) error {
 	return fmt.Errorf("%s.location: %s %w", name, p[name+".location"], err)
 }
 
-// notPEM says what a file without PEM blocks is.
+// notPEM describes a file without PEM blocks, for an error message.
 func notPEM(content []byte) string {
 	if _, err := x509.ParseCertificate(content); err == nil {
 		return "is a DER certificate, not PEM; convert it with openssl x509 -inform DER"
@@ -205,9 +206,9 @@ func notPEM(content []byte) string {
 	return "contains no PEM certificate, and is not a PKCS12 or JKS store"
 }
 
-// withoutNames looks at who signed a certificate, and not at the host that it is
-// for: what an empty ssl.endpoint.identification.algorithm asks for.
-func withoutNames(c *tls.Config) {
+// skipHostnameCheck verifies the server's certificate chain but not its host name, as an empty
+// ssl.endpoint.identification.algorithm specifies.
+func skipHostnameCheck(c *tls.Config) {
 	roots := c.RootCAs
 	c.InsecureSkipVerify = true // #nosec G402 -- VerifyConnection does all of it but the name, as the properties ask
 	c.VerifyConnection = func(state tls.ConnectionState) error {
@@ -223,8 +224,8 @@ func withoutNames(c *tls.Config) {
 // jaasOption is one name="value" of sasl.jaas.config.
 var jaasOption = regexp.MustCompile(`([\w.]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"']+))`)
 
-// login is what the keys sasl.* say.
-func (p clientProperties) login(s *settled) (err error) {
+// login sets the SASL mechanism and the user from the sasl.* properties.
+func (p clientProperties) login(s *connectionSettings) (err error) {
 	mechanism := strings.ToUpper(cmp.Or(p["sasl.mechanism"], p["sasl.mechanisms"])) // the latter is librdkafka's
 	options := map[string]string{"username": p["sasl.username"], "password": p["sasl.password"]}
 	jaas := p["sasl.jaas.config"]
@@ -244,7 +245,7 @@ func (p clientProperties) login(s *settled) (err error) {
 	case options["username"] == "" || options["password"] == "":
 		return errors.New("needs a username and a password in sasl.jaas.config, or sasl.username and sasl.password")
 	}
-	if s.login, err = byPassword(mechanism, options["username"], options["password"]); err != nil {
+	if s.login, err = passwordMechanism(mechanism, options["username"], options["password"]); err != nil {
 		return fmt.Errorf("sasl.mechanism: %w", err)
 	}
 	s.user = options["username"]

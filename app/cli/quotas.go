@@ -142,7 +142,7 @@ func quotasAlter(o *options) *cobra.Command {
 		}
 		var d done
 		for _, a := range altered {
-			d.note(entity.String(), outcome, because(a.Err, a.ErrMessage))
+			d.note(entity.String(), outcome, withMessage(a.Err, a.ErrMessage))
 		}
 		return d.outcome()
 	})

@@ -157,7 +157,7 @@ func FuzzInput(f *testing.F) {
 		}
 		_, _ = parseQuota(string(data))
 		if p, err := parseProperties(data); err == nil {
-			_ = p.login(&settled{})
+			_ = p.login(&connectionSettings{})
 		}
 		var s span
 		if s.Set(string(data)) == nil {

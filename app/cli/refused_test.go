@@ -26,10 +26,10 @@ import (
 	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
-// guest is a gateway with access control lists, and carol, who may describe topics and
-// groups whose names begin with "her", and nothing else. Group billing has committed for
-// both topics, her-orders for the one that is not hers, her-herorders for the other.
-// Group her-members has a member, which reads the topic that is not hers.
+// guest is a gateway with ACLs and the user carol, who may only describe topics and groups whose
+// names begin with "her". Group billing has committed offsets for both topics, her-orders for the
+// topic that she may not describe, and her-herorders for the other. Group her-members has a member
+// that reads the topic that she may not describe.
 type guest struct {
 	t     *testing.T
 	flags []string
@@ -76,7 +76,7 @@ func (g guest) run(command string) (out string, refusal error) {
 	return execute(g.t, append(strings.Fields(command), g.flags...)...)
 }
 
-// noted is run of a command that has a note, too.
+// noted is like run, for a command that also prints a note.
 func (g guest) noted(command string) (out, errs string, refusal error) {
 	g.t.Helper()
 	var shown, noted bytes.Buffer
@@ -84,13 +84,13 @@ func (g guest) noted(command string) (out, errs string, refusal error) {
 	return shown.String(), noted.String(), refusal
 }
 
-// Every command says what it takes.
+// Every command has a description of its required permissions.
 func TestRights(t *testing.T) {
 	t.Parallel()
 	require.ElementsMatch(t, slices.Collect(maps.Keys(cli.Rights())), cli.Leaves())
 }
 
-// Every refusal says what was refused, of what, and to whom.
+// Every authorization error names the operation, the resource and the user.
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	g := newGuest(t)
@@ -135,7 +135,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// What is not refused of several is shown.
+// If only some resources are denied, the others are still shown.
 func TestRefusedInPart(t *testing.T) {
 	t.Parallel()
 	g := newGuest(t)
@@ -163,7 +163,7 @@ func TestRefusedInPart(t *testing.T) {
 	require.Equal(t, "her-herorders", groups[0].Group)
 }
 
-// As whom a command asks is told as far as it knows, and without secrets.
+// The user is described as far as the client knows it, and without secrets.
 func TestWho(t *testing.T) {
 	t.Parallel()
 	g := startGuarded(t)

@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/handlers/metadata"
 )
 
-// refusing refuses a topic where all are asked for.
+// refusing denies one topic in a request for all topics.
 type refusing struct{ handler.Handler }
 
 func (r refusing) Handle(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
@@ -31,7 +31,7 @@ func (r refusing) Handle(ctx context.Context, call handler.Call, req kmsg.Reques
 	return resp, err
 }
 
-// A refusal of everything is no empty answer.
+// A denied request for all resources is an error, not an empty result.
 func TestRefusalOfAllTopics(t *testing.T) {
 	t.Parallel()
 	addr := gatewaytest.Start(t, fx.Provide(func(b backend.Backend, node *settings.Node, cfg settings.Topics) handler.Replacement {

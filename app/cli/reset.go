@@ -47,7 +47,7 @@ func (rows moveRows) table(t *table) {
 	}
 }
 
-// target says where a reset goes to: exactly one of them is set.
+// target is the position to reset to. Exactly one of its fields is set by a flag.
 type target struct {
 	earliest, latest bool
 	offset, shift    int64
@@ -110,9 +110,9 @@ func groupsReset(o *options) *cobra.Command {
 	return c
 }
 
-// plan says where each partition goes.
+// plan computes the new offset of each partition, within the partition's start and end offsets.
 func plan(ctx context.Context, admin cluster, c *cobra.Command, group string, committed kadm.OffsetResponses, from []string, to target) (moveRows, error) {
-	topics, err := concerned(ctx, admin, group, committed, from)
+	topics, err := partitionsToReset(ctx, admin, group, committed, from)
 	if err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func plan(ctx context.Context, admin cluster, c *cobra.Command, group string, co
 			}
 			move := moveRow{Topic: topic.Topic, Partition: p, Before: -1}
 			if at, ok := committed.Lookup(topic.Topic, p); at.Err != nil {
-				return nil, fmt.Errorf("%s/%d: %w", topic.Topic, p, plain(at.Err))
+				return nil, fmt.Errorf("%s/%d: %w", topic.Topic, p, simplify(at.Err))
 			} else if ok {
 				move.Before = at.At
 			}
@@ -155,13 +155,14 @@ func offsetIn(offsets kadm.ListedOffsets, topic string, partition int32) (int64,
 		listed.Err = cmp.Or[error](offsets[topic][-1].Err, kerr.UnknownTopicOrPartition) // kadm lists a failed topic as -1
 	}
 	if listed.Err != nil {
-		return -1, fmt.Errorf("%s/%d: %w", topic, partition, plain(listed.Err))
+		return -1, fmt.Errorf("%s/%d: %w", topic, partition, simplify(listed.Err))
 	}
 	return listed.Offset, nil
 }
 
-// concerned returns the partitions that are to be reset.
-func concerned(ctx context.Context, admin cluster, group string, committed kadm.OffsetResponses, from []string) (kadm.TopicsSet, error) {
+// partitionsToReset returns the partitions that --topic selects, or else all with a committed
+// offset.
+func partitionsToReset(ctx context.Context, admin cluster, group string, committed kadm.OffsetResponses, from []string) (kadm.TopicsSet, error) {
 	if len(from) == 0 {
 		all := committed.Offsets().TopicsSet()
 		if len(all) == 0 {
@@ -176,7 +177,7 @@ func concerned(ctx context.Context, admin cluster, group string, committed kadm.
 	return choose(from, func(topic string) []int32 { return found[topic].Partitions.Numbers() })
 }
 
-// resolve returns the function that says where a partition goes to.
+// resolve returns a function that computes a partition's target offset.
 func (to target) resolve(ctx context.Context, admin cluster, c *cobra.Command, topics []string, starts, ends kadm.ListedOffsets) (func(moveRow) (int64, error), error) {
 	listed := func(offsets kadm.ListedOffsets) func(moveRow) (int64, error) {
 		return func(m moveRow) (int64, error) { return offsetIn(offsets, m.Topic, m.Partition) }
@@ -196,47 +197,47 @@ func (to target) resolve(ctx context.Context, admin cluster, c *cobra.Command, t
 			return m.Before + min(to.shift, math.MaxInt64-m.Before), nil
 		}, nil
 	}
-	// Where no record is as young, this is the end, as with Kafka's own tool.
+	// If no record is that recent, this returns the end offset, as Kafka's own tool does.
 	offsets, err := admin.ListOffsetsAfterMilli(ctx, to.at.UnixMilli(), topics...)
 	return listed(offsets), err
 }
 
-// commit does what was planned. All or nothing: a group that has got members
-// meanwhile refuses all.
+// commit commits the planned offsets. If the group has gained members in the meantime, the
+// coordinator rejects all of them.
 func commit(ctx context.Context, admin cluster, group string, moves moveRows) error {
 	described, err := admin.DescribeGroups(ctx, group)
 	if err != nil {
-		return about(err, group)
+		return nameInDenial(err, group)
 	}
 	if g := described[group]; len(g.Members) > 0 {
 		return hasMembers(group)
 	}
-	answers, err := admin.CommitOffsets(ctx, group, moves.offsets())
-	for _, answer := range answers.Sorted() { // a refusal of the group stands at each partition
+	responses, err := admin.CommitOffsets(ctx, group, moves.offsets())
+	for _, response := range responses.Sorted() { // an error of the group is repeated for each partition
 		switch {
-		case errors.Is(answer.Err, kerr.GroupAuthorizationFailed):
-			return about(answer.Err, group)
-		case errors.Is(answer.Err, kerr.UnknownMemberID): // DescribeGroups does not show groups of the consumer protocol
+		case errors.Is(response.Err, kerr.GroupAuthorizationFailed):
+			return nameInDenial(response.Err, group)
+		case errors.Is(response.Err, kerr.UnknownMemberID): // DescribeGroups does not show groups of the consumer protocol
 			return hasMembers(group)
 		}
 	}
 	if err != nil {
-		return about(err, group)
+		return nameInDenial(err, group)
 	}
 	return moves.record(func(m moveRow) (bool, error) {
-		answer, ok := answers.Lookup(m.Topic, m.Partition)
-		return ok, answer.Err
+		response, ok := responses.Lookup(m.Topic, m.Partition)
+		return ok, response.Err
 	})
 }
 
 // record marks the moves that the cluster has made, and returns the errors of the others.
-func (rows moveRows) record(answer func(moveRow) (answered bool, err error)) (failed error) {
+func (rows moveRows) record(response func(moveRow) (responded bool, err error)) (failed error) {
 	for i, m := range rows {
-		switch answered, err := answer(m); {
-		case !answered:
+		switch responded, err := response(m); {
+		case !responded:
 			failed = errors.Join(failed, fmt.Errorf("%s/%d: no answer", m.Topic, m.Partition))
 		case err != nil:
-			failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", m.Topic, m.Partition, plain(err)))
+			failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", m.Topic, m.Partition, simplify(err)))
 		default:
 			rows[i].Done = true
 		}
@@ -248,7 +249,8 @@ func hasMembers(group string) error {
 	return fmt.Errorf("group %s has members: stop them first, or they would continue from their current positions", group)
 }
 
-// choose reads TOPIC and TOPIC:0,1,2; all names the partitions of the former.
+// choose parses entries of the form TOPIC or TOPIC:0,1,2. all returns a topic's partitions, which
+// the first form selects.
 func choose(from []string, all func(topic string) []int32) (kadm.TopicsSet, error) {
 	chosen := kadm.TopicsSet{}
 	for _, entry := range from {
@@ -272,7 +274,7 @@ func choose(from []string, all func(topic string) []int32) (kadm.TopicsSet, erro
 	return chosen, nil
 }
 
-// topicsOf returns the topics that are named.
+// topicsOf returns the topic names of such entries.
 func topicsOf(from []string) []string {
 	names := make([]string, len(from))
 	for i, entry := range from {

@@ -15,8 +15,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
-// rights are what commands take, by their names: Kafka's operations, and on what.
-var rights = map[string]string{
+// requiredPermissions describes the ACL operations and resources that each command needs, by
+// command name.
+var requiredPermissions = map[string]string{
 	"topics list":       "DESCRIBE on each topic to show",
 	"topics describe":   "DESCRIBE on the topic, and DESCRIBE_CONFIGS for its configs",
 	"topics create":     "CREATE on the topic or on the cluster",
@@ -61,16 +62,16 @@ var rights = map[string]string{
 	"transactions abort":    "WRITE on the transactional ID",
 }
 
-// tableOfRights says where all rights are.
-func (o *options) tableOfRights() string { return "(see " + o.program + " apis --acl)" }
+// permissionsHint refers to the command that lists the permissions of all APIs.
+func (o *options) permissionsHint() string { return "(see " + o.program + " apis --acl)" }
 
-// nameOf returns a command's words, without the program's.
+// nameOf returns a command's path without the program's name, as in "topics list".
 func nameOf(c *cobra.Command) string { return command.Name(c) }
 
-// refused adds to refusals, which name what was asked for, by which command, by whom,
-// and what it takes: what is missing is a right of that user.
-func (o *options) refused(c *cobra.Command, err error) error {
-	hint := fmt.Sprintf("%s ran as %s; it needs %s %s", nameOf(c), o.connection.who(), rights[nameOf(c)], o.tableOfRights())
+// explainDenial adds the command, the user and the required permissions to an authorization error.
+// The error already names the resources.
+func (o *options) explainDenial(c *cobra.Command, err error) error {
+	hint := fmt.Sprintf("%s ran as %s; it needs %s %s", nameOf(c), o.connection.describeUser(), requiredPermissions[nameOf(c)], o.permissionsHint())
 	if strings.Contains(escape.Error(err).Error(), "\n") {
 		return errors.Join(err, errors.New(hint))
 	}
@@ -86,28 +87,28 @@ type annotated struct {
 // MarshalJSON returns the result alone.
 func (a annotated) MarshalJSON() ([]byte, error) { return json.Marshal(a.result) }
 
-// mention tells on standard error what a result does not show.
-func (o *options) mention(w io.Writer, found result) {
+// printNotes writes the notes about a result, such as what it omits, to w.
+func (o *options) printNotes(w io.Writer, found result) {
 	if n, ok := found.(annotated); ok {
 		fmt.Fprintln(w, "kafka-gateway: note:", n.note)
 	}
 	if topics, _ := found.(topicsFull); topics.hidden() != nil {
 		fmt.Fprintln(w, "kafka-gateway: note:", Printable(fmt.Sprintf("configs of %s are hidden without DESCRIBE_CONFIGS on the topic; the command ran as %s %s",
-			list(topics.hidden()), o.connection.who(), o.tableOfRights())))
+			list(topics.hidden()), o.connection.describeUser(), o.permissionsHint())))
 	}
 }
 
-// denied tells that the cluster refused something for want of a permission.
+// denied reports whether an error is an authorization failure.
 func denied(err error) bool {
 	var code *kerr.Error
-	return errors.As(plain(err), &code) && isDenial(code)
+	return errors.As(simplify(err), &code) && isDenial(code)
 }
 
 func isDenial(code *kerr.Error) bool { return strings.HasSuffix(code.Message, "_AUTHORIZATION_FAILED") }
 
-// brief returns the code of a denial that nobody has said more about: its description
-// only says the code again. Of other errors it reports false.
-func brief(err error) (error, bool) {
+// bareDenial returns an unwrapped authorization error without its generic description, which only
+// repeats the code. It returns false for any other error.
+func bareDenial(err error) (error, bool) {
 	if auth, ok := err.(*kadm.AuthError); ok {
 		err = auth.Err
 	}
@@ -118,8 +119,8 @@ func brief(err error) (error, bool) {
 	return explained{code, ""}, true
 }
 
-// repeats tells whether the text with a denial says no more than its code, as
-// "Authorization failed.", "Topic authorization failed." and the like.
-func repeats(text string) bool {
+// onlyRepeatsCode reports whether the message of an authorization error adds nothing to its code,
+// like "Authorization failed." or "Topic authorization failed."
+func onlyRepeatsCode(text string) bool {
 	return strings.HasSuffix(strings.ToLower(strings.TrimRight(text, ".] ")), "authorization failed")
 }

@@ -99,7 +99,7 @@ func positions(ctx context.Context, admin cluster, group string) (_ kadm.OffsetR
 	for _, partitions := range offsets {
 		for _, o := range partitions {
 			if o.Err != nil {
-				return nil, true, fmt.Errorf("%s/%d: %w", o.Topic, o.Partition, plain(o.Err))
+				return nil, true, fmt.Errorf("%s/%d: %w", o.Topic, o.Partition, simplify(o.Err))
 			}
 			starts.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}})
 		}
@@ -109,29 +109,29 @@ func positions(ctx context.Context, admin cluster, group string) (_ kadm.OffsetR
 
 // alterShareOffsets is commit for a share group.
 func alterShareOffsets(ctx context.Context, admin cluster, group string, moves moveRows) error {
-	answers, err := admin.AlterShareGroupOffsets(ctx, group, moves.offsets())
+	responses, err := admin.AlterShareGroupOffsets(ctx, group, moves.offsets())
 	if errors.Is(err, kerr.NonEmptyGroup) {
 		return hasMembers(group)
 	} else if err != nil {
 		return err
 	}
 	return moves.record(func(m moveRow) (bool, error) {
-		err, ok := answers[m.Topic][m.Partition]
+		err, ok := responses[m.Topic][m.Partition]
 		return ok, err
 	})
 }
 
 // forgetShareOffsets deletes a share group's offsets in whole topics.
 func forgetShareOffsets(ctx context.Context, admin cluster, group string, topics []string) (result, error) {
-	answers, err := admin.DeleteShareGroupOffsets(ctx, group, topics...)
+	responses, err := admin.DeleteShareGroupOffsets(ctx, group, topics...)
 	if errors.Is(err, kerr.NonEmptyGroup) {
 		return nil, hasMembers(group)
 	} else if err != nil {
 		return nil, err
 	}
 	var d done
-	for _, topic := range slices.Sorted(maps.Keys(answers)) {
-		d.note(topic, "forgotten", answers[topic])
+	for _, topic := range slices.Sorted(maps.Keys(responses)) {
+		d.note(topic, "forgotten", responses[topic])
 	}
 	return d.outcome()
 }

@@ -221,7 +221,7 @@ func (k *consumer) resolve(ctx context.Context, admin cluster, found kadm.TopicD
 				return nil, fmt.Errorf("%s has no partition %d", topic, p)
 			}
 			if err := cmp.Or(start.Err, stop.Err, end.Err); err != nil {
-				return nil, fmt.Errorf("%s/%d: %w", topic, p, plain(err))
+				return nil, fmt.Errorf("%s/%d: %w", topic, p, simplify(err))
 			}
 			if u := (unread{k.span.within(start.Offset, end.Offset), min(end.Offset, stop.Offset, k.span.stop)}); u.next < u.end || !k.span.toEnd {
 				left[topicPartition{topic, p}] = u
@@ -239,7 +239,7 @@ func (k *consumer) skipGaps(ctx context.Context, admin cluster, left remaining) 
 	for at, u := range left {
 		next, err := k.nextRecord(ctx, admin, at, u)
 		if err != nil {
-			return fmt.Errorf("%s/%d: %w", at.topic, at.partition, plain(err))
+			return fmt.Errorf("%s/%d: %w", at.topic, at.partition, simplify(err))
 		}
 		left.advance(admin.raw, at, next)
 		if next < u.end {

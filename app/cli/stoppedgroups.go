@@ -20,8 +20,8 @@ const (
 	offsetsTopic  = "__consumer_offsets"
 )
 
-// forgetsGroups reports whether the gateway has the memory coordinator. That never expires
-// offsets, and so reports the longest retention that there is.
+// forgetsGroups reports whether the gateway uses the memory coordinator. That coordinator never
+// expires offsets, so it is recognized by the maximum value of offsets.retention.minutes.
 func forgetsGroups(ctx context.Context, admin cluster) (bool, error) {
 	brokers, err := admin.ListBrokers(ctx)
 	if err != nil || len(brokers) == 0 {
@@ -45,7 +45,7 @@ func (o *options) describeAllGroups(ctx context.Context, admin cluster) (result,
 	forgets, unknown := forgetsGroups(ctx, admin)
 	if forgets {
 		if stopped, err = o.groupsWithOffsets(ctx, admin); err != nil {
-			err = fmt.Errorf("stopped groups are missing, because %s cannot be read: %w", offsetsTopic, plain(err))
+			err = fmt.Errorf("stopped groups are missing, because %s cannot be read: %w", offsetsTopic, simplify(err))
 		}
 	}
 	found, failed := describeGroups(ctx, admin, slices.Compact(slices.Sorted(slices.Values(append(stopped, listed.Groups()...)))))
@@ -55,7 +55,8 @@ func (o *options) describeAllGroups(ctx context.Context, admin cluster) (result,
 	return found, errors.Join(failed, err)
 }
 
-// groupsWithOffsets reads the names from the topic of committed offsets, with repetitions.
+// groupsWithOffsets reads the names of groups from the offsets topic. A name may occur several
+// times.
 func (o *options) groupsWithOffsets(ctx context.Context, admin cluster) (groups []string, _ error) {
 	k := &consumer{options: o, span: span{toEnd: true, stop: math.MaxInt64}}
 	left, err := k.assign(ctx, admin, []string{offsetsTopic})

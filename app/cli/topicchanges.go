@@ -78,7 +78,7 @@ func topicsCreate(o *options) *cobra.Command {
 			}
 			var d done
 			for _, topic := range made.Sorted() {
-				d.note(topic.Topic, word, because(topic.Err, topic.ErrMessage))
+				d.note(topic.Topic, word, withMessage(topic.Err, topic.ErrMessage))
 			}
 			return d.outcome()
 		})}
@@ -116,21 +116,21 @@ func topicsAlter(o *options) *cobra.Command {
 		}
 		var d done
 		if len(changes) > 0 {
-			answers, err := setConfigs(ctx, changes, args...)
+			responses, err := setConfigs(ctx, changes, args...)
 			if err != nil {
-				return nil, about(err, args...)
+				return nil, nameInDenial(err, args...)
 			}
-			for _, answer := range answers {
-				d.note(answer.Name, changed, because(answer.Err, answer.ErrMessage))
+			for _, response := range responses {
+				d.note(response.Name, changed, withMessage(response.Err, response.ErrMessage))
 			}
 		}
 		if c.Flags().Changed("partitions") {
-			answers, err := addPartitions(ctx, int(partitions), args...)
+			responses, err := addPartitions(ctx, int(partitions), args...)
 			if err != nil {
-				return nil, about(err, args...)
+				return nil, nameInDenial(err, args...)
 			}
-			for _, answer := range answers.Sorted() {
-				d.note(answer.Topic, fmt.Sprintf("%s %d partitions", has, partitions), because(answer.Err, answer.ErrMessage))
+			for _, response := range responses.Sorted() {
+				d.note(response.Topic, fmt.Sprintf("%s %d partitions", has, partitions), withMessage(response.Err, response.ErrMessage))
 			}
 		}
 		return d.outcome()
@@ -149,13 +149,13 @@ func topicsDelete(o *options) *cobra.Command {
 		if dryRun {
 			return planTopicDeletion(ctx, admin, args)
 		}
-		answers, err := admin.DeleteTopics(ctx, args...)
+		responses, err := admin.DeleteTopics(ctx, args...)
 		if err != nil {
 			return nil, err
 		}
 		var d done
-		for _, answer := range answers.Sorted() {
-			d.note(answer.Topic, "deleted", because(answer.Err, answer.ErrMessage))
+		for _, response := range responses.Sorted() {
+			d.note(response.Topic, "deleted", withMessage(response.Err, response.ErrMessage))
 		}
 		return d.outcome()
 	})
@@ -187,18 +187,18 @@ func topicsTrim(o *options) *cobra.Command {
 		for _, p := range partitions {
 			trim.AddOffset(args[0], p, before, -1)
 		}
-		answers, err := admin.DeleteRecords(ctx, trim)
+		responses, err := admin.DeleteRecords(ctx, trim)
 		if err != nil {
-			return nil, about(err, trim.TopicsSet().Topics()...)
+			return nil, nameInDenial(err, trim.TopicsSet().Topics()...)
 		}
 		var ends kadm.ListedOffsets
-		if answers.Error() != nil {
-			ends, _ = admin.ListEndOffsets(ctx, args...) // they explain, and no more
+		if responses.Error() != nil {
+			ends, _ = admin.ListEndOffsets(ctx, args...) // only used in error messages
 		}
 		var d done
-		for _, answer := range answers.Sorted() {
-			end, _ := ends.Lookup(answer.Topic, answer.Partition)
-			d.note(fmt.Sprintf("%s/%d", answer.Topic, answer.Partition), fmt.Sprintf("starts at offset %d", answer.LowWatermark), untrimmed(answer.Err, end))
+		for _, response := range responses.Sorted() {
+			end, _ := ends.Lookup(response.Topic, response.Partition)
+			d.note(fmt.Sprintf("%s/%d", response.Topic, response.Partition), fmt.Sprintf("starts at offset %d", response.LowWatermark), explainTrimError(response.Err, end))
 		}
 		return d.outcome()
 	})
@@ -208,13 +208,14 @@ func topicsTrim(o *options) *cobra.Command {
 	return c
 }
 
-// untrimmed says why a partition was not trimmed, where the code does not.
-func untrimmed(err error, end kadm.ListedOffset) error {
+// explainTrimError adds the reason why a partition was not trimmed, if the error code alone is
+// unclear.
+func explainTrimError(err error, end kadm.ListedOffset) error {
 	switch {
 	case errors.Is(err, kerr.PolicyViolation):
-		return because(err, "a topic that is only compacted keeps its records; cleanup.policy must have delete")
+		return withMessage(err, "a topic that is only compacted keeps its records; cleanup.policy must have delete")
 	case errors.Is(err, kerr.OffsetOutOfRange) && end.Topic != "" && end.Err == nil:
-		return because(err, fmt.Sprintf("not trimmed, since it ends at offset %d; -p names the partitions to trim, --before -1 is the end of each", end.Offset))
+		return withMessage(err, fmt.Sprintf("not trimmed, since it ends at offset %d; -p names the partitions to trim, --before -1 is the end of each", end.Offset))
 	}
 	return err
 }

@@ -40,7 +40,7 @@ func (rows topicRows) table(t *table) {
 	}
 }
 
-// number writes a count that may be unknown.
+// number formats a number, or "-" if it is negative, which means unknown.
 func number(n int64) string {
 	if n < 0 {
 		return "-"
@@ -48,7 +48,7 @@ func number(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// size writes bytes for people.
+// size formats a number of bytes with a unit, or "-" if it is negative.
 func size(n int64) string {
 	if n < 0 {
 		return "-"
@@ -56,8 +56,8 @@ func size(n int64) string {
 	return humanize.IBytes(uint64(n))
 }
 
-// recordsMeaning explains two columns: no request tells how many records there are, and sizes
-// take a right of their own.
+// recordsMeaning is the help for two columns. No Kafka request returns the number of records, and
+// sizes need an additional permission.
 const recordsMeaning = "RECORDS counts offsets, so it includes records that compaction has removed.\n" +
 	"SIZE requires DESCRIBE permission on the cluster and shows \"-\" without it."
 
@@ -99,7 +99,7 @@ func topicsList(o *options) *cobra.Command {
 	return c
 }
 
-// summarize asks how much the topics hold.
+// summarize returns a row for each topic, with its number of records and its size.
 func summarize(ctx context.Context, admin cluster, found kadm.TopicDetails) (topicRows, error) {
 	starts, ends, err := bounds(ctx, admin, found.Names())
 	if err != nil {
@@ -127,7 +127,7 @@ func summarize(ctx context.Context, admin cluster, found kadm.TopicDetails) (top
 	return rows, nil
 }
 
-// bounds asks for the ends of all partitions of the topics.
+// bounds returns the start and end offsets of all partitions of the topics.
 func bounds(ctx context.Context, admin cluster, topics []string) (starts, ends kadm.ListedOffsets, err error) {
 	if starts, err = admin.ListStartOffsets(ctx, topics...); err != nil {
 		return nil, nil, err
@@ -136,8 +136,8 @@ func bounds(ctx context.Context, admin cluster, topics []string) (starts, ends k
 	return starts, ends, err
 }
 
-// diskSizes asks how much the partitions take. A cluster that does not tell is no
-// reason to fail: nothing is known then.
+// diskSizes returns the size on disk of each partition. Sizes are optional, so it returns an empty
+// map if the request fails.
 func diskSizes(ctx context.Context, admin cluster, found kadm.TopicDetails) map[string]map[int32]int64 {
 	sizes := map[string]map[int32]int64{}
 	dirs, err := admin.DescribeAllLogDirs(ctx, found.TopicsSet())
@@ -155,12 +155,12 @@ func diskSizes(ctx context.Context, admin cluster, found kadm.TopicDetails) map[
 	return sizes
 }
 
-// topicFull is a topic in full.
+// topicFull is the detailed description of a topic.
 type topicFull struct {
 	Topic      string            `json:"topic"`
 	ID         string            `json:"id"` // as Kafka's tools write it
 	Partitions []partitionRow    `json:"partitions"`
-	Configs    map[string]string `json:"configs"` // those that were set on it; null: the caller may not see them
+	Configs    map[string]string `json:"configs"` // the topic's overrides; null: the caller may not describe its configs
 }
 
 type partitionRow struct {
@@ -199,7 +199,8 @@ func (all topicsFull) table(t *table) {
 	}
 }
 
-// hidden returns the topics whose configs the caller may not see. That is no failure.
+// hidden returns the topics whose configs the caller may not describe. That is a note, not an
+// error.
 func (all topicsFull) hidden() (topics []string) {
 	for _, topic := range all {
 		if topic.Configs == nil {
@@ -224,7 +225,7 @@ func topicsDescribe(o *options) *cobra.Command {
 				}
 				delete(found, topic.Topic)
 				if o.conditions.excuse(topic.Err) == "" {
-					missing = errors.Join(missing, fmt.Errorf("%s: %w", topic.Topic, plain(topic.Err)))
+					missing = errors.Join(missing, fmt.Errorf("%s: %w", topic.Topic, simplify(topic.Err)))
 				}
 			}
 			switch {
@@ -233,14 +234,14 @@ func topicsDescribe(o *options) *cobra.Command {
 			case len(found) == 0:
 				return topicsFull{}, nil
 			}
-			full, err := inFull(ctx, admin, found)
+			full, err := describeTopics(ctx, admin, found)
 			return full, errors.Join(missing, err)
 		}))}
 	o.addRegex(c)
 	return c
 }
 
-func inFull(ctx context.Context, admin cluster, found kadm.TopicDetails) (topicsFull, error) {
+func describeTopics(ctx context.Context, admin cluster, found kadm.TopicDetails) (topicsFull, error) {
 	starts, ends, err := bounds(ctx, admin, found.Names())
 	if err != nil {
 		return nil, err
@@ -268,7 +269,7 @@ func inFull(ctx context.Context, admin cluster, found kadm.TopicDetails) (topics
 		case err == nil && denied(set.Err):
 			full.Configs = nil
 		case err != nil || set.Err != nil:
-			failed = errors.Join(failed, fmt.Errorf("configs of %s: %w", topic.Topic, cmp.Or(err, because(set.Err, set.ErrMessage))))
+			failed = errors.Join(failed, fmt.Errorf("configs of %s: %w", topic.Topic, cmp.Or(err, withMessage(set.Err, set.ErrMessage))))
 		default:
 			for _, config := range set.Configs {
 				if config.Source == kmsg.ConfigSourceDynamicTopicConfig {

@@ -59,7 +59,7 @@ func transactionsList(o *options) *cobra.Command {
 			}
 			found, err := admin.ListTransactions(ctx, nil, states)
 			if err != nil && len(found) == 0 {
-				return nil, plain(err)
+				return nil, simplify(err)
 			}
 			rows := transactionRows{}
 			for _, x := range found.Sorted() {
@@ -148,7 +148,7 @@ func describeTransaction(ctx context.Context, admin cluster, id string) (kadm.De
 		if err == nil {
 			x, err = described.On(id, func(x *kadm.DescribedTransaction) error { return x.Err })
 		}
-		if err = plain(err); !notYet(err) || !pause(ctx) {
+		if err = simplify(err); !coordinatorNotReady(err) || !pause(ctx) {
 			return x, err
 		}
 	}
@@ -215,7 +215,7 @@ func fence(ctx context.Context, admin cluster, x kadm.DescribedTransaction) (out
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
 		// Kafka returns CONCURRENT_TRANSACTIONS until it has written the markers.
-		if retry := errors.Is(err, kerr.ConcurrentTransactions) || notYet(err); !retry || !pause(ctx) {
+		if retry := errors.Is(err, kerr.ConcurrentTransactions) || coordinatorNotReady(err); !retry || !pause(ctx) {
 			return "aborted; its producer is fenced", err
 		}
 		switch now, err := describeTransaction(ctx, admin, x.TxnID); {

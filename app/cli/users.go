@@ -64,7 +64,7 @@ func credentialsOf(ctx context.Context, admin cluster, user string) ([]kadm.Cred
 	case errors.Is(u.Err, kerr.ResourceNotFound), u.Err == nil && len(u.CredInfos) == 0:
 		return nil, errNoSuchUser
 	default:
-		return u.CredInfos, because(u.Err, u.ErrMessage)
+		return u.CredInfos, withMessage(u.Err, u.ErrMessage)
 	}
 }
 
@@ -74,7 +74,7 @@ func alterCredential(ctx context.Context, admin cluster, user string, remove []k
 	if err != nil {
 		return err
 	}
-	return because(altered[user].Err, altered[user].ErrMessage)
+	return withMessage(altered[user].Err, altered[user].ErrMessage)
 }
 
 // passwordCommand makes c a command that reads a password and stores it in the credentials

@@ -22,12 +22,13 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
-// ahead is how far in the future a record's time may be: clocks differ a little.
-const ahead = time.Minute
+// maxTimestampSkew is how far in the future a record's timestamp may be, since clocks differ a
+// little.
+const maxTimestampSkew = time.Minute
 
-// clients looks at what clients will find.
+// clients connects as a Kafka client, and checks the cluster as clients see it.
 func (s Setup) clients(ctx context.Context) []Finding {
-	ctx, cancel := context.WithTimeout(ctx, 6*patience)
+	ctx, cancel := context.WithTimeout(ctx, 6*requestTimeout)
 	defer cancel()
 	client, err := cli.Connect(ctx, s.Bootstrap, s.Connection)
 	if err != nil {
@@ -43,7 +44,7 @@ func (s Setup) clients(ctx context.Context) []Finding {
 		return []Finding{found("reachable", Fail, "the cluster does not answer Metadata: "+err.Error(), "look at its log")}
 	}
 	findings := []Finding{ok("reachable", "%s answers; cluster %s, %s", strings.Join(s.Bootstrap, ", "), *meta.ClusterID, english.Plural(len(meta.Topics), "topic", ""))}
-	// All at once, so that dead gateways do not use up the time of the others.
+	// Check concurrently, so that unreachable gateways do not use up the timeout for the others.
 	advertised := make([]Finding, len(meta.Brokers))
 	var checks sync.WaitGroup
 	for i, broker := range meta.Brokers {
@@ -53,8 +54,8 @@ func (s Setup) clients(ctx context.Context) []Finding {
 	findings = slices.Concat(findings, advertised, sharedAddresses(meta.Brokers), leaders(meta))
 	admin := kadm.NewClient(client)
 	iggy := s.Local && s.Storage == "iggy"
-	if s.asksInVain() {
-		findings = append(findings, undescribed)
+	if s.wouldBeDenied() {
+		findings = append(findings, disksNotChecked)
 	} else {
 		all, err := admin.DescribeAllLogDirs(ctx, kadm.TopicsSet{})
 		findings = append(findings, disks(all, err)...)
@@ -63,16 +64,16 @@ func (s Setup) clients(ctx context.Context) []Finding {
 	if iggy {
 		findings = append(findings, flushOnIggy(ctx, admin, names(meta))...)
 	}
-	return append(findings, newest(ctx, admin, names(meta))...)
+	return append(findings, futureTimestamps(ctx, admin, names(meta))...)
 }
 
-// metadata asks the addresses that clients are given, and not those that the
-// cluster tells: where these lead is to be found out.
+// metadata sends a Metadata request to the bootstrap addresses. It avoids the advertised addresses,
+// because they have not been checked yet.
 func metadata(ctx context.Context, client *kgo.Client) (meta *kmsg.MetadataResponse, err error) {
 	for _, seed := range client.SeedBrokers() {
-		var answer kmsg.Response
-		if answer, err = seed.RetriableRequest(ctx, kmsg.NewPtrMetadataRequest()); err == nil {
-			meta = answer.(*kmsg.MetadataResponse)
+		var response kmsg.Response
+		if response, err = seed.RetriableRequest(ctx, kmsg.NewPtrMetadataRequest()); err == nil {
+			meta = response.(*kmsg.MetadataResponse)
 			if meta.ClusterID == nil {
 				meta.ClusterID = kmsg.StringPtr("without an id")
 			}
@@ -82,7 +83,7 @@ func metadata(ctx context.Context, client *kgo.Client) (meta *kmsg.MetadataRespo
 	return nil, err
 }
 
-// names returns the topics that are no part of the cluster's own works.
+// names returns the names of the topics that are not internal.
 func names(meta *kmsg.MetadataResponse) (topics []string) {
 	for _, topic := range meta.Topics {
 		if topic.Topic != nil && !topic.IsInternal {
@@ -92,7 +93,7 @@ func names(meta *kmsg.MetadataResponse) (topics []string) {
 	return topics
 }
 
-// advertised looks whether the address that a broker tells leads to its cluster.
+// advertised checks that a broker's advertised address leads to the same cluster.
 func (s Setup) advertised(ctx context.Context, cluster string, broker kmsg.MetadataResponseBroker) Finding {
 	const check, remedy = "advertised", "set advertise to a host:port that every client can reach"
 	address := brokerAddress(broker)
@@ -100,7 +101,7 @@ func (s Setup) advertised(ctx context.Context, cluster string, broker kmsg.Metad
 	if ip.IsUnspecified() {
 		return found(check, Fail, fmt.Sprintf("clients are sent to %s, which is not a usable address", address), remedy)
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	client, err := cli.Connect(ctx, []string{address}, s.Connection)
 	if err != nil {
@@ -119,42 +120,43 @@ func (s Setup) advertised(ctx context.Context, cluster string, broker kmsg.Metad
 	return ok(check, "clients are sent to %s, which leads back here", address)
 }
 
-// undescribed is what is found of disks by who may not see them.
-var undescribed = found("disk", Note, "free disk space was not checked, because this user may not DESCRIBE the cluster",
+// disksNotChecked is the finding for a user who is not authorized to describe log directories.
+var disksNotChecked = found("disk", Note, "free disk space was not checked, because this user may not DESCRIBE the cluster",
 	"authenticate as a user with that permission; doctor --help lists the flags")
 
-// asksInVain tells that a question for which it takes a right would only be refused, and
-// leave a line in the audit: nobody logs in, and an authorizer decides.
-func (s Setup) asksInVain() bool {
+// wouldBeDenied reports whether a request that needs a permission is certain to be denied, because
+// doctor is unauthenticated and the authorizer grants such clients nothing. Sending it would only
+// add a denial to the audit log.
+func (s Setup) wouldBeDenied() bool {
 	c := s.Connection
 	anonymous := c.User == "" && c.TokenFile == "" && c.Certificate == "" && c.CommandConfig == ""
 	return s.Local && s.Authorizer && !s.Strangers && anonymous
 }
 
-// others tells which listeners are not asked: each wants another encryption or login, and
-// one connection has one of each. A gateway that listens at one of them listens at all, or
-// it does not start.
-func (s Setup) others(asked Listener) []Finding {
+// uncheckedListeners lists the listeners other than the checked one. Each may need different TLS or
+// SASL settings, and doctor has only one set. They are known to be open, because a gateway does not
+// start unless it can bind all its listeners.
+func (s Setup) uncheckedListeners(checked Listener) []Finding {
 	var left []string
 	for _, l := range s.Listeners {
-		if l.Key != asked.Key {
+		if l.Key != checked.Key {
 			left = append(left, fmt.Sprintf("%s (%s, %s)", l.Listen, l.Key, l.Protocol))
 		}
 	}
 	if left == nil {
 		return nil
 	}
-	return []Finding{found("reachable", Note, fmt.Sprintf("only %s (%s) was checked, not %s", asked.Listen, asked.Key, strings.Join(left, ", ")),
+	return []Finding{found("reachable", Note, fmt.Sprintf("only %s (%s) was checked, not %s", checked.Listen, checked.Key, strings.Join(left, ", ")),
 		"check the others with --bootstrap and flags such as --ca and --user")}
 }
 
-// unasked is what is found where no listener is for who neither encrypts nor logs in: to
-// ask one all the same would tell nothing of it, and leave a line in the audit. Whether
-// somebody listens there is seen.
-func (s Setup) unasked(ctx context.Context, at Listener) Finding {
+// checkPortOnly checks only that a listener accepts TCP connections. It is used if doctor has no
+// connection flags and every listener requires TLS or SASL. A Kafka request would then reveal
+// nothing, and would add a failure to the audit log.
+func (s Setup) checkPortOnly(ctx context.Context, at Listener) Finding {
 	const check = "reachable"
-	dialer := net.Dialer{Timeout: patience}
-	conn, err := dialer.DialContext(ctx, "tcp", reachable(at.Listen))
+	dialer := net.Dialer{Timeout: requestTimeout}
+	conn, err := dialer.DialContext(ctx, "tcp", localAddress(at.Listen))
 	if err != nil {
 		return found(check, Fail, fmt.Sprintf("nothing listens on %s (%s): %v", at.Listen, at.Key, cause(err)), "start the gateway")
 	}
@@ -163,14 +165,14 @@ func (s Setup) unasked(ctx context.Context, at Listener) Finding {
 	if at.Encrypted() {
 		flags = append(flags, "--ca FILE")
 	}
-	if at.asks() {
+	if at.usesSASL() {
 		flags = append(flags, "--user NAME --password-file FILE")
 	}
 	return found(check, Note, fmt.Sprintf("%s (%s) is open but was not checked, because its protocol %s needs more flags", at.Listen, at.Key, at.Protocol),
-		fmt.Sprintf("check it at its advertised address %s with %s", at.told(), strings.Join(flags, " ")))
+		fmt.Sprintf("check it at its advertised address %s with %s", at.advertisedAddress(), strings.Join(flags, " ")))
 }
 
-// cause returns what the system says of a connection that did not come about.
+// cause returns the operating system's error for a failed connection.
 func cause(err error) error {
 	if op := (*net.OpError)(nil); errors.As(err, &op) {
 		return op.Err
@@ -178,10 +180,10 @@ func cause(err error) error {
 	return err
 }
 
-// disks looks at the room that is left, where the cluster tells.
+// disks checks the free disk space of each log directory for which the cluster reports it.
 func disks(all kadm.DescribedAllLogDirs, err error) (findings []Finding) {
 	if errors.As(err, new(*kadm.AuthError)) {
-		return []Finding{undescribed}
+		return []Finding{disksNotChecked}
 	}
 	if err != nil {
 		return []Finding{found("disk", Note, "the cluster does not report its free disk space: "+err.Error(), "")}
@@ -195,7 +197,7 @@ func disks(all kadm.DescribedAllLogDirs, err error) (findings []Finding) {
 			return
 		}
 		text := fmt.Sprintf("%s of node %d: %s of %s left", dir.Dir, dir.Broker, humanize.IBytes(uint64(dir.UsableBytes)), humanize.IBytes(uint64(dir.TotalBytes)))
-		remedy := "free space, lower retention.ms or retention.bytes, or move " + moved(dir.Dir) + " to a larger disk"
+		remedy := "free space, lower retention.ms or retention.bytes, or move " + dataLocation(dir.Dir) + " to a larger disk"
 		switch part := float64(dir.UsableBytes) / float64(dir.TotalBytes); {
 		case part < 0.02:
 			findings = append(findings, found("disk", Fail, text, remedy))
@@ -208,9 +210,9 @@ func disks(all kadm.DescribedAllLogDirs, err error) (findings []Finding) {
 	return findings
 }
 
-// moved names what lies on the disk of a log directory. With Iggy that is the server's
-// data, and storage.dir is not looked at.
-func moved(dir string) string {
+// dataLocation names the directory that holds a log directory's data. With Iggy, that is the
+// server's data directory, and storage.dir is ignored.
+func dataLocation(dir string) string {
 	if onIggy(dir) {
 		return "the Iggy server's data directory"
 	}
@@ -220,9 +222,9 @@ func moved(dir string) string {
 // onIggy reports whether a log directory is an Iggy stream.
 func onIggy(dir string) bool { return strings.HasPrefix(dir, "iggy://") }
 
-// newest looks for records from the future: retention by time and look-ups by
-// time go wrong with them.
-func newest(ctx context.Context, admin *kadm.Client, topics []string) []Finding {
+// futureTimestamps checks for records with timestamps in the future, which break time-based
+// retention and lookups by time.
+func futureTimestamps(ctx context.Context, admin *kadm.Client, topics []string) []Finding {
 	const check = "timestamps"
 	if len(topics) == 0 {
 		return nil
@@ -237,7 +239,7 @@ func newest(ctx context.Context, admin *kadm.Client, topics []string) []Finding 
 			worst = l
 		}
 	})
-	if by := time.Until(time.UnixMilli(worst.Timestamp)); by > ahead {
+	if by := time.Until(time.UnixMilli(worst.Timestamp)); by > maxTimestampSkew {
 		return []Finding{found(check, Warn,
 			fmt.Sprintf("the record at offset %d of %s/%d is from %s, %s in the future: a producer's clock, or this one, is wrong",
 				worst.Offset, worst.Topic, worst.Partition, time.UnixMilli(worst.Timestamp).UTC().Format(time.RFC3339), by.Round(time.Second)),
@@ -251,8 +253,8 @@ func host(address string) string {
 	return h
 }
 
-// reachable returns where this machine reaches a listener of its own.
-func reachable(listen string) string {
+// localAddress returns the address at which this machine can connect to one of its own listeners.
+func localAddress(listen string) string {
 	host, port, err := net.SplitHostPort(listen)
 	if err != nil {
 		return listen

@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 )
 
-// denying lets nobody do anything, and counts how often the cluster was asked for.
+// denying denies everything, and counts the checks of the cluster resource.
 type denying struct{ cluster atomic.Int32 }
 
 func (d *denying) Authorize(_ context.Context, _ security.Requester, _ kmsg.ACLOperation, on security.Resource) bool {
@@ -29,8 +29,8 @@ func (d *denying) AuthorizeAny(context.Context, security.Requester, kmsg.ACLOper
 	return false
 }
 
-// Who may not see the disks is told which right that takes. Where it is known beforehand
-// that nobody logs in, the gateway is not asked, as it would write that into its audit.
+// A user who may not describe the disks is told the required permission. If doctor knows that it is
+// unauthenticated, it skips the request, which would add a denial to the audit log.
 func TestDisksThatMayNotBeSeen(t *testing.T) {
 	t.Parallel()
 	authorizer := &denying{}
@@ -50,7 +50,7 @@ func TestDisksThatMayNotBeSeen(t *testing.T) {
 	require.Equal(t, want, only(t, doctor.Examine(t.Context(), doctor.Setup{Bootstrap: []string{addr}}), "disk"))
 }
 
-// Of several listeners the one is named that was asked, and those that were not.
+// With several listeners, the report names the one that was checked and those that were not.
 func TestWhichListenerIsAsked(t *testing.T) {
 	t.Parallel()
 	var logins string
@@ -66,8 +66,8 @@ func TestWhichListenerIsAsked(t *testing.T) {
 	require.Contains(t, findings[1].Remedy, "--bootstrap")
 }
 
-// Where no listener is for who neither encrypts nor logs in, none is asked: the gateway
-// would refuse it, which is no fault. That somebody listens is seen.
+// If every listener requires TLS or SASL and doctor has neither, it only checks that the port is
+// open. The gateway would rightly reject a Kafka request.
 func TestNoListenerForWhoDoesNotLogIn(t *testing.T) {
 	t.Parallel()
 	var logins string

@@ -1,9 +1,9 @@
-// Package doctor looks at a setup as its clients will meet it, and says what is
-// wrong and what to do: whether the gateway answers, whether the address that it
-// tells clients leads back to it, which settings lose data, whether clocks agree,
-// and whether the limits of the machine fit those of the configuration.
+// Package doctor checks a setup from its clients' point of view, and reports problems with their
+// remedies. It checks that the gateway responds, that its advertised address leads back to it,
+// which settings can lose data, that clocks agree, and that the machine's limits fit the
+// configuration.
 //
-// It only asks. Nothing is written anywhere.
+// All checks are read-only.
 package doctor
 
 import (
@@ -18,38 +18,36 @@ import (
 	"github.com/iggykafka/gateway/app/cli"
 )
 
-// Setup is what is looked at. What is left out is not checked.
+// Setup describes what to check. Checks whose fields are unset are skipped.
 type Setup struct {
-	// Bootstrap are the addresses that clients are given, as host:port. Without any
-	// it is where this machine reaches one of Listeners, which Connection fits.
+	// Bootstrap are the clients' bootstrap addresses, as host:port. If it is empty, doctor uses the
+	// local address of the listener that matches Connection.
 	Bootstrap []string
-	// Connection is how clients talk to them, and who doctor is there.
+	// Connection has the TLS settings and credentials with which doctor connects.
 	Connection cli.Connection
-	// Local says that the other fields describe the gateway at Bootstrap, which
-	// runs, or would run, on this machine.
+	// Local is set if the other fields describe the gateway at Bootstrap, and that gateway runs or
+	// would run on this machine.
 	Local bool
 
-	// Fault is why no gateway can be made of the configuration, a line for each fault;
-	// nil where one can.
+	// Fault is the error that prevents building a gateway from the configuration, with one line for
+	// each problem. It is nil if the configuration is valid.
 	Fault error
 
 	Listeners []Listener
-	// ExpiryWarning is how long before its end a certificate should have been replaced.
+	// ExpiryWarning is how long before its expiry a certificate causes a warning.
 	ExpiryWarning time.Duration
-	// Authorizer says that what clients may do is decided by somebody, and Strangers
-	// that those who do not say who they are may nevertheless do something.
+	// Authorizer is set if an authorizer is enabled. Strangers is set if it may still grant
+	// unauthenticated clients some access.
 	Authorizer, Strangers bool
-	// Storage is where records are kept: embedded, memory or iggy; Sync is
-	// storage.sync.
+	// Storage is the backend: embedded, memory or iggy. Sync is storage.sync.
 	Storage string
 	Sync    bool
-	// Stopped says that the groups' coordinator forgets a group with its last
-	// member.
+	// Forgets is set if the group coordinator deletes a group when its last member leaves.
 	Forgets bool
 	// Standby is iggy.standby.
 	Standby bool
-	// MaxConnections and Memory are the configured limits: connections, and bytes
-	// that all budgets allow together.
+	// MaxConnections is the configured connection limit. Memory is the sum of all memory budgets, in
+	// bytes.
 	MaxConnections int
 	Memory         int64
 	// OtherFiles is the number of file descriptors needed besides those of client
@@ -61,9 +59,9 @@ type Setup struct {
 	AdminTLS, BasicAuth bool
 	// SensitivePages is set if admin.sensitive_pages is true.
 	SensitivePages bool
-	// Files are those that others should not get at.
+	// Files are the files whose permissions are checked.
 	Files []File
-	// Backend looks at the backend's own settings; nil where it has none.
+	// Backend checks the backend's own settings. It is nil if the backend has none.
 	Backend func(context.Context) []Finding
 }
 
@@ -78,7 +76,7 @@ const (
 	Fail Status = "fail"
 )
 
-// Finding is one thing that was looked at.
+// Finding is the result of one check.
 type Finding struct {
 	Check  string `json:"check"`
 	Status Status `json:"status"`
@@ -86,15 +84,15 @@ type Finding struct {
 	Remedy string `json:"remedy,omitempty"`
 }
 
-// Report is everything that was found.
+// Report holds all findings.
 type Report []Finding
 
-// Healthy tells that nothing failed.
+// Healthy reports whether no check has failed.
 func (r Report) Healthy() bool {
 	return !slices.ContainsFunc(r, func(f Finding) bool { return f.Status == Fail })
 }
 
-// Text writes the report for people.
+// Text writes the report as a table.
 func (r Report) Text(w io.Writer) error {
 	columns := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, f := range r {
@@ -106,7 +104,7 @@ func (r Report) Text(w io.Writer) error {
 	return columns.Flush()
 }
 
-// JSON writes the report for programs.
+// JSON writes the report as a JSON document.
 func (r Report) JSON(w io.Writer) error {
 	return cli.WriteJSON(w, struct {
 		Healthy  bool      `json:"healthy"`
@@ -114,22 +112,22 @@ func (r Report) JSON(w io.Writer) error {
 	}{r.Healthy(), append([]Finding{}, r...)})
 }
 
-// patience bounds each question to a server.
-const patience = 5 * time.Second
+// requestTimeout limits each request to a server.
+const requestTimeout = 5 * time.Second
 
-// Examine looks at everything.
+// Examine runs all checks that apply to the setup.
 func Examine(ctx context.Context, s Setup) Report {
 	r := s.configuration()
-	switch asked := s.listenerFor(); {
+	switch checked := s.listenerFor(); {
 	case len(s.Bootstrap) > 0:
 		r = append(r, s.clients(ctx)...)
 	case s.following(ctx):
 		r = append(r, standingBy)
-	case len(s.Listeners) > 0 && !s.Connection.Given() && !asked.fits(s.Connection):
-		r = append(r, s.unasked(ctx, asked))
+	case len(s.Listeners) > 0 && !s.Connection.Given() && !checked.fits(s.Connection):
+		r = append(r, s.checkPortOnly(ctx, checked))
 	default:
-		s.Bootstrap = []string{asked.asked()}
-		r = append(append(r, s.clients(ctx)...), s.others(asked)...)
+		s.Bootstrap = []string{checked.dialAddress()}
+		r = append(append(r, s.clients(ctx)...), s.uncheckedListeners(checked)...)
 	}
 	if s.Local {
 		r = append(r, s.exposure()...)
@@ -142,7 +140,7 @@ func Examine(ctx context.Context, s Setup) Report {
 	return r
 }
 
-// configuration tells what keeps a gateway from being made.
+// configuration reports each line of Fault as a failure.
 func (s Setup) configuration() (r Report) {
 	if s.Fault == nil {
 		return nil

@@ -66,7 +66,7 @@ func TestHealthy(t *testing.T) {
 	require.Contains(t, out.String(), "OK  reachable ")
 }
 
-// Of a cluster elsewhere only what clients see is looked at.
+// A remote cluster gets only the checks that a client can make.
 func TestElsewhere(t *testing.T) {
 	t.Parallel()
 	r := doctor.Examine(t.Context(), doctor.Setup{Bootstrap: []string{gatewaytest.Start(t)}})
@@ -124,7 +124,7 @@ func TestRecordsFromTheFuture(t *testing.T) {
 	require.Contains(t, f.Text, "offset 0 of soon/0 is from "+soon.UTC().Format(time.RFC3339))
 }
 
-// Names and texts of a cluster that is not trusted are shown, not obeyed.
+// Control characters in names and messages from an untrusted cluster are escaped.
 func TestTextIsPlain(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder

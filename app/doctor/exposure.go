@@ -11,39 +11,39 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
-// Listener is a listener as it is configured.
+// Listener is the configuration of one listener.
 type Listener struct {
-	Key    string // of its address: "listeners.external.listen"
+	Key    string // the configuration key of its address, such as "listeners.external.listen"
 	Listen string
-	// Advertise is the host, or the host and port, that clients are told; "" for Listen.
+	// Advertise is the host or host:port that is advertised to clients. If empty, Listen is used.
 	Advertise string
 	Protocol  string // "SASL_SSL"
-	// Plain says that clients may log in by a mechanism that shows the password, or
-	// a token, to whoever listens in.
+	// Plain is set if the listener offers a SASL mechanism that reveals the password or token to an
+	// eavesdropper.
 	Plain bool
-	// Certificate is its file and Expires when it ends; ClientCA is the file with the
-	// authorities of clients, "" where none are asked for certificates. Err is why nobody
-	// knows.
+	// Certificate is the certificate's file, and Expires its expiry time. ClientCA is the file with
+	// the CAs for client certificates, or "" if none are requested. Err is set if the TLS settings
+	// could not be loaded.
 	Certificate string
 	Expires     time.Time
 	ClientCA    string
-	Authorities []Authority // the first to end first
+	Authorities []Authority // ordered by expiry, earliest first
 	Err         error
 	// ExpiredIssuer describes an expired certificate of the chain that clients may not need.
 	ExpiredIssuer string
 }
 
-// Authority is an authority of clients, and when it ends.
+// Authority is a CA for client certificates. Ends is its expiry time.
 type Authority struct {
 	Subject string
 	Ends    time.Time
 }
 
-// Encrypted tells whether the listener speaks TLS.
+// Encrypted reports whether the listener uses TLS.
 func (l Listener) Encrypted() bool { return strings.HasSuffix(l.Protocol, "SSL") }
 
-// asks tells whether the listener has clients log in.
-func (l Listener) asks() bool { return strings.HasPrefix(l.Protocol, "SASL") }
+// usesSASL reports whether clients must authenticate with SASL.
+func (l Listener) usesSASL() bool { return strings.HasPrefix(l.Protocol, "SASL") }
 
 // canAuthenticate reports whether the listener uses SASL, client certificates or a plugin's
 // protocol. The console applies the same rule to its sensitive pages.
@@ -51,17 +51,17 @@ func (l Listener) canAuthenticate() bool {
 	return l.ClientCA != "" || l.Protocol != "PLAINTEXT" && l.Protocol != "SSL"
 }
 
-// asked returns where this machine asks the listener. The certificate of one that encrypts
-// is for the name that clients are told, and seldom for an address of this machine.
-func (l Listener) asked() string {
+// dialAddress returns the address at which doctor connects to the listener. With TLS it prefers the
+// advertised address, because the certificate is for that name and rarely for a local address.
+func (l Listener) dialAddress() string {
 	if l.Encrypted() && l.Advertise != "" {
-		return l.told()
+		return l.advertisedAddress()
 	}
-	return reachable(l.Listen)
+	return localAddress(l.Listen)
 }
 
-// told returns the host:port that clients connect to.
-func (l Listener) told() string {
+// advertisedAddress returns the host:port that clients connect to.
+func (l Listener) advertisedAddress() string {
 	if l.Advertise == "" {
 		return l.Listen
 	}
@@ -72,13 +72,13 @@ func (l Listener) told() string {
 	return net.JoinHostPort(strings.Trim(l.Advertise, "[]"), port)
 }
 
-// fits tells whether the listener is one for the connection, as far as its flags say.
+// fits reports whether the listener's protocol matches the connection's TLS and SASL flags.
 func (l Listener) fits(c cli.Connection) bool {
 	encrypted, login := c.TLS || c.CA != "" || c.Certificate != "", c.User != "" || c.TokenFile != ""
-	return l.Encrypted() == encrypted && l.asks() == login
+	return l.Encrypted() == encrypted && l.usesSASL() == login
 }
 
-// listenerFor returns the listener that the connection is for, or else the first.
+// listenerFor returns the listener that matches the connection, or else the first one.
 func (s Setup) listenerFor() Listener {
 	for _, l := range s.Listeners {
 		if s.Connection.CommandConfig == "" && l.fits(s.Connection) {
@@ -91,7 +91,7 @@ func (s Setup) listenerFor() Listener {
 	return s.Listeners[0]
 }
 
-// exposure looks who can reach the listeners, and what they can do there.
+// exposure checks who can reach the listeners, and what they are allowed to do.
 func (s Setup) exposure() (findings []Finding) {
 	const check = "exposure"
 	warn := func(text, remedy string) { findings = append(findings, found(check, Warn, text, remedy)) }
@@ -102,7 +102,7 @@ func (s Setup) exposure() (findings []Finding) {
 		}
 		open = l.Listen
 		switch {
-		case !l.Encrypted() && !l.asks():
+		case !l.Encrypted() && !l.usesSASL():
 			warn(fmt.Sprintf("the gateway listens on %s (%s) without encryption or authentication", l.Listen, l.Key),
 				"set its protocol to SASL_SSL, or let only trusted networks reach it: a firewall, a private interface, a mesh")
 		case !l.Encrypted() && l.Plain:
@@ -144,10 +144,10 @@ func (s Setup) exposure() (findings []Finding) {
 	return append(append(findings, s.certificates(now)...), s.authorities(now)...)
 }
 
-// certificates looks at the certificates of listeners.
+// certificates checks that the listeners' certificates load and do not expire soon.
 func (s Setup) certificates(now time.Time) (findings []Finding) {
 	const check, remedy = "certificate", "replace the file; the gateway reloads it without a restart"
-	seen := map[string]bool{} // files, and what is wrong with them
+	seen := map[string]bool{} // files and error messages that are already reported
 	for _, l := range s.Listeners {
 		what := l.Certificate
 		if l.Err != nil {
@@ -175,8 +175,8 @@ func (s Setup) certificates(now time.Time) (findings []Finding) {
 	return findings
 }
 
-// authorities looks at the authorities of clients: of those that have ended, or do soon,
-// clients are refused.
+// authorities checks for client CAs that have expired or expire soon. Clients with a certificate
+// from an expired CA are rejected.
 func (s Setup) authorities(now time.Time) (findings []Finding) {
 	const check = "client CA"
 	seen := map[string]bool{}

@@ -19,7 +19,7 @@ func TestExposure(t *testing.T) {
 		name       string
 		listeners  []Listener
 		authorizer bool
-		want       []string // "status: text", cut where it is not looked at
+		want       []string // "status: text", without the end that is not compared
 	}{
 		{"loopback alone", []Listener{{Listen: here, Protocol: "PLAINTEXT"}}, false, []string{"ok: only this machine"}},
 		{"open", []Listener{{Key: "listen", Listen: everywhere, Protocol: "PLAINTEXT"}}, false, []string{
@@ -83,7 +83,7 @@ func TestSensitivePages(t *testing.T) {
 	}
 }
 
-// Doctor asks the listener that fits who it is.
+// Doctor connects to the listener that matches its TLS and SASL flags.
 func TestListenerFor(t *testing.T) {
 	t.Parallel()
 	s := Setup{Listeners: []Listener{{Listen: "a", Protocol: "PLAINTEXT"}, {Listen: "b", Protocol: "SSL"}, {Listen: "c", Protocol: "SASL_SSL"}}}
@@ -98,11 +98,10 @@ func TestListenerFor(t *testing.T) {
 	require.Empty(t, Setup{}.listenerFor())
 }
 
-// A listener that encrypts is asked by the name that clients are told, which is the one in
-// its certificate.
+// Doctor connects to a TLS listener by its advertised name, which is the one in its certificate.
 func TestWhereAListenerIsAsked(t *testing.T) {
 	t.Parallel()
-	for _, test := range []struct{ listen, advertise, protocol, asked, told string }{
+	for _, test := range []struct{ listen, advertise, protocol, asked, advertisedAddress string }{
 		{"0.0.0.0:9092", "", "PLAINTEXT", "127.0.0.1:9092", "0.0.0.0:9092"},
 		{"0.0.0.0:9092", "kafka.example.com", "SASL_PLAINTEXT", "127.0.0.1:9092", "kafka.example.com:9092"},
 		{"0.0.0.0:9093", "kafka.example.com", "SASL_SSL", "kafka.example.com:9093", "kafka.example.com:9093"},
@@ -112,7 +111,7 @@ func TestWhereAListenerIsAsked(t *testing.T) {
 		{"127.0.0.1:9093", "", "SSL", "127.0.0.1:9093", "127.0.0.1:9093"},
 	} {
 		l := Listener{Listen: test.listen, Advertise: test.advertise, Protocol: test.protocol}
-		require.Equal(t, test.asked, l.asked())
-		require.Equal(t, test.told, l.told())
+		require.Equal(t, test.asked, l.dialAddress())
+		require.Equal(t, test.advertisedAddress, l.advertisedAddress())
 	}
 }

@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	// spareFiles is what a gateway needs beside a file for each connection:
-	// segments, the store's tables, the connections to a backend.
+	// spareFiles is the number of file descriptors that a gateway needs besides those of client
+	// connections: for segments, the store's tables and connections to a backend.
 	spareFiles = 4096
-	// skew is how far two clocks may be apart; HTTP tells seconds only.
-	skew = 3 * time.Second
+	// maxClockSkew is the tolerated difference between two clocks. HTTP dates have only whole seconds.
+	maxClockSkew = 3 * time.Second
 )
 
-// storage looks at settings that lose data.
+// storage checks for settings that can lose data.
 func (s Setup) storage(ctx context.Context) (findings []Finding) {
 	const check = "storage"
 	switch s.Storage {
@@ -49,7 +49,7 @@ func (s Setup) storage(ctx context.Context) (findings []Finding) {
 	return findings
 }
 
-// machine looks at the limits of this machine.
+// machine compares this machine's limits on open files and memory with the configuration.
 func (s Setup) machine() (findings []Finding) {
 	if files := resources.OpenFiles(); files > 0 {
 		if need := uint64(s.MaxConnections) + uint64(cmp.Or(s.OtherFiles, spareFiles)); uint64(files) < need {
@@ -71,8 +71,8 @@ func (s Setup) machine() (findings []Finding) {
 	return findings
 }
 
-// memoryOf returns the memory that a process may use: the machine's, or the limit of
-// its cgroup (0: none). root is where the file system begins.
+// memoryOf returns the memory that a process may use: the smaller of the machine's memory and the
+// cgroup limit (0: none). root is the root of the file system.
 func memoryOf(root string, cgroup int64) (bytes uint64, known bool) {
 	info, err := os.ReadFile(filepath.Join(root, "proc/meminfo"))
 	if err != nil {
@@ -90,25 +90,24 @@ func memoryOf(root string, cgroup int64) (bytes uint64, known bool) {
 	return bytes, known
 }
 
-// clock compares this machine's clock with the gateway's, as its admin listener
-// tells it.
+// clock compares this machine's clock with the Date header of the gateway's admin listener.
 func (s Setup) clock(ctx context.Context) []Finding {
 	const check = "clock"
 	if s.Admin == "" {
 		return []Finding{found(check, Note, "there is no admin listener to ask for the gateway's time", "")}
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	answer, err := s.probe(ctx, "/livez")
+	response, err := s.probe(ctx, "/livez")
 	if err != nil {
 		return []Finding{found(check, Note, "the admin listener does not answer, so clocks cannot be compared: "+err.Error(), "")}
 	}
-	defer answer.Body.Close()
-	there, err := http.ParseTime(answer.Header.Get("Date"))
+	defer response.Body.Close()
+	there, err := http.ParseTime(response.Header.Get("Date"))
 	if err != nil {
 		return []Finding{found(check, Note, "the admin listener does not report its time", "")}
 	}
-	if apart := time.Since(there); apart.Abs() > skew {
+	if apart := time.Since(there); apart.Abs() > maxClockSkew {
 		return []Finding{found(check, Warn, fmt.Sprintf("this machine's clock and the gateway's are %s apart", apart.Abs().Round(time.Second)),
 			"set both by NTP: retention, timestamps and expiry follow the gateway's")}
 	}

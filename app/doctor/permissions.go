@@ -6,16 +6,16 @@ import (
 	"github.com/iggykafka/gateway/core/permissions"
 )
 
-// File is a file, or a folder, that nobody but the gateway should have to do with.
+// File is a file or directory that other users of the machine should not have access to.
 type File struct {
-	Key  string // that names it: "sasl.users_file"
+	Key  string // the configuration key that names it, such as "sasl.users_file"
 	Path string
-	// Secret says that it must not be read by others. None may be changed by them:
-	// it decides who clients are, or what they may do.
+	// Secret is set if other users must not be able to read the file. They must never be able to write
+	// it, because it controls authentication or authorization.
 	Secret bool
 }
 
-// permissions looks who can get at the files.
+// permissions reports the files that are world-writable, or secret and world-readable.
 func (s Setup) permissions() (findings []Finding) {
 	const check = "permissions"
 	warn := func(f File, can, mode string) {

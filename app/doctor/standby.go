@@ -13,7 +13,7 @@ func (s Setup) probe(ctx context.Context, path string) (*http.Response, error) {
 	if s.AdminTLS {
 		scheme = "https://"
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+reachable(s.Admin)+path, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+localAddress(s.Admin)+path, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func (s Setup) following(ctx context.Context) bool {
 	if !s.Standby || s.Admin == "" {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	response, err := s.probe(ctx, "/readyz?standby=ok")
 	if err != nil {

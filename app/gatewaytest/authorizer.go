@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/security/authorizer"
 )
 
-// Authorizer has a decide what clients may do.
+// Authorizer makes the gateway use a as its authorizer.
 func Authorizer(a security.Authorizer) fx.Option {
 	const name = "gatewaytest"
 	candidate := authorizer.Candidate{Name: name, Make: func() (security.Authorizer, error) { return a, nil }}
@@ -18,8 +18,8 @@ func Authorizer(a security.Authorizer) fx.Option {
 	})
 }
 
-// ACLs has access control lists decide what clients may do. Who has not logged in may
-// do everything, as the administrator who makes the lists.
+// ACLs enables the ACL authorizer. Unauthenticated clients are super users, so that a test can use
+// one to create the ACLs.
 func ACLs() fx.Option {
 	return Config(func(c *app.Config) {
 		c.Authorization.Authorizer, c.Authorization.SuperUsers = "acls", []string{security.Anonymous.String()}

@@ -12,8 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-// Durable groups are kept by any backend: here by an Iggy server, which outlives
-// the gateway.
+// Any backend can store durable groups. Here it is an Iggy server, which outlives the gateway.
 func TestDurableGroupsInIggy(t *testing.T) {
 	server := iggytest.StandIn(t)
 	lifetime := func(name string, during func(t *testing.T, addr string, admin *kadm.Client)) {

@@ -1,14 +1,13 @@
-// Package gatewaytest starts whole gateways for tests: the real server, all
-// handlers, the store in memory, on a free port of 127.0.0.1.
+// Package gatewaytest starts complete gateways for tests, with the real server, all handlers and an
+// in-memory store, on a free port of 127.0.0.1.
 //
 //	addr := gatewaytest.Start(t)
 //	addr := gatewaytest.Start(t, gatewaytest.Coordinator(&coordinatortest.Fake{...}))
 //	addr := gatewaytest.Start(t, gatewaytest.Iggy("127.0.0.1:8090", "orders"))
 //	addr := gatewaytest.Start(t, mykey.Module, gatewaytest.Config(func(c *app.Config) { c.NodeID = 7 }))
 //
-// Groups do not wait for more members before their first generation, so tests
-// are fast; a Config brings the delay back. What the gateway logs at warn or
-// above goes to the test's log.
+// The initial rebalance delay of groups is zero, so that tests are fast; use Config to restore it.
+// The gateway's warnings and errors go to the test's log.
 package gatewaytest
 
 import (
@@ -36,16 +35,16 @@ import (
 	"github.com/iggykafka/gateway/plugin/schemaregistry"
 )
 
-// patience bounds start and stop: far more than either ever takes.
-const patience = time.Minute
+// generousTimeout limits startup, shutdown and requests to Iggy. It is far longer than any of them
+// takes.
+const generousTimeout = time.Minute
 
-// Option is what Start takes, for packages that pass options on.
+// Option is an option of Start, for packages that pass options on.
 type Option = fx.Option
 
-// Start runs a gateway until the end of the test and returns the address of its
-// first listener. The
-// options are modules to add, and those of this package. A gateway that does
-// not start or stop in order fails the test.
+// Start runs a gateway until the end of the test, and returns the address of its first listener.
+// Each option is a module to add, or an option of this package. The test fails if the gateway does
+// not start or does not shut down cleanly.
 func Start(t testing.TB, opts ...fx.Option) (addr string) {
 	t.Helper()
 	s := setup{config: app.DefaultConfig(), plugins: gateway.Plugins()}
@@ -74,13 +73,13 @@ func Start(t testing.TB, opts ...fx.Option) (addr string) {
 	if err != nil {
 		t.Fatalf("gatewaytest: the gateway does not fit together: %v", err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), generousTimeout)
 	defer cancel()
 	if err := gw.Start(ctx); err != nil {
 		t.Fatalf("gatewaytest: start: %v", err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		ctx, cancel := context.WithTimeout(context.Background(), generousTimeout)
 		defer cancel()
 		if err := gw.Stop(ctx); err != nil {
 			t.Errorf("gatewaytest: stop: %v", err)
@@ -102,17 +101,16 @@ func Start(t testing.TB, opts ...fx.Option) (addr string) {
 	return srv.Addr().String()
 }
 
-// Config changes the configuration before the gateway starts. Several changes
-// happen in order.
+// Config changes the configuration before the gateway starts. Several changes are applied in order.
 func Config(change func(*app.Config)) fx.Option {
 	return newOption(func(s *setup) { change(&s.config) })
 }
 
-// Iggy has the gateway keep everything in the Iggy server at an address: topics
-// in the stream, and its own state in one beside it, stream-gateway, so that
-// gateways with different streams may share a server. It logs in as the user of
-// the servers of iggytest, and takes a server that is busy for a minute for no
-// silent one; a Config after it brings other settings.
+// Iggy makes the gateway store all data in the Iggy server at an address. Topics go into the given
+// stream, and the gateway's own state into one with the suffix "-gateway", so gateways with
+// different streams can share a server. It uses the credentials of iggytest's servers. The request
+// timeout and the lease time are one minute, so that a busy server is not considered unreachable. A
+// later Config can override these settings.
 //
 //	gatewaytest.Start(t, gatewaytest.Iggy(iggytest.Real(t).Address(), "orders"))
 func Iggy(address, stream string) fx.Option {
@@ -120,7 +118,7 @@ func Iggy(address, stream string) fx.Option {
 		c.Storage.Backend = string(chosen.Iggy)
 		c.Iggy.Username, c.Iggy.Password = iggytest.Username, iggytest.Password
 		c.Iggy.Address, c.Iggy.Stream, c.Iggy.InternalStream = address, stream, stream+"-gateway"
-		c.Iggy.RequestTimeout, c.Iggy.LeaseTime = patience, patience
+		c.Iggy.RequestTimeout, c.Iggy.LeaseTime = generousTimeout, generousTimeout
 	})
 }
 
@@ -130,8 +128,7 @@ func Plugins(modules ...fx.Option) fx.Option {
 	return newOption(func(s *setup) { s.plugins = fx.Options(modules...) })
 }
 
-// Coordinator puts c in the place of the gateway's own coordinator. The decorators of
-// plugins wrap it.
+// Coordinator replaces the gateway's group coordinator with c. The decorators of plugins wrap it.
 func Coordinator(c coordinator.Coordinator) fx.Option {
 	module := fx.Module("gatewaytest", chain.Applies[coordinator.Coordinator](),
 		fx.Provide(func(decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
@@ -140,8 +137,8 @@ func Coordinator(c coordinator.Coordinator) fx.Option {
 	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend(), jsonschema.Module, schemaregistry.Module)
 }
 
-// Admin starts the admin listener, too, which gateways of tests go without
-// otherwise, and puts its address into url: "http://127.0.0.1:34567".
+// Admin enables the admin listener, which is off by default in tests, and stores its address in
+// url, such as "http://127.0.0.1:34567".
 //
 //	var url string
 //	addr := gatewaytest.Start(t, gatewaytest.Admin(&url))
@@ -149,9 +146,9 @@ func Admin(url *string) fx.Option {
 	return newOption(func(s *setup) { s.config.Admin.Listen, s.adminTo = "127.0.0.1:0", url })
 }
 
-// Listener adds a listener, on a free port of 127.0.0.1 unless c names an address, and
-// puts its address into addr. The listener of Start goes on to be the one named
-// "default"; a Config can take it away.
+// Listener adds a listener and stores its address in addr. It uses a free port of 127.0.0.1 unless
+// c has an address. Start still returns the address of the listener named "default", which a Config
+// can remove.
 //
 //	var secure string
 //	plain := gatewaytest.Start(t, gatewaytest.Listener("secure", server.ListenerConfig{Protocol: "SASL_PLAINTEXT"}, &secure))
@@ -176,7 +173,7 @@ type setup struct {
 	plugins fx.Option
 	modules []fx.Option
 	adminTo *string
-	// listenersTo is where the addresses of named listeners go.
+	// listenersTo holds the variables that receive the addresses of named listeners.
 	listenersTo []namedAddr
 }
 
@@ -185,15 +182,15 @@ type namedAddr struct {
 	addr *string
 }
 
-// option is an fx.Option for the type's sake only: Start reads it before fx
-// sees anything.
+// option implements fx.Option only so that it can be passed to Start, which applies it itself and
+// does not pass it to fx.
 type option struct {
 	fx.Option
 	change func(*setup)
 }
 
-// newOption returns an option that fx refuses, should it ever get there: inside
-// fx.Options or fx.Module it would be overlooked.
+// newOption returns an option that causes an error if it reaches fx. That happens if it is nested
+// in fx.Options or fx.Module, where Start would silently miss it.
 func newOption(change func(*setup)) fx.Option {
 	return option{fx.Error(errors.New("options of gatewaytest are passed to Start itself, not inside other options")), change}
 }

@@ -61,7 +61,7 @@ func TestCoordinatorIsReplaced(t *testing.T) {
 	require.Equal(t, []string{"orders"}, groups.Groups())
 }
 
-// failing records that a test failed, in the place of the test itself.
+// failing records a failure instead of failing the real test.
 type failing struct {
 	testing.TB
 	fatal string
@@ -72,7 +72,7 @@ func (f *failing) Fatalf(format string, args ...any) {
 	panic(f) // Fatalf does not return
 }
 
-// An option that Start does not see must not be ignored in silence.
+// An option that Start does not see must not be silently ignored.
 func TestOptionsInsideOptionsAreRefused(t *testing.T) {
 	t.Parallel()
 	f := &failing{TB: t}

@@ -6,8 +6,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 )
 
-// Transactions puts c in the place of the gateway's own transaction coordinator. With nil,
-// the gateway has no transactions, whatever its backend is.
+// Transactions replaces the gateway's transaction coordinator with c. With nil, the gateway does
+// not support transactions on any backend.
 func Transactions(c transaction.Coordinator) fx.Option {
 	return fx.Decorate(func() transaction.Coordinator { return c })
 }

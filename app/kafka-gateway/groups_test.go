@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
-// durably launches a gateway that keeps groups, on a folder and an address.
+// durably launches a gateway with the durable coordinator, on a directory and an address.
 func durably(t *testing.T, dir, listen string) (p *process, addr string) {
 	t.Helper()
 	p = launch(t, "gateway", "--listen", listen, "--storage.dir", dir, "--groups.coordinator=durable", "--groups.initial_rebalance_delay=0s")
@@ -53,8 +53,8 @@ func poll(t *testing.T, c *kgo.Client, n int) (values []string) {
 	return values
 }
 
-// A stopped consumer's group is there for whoever asks, with its lag, until it is
-// deleted; a gateway that is killed loses nothing of it.
+// A stopped consumer's group can be described, with its lag, until it is deleted. It survives a
+// kill of the gateway.
 func TestStoppedGroupsAreKept(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -86,7 +86,7 @@ func TestStoppedGroupsAreKept(t *testing.T) {
 	p, addr = durably(t, dir, addr)
 	requireStopped()
 
-	// It goes on where it had committed.
+	// The consumer resumes at its committed offsets.
 	c = client(t, addr, kgo.ConsumerGroup("stopped"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
 	require.Equal(t, "b-0", poll(t, c, 5)[0])
 	_, err := kadm.NewClient(client(t, addr)).DeleteGroup(t.Context(), "stopped")
@@ -107,8 +107,8 @@ func TestStoppedGroupsAreKept(t *testing.T) {
 	require.Empty(t, offsets)
 }
 
-// Consumers that run go on when the gateway was killed: same members, same
-// generation, no partition given up, nothing that was committed read again.
+// Running consumers continue after the gateway is killed: the members and the generation stay the
+// same, no partition is revoked, and no committed record is read again.
 func TestRunningConsumersOutliveTheGateway(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -162,8 +162,8 @@ func TestRunningConsumersOutliveTheGateway(t *testing.T) {
 	}
 }
 
-// runs returns a member of the group running. It counts partitions that come or
-// go, and heartbeats that are well.
+// runs returns a member of the group "running". It counts assigned and revoked partitions, and
+// successful heartbeats.
 func runs(t *testing.T, addr string, moves, beats *atomic.Int64, opts ...kgo.Opt) *kgo.Client {
 	moved := func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
 		for _, p := range partitions {
@@ -191,7 +191,7 @@ func dialUntilUp(t *testing.T) func(context.Context, string, string) (net.Conn, 
 	}
 }
 
-// consume commits each record and then tells of it, until the client is closed.
+// consume commits each record and then reports it, until the client is closed.
 func consume(t *testing.T, c *kgo.Client, received chan<- string) {
 	for {
 		fetches := c.PollFetches(t.Context())
@@ -206,7 +206,7 @@ func consume(t *testing.T, c *kgo.Client, received chan<- string) {
 	}
 }
 
-// heartbeats counts the answers to Heartbeat.
+// heartbeats counts Heartbeat responses.
 type heartbeats struct{ n *atomic.Int64 }
 
 // OnBrokerE2E implements kgo.HookBrokerE2E.

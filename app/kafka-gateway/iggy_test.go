@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-// inIggy are the flags of a gateway over an Iggy server.
+// inIggy returns the flags of a gateway that uses an Iggy server.
 func inIggy(server iggytest.Server, args ...string) []string {
 	return append([]string{
 		"--listen=127.0.0.1:0", "--storage.backend=iggy", "--iggy.address", server.Address(),
@@ -22,7 +22,7 @@ func inIggy(server iggytest.Server, args ...string) []string {
 	}, args...)
 }
 
-// One that waits for Iggy says so, and can be ended.
+// A gateway that waits for Iggy logs that, and can be stopped.
 func TestIggyIsAway(t *testing.T) {
 	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
@@ -73,7 +73,7 @@ func TestIggyIsUnsupported(t *testing.T) {
 	require.Contains(t, text, "found protocol 0.12.3; supported are Iggy 0.8, Iggy 0.9 (protocol 0.11) and Iggy 0.10 (protocol 0.12.2)")
 }
 
-// The internal stream belongs to one gateway, and the second is told to whom.
+// Only one gateway can own the internal stream. The second one's error names the owner.
 func TestIggyBelongsToAnother(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {

@@ -1,6 +1,5 @@
-// Command kafka-gateway is the gateway as the project ships it. Copy this file
-// to build your own: add modules to the list, or compose another list from the
-// parts of package gateway.
+// Command kafka-gateway is the standard gateway binary. To build your own, copy this file and add
+// modules to the list, or compose another list from the parts of package gateway.
 package main
 
 import (

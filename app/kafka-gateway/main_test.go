@@ -23,19 +23,19 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
-// The tests run the program as its users do: as a process of its own, which is
-// this test binary, told by a variable to be the program instead.
+// The tests run the program as a separate process, as users do. That process is this test binary,
+// with an environment variable that makes it run the program instead of the tests.
 const role = "KAFKA_GATEWAY_TEST_ROLE"
 
 func TestMain(m *testing.M) {
 	switch os.Getenv(role) {
 	case "gateway":
 		main()
-	case "stuck": // a gateway that does not get to its end
+	case "stuck": // a gateway whose shutdown never completes
 		app.Main(gateway.Plugins(), fx.Invoke(func(life fx.Lifecycle) {
 			life.Append(fx.StopHook(func(context.Context) { select {} }))
 		}))
-	case "slow": // a gateway that does not get to its beginning
+	case "slow": // a gateway whose startup never completes
 		app.Main(gateway.Plugins(), fx.Invoke(func(life fx.Lifecycle) {
 			life.Append(fx.StartHook(func(context.Context) { fmt.Println("starting"); select {} }))
 		}))
@@ -61,7 +61,7 @@ func launch(t *testing.T, as string, args ...string) *process {
 	return p
 }
 
-// prepare does all that launch does but start it.
+// prepare is like launch, but does not start the process.
 func prepare(t *testing.T, as string, args ...string) *process {
 	t.Helper()
 	p := &process{Cmd: exec.Command(os.Args[0], append([]string{"--admin.listen="}, args...)...), ended: make(chan struct{})}
@@ -100,7 +100,7 @@ func (p *process) address(t *testing.T) string {
 	return addr
 }
 
-// end waits for the end and returns the exit code.
+// end waits for the process to exit, and returns its exit code.
 func (p *process) end(t *testing.T) int {
 	t.Helper()
 	_ = p.Wait()
@@ -116,8 +116,8 @@ func client(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	return c
 }
 
-// failure runs the program, which must not start, and returns the one line
-// that says why: beyond it there may be lines about what went well before.
+// failure runs the program, which must fail to start, and returns the one line with the reason.
+// There may also be log lines from the steps that succeeded.
 func failure(t *testing.T, args ...string) string {
 	t.Helper()
 	p := launch(t, "gateway", args...)

@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// lookEvery is the interval at which the cgroup's memory limit is read.
-const lookEvery = 30 * time.Second
+// limitPollInterval is the interval at which the cgroup's memory limit is read.
+const limitPollInterval = 30 * time.Second
 
 // memoryLimit keeps Go's soft memory limit at 90% of the cgroup's limit, so that the
 // collector runs before the kernel kills the process. A limit that GOMEMLIMIT or the
@@ -23,7 +23,7 @@ func memoryLimit(cgroup memlimit.Provider) (undo func()) {
 	// Set honours GOMEMLIMIT=off. It changes nothing if it fails, as it does without cgroups.
 	set := func() { _, _ = memlimit.Set(memlimit.WithProvider(cgroup)) }
 	set()
-	stop := tasks.Repeat(lookEvery, set)
+	stop := tasks.Repeat(limitPollInterval, set)
 	return func() {
 		stop()
 		debug.SetMemoryLimit(math.MaxInt64)

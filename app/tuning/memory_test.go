@@ -27,7 +27,7 @@ func TestMemoryLimitFollowsTheCgroup(t *testing.T) {
 		undo := memoryLimit(func() (uint64, error) { return cgroup.Load(), nil })
 		require.EqualValues(t, 900*mib, debug.SetMemoryLimit(-1))
 		cgroup.Store(2000 * mib)
-		time.Sleep(lookEvery)
+		time.Sleep(limitPollInterval)
 		synctest.Wait()
 		require.EqualValues(t, 1800*mib, debug.SetMemoryLimit(-1))
 		undo()

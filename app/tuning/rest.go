@@ -9,22 +9,20 @@ import (
 )
 
 const (
-	// restEvery is the time between two looks at whether the load is over.
-	restEvery = 10 * time.Second
-	// leastGarbage is what a collection has to bring, in bytes, to be worth it: as much as Go
-	// itself lets come together at least, and of what is in use, which it has to go through,
-	// the share leastShare.
-	leastGarbage, leastShare = 4 << 20, 4
-	// soon is within how many looks the next collection may come by itself: a minute.
-	soon = 6
+	// idleCheckInterval is the time between checks for garbage that is left after a load peak.
+	idleCheckInterval = 10 * time.Second
+	// A forced collection is worthwhile only if it can free minGarbage bytes, which is Go's own
+	// minimum heap goal, and at least 1/minGarbageDivisor of the live heap that it has to scan.
+	minGarbage, minGarbageDivisor = 4 << 20, 4
+	// lookaheadChecks is a minute, in checks. No collection is forced if one is due within that time.
+	lookaheadChecks = 6
 )
 
-// rest collects the garbage that a peak of load has left. Where little is allocated
-// afterwards the next collection would come much later, and the memory stay with the
-// process until then.
-func rest() (stop func()) {
+// collectWhenIdle collects the garbage that a load peak has left. If little is allocated after the
+// peak, the next regular collection comes much later, and the process keeps the memory until then.
+func collectWhenIdle() (stop func()) {
 	before := heapNow()
-	return tasks.Repeat(restEvery, func() {
+	return tasks.Repeat(idleCheckInterval, func() {
 		now := heapNow()
 		if now.worthwhile(before) {
 			runtime.GC()
@@ -34,21 +32,21 @@ func rest() (stop func()) {
 	})
 }
 
-// heap is how it stands with the heap, in bytes.
+// heap is a snapshot of heap statistics, in bytes.
 type heap struct {
-	allocated uint64 // since the process began
-	objects   uint64 // garbage included
-	live      uint64 // of them at the last collection
-	goal      uint64 // at how many the next one comes
+	allocated uint64 // total since the process started
+	objects   uint64 // current size, including garbage
+	live      uint64 // live at the last collection
+	goal      uint64 // size that triggers the next collection
 }
 
-// worthwhile reports whether there is much garbage, and no collection will come soon, when as
-// much is allocated each time as since the look before.
+// worthwhile reports whether to force a collection: there is much garbage, and at the allocation
+// rate since the previous snapshot no regular collection is due soon.
 func (h heap) worthwhile(before heap) bool {
-	if h.objects < h.live+max(leastGarbage, h.live/leastShare) {
+	if h.objects < h.live+max(minGarbage, h.live/minGarbageDivisor) {
 		return false
 	}
-	return h.objects+soon*(h.allocated-before.allocated) < h.goal
+	return h.objects+lookaheadChecks*(h.allocated-before.allocated) < h.goal
 }
 
 func heapNow() heap {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Garbage is collected when there is much of it, and nobody else will soon.
+// A collection is forced if there is much garbage and no regular collection is due soon.
 func TestWorthwhile(t *testing.T) {
 	t.Parallel()
 	const mib = 1 << 20
@@ -33,7 +33,7 @@ func TestWorthwhile(t *testing.T) {
 	}
 }
 
-// What is read of the runtime is what is meant.
+// The runtime metrics are read into the right fields.
 func TestHeapNow(t *testing.T) {
 	before := heapNow()
 	garbage := make([][]byte, 64)
@@ -48,5 +48,5 @@ func TestHeapNow(t *testing.T) {
 	require.GreaterOrEqual(t, heapNow().objects, uint64(64<<20))
 	runtime.KeepAlive(garbage)
 	garbage = nil
-	runtime.GC() // others look at the heap, too
+	runtime.GC() // other tests also measure the heap
 }

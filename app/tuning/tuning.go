@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	// leastPercent is how far the heap always may grow before a collection, as a part of
-	// what was in use after the last one. It is Go's default.
-	leastPercent = 100
-	// mostPercent is how far it may grow while there is memory for it. A collection costs
-	// by what is in use, not by what is freed: with a small heap most of the work of
-	// Go's default is for nothing.
-	mostPercent = 400
+	// minPercent is the lowest GOGC, which is Go's default. GOGC is how far the heap may grow before a
+	// collection, as a percentage of the live heap after the last one.
+	minPercent = 100
+	// maxPercent is the GOGC while there is enough memory. The cost of a collection depends on the
+	// live heap, not on how much it frees, so with a small heap Go's default collects needlessly
+	// often.
+	maxPercent = 400
 )
 
-// Start tunes the process until the returned function is called. The heap may take up to
-// limit bytes, garbage included, and more only if what is in use takes more than half
-// of that. The memory limit of a cgroup takes precedence.
+// Start tunes the garbage collector until the returned function is called. The heap may grow to
+// limit bytes, including garbage. It exceeds that only if the live heap is more than half of limit.
+// The memory limit of a cgroup takes precedence.
 func Start(limit int64) (stop func()) {
 	undo := []func(){memoryLimit(memlimit.FromCgroup), collector(limit)}
 	return func() {
@@ -39,11 +39,11 @@ func collector(limit int64) (undo func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}
 	}
-	before := debug.SetGCPercent(mostPercent)
-	c := &tuner{limit: uint64(max(0, limit)), percent: mostPercent} // #nosec G115 -- not below zero
+	before := debug.SetGCPercent(maxPercent)
+	c := &tuner{limit: uint64(max(0, limit)), percent: maxPercent} // #nosec G115 -- not below zero
 	c.adjust()
-	c.again()
-	stop := rest()
+	c.adjustAfterNextGC()
+	stop := collectWhenIdle()
 	return func() {
 		stop()
 		c.mu.Lock()
@@ -58,24 +58,25 @@ type tuner struct {
 	limit uint64
 
 	mu      sync.Mutex
-	percent int // as it is set
+	percent int // the current GOGC
 	stopped bool
 }
 
-// sentinel is garbage that the next collection finds. It has a pointer, as tiny objects
-// without one share their memory with others.
+// sentinel is an unreachable object whose cleanup signals that a collection has run. It contains a
+// pointer because Go batches tiny pointer-free objects, which can keep them alive.
 type sentinel struct{ _ *sentinel }
 
-// again calls adjust after the next collection, and so on.
-func (c *tuner) again() {
+// adjustAfterNextGC calls adjust after the next collection, and repeats that until the tuner is
+// stopped.
+func (c *tuner) adjustAfterNextGC() {
 	runtime.AddCleanup(new(sentinel), func(c *tuner) {
 		if c.adjust() {
-			c.again()
+			c.adjustAfterNextGC()
 		}
 	}, c)
 }
 
-// adjust sets GOGC by what is in use; false after the end.
+// adjust sets GOGC for the current live heap. It returns false once the tuner is stopped.
 func (c *tuner) adjust() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,27 +84,27 @@ func (c *tuner) adjust() bool {
 		return false
 	}
 	percent := percentFor(inUse(), c.limit)
-	if d := percent - c.percent; d != 0 && (d < -c.percent/10 || d > c.percent/10 || percent == leastPercent || percent == mostPercent) {
+	if d := percent - c.percent; d != 0 && (d < -c.percent/10 || d > c.percent/10 || percent == minPercent || percent == maxPercent) {
 		c.percent = percent
-		debug.SetGCPercent(percent) // which stops the world for some microseconds
+		debug.SetGCPercent(percent) // this stops the world for a few microseconds
 	}
 	return true
 }
 
-// percentFor is the value of GOGC with which the heap grows to limit at most, within
-// bounds. Go counts it by all that a collection looks at.
+// percentFor returns the GOGC that lets the heap grow to limit, clamped to minPercent and
+// maxPercent. Go applies GOGC to all memory that a collection scans, which is used.
 func percentFor(used, limit uint64) int {
 	if used == 0 {
-		return mostPercent
+		return maxPercent
 	}
 	if used >= limit {
-		return leastPercent
+		return minPercent
 	}
-	room := (limit - used) * 100 / used
-	return int(min(max(room, leastPercent), mostPercent)) // #nosec G115 -- between the two
+	headroom := (limit - used) * 100 / used
+	return int(min(max(headroom, minPercent), maxPercent)) // #nosec G115 -- between the two
 }
 
-// inUse is how many bytes the last collection looked at: heap, stacks and globals.
+// inUse returns the bytes that the last collection scanned: live heap, stacks and globals.
 func inUse() (sum uint64) {
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"}}
 	metrics.Read(samples)

@@ -40,12 +40,12 @@ func gcPercent() int {
 	return p
 }
 
-// GOGC follows what is in use, and everything is as it was at the end.
+// GOGC follows the live heap, and is restored at the end.
 func TestStart(t *testing.T) {
 	t.Setenv("GOGC", "")
 	percent := gcPercent()
 	stop := Start(100 * mib)
-	require.Equal(t, mostPercent, gcPercent())
+	require.Equal(t, maxPercent, gcPercent())
 	kept := make([]byte, 90*mib)
 	becomes := func(want int) {
 		t.Helper()
@@ -54,10 +54,10 @@ func TestStart(t *testing.T) {
 			return gcPercent() == want
 		}, time.Minute, time.Millisecond)
 	}
-	becomes(leastPercent)
+	becomes(minPercent)
 	runtime.KeepAlive(kept)
 	kept = nil
-	becomes(mostPercent)
+	becomes(maxPercent)
 	stop()
 	require.Equal(t, percent, gcPercent())
 	runtime.GC()
@@ -65,12 +65,12 @@ func TestStart(t *testing.T) {
 	require.Equal(t, percent, gcPercent(), "nobody changes it any more")
 }
 
-// What Go's default happens to be is set where the limit takes it.
+// GOGC is also set when the limit calls for exactly Go's default.
 func TestStartWithoutRoom(t *testing.T) {
 	t.Setenv("GOGC", "")
 	percent := gcPercent()
 	stop := Start(0)
-	require.Equal(t, leastPercent, gcPercent())
+	require.Equal(t, minPercent, gcPercent())
 	stop()
 	require.Equal(t, percent, gcPercent())
 }
