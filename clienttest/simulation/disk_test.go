@@ -3,6 +3,7 @@
 package simulation
 
 import (
+	"strings"
 	"time"
 
 	"github.com/iggykafka/gateway/clienttest/internal/history"
@@ -34,4 +35,9 @@ func (r *run) loseUnsyncedWrites(config history.Config) {
 	r.log.Info("inject fault: power failure")
 	e := powerFailure(target{Gateway: r.Gateways[0], run: r, random: r.random})
 	r.workload.VerifyAfterLoss(r.t, func() { r.heal([]effect{e}) })
+}
+
+// reportsUnsyncedLoss recognizes the log line for a gap that loseUnsyncedWrites has left in a segment.
+func (r *run) reportsUnsyncedLoss(line string) bool {
+	return r.plan.Embedded && !r.plan.Sync && strings.Contains(line, "has lost pages that were not known to be synced")
 }

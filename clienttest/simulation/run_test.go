@@ -241,7 +241,8 @@ var leaseLost = regexp.MustCompile(`has lost its (journal|lease)|internal stream
 func (r *run) checkErrors() {
 	for _, g := range r.Gateways {
 		for line := range strings.Lines(g.Warnings()) {
-			require.False(r.t, strings.Contains(line, "\tERROR\t") && !leaseLost.MatchString(line) && !nativeLoss.MatchString(line), line)
+			expected := leaseLost.MatchString(line) || nativeLoss.MatchString(line) || r.reportsUnsyncedLoss(line)
+			require.False(r.t, strings.Contains(line, "\tERROR\t") && !expected, line)
 		}
 	}
 }
