@@ -43,11 +43,22 @@ func TestRelease030IgnoresGraces(t *testing.T) {
 
 func TestRelease040RefusesAMirrorUntilItIsPromoted(t *testing.T) {
 	t.Parallel()
-	const release, fixture = "258142ec", "testdata/mirrors/mirror"
-	old, dir := program{path: releasetest.Build(t, release)}, openEmbedded(t, fixture)
+	const fixture = "testdata/mirrors/mirror"
+	old, dir := program{path: releasetest.Build(t, releasetest.V040)}, openEmbedded(t, fixture)
 	out, err := exec.CommandContext(t.Context(), old.path, "--listen=127.0.0.1:0", "--admin.listen=", "--storage.dir="+dir).CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), "written by a newer version")
 	promoted := promoteMirror(t, current(), dir)
 	require.Equal(t, promoted, describeMirror(connect(t, old.serve(t, embeddedFlags(dir)...).address())))
+}
+
+// Chosen leaders, lineages and size profiles have keys that release 0.4.0 has to ignore.
+func TestRelease040IgnoresLaterKeys(t *testing.T) {
+	t.Parallel()
+	const fixture = "testdata/choice/iggy-0.9-scale-out"
+	old, expected := program{path: releasetest.Build(t, releasetest.V040)}, withoutMarkers(readFile(t, fixture, expectedFile))
+	observed, export := inspect(t, old, fixture, iggyFlags(openFake(t, fixture)))
+	require.Equal(t, expected, withoutMarkers(observed))
+	require.Equal(t, readFile(t, fixture, exportFile), export)
+	require.Equal(t, expected, observeAsController(t, old, fixture, openFake(t, fixture)))
 }

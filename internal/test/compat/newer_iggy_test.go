@@ -70,6 +70,11 @@ func TestNewerSettingsAndPins(t *testing.T) {
 	})
 }
 
+func TestNewerChosenLeader(t *testing.T) {
+	t.Parallel()
+	refusesNewerValues(t, "testdata/choice/iggy-0.9-scale-out", []newerCase{{"chosen leader", "z/", newerByte(format.Choice, 0), `key "z/`}})
+}
+
 func refusesNewerValues(t *testing.T, fixture string, cases []newerCase) {
 	// A start normally removes this key: it belongs to a topic that was never created.
 	pending := journal.Change{Key: "p/" + dataStream + "\x00unfinished", Value: []byte(`{"retention.ms":"-1"}`)}

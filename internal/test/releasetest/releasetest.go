@@ -17,8 +17,9 @@ import (
 const (
 	// V030 is the first release with several active gateways.
 	V030 = "6c5973b8"
+	V040 = "258142ec"
 	// Latest is the commit of release.Latest.
-	Latest = "258142ec"
+	Latest = V040
 )
 
 // Build returns the path of a commit's gateway, which it builds unless the cache has it.
