@@ -873,9 +873,9 @@ audit:
   rate: 120
 
 mirror:
-  # Lists the plugins that "migrate --offsets same" may bypass (default none).
-  # Its records pass no Produce filter or middleware, so they are refused for
-  # the topics that any other such plugin covers.
+  # Lists the plugins that "migrate --offsets same" may bypass (default "":
+  # none). Its records pass no Produce filter or middleware, so they are refused
+  # for the topics that any other such plugin covers.
   exempt_plugins: []
 
 plugins:

@@ -10,7 +10,7 @@ import (
 // Outages describes the time in which producers cannot end their transactions. That time does not
 // count towards a transaction's timeout.
 type Outages struct {
-	// Downtime returns the total of that time while this host has run. It must not block.
+	// Downtime returns the total of that time while this host has run. It must not block or be nil.
 	Downtime func() time.Duration
 	// AfterFailover restarts the timeouts of the open transactions that the host loads, because it
 	// cannot know when its predecessor stopped serving. This extends a transaction by at most the

@@ -14,7 +14,7 @@ import (
 // Config is the section "mirror".
 type Config struct {
 	// ExemptPlugins lists the plugins that "migrate --offsets same" may bypass (default
-	// none). Its records pass no Produce filter or middleware, so they are refused for
+	// "": none). Its records pass no Produce filter or middleware, so they are refused for
 	// the topics that any other such plugin covers.
 	ExemptPlugins []string `koanf:"exempt_plugins"`
 }
