@@ -28,7 +28,7 @@ func (r *run) awaitCompaction(random *rand.Rand) {
 	delay := time.Duration(random.Int64N(int64(roundTrips * (2*r.plan.Latency + r.plan.Jitter))))
 	created := r.Iggy.Inject(standintest.Fault{Code: wiretest.CreateTopic, Stream: app.DefaultConfig().Iggy.InternalStream, Kind: standintest.SilentAfter})
 	defer created.Release()
-	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(r.t.Context(), 5*time.Minute) // it takes longer with each key that the workloads add
 	defer cancel()
 	r.background.Go(func() { r.fillJournal(ctx) })
 	select {
