@@ -28,13 +28,11 @@ const maxLag = time.Minute
 // admit takes the commits that were just read, unless earlier ones still wait. Those are not
 // replaced, because the mirrors of a busy source would never reach the latest mark.
 func (c *commitGate) admit(ctx context.Context, gs *groups, s *survey, all []*group) error {
-	if c.mark != nil {
-		if topic := c.pass(s); topic != "" {
-			if time.Since(c.mark.at) > maxLag {
-				gs.findings.update("held", Finding{Warning, "groups", "their commits are held back until the copy of " + topic + " has caught up"})
-			}
-			return nil
+	if topic := c.pass(s); topic != "" {
+		if time.Since(c.mark.at) > maxLag {
+			gs.findings.update("held", Finding{Warning, "groups", "their commits are held back until the copy of " + topic + " has caught up"})
 		}
+		return nil
 	}
 	c.held = map[groupPartition]kadm.Offset{}
 	for _, g := range all {
@@ -65,19 +63,24 @@ func (c *commitGate) admit(ctx context.Context, gs *groups, s *survey, all []*gr
 	return err
 }
 
-// pass lets the held commits pass, or names a topic that they wait for.
+// pass lets the held commits pass, or names a topic that they wait for. It drops them if their mark is outdated.
 func (c *commitGate) pass(s *survey) (topic string) {
+	if c.mark == nil || c.mark.outdated(s) {
+		c.mark = nil
+		return ""
+	}
 	if topic = c.mark.unreached(s); topic == "" {
 		c.passed, c.passedAt, c.mark = c.held, c.mark.at, nil
 	}
 	return topic
 }
 
-// due returns the offsets of a group that have passed, and that the target lacks.
+// due returns the offsets of a group that have passed, and that the target lacks. It omits those
+// beyond the source's present offset: the group was reset since, or its topic recreated.
 func (c *commitGate) due(s *survey, g *group) (due []groupOffset) {
 	for _, o := range g.offsets {
 		passed, ok := c.passed[groupPartition{g.name, o.partition}]
-		if p := s.topic(o.partition.Topic).partition(o.partition); !ok || p == nil || o.promoted || passed.At > p.End {
+		if p := s.topic(o.partition.Topic).partition(o.partition); !ok || p == nil || o.promoted || passed.At > min(p.End, o.source.At) {
 			continue
 		}
 		if o.source, o.translated = passed, passed.At; !o.copied() {

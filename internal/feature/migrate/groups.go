@@ -207,7 +207,10 @@ func (g *group) compare(s *survey, topics map[string]*topic, from, to kadm.Offse
 	}
 	to.Each(func(o kadm.OffsetResponse) {
 		if t := topics[o.Topic]; t != nil {
-			p := t.partition(cluster.Partition{Topic: o.Topic, Index: o.Partition})
+			var p *state.Partition
+			if t.state != nil { // even with an obstacle, or the group would be left alone in its other topics too
+				p = t.state.Partitions[o.Partition]
+			}
 			g.moved = g.moved || p == nil || !p.Wrote(g.name, o.At)
 		}
 	})

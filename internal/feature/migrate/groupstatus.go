@@ -95,7 +95,11 @@ func (a *assessment) loss(g *group) string {
 func (g *group) status() GroupStatus {
 	status := GroupStatus{Name: g.name, Offsets: []OffsetStatus{}}
 	var differs, earlier, early bool
+	advice := "delete it on the target to get those"
 	for _, o := range g.offsets {
+		if o.promoted {
+			advice = "no run copies those after a promotion, so reset it on the target"
+		}
 		status.Offsets = append(status.Offsets, OffsetStatus{o.partition.Topic, o.partition.Index, o.source.At, o.translated, o.target.At})
 		differs, earlier = differs || !o.inSync(), earlier || o.translated < 0 || o.target.At < o.translated
 		early = early || !o.given
@@ -104,9 +108,9 @@ func (g *group) status() GroupStatus {
 	case g.active() && g.onSource:
 		status.State, status.Detail = "active on target", "it has members on the source too"
 	case g.active() && earlier:
-		status.State, status.Detail = "active on target", "it is behind its offsets on the source; delete it on the target to get those"
+		status.State, status.Detail = "active on target", "it is behind its offsets on the source; "+advice
 	case g.active() && early:
-		status.State, status.Detail = "active on target", "it started before its offsets were copied, and may have skipped records; delete it on the target to get those"
+		status.State, status.Detail = "active on target", "it started before its offsets were copied, and may have skipped records; "+advice
 	case g.active():
 		status.State, status.Safe = "active on target", true
 	case g.onSource:

@@ -207,3 +207,14 @@ func (k *mark) unreached(s *survey) string {
 	}
 	return ""
 }
+
+// outdated reports whether a log of the source has become shorter since the mark, because it was
+// recreated or truncated. A new copy of it might never reach the mark.
+func (k *mark) outdated(s *survey) bool {
+	for name, end := range k.ends {
+		if s.began.After(k.at) && s.topic(name.Topic) != nil && s.from[name].End < end {
+			return true
+		}
+	}
+	return false
+}

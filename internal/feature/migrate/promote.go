@@ -97,7 +97,8 @@ func (m *Migration) mirrorsOn(ctx context.Context, target cluster.Metadata) (map
 }
 
 func (m *Migration) promoteAll(ctx context.Context, target cluster.Metadata, mirrors map[string]cluster.Mirror, result *Promotion, f *findings) error {
-	if err := m.rewindToEnds(ctx, target, mirrors, f); err != nil {
+	overrun, err := m.rewindToEnds(ctx, target, mirrors, f)
+	if err != nil {
 		return err
 	}
 	source := m.state().Source
@@ -106,7 +107,10 @@ func (m *Migration) promoteAll(ctx context.Context, target cluster.Metadata, mir
 		if mirrors[name].Source == "" {
 			t.Action = "already promoted"
 		}
-		if err := m.promote(ctx, target.Topics[name]); fatal(ctx, err) || errors.Is(err, state.ErrSuperseded) {
+		if slices.Contains(overrun, name) { // new records would hide that from the next attempt
+			t.Action = "failed"
+			f.add(Error, name, "not promoted: a group's offset is beyond its end")
+		} else if err := m.promote(ctx, target.Topics[name]); fatal(ctx, err) || errors.Is(err, state.ErrSuperseded) {
 			return err
 		} else if err != nil {
 			t.Action = "failed"
@@ -150,8 +154,9 @@ func (m *Migration) promote(ctx context.Context, target cluster.Topic) error {
 
 // rewindToEnds moves the commits that lie beyond the end of a mirror to that end, or their groups
 // would skip the first new records. No run copies such a commit, but the target can lose records in
-// a power failure, and a consumer can bring its position from the source.
-func (m *Migration) rewindToEnds(ctx context.Context, target cluster.Metadata, mirrors map[string]cluster.Mirror, f *findings) error {
+// a power failure, and a consumer can bring its position from the source. It returns the topics in
+// which such a commit remains.
+func (m *Migration) rewindToEnds(ctx context.Context, target cluster.Metadata, mirrors map[string]cluster.Mirror, f *findings) (overrun []string, _ error) {
 	var partitions []cluster.Partition
 	for name, found := range mirrors {
 		if found.Source != "" {
@@ -160,11 +165,11 @@ func (m *Migration) rewindToEnds(ctx context.Context, target cluster.Metadata, m
 	}
 	offsets, _, err := m.newGroups(f).onTarget(ctx, target)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	bounds, err := m.target.Bounds(ctx, partitions)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for group, all := range offsets {
 		var beyond kadm.Offsets
@@ -180,12 +185,13 @@ func (m *Migration) rewindToEnds(ctx context.Context, target cluster.Metadata, m
 			continue
 		}
 		if err := m.target.Retry(ctx, func() error { return m.target.CommitToMirrors(ctx, group, beyond, mirrors) }); fatal(ctx, err) {
-			return err
+			return nil, err
 		} else if err != nil {
-			f.add(Error, groupPrefix+group, "its offsets cannot be moved back; stop its consumers, and reset them: %v", err)
+			f.add(Error, groupPrefix+group, "its offsets cannot be moved back; stop its consumers: %v", err)
+			overrun = slices.AppendSeq(overrun, maps.Keys(beyond))
 		}
 	}
-	return nil
+	return overrun, nil
 }
 
 // setLastQuotas sets the quotas that the runs have left out, once they can throttle no run. It sets them only once.
