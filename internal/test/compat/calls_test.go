@@ -76,6 +76,13 @@ func describeCalls(t *testing.T, source string) []string {
 	config := types.Config{Importer: importer.ForCompiler(positions, "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(packages[path].Export)
 	})}
+	// A package that is only mentioned by another shows none of its constants until it is imported.
+	for path := range packages {
+		if strings.HasPrefix(path, module) {
+			_, err := config.Importer.Import(path)
+			require.NoError(t, err)
+		}
+	}
 	for path, p := range packages {
 		hasErrors := slices.Contains(errorPackages, path)
 		if !hasErrors && !slices.Contains(p.Imports, peerPackage) {

@@ -57,6 +57,7 @@ func takeTour(t *testing.T, p program) *tour {
 	o.scaleOut()
 	o.offlineCommands()
 	o.migration()
+	o.replica()
 	return o
 }
 
@@ -110,6 +111,7 @@ func (o *tour) embedded() {
 	o.clusterCommands(c, s.address())
 	o.transactionCommands(s.address())
 	o.groupTypes(c, s.address())
+	o.configCommands(s.address())
 	o.refusedClients(s, &tls.Config{RootCAs: ca.Pool(), ServerName: "127.0.0.1"})
 	o.pushTelemetry(c)
 	o.throttledClient(c)
@@ -149,6 +151,36 @@ func (o *tour) migration() {
 		o.noteJSON(command, o.run(o.program, command, "--from", source, "--to", target, "--json"))
 	}
 	o.noteJSON("migrate translate", o.run(o.program, "migrate translate", "--to", target, "--json", "orders:0:1"))
+}
+
+// replica copies a topic with its offsets and promotes it. Releases before 0.5.0 cannot.
+func (o *tour) replica() {
+	if !strings.Contains(o.program.try(o.t, "migrate", "--help").stdout, "promote") {
+		return
+	}
+	source := o.program.serve(o.t, "--storage.backend=memory").address()
+	target := o.program.serve(o.t, "--storage.backend=memory", "--groups.coordinator=durable").address()
+	c := connect(o.t, source)
+	c.createTopic("orders", 1, nil)
+	c.produce("orders", 0, recordtest.Values("one", "two"))
+	o.noteJSON("migrate run", o.run(o.program, "migrate run", "--offsets", "same", "--from", source, "--to", target, "--json"))
+	o.noteJSON("migrate promote", o.run(o.program, "migrate promote", "--to", target, "--json"))
+}
+
+// configCommands changes and shows broker and group configs, and moves a partition. Releases before 0.5.0 cannot.
+func (o *tour) configCommands(address string) {
+	if !strings.Contains(o.program.try(o.t, "groups", "--help").stdout, "configs") {
+		return
+	}
+	run := func(command string, args ...string) {
+		o.noteJSON(command, o.run(o.program, command, append(args, "--bootstrap", address, "--json")...))
+	}
+	run("cluster describe")
+	run("cluster alter", "--set", "log.retention.ms=30d")
+	run("cluster configs")
+	run("groups alter", "jobs", "--set", "share.auto.offset.reset=earliest")
+	run("groups configs", "jobs")
+	run("topics move", "orders", "--cancel")
 }
 
 // clusterCommands runs every command with --json, so that optional fields appear too.
