@@ -106,8 +106,9 @@ func (j *Journal) attempt(ctx context.Context) error {
 			return err
 		}
 	}
-	if j.opts.LeaseTime > 0 {
-		// The claim may be from an earlier attempt.
+	// The claim may be from an earlier attempt. While writes are slow, a recent one is left for the first
+	// commit to renew, because the members' leases are running out.
+	if j.opts.LeaseTime > 0 && (j.slowWrite() == 0 || !j.held.GrantedWithin(j.opts.LeaseTime/4)) {
 		if err := j.grant(ctx, l, append(j.propose(l), newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))...); err != nil {
 			return err
 		}

@@ -238,6 +238,21 @@ func TestSlowStartAndTakeover(t *testing.T) {
 	})
 }
 
+// The member that does not take over gets no lease during the long grace, and the successor's first writes.
+func TestMembersOutlastASlowTakeover(t *testing.T) {
+	const write = 2 * time.Second
+	simulateEach(t, map[string]time.Duration{"early": 0, "midway": write / 3, "late": write * 2 / 3}, func(t *testing.T, c *cluster, phase time.Duration) {
+		controller, _ := c.deploy(sim.Active)
+		second, third := c.all()[1].store(), c.all()[2].store()
+		defer slowWrites(c, write)()
+		time.Sleep(lease + phase)
+		controller.Kill()
+		c.Await("the successor", func() bool { return c.Controller() != nil })
+		require.True(t, hasLease(second))
+		require.True(t, hasLease(third))
+	}, inMode(sim.Active))
+}
+
 // reset refuses all connections between the gateways for a time.
 func (c *cluster) reset(length time.Duration) {
 	heal := c.fail(nil, "", sim.ErrRefused)

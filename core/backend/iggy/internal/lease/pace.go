@@ -58,11 +58,12 @@ func (p *Pace) slowest(now time.Time, period time.Duration) (first, second time.
 }
 
 // Grace returns the grace for the holder of the journal, whose usable part outlasts two writes and the pause
-// between them. It doubles the usual one as often as needed, so that it rarely changes.
+// between them. It grows in large steps, so that it rarely changes, but by at most a quarter of the lease
+// time: after a crash, the members' leases have to outlast the grace and a slow takeover.
 func (p *Pace) Grace(now time.Time, usual, leaseTime time.Duration) time.Duration {
 	grace, needed := usual, p.Expected(now, leaseTime/2)*5/2+usual/4
 	for 0 < grace && grace < needed {
-		grace *= 2
+		grace += min(grace, leaseTime/4)
 	}
 	return max(usual, min(grace, Usable(leaseTime)))
 }
