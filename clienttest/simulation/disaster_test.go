@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -95,7 +97,10 @@ func disaster(t *testing.T, seed uint64) {
 
 	promotion := r.promote()
 	<-ended
-	require.Empty(t, r.last.Findings[1:], "only that promote has ended it")
+	// The run also names the transactions that happened to be open at its last poll of the source.
+	findings := slices.DeleteFunc(r.last.Findings, func(f migrate.Finding) bool { return strings.HasPrefix(f.Message, "a transaction is open") })
+	require.Len(t, findings, 1)
+	require.Contains(t, findings[0].Message, "it ends, because finish or promote was started")
 	ends, err := r.admin(r.replica).ListEndOffsets(t.Context())
 	require.NoError(t, err)
 	require.Len(t, promotion.Topics, 4)
