@@ -7,6 +7,7 @@ import (
 	"context"
 
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/host"
@@ -52,4 +53,31 @@ func measureDowntime(p params) host.Downtime {
 	meter := downtime.New(func() bool { return roles.Coordinates(r) })
 	p.Lifecycle.Append(fx.StartStopHook(meter.Start, meter.Stop))
 	return meter.Total
+}
+
+type retentionParams struct {
+	fx.In
+	Backend     backend.Backend         `optional:"true"`
+	Coordinator coordinator.Coordinator `optional:"true"`
+	Promotion   coordinator.Promotion   `optional:"true"`
+	Log         *zap.Logger
+	Lifecycle   fx.Lifecycle
+}
+
+// resetRetention makes a coordinator that does not persist groups delete the time of an earlier switch.
+func resetRetention(p retentionParams) {
+	if c, ok := coordinator.As[coordinator.Persistent](p.Coordinator); p.Backend == nil || ok && c.PersistsGroups() {
+		return
+	}
+	reset := func(ctx context.Context) error {
+		if err := forgetSwitch(ctx, p.Backend); err != nil {
+			p.Log.Warn("cannot reset the retention of committed offsets; restart once more before you switch to the durable coordinator", zap.Error(err))
+		}
+		return nil
+	}
+	if p.Promotion == nil {
+		p.Lifecycle.Append(fx.StartHook(reset))
+	} else {
+		p.Promotion.Run(reset, func(context.Context) error { return nil })
+	}
 }

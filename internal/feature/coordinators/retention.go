@@ -6,9 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"go.uber.org/fx"
-	"go.uber.org/zap"
-
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/format"
@@ -54,33 +51,11 @@ func (l *retainingLedger) ExpireOffsets(ctx context.Context, group string, befor
 	return l.Ledger.ExpireOffsets(ctx, group, before, keep)
 }
 
-type retentionParams struct {
-	fx.In
-	Backend     backend.Backend         `optional:"true"`
-	Coordinator coordinator.Coordinator `optional:"true"`
-	Promotion   coordinator.Promotion   `optional:"true"`
-	Log         *zap.Logger
-	Lifecycle   fx.Lifecycle
-}
-
-// resetRetention makes a coordinator that does not persist groups delete the time of an earlier switch.
-func resetRetention(p retentionParams) {
-	if c, ok := coordinator.As[coordinator.Persistent](p.Coordinator); p.Backend == nil || ok && c.PersistsGroups() {
-		return
+// forgetSwitch deletes the time of an earlier switch.
+func forgetSwitch(ctx context.Context, entries backend.Entries) error {
+	stored, err := entries.Entries(ctx, format.KindOffsetsRetention)
+	if len(stored) == 0 {
+		return err
 	}
-	reset := func(ctx context.Context) error {
-		stored, err := p.Backend.Entries(ctx, format.KindOffsetsRetention)
-		if len(stored) > 0 {
-			err = p.Backend.ChangeEntries(ctx, format.KindOffsetsRetention, map[string][]byte{retentionStart: nil})
-		}
-		if err != nil {
-			p.Log.Warn("cannot reset the retention of committed offsets; restart once more before you switch to the durable coordinator", zap.Error(err))
-		}
-		return nil
-	}
-	if p.Promotion == nil {
-		p.Lifecycle.Append(fx.StartHook(reset))
-	} else {
-		p.Promotion.Run(reset, func(context.Context) error { return nil })
-	}
+	return entries.ChangeEntries(ctx, format.KindOffsetsRetention, map[string][]byte{retentionStart: nil})
 }

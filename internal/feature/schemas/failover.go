@@ -90,7 +90,7 @@ func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // send reads the body too, because a server can also hang in the middle of it.
 func (f *failover) send(req *http.Request, base *url.URL) (resp *http.Response, body []byte, err error) {
-	target := base.JoinPath(req.URL.EscapedPath())
+	target := base.JoinPath(req.URL.EscapedPath()) // #nosec G125 -- the path is escaped, and Validator refuses record names of only dots
 	if target, err = url.Parse(target.String() + "?" + req.URL.RawQuery); err != nil {
 		return nil, nil, err
 	}
