@@ -72,7 +72,7 @@ func resetPeers(t target) effect {
 // leasesLost counts how often any gateway has lost a lease.
 func (t target) leasesLost() (count int) {
 	for _, g := range t.run.Gateways {
-		count += strings.Count(g.Warnings(), "has lost its")
+		count += strings.Count(g.Warnings(), "the gateway has lost its")
 	}
 	return count
 }
