@@ -51,15 +51,14 @@ type Listener struct {
 	network network.Network
 	proxies proxyheader.Networks
 
-	addr   atomic.Pointer[net.TCPAddr]
-	server *http.Server
-	end    context.CancelFunc // cancels all requests
-	done   chan struct{}      // closed when serving has stopped
+	addr     atomic.Pointer[net.TCPAddr]
+	endpoint *Endpoint
+	shared   bool // the endpoint outlives the listener
 }
 
 // New returns a listener that is not started.
 func New(cfg Config, log *zap.Logger) *Listener {
-	return &Listener{cfg: cfg, log: log.Named("admin"), mux: http.NewServeMux()}
+	return &Listener{cfg: cfg, log: log.Named("admin"), mux: http.NewServeMux(), endpoint: new(Endpoint)}
 }
 
 // Mount adds the routes. Call it once, before Start. The error names every
@@ -122,6 +121,11 @@ func (l *Listener) Start(ctx context.Context) error {
 	if l.cfg.Certificate != "" && l.tls == nil {
 		return errors.New("admin.certificate: this gateway was built without TLS")
 	}
+	l.endpoint.current.Store(l)
+	if l.endpoint.addr != nil {
+		l.addr.Store(l.endpoint.addr)
+		return nil
+	}
 	ln, err := network.Listen(ctx, l.network, new(net.ListenConfig), l.cfg.Listen)
 	if err != nil {
 		return explain(l.cfg.Listen, err)
@@ -129,22 +133,6 @@ func (l *Listener) Start(ctx context.Context) error {
 	addr := ln.Addr().(*net.TCPAddr)
 	if len(l.proxies) > 0 {
 		ln = proxiedListener{ln, l.proxies}
-	}
-	if l.tls != nil {
-		ln = tls.NewListener(ln, l.tls)
-	}
-	base, end := context.WithCancel(context.Background())
-	l.end, l.done = end, make(chan struct{})
-	l.server = &http.Server{
-		Handler:           l.protect(l.mux, addr.IP.IsLoopback()),
-		ReadHeaderTimeout: headerTimeout,
-		ReadTimeout:       headerTimeout,
-		WriteTimeout:      writeTimeout,
-		IdleTimeout:       idleTimeout,
-		MaxHeaderBytes:    maxHeader,
-		ConnState:         newCrowd(MaxConnections).changed,
-		BaseContext:       func(net.Listener) context.Context { return base },
-		ErrorLog:          l.stdLog(),
 	}
 	switch {
 	case addr.IP.IsLoopback():
@@ -156,12 +144,7 @@ func (l *Listener) Start(ctx context.Context) error {
 	}
 	l.addr.Store(addr)
 	l.log.Info("admin listener started", zap.String("url", l.URL()))
-	go func() {
-		defer close(l.done)
-		if err := l.server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
-			l.log.Error("admin listener stopped unexpectedly", zap.Error(err))
-		}
-	}()
+	l.endpoint.serve(ln, l.log, l.stdLog())
 	return nil
 }
 
@@ -171,20 +154,12 @@ func (l *Listener) Usable() { l.gate.Open() }
 // Unusable disables them, and waits for in-flight requests.
 func (l *Listener) Unusable(ctx context.Context) error { return l.gate.Shut(ctx) }
 
-// Stop closes the listener and its connections.
+// Stop closes the listener and its connections, unless the program has supplied an [Endpoint].
 func (l *Listener) Stop(ctx context.Context) error {
-	if l.server == nil {
+	if l.shared {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, endGrace)
-	defer cancel()
-	l.end()
-	err := l.server.Shutdown(ctx)
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = l.server.Close() // a slow reader must not delay the shutdown
-	}
-	<-l.done
-	return err
+	return l.endpoint.Close(ctx)
 }
 
 // Addr returns the bound address, or nil before Start or if the listener is

@@ -21,14 +21,17 @@ import (
 // Config and a *zap.Logger. If listed first, it starts first and stops last, so
 // that health checks also work during startup and shutdown.
 var Module = fx.Module("admin",
-	fx.Provide(fx.Annotate(provide, fx.ParamTags("", "", "", `optional:"true"`, `optional:"true"`, `optional:"true"`))),
+	fx.Provide(fx.Annotate(provide, fx.ParamTags("", "", "", `optional:"true"`, `optional:"true"`, `optional:"true"`, `optional:"true"`))),
 	// Two steps, so that the routes' dependencies start after the listener.
 	fx.Invoke(func(*Listener) {}),
 	fx.Invoke(mount),
 )
 
-func provide(lc fx.Lifecycle, c Config, log *zap.Logger, protocols *ssl.Protocols, on network.Network, kafka server.Config) *Listener {
+func provide(lc fx.Lifecycle, c Config, log *zap.Logger, protocols *ssl.Protocols, on network.Network, kafka server.Config, shared *Endpoint) *Listener {
 	l := New(c, log)
+	if shared != nil {
+		l.endpoint, l.shared = shared, true
+	}
 	l.network, l.proxies = on, trustedProxies(kafka)
 	if c.Listen != "" && c.Certificate != "" && protocols != nil {
 		var files io.Closer

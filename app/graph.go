@@ -60,6 +60,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 		fx.Provide(
 			newRegistry,
 			func(r *prometheus.Registry) prometheus.Registerer { return r },
+			fx.Annotate(l.fallbackMetrics, fx.ParamTags(`optional:"true"`), fx.ResultTags(`name:"gateway.metrics.fallback"`)),
 			l.catalog,
 			l.broker,
 			l.store,

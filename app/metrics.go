@@ -3,6 +3,9 @@ package app
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"github.com/iggykafka/gateway/core/backend/iggy"
+	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
 // newRegistry returns a registry with the Go, process and build metrics. Modules add their own.
@@ -15,6 +18,22 @@ func newRegistry() *prometheus.Registry {
 		buildInfo(),
 	)
 	return registry
+}
+
+// fallbackMetrics returns what /metrics shows while the Iggy backend has not registered these
+// metrics: until it has reached the server, and after it has lost its lease. store may be nil.
+func (l loaded) fallbackMetrics(store *iggy.Store) (prometheus.Gatherer, error) {
+	var set metric.Set
+	if store != nil {
+		set.Gauge("iggy_up", "1 if the Iggy server is responding, 0 otherwise.")
+	}
+	if store != nil && (l.Iggy.Standby || l.ScaleOut.Enabled) {
+		role := set.Gauges("role", "1 for the gateway's current role, active or standby, and 0 for the other. Present with iggy.standby.", "role")
+		role.WithLabelValues("active").Set(0)
+		role.WithLabelValues("standby").Set(1)
+	}
+	registry := prometheus.NewRegistry()
+	return registry, set.Register(registry)
 }
 
 // buildInfo returns a gauge that is always 1, with the versions in its labels.

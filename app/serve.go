@@ -12,6 +12,7 @@ import (
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/app/internal/resources"
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/security"
@@ -55,6 +56,9 @@ func Serve(ctx context.Context, c Config, log *zap.Logger, modules ...fx.Option)
 func (p program) runGateway(ctx context.Context, l loaded, log *zap.Logger) error {
 	if l.Iggy.Standby || l.ScaleOut.Enabled {
 		l.secrets, l.shared = new(scaleout.Secrets), new(iggy.SharedSettings)
+		endpoint := new(admin.Endpoint)
+		defer func() { _ = endpoint.Close(context.WithoutCancel(ctx)) }() // nothing is lost if that fails
+		p.modules = []fx.Option{fx.Options(p.modules...), fx.Supply(endpoint)}
 	}
 	g, err := p.buildGraph(l, log)
 	if err != nil {

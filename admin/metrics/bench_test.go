@@ -22,7 +22,7 @@ func BenchmarkScrapeLag(b *testing.B) {
 			r := prometheus.NewRegistry()
 			s := opened(f, Config{LagSeriesMax: 10_000, LagInterval: interval})
 			r.MustRegister(s)
-			h := handler(r, s)
+			h := handler(r, nil, s)
 			b.ReportAllocs()
 			for b.Loop() {
 				h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics", nil))

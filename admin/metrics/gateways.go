@@ -37,6 +37,7 @@ func newScaleOut(g backend.Gateways, s store, running *gate.Gate) *scaleOut {
 func (s *scaleOut) Collect(out chan<- prometheus.Metric) {
 	ctx, leave, ok := s.running.Enter(context.Background())
 	if !ok {
+		out <- gauge(s.controller, 0)
 		return
 	}
 	defer leave()

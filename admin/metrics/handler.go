@@ -3,11 +3,15 @@
 package metrics
 
 import (
+	"cmp"
+	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 )
 
@@ -22,7 +26,8 @@ const scrapeTimeout = 10 * time.Second
 // their errors are counted in the registry. A metric that cannot be collected is
 // omitted, and the others are served. Responses are not compressed, because that
 // would cost more than all the rest.
-func handler(r *prometheus.Registry, s *stored) http.Handler {
+func handler(r *prometheus.Registry, fallback prometheus.Gatherer, s *stored) http.Handler {
+	all := withFallback(r, fallback)
 	serve := func(g prometheus.Gatherer) http.Handler {
 		return promhttp.HandlerFor(g, promhttp.HandlerOpts{
 			Registry:            r,
@@ -31,7 +36,31 @@ func handler(r *prometheus.Registry, s *stored) http.Handler {
 			DisableCompression:  true,
 		})
 	}
-	return timely(scrapeTimeout, promhttp.InstrumentMetricHandler(r, withLags{text: serve(r), other: serve(s.gatherer(r)), store: s}))
+	return timely(scrapeTimeout, promhttp.InstrumentMetricHandler(r, withLags{text: serve(all), other: serve(s.gatherer(all)), store: s}))
+}
+
+// withFallback adds the metrics of fallback, which may be nil, that primary lacks.
+func withFallback(primary, fallback prometheus.Gatherer) prometheus.Gatherer {
+	if fallback == nil {
+		return primary
+	}
+	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		families, err := primary.Gather()
+		defaults, fallbackErr := fallback.Gather()
+		for _, family := range defaults {
+			families = addFamily(families, family)
+		}
+		return families, errors.Join(err, fallbackErr)
+	})
+}
+
+// addFamily inserts a family in name order, unless there is one of its name.
+func addFamily(families []*dto.MetricFamily, family *dto.MetricFamily) []*dto.MetricFamily {
+	at, found := slices.BinarySearchFunc(families, family, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	if found {
+		return families
+	}
+	return slices.Insert(families, at, family)
 }
 
 // timely aborts a response that is not read within timeout.

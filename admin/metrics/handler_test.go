@@ -25,7 +25,7 @@ func TestLagsInEveryFormat(t *testing.T) {
 	r := prometheus.NewRegistry()
 	s := opened(f, Config{LagSeriesMax: 10, LagInterval: time.Hour})
 	r.MustRegister(s)
-	h := handler(r, s)
+	h := handler(r, nil, s)
 	shown := func(accept string) []*dto.Metric {
 		req := httptest.NewRequest(http.MethodGet, "/metrics", nil)
 		req.Header.Set("Accept", accept)

@@ -48,11 +48,11 @@ type lags struct {
 	omitted int    // groups
 }
 
-// lagsOf computes the lag of every group. It adds whole groups in name order until
-// max series are reached, an error occurs or ctx ends, and counts the remaining
+// lagsOf computes the lag of every group. It adds whole groups, the most recently used first,
+// until max series are reached, an error occurs or ctx ends, and counts the remaining
 // groups as omitted. With several gateways, a leader that does not respond omits only
 // the groups of its partitions.
-func lagsOf(ctx context.Context, s store, shares shares, topics []backend.Topic, max int) (lags, error) {
+func lagsOf(ctx context.Context, s store, shares shares, live coordinator.Lister, topics []backend.Topic, max int) (lags, error) {
 	var out lags
 	if max == 0 {
 		return out, nil
@@ -68,6 +68,7 @@ func lagsOf(ctx context.Context, s store, shares shares, topics []backend.Topic,
 	if len(shareGroups) > 0 {
 		groups = slices.Compact(slices.Sorted(slices.Values(slices.Concat(groups, shareGroups))))
 	}
+	groups = byRecentUse(ctx, s, live, groups)
 	gateways := topology.GatewaysOf(s)
 	if gateways != nil {
 		if s, err = prefetch(ctx, gateways, s, groups, max); err != nil {
@@ -201,7 +202,7 @@ type found struct {
 }
 
 // find scans the store.
-func find(ctx context.Context, s store, shares shares, seriesMax int) found {
+func find(ctx context.Context, s store, shares shares, live coordinator.Lister, seriesMax int) found {
 	f := found{at: time.Now(), cluster: topology.IsController(topology.GatewaysOf(s))}
 	topics, err := s.AllTopics(ctx)
 	f.topics = len(topics)
@@ -213,7 +214,7 @@ func find(ctx context.Context, s store, shares shares, seriesMax int) found {
 		f.dir = &dir
 	}
 	if err == nil && f.cluster {
-		f.lags, err = lagsOf(ctx, s, shares, topics, seriesMax)
+		f.lags, err = lagsOf(ctx, s, shares, live, topics, seriesMax)
 	}
 	f.err, f.lags.text = err, textOf(f.lags.series)
 	f.took = time.Since(f.at)

@@ -125,7 +125,7 @@ func TestLag(t *testing.T) {
 	require.Equal(t, 3, f.bounds, "each partition is asked once")
 }
 
-// Groups are reported whole, in name order, up to the limit. The rest are counted.
+// Groups are reported whole, up to the limit. The rest are counted.
 func TestLagIsCapped(t *testing.T) {
 	t.Parallel()
 	f := newFake()
@@ -143,6 +143,25 @@ func TestLagIsCapped(t *testing.T) {
 	s = opened(f, DefaultConfig())
 	require.Len(t, scrape(t, s, "consumer_lag_records"), 8)
 	require.Equal(t, []string{"1"}, scrape(t, s, "consumer_lag_omitted_groups"), "the one with the long name")
+}
+
+type listed []coordinator.Listing
+
+func (l listed) List(context.Context, coordinator.Filter) []coordinator.Listing { return l }
+
+func TestLeastRecentlyUsedGroupsAreOmittedFirst(t *testing.T) {
+	t.Parallel()
+	f := newFake()
+	for group, age := range map[string]time.Duration{"a": 3 * time.Hour, "b": 2 * time.Hour, "recent": time.Hour, "stuck": 4 * time.Hour} {
+		f.committed[group] = map[backend.Partition]backend.CommittedOffset{{Topic: f.id}: {Offset: 99, CommitTime: time.Now().Add(-age)}}
+	}
+	byUse := []string{"stuck/0/orders 1", "recent/0/orders 1", "b/0/orders 1", "a/0/orders 1"}
+	for limit := 1; limit <= len(byUse); limit++ {
+		s := opened(f, Config{LagSeriesMax: limit, LagInterval: time.Hour})
+		s.live = listed{{Group: "a", State: coordinator.Empty}, {Group: "stuck", State: coordinator.Stable}}
+		require.ElementsMatch(t, byUse[:limit], scrape(t, s, "consumer_lag_records"))
+		require.Equal(t, []string{fmt.Sprint(len(byUse) - limit)}, scrape(t, s, "consumer_lag_omitted_groups"))
+	}
 }
 
 // A group's name may be any bytes; labels are text.

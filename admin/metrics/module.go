@@ -25,18 +25,20 @@ type optional struct {
 	fx.In
 	Transactions transaction.Coordinator     `optional:"true"`
 	Shares       coordinator.SharePartitions `optional:"true"`
+	// Fallback has the metrics to show while the registry has none of their name.
+	Fallback prometheus.Gatherer `name:"gateway.metrics.fallback" optional:"true"`
 }
 
 // provide runs after the backend is constructed, so its hook starts after the
 // backend's and stops before it.
 func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinator.Coordinator, b backend.Backend, opt optional) (admin.Out, error) {
 	s := newStored(offsetsview.Stored(b), c)
-	s.shares = shares{groups, opt.Shares}
+	s.shares, s.live = shares{groups, opt.Shares}, livegroups.Of(groups)
 	lc.Append(fx.Hook{
 		OnStart: func(context.Context) error { s.gate.Open(); return nil },
 		OnStop:  s.gate.Shut,
 	})
-	out := admin.Out{Route: admin.Route{Pattern: "GET /metrics", Handler: handler(r, s), Always: true, Audience: admin.Everyone}}
+	out := admin.Out{Route: admin.Route{Pattern: "GET /metrics", Handler: handler(r, opt.Fallback, s), Always: true, Audience: admin.Everyone}}
 	err := errors.Join(r.Register(s), r.Register(newGroups(livegroups.Of(groups))))
 	if opt.Transactions != nil {
 		err = errors.Join(err, r.Register(newTransactions(opt.Transactions, b, &s.gate)))

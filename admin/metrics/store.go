@@ -1,9 +1,7 @@
 package metrics
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -11,6 +9,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/iggykafka/gateway/admin/internal/gate"
+	"github.com/iggykafka/gateway/coordinator"
 )
 
 // storeTimeout limits one scan of the store, because an Iggy server may be slow.
@@ -24,6 +23,7 @@ type stored struct {
 	descriptions
 	store  store
 	shares shares
+	live   coordinator.Lister // the groups without the abandoned ones; may be nil
 	config Config
 	gate   gate.Gate
 
@@ -74,8 +74,7 @@ func (s *stored) gatherer(r prometheus.Gatherer) prometheus.Gatherer {
 	return prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
 		families, err := r.Gather()
 		if lags := familyOf(s.lags().series); lags != nil {
-			at, _ := slices.BinarySearchFunc(families, lags, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
-			families = slices.Insert(families, at, lags)
+			families = addFamily(families, lags)
 		}
 		return families, err
 	})
@@ -109,7 +108,7 @@ func (s *stored) look() (found, int, bool) {
 	if s.last.at.IsZero() || time.Since(s.last.at) >= s.config.LagInterval {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
-		s.last = find(ctx, s.store, s.shares, s.config.LagSeriesMax)
+		s.last = find(ctx, s.store, s.shares, s.live, s.config.LagSeriesMax)
 		if s.last.err != nil {
 			s.failed++
 		}
