@@ -40,11 +40,12 @@ type dashboard struct {
 }
 
 var (
-	selector = regexp.MustCompile(`([a-zA-Z_:][a-zA-Z0-9_:]*)\{([^}]*)\}`)
-	matcher  = regexp.MustCompile(`([a-zA-Z_]\w*)\s*(?:=~|!~|!=|=)`)
-	grouping = regexp.MustCompile(`\bby \(([^)]*)\)`)
-	legend   = regexp.MustCompile(`\{\{(\w+)\}\}`)
-	ours     = regexp.MustCompile(`\bkafka_gateway_\w+`)
+	selector    = regexp.MustCompile(`([a-zA-Z_:][a-zA-Z0-9_:]*)\{([^}]*)\}`)
+	matcher     = regexp.MustCompile(`([a-zA-Z_]\w*)\s*(?:=~|!~|!=|=)`)
+	grouping    = regexp.MustCompile(`\bby \(([^)]*)\)`)
+	aggregation = regexp.MustCompile(`\b(sum|min|max)\b`)
+	legend      = regexp.MustCompile(`\{\{(\w+)\}\}`)
+	ours        = regexp.MustCompile(`\bkafka_gateway_\w+`)
 )
 
 // Every metric and every label that the dashboard asks for is one that a gateway
@@ -104,6 +105,9 @@ func checkExpr(t *testing.T, panel, expr, text string, shown map[string]map[stri
 		for label := range strings.SplitSeq(g[1], ",") {
 			require.Contains(t, labels, strings.TrimSpace(label), "%s: %s", panel, expr)
 		}
+	}
+	if !aggregation.MatchString(expr) {
+		require.Contains(t, text, "{{instance}}", "%s: the series of several gateways would have the same legend", panel)
 	}
 	for _, l := range legend.FindAllStringSubmatch(text, -1) {
 		require.Contains(t, labels, l[1], "%s: %s", panel, text)
