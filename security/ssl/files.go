@@ -29,9 +29,10 @@ func (f files) parts() (own, clients files) {
 // material is the parsed content of TLS files.
 type material struct {
 	certificate tls.Certificate
-	ends        time.Time      // the earliest expiry in the chain; zero without a certificate
-	clients     *x509.CertPool // nil without client_ca
-	authorities []Authority    // the client CAs without those that were renewed, by expiry
+	chain       []*x509.Certificate // of certificate, leaf first
+	ends        time.Time           // the earliest expiry in the chain; zero without a certificate
+	clients     *x509.CertPool      // nil without client_ca
+	authorities []Authority         // the client CAs without those that were renewed, by expiry
 	warnings    []string
 	// expiredIssuer is the warning about an expired certificate that does not
 	// count for ends.
@@ -126,6 +127,7 @@ func (m *material) readCertificate(f files, r raw, now time.Time) error {
 	if err := m.checkExpiry(f.certificate, chain, now); err != nil {
 		return err
 	}
+	m.chain = chain
 	leaf := chain[0]
 	if now.Before(leaf.NotBefore) {
 		m.warn("%s is not valid before %s; clients reject it until then", f.certificate.value, leaf.NotBefore.UTC().Format(time.RFC3339))
@@ -157,6 +159,25 @@ func (m *material) checkExpiry(file choice, chain []*x509.Certificate, now time.
 			m.expiredIssuer = fmt.Sprintf("%s contains a certificate (number %d) that has expired at %s; clients that need it to reach their root reject the chain",
 				file.value, i+1, c.NotAfter.UTC().Format(time.RFC3339))
 			m.warn("%s", m.expiredIssuer)
+		}
+	}
+	return nil
+}
+
+// checkReplacement returns an error if next has an expired CA certificate that clients probably
+// need, while m still works. That is a certificate that m lacks and that has either issued next's
+// leaf, or is an older version of one in m. Any other may be a cross-signature.
+func (m *material) checkReplacement(file choice, next *material, now time.Time) error {
+	if now.After(m.ends) {
+		return nil
+	}
+	for i, c := range next.chain {
+		renewal := func(other *x509.Certificate) bool { return renews(other, c, now) }
+		if !now.After(c.NotAfter) || slices.ContainsFunc(next.chain, renewal) || slices.ContainsFunc(m.chain, c.Equal) {
+			continue
+		}
+		if next.chain[0].CheckSignatureFrom(c) == nil || slices.ContainsFunc(m.chain, renewal) {
+			return file.expired(i, c.NotAfter, now)
 		}
 	}
 	return nil

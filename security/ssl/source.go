@@ -105,12 +105,20 @@ func (s *source) reload(now time.Time) {
 		}
 		return
 	case s.refused:
-		return // already logged
+		// Files that were worse than those in use get another chance once these have expired.
+		if !now.After(s.current.Load().ends) {
+			return
+		}
 	}
 	next, err := s.parse(content, now)
+	if err == nil {
+		err = s.current.Load().checkReplacement(s.certificate, next, now)
+	}
 	if err != nil {
-		s.refused = sum
-		s.refuse(err)
+		if s.refused != sum { // not logged yet
+			s.refused = sum
+			s.refuse(err)
+		}
 		return
 	}
 	s.failing, s.refused, s.reminded, s.over = false, [32]byte{}, time.Time{}, 0
