@@ -43,6 +43,7 @@ type Dispatcher struct {
 
 	authorizer security.Authorizer
 	audit      security.Audit
+	changes    security.ChangeAudit // audit, if it records changes
 	quotas     security.Quotas
 	values     Values
 	forwarder  Forwarder
@@ -60,9 +61,13 @@ type Option func(*Dispatcher)
 func WithTracer(t *tracing.Tracer) Option { return func(d *Dispatcher) { d.tracer = t } }
 
 // WithAuthorizer sends the handlers' authorization checks to a, and records
-// denials in audit. A nil a allows everything; a nil audit records nothing.
+// denials in audit, and administrative changes too if it is a security.ChangeAudit.
+// A nil a allows everything; a nil audit records nothing.
 func WithAuthorizer(a security.Authorizer, audit security.Audit) Option {
-	return func(d *Dispatcher) { d.authorizer, d.audit = a, audit }
+	return func(d *Dispatcher) {
+		d.authorizer, d.audit = a, audit
+		d.changes, _ = audit.(security.ChangeAudit)
+	}
 }
 
 // New returns a dispatcher for a table. A nil reg registers no metrics.
@@ -74,6 +79,7 @@ func New(t *Table, l Limits, reg prometheus.Registerer, opts ...Option) (*Dispat
 	d := &Dispatcher{routes: make(map[int16]*route, len(t.entries)), apis: newAdvertised(t), limits: l, metrics: m, mark: newMark()}
 	for key, e := range t.entries {
 		d.routes[key] = m.route(e)
+		d.routes[key].audited = t.Audits(key)
 	}
 	for _, opt := range opts {
 		opt(d)
@@ -268,6 +274,13 @@ func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call ha
 		ctx = r.spec.Received(ctx, req)
 	}
 	call.Served, call.Overlap = r.served, r.overlapOf(from)
+	if r.audited && call.Audit != nil {
+		return r.serveAudited(ctx, from, call, req)
+	}
+	return r.serve(ctx, from, call, req)
+}
+
+func (r *route) serve(ctx context.Context, from *Caller, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
 	if r.spec.Outermost != nil {
 		return r.spec.Outermost(ctx, call, req, r.handlerFor(from))
 	}
@@ -294,6 +307,7 @@ func (d *Dispatcher) call(from *Caller, key int16) handler.Call {
 		Principal: from.principal(),
 		Listener:  from.Listener,
 		Access:    d.accessOf(from, key),
+		Audit:     d.changes,
 		Account:   from.account.forHandlers(),
 		Login:     from.login(),
 		MaxFrame:  d.limits.MaxFrame,

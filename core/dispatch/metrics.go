@@ -62,6 +62,7 @@ type route struct {
 	entry
 	name        string
 	forwarded   bool // the dispatcher's Forwarder gets its requests
+	audited     bool // see Table.Audits
 	codes       codes
 	metrics     *metrics
 	unsupported prometheus.Counter

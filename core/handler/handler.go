@@ -158,6 +158,8 @@ type Call struct {
 	// Access authorizes the caller's operations; see [Call.Allowed]. If it is nil, as in a
 	// gateway without an authorizer, every operation is allowed.
 	Access Access
+	// Audit records administrative changes; see [Call.Changed]. It may be nil.
+	Audit security.ChangeAudit
 	// Account applies the caller's quotas; see [Call.Change] and [Call.MaxBytes]. If it is
 	// nil, as in a gateway without quotas, no limits apply.
 	Account Account
@@ -198,8 +200,12 @@ type Peer struct {
 	seen *map[string]bool // a pointer keeps Peer comparable
 }
 
+// maxSeen bounds the keys that a connection retains for [Peer.First].
+const maxSeen = 1024
+
 // First reports whether the connection passes key for the first time. Use it to log something
-// once for each connection. The connection retains every key. A nil Peer always returns true.
+// once for each connection. After 1,024 keys the connection forgets them all, so a key can be
+// first again. A nil Peer always returns true.
 // An [Overlapping] handler must not call First after it has yielded.
 func (p *Peer) First(key string) bool {
 	if p == nil {
@@ -209,6 +215,9 @@ func (p *Peer) First(key string) bool {
 		p.seen = &map[string]bool{}
 	}
 	first := !(*p.seen)[key]
+	if first && len(*p.seen) == maxSeen {
+		clear(*p.seen)
+	}
 	(*p.seen)[key] = true
 	return first
 }

@@ -156,6 +156,7 @@ func (s server) create(ctx context.Context, name *string, c *creation) entry {
 		return refused(kerr.UnknownTopicOrPartition.Code) // over the quota; the client retries
 	}
 	t, err := s.topics.CreateTopic(ctx, backend.NewTopic{Name: *name, Partitions: s.cfg.DefaultPartitions})
+	topicadmin.AuditCreation(c.call, kmsg.Metadata, *name, errcode.Topics(err))
 	if errors.Is(err, backend.ErrTopicExists) { // a concurrent request created it first
 		t, err = s.topics.Topic(ctx, *name)
 	}

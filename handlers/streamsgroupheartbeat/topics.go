@@ -89,6 +89,7 @@ func (it internalTopics) createOne(ctx context.Context, call handler.Call, creat
 		return topicadmin.OverQuota
 	}
 	_, fault = creator.Create(ctx, t, overrides)
+	topicadmin.AuditCreation(call, kmsg.StreamsGroupHeartbeat, topic.Name, fault.Code)
 	return fault
 }
 

@@ -1,4 +1,4 @@
-// Package audit logs and counts security events: failed authentications,
+// Package audit logs security events: administrative changes, failed authentications,
 // operations that an authorizer denied, and connections that were rejected
 // before their first request was served. Each event is one line of the logger
 // "audit". Authentications that could not be checked are logged too, but are
@@ -6,8 +6,9 @@
 // look like a brute-force attack.
 //
 // Clients control how often these events occur, and much of their content. So
-// lines are rate limited, per event type and per IP address. Strings from
-// clients are truncated, and unprintable characters are escaped.
+// lines are rate limited, per event type and per IP address, except those of
+// changes that may have taken effect. Strings from clients are truncated, and
+// unprintable characters are escaped.
 package audit
 
 import (
@@ -15,6 +16,7 @@ import (
 	"fmt"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
@@ -26,6 +28,7 @@ import (
 type Audit struct {
 	log                         *zap.Logger
 	logins, denied, connections *kind
+	refusedChanges              *kind
 	refusedLogins               *prometheus.CounterVec
 	deniedOperations            *prometheus.CounterVec
 }
@@ -49,6 +52,7 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Audit, error)
 		logins:           newKind(cfg, leftOut.WithLabelValues("login")),
 		denied:           newKind(cfg, leftOut.WithLabelValues("operation")),
 		connections:      newKind(cfg, leftOut.WithLabelValues("connection")),
+		refusedChanges:   newKind(cfg, leftOut.WithLabelValues("change")),
 		refusedLogins:    counter("refused_logins_total", "Failed authentications, by SASL mechanism.", "mechanism"),
 		deniedOperations: counter("denied_operations_total", "Operations that the authorizer denied, by API.", "api"),
 	}
@@ -104,6 +108,22 @@ func (a *Audit) ConnectionRefused(who security.Requester, why error) {
 	}
 	a.log.Info("a connection was refused", append(more,
 		because(why), zap.String("listener", who.Listener), text("host", who.Host))...)
+}
+
+// Changed implements security.ChangeAudit. Only refused changes are rate limited.
+func (a *Audit) Changed(who security.Requester, key kmsg.Key, c security.Change) {
+	var more []zap.Field
+	if c.Outcome == security.ChangeRefused {
+		var ok bool
+		if more, ok = a.refusedChanges.line(who.Host); !ok {
+			return
+		}
+	}
+	a.log.Info("a change was requested", append(more,
+		text("principal", who.Principal.String()), zap.String("api", apikey.Name(key.Int16())),
+		zap.String("resource_type", c.ResourceType), text("resource", c.Resource), list("details", c.Details, sanitize),
+		zap.String("outcome", string(c.Outcome)), list("errors", c.Errors, func(code int16) string { return kerr.TypedErrorForCode(code).Message }),
+		zap.String("listener", who.Listener), text("host", who.Host), text("client_id", who.ClientID))...)
 }
 
 // Imported records that a client imports records into a mirror. Such lines are not rate limited,

@@ -111,7 +111,7 @@ func TestRates(t *testing.T) {
 		require.InDelta(t, 105, testutil.ToFloat64(a.connections.counted), 0)
 		n, err := testutil.GatherAndCount(reg, "kafka_gateway_audit_lines_left_out_total")
 		require.NoError(t, err)
-		require.Equal(t, 3, n)
+		require.Equal(t, 4, n)
 	})
 }
 

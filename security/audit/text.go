@@ -15,6 +15,18 @@ const maxText = 256
 // text returns a log field for a client-supplied string.
 func text(name, value string) zap.Field { return zap.String(name, sanitize(value)) }
 
+// list returns a log field with the text of each item, or no field if there are none.
+func list[T any](name string, items []T, format func(T) string) zap.Field {
+	if len(items) == 0 {
+		return zap.Skip()
+	}
+	texts := make([]string, len(items))
+	for i, item := range items {
+		texts[i] = format(item)
+	}
+	return zap.Strings(name, texts)
+}
+
 // sanitize truncates a string and escapes unprintable characters, so that it
 // can neither fill the disk nor forge log content.
 func sanitize(s string) string {

@@ -1,0 +1,61 @@
+package dispatch
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/dispatch/internal/changes"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/security"
+)
+
+// Audits reports whether the dispatcher records the requests of an API in the audit log, as
+// administrative changes.
+func (t *Table) Audits(key int16) bool {
+	e, ok := t.entries[key]
+	return ok && changes.Audited(e.NewRequest())
+}
+
+// serveAudited serves an admin request and records its changes. It does so even if the handler
+// fails or panics, or a client could hide a change by disconnecting.
+func (r *route) serveAudited(ctx context.Context, from *Caller, call handler.Call, req kmsg.Request) (resp kmsg.Response, err error) {
+	// Middleware may modify the request, so it is read first.
+	requested, err := changes.Requested(req, func(bytes int64) error { return call.Reserve(ctx, bytes) })
+	if err != nil {
+		return nil, err
+	}
+	access := &watchedAccess{Access: call.Access}
+	if call.Access != nil {
+		call.Access = access
+	}
+	defer func() {
+		key := kmsg.Key(r.spec.Key)
+		for c := range requested.Outcomes(resp) {
+			if c.Outcome == security.ChangeUnknown && call.Access != nil && !access.granted.Load() {
+				c.Outcome = security.ChangeRefused // so that the rate limit applies to a client without permissions
+			}
+			// Kafka Streams deletes records all the time.
+			if key != kmsg.DeleteRecords || c.Outcome != security.ChangeMade || call.Peer.First("delete records "+c.Resource) {
+				call.Changed(key, c)
+			}
+		}
+	}()
+	return r.serve(ctx, from, call, req)
+}
+
+// watchedAccess notes whether a caller was allowed to do more than describe a resource.
+type watchedAccess struct {
+	handler.Access
+	granted atomic.Bool
+}
+
+// Authorize implements handler.Access.
+func (w *watchedAccess) Authorize(ctx context.Context, op kmsg.ACLOperation, on security.Resource, quiet bool) bool {
+	ok := w.Access.Authorize(ctx, op, on, quiet)
+	if ok && op != kmsg.ACLOperationDescribe && op != kmsg.ACLOperationDescribeConfigs {
+		w.granted.Store(true)
+	}
+	return ok
+}

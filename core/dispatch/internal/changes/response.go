@@ -1,0 +1,138 @@
+package changes
+
+import (
+	"fmt"
+	"iter"
+	"reflect"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/security"
+)
+
+// inconclusive are the errors after which a change may have taken effect.
+var inconclusive = []int16{kerr.RequestTimedOut.Code, kerr.UnknownServerError.Code, kerr.KafkaStorageError.Code, kerr.CoordinatorNotAvailable.Code}
+
+// Outcomes yields the changes with their outcomes. resp is nil if the handler has failed.
+func (l *List) Outcomes(resp kmsg.Response) iter.Seq[security.Change] {
+	return func(yield func(security.Change) bool) {
+		overall, results := resultsOf(resp)
+		for i, e := range l.entries {
+			r := results[e.id]
+			if len(r.codes) == 0 && overall != 0 {
+				r.codes = []int16{overall}
+			}
+			e.Resource, e.Outcome = valueOr(r.name, e.Resource), outcome(r.codes)
+			e.Errors = slices.DeleteFunc(slices.Clone(r.codes), func(code int16) bool { return code == 0 })
+			changes := []security.Change{e.Change}
+			if deleted, ok := resp.(*kmsg.DeleteACLsResponse); ok && e.Outcome == security.ChangeMade {
+				changes = deletedACLs(deleted.Results[i]) // instead of the filter
+			}
+			for _, c := range changes {
+				if !yield(c) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func outcome(codes []int16) security.Outcome {
+	switch {
+	case slices.Contains(codes, 0):
+		return security.ChangeMade
+	case len(codes) == 0, slices.ContainsFunc(codes, func(code int16) bool { return slices.Contains(inconclusive, code) }):
+		return security.ChangeUnknown
+	}
+	return security.ChangeRefused
+}
+
+func deletedACLs(r kmsg.DeleteACLsResponseResult) (changes []security.Change) {
+	for _, a := range r.MatchingACLs {
+		changes = append(changes, security.Change{
+			ResourceType: a.ResourceType.String(), Resource: a.ResourceName, Outcome: outcome([]int16{a.ErrorCode}),
+			Details: acl(a.Principal, a.Host, a.PermissionType, a.Operation, a.ResourcePatternType),
+		})
+	}
+	return changes
+}
+
+// result is what a response reports about one change.
+type result struct {
+	codes []int16 // distinct
+	name  *string // of a topic that was deleted by ID
+}
+
+// resultsOf returns a response's top-level error code, and the results in its lists by ID.
+func resultsOf(resp kmsg.Response) (overall int16, results map[string]result) {
+	results = map[string]result{}
+	v := reflect.Indirect(reflect.ValueOf(resp))
+	if v.Kind() != reflect.Struct {
+		return 0, results
+	}
+	for i, item := range items(v) {
+		id := idOf(item, i)
+		r := result{codes: appendCodes(results[id].codes, item)}
+		results[id] = r
+		if t, ok := item.Interface().(kmsg.DeleteTopicsResponseTopic); ok {
+			results[topicID(t.TopicID)] = result{r.codes, t.Topic}
+		}
+	}
+	overall, _ = codeOf(v)
+	return overall, results
+}
+
+// idOf returns the ID of the change that an item of a response reports on.
+func idOf(item reflect.Value, index int) string {
+	switch r := item.Interface().(type) {
+	case kmsg.AlterConfigsResponseResource:
+		return configID(r.ResourceType, r.ResourceName)
+	case kmsg.IncrementalAlterConfigsResponseResource:
+		return configID(r.ResourceType, r.ResourceName)
+	case kmsg.AlterClientQuotasResponseEntry:
+		return entity(r.Entity)
+	}
+	for _, name := range []string{"Topic", "Group", "User", "ProducerID"} {
+		if field := item.FieldByName(name); field.IsValid() {
+			return fmt.Sprint(reflect.Indirect(field))
+		}
+	}
+	return fmt.Sprint(index)
+}
+
+// appendCodes adds an item's error code or, if it has none, those of its own items.
+func appendCodes(codes []int16, item reflect.Value) []int16 {
+	if code, ok := codeOf(item); !ok {
+		for _, inner := range items(item) {
+			codes = appendCodes(codes, inner)
+		}
+	} else if !slices.Contains(codes, code) {
+		codes = append(codes, code)
+	}
+	return codes
+}
+
+func codeOf(v reflect.Value) (code int16, ok bool) {
+	if field := v.FieldByName("ErrorCode"); field.IsValid() {
+		return reflect.TypeAssert[int16](field)
+	}
+	return 0, false
+}
+
+// items yields the structs in the lists of a struct, each with its index.
+func items(v reflect.Value) iter.Seq2[int, reflect.Value] {
+	return func(yield func(int, reflect.Value) bool) {
+		for field, list := range v.Fields() {
+			if !field.IsExported() || list.Kind() != reflect.Slice || field.Type.Elem().Kind() != reflect.Struct {
+				continue
+			}
+			for i := range list.Len() {
+				if !yield(i, list.Index(i)) {
+					return
+				}
+			}
+		}
+	}
+}

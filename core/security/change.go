@@ -1,0 +1,34 @@
+package security
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// Change is an administrative change that a client has requested. It never holds a secret.
+type Change struct {
+	// ResourceType is the kind of resource, such as "TOPIC" or "USER".
+	ResourceType string
+	Resource     string
+	// Details describe the change, such as "retention.ms=1000".
+	Details []string
+	Outcome Outcome
+	// Errors are the distinct Kafka error codes of the change. A change that was made has
+	// some if it failed for some of its partitions.
+	Errors []int16
+}
+
+// Outcome is the result of a [Change].
+type Outcome string
+
+const (
+	// ChangeMade means that all or part of the change has taken effect.
+	ChangeMade Outcome = "made"
+	// ChangeUnknown means that the change may have taken effect, as after a timeout.
+	ChangeUnknown Outcome = "unknown"
+	// ChangeRefused means that nothing has changed.
+	ChangeRefused Outcome = "refused"
+)
+
+// ChangeAudit is an optional interface of an [Audit] that also records administrative changes.
+type ChangeAudit interface {
+	// Changed records a change that was requested through the API with the given key.
+	Changed(who Requester, key kmsg.Key, change Change)
+}
