@@ -253,6 +253,10 @@ iggy:
   # must be large enough for the largest message that Iggy can store.
   max_reply_bytes: 128MiB
 
+  # A file with a personal access token, to use instead of iggy.token (default
+  # "": none). Restart the gateway after you change it.
+  token_file: ""
+
   # The Iggy release line whose protocol the gateway speaks: auto, 0.8, 0.9 or
   # 0.10 (default auto: detect it when the gateway starts).
   protocol: auto

@@ -32,6 +32,7 @@ func doctorCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 		connection cli.Connection
 		json       bool
 		selfTest   bool
+		production bool
 	)
 	c := flags.command(&cobra.Command{
 		Use: "doctor", Short: "Check a setup and suggest fixes",
@@ -41,6 +42,9 @@ problems and how to fix them. The exit code is 1 if a check fails.
 Without --bootstrap, doctor connects to bootstrap.servers of --command-config, or else to
 the listener that matches the TLS and authentication flags. If an authorizer is enabled,
 authenticate as a user who may DESCRIBE the cluster, so that doctor can check disk usage.
+
+With --production, doctor also goes through the checklist of docs/production.md, and every
+warning fails it. Items that it cannot check are marked "not checked".
 
 With --self-test, doctor instead checks that the configured Iggy server behaves as the
 gateway assumes. It writes to a scratch stream and removes it. No gateway needs to run.`,
@@ -53,7 +57,7 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 		if err != nil {
 			return err
 		}
-		if len(bootstrap) == 0 && len(l.origin) == 0 { // no configuration describes a local gateway
+		if len(bootstrap) == 0 && len(l.origin) == 0 && !production { // no configuration describes a local gateway
 			bootstrap = named
 		}
 		l.shared = &iggy.SharedSettings{Values: l.sharedValues()}
@@ -62,18 +66,21 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 		if setup.Connection = connection; setup.Local {
 			setup.Bootstrap = named
 		}
-		return p.examine(p.interruptible(ctx), l, setup, json)
+		return p.examine(p.interruptible(ctx), l, setup, production, json)
 	})
 	c.Flags().StringSliceVarP(&bootstrap, "bootstrap", "b", nil, "addresses of a cluster to check as a client (alias: --bootstrap-server)")
 	c.Flags().BoolVar(&json, "json", false, "print the report as JSON")
 	c.Flags().BoolVar(&selfTest, "self-test", false, "test the configured Iggy server in a scratch stream, instead of the other checks")
+	c.Flags().BoolVar(&production, "production", false, "also check the configuration against the production checklist")
 	c.MarkFlagsMutuallyExclusive("self-test", "bootstrap")
+	c.MarkFlagsMutuallyExclusive("production", "bootstrap")
+	c.MarkFlagsMutuallyExclusive("production", "self-test")
 	connection.AddFlags(c.Flags())
 	return c
 }
 
 // examine checks a setup and prints the report.
-func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, json bool) error {
+func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, production, json bool) error {
 	progress := terminal.StartProgress(p.err, "checking")
 	var report doctor.Report
 	if setup.Local {
@@ -86,6 +93,9 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, json
 		setup.Fault = err
 	}
 	report = append(report, doctor.Examine(ctx, setup)...)
+	if production {
+		report = append(report, l.checklist(setup, report)...)
+	}
 	progress.Stop()
 	return p.printReport(report, json)
 }
@@ -183,6 +193,10 @@ func (l loaded) files() (all []doctor.File) {
 	}
 	if l.Storage.Backend == string(chosen.Embedded) {
 		add("storage.dir", l.Storage.Dir, true)
+	}
+	if l.Storage.Backend == string(chosen.Iggy) {
+		add("iggy.token_file", l.Iggy.TokenFile, true)
+		add("iggy.tls.ca_file", l.Iggy.TLS.CAFile, false)
 	}
 	add("admin.certificate", l.Admin.Certificate, l.Admin.Key == "")
 	add("admin.key", l.Admin.Key, true)

@@ -60,7 +60,7 @@ func (s Setup) machine() (findings []Finding) {
 			findings = append(findings, ok("open files", "%d allowed, enough for %d connections", files, s.MaxConnections))
 		}
 	}
-	if memory, known := memoryOf("/", resources.Memory()); known && s.Memory > 0 {
+	if memory, known := AvailableMemory(); known && s.Memory > 0 {
 		text := fmt.Sprintf("the memory budgets total %s, and %s is available", humanize.IBytes(uint64(s.Memory)), humanize.IBytes(memory))
 		if uint64(s.Memory) > memory/4*3 {
 			findings = append(findings, found("memory", Warn, text, "lower memory_budget and groups.memory_budget, or give the gateway more memory"))
@@ -70,6 +70,9 @@ func (s Setup) machine() (findings []Finding) {
 	}
 	return findings
 }
+
+// AvailableMemory returns the memory that this process may use, if that is known.
+func AvailableMemory() (bytes uint64, known bool) { return memoryOf("/", resources.Memory()) }
 
 // memoryOf returns the memory that a process may use: the smaller of the machine's memory and the
 // cgroup limit (0: none). root is the root of the file system.

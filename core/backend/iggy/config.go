@@ -12,11 +12,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 // Config is the section "iggy" of the configuration file.
 type Config struct {
 	client.Config `koanf:",squash"`
+	// TokenFile is a file with a personal access token, to use instead of iggy.token
+	// (default "": none). Restart the gateway after you change it.
+	TokenFile string `koanf:"token_file,path"`
 	// Protocol is the Iggy release line whose protocol the gateway speaks: auto, 0.8, 0.9
 	// or 0.10 (default auto: detect it when the gateway starts).
 	Protocol string `koanf:"protocol"`
@@ -123,9 +127,29 @@ func (c Config) codec() record.Codec {
 	return record.Codec(max(0, slices.Index(codecNames, c.FetchCompression)))
 }
 
+// token returns the personal access token, or "" if the gateway uses a password.
+func (c Config) token() (string, error) {
+	if c.TokenFile == "" {
+		return c.Token, nil
+	}
+	if c.Token != "" {
+		return "", errors.New("iggy.token_file: iggy.token is set too; remove one")
+	}
+	content, err := smallfile.Read(c.TokenFile, 1<<20)
+	if err != nil {
+		return "", fmt.Errorf("iggy.token_file: %s %w", c.TokenFile, err)
+	}
+	token := strings.TrimSpace(string(smallfile.Text(content)))
+	if token == "" || len(token) > driver.MaxName {
+		return "", fmt.Errorf("iggy.token_file: %s must hold a token of 1 to %d bytes", c.TokenFile, driver.MaxName)
+	}
+	return token, nil
+}
+
 // Validate reports all faults, one a line, each with the key's full name.
 func (c Config) Validate() error {
-	faults := []error{c.Config.Validate()}
+	_, tokenErr := c.token()
+	faults := []error{c.Config.Validate(), tokenErr}
 	fault := func(ok bool, key, format string, args ...any) {
 		if !ok {
 			faults = append(faults, fmt.Errorf("iggy.%s: %s", key, fmt.Sprintf(format, args...)))

@@ -29,6 +29,9 @@ const waitLogInterval = time.Minute
 
 // dial returns the driver for the server's protocol. The driver is not started yet.
 func dial(ctx context.Context, cfg Config, opts Options) (d driver.Driver, err error) {
+	if cfg.Token, err = cfg.token(); err != nil {
+		return nil, err
+	}
 	protocol := driver.Protocol(cfg.Protocol)
 	if protocol == "" || protocol == protocolAuto {
 		if protocol, err = awaitProtocol(ctx, cfg.Config, opts.network, opts.Log); err != nil {

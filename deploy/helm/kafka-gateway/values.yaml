@@ -36,7 +36,7 @@ volumeMounts: []
 
 resources:
   requests: {cpu: 250m, memory: 1Gi}
-  limits: {memory: 2Gi}
+  limits: {memory: 2304Mi} # three times the sum of memory_budget and groups.memory_budget
 
 # The admin port has no authentication by default. A NetworkPolicy closes it to all but these peers,
 # for example: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]

@@ -1,0 +1,179 @@
+package app
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/iggykafka/gateway/app/doctor"
+	"github.com/iggykafka/gateway/core/backend/chosen"
+	"github.com/iggykafka/gateway/core/permissions"
+	"github.com/iggykafka/gateway/internal/util/config"
+)
+
+// memoryFactor is the memory that a gateway needs at peak load, as a multiple of its budgets.
+const memoryFactor = 3
+
+// checklist returns the findings for the checklist of docs/production.md, in its order. report has
+// the findings of doctor's other checks.
+func (l loaded) checklist(s doctor.Setup, report doctor.Report) doctor.Report {
+	available, known := doctor.AvailableMemory()
+	return slices.Concat(
+		l.checkEncryption(s).findings("encryption", "the Kafka listeners and any connection to Iggy are set to use TLS"),
+		l.checkAuthentication().findings("authentication", "every Kafka listener requires credentials"),
+		l.checkAccess(s).findings("authorization", "the authorizer denies by default, and the audit log is enabled"),
+		checkAdminListener(s).findings("admin port", "the console needs TLS and a password; /metrics needs no password"),
+		l.checkSecrets(s).findings("secrets", "the gateway's secret files are closed to other users"),
+		l.checkDurability().findings("durability", "records, offsets and groups are synced to disk"),
+		l.checkRedundancy().findings("redundancy", ""),
+		checkMemory(uint64(max(s.Memory, 0)), available, known).findings("memory size", "there is enough memory for peak load"),
+		checkWarnings(report).findings("warnings", "the other checks found no problem"),
+		item{unchecked: "the firewall, the stored ACLs, the disk's size, alerts and backups"}.findings("environment", ""),
+	)
+}
+
+// item is the result for one item of the checklist.
+type item struct {
+	failures doctor.Report
+	// unchecked names what doctor cannot see. Such an item is never reported as OK.
+	unchecked string
+}
+
+// require records a failure unless the condition holds.
+func (i *item) require(holds bool, problem, remedy string) {
+	if !holds {
+		i.failures = append(i.failures, doctor.Finding{Status: doctor.Fail, Text: problem, Remedy: remedy})
+	}
+}
+
+// findings returns the item's failures, or else what was not checked, or else the text passed.
+func (i item) findings(name, passed string) doctor.Report {
+	switch {
+	case i.failures != nil:
+		for n := range i.failures {
+			i.failures[n].Check = name
+		}
+		return i.failures
+	case i.unchecked != "":
+		return doctor.Report{{Check: name, Status: doctor.Note, Text: "not checked: " + i.unchecked, Remedy: "check this yourself; see docs/production.md"}}
+	}
+	return doctor.Report{{Check: name, Status: doctor.OK, Text: passed}}
+}
+
+func (l loaded) checkEncryption(s doctor.Setup) (i item) {
+	for _, at := range s.Listeners {
+		i.require(at.Encrypted(), fmt.Sprintf("%s (%s) does not use TLS", at.Listen, at.Key), "set its protocol to SASL_SSL")
+	}
+	i.require(s.Storage != string(chosen.Iggy) || l.Iggy.TLS.Enabled, "the connection to Iggy does not use TLS", "set iggy.tls.enabled")
+	return i
+}
+
+func (l loaded) checkAuthentication() (i item) {
+	usesSASL := false
+	for _, at := range l.Server.All() {
+		name := fmt.Sprintf("%s (%slisten)", at.Listen, at.Section)
+		switch at.Protocol {
+		case "SASL_SSL", "SASL_PLAINTEXT":
+			usesSASL = true
+		case "SSL", "PLAINTEXT":
+			i.require(at.Protocol == "SSL" && strings.EqualFold(cmp.Or(at.ClientAuth, l.TLS.ClientAuth), "required"),
+				name+" accepts anonymous clients", "set its protocol to SASL_SSL, or to SSL with client_auth: required")
+		default:
+			i.unchecked = "whether the protocol " + at.Protocol + " of " + name + " authenticates clients"
+		}
+	}
+	i.require(!usesSASL || l.SASL.Logins.MaxReauth > 0, "a deleted user's connections stay open forever", "set sasl.max_reauth, such as to 1h")
+	return i
+}
+
+func (l loaded) checkAccess(s doctor.Setup) (i item) {
+	i.require(s.Authorizer, "there is no authorizer, so every client may do everything", "set authorization.authorizer to acls")
+	i.require(!s.Strangers, "clients get access without an ACL", "unset authorization.allow_if_no_acl, and remove User:ANONYMOUS from authorization.super_users")
+	i.require(l.Audit.Enabled, "the audit log is disabled", "set audit.enabled")
+	if name := l.Authorization.Authorizer; name != "acls" {
+		i.unchecked = "what the authorizer " + name + " allows"
+	}
+	return i
+}
+
+func checkAdminListener(s doctor.Setup) (i item) {
+	i.require(s.Admin != "", "there is no admin listener, so nothing can be monitored", "set admin.listen")
+	i.require(s.AdminTLS && s.BasicAuth, "the console lacks TLS or a login", "set admin.certificate, admin.key and admin.basic_auth")
+	return i
+}
+
+func (l loaded) checkSecrets(s doctor.Setup) (i item) {
+	if s.Storage == string(chosen.Iggy) {
+		i.require(l.Iggy.TokenFile != "" || l.Iggy.Token != "" && strings.HasPrefix(l.origin["iggy.token"], "env "),
+			"the gateway has no Iggy token from a file of its own or from the environment", "create a token, and set iggy.token_file")
+	}
+	for _, f := range s.Files {
+		if _, err := os.Stat(f.Path); err != nil {
+			i.unchecked = fmt.Sprintf("the permissions of %s: %v", f.Key, err)
+		}
+		read, change := permissions.Others(f.Path)
+		i.require(!change && (!read || !f.Secret), fmt.Sprintf("%s (%s) is open to every user of this machine", f.Path, f.Key), "remove their permissions from it and its directory")
+	}
+	if slices.ContainsFunc(l.tree().Keys(), l.isPluginSecret) {
+		i.unchecked = "the secrets and files of plugins"
+	}
+	return i
+}
+
+// isPluginSecret reports whether a key of a plugin is set, and may hold or name a secret.
+func (l loaded) isPluginSecret(k config.Key) bool {
+	return k.OfPlugin() && (k.Secret || k.Path) && l.origin[k.Name] != ""
+}
+
+func (l loaded) checkDurability() (i item) {
+	i.require(l.Groups.Coordinator != "memory", "groups are kept only in memory", "set groups.coordinator to durable")
+	switch chosen.Choice(l.Storage.Backend) {
+	case chosen.Embedded:
+		i.require(l.Storage.Sync, "a power failure can lose acknowledged records", "set storage.sync")
+	case chosen.Iggy:
+		i.require(l.Iggy.Durability == "fsync", "on Iggy 0.9, a power failure can lose acknowledged records", "set iggy.durability to fsync")
+		i.require(!l.Iggy.AcceptTruncation, "records that Iggy loses are skipped without an error", "unset iggy.accept_truncation")
+		i.unchecked = "whether the Iggy server syncs; on 0.8, only its enforce_fsync settings decide that"
+	default:
+		i.require(l.Storage.Backend != "memory", "all data is lost when the gateway stops", "set storage.backend to embedded or iggy")
+		i.unchecked = "what the backend " + l.Storage.Backend + " keeps"
+	}
+	if name := l.Groups.Coordinator; name != "durable" {
+		i.unchecked = "what the coordinator " + name + " and the backend keep"
+	}
+	return i
+}
+
+func (l loaded) checkRedundancy() (i item) {
+	if l.Storage.Backend != string(chosen.Iggy) {
+		return item{unchecked: "whether a replica follows this gateway"}
+	}
+	i.require(l.Iggy.Standby || l.ScaleOut.Enabled, "no other gateway can take over", "set iggy.standby or scale_out.enabled")
+	i.unchecked = "whether another gateway runs on another machine"
+	return i
+}
+
+func checkMemory(budgets, available uint64, known bool) (i item) {
+	need := memoryFactor * budgets
+	if !known {
+		return item{unchecked: "whether " + humanize.IBytes(need) + " of memory are available"}
+	}
+	i.require(available >= need, fmt.Sprintf("peak load needs %s of memory, and %s is available", humanize.IBytes(need), humanize.IBytes(available)),
+		"give the gateway more memory, or lower memory_budget and groups.memory_budget")
+	return i
+}
+
+func checkWarnings(report doctor.Report) (i item) {
+	var checks []string
+	for _, f := range report {
+		if (f.Status == doctor.Warn || f.Status == doctor.Fail) && !slices.Contains(checks, f.Check) {
+			checks = append(checks, f.Check)
+		}
+	}
+	i.require(checks == nil, "these checks found problems: "+strings.Join(checks, ", "), "follow their remedies above")
+	return i
+}
