@@ -87,6 +87,9 @@ func (l loaded) checkAuthentication() (i item) {
 		}
 	}
 	i.require(!usesSASL || l.SASL.Logins.MaxReauth > 0, "a deleted user's connections stay open forever", "set sasl.max_reauth, such as to 1h")
+	tokens := l.SASL.OAuthBearer
+	i.require(!tokens.AllowUnverifiedIssuer && !tokens.AllowUnverifiedAudience, "tokens that were issued for other applications may be accepted",
+		"unset sasl.oauthbearer.allow_unverified_issuer and allow_unverified_audience")
 	return i
 }
 

@@ -275,22 +275,24 @@ func TestChecklistFindsEachMistake(t *testing.T) {
 		require.NoError(t, err, settings)
 		return l.checklist(l.setup(nil), others)
 	}
+	const oauth = "sasl.oauthbearer.jwks=https://127.0.0.1:1 sasl.oauthbearer.expected_issuer=issuer sasl.oauthbearer."
 	const second = "listeners.second.listen=127.0.0.1:1 listeners.second.protocol="
 	for settings, want := range map[string]string{
 		second + "SASL_PLAINTEXT":                                                  "encryption",
 		"iggy.tls.enabled=false iggy.tls.ca_file=":                                 "encryption",
 		"protocol=SSL tls.client_auth=requested tls.client_ca=" + s.path("ca.crt"): "authentication",
-		second + "SSL":                       "authentication",
-		"sasl.max_reauth=0s":                 "authentication",
-		"authorization.allow_if_no_acl=true": "authorization",
-		"audit.enabled=false":                "authorization",
-		"admin.basic_auth=false":             "admin port",
-		"iggy.token_file=":                   "secrets",
-		"iggy.token_file= iggy.token=token":  "secrets",
-		"iggy.durability=write":              "durability",
-		"iggy.accept_truncation=true":        "durability",
-		"groups.coordinator=memory":          "durability",
-		"iggy.standby=false":                 "redundancy",
+		second + "SSL":                           "authentication",
+		"sasl.max_reauth=0s":                     "authentication",
+		"authorization.allow_if_no_acl=true":     "authorization",
+		oauth + "allow_unverified_audience=true": "authentication",
+		"audit.enabled=false":                    "authorization",
+		"admin.basic_auth=false":                 "admin port",
+		"iggy.token_file=":                       "secrets",
+		"iggy.token_file= iggy.token=token":      "secrets",
+		"iggy.durability=write":                  "durability",
+		"iggy.accept_truncation=true":            "durability",
+		"groups.coordinator=memory":              "durability",
+		"iggy.standby=false":                     "redundancy",
 	} {
 		assert.Equal(t, []string{want}, failedChecks(checklist("standby.yaml", settings)), settings)
 	}
