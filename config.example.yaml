@@ -586,7 +586,7 @@ admin:
 metrics:
   # The maximum number of consumer lag series (default 10000; 0: lag is not
   # reported). A group has one series for each partition with a committed
-  # offset. Groups are taken in name order; those over the limit are omitted and
+  # offset. Over the limit, the least recently used groups are omitted and
   # counted.
   lag_series_max: 10000
 

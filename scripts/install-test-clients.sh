@@ -22,6 +22,8 @@ has npm     || need nodejs npm            # kafkajs, @platformatic/kafka, axe-co
 python3 -c 'import ensurepip' 2>/dev/null || need python3-venv  # the Python clients
 has chromium-headless-shell || has chromium || has chromium-browser || has google-chrome ||
 	has google-chrome-stable || need chromium-headless-shell    # the console
+# deploy/prometheus, in `make test-system`. Debian 12 has promtool only in the server's package.
+has promtool || if grep -qs '^12' /etc/debian_version; then need prometheus; else need promtool; fi
 
 [ -n "$packages" ] || exit 0
 if ! has apt-get; then

@@ -9,9 +9,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
 // checkTimeout limits the readiness checks.
@@ -55,22 +58,50 @@ func Ready(s *server.Server, b backend.Backend, c coordinator.Coordinator) http.
 	})
 }
 
+// component is a part of the gateway that must work for clients to be served.
+type component struct {
+	name    string
+	healthy func(context.Context) error
+}
+
+func components(s *server.Server, b backend.Backend, c coordinator.Coordinator) []component {
+	all := []component{
+		{"listener", func(context.Context) error { return s.Ready() }},
+		{"store", func(ctx context.Context) error { return backend.Healthy(ctx, b) }},
+	}
+	if h, ok := coordinator.As[Healthier](c); ok {
+		all = append(all, component{"coordinator", h.Healthy})
+	}
+	return all
+}
+
 // check returns one line for each failing component.
-func check(ctx context.Context, s *server.Server, b backend.Backend, c coordinator.Coordinator) []string {
+func check(ctx context.Context, s *server.Server, b backend.Backend, c coordinator.Coordinator) (faults []string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	var faults []string
-	note := func(part string, err error) {
-		if err != nil {
-			faults = append(faults, fmt.Sprintf("%s: %v", part, err))
+	for _, part := range components(s, b, c) {
+		if err := part.healthy(ctx); err != nil {
+			faults = append(faults, fmt.Sprintf("%s: %v", part.name, err))
 		}
 	}
-	note("listener", s.Ready())
-	note("store", backend.Healthy(ctx, b))
-	if h, ok := coordinator.As[Healthier](c); ok {
-		note("coordinator", h.Healthy(ctx))
-	}
 	return faults
+}
+
+// register reports the checks of /readyz as a metric. r may be nil.
+func register(r prometheus.Registerer, parts []component) error {
+	var set metric.Set
+	for _, part := range parts {
+		set.GaugeFunc("ready", "1 if a component passes its check in /readyz, 0 otherwise. A gateway serves clients while all are 1.",
+			prometheus.Labels{"component": part.name}, func() float64 {
+				ctx, cancel := context.WithTimeout(context.Background(), checkTimeout)
+				defer cancel()
+				if part.healthy(ctx) != nil {
+					return 0
+				}
+				return 1
+			})
+	}
+	return set.Register(r)
 }
 
 func answer(w http.ResponseWriter, status int, lines ...string) {

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/admin"
@@ -10,12 +11,13 @@ import (
 )
 
 // Module provides /livez and /readyz. It needs a *server.Server, a
-// backend.Backend and a coordinator.Coordinator.
+// backend.Backend and a coordinator.Coordinator. With a prometheus.Registerer, it
+// also reports readiness as a metric.
 var Module = fx.Module("health", fx.Provide(
 	func() admin.Out {
 		return admin.Out{Route: admin.Route{Pattern: "GET /livez", Handler: Live(), Always: true, Audience: admin.Everyone}}
 	},
-	func(s *server.Server, b backend.Backend, c coordinator.Coordinator) admin.Out {
-		return admin.Out{Route: admin.Route{Pattern: "GET /readyz", Handler: Ready(s, b, c), Always: true, Audience: admin.Everyone}}
-	},
+	fx.Annotate(func(s *server.Server, b backend.Backend, c coordinator.Coordinator, r prometheus.Registerer) (admin.Route, error) {
+		return admin.Route{Pattern: "GET /readyz", Handler: Ready(s, b, c), Always: true, Audience: admin.Everyone}, register(r, components(s, b, c))
+	}, fx.ParamTags("", "", "", `optional:"true"`), fx.ResultTags(`group:"gateway.admin"`)),
 ))

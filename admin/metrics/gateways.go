@@ -24,7 +24,7 @@ type scaleOut struct {
 
 func newScaleOut(g backend.Gateways, s store, running *gate.Gate) *scaleOut {
 	m := &scaleOut{gateways: g, store: s, running: running}
-	m.controller = m.declare("scale_out_controller", "1 on the controller, 0 on the other active gateways. Present with scale_out.enabled.")
+	m.controller = m.declare("scale_out_controller", "1 on the controller, 0 on the other gateways. Present with scale_out.enabled.")
 	m.members = m.declare("scale_out_gateways", "Active gateways that accept clients. Only the controller reports it.")
 	m.led = m.declare("scale_out_led_partitions", "Partitions that this gateway leads.")
 	m.leaderless = m.declare("scale_out_leaderless_partitions", "Partitions without a leader. Only the controller reports it.")

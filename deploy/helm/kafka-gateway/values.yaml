@@ -42,4 +42,14 @@ resources:
 # for example: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
 adminPeers: []
 
+# A ServiceMonitor and the alerts, for the Prometheus Operator. Add Prometheus to adminPeers too.
+monitoring:
+  enabled: false
+  # The alerts cover every release that a Prometheus scrapes, so only one release needs them.
+  rules: true
+  # The labels by which your Prometheus selects both, for example {release: prometheus}.
+  labels: {}
+  # How Prometheus verifies config.admin.certificate, as in a ServiceMonitor's endpoint.
+  tlsConfig: {}
+
 clusterDomain: cluster.local

@@ -20,6 +20,7 @@ type disk struct {
 	boot  int
 	// trap, if set, stops a write.
 	trap atomic.Pointer[trap]
+	full atomic.Bool
 }
 
 type trap struct {
@@ -40,9 +41,29 @@ func (d *disk) mount(p *process) func(embedded.Options) embedded.Options {
 		return nil
 	}))
 	return func(o embedded.Options) embedded.Options {
-		o.FS, o.BootID = unlocked{files}, func() string { return strconv.Itoa(d.boot) }
+		o.FS, o.BootID = unlocked{limited{files, d}}, func() string { return strconv.Itoa(d.boot) }
 		return o
 	}
+}
+
+// limited reports the free space of a disk that is full. That of any other is unknown.
+type limited struct {
+	vfs.FS
+	disk *disk
+}
+
+func (fs limited) GetDiskUsage(path string) (vfs.DiskUsage, error) {
+	const size, free = 1 << 30, 8 << 20
+	if fs.disk.full.Load() {
+		return vfs.DiskUsage{TotalBytes: size, UsedBytes: size - free, AvailBytes: free}, nil
+	}
+	return fs.FS.GetDiskUsage(path)
+}
+
+// FillDisk leaves the embedded store space for metadata, but not for records, until free is called.
+func (g *Gateway) FillDisk() (free func()) {
+	g.disk.full.Store(true)
+	return func() { g.disk.full.Store(false) }
 }
 
 // unlocked has no locks, because the goroutines of a killed process would hold them for a while.
