@@ -195,8 +195,13 @@ func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateActio
 
 func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d display, work migrateAction) (_ result, err error) {
 	var source *kgo.Client
+	follow, _ := c.Flags().GetBool("follow")
 	if needsSource {
 		if source, err = o.from.connect(c.Context(), o.Timeout); err != nil {
+			if follow && !errors.As(err, new(UsageError)) && o.promoted(c.Context()) {
+				d.say("the run ends, because every topic is promoted and the source is unreachable")
+				return nil, nil // a service manager would restart a run that fails
+			}
 			return nil, err
 		}
 		defer source.Close()
@@ -208,7 +213,7 @@ func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d disp
 	defer target.Close()
 	options := o.Options
 	options.TargetUser = o.to.user()
-	if follow, _ := c.Flags().GetBool("follow"); follow && !c.Flags().Changed("timeout") {
+	if follow && !c.Flags().Changed("timeout") {
 		options.Timeout = 0
 	}
 	var mentioned rate.Sometimes // each worker reports the same outage
@@ -220,4 +225,20 @@ func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d disp
 	}
 	defer m.Close()
 	return work(c.Context(), m, d)
+}
+
+// promoted reports whether the target is known to have no mirror left.
+func (o *migrateOptions) promoted(ctx context.Context) bool {
+	target, err := o.to.connect(ctx, o.Timeout)
+	if err != nil {
+		return false
+	}
+	defer target.Close()
+	m, err := migrate.New(nil, target, o.Options)
+	if err != nil {
+		return false
+	}
+	defer m.Close()
+	promoted, _ := m.Promoted(ctx)
+	return promoted
 }

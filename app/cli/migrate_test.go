@@ -97,9 +97,14 @@ func TestMigrateWithTheSameOffsets(t *testing.T) {
 		resp, err := client.Get("http://" + admin + "/readyz")
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	})
+	withoutSource := string(service) + " --from " + porttest.Address(t) + " --to " + target
+	_, err = migrateLine(t, withoutSource, "")
+	require.ErrorContains(t, err, "source: ")
 	out, err := migrateLine(t, "promote --to "+target, "")
 	require.NoError(t, err)
-	require.Regexp(t, `orders +promoted +20\S+ \(.* ago\)`, out)
+	require.Regexp(t, `orders +promoted +20\S+ \(.* ago\) +20\S+ \(.* ago\)`, out)
+	_, err = migrateLine(t, withoutSource, "")
+	require.NoError(t, err, "a service manager must stop restarting the run")
 	require.Regexp(t, `(?s)6 copied.*<nil>$`, <-ended)
 
 	out, err = migrateLine(t, "translate orders:0:7 --to "+target, "")

@@ -37,12 +37,8 @@ func migratePromote(o *migrateOptions) *cobra.Command {
 type migratePromoted struct{ *migrate.Promotion }
 
 func (p migratePromoted) table(t *table) {
-	t.row("TOPIC", "ACTION", "COMPLETE UNTIL", "DETAIL")
+	t.row("TOPIC", "ACTION", "COMPLETE UNTIL", "COMMITS AS OF", "DETAIL")
 	for _, topic := range p.Topics {
-		complete := "never"
-		if !topic.Complete.IsZero() {
-			complete = fmt.Sprintf("%s (%s ago)", topic.Complete.Format(time.RFC3339), parse.FormatDuration(time.Since(topic.Complete).Round(time.Second)))
-		}
 		var details []string
 		if topic.Stale {
 			details = append(details, "stale: it may keep keys that the source had deleted")
@@ -50,11 +46,21 @@ func (p migratePromoted) table(t *table) {
 		if topic.Deleted {
 			details = append(details, "deleted on the source")
 		}
-		t.row(topic.Name, topic.Action, complete, strings.Join(details, "; "))
+		if len(topic.LeftAlone) > 0 {
+			details = append(details, "groups left alone, because they were active here: "+strings.Join(topic.LeftAlone, ", "))
+		}
+		t.row(topic.Name, topic.Action, timeAndAge(topic.Complete), timeAndAge(topic.Commits), strings.Join(details, "; "))
 	}
 	showFindings(t, p.Findings)
 	if p.Quotas > 0 {
 		t.gap()
 		t.row(counted(p.Quotas, "quota") + " set")
 	}
+}
+
+func timeAndAge(at time.Time) string {
+	if at.IsZero() {
+		return "never"
+	}
+	return fmt.Sprintf("%s (%s ago)", at.Format(time.RFC3339), parse.FormatDuration(time.Since(at).Round(time.Second)))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
@@ -53,7 +54,7 @@ func (a alterer) alterTopic(ctx context.Context, call handler.Call, group string
 	}
 	var resetErr error
 	if lookupErr == nil && len(starts) > 0 {
-		resetErr = a.Service.Reset(ctx, group, topic, starts)
+		resetErr = mirror.Fenced(ctx, a.Topics, topic, &t.UnknownTags, func() error { return a.Service.Reset(ctx, group, topic, starts) })
 	}
 	result := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: topic.ID}
 	for _, p := range t.Partitions {

@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -130,7 +131,7 @@ func (g grower) growTopic(ctx context.Context, call handler.Call, t *kmsg.Create
 	if req.ValidateOnly {
 		return topicadmin.Fault{}
 	}
-	err := g.topics.GrowTopic(ctx, f.topic.ID, t.Count)
+	err := mirror.Fenced(ctx, g.topics, f.topic, &t.UnknownTags, func() error { return g.topics.GrowTopic(ctx, f.topic.ID, t.Count) })
 	if errors.Is(err, backend.ErrPartitionCount) { // a concurrent request added partitions first
 		return topicadmin.Refuse(kerr.InvalidPartitions, "%v", backend.ErrPartitionCount)
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 	"github.com/iggykafka/gateway/internal/common/lookup"
 	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/feature/importguard"
@@ -121,7 +123,20 @@ func (im importer) admit(ctx context.Context, call handler.Call, p *mirror.Impor
 		who := security.Requester{Principal: call.Principal, Host: strings.TrimPrefix(call.Host, "/"), Listener: call.Listener.Name, ClientID: call.ClientID}
 		im.audit.Imported(who, topic.Name, p.Source)
 	}
-	return in, nil
+	return in, im.raiseEpoch(p)
+}
+
+// raiseEpoch keeps a mirror's leader epoch above its source's. It refuses one from a wrong clock,
+// because the epochs of all topics would stay ahead of the right one.
+func (im importer) raiseEpoch(p *mirror.Import) error {
+	store, ok := backend.As[mirror.Store](im.topics)
+	switch {
+	case !ok || p.SourceEpoch <= 0:
+		return nil
+	case p.SourceEpoch > leaderepoch.Next(0, time.Now().Add(time.Hour)):
+		return refusal{kerr.PolicyViolation, "the source's leader epoch is over an hour ahead of the target's clock"}
+	}
+	return store.RaiseEpoch(p.TopicID, p.Source, p.SourceEpoch)
 }
 
 // parseBatches validates an import's batches. It corrects a header's largest timestamp, as Produce

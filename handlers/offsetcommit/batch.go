@@ -88,7 +88,7 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 		if err == nil {
 			topic, err = lookup.Topic(ctx, call, c.store, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDs)
 		}
-		code, source := lookup.Code(err, errcode.Offsets), mirror.CommitSource(from)
+		code, source := lookup.Code(err, errcode.Offsets), mirror.Marked(&from.UnknownTags)
 		for j := range from.Partitions {
 			p, result := &from.Partitions[j], &to.Partitions[j]
 			result.Partition = p.Partition

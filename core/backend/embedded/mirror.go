@@ -1,20 +1,26 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
+	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 )
 
 // Imports and copied commits check a topic's source and write while they hold
 // topicTable.committing shared. A promotion holds it exclusively, so nothing that has passed the
 // check is written after it.
 
-var _ backend.Mirrors = (*Store)(nil)
+var (
+	_ backend.Mirrors = (*Store)(nil)
+	_ mirror.Store    = (*Store)(nil)
+)
 
 // mirrorSource returns the topic's source, or "" if it is not a mirror.
 func (t *topic) mirrorSource() string { return t.info.Load().Config.MirrorSource }
@@ -29,6 +35,33 @@ func (t *topic) checkSource(source string) error {
 		return backend.ErrMirror
 	}
 	return backend.ErrNotMirror
+}
+
+// WhileMirror implements mirror.Store.
+func (s *Store) WhileMirror(ctx context.Context, id uuid.UUID, source string, change func() error) error {
+	s.altering.RLock()
+	defer s.altering.RUnlock()
+	if t, err := s.TopicByID(ctx, id); err != nil || t.Config.MirrorSource != source {
+		return cmp.Or(err, backend.ErrNotMirror)
+	}
+	return change()
+}
+
+// RaiseEpoch implements mirror.Store. The whole log stays in epoch 0.
+func (s *Store) RaiseEpoch(id uuid.UUID, source string, sourceEpoch int32) error {
+	return s.do(func() error {
+		a := s.admin
+		return a.changeTopic(id, func(t *topic) error {
+			if err := t.checkSource(source); err != nil || t.epoch.Load() > sourceEpoch {
+				return err
+			}
+			epoch, err := a.identity.epochAfter(a.meta, sourceEpoch, a.clock)
+			if err == nil {
+				t.epoch.Store(epoch)
+			}
+			return err
+		})
+	})
 }
 
 // Import implements backend.Mirrors.

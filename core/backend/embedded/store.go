@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 // Store is the embedded backend. It manages the life cycle of its parts, and passes each call
@@ -31,6 +32,9 @@ type Store struct {
 	offsetBudget *offsetBudget
 	recompressor recompressor
 	keyLimit     int // maximum number of record keys that a compaction pass indexes
+
+	// altering keeps AlterTopic, which may promote, from running during WhileMirror. It is taken before life.
+	altering iolock.Mutex
 
 	// life is held shared by every call, and guards the fields below.
 	life sync.RWMutex

@@ -94,6 +94,8 @@ func (s *Store) GrowTopic(_ context.Context, id uuid.UUID, total int32) error {
 
 // AlterTopic implements backend.Topics.
 func (s *Store) AlterTopic(_ context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
+	s.altering.Lock()
+	defer s.altering.Unlock()
 	return s.do(func() error { return s.admin.alter(id, change) })
 }
 

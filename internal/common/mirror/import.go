@@ -31,6 +31,9 @@ type Import struct {
 	// new log end offset or the commit of a group with members. It never moves back, so 0 leaves
 	// it alone.
 	LogStart int64
+	// SourceEpoch is the source's leader epoch, or 0. The topic's rises above it, even if
+	// ExpectedEnd does not match.
+	SourceEpoch int32
 	// Batches begin at ExpectedEnd and are contiguous. They may be empty.
 	Batches []byte
 }
@@ -48,7 +51,7 @@ type ImportResult struct {
 	//
 	//   - OFFSET_OUT_OF_RANGE: ExpectedEnd is not the log end offset. Continue at End.
 	//   - INVALID_TOPIC_EXCEPTION: the topic is promoted, or is not a mirror of Source.
-	//   - POLICY_VIOLATION: the import would bypass a plugin.
+	//   - POLICY_VIOLATION: the import would bypass a plugin, or SourceEpoch is far ahead of the clock.
 	//   - INVALID_RECORD, CORRUPT_MESSAGE: the batches are malformed.
 	//   - CLUSTER_AUTHORIZATION_FAILED, TOPIC_AUTHORIZATION_FAILED.
 	//   - UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION.
@@ -86,6 +89,7 @@ func (r *ImportRequest) AppendTo(dst []byte) []byte {
 		dst = kbin.AppendString(dst, p.Source)
 		dst = kbin.AppendInt64(dst, p.ExpectedEnd)
 		dst = kbin.AppendInt64(dst, p.LogStart)
+		dst = kbin.AppendInt32(dst, p.SourceEpoch)
 		dst = kbin.AppendBytes(dst, p.Batches)
 	}
 	return dst
@@ -97,7 +101,8 @@ func (r *ImportRequest) ReadFrom(src []byte) error {
 	r.Partitions = make([]Import, max(b.ArrayLen(), 0))
 	for i := range r.Partitions {
 		r.Partitions[i] = Import{
-			TopicID: b.Uuid(), Partition: b.Int32(), Source: b.String(), ExpectedEnd: b.Int64(), LogStart: b.Int64(), Batches: b.Bytes(),
+			TopicID: b.Uuid(), Partition: b.Int32(), Source: b.String(), ExpectedEnd: b.Int64(), LogStart: b.Int64(),
+			SourceEpoch: b.Int32(), Batches: b.Bytes(),
 		}
 	}
 	return b.Complete()

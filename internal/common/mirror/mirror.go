@@ -51,18 +51,22 @@ func AppendGap(dst []byte, from, to int64) []byte {
 	return dst
 }
 
-// sourceTag is the tagged field of an OffsetCommit topic that holds the source. Kafka numbers its
-// own from 0.
+// sourceTag is the tagged field of a request's topic that holds the source. Kafka numbers its own
+// from 0.
 const sourceTag = 20000
 
-// MarkCommit makes a topic's commits conditional on the topic being a mirror of source.
-func MarkCommit(t *kmsg.OffsetCommitRequestTopic, source string) {
-	t.UnknownTags.Set(sourceTag, []byte(source))
+// Mark makes the change of a topic conditional on the topic being a mirror of source. The tags are
+// those of the topic in OffsetCommit, CreatePartitions or AlterShareGroupOffsets. An empty source
+// sets no condition.
+func Mark(tags *kmsg.Tags, source string) {
+	if source != "" {
+		tags.Set(sourceTag, []byte(source))
+	}
 }
 
-// CommitSource returns the source that [MarkCommit] has set, or "".
-func CommitSource(t *kmsg.OffsetCommitRequestTopic) (source string) {
-	t.UnknownTags.Each(func(tag uint32, value []byte) {
+// Marked returns the source that [Mark] has set, or "".
+func Marked(tags *kmsg.Tags) (source string) {
+	tags.Each(func(tag uint32, value []byte) {
 		if tag == sourceTag {
 			source = string(value)
 		}

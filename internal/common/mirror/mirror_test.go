@@ -65,7 +65,7 @@ func TestAppendGapCoversEveryOffset(t *testing.T) {
 }
 
 func TestMessagesRoundTrip(t *testing.T) {
-	req := &mirror.ImportRequest{Partitions: []mirror.Import{{TopicID: [16]byte{1}, Partition: 2, Source: "s", ExpectedEnd: 3, LogStart: 4, Batches: []byte{5}}}}
+	req := &mirror.ImportRequest{Partitions: []mirror.Import{{TopicID: [16]byte{1}, Partition: 2, Source: "s", ExpectedEnd: 3, LogStart: 4, SourceEpoch: 6, Batches: []byte{5}}}}
 	var gotReq mirror.ImportRequest
 	require.NoError(t, gotReq.ReadFrom(req.AppendTo(nil)))
 	require.Equal(t, req, &gotReq)
@@ -76,9 +76,9 @@ func TestMessagesRoundTrip(t *testing.T) {
 	require.Equal(t, resp, &gotResp)
 
 	commit := kmsg.OffsetCommitRequest{Version: 8, Topics: make([]kmsg.OffsetCommitRequestTopic, 2)}
-	mirror.MarkCommit(&commit.Topics[1], "s")
+	mirror.Mark(&commit.Topics[1].UnknownTags, "s")
 	gotCommit := kmsg.OffsetCommitRequest{Version: 8}
 	require.NoError(t, gotCommit.ReadFrom(commit.AppendTo(nil)))
-	require.Empty(t, mirror.CommitSource(&gotCommit.Topics[0]))
-	require.Equal(t, "s", mirror.CommitSource(&gotCommit.Topics[1]))
+	require.Empty(t, mirror.Marked(&gotCommit.Topics[0].UnknownTags))
+	require.Equal(t, "s", mirror.Marked(&gotCommit.Topics[1].UnknownTags))
 }

@@ -147,7 +147,7 @@ func (y *groupSync) commit(ctx context.Context, s *survey, g *group, due []group
 	}
 	return y.groups.target.Retry(ctx, func() error {
 		if g.share != nil {
-			return copyShareGroup(ctx, y.groups.target, g, offsets)
+			return copyShareGroup(ctx, y.groups.target, g, offsets, mirrors)
 		}
 		if s.same {
 			return y.groups.target.CommitToMirrors(ctx, g.name, offsets, mirrors)

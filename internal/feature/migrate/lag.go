@@ -70,7 +70,7 @@ func (r *run) publishLag(ctx context.Context, s *survey) error {
 	if r.same() {
 		lag.Commits = r.groups.gate.passedAt
 	}
-	var entries []state.Entry
+	entries := r.groupEntries(s)
 	for _, t := range s.topics {
 		if t.state != nil && t.state.Finished {
 			continue

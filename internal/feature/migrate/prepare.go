@@ -106,7 +106,7 @@ func (p *preparer) shape(ctx context.Context, t *topic, grown map[string]int) er
 		}
 	}
 	if partitions > len(t.target.Leaders) {
-		if err := p.growTopic(ctx, t.name, partitions); err != nil {
+		if err := p.growTopic(ctx, t.name, t.mirror, partitions); err != nil {
 			return fmt.Errorf("partitions cannot be added: %w", err)
 		}
 		grown[t.name] = partitions

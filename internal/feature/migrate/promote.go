@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,10 @@ type PromotedTopic struct {
 	Action string `json:"action"`
 	// Complete is a time at which the source had no record that the target lacks. It is zero if the copy never caught up.
 	Complete time.Time `json:"complete_until,omitzero"`
+	// Commits is when the source had the commits that the last run copied. It is zero if that is unknown.
+	Commits time.Time `json:"commits_as_of,omitzero"`
+	// LeftAlone are the groups whose commits were not copied, because they were active on the target.
+	LeftAlone []string `json:"groups_left_alone,omitempty"`
 	// Stale says that the target may have keys that the source had deleted.
 	Stale bool `json:"stale"`
 	// Deleted says that the source no longer had the topic.
@@ -134,6 +139,9 @@ func (t *PromotedTopic) describe(copied *state.Topic, f *findings) {
 	if copied.Complete > 0 {
 		t.Complete = time.UnixMilli(copied.Complete).UTC()
 	}
+	if t.LeftAlone = copied.Groups.LeftAlone; copied.Groups.Time > 0 {
+		t.Commits = time.UnixMilli(copied.Groups.Time).UTC()
+	}
 	for index, p := range copied.Partitions {
 		if t.Stale = t.Stale || p.Stale; p.Deleted > 0 {
 			f.put(deletion(cluster.Partition{Topic: t.Name, Index: index}, p))
@@ -209,4 +217,35 @@ func (m *Migration) setLastQuotas(ctx context.Context, target cluster.Metadata, 
 	}
 	source.Quotas = nil
 	return m.log.Append(ctx, &source)
+}
+
+// Promoted reports whether finish or promote came last, and has left no mirror. It needs only the target.
+func (m *Migration) Promoted(ctx context.Context) (bool, error) {
+	target, err := m.target.Metadata(ctx)
+	if err == nil {
+		err = m.readState(ctx, target)
+	}
+	claim := m.state().Claim
+	return err == nil && claim.Same && claim.Finishing && !m.unfinished(target), err
+}
+
+// awaitSource returns once the source responds, or the run has ended: because finish or promote was
+// started meanwhile, or because the source is unreachable and no mirror is left.
+func (m *Migration) awaitSource(ctx context.Context) (ended bool, err error) {
+	if _, err := m.Promoted(ctx); err != nil {
+		return false, err
+	}
+	began := m.state().Generation()
+	var failed error // of the target
+	err = m.source.Retry(ctx, func() error {
+		unreachable := m.source.Client.Ping(ctx)
+		ended, failed = m.Promoted(ctx)
+		s := m.state()
+		ended = ended && unreachable != nil || s.Generation() > began && s.Claim.Same && s.Claim.Finishing
+		if ended || failed != nil {
+			return nil
+		}
+		return unreachable
+	})
+	return ended, cmp.Or(err, failed)
 }

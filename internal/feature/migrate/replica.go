@@ -32,12 +32,33 @@ func (r *run) maintainMirrors(ctx context.Context, s *survey) error {
 	if err := r.followStarts(ctx, s); err != nil {
 		return err
 	}
+	if r.settingsDue() {
+		if err := r.forgetGroups(ctx); err != nil {
+			return err
+		}
+	}
 	err := r.log.Shorten(ctx)
 	if err != nil && !fatal(ctx, err) && !errors.Is(err, state.ErrSuperseded) {
 		r.findings.add(Warning, r.options.StateTopic, "it grows, because it cannot be trimmed: %v", needing(err, "DELETE on the topic"))
 		return nil
 	}
 	return err
+}
+
+// raiseEpochs keeps each mirror's leader epoch above its source's, which rises when a source gateway
+// restarts. The target would not know the epoch of a consumer that switches.
+func (r *run) raiseEpochs(ctx context.Context, s *survey) {
+	var imports []cluster.Import
+	for _, t := range s.topics {
+		if s.same && t.obstacle == "" && t.state != nil && t.exists() && !t.promoted() && t.source.Epoch >= t.target.Epoch {
+			imports = append(imports, cluster.Import{Ref: t.targetRef(cluster.Partition{Topic: t.name}), Source: t.mirror, SourceEpoch: t.source.Epoch})
+		}
+	}
+	for i, got := range r.target.Import(ctx, imports) {
+		if got.Err != nil && ctx.Err() == nil && !cluster.Temporary(got.Err) && !errors.Is(got.Err, kerr.OffsetOutOfRange) {
+			r.findings.add(Warning, imports[i].Topic, "its leader epoch cannot be raised, so consumers that store the source's may rewind: %v", got.Err)
+		}
+	}
 }
 
 // followStarts deletes the records that the source has deleted, unless a group on the target has yet to read them.

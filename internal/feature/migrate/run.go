@@ -115,6 +115,16 @@ func (m *Migration) Finish(ctx context.Context, o RunOptions) (*Summary, error) 
 
 func (r *run) do(ctx context.Context) (*Summary, error) {
 	began := time.Now()
+	r.findings.added, r.summary.Finished = r.Found, []string{}
+	if r.Follow {
+		if ended, err := r.awaitSource(ctx); err != nil {
+			return nil, err
+		} else if ended {
+			r.reportEnd()
+			r.summary.Offsets, r.summary.Findings = r.offsets(), r.findings.sorted()
+			return &r.summary, nil
+		}
+	}
 	if err := r.start(ctx); err != nil {
 		return nil, err
 	}
@@ -133,7 +143,7 @@ func (r *run) do(ctx context.Context) (*Summary, error) {
 	// A service manager would restart a run that fails, and that run would stop finish.
 	ended := r.Follow && errors.Is(err, state.ErrSuperseded) && r.state().Claim.Finishing
 	if ended {
-		r.findings.add(Warning, "run", "it ends, because finish or promote was started on %s", r.state().Claim.Host)
+		r.reportEnd()
 		err = nil
 	}
 	r.summarize(time.Since(began))
@@ -143,6 +153,10 @@ func (r *run) do(ctx context.Context) (*Summary, error) {
 	return &r.summary, err
 }
 
+func (r *run) reportEnd() {
+	r.findings.add(Warning, "run", "it ends, because finish or promote was started on %s", r.state().Claim.Host)
+}
+
 func (r *run) start(ctx context.Context) error {
 	if r.Progress == nil {
 		r.Progress = &Progress{}
@@ -150,7 +164,6 @@ func (r *run) start(ctx context.Context) error {
 	if r.Interval <= 0 {
 		r.Interval = 2 * time.Second
 	}
-	r.findings.added, r.summary.Finished = r.Found, []string{}
 	source, target, err := r.open(ctx)
 	if err != nil {
 		return err
@@ -282,6 +295,7 @@ func (r *run) refresh(ctx context.Context) error {
 	}
 	r.last, r.jobs = s, jobs
 	r.reportJobs(s, jobs)
+	r.raiseEpochs(ctx, s) // before the commits that tell a group to switch
 	if err := r.groups.sync(ctx, s); err != nil {
 		return err
 	}

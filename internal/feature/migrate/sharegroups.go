@@ -73,7 +73,7 @@ func groupOverrides(ctx context.Context, c *cluster.Cluster, name string) (confi
 }
 
 // copyShareGroup sets a share group's configs and start offsets. The target refuses the offsets while it has members.
-func copyShareGroup(ctx context.Context, target *cluster.Cluster, g *group, offsets kadm.Offsets) error {
+func copyShareGroup(ctx context.Context, target *cluster.Cluster, g *group, offsets kadm.Offsets, mirrors map[string]cluster.Mirror) error {
 	if len(g.share.missing) > 0 {
 		resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.name}
 		for name, value := range g.share.missing.pointers() {
@@ -89,6 +89,8 @@ func copyShareGroup(ctx context.Context, target *cluster.Cluster, g *group, offs
 			return needing(err, "ALTER_CONFIGS on the group")
 		}
 	}
-	altered, err := target.Admin.AlterShareGroupOffsets(ctx, g.name, offsets)
-	return cmp.Or(err, altered.Error())
+	if len(offsets) == 0 {
+		return nil
+	}
+	return target.SetStartOffsets(ctx, g.name, offsets, mirrors)
 }

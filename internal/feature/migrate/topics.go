@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 )
 
@@ -28,18 +31,22 @@ func (m *Migration) createTopic(ctx context.Context, name string, partitions int
 	return created, err
 }
 
-func (m *Migration) growTopic(ctx context.Context, name string, partitions int) error {
+// growTopic adds partitions. Unless source is empty, the topic must still be a mirror of it.
+func (m *Migration) growTopic(ctx context.Context, name, source string, partitions int) error {
+	req := kmsg.NewPtrCreatePartitionsRequest()
+	req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: int32(partitions & math.MaxInt32)}}
+	mirror.Mark(&req.Topics[0].UnknownTags, source)
 	return m.target.RetryTopic(ctx, name, func() error {
-		grown, err := m.target.Admin.UpdatePartitions(ctx, partitions, name)
-		if err != nil {
-			return err
+		grown, err := req.RequestWith(ctx, m.target.Client)
+		if err != nil || len(grown.Topics) == 0 {
+			return cmp.Or(err, error(kerr.UnknownServerError))
 		}
-		if errors.Is(grown[name].Err, kerr.InvalidPartitions) {
+		if grown.Topics[0].ErrorCode == kerr.InvalidPartitions.Code {
 			if target, err := m.target.Metadata(ctx); err != nil || len(target.Topics[name].Leaders) >= partitions {
 				return err
 			}
 		}
-		return refusal(grown[name].Err, grown[name].ErrMessage)
+		return cluster.Refusal(grown.Topics[0].ErrorCode, grown.Topics[0].ErrorMessage)
 	})
 }
 

@@ -104,7 +104,7 @@ func TestReplicaFollowsEverything(t *testing.T) {
 
 	p.options.Selection.Topics = nil
 	promotion = p.mustPromote()
-	require.Equal(t, migrate.PromotedTopic{Name: "old", Action: "promoted", Deleted: true, Complete: promotion.Topics[0].Complete}, promotion.Topics[0])
+	require.Equal(t, migrate.PromotedTopic{Name: "old", Action: "promoted", Deleted: true, Complete: promotion.Topics[0].Complete, Commits: promotion.Topics[0].Commits}, promotion.Topics[0])
 	require.Equal(t, "already promoted", promotion.Topics[1].Action)
 	require.Contains(t, text(promotion.Findings), "does not have: ALLOW User:bob")
 	require.Equal(t, 1, promotion.Quotas)

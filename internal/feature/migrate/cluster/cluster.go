@@ -46,6 +46,8 @@ type Topic struct {
 	ID       TopicID
 	Internal bool
 	Leaders  []int32 // by partition
+	// Epoch is the highest leader epoch of the partitions.
+	Epoch int32
 }
 
 // Partitions returns the topic's partitions in order.
@@ -260,7 +262,7 @@ func (c *Cluster) metadata(ctx context.Context, names []string) (Metadata, error
 		topic := Topic{Name: *t.Topic, ID: t.TopicID, Internal: t.IsInternal, Leaders: make([]int32, len(t.Partitions))}
 		for _, p := range t.Partitions {
 			if p.Partition >= 0 && int(p.Partition) < len(topic.Leaders) {
-				topic.Leaders[p.Partition] = p.Leader
+				topic.Leaders[p.Partition], topic.Epoch = p.Leader, max(topic.Epoch, p.LeaderEpoch)
 			}
 		}
 		m.Topics[topic.Name], c.topics[topic.Name] = topic, topic

@@ -26,6 +26,7 @@ type Import struct {
 	Ref
 	Source        string
 	End, LogStart int64
+	SourceEpoch   int32
 	Batches       []byte
 }
 
@@ -46,7 +47,8 @@ func (c *Cluster) Import(ctx context.Context, imports []Import) []Imported {
 		for _, i := range indexes {
 			in := imports[i]
 			req.Partitions = append(req.Partitions, mirror.Import{
-				TopicID: in.ID, Partition: in.Index, Source: in.Source, ExpectedEnd: in.End, LogStart: in.LogStart, Batches: in.Batches,
+				TopicID: in.ID, Partition: in.Index, Source: in.Source, ExpectedEnd: in.End, LogStart: in.LogStart,
+				SourceEpoch: in.SourceEpoch, Batches: in.Batches,
 			})
 		}
 		resp, err := req.RequestWith(ctx, c.Client.Broker(int(leader)))
@@ -99,7 +101,7 @@ func (c *Cluster) CommitToMirrors(ctx context.Context, group string, offsets kad
 	req.Group = group
 	for name, partitions := range offsets {
 		t := kmsg.OffsetCommitRequestTopic{Topic: name, TopicID: mirrors[name].ID}
-		mirror.MarkCommit(&t, mirrors[name].Source)
+		mirror.Mark(&t.UnknownTags, mirrors[name].Source)
 		for _, o := range partitions {
 			p := kmsg.NewOffsetCommitRequestTopicPartition()
 			p.Partition, p.Offset, p.Metadata = o.Partition, o.At, &o.Metadata
@@ -119,4 +121,28 @@ func (c *Cluster) CommitToMirrors(ctx context.Context, group string, offsets kad
 		}
 	}
 	return nil
+}
+
+// SetStartOffsets sets those of a share group, unless their topics are mirrors that were promoted.
+func (c *Cluster) SetStartOffsets(ctx context.Context, group string, offsets kadm.Offsets, mirrors map[string]Mirror) error {
+	req := kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
+	for name, partitions := range offsets {
+		t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: name}
+		mirror.Mark(&t.UnknownTags, mirrors[name].Source)
+		for _, o := range partitions {
+			t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: o.Partition, StartOffset: o.At})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil {
+		return err
+	}
+	err = kerr.ErrorForCode(resp.ErrorCode)
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	return err
 }

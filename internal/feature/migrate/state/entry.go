@@ -20,7 +20,7 @@ type Entry interface {
 func newEntry(kind byte) Entry {
 	for _, e := range []Entry{
 		&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &CaughtUp{}, &Stale{}, &Problem{},
-		&Claim{Same: true}, &Trimmed{}, &Promoted{}, &Seen{}, &Complete{}, &Source{}, &snapshot{},
+		&Claim{Same: true}, &Trimmed{}, &Promoted{}, &Seen{}, &Complete{}, &Source{}, &snapshot{}, &Groups{}, &Forget{},
 	} {
 		if e.kind() == kind {
 			return e

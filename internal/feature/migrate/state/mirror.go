@@ -90,6 +90,57 @@ func (e *Complete) apply(s *State, _ position) error {
 	return s.updateTopic(e.Topic, func(t *Topic) { t.Complete = e.Time })
 }
 
+// Groups says how recent the commits for a mirror are.
+type Groups struct {
+	Topic string
+	// Time is when the source had the commits that were copied, in Unix milliseconds, or 0.
+	Time int64
+	// LeftAlone are the source's groups whose commits are not copied, because they are active on the target.
+	LeftAlone []string
+}
+
+func (*Groups) kind() byte { return 20 }
+func (e *Groups) fields(c *codec) {
+	c.string(&e.Topic)
+	c.int(&e.Time)
+	list(c, &e.LeftAlone, c.string)
+}
+
+func (e *Groups) apply(s *State, _ position) error {
+	return s.updateTopic(e.Topic, func(t *Topic) { t.Groups = *e })
+}
+
+// Forget drops what is known of a group's commits in a partition.
+type Forget struct {
+	Partition cluster.Partition
+	Group     string
+}
+
+func (*Forget) kind() byte { return 21 }
+func (e *Forget) fields(c *codec) {
+	c.partition(&e.Partition)
+	c.string(&e.Group)
+}
+
+func (e *Forget) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { delete(p.commits, e.Group) })
+}
+
+// Remembered returns the groups that have commits in unfinished topics, each with the entries that forget those.
+func (s *State) Remembered() map[string][]Entry {
+	groups := map[string][]Entry{}
+	for name, t := range s.Topics {
+		for index, p := range t.Partitions {
+			for group := range p.commits {
+				if !t.Finished {
+					groups[group] = append(groups[group], &Forget{cluster.Partition{Topic: name, Index: index}, group})
+				}
+			}
+		}
+	}
+	return groups
+}
+
 // Source is what a promotion must know of a source that it cannot reach.
 type Source struct {
 	// Quotas are those that the target lacks.

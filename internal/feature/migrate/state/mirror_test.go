@@ -64,3 +64,20 @@ func TestSnapshotHasTheWholeState(t *testing.T) {
 	require.NoError(t, whole.fold(12, value, true))
 	require.Equal(t, "b", whole.Claim.Host, "the snapshot of an earlier run is void")
 }
+
+func TestEntriesAboutGroups(t *testing.T) {
+	var whole, restored State
+	for i, value := range fixture(t, "v3")[:4] {
+		require.NoError(t, whole.fold(int64(i), value, false))
+	}
+	groups := Groups{"orders", 3000, []string{"audit"}}
+	value, _ := encode(1, []Entry{&groups, &Forget{orders, "billing"}}, maxRecord)
+	require.Equal(t, fixture(t, "v3-groups")[0], value, "the fixture must never change")
+	require.NoError(t, whole.fold(4, value, false))
+	require.Equal(t, map[string][]Entry{"audit": {&Forget{orders, "audit"}}}, whole.Remembered())
+
+	value, _ = encode(1, whole.entries(), math.MaxInt)
+	require.NoError(t, restored.fold(5, value, true))
+	require.Equal(t, groups, restored.Topics["orders"].Groups)
+	require.Equal(t, whole.Remembered(), restored.Remembered())
+}

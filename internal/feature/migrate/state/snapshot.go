@@ -35,6 +35,9 @@ func (s *State) entries() []Entry {
 	all := []Entry{&snapshot{s.Claim, s.claimed.offset}, &s.Source}
 	for name, t := range s.Topics {
 		all = append(all, &Adopt{name, t.Source, t.Target}, &Complete{name, t.Complete})
+		if t.Groups.Topic != "" {
+			all = append(all, &t.Groups)
+		}
 		for index, p := range t.Partitions {
 			all = append(all, p.entries(cluster.Partition{Topic: name, Index: index})...)
 		}

@@ -60,6 +60,9 @@ func (p *position) admits(generation int64, entries []Entry) bool {
 // Started reports whether there has been a run.
 func (s *State) Started() bool { return s.claimed.generation > 0 }
 
+// Generation counts the claims.
+func (s *State) Generation() int64 { return s.claimed.generation }
+
 // Partition returns a partition that has begun, or nil.
 func (s *State) Partition(p cluster.Partition) *Partition {
 	if t := s.Topics[p.Topic]; t != nil {
@@ -76,6 +79,8 @@ type Topic struct {
 	Partitions        map[int32]*Partition
 	// Complete is the time of the last such entry, or 0.
 	Complete int64
+	// Groups is the last such entry.
+	Groups Groups
 }
 
 // Partition is the state of a partition.

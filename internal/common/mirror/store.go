@@ -1,0 +1,32 @@
+package mirror
+
+import (
+	"context"
+
+	"github.com/google/uuid"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// Store is what a backend with [backend.Mirrors] can do beyond imports. Its methods return
+// [backend.ErrNotMirror] unless the topic is a mirror of source.
+type Store interface {
+	// WhileMirror calls change, and holds back the topic's promotion until that has returned.
+	// change must not call AlterTopic.
+	WhileMirror(ctx context.Context, topic uuid.UUID, source string, change func() error) error
+	// RaiseEpoch durably raises the topic's leader epoch above that of its source, unless it is above.
+	RaiseEpoch(topic uuid.UUID, source string, sourceEpoch int32) error
+}
+
+// Fenced calls change, unless tags have a [Mark] whose condition fails.
+func Fenced(ctx context.Context, topics backend.Topics, topic backend.Topic, tags *kmsg.Tags, change func() error) error {
+	source := Marked(tags)
+	if store, ok := backend.As[Store](topics); ok && source != "" {
+		return store.WhileMirror(ctx, topic.ID, source, change)
+	}
+	if source != "" && source != topic.Config.MirrorSource {
+		return backend.ErrNotMirror
+	}
+	return change()
+}

@@ -1,0 +1,147 @@
+package migration
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
+	"github.com/iggykafka/gateway/plugin"
+)
+
+// delay holds back one request, once it is armed.
+type delay struct {
+	armed             atomic.Bool
+	arrived, released chan struct{}
+}
+
+func newDelay() *delay {
+	return &delay{arrived: make(chan struct{}), released: make(chan struct{})}
+}
+
+func holdBack[Req kmsg.Request, Resp kmsg.Response](d *delay) func(context.Context, handler.Call, Req, plugin.Next[Resp]) (Resp, error) {
+	return func(ctx context.Context, _ handler.Call, _ Req, next plugin.Next[Resp]) (Resp, error) {
+		if d.armed.Swap(false) {
+			close(d.arrived)
+			<-d.released
+		}
+		return next(ctx)
+	}
+}
+
+// promoteDuring promotes while a run's request is held back, and returns once that run has ended.
+func (p *pair) promoteDuring(d *delay) {
+	var run sync.WaitGroup
+	defer run.Wait()
+	defer close(d.released)
+	d.armed.Store(true)
+	run.Go(func() { _, _ = p.try() })
+	<-d.arrived
+	p.mustPromote()
+}
+
+func TestPromotionFencesNewPartitions(t *testing.T) {
+	t.Parallel()
+	d := newDelay()
+	target := start(t, plugin.New("delay", plugin.Around(holdBack[*kmsg.CreatePartitionsRequest, *kmsg.CreatePartitionsResponse](d))))
+	p := ordersBetween(t, start(t), target).same()
+	grow := func(side *migratetest.Side, total int) {
+		grown, err := side.Admin.UpdatePartitions(t.Context(), total, "orders")
+		require.NoError(t, errors.Join(err, grown.Error()))
+	}
+	p.run()
+	grow(p.source, 2)
+	p.run()
+	grow(p.source, 3)
+	p.promoteDuring(d)
+	require.Len(t, target.Read(t, "orders"), 2)
+	grow(target, 3)
+}
+
+func TestPromotionFencesShareGroups(t *testing.T) {
+	t.Parallel()
+	d := newDelay()
+	target := start(t, plugin.New("delay", plugin.Around(holdBack[*kmsg.AlterShareGroupOffsetsRequest, *kmsg.AlterShareGroupOffsetsResponse](d))))
+	p := ordersBetween(t, start(t), target).same()
+	moveTo := func(side *migratetest.Side, offset int64) {
+		altered, err := side.Admin.AlterShareGroupOffsets(t.Context(), "workers", kadm.Offsets{"orders": {0: {Topic: "orders", At: offset}}})
+		require.NoError(t, errors.Join(err, altered.Error()))
+	}
+	moveTo(p.source, 3)
+	p.run()
+	moveTo(p.source, 6)
+	p.promoteDuring(d)
+	described, err := target.Admin.DescribeShareGroupOffsets(t.Context(), "workers")
+	require.NoError(t, err)
+	require.EqualValues(t, 3, described["workers"].Offsets["orders"][0].StartOffset)
+	moveTo(target, 7)
+}
+
+// raisingEpochs makes a gateway's metadata show later leader epochs, as after a restart.
+func raisingEpochs(by *atomic.Int32) gatewaytest.Option {
+	return plugin.New("epochs", plugin.Around(func(ctx context.Context, _ handler.Call, _ *kmsg.MetadataRequest,
+		next plugin.Next[*kmsg.MetadataResponse],
+	) (*kmsg.MetadataResponse, error) {
+		resp, err := next(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for _, topic := range resp.Topics {
+			for i := range topic.Partitions {
+				topic.Partitions[i].LeaderEpoch += by.Load()
+			}
+		}
+		return resp, nil
+	}))
+}
+
+func TestConsumerWithALaterEpochOfTheSource(t *testing.T) {
+	t.Parallel()
+	var by atomic.Int32
+	p := ordersBetween(t, start(t, raisingEpochs(&by)), start(t)).same()
+	epochOn := func(side *migratetest.Side) int32 {
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), side.Client.SeedBrokers()[0])
+		require.NoError(t, err)
+		for _, topic := range resp.Topics {
+			if *topic.Topic == "orders" {
+				return topic.Partitions[0].LeaderEpoch
+			}
+		}
+		return -1
+	}
+	p.run()
+	// Only the surveys see the later epoch, because the log does not have it.
+	raise := func(to int32) {
+		by.Store(to - epochOn(p.source) + by.Load())
+		require.Empty(t, p.run().Findings)
+	}
+	epoch := epochOn(p.target) + 1800
+	raise(epoch)
+	raised := epochOn(p.target)
+	require.Greater(t, raised, epoch, "Java ignores metadata with an earlier epoch")
+	raise(epoch)
+	require.Equal(t, raised, epochOn(p.target), "each new epoch interrupts the consumers")
+
+	resume := func() {
+		at := map[string]map[int32]kgo.Offset{"orders": {0: kgo.NewOffset().At(7).WithEpoch(epoch)}}
+		fetches := p.target.NewClient(t, kgo.ConsumePartitions(at)).PollFetches(t.Context())
+		require.NoError(t, fetches.Err())
+		require.EqualValues(t, 7, fetches.Records()[0].Offset)
+	}
+	resume()
+
+	by.Add(1 << 20)
+	require.Contains(t, text(p.run().Findings), "clock")
+	require.Equal(t, raised, epochOn(p.target))
+	p.mustPromote()
+	resume()
+}
