@@ -16,6 +16,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
+// maxCompactions limits the rounds of a seed that wait for a compaction. The workloads add keys
+// to the journal meanwhile, so on a slow network each wait is almost twice as long as the last.
+const maxCompactions = 4
+
 // compactOften makes the journal compact itself once it has four records for each key.
 var compactOften = fx.Decorate(func(o iggy.Options) iggy.Options {
 	o.JournalFloorRecords = 1
@@ -28,7 +32,7 @@ func (r *run) awaitCompaction(random *rand.Rand) {
 	delay := time.Duration(random.Int64N(int64(roundTrips * (2*r.plan.Latency + r.plan.Jitter))))
 	created := r.Iggy.Inject(standintest.Fault{Code: wiretest.CreateTopic, Stream: app.DefaultConfig().Iggy.InternalStream, Kind: standintest.SilentAfter})
 	defer created.Release()
-	ctx, cancel := context.WithTimeout(r.t.Context(), 5*time.Minute) // it takes longer with each key that the workloads add
+	ctx, cancel := context.WithTimeout(r.t.Context(), 5*time.Minute)
 	defer cancel()
 	r.background.Go(func() { r.fillJournal(ctx) })
 	select {

@@ -46,6 +46,8 @@ type run struct {
 	probe    *probe
 	scratch  *scratchTopic
 	idle     *idleProducer // nil unless planned
+	// compactions counts the rounds that have waited for a compaction of the journal.
+	compactions int
 	// background is the work of clients and probes that a round has started.
 	background sync.WaitGroup
 	// pair is true if the round has two faults, and hit has the processes that they have hit.
@@ -133,7 +135,8 @@ func (r *run) round() {
 		time.Sleep(lease / 2)
 	}
 	time.Sleep(upTo(time.Second))
-	if r.plan.CompactJournal && random.IntN(2) == 0 {
+	if r.plan.CompactJournal && random.IntN(2) == 0 && r.compactions < maxCompactions {
+		r.compactions++
 		r.awaitCompaction(random)
 	}
 
