@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
@@ -26,6 +27,7 @@ type tableIn struct {
 	Given      handler.In
 	Middleware []Middleware `group:"gateway.middleware"`
 	Plugins    chain.In[handler.Handler]
+	Log        *zap.Logger `optional:"true"`
 }
 
 type dispatcherIn struct {
@@ -51,7 +53,11 @@ type dispatcherIn struct {
 var Module = fx.Module("dispatch", fx.Provide(
 	func(in tableIn) (*Table, error) {
 		slices.SortFunc(in.Middleware, func(a, b Middleware) int { return cmp.Compare(a.name(), b.name()) })
-		return newTable(in.Given.Handlers, in.Given.Replacements, in.Middleware, in.Plugins.Links)
+		table, err := newTable(in.Given.Handlers, in.Given.Replacements, in.Middleware, in.Plugins.Links)
+		if err == nil {
+			table.logTurnedOff(in.Log)
+		}
+		return table, err
 	},
 	func(in dispatcherIn) (*Dispatcher, error) {
 		return New(in.Table, in.Limits, in.Metrics, WithTracer(in.Tracer), WithAuthorizer(in.Authorizer, in.Audit),

@@ -5,12 +5,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/backend/measured"
 	"github.com/iggykafka/gateway/core/tracing"
+	"github.com/iggykafka/gateway/internal/common/capability"
 	"github.com/iggykafka/gateway/internal/util/chain"
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
@@ -49,6 +51,7 @@ type params struct {
 	Decorators chain.In[backend.Backend]
 	Outermost  chain.Outermost[backend.Backend] `optional:"true"`
 	Metrics    prometheus.Registerer            `optional:"true"`
+	Log        *zap.Logger                      `optional:"true"`
 	Tracer     *tracing.Tracer                  `optional:"true"`
 }
 
@@ -75,11 +78,17 @@ func provide(p params) (results, error) {
 			return results{}, err
 		}
 	}
-	b, err = chain.Decorate(b, p.Decorators.Links)
-	if err == nil && p.Outermost != nil {
+	for _, link := range chain.InnermostFirst(p.Decorators.Links) {
+		inner := b
+		if b, err = chain.Decorate(inner, []chain.Link[backend.Backend]{link}); err != nil {
+			return results{}, err
+		}
+		capability.LogTurnedOff(p.Log, link.Plugin, capability.Hidden(inner, b)...)
+	}
+	if p.Outermost != nil {
 		b = p.Outermost(b)
 	}
-	return results{Backend: b, Iggy: store}, err
+	return results{Backend: b, Iggy: store}, nil
 }
 
 func (p params) choose() (backend.Backend, error) {
