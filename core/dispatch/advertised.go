@@ -7,15 +7,17 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// advertised is the list of APIs for ApiVersions. It changes with handler.Spec.ShownWhile.
+// advertised caches the list of APIs that ApiVersions returns. The list can change at run time: a
+// hidden API is included while its handler.Spec.ShownWhile function returns true.
 type advertised struct {
 	specs       []handler.Spec
 	conditional []int // indexes of the specs that are hidden and have ShownWhile
 	latest      atomic.Pointer[apiList]
 }
 
+// apiList is one immutable version of the list.
 type apiList struct {
-	shown []bool // for each conditional spec
+	shown []bool // result of ShownWhile for each index in advertised.conditional
 	apis  []handler.Range
 }
 
@@ -30,7 +32,8 @@ func newAdvertised(t *Table) *advertised {
 	return a
 }
 
-// now returns the current list, which is shared. It allocates only after a change.
+// now returns the current list, which the caller must not modify. It rebuilds the list only if the
+// result of a ShownWhile function has changed.
 func (a *advertised) now() []handler.Range {
 	list := a.latest.Load()
 	for i, spec := range a.conditional {

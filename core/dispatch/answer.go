@@ -10,6 +10,11 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
+// This file encodes responses without copying their large byte fields, such as the records of a
+// Fetch. Those fields are called parts. kmsg can only encode a whole response into one buffer. So
+// each part is temporarily replaced with a short random mark, the response is encoded, and the
+// result is cut at the marks. The server then sends the encoded slices and the parts in turn.
+
 const (
 	// A part is sent without copying only if it has at least minPartSize bytes,
 	// and such parts total at least minPartsTotal. Below that, copying is cheaper.
@@ -20,10 +25,9 @@ const (
 	keptParts = 64
 )
 
-// Answer is an encoded response as it is sent on the wire, including the length
-// prefix. Large fields that the handler declares as parts
-// ([handler.Spec.Parts]) are not copied into it, but sent from their own
-// buffers. It belongs to its Caller, which has one at a time.
+// Answer is an encoded response as it is sent on the wire, including the length prefix. Large
+// fields that the handler declares as parts ([handler.Spec.Parts]) are not copied into it, but sent
+// from their own buffers. Each Caller has one Answer, which it reuses for every response.
 type Answer struct {
 	pool   *wire.Pool
 	memory *memory
@@ -40,8 +44,8 @@ func (a *Answer) Last() bool { return a.last }
 // Size returns the length in bytes.
 func (a *Answer) Size() int { return a.size }
 
-// Memory returns how many bytes the response keeps in use until Release. For
-// elastic memory, it counts only the bytes that are sent.
+// Memory returns how many bytes the response keeps in use until Release. Of the buffers from
+// handler.ElasticMemory, it counts only the bytes that are sent, and not their capacity.
 func (a *Answer) Memory() int64 {
 	n := cap(a.text.B)
 	for _, part := range a.parts {
@@ -142,6 +146,7 @@ func (a *Answer) write(r *route, m *mark, head wire.Header, resp kmsg.Response) 
 		}
 		at += from
 		end := at // end of the bytes that precede the part, including its length
+		// The encoder wrote the mark's length before the mark. Replace it with the part's length.
 		if resp.IsFlexible() {
 			// The real length fits: it overwrites the mark, which is longer than
 			// any varint.

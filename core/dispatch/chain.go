@@ -13,12 +13,20 @@ import (
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
-// Chain returns the names of the plugins and the [Middleware] functions around the
-// handler of an API, outermost first. The slice is shared: read only.
+// This file wraps each API's handler in its middleware. There are two kinds. A request first passes
+// through the wrappers of plugins, each of which is a chain.Link, then through the plain
+// [Middleware] functions, and finally reaches the handler.
+
+// Chain returns the names of the plugins and the [Middleware] functions around the handler of an
+// API, outermost first. The caller must not modify the slice.
 func (t *Table) Chain(key int16) []string { return t.entries[key].chain }
 
-// wrap puts middleware around the entry's handler, and the links of plugins around that.
-// A link leaves an API alone by returning the handler that it is given.
+// wrap replaces e.Handler with the fully wrapped handler, working from the inside out, and lists
+// the wrappers' names in e.chain.
+//
+// It also decides whether several requests for the API may be in progress on one connection
+// (e.overlaps). That requires the handler and every wrapper to allow it. keepSerial turns it off,
+// and remembers which wrapper was the reason.
 func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler]) {
 	e.overlaps = handler.Overlaps(e.Handler)
 	for _, wrap := range slices.Backward(middleware) {
@@ -28,9 +36,12 @@ func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler
 			e.keepSerial(wrap.name())
 		}
 	}
+	// Remember the handler without the plugins. A handler compares this with itself, through
+	// handler.Call.Served, to find out whether other code wraps it.
 	e.served = e.Handler
 	var next handler.Handler = &layer{Handler: e.Handler, spec: e.spec}
 	for _, link := range chain.InnermostFirst(links) {
+		// A plugin that is not interested in this API returns next unchanged, and is left out.
 		if wrapped := link.Wrap(next); wrapped != next {
 			next = &layer{wrapped, link.Plugin, e.spec}
 			e.Handler, e.chain = next, append(e.chain, link.Plugin)
@@ -45,16 +56,20 @@ func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler
 // name returns the function's name as it appears in stack traces.
 func (m Middleware) name() string { return runtime.FuncForPC(reflect.ValueOf(m).Pointer()).Name() }
 
-// layer marks the panics that start in one plugin, or in the handler below all plugins.
+// layer wraps one plugin's handler, or the handler inside all plugins, so that a panic can be
+// attributed to the code that caused it.
 type layer struct {
 	handler.Handler
-	plugin string // empty for the handler
+	plugin string // the plugin's name; empty for the handler inside all plugins
 	spec   handler.Spec
 }
 
-// Spec returns the spec as the table has completed it.
+// Spec returns the API's Spec with the defaults that the Table has filled in, whatever the wrapped
+// handler's own Spec method returns.
 func (l *layer) Spec() handler.Spec { return l.spec }
 
+// Handle calls the wrapped handler. If that panics, the innermost layer adds its plugin's name and
+// panics again. Outer layers pass the panic on unchanged, and the Dispatcher recovers it.
 func (l *layer) Handle(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
 	defer func() {
 		switch p := recover().(type) {
@@ -68,8 +83,8 @@ func (l *layer) Handle(ctx context.Context, call handler.Call, req kmsg.Request)
 	return l.Handler.Handle(ctx, call, req)
 }
 
-// layerPanic is a panic on its way out through the layers. The stack still shows where
-// it started.
+// layerPanic is a panic value together with the name of the plugin that panicked. The stack trace
+// still shows where the original panic happened.
 type layerPanic struct {
 	plugin string
 	value  any

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// This file finds the error codes in any response, for the error metrics and for traces.
+
 // codes finds the error codes in responses of one type. The codec names every
 // error code field "...ErrorCode", so reflection finds them without a list of
 // APIs. The type is inspected once; each response is then walked only along the
@@ -36,6 +38,8 @@ func codesOf(resp kmsg.Response) codes {
 // maxDepth exceeds the nesting depth of any response in the protocol.
 const maxDepth = 8
 
+// stepsOf returns the fields of struct type t that are error codes, or that contain some within
+// depth levels of nesting.
 func stepsOf(t reflect.Type, depth int) []step {
 	var steps []step
 	for i := range t.NumField() {

@@ -245,7 +245,9 @@ func (d *Dispatcher) respond(
 	return d.handle(ctx, r, from, d.call(from, r.spec.Key), req)
 }
 
-// decode checks a body and reads it into req. It returns a response or an error if it cannot.
+// decode validates a request body against the API's schema, reserves memory for its decoded form,
+// and decodes it into req. On success it returns nil, nil. Otherwise it returns either an error
+// response for the client, or an error that closes the connection.
 func (d *Dispatcher) decode(
 	ctx context.Context, r *route, from *Caller, req kmsg.Request, body []byte,
 ) (refusal kmsg.Response, err error) {
@@ -267,7 +269,9 @@ func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call ha
 	if d.values != nil {
 		ctx = d.values(ctx)
 	}
-	if d.forwarder != nil { // there are other gateways
+	// With several gateways, a backend may have to ask another gateway whether its metadata is
+	// current. Record the arrival time, so that one confirmation serves the whole request.
+	if d.forwarder != nil {
 		ctx = arrival.Now(ctx)
 	}
 	if r.spec.Received != nil {
@@ -300,6 +304,7 @@ func (r *route) refuse(req kmsg.Request, cause error) (kmsg.Response, error) {
 	return nil, fmt.Errorf("%w: %w", errBadRequest, cause)
 }
 
+// call builds the handler.Call that describes the current request to its handler.
 func (d *Dispatcher) call(from *Caller, key int16) handler.Call {
 	return handler.Call{
 		ClientID:  from.clientID,

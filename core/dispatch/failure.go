@@ -11,12 +11,17 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
+// This file builds an error response for a request of any API, without calling its handler. It uses
+// reflection, and relies on kmsg giving matching fields of requests and responses the same names.
+// For example, a request with a list of topics and partitions gets a response with the same list,
+// and with the error code on each partition.
+
 // identifiers are the fields by which a client matches an entry of a response to its request.
 var identifiers = []string{"Topic", "TopicID", "Partition", "Group", "GroupID", "TransactionalID", "ResourceType", "ResourceName", "Type", "Name", "Entity"}
 
-// fail is the default of handler.Spec.Fail. The codec names the fields of all APIs alike, so the
-// response follows from the request: the error goes to the top level if the version has a code
-// there, and otherwise to an entry for each entry of the request.
+// fail is the default of handler.Spec.Fail: it returns a response that reports f for the whole
+// request. The error goes into the top-level error code if this version has one. Otherwise the
+// response gets one entry with the error for each entry of the request.
 func fail(ctx context.Context, call handler.Call, req kmsg.Request, f handler.Failure) (kmsg.Response, error) {
 	resp := req.ResponseKind()
 	m := mirror{Failure: f, reserve: func(bytes int64) error { return call.Reserve(ctx, bytes) }}
@@ -31,7 +36,8 @@ func fail(ctx context.Context, call handler.Call, req kmsg.Request, f handler.Fa
 	return resp, nil
 }
 
-// encodesCode reports whether a request's version has the top-level code of its response.
+// encodesCode reports whether the response's top-level ErrorCode is sent in this request's version.
+// kmsg does not expose that, so it encodes two responses with different codes and compares them.
 func encodesCode(req kmsg.Request) bool {
 	probe := req.ResponseKind()
 	without := probe.AppendTo(nil)
@@ -79,6 +85,9 @@ func (m mirror) lists(from, to reflect.Value) error {
 	return nil
 }
 
+// appendEntries appends one entry to the response slice to for each entry of the request slice
+// from, after reserving memory for them. If an entry has no error code field, the error goes into
+// its nested lists.
 func (m mirror) appendEntries(from, to reflect.Value) error {
 	size := 2 * int64(to.Type().Elem().Size()) // #nosec G115 -- the size of a struct
 	if m.Message != nil {
@@ -102,8 +111,9 @@ func (m mirror) appendEntries(from, to reflect.Value) error {
 	return nil
 }
 
-// identify copies the identifiers of an entry. If that is only a name or a number, it goes to the
-// first field that can hold it.
+// identify copies the identifying fields from a request entry to a response entry. If the request
+// entry is not a struct but a plain name or number, it is copied to the first field of a matching
+// type.
 func identify(from, to reflect.Value) {
 	for field, value := range to.Fields() {
 		switch {

@@ -13,8 +13,13 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
-// Forwarder has another gateway handle some requests. It gets them before any middleware. The
-// dispatcher that received a request still measures it and applies the client's quotas.
+// This file supports clusters of several gateways, in which some requests must be handled by a
+// particular gateway, such as the controller. The gateway that receives such a request passes it to
+// its Forwarder, and the other gateway handles it in DispatchForwarded.
+
+// Forwarder sends some requests to another gateway to be handled there. It is called before any
+// middleware. The dispatcher that received a request still records its metrics and applies the
+// client's quotas.
 type Forwarder interface {
 	// Forwards reports whether Forward is to be called for an API. Its result never changes.
 	Forwards(key int16) bool
@@ -47,8 +52,10 @@ func WithForwarder(f Forwarder) Option {
 	}
 }
 
+// forward offers a request to the Forwarder. It returns nil, nil if this gateway must handle it.
 func (d *Dispatcher) forward(ctx context.Context, from *Caller, req kmsg.Request, body []byte) (kmsg.Response, error) {
 	call := d.call(from, req.Key())
+	// Omit the account if the client's quota of partition changes is unlimited.
 	if a := &from.account; a.quotas != nil && math.IsInf(a.quotas.Most(a.who, security.PartitionChanges), 1) {
 		call.Account = nil
 	}

@@ -8,8 +8,13 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
-// bufferCharge is the number of bytes charged to the budget per byte of buffer;
-// see handler.Memory.
+// This file provides the memory that handlers use for a request. All of it is charged to the
+// request's lease, which is its share of the gateway's memory budget. "Elastic" memory is for
+// responses that can shrink when memory is scarce, such as those of Fetch. The interfaces
+// handler.Memory and handler.ElasticMemory document the methods.
+
+// bufferCharge is the number of bytes charged to the budget per byte of buffer. A pooled buffer may
+// be up to twice as large as requested.
 const bufferCharge = 2
 
 // memory tracks the memory of one call, and implements handler.Memory. Each

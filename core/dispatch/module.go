@@ -14,22 +14,33 @@ import (
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
-// Wrap is what a module returns to put a [Middleware] around every handler. Several
-// are ordered by the names of their functions, inside the middleware of package plugin.
-// That package adds types, names and a declared order.
+// This file wires the package into the gateway with fx, the dependency injection framework. Other
+// modules contribute handlers and middleware, and this one builds the Table and the Dispatcher from
+// them.
+
+// Wrap is the result type of an fx constructor that adds a [Middleware] around every handler. If
+// there are several, they are sorted by function name, and the first is outermost. All of them run
+// inside the middleware that is registered through package plugin. Use that package for middleware
+// that needs typed requests, a name or an explicit order.
 type Wrap struct {
 	fx.Out
 	Middleware Middleware `group:"gateway.middleware"`
 }
 
+// tableIn lists the dependencies of the Table.
 type tableIn struct {
 	fx.In
-	Given      handler.In
+	// Given holds the handlers that modules provide, and the replacements that override them.
+	Given handler.In
+	// Middleware holds the functions that modules provide with [Wrap].
 	Middleware []Middleware `group:"gateway.middleware"`
-	Plugins    chain.In[handler.Handler]
-	Log        *zap.Logger `optional:"true"`
+	// Plugins holds the wrappers that are registered through package plugin.
+	Plugins chain.In[handler.Handler]
+	Log     *zap.Logger `optional:"true"`
 }
 
+// dispatcherIn lists the dependencies of the Dispatcher. An optional one is nil if no module
+// provides it.
 type dispatcherIn struct {
 	fx.In
 	Table   *Table
@@ -42,7 +53,8 @@ type dispatcherIn struct {
 	// Without quotas no client is throttled.
 	Quotas security.Quotas `optional:"true"`
 	Values Values          `optional:"true"`
-	// Without a forwarder this gateway handles every request.
+	// Forwarder passes some requests to another gateway of the cluster. Without it, this gateway
+	// handles every request.
 	Forwarder Forwarder `optional:"true"`
 }
 
@@ -52,6 +64,7 @@ type dispatcherIn struct {
 // security.Quotas throttles them.
 var Module = fx.Module("dispatch", fx.Provide(
 	func(in tableIn) (*Table, error) {
+		// fx delivers a group's values in random order. Sort them, so that every start is the same.
 		slices.SortFunc(in.Middleware, func(a, b Middleware) int { return cmp.Compare(a.name(), b.name()) })
 		table, err := newTable(in.Given.Handlers, in.Given.Replacements, in.Middleware, in.Plugins.Links)
 		if err == nil {

@@ -5,6 +5,10 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
+// A connection normally handles one request at a time. Some APIs, such as Produce, let a request
+// "yield" while it waits for the store, so that the next one can start. Such requests overlap. This
+// file tells the server which requests may do so.
+
 // Overlap reports whether requests for an API may overlap on a connection; see [handler.Overlap].
 // If the handler allows it but middleware does not, serialBy is that middleware's name in
 // [Table.Chain].
@@ -13,7 +17,8 @@ func (t *Table) Overlap(key int16) (overlaps bool, serialBy string) {
 	return e.overlaps, e.serialBy
 }
 
-// keepSerial notes a layer around the handler that has not opted in to overlapping requests.
+// keepSerial turns off overlapping for the API, because the named wrapper does not support it. Only
+// the first such name is kept.
 func (e *entry) keepSerial(name string) {
 	if e.overlaps {
 		e.overlaps, e.serialBy = false, name

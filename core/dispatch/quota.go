@@ -11,6 +11,10 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
+// This file applies client quotas. Each request's bytes, processing time and partition changes are
+// charged to the client. If that exceeds a quota, the response reports a throttle time, and the
+// server pauses the connection for that long.
+
 // WithQuotas charges each client's usage to q, and throttles clients that
 // exceed a quota. A nil q disables quotas.
 func WithQuotas(q security.Quotas) Option { return func(d *Dispatcher) { d.quotas = q } }
@@ -112,6 +116,8 @@ func (d *Dispatcher) charge(
 	if answer == nil {
 		return
 	}
+	// Some APIs send a throttled client a different response. Fetch sends an empty one, so the
+	// bytes that it was charged are refunded.
 	if r.spec.Throttled != nil {
 		resp = r.spec.Throttled(resp)
 		resp.SetVersion(head.Version)

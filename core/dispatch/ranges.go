@@ -7,6 +7,11 @@ import (
 	"github.com/iggykafka/gateway/internal/filerange"
 )
 
+// This file lets a response refer to a range of a file, which the server sends with sendfile(2)
+// instead of copying it. The handler attaches the range to the request's memory, gets a short
+// placeholder, and puts that into the response. The server later exchanges the placeholder for the
+// range with Answer.Range. See package filerange.
+
 // rangeHandler is a handler with a variant whose responses may refer to files.
 type rangeHandler interface {
 	// WithRanges returns the variant. It returns nil unless self is the receiver, because a
@@ -14,7 +19,9 @@ type rangeHandler interface {
 	WithRanges(self handler.Handler) handler.Handler
 }
 
-// handlerFor returns the handler for a caller's request.
+// handlerFor returns the handler for a request. It returns the variant that uses file ranges only
+// if the connection can send them and the API has no middleware, which would mistake placeholders
+// for data.
 func (r *route) handlerFor(from *Caller) handler.Handler {
 	if h, ok := r.Handler.(rangeHandler); ok && from.SendsRanges && len(r.chain) == 0 {
 		if variant := h.WithRanges(r.Handler); variant != nil {
@@ -40,7 +47,8 @@ func (m *memory) Attach(r *filerange.Range) []byte {
 	return placeholder
 }
 
-// rangeOf returns the range that part is the placeholder of, or nil.
+// rangeOf returns the range for which part is the placeholder, or nil. It compares addresses, so
+// that client data with the same bytes is not mistaken for a placeholder.
 func (m *memory) rangeOf(part []byte) *filerange.Range {
 	if len(part) != placeholderSize {
 		return nil

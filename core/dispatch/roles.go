@@ -8,8 +8,9 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// The default roles of handlers that declare none. Plugins that predate
-// handler.Spec.Role rely on them. New APIs are never added.
+// A handler's role says which gateway of a cluster must handle its requests: the controller, the
+// coordinator, or any gateway. These lists give the role of a handler that declares none. Plugins
+// that were written before handler.Spec.Role existed rely on them. New APIs are never added.
 var (
 	undeclaredController = []kmsg.Key{
 		kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,

@@ -13,9 +13,12 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
-// Session is the SASL state of one connection. It is used by one request at a
-// time, except that other goroutines also call Principal and LoggedIn. A
-// request that has yielded no longer uses it.
+// This file connects requests to authentication and authorization. It defines the Session
+// interface, which package sasl implements, and gives handlers access to the authorizer.
+
+// Session is the SASL state of one connection. It is used by one request at a time, except that
+// other goroutines also call Principal and LoggedIn. A request stops using the session once it lets
+// the next request start; see [handler.Overlap].
 type Session interface {
 	handler.Login
 	// Admit returns an error if a request is not allowed now: the client has not

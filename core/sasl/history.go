@@ -15,7 +15,8 @@ const (
 	rememberedAccounts = 16 << 10
 	// forgetFailures is how long an address is remembered after its last failure.
 	forgetFailures = time.Minute
-	// maxFailureCount bounds the count: 2^16 times 1 ms is above longestDelay.
+	// maxFailureCount caps an address's failure count. The failure delay doubles with each failure,
+	// and by this count even a 1 ms delay has grown beyond longestDelay.
 	maxFailureCount = 17
 )
 
@@ -64,7 +65,8 @@ func (h *history) failed(source netip.Addr) {
 	h.failures.Add(source, failures{min(h.countLocked(source)+1, maxFailureCount), time.Now()})
 }
 
-// recentFailures returns how often an address has failed without a pause of forgetFailures.
+// recentFailures returns the number of recent failures from an address. The count restarts after
+// forgetFailures without a failure.
 func (h *history) recentFailures(source netip.Addr) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()

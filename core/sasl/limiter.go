@@ -10,6 +10,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
+// This file protects against password guessing and against floods of authentication attempts. Its
+// limits are semaphores, whose permits are called slots. An "account" is a user name as claimed
+// from one IP address.
+
 const (
 	// The numbers of failure slots; see limiter.
 	slotsPerAccount = 32
@@ -38,16 +42,20 @@ type limiter struct {
 	delay, maxDelay time.Duration
 	seed            maphash.Seed
 	history         *history
-	suspects        *security.Suspects // may be nil
+	suspects        *security.Suspects // addresses whose TLS handshakes are throttled; may be nil
 
 	accounts  *slots[account]
 	addresses *slots[addressKey]
 	shared    *slots[struct{}]
 
+	// These two limit the number of checks that run at once, for each address and in total. The
+	// three semaphores above hold the failure slots.
 	checksPerAddress *slots[netip.Addr]
 	checks           security.Places
 }
 
+// addressKey selects one of an address's two sets of failure slots: the set for users that have
+// authenticated from the address before, or the set for all other users.
 type addressKey struct {
 	source     netip.Addr
 	knownUsers bool
@@ -83,14 +91,16 @@ const (
 type check struct {
 	limiter *limiter
 	account account
-	// moderate is whether the check has failure slots, and its address is not flooding:
-	// it uses no more of them than one account has.
+	// moderate is true if the check holds failure slots, and the demand for its address's slots was
+	// at most slotsPerAccount. Such an address is probably a misconfigured client, not an attacker,
+	// and gets priority for the shared slots.
 	moderate              bool
 	failureSlots, running heldSlots
 }
 
-// begin waits until a token may be checked; end must follow. A token that continues an
-// exchange or renews a session has priority. The error is that of ctx.
+// begin waits until a token may be checked. The caller must call end on the result. priority is set
+// for a token that continues an exchange or renews a session, and moves it ahead in the queues.
+// begin fails only if ctx ends.
 func (l *limiter) begin(ctx context.Context, a account, priority bool) (*check, error) {
 	c := &check{limiter: l, account: a}
 	if err := c.acquire(ctx, priority); err != nil {
@@ -101,6 +111,8 @@ func (l *limiter) begin(ctx context.Context, a account, priority bool) (*check, 
 	return c, nil
 }
 
+// acquire takes the failure slots, unless sasl.failure_delay is 0, and then the slots that limit
+// concurrent checks.
 func (c *check) acquire(ctx context.Context, priority bool) error {
 	l := c.limiter
 	known := l.history.isKnown(c.account)
@@ -132,6 +144,7 @@ func (c *check) takeFailureSlots(ctx context.Context, known bool, order security
 	return err
 }
 
+// rank returns the queue priority for a check: security.Begun is served ahead of security.Before.
 func rank(priority bool) security.Rank {
 	if priority {
 		return security.Begun
@@ -139,7 +152,8 @@ func rank(priority bool) security.Rank {
 	return security.Before
 }
 
-// end records the outcome of the check and releases its slots.
+// end records the outcome of the check and releases its slots. After a wrong guess, the failure
+// slots are released only after maxDelay.
 func (c *check) end(how outcome) {
 	l := c.limiter
 	l.checks.Give()

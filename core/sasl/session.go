@@ -79,7 +79,7 @@ type session struct {
 
 	stage     stage
 	versions  int       // number of ApiVersions requests so far
-	versioned bool      // one of them succeeded
+	versioned bool      // an ApiVersions request has succeeded
 	renewal   bool      // the client is re-authenticating, or has done so
 	begun     time.Time // start of the last re-authentication
 	expires   time.Time // when the session expires; zero means never
@@ -151,9 +151,9 @@ const (
 	keyVersions     = int16(kmsg.ApiVersions)
 )
 
-// notLoggedIn returns why. If it is an error and the client has never
-// authenticated, it also records the rejected connection in the audit log. That
-// is typical of a client without SASL.
+// notLoggedIn returns its argument. If that is an error and the client has never authenticated, it
+// also records the rejected connection in the audit log. The usual cause is a client that is not
+// configured for SASL.
 func (s *session) notLoggedIn(why error) error {
 	if why != nil && s.sasl.audit != nil && !s.LoggedIn() {
 		s.sasl.audit.ConnectionRefused(s.who, why)
@@ -251,6 +251,8 @@ func (s *session) Authenticate(ctx context.Context, token []byte) handler.Authen
 	if len(token) > s.sasl.cfg.MaxTokenSize {
 		return s.broken("", errTokenSize, refused)
 	}
+	// The previous response was an error challenge. Whatever the client replied, report the
+	// failure.
 	if s.refused != nil {
 		return s.refuse(ctx, s.refused)
 	}
@@ -345,6 +347,7 @@ func (s *session) broken(user string, why error, how result) handler.Authenticat
 	return closed(why)
 }
 
+// closed returns the result that closes the connection without a response.
 func closed(why error) handler.Authenticated {
 	return handler.Authenticated{Err: fmt.Errorf("%w: %w", dispatch.ErrLogin, why)}
 }

@@ -25,8 +25,9 @@ func newSlots[K comparable](size int) *slots[K] {
 	return &slots[K]{size: size, byKey: map[K]*keySlots{}}
 }
 
-// take waits for one of the key's slots, and adds it to held. It returns how many were held
-// or waited for when it was called, including this one. The error is that of ctx.
+// take waits for one of the key's slots, and adds it to held. demand is the number of the key's
+// slots that were held or waited for at the time of the call, including this one. take fails only
+// if ctx ends.
 func (s *slots[K]) take(ctx context.Context, key K, rank security.Rank, held *heldSlots) (demand int, err error) {
 	s.mu.Lock()
 	k := s.byKey[key]
@@ -43,7 +44,9 @@ func (s *slots[K]) take(ctx context.Context, key K, rank security.Rank, held *he
 		return demand, err
 	}
 	*held = append(*held, func() {
-		k.queue.Give(true) // newest first if the queue is longer than clients wait
+		// Release the slot. With true, the newest waiter gets it if the queue is so long that the
+		// oldest clients have probably timed out.
+		k.queue.Give(true)
 		s.leave(key, k)
 	})
 	return demand, nil

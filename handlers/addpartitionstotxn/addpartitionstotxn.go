@@ -21,7 +21,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
-// The first versions with each behavior.
+// The first version that knows PRODUCER_FENCED, and the first that is sent by brokers instead of
+// clients.
 const (
 	producerFenced = 2
 	fromBrokers    = 4
@@ -48,7 +49,8 @@ type adder struct {
 	topics backend.Topics
 }
 
-// The layout of versions 4 and later, in which all versions are handled.
+// request and result describe one transaction in the layout of versions 4 and later. Older requests
+// are converted to this layout, so that one code path handles all versions.
 type (
 	request = kmsg.AddPartitionsToTxnRequestTransaction
 	result  = kmsg.AddPartitionsToTxnResponseTransaction
@@ -123,8 +125,8 @@ func (a adder) add(ctx context.Context, call handler.Call, version int16, topics
 	return res
 }
 
-// outline returns a result that lists every partition of a request, and their error codes
-// in request order.
+// outline returns a result that lists every partition of a request. It also returns pointers to the
+// partitions' error codes, in request order, for the caller to fill in.
 func outline(r request) (res result, codes []*int16) {
 	res.TransactionalID = r.TransactionalID
 	res.Topics = make([]kmsg.AddPartitionsToTxnResponseTransactionTopic, len(r.Topics))
@@ -171,7 +173,8 @@ func cost(req *kmsg.AddPartitionsToTxnRequest) (sum int64) {
 	return sum
 }
 
-// fail sets the error on every partition, because that is where clients look for coordinator errors.
+// fail builds the response when the whole request is rejected before it reaches the handler. It
+// sets the error on every partition, because that is where clients look for coordinator errors.
 func fail(ctx context.Context, call handler.Call, req *kmsg.AddPartitionsToTxnRequest, f handler.Failure) (*kmsg.AddPartitionsToTxnResponse, error) {
 	if err := call.Reserve(ctx, cost(req)); err != nil {
 		return nil, err

@@ -32,13 +32,20 @@ func New(topics backend.Topics, cfg settings.Topics) handler.Handler {
 		handler.Authorizes(checks...))
 }
 
+// deleter holds the dependencies of the handler. enabled is false if the configuration forbids
+// deleting topics.
 type deleter struct {
 	topics  backend.Topics
-	kept    backend.KeptTopics // nil if the backend has none
+	kept    backend.KeptTopics // nil if the backend keeps no state for missing topics; see keptID
 	enabled bool
 }
 
-// keptID returns the topic whose kept state an entry names, if it does.
+// keptID recognizes a special topic name, backend.KeptPrefix followed by a topic ID, and returns
+// the ID.
+//
+// In some backends, a topic can disappear from the storage and return later with the same ID. The
+// gateway keeps its own state for such a topic in the meantime. If the topic will not return, an
+// operator discards that state by deleting the special name, which no real topic can have.
 func (d deleter) keptID(it item) (uuid.UUID, bool) {
 	text, ok := strings.CutPrefix(it.topic(), backend.KeptPrefix)
 	if !ok || d.kept == nil {
@@ -48,24 +55,31 @@ func (d deleter) keptID(it item) (uuid.UUID, bool) {
 	return id, err == nil
 }
 
-// item is one entry of a request, and of its response.
+// item is one topic of a request, identified by name or by ID, together with its result.
 type item struct {
-	name  *string
-	id    uuid.UUID
+	name *string
+	id   uuid.UUID
+	// fault is the error code and message for the response. The zero value means success.
 	fault topicadmin.Fault
 	// partitions is the topic's partition count, set once the topic is found.
 	partitions int32
 }
 
 // strictSince is the first version whose clients understand THROTTLING_QUOTA_EXCEEDED (KIP-599).
+// From this version on, a deletion that exceeds the client's quota is rejected. In earlier versions
+// it is carried out, and the client is throttled afterwards.
 const strictSince = 5
 
+// delete handles one request. It rejects malformed and duplicate entries, looks up and authorizes
+// the topics, and deletes those that have no error by then.
 func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResponse, error) {
 	items := itemsOf(req)
+	// Charge the memory for handling the request to the gateway's memory budget.
 	if err := call.Reserve(ctx, topicadmin.Cost(lists.Seq(items, item.topic))); err != nil {
 		return nil, err
 	}
 	switch {
+	// Clients before version 3 do not know TOPIC_DELETION_DISABLED.
 	case !d.enabled && req.Version < 3:
 		return buildResponse(failAll(items, topicadmin.Fault{Code: kerr.InvalidRequest.Code})), nil
 	case !d.enabled:
@@ -88,6 +102,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		if it.fault.OK() {
 			it.fault = topicadmin.Expired(ctx)
 		}
+		// Charge the topic's partitions to the client's quota of partition changes.
 		if it.fault.OK() && !call.Change(int(it.partitions), req.Version >= strictSince) {
 			it.fault = topicadmin.OverQuota
 		}
@@ -155,6 +170,7 @@ func deduplicate(items []item) []item {
 			}
 		}
 	})
+	// Filter in place: kept collects the entries that stay in the response.
 	kept, reported := items[:0], map[identity]bool{}
 	for _, it := range items {
 		who, ok := it.identity()
@@ -177,7 +193,8 @@ func deduplicate(items []item) []item {
 	return kept
 }
 
-// failed converts a backend error to a Kafka error.
+// failed converts a backend error, which may be nil, to the result for a topic. byID selects the
+// error code for an unknown topic.
 func failed(err error, byID bool) topicadmin.Fault {
 	switch {
 	case errors.Is(err, backend.ErrUnknownTopic) && byID:

@@ -12,6 +12,10 @@ import (
 	"github.com/iggykafka/gateway/core/topicadmin"
 )
 
+// This file looks up the topics of a DeleteTopics request and authorizes their deletion. A client
+// may delete a topic if it has DELETE on the cluster, or else the required permissions on the
+// topic.
+
 // checks lists the authorization checks that the handler makes.
 var checks = []handler.Check{
 	{
@@ -35,7 +39,9 @@ type permissions struct {
 	clusterChecked, clusterAllowed bool
 }
 
-// overAll reports whether the caller may delete any topic.
+// overAll reports whether the caller has DELETE on the cluster, which allows it to delete every
+// topic. A denial is not written to the audit log, because the topic's own ACLs may still allow the
+// deletion.
 func (r *permissions) overAll(ctx context.Context) bool {
 	if !r.clusterChecked {
 		r.clusterChecked, r.clusterAllowed = true, r.call.ShownCluster(ctx, kmsg.ACLOperationDelete)
@@ -43,12 +49,13 @@ func (r *permissions) overAll(ctx context.Context) bool {
 	return r.clusterAllowed
 }
 
-// of reports whether the caller may describe and delete a topic. quiet skips the audit log,
-// for an entry that is rejected anyway.
+// of reports whether the caller may describe and delete the named topic. If quiet is set, denials
+// are not written to the audit log; it is set for an entry that already has another error.
 func (r *permissions) of(ctx context.Context, name string, quiet bool) (describe, remove bool) {
 	if r.overAll(ctx) {
 		return true, true
 	}
+	// Allowed and Shown make the same check, but only Allowed audits a denial.
 	ask := r.call.Allowed
 	if quiet {
 		ask = r.call.Shown
@@ -57,18 +64,23 @@ func (r *permissions) of(ctx context.Context, name string, quiet bool) (describe
 	return describe, ask(ctx, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, name)
 }
 
-// resolve looks up the topics, so that every entry without an error has both a name and an ID.
-// Entries for the same topic collapse into one with an error. Entries already rejected as
-// duplicates take part too: a topic whose name is duplicated must not be deleted through its
-// ID, or the reverse.
+// resolve looks up and authorizes the topics, and fills in the name and ID of each topic that may
+// be deleted. It filters items in place and returns the result.
+//
+// If one entry has a topic's name and another has its ID, they are merged into one entry with an
+// error. Entries that were already rejected as duplicates are looked up too. Otherwise a topic
+// whose name appears twice could still be deleted through its ID, or the reverse.
 func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []item {
+	// kept collects the entries for the response, and at maps a topic ID to its index in kept.
 	kept, at := items[:0], map[uuid.UUID]int{}
 	for _, it := range items {
 		if _, ok := it.identity(); !ok {
 			kept = append(kept, it)
 			continue
 		}
-		if _, ok := d.keptID(it); ok { // it has no name that an ACL could cover
+		// This entry discards the leftover state of a topic that has disappeared. There is no topic
+		// name for an ACL to match, so it requires DELETE on the cluster.
+		if _, ok := d.keptID(it); ok {
 			if it.fault.OK() && !may.overAll(ctx) {
 				it.fault = topicadmin.TopicDenied
 			}

@@ -8,6 +8,10 @@ import (
 	"github.com/iggykafka/gateway/internal/common/fanout"
 )
 
+// This file implements the long poll of Fetch. The request counts the bytes that are available in
+// its partitions, without reading them, and sleeps until there are enough. Each requested partition
+// is an "entry"; an entry is "live" if it has no error and is to be read.
+
 // minPollInterval is the minimum interval between polls for a request that needs more than one
 // append to reach min bytes. Without it, every small append would make the request check all
 // its partitions.
@@ -51,12 +55,12 @@ func (w *fetchState) await(ctx context.Context, wait time.Duration) error {
 	return ctx.Err()
 }
 
-// maxBackOff limits how long a request waits after its reads have returned nothing. It holds
-// memory meanwhile, and nothing reports when the records become readable.
+// maxBackOff limits the wait in backOff. The wait is short because the request holds memory during
+// it, and because the store sends no signal when unreadable records become readable.
 const maxBackOff = 500 * time.Millisecond
 
-// stalled reports whether records were counted, but none could be read and nothing has failed.
-// A client would repeat that request at once.
+// stalled reports whether the store counted available bytes, but the reads returned neither records
+// nor an error. If that empty response were sent at once, the client would retry in a busy loop.
 func (w *fetchState) stalled() bool {
 	counted := false
 	for i := range w.entries {
@@ -99,7 +103,8 @@ func (w *fetchState) poll(ctx context.Context) bool {
 			continue
 		}
 		err := e.countErr
-		// The second count finds what changed before the watch began.
+		// A session's partition has nothing to read, so ask the store to report its next change.
+		// Then count again, to catch an append that came just before the watch began.
 		if err == nil && e.available == 0 && e.cached != nil && w.session.watch(e.cached, e.partition, w.store, w.callbacks) {
 			err = w.count(ctx, e)
 		}
@@ -113,10 +118,12 @@ func (w *fetchState) poll(ctx context.Context) bool {
 	return live == 0 || w.failed || total >= w.minBytes
 }
 
-// countAll counts the live entries, several at once if the store has to wait for them.
+// countAll counts the available bytes of all live entries. It counts concurrently if the store
+// supports concurrent reads.
 func (w *fetchState) countAll(ctx context.Context) {
 	if w.readers > 1 {
-		shared := *w // a copy, so that w stays on the stack for other stores
+		// Give the goroutines a copy. Passing w itself would move it to the heap for all stores.
+		shared := *w
 		fanout.Each(ctx, w.readers, w.entries, shared.countLive)
 		return
 	}
@@ -125,16 +132,18 @@ func (w *fetchState) countAll(ctx context.Context) {
 	}
 }
 
-// countLive changes nothing but the entry.
+// countLive counts an entry if it is live. It writes only to that entry, so calls for different
+// entries may run concurrently.
 func (w *fetchState) countLive(ctx context.Context, e *entry) {
 	if e.live() {
 		e.countErr = w.count(ctx, e)
 	}
 }
 
-// count sets how many bytes can be read of a partition.
+// count sets e.available to the number of bytes that the client can read from the partition.
 func (w *fetchState) count(ctx context.Context, e *entry) (err error) {
-	// The backend signals the watchers of a partition that moves away, so this ends a wait.
+	// The store also wakes the request when another gateway becomes the partition's leader. This
+	// check then fails, which ends the wait.
 	if err := w.leaders.Check(e.partition); err != nil {
 		return err
 	}
@@ -146,8 +155,9 @@ func (w *fetchState) count(ctx context.Context, e *entry) (err error) {
 	return err
 }
 
-// watchGrowth returns the channels that signal when a partition grows: grown for those that no
-// session watches, and pending for the others. Either may be nil.
+// watchGrowth returns two channels that signal new records. pending covers the partitions that the
+// fetch session already watches, and grown covers all others. Either may be nil. The caller must
+// call unwatch when it stops waiting.
 func (w *fetchState) watchGrowth() (grown, pending <-chan struct{}, unwatch func()) {
 	unwatch = func() {}
 	if ps := w.unwatched(); len(ps) > 0 {

@@ -14,15 +14,20 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
+// This file holds the cache of fetch sessions (KIP-227). It assigns session IDs, checks session
+// epochs, lends each session to one request at a time, and evicts sessions to bound memory. The
+// contents of a session are in session.go.
+
 const (
 	// maxSessions is Kafka's default for max.incremental.fetch.session.cache.slots.
 	maxSessions = 1000
 	// maxSessionBytes limits the estimated memory of all sessions.
 	maxSessionBytes = 64 << 20
-	// evictionAge is how long a session may be unused, and how long a new one is safe from
-	// larger ones. It is Kafka's value.
+	// evictionAge has two uses: a session that is unused for this long is evicted, and a session
+	// younger than this is never evicted to make room for a larger one. It is Kafka's value.
 	evictionAge = 2 * time.Minute
-	// The estimated memory of a session's parts, in bytes. A partition's includes its watch.
+	// The estimated memory of each topic and partition in a session, in bytes. The figure for a
+	// partition includes the store's watch on it.
 	bytesPerTopic, bytesPerPartition = 384, 512
 )
 
@@ -32,7 +37,7 @@ const (
 	initialEpoch = 0  // a new session is wanted
 )
 
-// sessionSize is what a session takes of the cache.
+// sessionSize is a session's number of partitions and its estimated memory.
 type sessionSize struct{ partitions, bytes int }
 
 func (s *sessionSize) addTopics(n int, name string) { s.bytes += n * (bytesPerTopic + len(name)) }
@@ -50,7 +55,8 @@ type slot struct {
 	created time.Time
 	session *session
 
-	epoch    int32 // of the next request
+	epoch int32 // the session epoch that the next request must have
+	// counted is the size with which the session is included in cache.total.
 	counted  sessionSize
 	lastUsed time.Time
 	inUse    bool // a request is using the session
@@ -69,8 +75,8 @@ type cache struct {
 
 func newCache() *cache { return &cache{slots: map[int32]*slot{}} }
 
-// unlock also releases removed sessions. That calls the backend for each partition, so other
-// requests should not wait for it.
+// unlock unlocks mu, and then releases the sessions that were removed while it was held. Releasing
+// calls the backend for each partition, which is too slow to do under the lock.
 func (c *cache) unlock() {
 	removed := c.removed
 	c.removed = nil
@@ -80,9 +86,10 @@ func (c *cache) unlock() {
 	}
 }
 
-// acquire lends the request's session to the caller, updated with the request. The caller
-// passes it to checkIn. Without a slot, the request gets the error code, or else is served
-// without a session. Unless allowed is set, the request can only close a session.
+// acquire finds or creates the request's session, applies the request to it, and lends it to the
+// caller, who must return it with checkIn. If the returned slot is nil, a non-zero code is the
+// error for the response, and code 0 means that the request has no session. If allowed is false,
+// the request may close a session, but not open or continue one.
 func (c *cache) acquire(who security.Principal, req *kmsg.FetchRequest, allowed bool) (_ *slot, code int16) {
 	var s *slot
 	switch {
@@ -94,7 +101,7 @@ func (c *cache) acquire(who security.Principal, req *kmsg.FetchRequest, allowed 
 		code = kerr.FetchSessionIDNotFound.Code
 	default:
 		c.close(who, req.SessionID)
-		// Brokers get no session, because they cannot read.
+		// A request from a broker gets no session, because the gateway does not serve followers.
 		if allowed && req.SessionEpoch == initialEpoch && !fromBroker(req) {
 			s = c.open(who, req)
 		}
@@ -174,7 +181,8 @@ func (c *cache) resume(who security.Principal, req *kmsg.FetchRequest) (_ *slot,
 	return s, 0
 }
 
-// resize counts a session in use at its new size. It reports whether the session may stay.
+// resize updates the cache's totals after a request has changed its session, and evicts other
+// sessions if necessary. It returns false if the session was closed meanwhile or no longer fits.
 func (c *cache) resize(s *slot) bool {
 	size := s.session.size
 	c.mu.Lock()
@@ -203,8 +211,10 @@ func (c *cache) checkIn(s *slot, keep bool) {
 	}
 }
 
-// withhold notes that the last response of a session is replaced by an empty one, and returns
-// the session ID for that. An empty response cannot start a session.
+// withhold is called when quota throttling replaces a session's latest response with an empty one.
+// It makes the session report the same partitions again, and returns the session ID for the empty
+// response. If that was the session's first response, it closes the session and returns 0, because
+// an empty response cannot start a session.
 func (c *cache) withhold(id int32) int32 {
 	c.mu.Lock()
 	defer c.unlock()
@@ -268,7 +278,7 @@ func (c *cache) expire(s *slot) {
 	}
 }
 
-// count sets what a session takes of the cache. mu is held.
+// count sets a session's size and adjusts the cache's totals. The caller holds mu.
 func (c *cache) count(s *slot, size sessionSize) {
 	c.total.partitions += size.partitions - s.counted.partitions
 	c.total.bytes += size.bytes - s.counted.bytes

@@ -12,10 +12,13 @@ import (
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
 
+// This file handles leader epochs in Fetch (KIP-320, KIP-595). They let a consumer detect that the
+// log was truncated, or that the partition has a new leader.
+
 // epochs are the leader epochs of the store.
 type epochs struct {
 	backend.LeaderEpochs
-	constant bool // the store lacks the capability, or a wrapper hides it
+	constant bool // true if the store exposes no leader epochs
 }
 
 func newEpochs(store Store) epochs {
@@ -92,9 +95,9 @@ func (w *fetchState) findDivergence(ctx context.Context, e *entry) error {
 	return nil
 }
 
-// recheckEpochs fences the partitions whose epoch rose while the request was being
-// served. A fetch is often what makes a backend notice a truncation, and its result
-// is then from the new log.
+// recheckEpochs fails the partitions whose leader epoch increased while the request was being
+// served. A fetch is often what makes a backend notice a truncation. The result then comes from the
+// new log, and the client must validate its position before it uses that result.
 func (w *fetchState) recheckEpochs() {
 	if w.leaders.Several() {
 		w.recheckLeaders()
@@ -130,7 +133,7 @@ func (w *fetchState) recheckLeaders() {
 // fromLog reports whether an entry's outcome depends on what the log holds.
 func (e *entry) fromLog() bool { return e.code == 0 || e.code == kerr.OffsetOutOfRange.Code }
 
-// fence reports a higher leader epoch to a client that has sent one.
+// fence sets FENCED_LEADER_EPOCH, unless the client sent no leader epoch.
 func (e *entry) fence() {
 	if e.ask.CurrentLeaderEpoch >= 0 {
 		e.code = kerr.FencedLeaderEpoch.Code

@@ -57,12 +57,16 @@ func newHandler(store Store, limits settings.Fetch, sessions *cache) handler.Han
 	return f.self
 }
 
-// fetchHandler is what New returns. Its address distinguishes it from a wrapper.
+// fetchHandler is the handler that New returns. It is used as a pointer, so that comparing it with
+// another handler shows whether middleware or a plugin has wrapped it.
 type fetchHandler struct {
 	handler.Handler
-	ranged handler.Handler // uses the store's ranges; nil if it has none
+	// ranged is a variant that sends records directly from the store's files; see ranges.go. It is
+	// nil if the store does not support that.
+	ranged handler.Handler
 }
 
+// is reports whether other is h itself, and not a wrapper around it.
 func (h *fetchHandler) is(other handler.Handler) bool {
 	same, _ := other.(*fetchHandler)
 	return same == h
@@ -83,11 +87,12 @@ func (f fetcher) handler() handler.Handler {
 		))
 }
 
+// fetcher holds the dependencies that all Fetch requests share.
 type fetcher struct {
 	self      *fetchHandler
 	store     Store
-	txns      txnapi.StableReader    // nil if the store has none
-	callbacks backend.WatchCallbacks // nil if the store has none
+	txns      txnapi.StableReader    // nil if the store has no transactions
+	callbacks backend.WatchCallbacks // nil if the store cannot report changes by callback
 	ranges    rangelog.Reader        // nil if records are copied
 	readers   int                    // how many partitions may be read at once
 	epochs    epochs
@@ -96,6 +101,8 @@ type fetcher struct {
 	sessions  *cache
 }
 
+// fetch handles one request. It takes the partitions from the client's fetch session if there is
+// one, and otherwise from the request, and then calls serve.
 func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, err error) {
 	if f.txns == nil {
 		f.txns = txnapi.From(ctx).StableReader(f.store)
@@ -104,11 +111,12 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 	slot, code := f.sessions.acquire(call.Principal, req, !f.wrapped(call) && !rewritten(ctx, req))
 	switch {
 	case slot != nil:
-		// A request that fails or panics has taken pending partitions without settling them.
+		// Close the session if the request fails or panics. The request has then taken partitions
+		// from the session's pending list without putting them back, so they would be missed.
 		defer func() { f.sessions.checkIn(slot, resp != nil && resp.ErrorCode == 0) }()
 		w.session = slot.session
 		w.admitPending(ctx)
-	case code != 0 || isIncremental(req): // without a code, the client has forgotten all partitions
+	case code != 0 || isIncremental(req): // with code 0, the client has removed all partitions from its session
 		resp = kmsg.NewPtrFetchResponse()
 		resp.ErrorCode = code
 		return resp, nil

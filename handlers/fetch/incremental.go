@@ -6,6 +6,11 @@ import (
 	"slices"
 )
 
+// This file connects one Fetch request to its fetch session (KIP-227). A session's partition is
+// "pending" if it may have something new for the client, and "idle" otherwise. A request creates
+// entries only for the pending partitions (admitPending), serves them like any others, and then
+// writes the outcome back to the session (settle).
+
 // admitPending adds the session's pending partitions to the request's entries.
 func (w *fetchState) admitPending(ctx context.Context) {
 	pending, closed := w.session.takePending()
@@ -32,8 +37,9 @@ func (w *fetchState) admit(p *sessionPartition) {
 	w.entries = append(w.entries, entry{topic: t.index, ask: p.ask, cached: p})
 }
 
-// admitIfChanged admits all partitions of a topic that has become unreadable, was recreated or
-// has a new leader epoch.
+// admitIfChanged adds entries for all of the session's partitions of a topic, if the topic's lookup
+// failed, or the topic was recreated or has a new leader epoch. The client must hear of that for
+// idle partitions too.
 func (w *fetchState) admitIfChanged(t topic) {
 	if t.err == nil && t.leader == t.cached.leader {
 		return
@@ -45,7 +51,8 @@ func (w *fetchState) admitIfChanged(t topic) {
 	}
 }
 
-// idle returns how many partitions of the session have no entry. All of them are readable.
+// idle returns how many partitions of the session have no entry in this request. Those have no
+// error, so the request may wait for records in them.
 func (w *fetchState) idle() int {
 	if w.session == nil {
 		return 0
@@ -64,7 +71,8 @@ func (w *fetchState) reserveResponse(ctx context.Context) error {
 	if !isIncremental(w.req) {
 		return nil
 	}
-	// A partition is a struct first, and then part of a buffer of up to twice the encoded size.
+	// Each partition takes memory twice: as a response struct of at most perStruct bytes, and in
+	// the encoding buffer, which may be twice as large as the encoded data.
 	const perStruct = 256
 	return w.call.Reserve(ctx, int64(perStruct*len(w.entries)+2*w.overhead()))
 }

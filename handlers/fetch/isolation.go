@@ -8,6 +8,10 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// This file implements read_committed for Fetch. It works from a snapshot of each partition's
+// transaction state (backend.Stable), which has the last stable offset and the aborted
+// transactions.
+
 // The isolation levels (KIP-98).
 const (
 	readUncommitted = 0
@@ -17,8 +21,9 @@ const (
 // abortedSize is the length of an aborted transaction in a response, in bytes.
 const abortedSize = 8 + 8 + 1
 
-// recordsWithin returns how many bytes of records fit into a part of a frame. With
-// read_committed, every batch may add an aborted transaction.
+// recordsWithin returns how many bytes of records are sure to fit into the given number of response
+// bytes. With read_committed, it allows for the worst case, in which every batch has the minimum
+// size and adds one aborted transaction to the response.
 func (w *fetchState) recordsWithin(bytes int) int {
 	if !w.committed {
 		return bytes
@@ -26,9 +31,10 @@ func (w *fetchState) recordsWithin(bytes int) int {
 	return bytes / (record.HeaderSize + abortedSize) * record.HeaderSize
 }
 
-// countCommitted takes a snapshot of the partition, and reduces e.available to the
-// bytes below the last stable offset. It overestimates if more than the partition's
-// limit is undecided, which only ends a wait early.
+// countCommitted takes a snapshot of the partition, and reduces e.available to the bytes below the
+// last stable offset. It subtracts the bytes above that offset ("undecided") from all bytes after
+// the fetch offset. The store stops counting at a limit, so the result can be too high, which only
+// ends the request's wait early.
 func (w *fetchState) countCommitted(ctx context.Context, e *entry) (err error) {
 	if e.stable, err = w.txns.Stable(ctx, e.partition); err != nil {
 		return err
@@ -68,8 +74,8 @@ func (w *fetchState) findLastStable(ctx context.Context) {
 	}
 }
 
-// lastStable returns the last stable offset for the response. The bounds may be older
-// or newer than the snapshot.
+// lastStable returns the last stable offset for the response. It is clamped to the log's bounds,
+// because those were read at a different time than the snapshot.
 func (w *fetchState) lastStable(e *entry) int64 {
 	if w.txns == nil {
 		return e.bounds.End

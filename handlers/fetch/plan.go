@@ -14,8 +14,12 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// position is what a request says about one partition. Unlike the codec's type, it holds no
-// memory of the request.
+// This file holds the state of one Fetch request. plan turns the request into entries, one for each
+// partition. resolve looks up and authorizes their topics. respond turns the finished entries into
+// the response.
+
+// position is what the client requested for one partition. Unlike the kmsg type, it does not refer
+// to the request's buffer, so a fetch session can keep it.
 type position struct {
 	FetchOffset        int64
 	Partition          int32
@@ -47,7 +51,7 @@ type topic struct {
 
 // entry is one partition of a request and its outcome.
 type entry struct {
-	topic     int // in fetchState.topics
+	topic     int // index in fetchState.topics
 	ask       position
 	cached    *sessionPartition // nil without a session
 	partition backend.Partition
@@ -58,7 +62,8 @@ type entry struct {
 	countErr  error // of the last count
 	bounds    backend.Bounds
 	records   []byte
-	// stable is the partition's last snapshot. For read_committed, it precedes the read.
+	// stable is the latest snapshot of the partition's transaction state. For read_committed, it is
+	// taken before the records are read.
 	stable  backend.Stable
 	aborted []backend.AbortedTransaction
 	// diverging is set if the client's last fetched epoch shows that it has read
@@ -135,8 +140,7 @@ func (w *fetchState) failAll(code int16) {
 	}
 }
 
-// resolve looks up the topics of the entries from an index on, and runs the checks that do not
-// read records.
+// resolve looks up the topics of w.entries[from:], and runs the checks that do not read records.
 func (w *fetchState) resolve(ctx context.Context, from int) {
 	if from == len(w.entries) {
 		return

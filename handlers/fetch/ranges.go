@@ -7,7 +7,14 @@ import (
 	"github.com/iggykafka/gateway/internal/filerange"
 )
 
-// WithRanges is for the dispatcher, which uses the result on plaintext connections.
+// This file lets Fetch send records without copying them. The store returns a range of one of its
+// files or of its cache, the response holds a placeholder for it, and the server sends the range in
+// its place; see package filerange.
+
+// WithRanges returns the variant of the handler whose responses may hold ranges. The dispatcher
+// uses it on plaintext connections. self is the handler that the dispatcher holds. If that is a
+// wrapper around h, WithRanges returns nil, because the wrapper would mistake placeholders for
+// records.
 func (h *fetchHandler) WithRanges(self handler.Handler) handler.Handler {
 	if !h.is(self) {
 		return nil
@@ -15,8 +22,9 @@ func (h *fetchHandler) WithRanges(self handler.Handler) handler.Handler {
 	return h.ranged
 }
 
-// readRange makes a range the result of a read, if the store has one and the records need no
-// inspection. It does not wait for records to be loaded.
+// readRange tries to satisfy the read r with a range. It leaves r unchanged, so that the caller
+// copies the records instead, if the store has no range ready or if read_committed requires looking
+// at the batches.
 func (w *fetchState) readRange(ctx context.Context, r *reading) {
 	e := r.entry
 	sink, ok := w.call.Memory.(filerange.Sink)

@@ -11,10 +11,20 @@ import (
 	"github.com/iggykafka/gateway/internal/common/gapmarker"
 )
 
-// read fills the entries with as many records as the memory budget can spare. It
-// waits for memory only if not even the first batch fits, and holds none while it
-// waits. If that wait times out, the response has no records and the client fetches
-// again. An error closes the connection.
+// This file reads the records of a Fetch response. By this point, await.go has counted the bytes
+// that are available in each requested partition (an "entry").
+//
+// The records are read into one buffer, which is charged to the gateway's memory budget. If memory
+// is scarce, the buffer is smaller than requested and the response holds fewer records. The
+// exception is the first batch of the response. It must be returned whole even if it exceeds all
+// limits, or the consumer could never get past it (KIP-74).
+//
+// Some stores can return a file range instead of copying records into the buffer; see ranges.go.
+
+// read fills the entries with as many records as the memory budget allows. If not even the first
+// batch fits, read releases its buffer, waits for one of that batch's size, and starts again. If
+// that wait times out, the response has no records and the client fetches again. An error closes
+// the connection.
 func (w *fetchState) read(ctx context.Context) error {
 	memory := w.call.ElasticMemory()
 	buf, err := memory.BufferUpTo(ctx, w.counted())
@@ -32,19 +42,21 @@ func (w *fetchState) read(ctx context.Context) error {
 	}
 }
 
-// space is the capacity that a response has left for records.
+// space tracks how much room the response has left for records.
 type space struct {
 	memory handler.ElasticMemory
-	buf    []byte
-	left   int // bytes, by the limits of the request
-	// first is set while the response has no records. The first batch of the first partition that
-	// has one is returned whatever the limits (KIP-74): a consumer could not get past it otherwise.
+	// buf is the part of the buffer that is still unused.
+	buf  []byte
+	left int // bytes that the request's size limit still allows
+	// first is true while the response has no records. The next batch that is found is then
+	// returned even if it exceeds the limits.
 	first      bool
-	firstBatch int // its size if known, or 0
+	firstBatch int // size of that batch if an earlier attempt found it, or 0
 }
 
-// next returns the read for an entry, in the start of the buffer, and whether it is worth
-// making. Data appended after the entry was counted is left for the next request.
+// next builds the store request that reads an entry into the start of the unused buffer. It returns
+// false if the entry should be skipped, because it has an error, has no data, or there is no room.
+// Data appended after the entry was counted is left for the next Fetch.
 func (s *space) next(e *entry) (backend.Read, bool) {
 	n := min(int(min(e.available, int64(e.limit()))), s.left, len(s.buf))
 	if s.first {
@@ -54,7 +66,7 @@ func (s *space) next(e *entry) (backend.Read, bool) {
 	return r, e.code == 0 && e.available > 0 && (n > 0 || s.first)
 }
 
-// take counts n bytes of records.
+// take records that n bytes of records were added to the response.
 func (s *space) take(n int) { s.left, s.first = max(0, s.left-n), s.first && n == 0 }
 
 // reading is one read of a partition, with its result.
@@ -64,10 +76,12 @@ type reading struct {
 	records []byte
 	bounds  backend.Bounds
 	err     error
-	// rangeSize is 0 unless records is the placeholder of a range.
+	// rangeSize is the size of the file range that the store returned, or 0 if there is none. With
+	// a range, records is only a short placeholder for the data.
 	rangeSize int
 }
 
+// run reads the records from the store, unless a file range already provides them.
 func (r *reading) run(ctx context.Context, logs backend.Logs) {
 	if r.rangeSize == 0 {
 		r.records, r.bounds, r.err = logs.Read(ctx, r.ask)
@@ -76,10 +90,13 @@ func (r *reading) run(ctx context.Context, logs backend.Logs) {
 
 func (r *reading) size() int { return cmp.Or(r.rangeSize, len(r.records)) }
 
-// fill reads the entries, up to the limits of the request and of each partition. If there is no
-// memory for the first batch, it keeps no records and returns the size that it needs.
+// fill reads the entries, up to the size limits of the request and of each partition. If there is
+// not enough memory for the first batch, it keeps no records and returns that batch's size as
+// needed. Otherwise needed is 0.
 func (w *fetchState) fill(ctx context.Context, s space) (needed int, err error) {
 	entries := w.entries
+	// Read concurrently if the store supports it. Continue one by one with the remaining entries
+	// only if the concurrent reads found no records.
 	if w.readers > 1 && len(entries) > 1 {
 		if entries, needed, err = w.fillAtOnce(ctx, &s); needed > 0 || err != nil || !s.first {
 			return needed, err
@@ -97,7 +114,9 @@ func (w *fetchState) fill(ctx context.Context, s space) (needed int, err error) 
 		if needed, err = w.accept(ctx, &s, &r); needed > 0 || err != nil {
 			return needed, err
 		}
-		if r.rangeSize > 0 { // it takes its share of the buffer too, so the memory budget limits both alike
+		// A file range uses none of the buffer. Shrink the buffer anyway, so that the memory budget
+		// limits ranges and copied records alike.
+		if r.rangeSize > 0 {
 			s.buf = s.buf[:len(s.buf)-r.rangeSize]
 		} else {
 			s.buf = s.buf[min(len(e.records), ask.MaxBytes):]
@@ -106,8 +125,8 @@ func (w *fetchState) fill(ctx context.Context, s space) (needed int, err error) 
 	return 0, nil
 }
 
-// fillAtOnce divides the space among the entries in their order, and reads them concurrently. It
-// returns the entries for which no space was left.
+// fillAtOnce gives each entry a slice of the buffer, in request order, and then reads the entries
+// concurrently. rest holds the entries for which no room was left. needed and err are as for fill.
 func (w *fetchState) fillAtOnce(ctx context.Context, s *space) (rest []entry, needed int, err error) {
 	var readings []reading
 	rest = w.entries
@@ -123,11 +142,14 @@ func (w *fetchState) fillAtOnce(ctx context.Context, s *space) (rest []entry, ne
 	for i := range readings {
 		r := &readings[i]
 		if s.first && !r.ask.AtLeastOne && len(r.records) == 0 && r.err == nil {
-			r.ask.AtLeastOne = true // the partitions before it had nothing after all
+			// The earlier partitions returned nothing, so this one has the response's first batch.
+			// That batch did not fit its slice, so read again without the limit.
+			r.ask.AtLeastOne = true
 			r.run(ctx, logs)
 		}
 		if !s.first && r.size() > s.left {
-			continue // a first batch above the limits has taken its share
+			// An oversized first batch has used up the room that was planned for this entry.
+			continue
 		}
 		if needed, err = w.accept(ctx, s, r); needed > 0 || err != nil {
 			return nil, needed, err
@@ -136,7 +158,9 @@ func (w *fetchState) fillAtOnce(ctx context.Context, s *space) (rest []entry, ne
 	return rest, 0, nil
 }
 
-// accept gives an entry the result of its read. Its results are those of fill.
+// accept stores the result of a read in its entry, and subtracts the records from s. For
+// read_committed, it first drops the records from the last stable offset on. needed and err are as
+// for fill.
 func (w *fetchState) accept(ctx context.Context, s *space, r *reading) (needed int, err error) {
 	e, records := r.entry, r.records
 	if r.rangeSize > 0 {
@@ -145,7 +169,9 @@ func (w *fetchState) accept(ctx context.Context, s *space, r *reading) (needed i
 		return 0, nil
 	}
 	if errors.Is(r.err, backend.ErrUnreadable) {
-		return 0, nil // an error would make KafkaJS rejoin its group after every fetch
+		// The records exist but cannot be read right now. Return the partition empty, because an
+		// error code would make KafkaJS rejoin its group after every fetch.
+		return 0, nil
 	}
 	if r.err != nil {
 		w.fail(e, r.err)
@@ -155,7 +181,8 @@ func (w *fetchState) accept(ctx context.Context, s *space, r *reading) (needed i
 		records, e.aborted = e.stable.Committed(records)
 	}
 	records = w.markGap(ctx, s, e, records)
-	// The first batch may be above the limits.
+	// The first batch may be larger than its slice of the buffer. Charge the excess to the memory
+	// budget, at twice its size like any buffer.
 	if more := len(records) - r.ask.MaxBytes; more > 0 {
 		switch reserved, err := s.memory.TryReserve(ctx, 2*int64(more)); {
 		case err != nil:
@@ -163,9 +190,10 @@ func (w *fetchState) accept(ctx context.Context, s *space, r *reading) (needed i
 		case !reserved:
 			return len(records), nil
 		}
-		// A response above the quota's burst would be withheld on every retry.
+		// A response that is larger than the burst size of the client's quota would be throttled to
+		// an empty one on every retry. So return only a part of the batch.
 		if burst := w.call.MaxBytes(); len(records) > burst {
-			// The rest of a compacted batch may have no records.
+			// In a compacted batch, that part may have no records, so check for a gap again.
 			records = w.markGap(ctx, s, e, split(ctx, s.memory, records, e.ask.FetchOffset, burst/2))
 		}
 	}
@@ -175,8 +203,10 @@ func (w *fetchState) accept(ctx context.Context, s *space, r *reading) (needed i
 	return 0, nil
 }
 
-// markGap replaces batches that have no record for the entry with a gap marker. If some have records, it
-// removes the empty ones.
+// markGap handles offsets that have no records, as after compaction. Some clients cannot advance
+// past an empty batch. So if the batches have no record at or after the fetch offset, markGap
+// replaces them with a synthetic transaction marker, which all clients skip; see package gapmarker.
+// Otherwise it only removes the empty batches.
 func (w *fetchState) markGap(ctx context.Context, s *space, e *entry, records []byte) []byte {
 	if gap := gapmarker.For(ctx, w.req.Version, records, e.ask.FetchOffset); gap != nil {
 		if records, e.aborted = gap, nil; !s.first && len(gap) > min(e.limit(), s.left) {
@@ -186,8 +216,9 @@ func (w *fetchState) markGap(ctx context.Context, s *space, e *entry, records []
 	return gapmarker.RemoveEmpty(records)
 }
 
-// counted returns the bytes of records that the response may hold, according to the last
-// count. A first batch that exceeds the limits is extra.
+// counted returns the buffer size that the response needs: the bytes last counted as available,
+// capped by the limits of each partition and of the request. It does not include the excess of an
+// oversized first batch.
 func (w *fetchState) counted() int {
 	sum := int64(0)
 	for i := range w.entries {

@@ -9,16 +9,22 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// wrapped reports whether the handler runs inside another one, or inside dispatch.Middleware.
-// Such code may be older than sessions, and decide what to hide by the topics in the request. It
-// would miss the other topics of an incremental response, so its requests get no session.
+// This file detects the requests that must be served without a fetch session (KIP-227), because
+// middleware or a plugin could conflict with the session.
+
+// wrapped reports whether another handler or a dispatch.Middleware wraps this handler. Such a
+// wrapper may not know about sessions, and may decide what to hide from the topics named in the
+// request. An incremental response also has topics that the request does not name, and the wrapper
+// would miss those.
 func (f fetcher) wrapped(call handler.Call) bool {
 	return call.Served != nil && !f.self.is(call.Served)
 }
 
-// A session works only if the handler sees the partitions and offsets that the client sent.
-// If middleware removes a partition from a request, the client takes it to be in the session
-// and does not send it again. Such requests are therefore served without a session.
+// fingerprintKey is the context key for the hash of the request as the client sent it.
+//
+// A session works only if the handler sees the same partitions and offsets. If middleware removes a
+// partition from a request, the client still believes that it is in the session, and never sends it
+// again. So a request whose hash has changed is served without a session.
 
 type fingerprintKey struct{}
 

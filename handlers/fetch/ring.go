@@ -2,7 +2,8 @@ package fetch
 
 import "slices"
 
-// ring is a map whose values can also be visited in turn. The zero value is empty.
+// ring is a map whose values can also be visited round-robin, with next. A fetch session uses it to
+// recheck a few of its topics and partitions on each request. The zero value is empty.
 type ring[K comparable, V any] struct {
 	index map[K]int
 	items []ringItem[K, V]

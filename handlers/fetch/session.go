@@ -10,8 +10,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
-// recheckedTopics is how many topics every fetch checks although nothing reported a change.
-// Authorizers and leader epochs send no notifications.
+// recheckedTopics is how many of a session's topics each fetch checks, round-robin, even if no
+// change was reported. That is how a session notices revoked permissions and new leader epochs, for
+// which there are no notifications.
 const recheckedTopics = 16
 
 // session holds the partitions of a fetch session (KIP-227).
@@ -26,8 +27,9 @@ type session struct {
 	topics    ring[topicKey, *sessionTopic]
 	size      sessionSize
 	isolation int8
-	fetches   uint64 // numbers the requests
-	lastRank  uint64
+	fetches   uint64 // number of requests so far, which also identifies the current one
+	// lastRank is the highest sessionPartition.rank that has been assigned.
+	lastRank uint64
 	// reported lists the partitions of the last response.
 	reported []*sessionPartition
 
@@ -42,7 +44,8 @@ type sessionTopic struct {
 	key        topicKey
 	partitions ring[int32, *sessionPartition]
 	leader     leader // as last looked up
-	// The topic is at this index of fetchState.topics during the fetch with this number.
+	// fetch is the number of the last request that used the topic, and index is the topic's
+	// position in fetchState.topics of that request.
 	fetch uint64
 	index int
 }
@@ -50,7 +53,7 @@ type sessionTopic struct {
 type sessionPartition struct {
 	topic *sessionTopic // nil once the client has forgotten the partition
 	ask   position
-	rank  uint64  // the lowest is read first
+	rank  uint64  // read order: the lowest rank is read first
 	known offsets // what the client was last told
 	fetch uint64  // the last fetch that checked it
 
@@ -103,8 +106,9 @@ func (s *session) put(key topicKey, ask position) {
 		t.partitions.add(ask.Partition, p)
 		s.size.addPartitions(1)
 	}
-	// A partition whose records a filter cut from the last response keeps its offset, and so
-	// gets ahead of those that the client did receive.
+	// Move a partition to the end of the read order when its fetch offset changes, so that all
+	// partitions get a turn. If a plugin's filter cut a partition from the last response, its
+	// offset is unchanged, and it is now read before those that the client did receive.
 	if !ok || ask.FetchOffset != p.ask.FetchOffset {
 		s.moveToEnd(p)
 	}
@@ -144,7 +148,8 @@ func (s *session) eachPartition(do func(*sessionPartition)) {
 	}
 }
 
-// markPending has the partition checked by the fetch that is waiting, or else by the next.
+// markPending adds a partition to the pending list, and wakes the request that is waiting on the
+// session. If none is waiting, the next request checks the partition.
 func (s *session) markPending(p *sessionPartition) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,7 +175,8 @@ func (s *session) takePending() (pending []*sessionPartition, closed bool) {
 	return pending, s.closed
 }
 
-// retract notes that the client did not get the last response.
+// retract makes the next fetch report the partitions of the last response again. It is called if
+// the client did not get that response.
 func (s *session) retract() {
 	for _, p := range s.reported {
 		p.known = unknownOffsets
@@ -189,15 +195,17 @@ func (s *session) interrupt() {
 // release stops the session's watches.
 func (s *session) release() { s.eachPartition((*sessionPartition).unwatch) }
 
-// watch asks the backend to report the changes of a partition. It returns true if a new watch
-// has begun. A watch that has fired is renewed: the backend may have replaced the partition's
-// state, and told the old watchers a last time.
+// watch asks the backend to mark a partition as pending when it changes. It returns true if it
+// started a new watch. A watch that has fired is replaced with a new one, because the backend may
+// have reloaded the partition, in which case the old watch never fires again.
 func (s *session) watch(p *sessionPartition, id backend.Partition, logs backend.Logs, callbacks backend.WatchCallbacks) bool {
 	if fired := p.fired.Swap(false); callbacks == nil || p.refused || p.stopWatch != nil && !fired {
 		return false
 	}
 	grown, stop := logs.Watch([]backend.Partition{id})
-	p.unwatch() // only now, so that the backend does not stop polling in between
+	// Stop the old watch only after the new one exists. A backend that polls for changes would
+	// otherwise stop polling in between.
+	p.unwatch()
 	changed := func() {
 		p.fired.Store(true)
 		s.markPending(p)

@@ -14,14 +14,16 @@ const maxSplitBytes = 64 << 20
 
 var errNoMemory = errors.New("the memory budget is exhausted")
 
-// split returns a batch with the records of another from an offset on, up to about limit bytes and at
-// least one. It returns the original if that cannot be decoded, or if there is no memory to do so.
+// split builds a smaller batch from a batch that is too large for the client's fetch quota. The new
+// batch has the records from offset on, up to about limit bytes, and at least one record. split
+// returns the original batch if it cannot be decoded, or if there is no memory to decode it.
 func split(ctx context.Context, memory handler.ElasticMemory, batch []byte, offset int64, limit int) []byte {
 	b, _, err := record.Parse(batch)
 	if err != nil {
 		return batch
 	}
 	var reserved int64
+	// The rewriter reports the total memory that it needs so far, so reserve only the increase.
 	rewriter := record.Rewriter{Limit: maxSplitBytes, Shorten: true, Reserve: func(total int64) error {
 		if total > reserved {
 			if ok, err := memory.TryReserve(ctx, total-reserved); !ok {

@@ -17,11 +17,14 @@ import (
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
+// This file validates each partition of a Produce request before its batch is appended: the topic,
+// the client's permission, the leadership, the batch header and finally the records.
+
 // maxRejected limits the invalid records listed in one response. Each takes about 200 bytes,
 // and a batch can hold millions.
 const maxRejected = 1000
 
-// zstdVersion is the version that brought zstd.
+// zstdVersion is the first Produce version that allows zstd compression.
 const zstdVersion = 7
 
 // checker checks the partitions of one request.
@@ -30,8 +33,8 @@ type checker struct {
 	leaders topology.Leaders
 	call    handler.Call
 	req     *kmsg.ProduceRequest
-	now     int64 // ms since the epoch
-	listed  int   // bad records that may still be listed
+	now     int64 // current time in Unix milliseconds
+	listed  int   // how many more invalid records the response may list
 	held    int64 // decoder memory that the request has reserved
 
 	// refusal, unless empty, is why the request may not use a transaction. It applies to

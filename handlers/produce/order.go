@@ -79,7 +79,8 @@ import (
 // flight are dropped and the producer sends them again.
 var errTooManyRefusals = errors.New("too many producers have refused batches to retry")
 
-// sent is a batch of an idempotent producer.
+// sent describes one batch of an idempotent producer in a request: its topic, its producer and
+// partition (key), and its sequence numbers (span).
 type sent struct {
 	topic   string
 	topicID [16]byte
@@ -90,12 +91,14 @@ type sent struct {
 
 func spanOf(b record.Batch) span { return span{b.ProducerEpoch, b.BaseSequence, b.LastSequence()} }
 
-// order keeps batches from overtaking those that their producer has to send again.
+// order keeps a producer's later batches from being stored before an earlier batch that the
+// producer has to retry.
 type order struct {
 	refusals *refusals
 	logs     backend.Logs
 }
 
+// scope hashes a principal and a topic into the value of sequenceKey.scope.
 func (o order) scope(principal security.Principal, topic string, topicID [16]byte) uint64 {
 	type scope struct {
 		principal security.Principal
@@ -124,17 +127,21 @@ func (o order) batches(principal security.Principal, req *kmsg.ProduceRequest) [
 // asSentKey is the context key for the batches as the client sent them.
 type asSentKey struct{}
 
-// asSent returns those batches, or nil if there is no middleware.
+// asSent returns the batches as the client sent them, which observe has saved in the context. It
+// returns nil if there is no middleware.
 func asSent(ctx context.Context) []sent {
 	batches, _ := ctx.Value(asSentKey{}).([]sent)
 	return batches
 }
 
-// observe runs around all middleware; see [handler.Spec.Outermost].
+// observe runs around all middleware; see [handler.Spec.Outermost]. It saves the request's original
+// batches, and afterwards records the results that the client will see. Without it, the table would
+// miss a batch that middleware refuses.
 func (o order) observe(
 	ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler,
 ) (kmsg.Response, error) {
 	batches := o.batches(call.Principal, req) // before middleware changes the request
+	// Even a successful response matters if the producer has an entry, because it may clear it.
 	concerned := func() bool {
 		return slices.ContainsFunc(batches, func(b sent) bool { return o.refusals.has(b.key.producerID) })
 	}
@@ -149,8 +156,9 @@ func (o order) observe(
 	return resp, err
 }
 
-// note updates the table with the results of batches, and makes the errors of those that have to
-// wait for an earlier one retriable. An error closes the connection.
+// note records the result of each batch in the refusals table. If a batch is out of order only
+// because an earlier one must be retried, note changes its error in resp to the retriable
+// NOT_ENOUGH_REPLICAS. It returns an error, which closes the connection, if the table is full.
 func (o order) note(batches []sent, resp *kmsg.ProduceResponse) error {
 	type partition struct {
 		topic   string
@@ -195,13 +203,15 @@ func (o order) noteTenures(principal security.Principal, entries []entry) {
 	}
 }
 
-// postpone is [unstored.postpone] for a batch.
+// postpone reports whether an out-of-order batch should get a retriable error, and updates the
+// producer's entry in the table; see [unstored.postpone].
 func (o order) postpone(b *sent) (postponed bool) {
 	o.refusals.update(b.key, func(u *unstored) { postponed = u.postpone(b.span) })
 	return postponed
 }
 
-// noteResult reports false if the table has no space for a batch that must be sent again.
+// noteResult records a batch's error code in the table. It returns false if the batch must be
+// retried and the table has no space to remember that.
 func (o order) noteResult(b *sent, code int16) bool {
 	noted := o.refusals.update(b.key, func(u *unstored) {
 		switch {
@@ -218,7 +228,8 @@ func (o order) noteResult(b *sent, code int16) bool {
 	return noted || !retriable(code)
 }
 
-// producerErrors are about a producer's state, and not about its batch.
+// producerErrors are the error codes that concern a producer's state, and not the contents of its
+// batch. A later transaction may not skip the sequences of a batch that failed with one of them.
 var producerErrors = []int16{
 	kerr.OutOfOrderSequenceNumber.Code, kerr.DuplicateSequenceNumber.Code, kerr.UnknownProducerID.Code,
 	kerr.InvalidProducerEpoch.Code, kerr.ProducerFenced.Code, kerr.InvalidProducerIDMapping.Code,
@@ -235,12 +246,13 @@ func hasErrors(resp *kmsg.ProduceResponse) bool {
 	return false
 }
 
-// retriable reports whether some client sends a batch again after an error.
+// retriable reports whether at least one Kafka client retries a batch after this error code.
 func retriable(code int16) bool {
 	return kerr.IsRetriable(kerr.ErrorForCode(code)) || code == kerr.ConcurrentTransactions.Code
 }
 
-// concerns reports whether the table has an entry for the producer of any entry.
+// concerns reports whether any valid batch of the request comes from a producer that is in the
+// refusals table.
 func (o order) concerns(entries []entry) bool {
 	for i := range entries {
 		if e := &entries[i]; e.code == 0 && o.refusals.has(e.batch.ProducerID) {
@@ -250,8 +262,10 @@ func (o order) concerns(entries []entry) bool {
 	return false
 }
 
-// enforce fails the valid batches that would overtake a refused one, and finds those that may
-// skip rejected ones or that follow one in progress. Without txns, no transactional batch is valid.
+// enforce is step 2 of the outline. It fails each valid batch that would overtake a refused one. It
+// also sets entry.follows if the producer's previous batch is still in progress, and entry.skipped
+// if the batch may skip the sequences of rejected ones. txns may be nil, because all transactional
+// batches have then already failed validation.
 func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, txns transaction.Describer, entries []entry) {
 	refused := o.concerns(entries)
 	if !refused && call.Overlap == nil {
@@ -269,7 +283,8 @@ func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.Produce
 		e.follows = call.Overlap != nil && slices.ContainsFunc(scopes, func(scope uint64) bool {
 			return call.Overlap.Claimed(o.claim(keyIn(scope), e.batch.ProducerEpoch, e.batch.BaseSequence))
 		})
-		// The batch in progress may be the retry that the table waits for, so the store decides.
+		// If the previous batch is still in progress, it may be the very retry that the table is
+		// waiting for. So skip the table in that case, and let the store decide.
 		for _, scope := range scopes {
 			if refused && !e.follows && e.code == 0 {
 				o.enforceKey(ctx, req, txns, keyIn(scope), e)
@@ -297,7 +312,8 @@ func (o order) renamed(ctx context.Context, principal security.Principal, req *k
 	}
 	scopes := map[unscoped][]uint64{}
 	for _, b := range batches {
-		// A few are enough: a producer's batches for different topics rarely have the same sequences.
+		// Limit the list, to bound the work for one request. A producer's batches for different
+		// topics rarely have the same partition and sequences.
 		if id := (unscoped{b.key.partition, b.key.producerID, b.span}); !present[b.key.scope] && len(scopes[id]) < maxLookalikes {
 			scopes[id] = append(scopes[id], b.key.scope)
 		}
@@ -305,8 +321,11 @@ func (o order) renamed(ctx context.Context, principal security.Principal, req *k
 	return scopes
 }
 
+// maxLookalikes limits how many original topics are considered for one renamed batch.
 const maxLookalikes = 64
 
+// enforceKey checks one batch against the table's entry for key. It either fails the batch, lets it
+// skip the sequences that were rejected in an earlier transaction, or leaves it unchanged.
 func (o order) enforceKey(ctx context.Context, req *kmsg.ProduceRequest, txns transaction.Describer, key sequenceKey, e *entry) {
 	u, batch := o.refusals.get(key), spanOf(e.batch)
 	ofEarlierTransaction := func(r refusal) bool { return e.batch.Transactional() && beganAfter(ctx, req, txns, r.at) }
@@ -315,7 +334,8 @@ func (o order) enforceKey(ctx context.Context, req *kmsg.ProduceRequest, txns tr
 			o.refuseIfUnknown(ctx, req.Version, e, u.retry)
 			return
 		}
-		// The producer has given up on that batch.
+		// The refused batch belongs to an earlier transaction, so the producer will never retry it.
+		// Treat it as rejected, which allows the new batch to skip its sequences.
 		given := u.retry
 		o.refusals.update(key, func(current *unstored) {
 			current.abandoned(given.span)
@@ -341,8 +361,9 @@ func (o order) refuseIfUnknown(ctx context.Context, version int16, e *entry, ref
 	}
 }
 
-// beganAfter reports whether the producer has begun a transaction since a time.
-// From version 12 on, that raises its epoch instead.
+// beganAfter reports whether the producer's current transaction began after the given time. It
+// always returns false from Produce version 12 on, where each transaction has a new producer epoch
+// and restarts its sequences.
 func beganAfter(ctx context.Context, req *kmsg.ProduceRequest, txns transaction.Describer, at time.Time) bool {
 	if req.Version >= addsVersion {
 		return false

@@ -68,6 +68,8 @@ func NewHandler(p Params) handler.Handler {
 	return newHandler(p, txnapi.None, newRefusals(cmp.Or(p.ProducerExpiration, defaultProducerExpiration)))
 }
 
+// newHandler builds the handler. If params has no transaction coordinator, fallback is asked for
+// one on each request; only the deprecated constructors rely on that.
 func newHandler(params Params, fallback txnapi.Fallback, refused *refusals) handler.Handler {
 	store := params.Store
 	p := producer{store: store, leaders: topology.LeadersOf(store), fallback: fallback, order: order{refusals: refused, logs: store}}
@@ -90,8 +92,8 @@ func newHandler(params Params, fallback txnapi.Fallback, refused *refusals) hand
 	return self
 }
 
-// serial is the handler for a store that has not opted in to overlapping appends. Its address
-// distinguishes it from a wrapper.
+// serial wraps the handler if the store does not support overlapping appends. It is used as a
+// pointer, so that newHandler can compare it with another handler to detect middleware.
 type serial struct{ handler.Handler }
 
 // checks lists the authorization checks that the handler makes.
@@ -106,6 +108,7 @@ var checks = []handler.Check{
 	},
 }
 
+// producer holds the dependencies of the Produce handler. It does not represent a client.
 type producer struct {
 	leaders  topology.Leaders
 	store    Store
@@ -114,6 +117,9 @@ type producer struct {
 	fallback txnapi.Fallback
 }
 
+// produce handles one request. It validates each partition's batch, enforces producer ordering
+// (order.go), verifies transactions (transaction.go), appends the batches and builds the response.
+// It returns no response for acks=0.
 func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
 	limit := maxAppendTimeout
 	if ask := time.Duration(req.TimeoutMillis) * time.Millisecond; 0 < ask && ask < maxAppendTimeout {
@@ -176,7 +182,9 @@ func (p producer) append(ctx context.Context, version int16, entries []entry) {
 	for i := range entries {
 		if e := &entries[i]; e.code == 0 {
 			e.appended, results = results[0], results[1:]
-			// A guard is lost when its partition moves or is reloaded. The producer has done nothing wrong.
+			// The store forgets its permission for a transactional append (backend.Guard) when the
+			// partition moves or is reloaded. That is not the producer's mistake, so return a
+			// retriable error instead of the fatal INVALID_TXN_STATE.
 			if err := e.appended.Err; errors.Is(err, backend.ErrInvalidTxnState) && (errors.Is(err, backend.ErrUnavailable) || p.moved(e)) {
 				e.appended.Err = backend.ErrNotLeader
 			}
@@ -209,13 +217,13 @@ func topicCode(version int16, err error, code int16) int16 {
 // entry is one partition of a request and its outcome.
 type entry struct {
 	topic   *kmsg.ProduceRequestTopic
-	topicAt int // in work.topics
+	topicAt int // index in work.topics
 	index   int32
 	records []byte
-	id      uuid.UUID // of the topic, once found
-	tenure  tenure    // if several gateways are active, and this one leads the partition
+	id      uuid.UUID // the topic's ID, once the topic is found
+	tenure  tenure    // leadership term; set only if several gateways are active
 	batch   record.Batch
-	guard   backend.Guard // of a transactional batch
+	guard   backend.Guard // the store's permission to append a transactional batch
 	skipped int32         // see backend.Guard.Skipped
 	follows bool          // see backend.Append.Follows
 
@@ -238,6 +246,7 @@ type work struct {
 	topics  []kmsg.ProduceResponseTopic
 }
 
+// plan creates one entry for each distinct partition of a request.
 func plan(req *kmsg.ProduceRequest) work {
 	total := 0
 	for i := range req.Topics {

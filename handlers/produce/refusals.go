@@ -7,13 +7,18 @@ import (
 	"time"
 )
 
+// This file holds the refusals table, which remembers the batches of idempotent producers that
+// failed. The handler uses it to keep a later batch from being stored before the retry of an
+// earlier one. The comment at the top of order.go explains the design.
+
 const (
 	// maxRefusals bounds the table, at about 200 bytes for each entry.
 	maxRefusals = 100_000
-	// A full table evicts entries of this age. The requests that their producers had in flight
-	// completed long ago, because an append takes at most [maxAppendTimeout].
+	// settledAfter is the age at which an entry may be evicted from a full table. By then the
+	// producer's in-flight requests have long completed, because an append takes at most
+	// [maxAppendTimeout].
 	settledAfter = 10 * maxAppendTimeout
-	// sweepInterval is the least time between two searches for such entries.
+	// sweepInterval is the minimum time between two scans for entries to evict.
 	sweepInterval = time.Second
 )
 
@@ -33,8 +38,8 @@ type span struct {
 
 func (s span) count() int32 { return (s.last - s.first + 1) & math.MaxInt32 }
 
-// after reports whether s starts later than other in the same epoch. Half of all sequences count
-// as later.
+// after reports whether s starts later than other in the same epoch. Because sequences wrap around,
+// "later" means ahead by less than half of the sequence space.
 func (s span) after(other span) bool {
 	ahead := (s.first - other.first) & math.MaxInt32
 	return s.epoch == other.epoch && 0 < ahead && ahead <= math.MaxInt32/2
@@ -45,7 +50,8 @@ func (s span) follows(other span) bool {
 	return s.epoch == other.epoch && s.first == (other.last+1)&math.MaxInt32
 }
 
-// refusal is a span that was not stored. The zero value is none.
+// refusal is a span that was not stored, and the time at which it failed. The zero value means that
+// there is no refusal.
 type refusal struct {
 	span
 	at time.Time
@@ -61,11 +67,13 @@ func tenureOf(leaderEpoch int32) tenure { return tenure(leaderEpoch) + 1 }
 
 // unstored tracks one producer's batches that a partition has not stored.
 type unstored struct {
-	// tenure, if set, began before retry was refused. While it lasts, no other gateway can store that batch.
+	// tenure, if set, is the leadership term in which the batch in retry was refused. While that
+	// term lasts, no other gateway can have stored the batch.
 	tenure tenure
 	// retry is the lowest batch that got a retriable error.
 	retry refusal
-	// postponed is the highest batch that has been told to wait, since an earlier one last failed.
+	// postponed is the highest batch that got a retriable error because it must wait for retry. It
+	// moves back when an earlier batch fails again.
 	postponed span
 	// rejected is the latest run of transactional batches that got an error that is not retriable.
 	rejected refusal
@@ -75,7 +83,8 @@ func (u *unstored) olderThan(age time.Duration, now time.Time) bool {
 	return now.Sub(u.retry.at) > age && now.Sub(u.rejected.at) > age
 }
 
-// stored notes a stored batch. From now on the partition checks the producer's sequences.
+// stored records that the batch s was stored, and clears the refusals that this makes obsolete. The
+// partition now knows the producer, and checks its sequences itself.
 func (u *unstored) stored(s span) {
 	if s.epoch >= u.retry.epoch {
 		u.retry = refusal{}
@@ -85,7 +94,8 @@ func (u *unstored) stored(s span) {
 	}
 }
 
-// mustRetry notes a retriable error.
+// mustRetry records that the batch s got a retriable error. It becomes u.retry unless an earlier
+// batch, or one of a later epoch, is already waiting for its retry.
 func (u *unstored) mustRetry(s span, now time.Time) {
 	if !u.retry.exists() || s.epoch >= u.retry.epoch && !s.after(u.retry.span) {
 		u.retry, u.postponed = refusal{s, now}, s
@@ -94,8 +104,9 @@ func (u *unstored) mustRetry(s span, now time.Time) {
 	}
 }
 
-// postpone reports whether a batch that is out of order should wait for the retry of an earlier
-// one. It does so once: a producer that repeats it without that retry has given the earlier one up.
+// postpone reports whether the out-of-order batch s should wait for the retry of an earlier batch.
+// It returns true only once for each batch. If the producer sends s again without retrying the
+// earlier batch, it has given up on that one, and must get the real error.
 func (u *unstored) postpone(s span) bool {
 	if !u.retry.exists() || !s.after(u.postponed) {
 		return false
@@ -104,8 +115,10 @@ func (u *unstored) postpone(s span) bool {
 	return true
 }
 
-// retriedElsewhere reports whether a later batch shows that another leader has stored the refused
-// one. A producer that is told to wait sends its lowest batch first, so it no longer has that one.
+// retriedElsewhere reports whether another gateway must have stored the refused batch. That is so
+// if the leadership has changed since the refusal, and s is a batch that was postponed before. A
+// producer always retries its lowest batch first, so if it starts with s, the refused batch has
+// been acknowledged.
 func (u *unstored) retriedElsewhere(s span, current tenure) bool {
 	return current != 0 && current != u.tenure && !s.after(u.postponed)
 }
@@ -117,9 +130,10 @@ func (u *unstored) abandoned(s span) {
 	}
 }
 
-// rejectedInTransaction notes that a transactional batch has failed for good.
+// rejectedInTransaction records that a transactional batch got a non-retriable error. If the batch
+// continues the run of rejected batches, or is already its last one, the run keeps its start.
 func (u *unstored) rejectedInTransaction(s span, now time.Time) {
-	if old := u.rejected; old.exists() && (s.follows(old.span) || s.after(old.span) && s.last == old.last) { // it may be noted twice
+	if old := u.rejected; old.exists() && (s.follows(old.span) || s.after(old.span) && s.last == old.last) { // one result may be recorded twice
 		s.first = u.rejected.first
 	}
 	u.rejected = refusal{s, now}
@@ -134,7 +148,7 @@ type refusals struct {
 
 	mu      sync.RWMutex
 	entries map[sequenceKey]unstored
-	counts  map[int64]int // of entries, by producer
+	counts  map[int64]int // number of entries for each producer ID
 	sweptAt time.Time
 }
 
@@ -158,6 +172,8 @@ func (r *refusals) get(key sequenceKey) unstored {
 	return r.current(key)
 }
 
+// current returns the entry for key, or the zero value if it is missing or has expired. The caller
+// holds mu.
 func (r *refusals) current(key sequenceKey) unstored {
 	if u, found := r.entries[key]; found && !u.olderThan(r.expiration, time.Now()) {
 		return u

@@ -15,7 +15,12 @@ import (
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
-// The first versions with each part of KIP-890.
+// This file checks that a transactional batch belongs to an open transaction before it is appended
+// (KIP-890). Otherwise a late batch could start a transaction in the partition that the coordinator
+// never ends.
+
+// The first Produce versions with each part of KIP-890: the error TRANSACTION_ABORTABLE, and adding
+// a partition to the transaction implicitly.
 const (
 	abortableVersion = 11
 	addsVersion      = 12
@@ -27,8 +32,9 @@ type transactions struct {
 	logs        backend.Transactions
 }
 
-// refusal returns why no partition of a request may be written, or "". The code is
-// TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the only one that makes every client fail at once.
+// refusal returns an error message if the request may not use transactions, or else "". The message
+// applies to all partitions. The caller sends it with TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the
+// only code that makes every client fail at once.
 func (t transactions) refusal(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, w *work) string {
 	named := req.TransactionID != nil && *req.TransactionID != ""
 	batch := slices.ContainsFunc(w.entries, func(e entry) bool { return record.InTransaction(e.records) })
@@ -42,8 +48,9 @@ func (t transactions) refusal(ctx context.Context, call handler.Call, req *kmsg.
 	return ""
 }
 
-// admit gives each valid transactional batch its guard, or an error. The guard is taken
-// before the coordinator is asked, so a batch whose transaction ends in between is not
+// admit gives each valid transactional batch a guard, or else an error. A guard is the store's
+// permission to append the batch, and becomes invalid when the transaction ends. admit gets the
+// guard before it asks the coordinator, so a batch whose transaction ends in between is not
 // appended.
 func (t transactions) admit(ctx context.Context, req *kmsg.ProduceRequest, entries []entry) {
 	var (
@@ -75,6 +82,7 @@ func (t transactions) admit(ctx context.Context, req *kmsg.ProduceRequest, entri
 	}
 }
 
+// guard gets the entry's backend.Guard from the store, or sets the entry's error code.
 func (t transactions) guard(ctx context.Context, version int16, e *entry) {
 	var err error
 	e.guard, err = t.logs.GuardAppend(ctx, backend.TransactionalWrite{
@@ -103,8 +111,9 @@ func (t transactions) verify(ctx context.Context, req *kmsg.ProduceRequest, prod
 	}
 }
 
-// refuse sets the error for a code of the coordinator. Producers do not expect
-// coordinator errors from Produce, so those that can be retried become NOT_ENOUGH_REPLICAS.
+// refuse converts the coordinator's result, which may be success, to the entry's error code.
+// Producers do not expect coordinator errors from Produce, so the retriable ones become
+// NOT_ENOUGH_REPLICAS.
 func (e *entry) refuse(version int16, code transaction.Code) {
 	e.code = txnapi.Errors{TransactionAbortable: version >= abortableVersion}.Code(code)
 	switch {
