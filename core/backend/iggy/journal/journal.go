@@ -1,6 +1,3 @@
-// Package journal stores the gateway's own metadata in an Iggy topic, as a log of
-// changes to a sorted key-value map. The log is replayed at startup, compacted
-// (cut) into new generations, and leased to one gateway at a time.
 package journal
 
 import (

@@ -1,5 +1,3 @@
-// Package writer appends to a partition. A batch enters in append.go, waits in queue.go, is judged
-// in producers.go, and is sent and published in writer.go.
 package writer
 
 import (
