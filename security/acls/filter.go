@@ -9,8 +9,12 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// checkFilter validates a filter for DeleteAcls. Filters for DescribeAcls are
-// not validated: unknown values simply match nothing.
+// This file matches ACLs against the filters of DescribeAcls and DeleteAcls requests.
+
+// checkFilter returns an error if a DeleteAcls filter has an unknown resource type, pattern type,
+// operation or permission type. Each call of within passes the highest valid value of an enum, and
+// returns 0, which is Kafka's UNKNOWN, for anything out of range. Filters for DescribeAcls are not
+// validated: unknown values simply match nothing.
 func checkFilter(f security.ACLFilter) error {
 	switch {
 	case within(f.Type, kmsg.ACLResourceTypeUser) == 0, within(f.Pattern, kmsg.ACLResourcePatternTypePrefixed) == 0:
@@ -21,8 +25,8 @@ func checkFilter(f security.ACLFilter) error {
 	return nil
 }
 
-// Chooses reports whether a filter matches an ACL, like Kafka's
-// AclBindingFilter.matches.
+// Chooses reports whether a filter matches an ACL, like Kafka's AclBindingFilter.matches. Every
+// field of the filter must match. A field that is nil or ANY matches every value.
 func Chooses(f security.ACLFilter, acl security.ACL) bool {
 	return (f.Type == kmsg.ACLResourceTypeAny || f.Type == acl.Type) &&
 		choosesPattern(f, acl) &&
@@ -32,7 +36,17 @@ func Chooses(f security.ACLFilter, acl security.ACL) bool {
 		(f.Permission == kmsg.ACLPermissionTypeAny || f.Permission == acl.Permission)
 }
 
+// choosesPattern reports whether the filter's pattern type and resource name match those of an ACL.
+// The filter's pattern type decides how names are compared:
+//
+//   - LITERAL and PREFIXED match ACLs of that pattern type that have exactly the filter's name.
+//   - ANY matches ACLs of either pattern type that have exactly the filter's name.
+//   - MATCH matches every ACL that applies to the resource with the filter's name: one with that
+//     name, a prefixed one whose name is a prefix of it, or a literal one with the wildcard "*".
+//
+// A filter without a name matches all names.
 func choosesPattern(f security.ACLFilter, acl security.ACL) bool {
+	// concerns is true if the filter asks for all ACLs that apply to the named resource.
 	concerns := f.Pattern == kmsg.ACLResourcePatternTypeMatch
 	switch {
 	case f.Pattern != kmsg.ACLResourcePatternTypeAny && !concerns && f.Pattern != acl.Pattern:

@@ -12,11 +12,17 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// This file is a partition's write path. It checks a batch against the producer's state, assigns
+// its offsets and writes it to the last segment file. "w is held" means that the caller holds the
+// partition's write lock, partition.w.
+
+// refused returns the result for a batch whose append failed.
 func refused(err error) backend.Appended {
 	return backend.Appended{Err: err, BaseOffset: -1, LogStart: -1, AppendTime: -1}
 }
 
-// append writes a producer's batch. It returns the sync to wait for, if any.
+// append writes a producer's batch. It also returns the sync that must complete before the batch is
+// acknowledged, if any. guard and follows are the fields of backend.Append.
 func (p *partition) append(b *record.Batch, guard backend.Guard, follows bool) (backend.Appended, *pendingSync) {
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -53,6 +59,8 @@ func (p *partition) admit(b *record.Batch, guard backend.Guard, follows bool, no
 		return offset, duplicate, err
 	}
 	known := p.producers.Knows(b.ProducerID, now, expiration)
+	// An earlier batch of this producer was in flight and has left no state, so it was rejected.
+	// This batch must not overtake it.
 	if follows && !known {
 		return 0, false, backend.ErrOutOfOrderSequence
 	}
@@ -61,6 +69,8 @@ func (p *partition) admit(b *record.Batch, guard backend.Guard, follows bool, no
 
 // appendBatch writes a batch or marker that has been admitted; w is held.
 func (p *partition) appendBatch(b *record.Batch, now int64) (backend.Appended, *pendingSync) {
+	// Before the first transactional batch, mark the store so that releases without transactions
+	// refuse to open it.
 	if b.Transactional() && !p.txns.logged() {
 		if err := p.meta.raiseLayout(layoutTransactions); err != nil {
 			return refused(err), nil
@@ -101,6 +111,7 @@ func (p *partition) store(b *record.Batch, now int64) error {
 	if b.Transactional() {
 		p.ensureTransactions().apply(b, now)
 	}
+	// With Config.Sync, readers see the batch only after its sync; see runSync.
 	if !p.syncWrites {
 		g.show(g.size, g.maxTime)
 		p.end = g.next
@@ -172,7 +183,8 @@ func (p *partition) roll(now int64) (*segment, error) {
 			return nil, err
 		}
 	} else if old != nil && p.topic.mirrorSource() != "" {
-		// A copy continues at the log end offset, and would never fill a hole before it.
+		// The import into a mirror resumes at the log end offset, so it would never refill an
+		// earlier segment that a power failure had cut short. Sync the old segment first.
 		if err := p.ensureFlusher().flush(p.next); err != nil {
 			return nil, err
 		}
@@ -186,7 +198,8 @@ func (p *partition) roll(now int64) (*segment, error) {
 		base: p.next, next: p.next, created: now, maxTime: -1, shownTime: -1,
 		name: p.fs.PathJoin(p.topic.dir, segmentFile(p.index, p.next, 0)),
 	}
-	// A failure can leave the new file behind, so the old one must not grow past it.
+	// If a step below fails, the new file may remain. The old segment must then get no more
+	// records, because their offsets would overlap the new file's. Setting torn ensures that.
 	p.torn = old != nil
 	file, err := p.fs.Create(g.name, vfs.WriteCategoryUnspecified)
 	if err != nil {

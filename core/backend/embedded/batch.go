@@ -55,7 +55,8 @@ func (b *batch) clear(from, to []byte) {
 // clearPrefix is clear for the keys with a prefix.
 func (b *batch) clearPrefix(prefix []byte) { b.clear(prefix, prefixEnd(prefix)) }
 
-// commit is meta.apply. The batch cannot be used afterwards.
+// commit applies the changes atomically with the given durability, and then calls the onCommit
+// functions. The batch cannot be used afterwards.
 func (b *batch) commit(how durability) error {
 	if b.err != nil {
 		return b.err

@@ -1,6 +1,12 @@
 package embedded
 
-// save adds the partition's checkpoint to a batch.
+// A checkpoint is a snapshot of a partition's state in the metadata store: its offsets, segments,
+// index entries, producers and transactions. It spares recovery from reading the log up to that
+// point. This file builds one checkpoint, and checkpointer.go schedules them. w and mu are the
+// partition's two locks.
+
+// save adds the partition's checkpoint to a metadata batch. synced means that the whole log has
+// been synced to disk.
 func (p *partition) save(b *batch, synced bool) {
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -61,7 +67,8 @@ func (p *partition) state(synced bool) partitionState {
 			v.next, v.size, v.maxTime = p.end, g.visible, g.shownTime
 		}
 	}
-	// Recovery, in every release, does not reread a sealed segment that begins below durable.
+	// Recovery, including that of earlier releases, does not reread a sealed segment that begins
+	// below durable. If such a segment is only partly synced, save its base offset instead.
 	if len(p.segments) > 0 {
 		if g := p.segments[p.find(p.durable)]; g.sealed && g.holds(p.durable) {
 			v.durable = g.base

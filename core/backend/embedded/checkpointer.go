@@ -23,8 +23,9 @@ const (
 // committed.
 const checkpointBatch = 1 << 20
 
-// checkpointer tracks the work that appends defer: partitions whose checkpoints
-// are out of date, and full segments that have not been synced yet.
+// checkpointer tracks the work that appends leave to the background. It writes checkpoints, the
+// snapshots of a partition's state from which recovery starts (checkpoint.go), and it syncs
+// segments that have become full. The maintainer's goroutine calls it.
 type checkpointer struct {
 	dir        *dataDir
 	meta       *meta
@@ -53,8 +54,8 @@ type fullSegment struct {
 	synced, logged bool
 }
 
-// markDirty schedules a checkpoint for a partition that has changed; its w is
-// held.
+// markDirty schedules a checkpoint for a partition that has changed. bytes is how much was appended
+// to it. The caller holds p.w.
 func (c *checkpointer) markDirty(p *partition, bytes int64) {
 	p.unsynced = true
 	if !p.dirty {
@@ -68,6 +69,7 @@ func (c *checkpointer) markDirty(p *partition, bytes int64) {
 	}
 }
 
+// takeDirty returns the partitions that need a checkpoint, and empties the list.
 func (c *checkpointer) takeDirty() []*partition {
 	c.unsaved.Store(0)
 	c.mu.Lock()

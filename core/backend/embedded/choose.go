@@ -6,22 +6,28 @@ import (
 	"slices"
 )
 
-// chooseFiles decides which of the files in the directory make up the log.
+// chooseFiles decides, during recovery, which of the files in the directory make up a partition's
+// log, and stores their base offsets in f.files.
 //
-// The metadata names the generation of each segment. In a copy of a running
-// store, compaction may have replaced segments between the copying of the
-// metadata and of the files. If the named file is missing, another generation
-// is used instead, even one that is marked for deletion. The oldest is
-// preferred, because it is certain to be complete.
+// Several files can have the same base offset, because each rewrite by compaction creates a file
+// with a higher generation number. The metadata names the current generation of each segment, and
+// normally that file is chosen.
+//
+// In a backup of a running store, however, compaction may have replaced segments between the
+// copying of the metadata and of the files. If the named file is missing, another generation is
+// used as a substitute, even one that is marked for deletion. The oldest is preferred, because it
+// is certain to be complete.
 func (f *found) chooseFiles() {
 	slices.SortFunc(f.present, func(a, b segmentID) int {
 		return cmp.Or(cmp.Compare(a.base, b.base), cmp.Compare(a.generation, b.generation))
 	})
-	exists := map[int64]bool{} // the named generation, by base offset
+	// exists says, by base offset, whether there is a file to use for the segment.
+	exists := map[int64]bool{}
 	for _, id := range f.present {
 		exists[id.base] = exists[id.base] || id.generation == f.compacted[id.base] && !f.obsolete[id]
 	}
 	missing := slices.DeleteFunc(f.named(), func(base int64) bool { return exists[base] })
+	// needed reports whether a file begins within the offsets of a missing segment.
 	needed := func(id segmentID) bool {
 		return slices.ContainsFunc(missing, func(base int64) bool {
 			return id.base == base || base < id.base && id.base < f.sealed[base].next

@@ -9,10 +9,15 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// This file is the first phase of a compaction pass. It reads the dirty records, those that no
+// earlier pass has compacted, to find the latest offset of each record key. compactwrite.go then
+// removes the records that those supersede.
+
+// errPassEnded stops the scan when the pass accepts no more records, for example because its table
+// of keys is full.
 var errPassEnded = errors.New("compaction pass has ended")
 
-// index adds the keys of the dirty records to the pass, until the pass accepts
-// no more.
+// index adds the keys of the dirty records to c.pass, until it accepts no more.
 func (c *rewriter) index(ctx context.Context) error {
 	c.findAborted = c.stable.AbortFinder()
 	for _, g := range c.segments {

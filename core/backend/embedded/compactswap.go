@@ -22,8 +22,8 @@ type segmentReplacer struct {
 	topics *topicTable
 }
 
-// successor returns an empty segment of the next generation, to replace a group
-// of adjacent segments.
+// successor returns an empty segment that will replace a group of adjacent segments. It has the
+// base offset of the first one, and the next generation number.
 func (r *segmentReplacer) successor(p *partition, group []*segment) *segment {
 	first, last := group[0], group[len(group)-1]
 	g := &segment{base: first.base, generation: first.generation + 1, next: first.base, maxTime: -1, shownTime: -1, created: last.created}
@@ -154,6 +154,8 @@ func (p *partition) swap(at int, group []*segment, g *segment) {
 	g.pending, g.sealed, g.stored = nil, true, true
 	g.show(g.size, g.maxTime)
 	last := group[len(group)-1]
+	// The new segment may be smaller than the group. Keep the byte positions in the log contiguous
+	// by moving the start of this segment and of all earlier ones.
 	g.start = last.start + last.size - g.size
 	for i, next := at-1, g; i >= 0; i-- {
 		next, p.segments[i].start = p.segments[i], next.start-p.segments[i].size

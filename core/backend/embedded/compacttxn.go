@@ -7,6 +7,9 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// This file has the parts of a compaction pass that deal with transactions. A marker is the control
+// batch that commits or aborts a transaction.
+
 // syncMarkers syncs the transaction markers that the pass relies on. If a power
 // failure lost a commit marker, its transaction could still be aborted after
 // its records had superseded others.
@@ -28,8 +31,9 @@ func (c *rewriter) outcome(b record.Batch) compaction.Outcome {
 	return compaction.Committed
 }
 
-// expireMarker treats a marker whose transaction has no batch left like a tombstone: one
-// pass sets its delete horizon, and a pass after that time removes it.
+// expireMarker handles a marker whose transaction has no records left in the log. Such a marker is
+// removed in two steps, like a tombstone: one pass sets its delete horizon (KIP-534), and the first
+// pass after that time drops it. last says that it is the last batch of the new segment.
 func (c *rewriter) expireMarker(ctx context.Context, b record.Batch, last bool) (err error) {
 	horizon, known := b.DeleteHorizon()
 	if known && c.now < horizon {
@@ -51,7 +55,8 @@ func (c *rewriter) expireMarker(ctx context.Context, b record.Batch, last bool) 
 	return c.put(ctx, c.buf)
 }
 
-// shrinkAbortIndex forgets the aborted transactions that earlier passes have removed.
+// shrinkAbortIndex drops from the partition's transaction index the aborted transactions whose
+// records earlier passes have removed.
 func (c *rewriter) shrinkAbortIndex() {
 	p := c.p
 	p.w.Lock()

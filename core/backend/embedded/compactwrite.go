@@ -41,8 +41,10 @@ type rewriter struct {
 	buf     []byte
 }
 
-// compact runs one pass over the segments of a plan. If it stops early, the log
-// is still consistent, and the next pass starts over.
+// compact runs one pass over the segments of a plan. It finds the latest offset of each record key
+// (compactkeys.go), rewrites the segments without the superseded records, and stores the offset up
+// to which the log is now compacted. If it stops early, the log is still consistent, and the next
+// pass starts over.
 func (c *compactor) compact(ctx context.Context, d compactionPlan) error {
 	p := d.p
 	began, all := time.Now(), d.segments[len(d.segments)-1].next
@@ -236,6 +238,7 @@ func (c *rewriter) copy(ctx context.Context, b record.Batch, last bool) error {
 	if err != nil {
 		return err
 	}
+	// Drop a batch that has become empty, unless it is the last of its segment or producer.
 	if at, ok := c.producers[b.ProducerID]; kept == 0 && !last && (!ok || at != b.BaseOffset) {
 		c.changed = true
 		return nil

@@ -28,8 +28,9 @@ const (
 // records, which other users of the machine must not read.
 const dirMode = 0o700
 
-// dataDir is the data directory: its lock, its free space and its quarantine.
-// It persists when the store is reopened.
+// dataDir is the data directory: its lock, its free space, and its quarantine, the subdirectory in
+// which damaged files are preserved. It stays in use when the store reopens itself after a disk
+// error.
 type dataDir struct {
 	fs   vfs.FS
 	name string // Config.Dir, for messages
@@ -123,7 +124,8 @@ func (d *dataDir) describe() backend.LogDir {
 	return dir
 }
 
-// keepInQuarantine is quarantine.keep for recovery, which may use the space of ballastFile.
+// keepInQuarantine preserves a copy of a file in the quarantine, and returns the copy's path. If
+// the disk is full, it frees the space that ballastFile reserves, and tries again.
 func (d *dataDir) keepInQuarantine(path string) (string, error) {
 	kept, err := d.quarantine.keep(path)
 	if vfs.IsNoSpaceError(err) {
@@ -133,6 +135,8 @@ func (d *dataDir) keepInQuarantine(path string) (string, error) {
 	return kept, err
 }
 
+// report records a problem for the report of Verify or Repair. It does nothing in a running
+// gateway.
 func (d *dataDir) report(p Problem) {
 	if d.problems == nil {
 		return

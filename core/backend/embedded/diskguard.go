@@ -25,8 +25,8 @@ type diskGuard struct {
 // full reports whether the last measurement or write found the disk full.
 func (g *diskGuard) full() bool { return g.dir.space.full.Load() }
 
-// room returns an error if new records and partitions must be
-// rejected.
+// room returns an error if new records and partitions must be rejected, because the disk is full or
+// the metadata store has failed.
 func (g *diskGuard) room() error {
 	if g.full() {
 		return g.dir.space.below(metadataReserve)
@@ -34,15 +34,15 @@ func (g *diskGuard) room() error {
 	return g.meta.failure()
 }
 
-// roomForMetadata returns an error if offset commits, group states and
-// entries must be rejected. They may use the space that is reserved from
-// records.
+// roomForMetadata returns an error if offset commits, group states and entries such as ACLs must be
+// rejected. These are accepted for longer than records, because records must leave metadataReserve
+// bytes free.
 func (g *diskGuard) roomForMetadata() error {
 	return cmp.Or(g.meta.failure(), g.dir.space.forMetadata())
 }
 
-// hurryIfFull wakes the maintainer if the disk is full, so that it measures the
-// free space and applies retention at once.
+// hurryIfFull wakes the background goroutine (maintainer) if the disk is full, so that it measures
+// the free space and applies retention at once.
 func (g *diskGuard) hurryIfFull() {
 	if g.full() {
 		g.wake.Wake()

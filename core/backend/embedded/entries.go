@@ -6,12 +6,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// entryStore keeps the entries of backend.Entries in the metadata.
+// entryStore implements backend.Entries in the metadata store. An entry is a small named value,
+// such as an ACL, a credential or a quota. Each kind of entry has its own set of names.
 type entryStore struct {
 	meta *meta
 	disk *diskGuard
 }
 
+// all returns the entries of one kind, by name.
 func (e entryStore) all(kind string) (map[string][]byte, error) {
 	found := map[string][]byte{}
 	prefix := entryKey(kind, "")

@@ -10,18 +10,20 @@ import (
 	"github.com/iggykafka/gateway/internal/common/leaderepoch"
 )
 
-// Every start raises the leader epoch of all topics, because a start cannot
-// tell whether the directory was restored, repaired or lost its tail. That
-// costs one write, however many partitions there are. A new topic gets the same
-// epoch, because clients may remember that of a deleted topic with its name.
+// This file implements leader epochs, which let a consumer detect that a log has lost records that
+// it has already read (KIP-320).
 //
-// The segments are the epoch history: each batch has the epoch in which it was
-// appended, and epochs never decrease along a log. So the history always agrees
-// with the records, and retention trims it. A lookup is a binary search over
-// offsets.
+// Each start of the store raises the leader epoch of all topics, because it cannot tell whether the
+// directory was restored, was repaired or lost its last writes. The topics share one stored epoch,
+// so that costs one write however many partitions there are. A new topic also gets the current
+// epoch instead of 0, because clients may remember the epoch of a deleted topic with the same name.
 //
-// Imported batches have epoch 0, so all of a mirror's log is in that epoch, and
-// no lookup is needed.
+// There is no separate history of epochs. Each batch has the epoch in which it was appended, and
+// epochs never decrease along a log, so a lookup is a binary search over the batches. The history
+// thus always agrees with the records, and retention trims it.
+//
+// A mirror is a read-only copy of another cluster's topic (mirror.go). All of its batches have
+// epoch 0, so it needs no lookup.
 
 // beginEpoch starts a new epoch at the end of every log. It runs after each
 // recovery, also when a running store is reopened. The epoch in memory can be
@@ -49,8 +51,10 @@ func (i *identity) storeEpoch(m *meta) error {
 	return m.set(plainKey(keyEpoch), appendNumbers(nil, int64(i.epoch)), durable)
 }
 
-// epochAfter returns an epoch for one topic that is above its previous one and not behind the
-// clock. Topics share it where they can, so that many promotions do not run ahead of the clock.
+// epochAfter returns a new epoch for a mirror that is being created or promoted. The epoch is above
+// previous, and at least the one that leaderepoch.Next derives from the clock. It reuses the
+// store's current epoch if that is high enough, so that promoting many topics does not push the
+// epoch ahead of the clock.
 func (i *identity) epochAfter(m *meta, previous int32, now clock) (int32, error) {
 	epoch := leaderepoch.Next(previous, now())
 	if epoch <= i.epoch {
@@ -106,6 +110,7 @@ func (c *epochCache) boundary(epoch int32) (epochBoundary, bool) {
 	return c.boundaries[i], true
 }
 
+// epochAt returns the leader epoch of the record at an offset.
 func (p *partition) epochAt(offset int64) (int32, error) {
 	mirror := p.topic.mirrorSource() != ""
 	p.mu.Lock()
@@ -136,6 +141,7 @@ func (p *partition) epochAt(offset int64) (int32, error) {
 	return b.epoch, nil
 }
 
+// epochEnd returns the offset at which a leader epoch ends, as OffsetForLeaderEpoch needs it.
 func (p *partition) epochEnd(ctx context.Context, epoch int32) (backend.EpochEnd, error) {
 	mirror := p.topic.mirrorSource() != ""
 	p.mu.Lock()
@@ -167,12 +173,13 @@ func (p *partition) epochEnd(ctx context.Context, epoch int32) (backend.EpochEnd
 	return backend.EpochEnd{Epoch: b.before, Offset: max(b.offset, bounds.Start)}, nil
 }
 
-// searchBoundary finds where an earlier epoch ends. It reads the last batch before
-// the current epoch first, which settles the usual question after a restart.
+// searchBoundary finds where an earlier epoch ends, by binary search. It first reads the last batch
+// before the current epoch, because after a restart most consumers ask about that batch's epoch.
 //
-// Where compaction has left a gap between two epochs, the boundary is at the end of
-// the gap. A consumer may have read the missing records, and has lost nothing. Damaged
-// batches count for the requested epoch, so that they hold up no consumer of others.
+// Where compaction has left a gap between two epochs, the boundary is at the end of the gap. A
+// consumer that read the removed records then does not conclude that the log was truncated.
+// Unreadable batches are treated as part of the requested epoch, so that damage does not fail the
+// lookup.
 func (p *partition) searchBoundary(ctx context.Context, epoch int32, start int64) (epochBoundary, error) {
 	found := epochBoundary{offset: p.epochStart, before: -1, after: p.topic.epoch.Load()}
 	low, high := start, p.epochStart

@@ -11,12 +11,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// failStopFS keeps write errors away from Pebble, which panics or deadlocks on
-// most of them. The first error detaches the file system: the directory stays
-// as a crash would have left it, and later changes go to memory. Pebble can
-// then still be read, closed and opened again.
+// failStopFS is a file system wrapper that hides write errors from Pebble, which panics or
+// deadlocks on most of them. The first error is reported to onError and "detaches" the wrapper from
+// the disk: the directory stays as a crash would have left it, and later writes only appear to
+// succeed. New files are then created in memory. Pebble can still be read, closed and opened again.
 //
-// Errors of table files are passed on, because Pebble retries those.
+// Errors in writing table (.sst) files are passed on to Pebble, because it retries those.
 type failStopFS struct {
 	vfs.FS
 	// onError is called with a write error before Pebble sees the write succeed.
@@ -24,6 +24,7 @@ type failStopFS struct {
 	// makeRoom tries to free disk space and reports whether it did.
 	makeRoom func() bool
 
+	// listed is the last successful result of List.
 	listed   atomic.Pointer[[]string]
 	detached atomic.Bool
 	memory   *vfs.MemFS // files created since detaching, by base name
@@ -59,7 +60,8 @@ func (fs *failStopFS) absorb(err error) error {
 
 func (fs *failStopFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if strings.HasPrefix(fs.PathBase(name), "marker.") {
-		// Pebble has not synced the name of the manifest that the marker points to.
+		// Pebble creates a marker file to switch to a new manifest, without having synced the
+		// manifest's directory entry. Sync it now, so that the marker cannot point to a lost file.
 		_ = fs.absorb(fs.try(func() error { return syncDir(fs.FS, fs.PathDir(name)) }))
 	}
 	return fs.create(name, c, func() (vfs.File, error) { return fs.FS.Create(name, c) })

@@ -11,6 +11,10 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// This file finds the first record at or after a timestamp, for ListOffsets. It skips segments by
+// their largest timestamp, uses the sparse index to skip ahead within a segment, and then reads
+// batch headers. Timestamps are in milliseconds since the Unix epoch.
+
 var notFound = backend.Found{Offset: -1, Timestamp: -1}
 
 // timeSearch looks up the records of a partition by timestamp. It changes nothing.
@@ -66,6 +70,7 @@ func (ts timeSearch) segmentFrom(offset int64) (g *segment, next int64, err erro
 	return g, g.next, nil
 }
 
+// findInSegment is findTime for one segment. Its boolean result says whether there was a match.
 func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms int64, match func(record.Batch) (backend.Found, bool, error)) (backend.Found, bool, error) {
 	ts.p.mu.Lock()
 	latest, limit, next, pending := g.shownTime, g.visible, g.next, slices.Clone(g.pending)
@@ -109,8 +114,10 @@ func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms in
 // errEnough ends a scan early.
 var errEnough = errors.New("enough")
 
-// before returns the position at which a search for ms begins: that of the
-// segment's last index entry that only smaller timestamps precede.
+// before returns the byte position in a segment at which the search for the timestamp ms begins.
+// That is the position of the last index entry before which all timestamps are smaller than ms.
+// next is the segment's end offset, and pending has its index entries that are only in memory so
+// far.
 func (ts timeSearch) before(of segmentID, next, ms int64, pending []entry) (int64, error) {
 	var pos int64
 	err := ts.p.meta.scanRange(

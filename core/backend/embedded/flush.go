@@ -13,9 +13,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// A topic's flush.messages and flush.ms sync its partitions while storage.sync is
-// off. As in Kafka, the append that reaches flush.messages is acknowledged after the
-// sync. Consumers can read records before they are synced.
+// This file implements the topic configs flush.messages and flush.ms, which sync a topic's
+// partitions to disk when storage.sync is off. (sync.go handles storage.sync.) As in Kafka, the
+// append that reaches flush.messages is acknowledged after the sync, and consumers can read records
+// before they are synced. w is the partition's write lock.
 
 // concurrentFlushes bounds the partitions that are synced at a time. Each sync
 // blocks a thread.
@@ -24,7 +25,7 @@ const concurrentFlushes = 16
 // flushRetryMs is the pause after a flush.ms sync that could not open a file.
 const flushRetryMs = 1000
 
-// mirrorFlushes takes the place of a mirror's own flush configs.
+// mirrorFlushes replaces the flush configs of a mirror (mirror.go), so that every import is synced.
 var mirrorFlushes = topicconfig.Config{FlushMessages: 1}
 
 // flusher schedules the syncs of a partition. They advance partition.durable.
@@ -53,7 +54,8 @@ func (p *partition) ensureFlusher() *flusher {
 func (p *partition) needsFlush() *pendingSync {
 	cfg := &p.topic.info.Load().Config
 	if p.topic.mirrorSource() != "" {
-		// The copy continues at the log end offset, so it would never notice a lost earlier segment.
+		// An import resumes at the log end offset, so it would never notice that a power failure
+		// had lost earlier records.
 		cfg = &mirrorFlushes
 	}
 	if !cfg.Flushes() {
@@ -69,7 +71,8 @@ func (p *partition) needsFlush() *pendingSync {
 	if cfg.FlushMessages == 0 {
 		return nil
 	}
-	// Also for a retry, whose first attempt may still be waiting.
+	// Wait for any requested flush, even if this append did not trigger it. The append may be a
+	// producer's retry of a batch that is still waiting for that flush.
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.durable >= f.requested {
@@ -116,7 +119,8 @@ func (f *flusher) onTimer(deadline time.Time) {
 	}
 }
 
-// awaitFlushes syncs the partitions of one call together.
+// awaitFlushes runs the flushes of one Append call concurrently, and waits for them. A failed flush
+// replaces the result of its append with an error.
 func awaitFlushes(flushes []*pendingSync) {
 	if len(flushes) == 0 {
 		return

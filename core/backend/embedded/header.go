@@ -21,8 +21,8 @@ type header struct {
 // errDamaged means that the bytes at a batch's position are not a valid batch.
 var errDamaged = errors.New("corrupt segment: expected a record batch")
 
-// parseHeader reads the header of a stored batch; b is at least as long as a
-// header.
+// parseHeader reads the header of a stored batch, which is in Kafka's record batch format (magic
+// 2). The byte positions are those of that format. b must be at least as long as a header.
 func parseHeader(b []byte) (header, error) {
 	h := header{
 		base:    int64(binary.BigEndian.Uint64(b)),

@@ -57,8 +57,8 @@ func (ids *producerIDs) reserve(m *meta) error {
 	return nil
 }
 
-// identity is what clients recognize a store and its history by. It persists
-// when the store is reopened.
+// identity holds the cluster ID and the current leader epoch. It is kept in memory when the store
+// reopens itself after a disk error.
 type identity struct {
 	cluster string
 	epoch   int32 // leader epoch of all topics

@@ -9,8 +9,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// The first byte of a Pebble key gives its kind. Numbers are big-endian, so
-// that keys sort in numeric order.
+// These are the kinds of keys in the metadata store, a Pebble database. The first byte of a key is
+// its kind. Each comment below lists the rest of the key and, after the arrow, the value. "topic"
+// is the 16-byte topic ID. Numbers are big-endian, so that keys sort in numeric order. values.go
+// has the encodings of most values.
 const (
 	keyFormat       = 'f' // → version of this layout
 	keyCluster      = 'c' // → cluster id

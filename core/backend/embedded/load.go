@@ -19,8 +19,8 @@ type loader struct {
 	identity *identity
 	bootID   func() string
 
-	// unrecovered is set if a partition could not be read after a possible power
-	// failure.
+	// unrecovered is set if a partition could not be read after a possible power failure. This run
+	// is then recorded without a boot ID, so that the next start checks for lost writes again.
 	unrecovered bool
 }
 
@@ -48,21 +48,22 @@ func (l *loader) loadAll(ctx context.Context) error {
 	return l.meta.noteRun(run{Boot: l.bootID()})
 }
 
-// found is what the metadata and the directory listing contain for a partition.
+// found collects what the metadata store and the directory listing say about one partition. It is
+// the input of that partition's recovery.
 type found struct {
 	p      *partition
 	state  *partitionState
 	sealed map[int64]segmentValue // by base offset
-	// compacted has the generations of the segments that compaction wrote, which
-	// are in sealed as well.
+	// compacted has, by base offset, the generation (the number of rewrites) of each segment that
+	// compaction wrote. These segments are in sealed as well.
 	compacted map[int64]uint32
 	start     int64          // log start that DeleteRecords has set
 	txns      *txnCheckpoint // nil if the log has never had a transactional batch
 
 	present  []segmentID        // the files in the directory
 	obsolete map[segmentID]bool // files that are marked for deletion
-	// files has the base offsets of the log's files, in order. Those in substitute
-	// are of another generation than the metadata names.
+	// files has the base offsets of the files that chooseFiles has selected, in order. substitute
+	// is true for those whose generation differs from the one in the metadata.
 	files      []int64
 	substitute map[int64]bool
 }
@@ -77,7 +78,7 @@ var loadedKeys = []struct {
 	{keyClean, partitionKeySize}, {keyTransactions, partitionKeySize}, {keyAborted, numberKeySize}, {keyDropped, numberKeySize},
 }
 
-// note decodes one of loadedKeys.
+// note decodes a key of one of the kinds in loadedKeys, and its value, into f.
 func (f *found) note(key, value []byte) (err error) {
 	switch key[0] {
 	case keyState:

@@ -8,8 +8,12 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// deleteRecords moves the log start, and drops the segments below it. source is empty except for
-// an import.
+// This file advances a partition's log start offset, for DeleteRecords and for retention. w and mu
+// are the partition's two locks.
+
+// deleteRecords advances the log start offset to before, deletes the segments that are entirely
+// below it, and returns the resulting log start offset. source is empty for a client's request. For
+// an import into a mirror (mirror.go), it names the cluster that is being copied.
 func (r *retention) deleteRecords(id backend.Partition, before int64, source string) (int64, error) {
 	p, start, err := r.moveStart(id, before, source)
 	if p == nil {
@@ -24,7 +28,8 @@ func (r *retention) deleteRecords(id backend.Partition, before int64, source str
 // moveStart advances and stores the log start offset, and returns it, or −1
 // with an error. It returns the partition only if the offset has changed.
 func (r *retention) moveStart(id backend.Partition, before int64, source string) (_ *partition, start int64, _ error) {
-	r.topics.committing.RLock() // the key must not outlive the topic
+	// Keep the topic from being deleted, which would leave the key written below behind.
+	r.topics.committing.RLock()
 	defer r.topics.committing.RUnlock()
 	p, err := r.topics.partition(id)
 	if err != nil {

@@ -26,6 +26,7 @@ type maintainer struct {
 	wake              watch.Watcher // starts a round before the next tick
 }
 
+// start launches the background goroutines: one for compaction, and one for everything else.
 func (k *maintainer) start() {
 	select {
 	case <-k.wake: // work queued by recovery waits for the first tick
@@ -45,6 +46,8 @@ func (k *maintainer) stop() {
 	k.tasks.Wait()
 }
 
+// run is the loop for all background work except compaction. On a full disk, it applies retention
+// in every round instead of waiting for the retention interval.
 func (k *maintainer) run() {
 	checkpoints := time.NewTicker(checkpointInterval)
 	defer checkpoints.Stop()

@@ -9,6 +9,11 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// This file finds the record with the largest timestamp, for ListOffsets with MAX_TIMESTAMP
+// (KIP-734). Each segment knows its largest timestamp. DeleteRecords can move the log start offset
+// into the middle of a segment or batch, however, and the deleted records must not count. That one
+// segment may therefore have to be read.
+
 // newest returns the first record with the largest timestamp.
 func (ts timeSearch) newest(ctx context.Context) (backend.Found, error) {
 	start, latest, err := ts.latest(ctx)
@@ -87,10 +92,10 @@ func (ts timeSearch) latestIn(ctx context.Context, g *segment, start int64) (int
 	return latest, nil
 }
 
-// latestFromIndex returns a segment's largest timestamp, and whether the last
-// index entry proves that it is at or after the log start offset. It does if
-// the entry is at or after that offset and only smaller timestamps precede it.
-// The segment then need not be read.
+// latestFromIndex returns a segment's largest timestamp. proven is true if the index shows that a
+// record at or after start has that timestamp, so that the segment need not be read. That is the
+// case if the last index entry is at or after start, and all records before that entry have smaller
+// timestamps.
 func (ts timeSearch) latestFromIndex(g *segment, start int64) (latest int64, proven bool, err error) {
 	ts.p.mu.Lock()
 	latest, next := g.shownTime, g.next

@@ -41,8 +41,9 @@ type meta struct {
 	// retries a failed flush for ever, so a background error fails the store while
 	// this is above zero.
 	blocked atomic.Int32
-	// synced is the sequence number of the last batch synced to disk. The next
-	// batch records it in the write-ahead log and resets it to 0.
+	// synced is the sequence number of the last batch synced to disk. The next batch notes it in
+	// the write-ahead log and resets it to 0. The note lets the next start distinguish damage from
+	// writes lost in a power failure; see pebblefile.SyncNote.
 	synced atomic.Uint64
 	// layoutMu serializes changes of the layout version.
 	layoutMu sync.Mutex
@@ -164,6 +165,8 @@ func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
 	if sequence := m.synced.Swap(0); sequence != 0 {
 		_ = b.LogData(pebblefile.SyncNote(sequence), nil) // never fails
 	}
+	// pebble.Sync alone only hands the batch to the operating system. walFS performs the fsync only
+	// while its waiting count is above zero.
 	opts, toDisk := pebble.Sync, false
 	switch {
 	case how == buffered || m.volatile:
@@ -250,6 +253,8 @@ func (m *meta) failure() error {
 	return nil
 }
 
+// rejects reports whether commits must fail. After a write error they do, except during recovery,
+// which may continue in memory as long as Pebble has not panicked.
 func (m *meta) rejects() bool {
 	return m.failed.Load() != nil && (!m.recovering.Load() || m.stuck.Load())
 }

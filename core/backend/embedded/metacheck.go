@@ -56,7 +56,8 @@ func (o metaOpener) open() (*meta, error) {
 	return m, nil
 }
 
-// initialize stores the first layout version in a new store. checkMeta has checked that of any other.
+// initialize stores the first layout version (formats.go) in a new store. It does nothing for an
+// existing store, whose version checkMeta has already checked.
 func (o metaOpener) initialize(m *meta) error {
 	if v, err := m.get(plainKey(keyFormat)); err != nil {
 		return o.unreadable(err)
@@ -74,9 +75,11 @@ func (o metaOpener) initialize(m *meta) error {
 	return nil
 }
 
-// checkMeta returns an error if the metadata is damaged, lost or in a newer format.
-// It changes nothing, whereas Pebble would drop what it cannot read and delete the
-// files. A gap that it returns is one that a power failure explains.
+// checkMeta returns an error if the metadata is damaged, lost or in a newer format. It changes
+// nothing, whereas opening Pebble would drop what it cannot read and delete the files.
+//
+// A gap is a range of invalid bytes in Pebble's write-ahead log that is followed by valid ones. If
+// a power failure can explain the gap, checkMeta returns it without an error.
 func (o metaOpener) checkMeta(dir string) (*pebblefile.Gap, error) {
 	topics, err := o.fs.List(o.fs.PathJoin(o.path, topicsDir))
 	if err != nil {
@@ -104,6 +107,8 @@ func (o metaOpener) checkMeta(dir string) (*pebblefile.Gap, error) {
 	return nil, nil // its creation was interrupted
 }
 
+// inspectMeta makes the checks of checkMeta on a directory that exists. It returns errEmpty if no
+// database has been initialized there.
 func (o metaOpener) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, err error) {
 	if err := checkPebbleFormat(files, dir); err != nil {
 		return nil, err
@@ -128,6 +133,7 @@ func (o metaOpener) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, er
 	if err != nil {
 		return nil, err
 	}
+	// Without a reboot, or after a clean shutdown, no power failure can have caused the gap.
 	if gap := findings.Gap; gap != nil && (last.inBoot(o.bootID()) || closedCleanly(gap)) {
 		return nil, gap.Err()
 	}

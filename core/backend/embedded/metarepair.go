@@ -18,26 +18,35 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
+// This file repairs the metadata store, the Pebble database that holds topics, committed offsets
+// and everything else but records. Verify and Repair use it while no gateway has the store open.
+//
+// There are two levels of repair. If only single bits are flipped, the checksums reveal which, and
+// correcting them loses nothing. Otherwise a new database is built from the keys that can still be
+// read. Either result is prepared in memory, so that Verify can examine it without changing the
+// disk. Only replaceMeta writes it out. keys.go lists the kinds of keys.
+
 const (
 	// newMetaDir is where a repair writes the metadata before renaming it to
 	// metaDir.
 	newMetaDir = "meta.new"
-	// lostProducerIDs is how many producer IDs a rebuild skips, because the
-	// reservation of some may be lost.
+	// lostProducerIDs is how many producer IDs a rebuild skips. The latest record of which IDs were
+	// issued may be lost, and an ID must never be issued twice.
 	lostProducerIDs = 1 << 32
 )
 
 // metaRepair corrects or rebuilds the metadata of a store that is not open.
 type metaRepair struct{ metaOpener }
 
-// plan checks the metadata. If it is damaged, it reports that and returns
-// a repaired copy of its directory, in memory; otherwise nil.
+// plan checks the metadata, and returns nil if it is intact. If it is damaged, plan reports a
+// Problem and returns an in-memory file system with a repaired copy of the metadata directory.
 func (r metaRepair) plan() (vfs.FS, error) {
 	dir := r.fs.PathJoin(r.path, metaDir)
 	damage := r.readAllMeta(r.fs)
 	switch {
 	case damage == nil:
 		return nil, nil
+	// The files may be intact in these cases, so a repair could only do harm.
 	case errors.Is(damage, format.ErrNewer), errors.Is(damage, fs.ErrPermission), errors.Is(damage, syscall.EIO):
 		return nil, r.unreadable(damage)
 	}
@@ -50,6 +59,7 @@ func (r metaRepair) plan() (vfs.FS, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Rebuild the database only if the corrected copy still cannot be read.
 	if problem.Action = "correct the flipped bits, which loses nothing"; r.readAllMeta(repaired) != nil {
 		problem.Action = "rebuild it from the entries that are intact; topics, offsets, ACLs and users may lose changes"
 		if repaired, err = r.rebuildMeta(source); err != nil {
@@ -61,7 +71,9 @@ func (r metaRepair) plan() (vfs.FS, error) {
 	return repaired, nil
 }
 
-// readAllMeta checks the metadata in a file system as a start does, and then reads the index too.
+// readAllMeta returns an error if the metadata in files is damaged. files is either the real file
+// system or a repaired copy in memory. It makes the same checks as Store.Start, and then reads
+// every key, because Start skips most of the offset index.
 func (r metaRepair) readAllMeta(files vfs.FS) error {
 	dir := r.fs.PathJoin(r.path, metaDir)
 	if files == r.fs {
@@ -78,7 +90,7 @@ func (r metaRepair) readAllMeta(files vfs.FS) error {
 	return errors.Join(m.scanRange(nil, nil, func(_, _ []byte) error { return nil }), m.close())
 }
 
-// correctMeta returns a copy of the metadata in which flipped bits are corrected.
+// correctMeta copies the metadata directory source into memory, and corrects flipped bits there.
 func (r metaRepair) correctMeta(source string) (vfs.FS, error) {
 	mem, dir := vfs.NewMem(), r.fs.PathJoin(r.path, metaDir)
 	if !exists(r.fs, source) {
@@ -94,9 +106,10 @@ func (r metaRepair) correctMeta(source string) (vfs.FS, error) {
 	return mem, err
 }
 
-// rebuildMeta returns new metadata with the intact entries of the old one. It leaves
-// out what describes segments, which recovery then reads from the files: a stale
-// description could have the wrong file deleted.
+// rebuildMeta returns a new database, in memory, with the keys that can still be read from the
+// directory source. It leaves out the keys that describe segment files and their contents, and
+// recovery recreates that state from the files. A salvaged key can have an outdated value, and an
+// outdated description could make recovery delete the wrong file.
 func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 	values, err := pebblefile.Salvage(r.fs, source)
 	if err != nil {
@@ -116,10 +129,13 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 		firstID = binary.BigEndian.Uint64(v)
 	}
 	values[string(plainKey(keyProducers))] = binary.BigEndian.AppendUint64(nil, firstID+lostProducerIDs)
-	// If the version is lost, recovery raises it again when it finds transactions.
+	// The layout version (formats.go) may be lost too, so assume that there are compacted segments.
+	// Recovery raises the version further if it finds transactional records.
 	layout, _ := strconv.Atoi(string(values[string(plainKey(keyFormat))]))
 	values[string(plainKey(keyFormat))] = encodeLayout(max(layout, layoutCompacted))
-	// Recovery must not take zeroed sectors for the end of a log.
+	// Record the last run as one in the current boot of the operating system. Recovery then rules
+	// out a power failure, and treats zeroed sectors in a segment as damage to skip instead of as
+	// the end of the log.
 	values[string(plainKey(keyRun))] = run{Boot: r.bootID()}.encode()
 	if err := r.adoptDirectories(values); err != nil {
 		return nil, err
@@ -137,7 +153,9 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 	return mem, errors.Join(err, m.close())
 }
 
-// keepLogStart moves the log start offset from a partition's state to keyStart.
+// keepLogStart saves the log start offset in a partition's checkpoint, which is stored under
+// stateKey and is about to be dropped. It copies the offset to the partition's keyStart, unless
+// that has a higher one, so that deleted records do not reappear.
 func keepLogStart(values map[string][]byte, stateKey []byte) {
 	state, err := decodeState(values[string(stateKey)])
 	key := string(append(plainKey(keyStart), stateKey[1:]...))
@@ -146,8 +164,10 @@ func keepLogStart(values map[string][]byte, stateKey []byte) {
 	}
 }
 
-// adoptDirectories makes sure that every segment file belongs to a partition. A topic
-// whose entry is lost gets a new name and keeps its records for ever.
+// adoptDirectories updates the topics in values, the salvaged keys and values, so that every
+// segment file on disk belongs to a partition. It raises a topic's partition count if there are
+// files of further partitions. For a directory whose topic is lost, it creates a topic named
+// "recovered-<id>" with unlimited retention. It skips topics that are marked as deleted.
 func (r metaRepair) adoptDirectories(values map[string][]byte) error {
 	root := r.fs.PathJoin(r.path, topicsDir)
 	dirs, err := r.fs.List(root)
@@ -184,8 +204,9 @@ func (r metaRepair) adoptDirectories(values map[string][]byte) error {
 	return nil
 }
 
-// renameDuplicates renames topics that share a name because the deletion of one is
-// lost. The one whose directory exists keeps it.
+// renameDuplicates makes the topic names in values unique. Two topics can share a name if one was
+// deleted and recreated, and the record of the deletion is lost. The first topic whose directory
+// exists keeps the name, and the others become "recovered-<id>".
 func (r metaRepair) renameDuplicates(values map[string][]byte) error {
 	ids := map[string][]uuid.UUID{}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
@@ -213,11 +234,14 @@ func (r metaRepair) renameDuplicates(values map[string][]byte) error {
 
 func recoveredName(id uuid.UUID) string { return "recovered-" + id.String() }
 
-// replaceMeta installs the repaired metadata, and moves the damaged metadata to
-// the quarantine.
+// replaceMeta writes the repaired metadata to disk, and moves the damaged metadata to the
+// quarantine directory. The new files are synced under another name first, so that an interrupted
+// repair can be run again.
 func (r metaRepair) replaceMeta(repaired vfs.FS) error {
 	dir, replacement := r.fs.PathJoin(r.path, metaDir), r.fs.PathJoin(r.path, newMetaDir)
-	if !exists(r.fs, dir) && exists(r.fs, replacement) { // complete, and the only copy
+	// An earlier repair was interrupted after it had moved the old metadata away. Its replacement
+	// is complete and is the only copy, so move it into place before reusing the name.
+	if !exists(r.fs, dir) && exists(r.fs, replacement) {
 		if err := r.fs.Rename(replacement, dir); err != nil {
 			return err
 		}

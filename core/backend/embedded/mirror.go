@@ -13,9 +13,14 @@ import (
 	"github.com/iggykafka/gateway/internal/common/mirror"
 )
 
-// Imports and copied commits check a topic's source and write while they hold
-// topicTable.committing shared. A promotion holds it exclusively, so nothing that has passed the
-// check is written after it.
+// This file implements mirrors. A mirror is a read-only topic that holds a copy of a topic in
+// another Kafka cluster, its source, with the same offsets. The migration tool fills it through
+// Import, and producers cannot write to it. Removing the topic config that names the source
+// promotes the mirror to an ordinary topic.
+//
+// Nothing from the source may be written after a promotion. Imports, and commits of consumer
+// offsets that are copied from the source, therefore hold the read lock of topicTable.committing
+// while they check the source and write. A promotion takes the write lock.
 
 var (
 	_ backend.Mirrors = (*Store)(nil)
@@ -25,8 +30,9 @@ var (
 // mirrorSource returns the topic's source, or "" if it is not a mirror.
 func (t *topic) mirrorSource() string { return t.info.Load().Config.MirrorSource }
 
-// checkSource returns an error unless the topic is a mirror of source. An empty source stands for
-// an ordinary write, which a mirror refuses.
+// checkSource returns an error unless a write that was copied from source may go to this topic,
+// which must then be a mirror of that source. Ordinary writes pass an empty source, and are allowed
+// only if the topic is not a mirror.
 func (t *topic) checkSource(source string) error {
 	switch {
 	case source == t.mirrorSource():
@@ -64,7 +70,9 @@ func (s *Store) RaiseEpoch(id uuid.UUID, source string, sourceEpoch int32) error
 	})
 }
 
-// Import implements backend.Mirrors.
+// Import implements backend.Mirrors. It first appends the batches of all imports and waits for
+// their syncs. It then advances each partition's log start offset to that of the source, which is
+// how the source's retention reaches the mirror.
 func (s *Store) Import(ctx context.Context, imports []backend.Import) []backend.Imported {
 	out := make([]backend.Imported, len(imports))
 	written := s.appendAll(ctx, len(imports), func(i int) (backend.Appended, *pendingSync) {
@@ -84,28 +92,34 @@ func (s *Store) Import(ctx context.Context, imports []backend.Import) []backend.
 	for i, in := range imports {
 		result := &out[i]
 		result.Err = written[i].Err
-		// The start also moves if the batches did not fit on the disk, because only that makes room.
+		// Advance the log start offset even if the batches did not fit on the disk. Retention does
+		// not apply to a mirror, so deleting its old records here is what frees space.
 		before := min(in.LogStart, result.Bounds.End)
 		if errors.Is(result.Err, backend.ErrOffsetOutOfRange) || before <= result.Bounds.Start {
 			continue
 		}
-		// This follows the sync, because the log start offset cannot pass what consumers see.
+		// This must come after the sync. With Config.Sync, the high watermark advances only then,
+		// and the log start offset cannot be moved beyond it.
 		start, err := call(s, func() (int64, error) { return s.retention.deleteRecords(in.Partition, before, in.Source) })
 		switch {
 		case result.Err != nil:
 		case err == nil:
 			result.Bounds.Start = start
-		case errors.Is(err, backend.ErrOffsetOutOfRange): // the store was reopened, and has lost the batches
+		// The store was reopened after a disk error in the meantime, and has lost the new batches.
+		case errors.Is(err, backend.ErrOffsetOutOfRange):
 			result.Err = backend.ErrOutcomeUnknown
-		case !errors.Is(err, backend.ErrNotMirror): // else it was promoted after the batches were stored
+		// ErrNotMirror is ignored: the topic was promoted after the batches were stored.
+		case !errors.Is(err, backend.ErrNotMirror):
 			result.Err = err
 		}
 	}
 	return out
 }
 
-// importBatches writes the batches of an import. It returns the sync to wait for, if any: also the
-// log end offset in a refusal must be durable, because the caller continues from it.
+// importBatches appends the batches of one import, provided that the log ends where the import
+// expects. It also returns the sync that the caller must wait for, if any. There can be one even if
+// the log ends elsewhere and nothing is written: the importer resumes from the log end offset in
+// the result, so the records before that offset must be on disk.
 func (p *partition) importBatches(in *backend.Import) (backend.Imported, *pendingSync) {
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -137,10 +151,12 @@ func (p *partition) importBatches(in *backend.Import) (backend.Imported, *pendin
 	return backend.Imported{Err: mismatch, Bounds: backend.Bounds{Start: p.start, End: p.next}}, p.needsSync(p.last())
 }
 
-// promote stores a mirror's entry without its source, and starts a leader epoch at the end of each
-// log; a.mu is held. The records are synced first, because they cannot be imported again.
+// promote turns a mirror into an ordinary topic. It stores v, the topic's metadata without the
+// source, and starts a new leader epoch at the end of each partition. The records are synced first,
+// because lost ones could not be imported again after the promotion. The caller holds a.mu.
 func (a *topicAdmin) promote(t *topic, v topicValue) error {
-	// The first sync does most of the work, and holds up no commits.
+	// Sync once before taking the lock, which blocks the offset commits of all groups. The second
+	// sync then covers only what was imported in between.
 	if err := t.syncAll(); err != nil {
 		return err
 	}
@@ -161,7 +177,7 @@ func (a *topicAdmin) promote(t *topic, v topicValue) error {
 	return nil
 }
 
-// syncAll brings the records of all partitions to the disk.
+// syncAll syncs the records of all of the topic's partitions to disk.
 func (t *topic) syncAll() error {
 	var work errgroup.Group
 	work.SetLimit(concurrentFlushes)

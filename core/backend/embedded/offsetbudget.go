@@ -11,6 +11,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
+// This file limits the total size of the offsets that consumer groups have committed.
+//
+// Measuring that size means scanning all offsets, which is too slow to do for each commit. The
+// store therefore keeps an estimate that errs on the high side. Each commit adds to the estimate
+// (it is "charged"), and nothing is subtracted when an offset is overwritten or deleted. When the
+// estimate gets close to the limit, a background scan (a "recount") replaces it with the real size.
+
 // maxOffsets bounds the total size of committed offsets, keys and values, in
 // bytes. Clients choose group names freely, so without expiry offsets could
 // fill the disk. The limit holds about four million offsets, and equals that of
@@ -18,35 +25,36 @@ import (
 const maxOffsets = 256 << 20
 
 const (
-	// nearShare defines the last 1/nearShare of the limit as near it. There a
-	// commit is charged only for its net growth, which requires looking up the
-	// values that it replaces. Below, it is charged for its full size, which needs
-	// no lookup.
+	// nearShare sets the threshold offsetBudget.near, which is 1/nearShare below the limit. Below
+	// the threshold, a commit is charged its full size, which needs no lookup. Above it, a commit
+	// is charged only the bytes that it really adds, which requires reading the values that it
+	// replaces. A group can thus update its existing offsets even when the limit is reached.
 	nearShare = 16
-	// countShare is the pause after a recount, as a multiple of the recount's
-	// duration. It limits recounts to about a tenth of a processor, and determines
-	// how soon a full store notices that offsets were deleted.
+	// countShare is the pause after a recount, as a multiple of the recount's duration. It limits
+	// recounts to about a tenth of a processor. It also determines how soon a store at the limit
+	// notices that offsets were deleted.
 	countShare = 10
 	// countAfterError is the minimum pause after a failed recount.
 	countAfterError = time.Minute
 )
 
-// offsetBudget enforces the limit on the size of committed offsets. It keeps a
-// running estimate. When that nears the limit, the real size is recounted in
-// the background while commits continue. Deleted offsets free capacity at the
-// next recount.
+// offsetBudget holds the estimated size of the committed offsets, and decides whether a commit fits
+// and when to recount. All sizes are in bytes. It is safe for concurrent use.
 type offsetBudget struct {
 	limit int64
-	// near is the usage above which commits are charged only for their net growth.
+	// near is the value of used above which commits are charged only the bytes that they really
+	// add; see nearShare.
 	near int64
-	// used is an upper bound on the size in bytes, except that it can miss commits
-	// that are in flight when a recount begins. It starts at near, so until the
-	// first recount only the capacity above near is available.
+	// used is the estimate. It is at least the real size, except that a recount can miss commits
+	// that are in flight when it begins. The real size is unknown at startup, so used starts at
+	// near, which makes the first commit trigger a recount.
 	used atomic.Int64
 
-	mu       sync.Mutex
+	mu sync.Mutex
+	// counting is true while a recount runs. mu guards it and the fields below.
 	counting bool
-	// counted is the result of the last recount.
+	// counted is the size that the last recount found. It starts at -limit, which makes the halfway
+	// point in due zero, so that the first recount is due at once.
 	counted int64
 	// next is the earliest time of the next recount, so that a full store does not
 	// recount continuously.
@@ -59,8 +67,12 @@ func newOffsetBudget(limit int64) *offsetBudget {
 	return r
 }
 
-// take charges a commit to the budget, and reports whether it fits. size is the
-// number of bytes that it writes, and growth returns its net growth.
+// take charges a commit to the budget, and reports whether the commit fits. size is the total size
+// of its keys and values. growth returns how many bytes it really adds, and is called only near the
+// limit.
+//
+// The limit is higher for the offsets of a transaction that were accepted earlier, so that the
+// transaction can still commit; see backend.OffsetLimitFor.
 func (r *offsetBudget) take(ctx context.Context, size int64, growth func() (int64, error)) (bool, error) {
 	if r.add(size, r.near) {
 		return true, nil
@@ -72,6 +84,7 @@ func (r *offsetBudget) take(ctx context.Context, size int64, growth func() (int6
 	return more == 0 || r.add(more, backend.OffsetLimitFor(ctx, r.limit)), nil
 }
 
+// add atomically adds n to used, unless the sum would exceed limit. It reports whether it did.
 func (r *offsetBudget) add(n, limit int64) bool {
 	for {
 		used := r.used.Load()
@@ -84,9 +97,12 @@ func (r *offsetBudget) add(n, limit int64) bool {
 	}
 }
 
-// due reports whether the caller must start a recount. One is due after a
-// rejected commit, or when usage is near the limit and has consumed over half
-// of the capacity that the last recount left.
+// due reports whether a recount is needed. If it returns true, the caller must call recount.
+// refused says that the caller's commit did not fit.
+//
+// A recount is needed after a rejected commit, or when the estimate has reached near and is more
+// than halfway from the last recount's result to the limit. None is due while another runs, or
+// during the pause after it.
 func (r *offsetBudget) due(refused bool) bool {
 	used := r.used.Load()
 	if !refused && used < r.near {
@@ -102,7 +118,7 @@ func (r *offsetBudget) due(refused bool) bool {
 	return true
 }
 
-// recount corrects used with the real size, which count returns. Commits
+// recount calls count to measure the real size, and corrects the estimate with the result. Commits
 // continue meanwhile.
 func (r *offsetBudget) recount(count func() (int64, error)) error {
 	before, began := r.used.Load(), time.Now()
@@ -135,8 +151,8 @@ func (o *offsetStore) countOffsets(quit <-chan struct{}) (size int64, err error)
 	return size, err
 }
 
-// recountOffsets starts a recount in the background, which stops with the
-// maintainer. The caller holds Store.life.
+// recountOffsets starts a recount in a background goroutine, which gives up when the store closes
+// or reopens. The caller holds the lock Store.life, so the store cannot be closing already.
 func (o *offsetStore) recountOffsets() {
 	room := o.room
 	o.tasks.Go(func() {
@@ -167,6 +183,7 @@ func (o *offsetStore) admit(ctx context.Context, changes []offsetChange) error {
 	if err := o.disk.roomForMetadata(); err != nil {
 		return err
 	}
+	// o.room is the offsetBudget, and the result room is true if the commit fits.
 	room, err := o.room.take(ctx, size, func() (int64, error) { return o.growth(changes) })
 	if err != nil {
 		return err

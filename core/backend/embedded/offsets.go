@@ -21,11 +21,15 @@ type offsetStore struct {
 	// groupLocks keep a group's offsets from expiring while they are committed.
 	// They are taken after topicTable.committing.
 	groupLocks *groupLocks
-	room       *offsetBudget
+	// room limits the total size of the committed offsets.
+	room *offsetBudget
 	// counter measures the committed offsets, and gives up when quit is closed.
 	counter func(quit <-chan struct{}) (int64, error)
 }
 
+// commit stores a group's offsets atomically. A negative offset deletes the stored one. A commit
+// with a MirrorSource was copied from another cluster, and is rejected unless its topic is still a
+// mirror of that source (mirror.go).
 func (o *offsetStore) commit(ctx context.Context, group string, commits []backend.Commit) error {
 	o.topics.committing.RLock()
 	defer o.topics.committing.RUnlock()

@@ -11,27 +11,43 @@ import (
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
-// partition is one log. It has two locks, so that appends do not block readers.
-// w serializes writers and is held during file I/O. mu guards the state that
-// readers use and is held only briefly. w is taken before mu.
+// partition is the in-memory state of one Kafka partition, whose records are in a list of segment
+// files. append.go writes to it, read.go and seek.go read from it, and checkpoint.go saves its
+// state to the metadata store.
+//
+// It has two locks, so that appends do not block readers. w, the write lock, serializes appends and
+// is held during file I/O. mu guards the state that readers use and is held only briefly. w is
+// taken before mu. Unless noted otherwise, each lock guards the fields that follow it. Throughout
+// this package, "w is held" and "mu is held" mean that the caller must hold that lock.
 type partition struct {
 	*logStorage
 	topic *topic
 	index int32
-	// epochStart is the first offset of the topic's leader epoch. It is not used while the topic
-	// is a mirror, and is constant otherwise.
+	// epochStart is the offset at which the topic's current leader epoch began in this partition.
+	// It is set when the store opens. For a mirror (a read-only copy of another cluster's topic),
+	// it is unused until the mirror is promoted to an ordinary topic, which sets it again.
 	epochStart int64
 
-	w         sync.Mutex
-	producers *producers    // nil until they are needed
-	flusher   *flusher      // nil until the topic has flush settings; never replaced
-	dirty     bool          // on the checkpointer's list for the next checkpoint
-	unsynced  bool          // written to since it was last known to be synced
-	torn      bool          // the last segment may have leftover bytes: the next append rolls
-	gone      bool          // the topic has been deleted; guarded by w and mu
-	txns      *transactions // nil until they are needed; guarded by w and mu
-	// undeleted has the deletion markers of dropped segments whose files may still
-	// exist, by file name.
+	w sync.Mutex
+	// producers has the sequence numbers of idempotent producers. It is loaded on first use.
+	producers *producers
+	// flusher applies flush.messages and flush.ms. It is created on first use and never replaced.
+	flusher *flusher
+	// dirty is true if the partition has changed since its last checkpoint, and is queued for the
+	// next.
+	dirty bool
+	// unsynced is true if the partition may have writes that have not been synced to disk.
+	unsynced bool
+	// torn is true if the last segment's file may end with the remains of a failed write. The next
+	// append then starts a new segment.
+	torn bool
+	// gone is true once the topic has been deleted. Changing it takes both w and mu.
+	gone bool
+	// txns tracks open and aborted transactions. It is nil until first use. Changing it takes both
+	// w and mu.
+	txns *transactions
+	// undeleted lists the segment files that have been removed from the log but may still be on
+	// disk. It maps each file name to the metadata key that marks the file for deletion.
 	undeleted map[string][]byte
 
 	mu       sync.Mutex
@@ -41,12 +57,16 @@ type partition struct {
 	next     int64      // offset of the next record that is written
 	end      int64      // the high watermark: readers see the offsets below it
 	durable  int64      // records below this offset are on disk
-	syncing  *syncRun
-	watchers watch.List           // has its own lock
+	// syncing is the fsync in flight, or nil. It is used only with Config.Sync.
+	syncing *syncRun
+	// watchers are woken when the log changes, for example to complete a waiting fetch. The list
+	// has its own lock.
+	watchers watch.List
 	cursors  *[cursorCount]cursor // where readers will continue; nil until the first read
 	epochs   *epochCache          // nil until an epoch is looked up
-	turn     int                  // the cursor that is replaced next
-	clean    int64                // the log is compacted below this offset; used only by the compactor
+	// turn is the index of the entry in cursors that is overwritten next.
+	turn  int
+	clean int64 // the log is compacted below this offset; used only by the compactor
 	// uncompactable is set if the log has a batch that compaction cannot read.
 	// Only the compactor uses it.
 	uncompactable bool
@@ -56,13 +76,15 @@ type partition struct {
 // served without an index lookup.
 const cursorCount = 8
 
-// cursor caches the file position of the batch for an offset.
+// cursor records that the batch for an offset begins at byte pos of a segment. Each read leaves a
+// cursor where it ended, so that the consumer's next fetch can continue without a search.
 type cursor struct {
 	segment *segment
 	offset  int64
 	pos     int64
 }
 
+// bounds returns the log start offset and the high watermark; mu is held.
 func (p *partition) bounds() backend.Bounds { return backend.Bounds{Start: p.start, End: p.end} }
 
 // logger returns a logger with the topic and partition as fields.
@@ -113,7 +135,7 @@ func (p *partition) find(offset int64) int {
 	return max(i-1, 0)
 }
 
-// remember caches the position at which a reader will continue; mu is held.
+// remember adds a cursor to the cache, where it replaces the oldest one; mu is held.
 func (p *partition) remember(c cursor) {
 	if p.cursors == nil {
 		p.cursors = new([cursorCount]cursor)

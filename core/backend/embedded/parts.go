@@ -36,8 +36,8 @@ type logStorage struct {
 	producerExpiration int64 // in ms
 }
 
-// parts are the components of an open store. They all depend on the open metadata, so a
-// reopening replaces them together.
+// parts are the components of an open store. They all depend on the open metadata store, so they
+// are replaced together when the store reopens itself after a disk error (reopen.go).
 type parts struct {
 	meta        *meta // nil after a failed recovery
 	files       *files
@@ -53,7 +53,7 @@ type parts struct {
 	maintainer  *maintainer
 }
 
-// load builds the parts over the open metadata, from the bottom up, and recovers their state.
+// load creates the components on top of the open metadata store m, and then runs recovery.
 func (s *Store) load(ctx context.Context, m *meta) error {
 	dir, wake := s.dir, watch.New()
 	files := &files{fs: dir.fs, limit: s.cfg.OpenFiles, ranges: &s.ranges}

@@ -40,6 +40,8 @@ func (p *partition) saveProducers(b *batch) {
 	clear(ps.dirty)
 }
 
+// encodeProducer encodes a producer's state: a version byte, the epoch and the time of its last
+// write, and then the first sequence number, last sequence number and offset of each recent batch.
 func encodeProducer(p *producerstate.Producer) []byte {
 	b := binary.BigEndian.AppendUint16([]byte{valueVersion}, uint16(p.Epoch))
 	b = binary.BigEndian.AppendUint64(b, uint64(p.Seen))
@@ -94,8 +96,8 @@ func (p *partition) storedProducers() (*producers, error) {
 	return ps, nil
 }
 
-// describeProducers does not cache the state that it loads, because a tool may
-// ask for all partitions.
+// describeProducers returns the partition's active producers. It does not cache the state that it
+// loads, because an admin tool that asks for all partitions would fill memory with it.
 func (p *partition) describeProducers() (_ []backend.ProducerState, err error) {
 	p.w.Lock()
 	defer p.w.Unlock()

@@ -13,7 +13,9 @@ import (
 // quarantineDir holds what recovery and repair set aside. The store never reads or deletes it.
 const quarantineDir = "quarantine"
 
-// quarantine is one directory in quarantineDir. Files keep their relative paths in it.
+// quarantine preserves damaged files for the operator, in a subdirectory of quarantineDir that is
+// named after the time at which the store was created in this process. Files keep their paths
+// relative to the data directory.
 type quarantine struct {
 	fs   vfs.FS
 	root string // the data directory
@@ -50,6 +52,8 @@ func (q quarantine) move(path string) error {
 	return syncDir(q.fs, q.fs.PathDir(path))
 }
 
+// put chooses an unused path in the quarantine, calls place to link, copy or rename the file to it,
+// and syncs the directories above it. It returns the new path.
 func (q quarantine) put(path string, place func(from, to string) error) (string, error) {
 	to := unusedName(q.fs, q.fs.PathJoin(q.dir, strings.TrimPrefix(path, q.root)))
 	err := q.fs.MkdirAll(q.fs.PathDir(to), dirMode)

@@ -12,25 +12,34 @@ import (
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
+// This file serves large fetches without copying the records into memory. It returns a range: a
+// file descriptor of its own for a segment, with a position and a length, which the connection
+// sends with sendfile. Whenever a range is not possible or not worthwhile, the Fetch handler falls
+// back to Store.Read.
+
 const (
 	// minRange is the smallest read for which a range is cheaper than a copy.
 	minRange = 128 << 10
-	// minRangeBatch is the same for the average batch: each header takes a system call to check.
+	// minRangeBatch is the smallest average batch size for which a range is cheaper, because
+	// checking each batch header takes a system call.
 	minRangeBatch = 12 << 10
-	// rangeShare limits the descriptors of ranges to this fraction of Config.OpenFiles.
+	// rangeShare limits the descriptors of ranges to 1/rangeShare of Config.OpenFiles.
 	rangeShare = 4
 )
 
-// ranges is the state of a store's file ranges. It outlasts a reopening of the store.
+// ranges counts the open ranges of a store. It is kept when the store reopens itself, because
+// ranges may still be being sent.
 type ranges struct {
 	log  *zap.Logger
 	open atomic.Int64
-	// disabled is set when a range could not be sent. Read reports why, to the client too.
+	// disabled is set once a range could not be sent. Later fetches use Store.Read, which can
+	// report the cause to the client.
 	disabled atomic.Bool
 }
 
-// read makes the checks of Read, and leaves everything unusual to Read: damage, and batches
-// whose CRC has to be verified.
+// read returns a range with whole batches from an offset on. It checks their headers as Store.Read
+// does. ok is false if the caller must use Store.Read instead: after any error, for a small read,
+// and for batches from before the last recovery, whose CRCs have to be verified.
 func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batches, ok bool) {
 	at, bounds, err := p.seek(offset)
 	g := at.segment
@@ -56,9 +65,10 @@ func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batc
 	return b, true
 }
 
-// checkHeaders finds the whole batches within maxBytes, and checks the header after them too.
-// The size is 0 if a header is invalid or the batches are small, and if one has no records, because
-// Fetch removes that from its response.
+// checkHeaders returns the record count, last offset and total size of the whole batches that fit
+// in maxBytes. It also checks the header that follows them, which would reveal a corrupt length.
+// The size is 0 if a range cannot be used: a header is invalid, the batches are too small, or a
+// batch has no records, which the Fetch handler would have to remove from its response.
 func (at place) checkHeaders(file vfs.File, offset, maxBytes int64) (b rangelog.Batches, size int64) {
 	buf := make([]byte, record.HeaderSize)
 	for batches := int64(1); at.pos+size < at.limit; batches++ {
@@ -96,6 +106,8 @@ func (f *files) reserveRange() bool {
 	return true
 }
 
+// closed is called when a range of segment g is closed. failure is the error from sending it, if
+// any.
 func (r *ranges) closed(g *segment, failure error) {
 	r.open.Add(-1)
 	if failure != nil && r.disabled.CompareAndSwap(false, true) {

@@ -9,6 +9,10 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// This file is a partition's read path. seek (seek.go) finds the segment and byte position for an
+// offset, and the functions here copy whole batches from there. Headers are always checked. CRCs
+// are checked for batches that were written before the last recovery, and after any sign of damage.
+
 // read returns whole batches from an offset on.
 func (p *partition) read(r backend.Read) ([]byte, backend.Bounds, error) {
 	for {
@@ -27,8 +31,9 @@ func (p *partition) read(r backend.Read) ([]byte, backend.Bounds, error) {
 	}
 }
 
-// readGap returns an empty batch that takes a consumer past the end of a log whose
-// last file is missing. At the end of a log it returns nothing.
+// readGap handles an offset that no segment has at or after it. At the log end offset, it returns
+// nothing. Below it, the file with the last records is missing, and readGap returns an empty batch
+// that covers their offsets, so that the consumer moves past them.
 func readGap(r backend.Read, bounds backend.Bounds) []byte {
 	if r.Offset >= bounds.End || r.MaxBytes < record.HeaderSize && !r.AtLeastOne {
 		return nil
@@ -53,8 +58,9 @@ func (p *partition) readFrom(at place, r backend.Read) ([]byte, error) {
 	return b, nil
 }
 
-// readBatches needs one read if no batch is larger than r.MaxBytes. With an error,
-// it returns the batches that precede it.
+// readBatches reads whole batches from a position, up to r.MaxBytes. That takes one read from the
+// file, unless the first batch is larger than r.MaxBytes. After an error, it also returns the valid
+// batches before the one that failed.
 func (p *partition) readBatches(at place, r backend.Read, checkCRC bool) ([]byte, error) {
 	g := at.segment
 	h, err := p.files.acquire(&g.slot, g.name, false)
@@ -89,7 +95,8 @@ func (p *partition) readBatches(at place, r backend.Read, checkCRC bool) ([]byte
 	return b[:end:end], err
 }
 
-// startsWith reports whether a batch can be the first of a read at an offset.
+// startsWith reports whether a batch can be the first of a read at an offset. It must contain the
+// offset, or else follow a gap: one before the segment, or one that compaction has left in it.
 func (at place) startsWith(h header, offset int64) bool {
 	return h.last >= offset && (at.segment.generation > 0 || h.base <= max(offset, at.segment.base))
 }
@@ -113,8 +120,8 @@ func (at place) wholeBatches(b []byte, next int64, checkCRC bool) (end, after in
 	return end, next, nil
 }
 
-// goOn caches the position at which a reader will continue. It is remember for
-// a caller that does not hold mu.
+// goOn caches the position at which a reader will continue, so that its next read needs no search.
+// The caller must not hold p.mu.
 func (p *partition) goOn(g *segment, offset, pos int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

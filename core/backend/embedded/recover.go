@@ -287,8 +287,8 @@ func (r *recovery) sync() error {
 func (r *recovery) finish() error {
 	p := r.p
 	if g := p.last(); g != nil {
-		// If the file with the last records is missing, keep the checkpoint's end
-		// offset, so that their offsets are not reused.
+		// If the file with the last records is missing, keep the checkpoint's end offset, so that
+		// their offsets are not reused.
 		gone := r.known && (g.base < r.state.active || r.state.active < 0) && g.size > 0
 		if !gone || g.next > p.next {
 			p.next = g.next

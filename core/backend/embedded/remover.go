@@ -9,8 +9,9 @@ import (
 	"github.com/google/uuid"
 )
 
-// fileRemover deletes the files of dropped segments and deleted topics. Each
-// has a deletion marker in the metadata until its removal is durable.
+// fileRemover deletes the files of segments that have left the log, and of deleted topics. Before a
+// file is deleted, a key in the metadata store marks it for deletion. This deletion marker stays
+// until the removal is durable, so that the next start can finish an interrupted deletion.
 type fileRemover struct {
 	fs   vfs.FS
 	root string // the data directory
@@ -42,7 +43,9 @@ func (r *fileRemover) removeDropped(markers map[string][]byte) error {
 		removed, freed = append(removed, name), freed || err == nil
 		dirs[r.fs.PathDir(name)] = true
 	}
-	if freed { // otherwise a retry on a full disk would cause the next one at once
+	// Trigger a new check of the free space only if a file was really removed. Otherwise, on a full
+	// disk, each failed retry would immediately cause the next.
+	if freed {
 		defer r.disk.hurryIfFull()
 	}
 	for dir := range dirs {

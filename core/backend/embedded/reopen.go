@@ -12,6 +12,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
+// After a write error, the metadata store rejects all changes, and the store serves only reads.
+// This file detects when the disk works again, and then reopens the store without a restart of the
+// gateway.
+
 const (
 	// reopenInterval is how often a failed store tests the disk. After each
 	// reopening that fails, the interval doubles, up to reopenIntervalMax.

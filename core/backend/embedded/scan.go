@@ -9,6 +9,9 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// This file is the part of recovery (recover.go) that reads a segment file beyond its last
+// checkpoint, and decides what to do about invalid bytes in it.
+
 // scan checks the batches that a file has beyond g.size and adds them to the
 // segment. following is the base offset of the next segment, or math.MaxInt64.
 //
@@ -57,8 +60,9 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 	}
 }
 
-// lostPages reports whether a power failure explains invalid bytes. It cannot explain
-// them in records that were synced, as those that compaction writes always are.
+// lostPages reports whether invalid bytes look like unsynced writes that a power failure has lost,
+// which leave zeroed sectors. That is impossible if the machine has not rebooted, or if the records
+// had been synced. Segments written by compaction are always synced.
 func (r *recovery) lostPages(in *scanner, g *segment, bad *damage) (bool, error) {
 	if r.sameBoot || bad.first < r.p.durable || g.generation > 0 {
 		return false, nil

@@ -97,8 +97,11 @@ func (s *scanner) resume() (record.Batch, int64, error) {
 			return b, s.pos + h.size, err
 		}
 	}
-	// A record can contain a batch. Inside what looks like a torn batch, one counts
-	// only if the CRC shows that the length was wrong and the batch ends there.
+	// Search for the next batch byte by byte. A record's value can itself contain a valid batch,
+	// which must not be mistaken for part of the log. So if the invalid batch seems merely cut off
+	// by the end of the file (torn), a batch found inside it is accepted only if the invalid
+	// batch's CRC matches the bytes up to there. That proves that only its length field was
+	// corrupt.
 	torn := plausible && h.base == s.offset && s.pos+h.size > s.length
 	for pos := s.pos + record.HeaderSize; pos+record.HeaderSize <= s.length; pos++ {
 		err := s.skipToMagic(&pos)

@@ -11,6 +11,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
+// This file translates an offset into a byte position in a segment file. It first tries the
+// cursors, which cache where recent reads ended. Otherwise it looks up the nearest entry of the
+// sparse index, and reads batch headers from there. mu is the partition's lock for readers.
+
 // place is the position of a batch, with the limit up to which readers may read
 // its segment.
 type place struct {
@@ -45,8 +49,9 @@ func (p *partition) seek(offset int64) (place, backend.Bounds, error) {
 	return at, bounds, err
 }
 
-// floor finds the segment for an offset. exact says that it has also found the batch, or the end
-// of the log, without reading anything.
+// floor finds the segment for an offset, using only the state in memory. exact is true if the
+// result is final: at.pos is the position of the batch, or there is nothing to read. Otherwise the
+// caller must search the segment.
 func (p *partition) floor(offset int64) (at place, exact bool, _ backend.Bounds, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,8 +84,8 @@ func (p *partition) floor(offset int64) (at place, exact bool, _ backend.Bounds,
 	return at, offset <= g.base, bounds, nil
 }
 
-// readable returns the log position at which the visible records end; mu is
-// held.
+// readable returns where the records that readers may see end, as a byte position in the whole log
+// (see segment.start); mu is held.
 func (p *partition) readable() int64 {
 	for i := len(p.segments) - 1; i >= 0; i-- {
 		if g := p.segments[i]; g.visible > 0 || i == 0 {
@@ -90,6 +95,7 @@ func (p *partition) readable() int64 {
 	return 0
 }
 
+// cursor returns the cached position of an offset in a segment, or nil; mu is held.
 func (p *partition) cursor(g *segment, offset int64) *cursor {
 	if p.cursors == nil {
 		return nil

@@ -19,7 +19,9 @@ type segment struct {
 	// generation is 0 for a file written by appends. Each rewrite increments it.
 	generation uint32
 	name       string // path
-	start      int64  // log position of its first byte, counted from any fixed point
+	// start is the byte position of the segment in the whole log. Only differences between such
+	// positions have a meaning: they give the number of bytes available to a fetch.
+	start int64
 
 	size    int64 // valid bytes; the file may be longer, see partition.torn
 	visible int64 // bytes that readers may see
@@ -29,8 +31,8 @@ type segment struct {
 	shownTime int64
 	created   int64 // ms since the epoch
 
-	// inherited is the number of bytes that recovery found in the file. Reads
-	// check their CRCs.
+	// inherited is the number of bytes that were already in the file when the store opened. Reads
+	// check the CRCs of those batches, which may have been damaged since they were written.
 	inherited int64
 
 	// firstTime is the largest timestamp of the first batch, once firstKnown is set.

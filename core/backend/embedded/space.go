@@ -15,6 +15,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
+// This file keeps the store usable on a disk that fills up. Writes are rejected in stages: first
+// records, then metadata such as offset commits. Deletions are always attempted, so that clients
+// can still free space.
+
 const (
 	// metadataReserve is the free space that records must leave for metadata.
 	metadataReserve = 32 << 20
@@ -76,11 +80,13 @@ func (s *space) setFull(full bool) {
 	}
 }
 
+// below returns the error for a write that is rejected because less than limit bytes are free.
 func (s *space) below(limit int64) error {
 	return fmt.Errorf("%w: less than %d MiB free in %s", backend.ErrStorage, limit>>20, s.dir)
 }
 
-// take returns an error if a batch of that size does not fit.
+// take deducts a batch of the given size from the allowance, and measures the free space if that is
+// used up. It returns an error if the batch does not fit.
 func (s *space) take(size int64) error {
 	if s.allowance.Add(-size-diskBlock) >= 0 {
 		return nil
@@ -92,7 +98,7 @@ func (s *space) take(size int64) error {
 	return nil
 }
 
-// forMetadata returns an error if only deletions fit.
+// forMetadata returns an error if the disk is so full that metadata may only be deleted.
 func (s *space) forMetadata() error {
 	if !s.full.Load() {
 		return nil
@@ -107,8 +113,8 @@ func (s *space) forMetadata() error {
 	return nil
 }
 
-// holdBallast allocates up to half of the free space beyond keep. It is an extra
-// safeguard that not every file system supports, so errors are ignored.
+// holdBallast grows ballastFile to half of the free space beyond keep bytes, up to ballastMax. The
+// file is an extra safeguard that not every file system supports, so errors are ignored.
 func (s *space) holdBallast(keep int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,8 +137,9 @@ func (s *space) releaseBallast() bool {
 	return s.fs.Remove(s.fs.PathJoin(s.dir, ballastFile)) == nil
 }
 
-// reclaimLogs frees the space that Pebble has allocated beyond the ends of its logs,
-// if the disk is full. That lets a store without ballastFile open. Pebble is closed.
+// reclaimLogs frees the space that Pebble has preallocated beyond the ends of its write-ahead logs
+// in dir, if the disk is full. That lets the store open even if there is no ballastFile to delete.
+// Pebble must be closed.
 func (s *space) reclaimLogs(dir string) {
 	if free, _ := s.free(); free >= deletionReserve || s.fs != vfs.Default {
 		return

@@ -36,7 +36,8 @@ type Store struct {
 	// altering keeps AlterTopic, which may promote, from running during WhileMirror. It is taken before life.
 	altering iolock.Mutex
 
-	// life is held shared by every call, and guards the fields below.
+	// life guards the fields below. Every call holds the read lock, so that Close and reopen, which
+	// take the write lock, wait for the calls in flight.
 	life sync.RWMutex
 	parts
 	up bool // true between Start and Close
@@ -186,7 +187,7 @@ func (s *Store) enterPartition(id backend.Partition) (*partition, error) {
 	return p, err
 }
 
-// do runs f between enter and the matching unlock.
+// do runs f while the store is guaranteed to stay open, or fails if the store is not up.
 func (s *Store) do(f func() error) error {
 	if err := s.enter(); err != nil {
 		return err
@@ -195,7 +196,7 @@ func (s *Store) do(f func() error) error {
 	return f()
 }
 
-// call is do with a result.
+// call is like Store.do, for a function that returns a value.
 func call[T any](s *Store, f func() (T, error)) (zero T, _ error) {
 	if err := s.enter(); err != nil {
 		return zero, err
@@ -204,7 +205,7 @@ func call[T any](s *Store, f func() (T, error)) (zero T, _ error) {
 	return f()
 }
 
-// onPartition is call for one partition.
+// onPartition is like call, but also looks up a partition and passes it to f.
 func onPartition[T any](s *Store, id backend.Partition, f func(*partition) (T, error)) (zero T, _ error) {
 	p, err := s.enterPartition(id)
 	if err != nil {

@@ -16,6 +16,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
+// This file has the methods of Store for records, leader epochs and transactions. Most only make
+// sure that the store is open (Store.enter), look up the partition and delegate to it.
+
 var (
 	_ backend.LeaderEpochs = (*Store)(nil)
 	_ backend.Transactions = (*Store)(nil)
@@ -43,7 +46,9 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 	})
 }
 
-// Concurrency implements backend.Concurrent. Appends overlap while they wait for the disk.
+// Concurrency implements backend.Concurrent. Appends may overlap while they wait for the disk. self
+// is the backend as the caller sees it. If that is a decorator around this store, overlapping is
+// not offered, because the decorator may not support it.
 func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
 	own, _ := self.(*Store)
 	return backend.Concurrency{Appends: own == s}
@@ -95,9 +100,12 @@ func (s *Store) Available(_ context.Context, id backend.Partition, offset, most 
 	return p.available(offset, most)
 }
 
-// RangeReader is for the gateway's Fetch handler, which sends large reads with sendfile.
+// RangeReader returns the function with which the Fetch handler sends large reads with sendfile
+// (ranges.go), or nil if that is not possible. self is the backend as the caller sees it. If that
+// is a decorator around this store, reads must not bypass it.
 func (s *Store) RangeReader(self backend.Logs) rangelog.Reader {
-	// Another file system may store other bytes than it returns.
+	// A custom vfs.FS may transform the data, so that the bytes in its files cannot be sent as they
+	// are.
 	if own, _ := self.(*Store); own != s || s.dir.fs != vfs.Default || !filerange.Supported {
 		return nil
 	}

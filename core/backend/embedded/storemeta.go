@@ -13,6 +13,10 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
+// This file has the methods of Store for everything but records: topics, committed offsets, groups
+// and entries such as ACLs. The helpers do, call and enter (store.go) keep the store open during a
+// call.
+
 var (
 	_ backend.TopicDefaults = (*Store)(nil)
 	_ backend.OffsetLimit   = (*Store)(nil)

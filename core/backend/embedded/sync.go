@@ -10,6 +10,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
+// This file implements storage.sync (Config.Sync), with which an append is acknowledged and shown
+// to readers only after an fsync. A partition runs one fsync at a time, and the appends that arrive
+// meanwhile share the next. Without storage.sync, flush.go decides when to sync. w and mu are the
+// partition's two locks.
+
 // pendingSync is an appended batch that must be synced before it is
 // acknowledged.
 type pendingSync struct {
@@ -20,7 +25,7 @@ type pendingSync struct {
 	result *backend.Appended
 }
 
-// syncRun is a sync with storage.sync that is in flight.
+// syncRun is an fsync in flight. done is closed when it ends.
 type syncRun struct {
 	done chan struct{}
 	// openErr is why the file could not be opened. It is valid once done is closed.

@@ -14,7 +14,8 @@ import (
 // errTorn means that the file ends within a batch.
 var errTorn = errors.New("the file ends within a record batch")
 
-// tail reads whole batches from a segment file through a buffer.
+// tail is a buffered reader of the batches in the first length bytes of a segment file. Despite its
+// name, it can read at any position. buf holds have bytes of the file, beginning at position at.
 type tail struct {
 	in     io.ReaderAt
 	length int64
@@ -23,6 +24,7 @@ type tail struct {
 	have   int64
 }
 
+// tailStep is the size of a pooled buffer, and so the usual size of a read from the file.
 const tailStep = 1 << 20
 
 var tailBuffers = sync.Pool{New: func() any {
@@ -30,6 +32,7 @@ var tailBuffers = sync.Pool{New: func() any {
 	return &b
 }}
 
+// done returns the buffer to the pool, unless it was enlarged for a large batch.
 func (t *tail) done() {
 	if len(*t.buf) == tailStep {
 		tailBuffers.Put(t.buf)
@@ -65,8 +68,8 @@ func (t *tail) header(pos int64) (header, error) {
 	return parseHeader(head)
 }
 
-// hugeBatch is the size above which a length is not trusted with an allocation
-// before the CRC confirms it.
+// hugeBatch is the size above which a batch's CRC is checked piece by piece before the batch is
+// read into memory. A corrupt length field could otherwise cause a huge allocation.
 const hugeBatch = 16 << 20
 
 // batch returns the batch at a position, checked by its CRC; errTorn or
@@ -101,7 +104,8 @@ var (
 // crcAt is where a batch has its CRC, which covers all that follows.
 const crcAt = 17
 
-// checkCRC returns errCRC unless the batch at pos has the right CRC for ending at end.
+// checkCRC checks the CRC of the batch at pos, assuming that the batch ends at position end,
+// whatever its length field says. It returns errCRC for a mismatch.
 func (t *tail) checkCRC(pos, end int64) error {
 	if end > t.length {
 		return errTorn

@@ -70,6 +70,7 @@ func (a *topicAdmin) create(n backend.NewTopic) (backend.Topic, error) {
 	v := topicValue{Name: n.Name, Partitions: n.Partitions, Overrides: maps.Clone(n.Overrides)}
 	t := a.topics.newTopic(uuid.New(), v)
 	epoch := a.identity.epoch
+	// A mirror (mirror.go) needs an epoch above any that its source cluster can have used.
 	if t.mirrorSource() != "" {
 		var err error
 		if epoch, err = a.identity.epochAfter(a.meta, 0, a.clock); err != nil {
@@ -151,6 +152,8 @@ func (a *topicAdmin) alter(id uuid.UUID, change func(map[string]string) (map[str
 		// It is accepted on a full disk, because it may lower the retention.
 		defer a.disk.hurryIfFull()
 		v := topicValue{Name: t.name, Partitions: info.Partitions, Overrides: maps.Clone(overrides)}
+		// The only change of the source that the check above allows is its removal, which turns a
+		// mirror into an ordinary topic.
 		if t.mirrorSource() != overrides[topicconfig.MirrorSource] {
 			return a.promote(t, v)
 		}

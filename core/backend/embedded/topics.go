@@ -21,10 +21,13 @@ const partitionsMax = 200_000
 // topic is a topic and its partitions. The values behind info and partitions
 // are immutable: a change replaces them.
 type topic struct {
-	name       string
-	id         uuid.UUID
-	dir        string       // directory of its segment files
-	epoch      atomic.Int32 // leader epoch; after the start, only a promotion changes it
+	name string
+	id   uuid.UUID
+	dir  string // directory of its segment files
+	// epoch is the leader epoch. While the store is open, it changes only when a mirror is promoted
+	// to an ordinary topic (mirror.go).
+	epoch atomic.Int32
+	// made is true once dir exists. The directory is created with the first segment.
 	made       atomic.Bool
 	info       atomic.Pointer[backend.Topic]
 	partitions atomic.Pointer[[]*partition]
@@ -169,6 +172,7 @@ func (tt *topicTable) grow(t *topic, total int32) {
 	t.partitions.Store(&ps)
 }
 
+// republish makes a topic's changed metadata visible, and invalidates the cached topic list.
 func (tt *topicTable) republish(t *topic, v topicValue) {
 	tt.describe(t, v)
 	tt.mu.Lock()

@@ -8,13 +8,14 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// transactions is the transactional state of a partition. Changing it takes both of the
-// partition's locks; reading it takes either.
+// transactions is a partition's index of open and aborted transactions. Changing it takes both of
+// the partition's locks, w and mu; reading it takes either.
 type transactions struct {
 	txnindex.Index
 	// trimmed is the offset below which the index has forgotten aborted transactions.
 	trimmed int64
-	// rewinds is empty until the log has a transactional batch; see txncheckpoint.go.
+	// rewinds are the offsets from which recovery could rebuild the index; see txncheckpoint.go.
+	// The list is empty until the log has a transactional batch.
 	rewinds []rewindPoint
 }
 
@@ -57,6 +58,8 @@ func (p *partition) id() backend.Partition {
 	return backend.Partition{Topic: p.topic.id, Index: p.index}
 }
 
+// guardAppend returns the backend.Guard that a transactional batch must present to be appended. The
+// guard becomes invalid when the transaction ends, so that a late batch cannot reopen it.
 func (p *partition) guardAppend(w backend.TransactionalWrite) (backend.Guard, error) {
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -68,7 +71,8 @@ func (p *partition) guardAppend(w backend.TransactionalWrite) (backend.Guard, er
 	return p.ensureTransactions().Guard(w, p.clock.ms())
 }
 
-// appendMarker writes one marker. It returns the sync to wait for, if any.
+// appendMarker writes the control batch that commits or aborts a transaction. It also returns the
+// sync to wait for, if any.
 func (p *partition) appendMarker(m backend.Marker) (backend.Appended, *pendingSync) {
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -81,7 +85,9 @@ func (p *partition) appendMarker(m backend.Marker) (backend.Appended, *pendingSy
 		return refused(err), nil
 	}
 	if p.topic.mirrorSource() != "" {
-		// The transaction has no records here, and an error would keep it open until the promotion.
+		// A mirror (mirror.go) rejects producers, so the transaction has no records here. Report
+		// success without writing: an error would keep the transaction open for as long as the
+		// topic is a mirror.
 		return backend.Appended{}, nil
 	}
 	return p.appendBatch(&b, now)

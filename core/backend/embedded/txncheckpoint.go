@@ -9,38 +9,50 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// A partition's transaction index is part of its checkpoint. Recovery compares the
-// checkpoint with the log:
+// This file saves and recovers a partition's transaction index: the in-memory record of its open
+// and aborted transactions, which read_committed fetches need.
 //
-//   - The log ends at or after the checkpoint, as after kill -9. Recovery applies the
-//     batches that follow it.
-//   - The log ends before the checkpoint, as after a power failure. A lost marker has
-//     reopened its transaction, whose start the index no longer knows. Recovery reads the
-//     log again from a rewind point.
-//   - The log has records that the index had forgotten, or it ends before the rewind
-//     point, as after some restores. Recovery reads the whole log.
+// The index is saved with the partition's checkpoint, a periodic snapshot of its state in the
+// metadata store. The checkpoint and the log are not written atomically, so recovery has three
+// cases:
+//
+//   - The log ends at or after the checkpoint, as after kill -9. Recovery loads the saved index and
+//     applies the batches that follow it.
+//   - The log ends before the checkpoint, as after a power failure. If a commit or abort marker was
+//     lost, its transaction is open again, but the saved index no longer knows where it began.
+//     Recovery rebuilds the index by reading the log from a rewind point (see rewindPoint).
+//   - The files do not match the checkpoint, as after some restores from a backup: the log has old
+//     records whose transactions the index has dropped, or ends before the rewind point, or has
+//     other versions of compacted segments. Recovery reads the whole log.
 
-// rewindPoint is a safe place to start a replay: every transaction that is open
-// at or after the offset end starts at or after the offset from.
+// rewindPoint says how far back recovery must read to find all open transactions. If the log still
+// reaches the offset end, then every transaction that is open at its end began at or after the
+// offset from. A point is created from the log end offset (end) and the first offset of the oldest
+// open transaction (from) at one moment.
 type rewindPoint struct{ end, from int64 }
 
-// txnCheckpoint is the stored form of transactions.
+// txnCheckpoint is a partition's transaction index as it is saved in the metadata store.
 type txnCheckpoint struct {
-	next      int64 // the index covers the batches below this offset
-	trimmed   int64
-	rewind    rewindPoint
+	next int64 // the index covers the batches below this offset
+	// trimmed is the log start offset at the time. Aborted transactions below it were dropped.
+	trimmed int64
+	rewind  rewindPoint
+	// producers is the state of the transactional producers, as encoded by txnindex.
 	producers []byte
 	aborted   []backend.AbortedTransaction // stored under keyAborted
 }
 
+// decodeTxnCheckpoint parses a value of keyTransactions: a version byte, four 8-byte offsets, and
+// then the encoded producers. The aborted transactions are loaded separately.
 func decodeTxnCheckpoint(b []byte) (*txnCheckpoint, error) {
 	n := min(len(b), 1+4*8)
 	v := &txnCheckpoint{producers: slices.Clone(b[n:])}
 	return v, numbers(b[:n], &v.next, &v.trimmed, &v.rewind.end, &v.rewind.from)
 }
 
-// saveTransactions adds the index to a checkpoint. synced means that the whole
-// log is on disk. w and mu are held.
+// saveTransactions adds the transaction index to the metadata batch of a checkpoint. It does
+// nothing if the log has never had a transactional batch. synced means that the whole log is on
+// disk. The caller holds p.w and p.mu.
 func (p *partition) saveTransactions(b *batch, synced bool) {
 	t := p.txns
 	if !t.logged() {
@@ -60,8 +72,10 @@ func (p *partition) saveTransactions(b *batch, synced bool) {
 	}
 }
 
-// advanceRewind returns the latest rewind point that a power failure cannot cut off. It
-// keeps about one later point for each segment that is not on disk yet. w and mu are held.
+// advanceRewind updates the partition's list of rewind points, and returns the one to save. That is
+// the latest point whose end is already synced, so that the log still reaches it after a power
+// failure. Later points are kept as candidates, about one for each unsynced segment, and take its
+// place as the syncs catch up. The caller holds p.w and p.mu.
 func (p *partition) advanceRewind(synced bool) rewindPoint {
 	t, durable := p.txns, p.durable
 	if synced || p.syncWrites {
@@ -77,8 +91,9 @@ func (p *partition) advanceRewind(synced bool) rewindPoint {
 	return t.rewinds[0]
 }
 
-// noteTransactional starts a checkpoint for a partition whose first transactional batch
-// was written after its last checkpoint.
+// noteTransactional is called for each transactional batch that recovery scans. If the partition
+// has no saved index, this is its first such batch. An empty index that ends just before the batch
+// then stands in, so that recovery.transactions replays the log from there.
 func (r *recovery) noteTransactional(b *record.Batch) {
 	if r.txns == nil {
 		r.txns = &txnCheckpoint{next: b.BaseOffset, rewind: rewindPoint{from: b.BaseOffset}}
@@ -100,6 +115,7 @@ func (r *recovery) transactions() (changed bool, _ error) {
 		return false, err
 	}
 	rewind, now := rewindPoint{saved.rewind.end, min(saved.rewind.from, p.next)}, p.clock.ms()
+	// whole is the third case in the comment at the top of this file.
 	whole := p.next < rewind.end || p.start < saved.trimmed || len(r.substitute) > 0
 	if whole {
 		rewind = rewindPoint{from: p.start}

@@ -10,8 +10,9 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// Values are a version byte, then fixed fields, big-endian. A value of another
-// length is corrupt; formats.go finds those of a later version.
+// valueVersion is the first byte of most values in the metadata store, whose encodings are in this
+// file. Fixed-size, big-endian fields follow it. A value with an unexpected length is corrupt.
+// formats.go detects values of a later version.
 
 const valueVersion = 1
 
@@ -26,9 +27,9 @@ type topicValue struct {
 	Overrides  map[string]string `json:"configs,omitempty"`
 }
 
-// mirrorMarker prefixes the entry of a mirror. Releases without mirrors would
-// let producers and retention change the topic, so they must refuse the store.
-// Promotion removes the marker.
+// mirrorMarker prefixes the topicValue of a mirror, a read-only copy of another cluster's topic.
+// Releases without mirrors would let producers and retention change the topic, and the prefix makes
+// them refuse the store. It is removed when the mirror becomes an ordinary topic.
 const mirrorMarker = "v2:"
 
 func (v topicValue) encode() ([]byte, error) {
@@ -149,6 +150,7 @@ func decodeIndex(key, b []byte) (of segmentID, e entry, err error) {
 	return of, e, numbers(b, &of.base, &e.pos, &e.maxTime)
 }
 
+// appendNumbers appends a value that consists of valueVersion and the given numbers.
 func appendNumbers(b []byte, ns ...int64) []byte {
 	b = append(b, valueVersion)
 	for _, n := range ns {
@@ -157,6 +159,7 @@ func appendNumbers(b []byte, ns ...int64) []byte {
 	return b
 }
 
+// numbers decodes a value that appendNumbers has encoded into ns.
 func numbers(b []byte, ns ...*int64) error {
 	if err := format.EmbeddedValue.Check(b); err != nil {
 		return err

@@ -8,6 +8,9 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// This file has helpers that read batch headers and single batches from a segment file, for lookups
+// by offset, timestamp or leader epoch.
+
 var walkBuffers = sync.Pool{New: func() any { return new(make([]byte, 64<<10)) }}
 
 // placedHeader is the header of the batch at a position.

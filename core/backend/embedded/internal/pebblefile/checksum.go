@@ -17,8 +17,12 @@ func checksum(b []byte) uint32 {
 	return bits.RotateLeft32(crc32.Checksum(b, castagnoli), checksumShift) + checksumDelta
 }
 
-// findFlip returns the one bit of b whose change gives b the stored checksum, or -1.
-// The difference between two CRCs depends only on how far that bit is from the end.
+// findFlip looks for a single flipped bit in b. It returns the index of the bit whose inversion
+// gives b the stored checksum, or -1 if there is none.
+//
+// A CRC is linear: inverting one bit changes it by an amount that depends only on the bit's
+// distance from the end. The loop computes that amount for each bit, from the last to the first,
+// and compares it with the observed difference.
 func findFlip(b []byte, stored uint32) int {
 	want := bits.RotateLeft32(stored-checksumDelta, -checksumShift) ^ crc32.Checksum(b, castagnoli)
 	difference := uint32(1)

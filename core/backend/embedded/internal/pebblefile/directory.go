@@ -13,6 +13,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 )
 
+// This file lists the files of a Pebble database, and reads from its manifest (Pebble's log of
+// changes to its set of files) which write-ahead logs are still needed.
+
 // firstSequence is the sequence number of the first key in a database.
 const firstSequence = 10
 
@@ -81,6 +84,7 @@ const (
 	tagLastSequence = 4
 )
 
+// readVersion returns the state that results from all records of a manifest.
 func readVersion(records [][]byte) version {
 	v := version{lastSequence: firstSequence - 1}
 	for _, record := range records {
@@ -89,6 +93,8 @@ func readVersion(records [][]byte) version {
 	return v
 }
 
+// apply reads the leading fields of one manifest record. Each is a tag and a varint, which for the
+// comparer is the length of a name. It stops at the first other tag, as no later field is needed.
 func (v *version) apply(record []byte) {
 	for len(record) > 1 {
 		tag := record[0]

@@ -23,7 +23,8 @@ func SyncNote(sequence uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte(syncNote), sequence)
 }
 
-// Findings is what Inspect cannot judge from the files alone.
+// Findings are irregularities that may or may not be damage. The caller decides, because that
+// depends on how the last process ended.
 type Findings struct {
 	// NoLog means that there is no write-ahead log at all.
 	NoLog bool

@@ -49,6 +49,7 @@ func (c logContent) resumes() bool {
 	return c.invalid >= 0 && (c.closed || c.before < len(c.records))
 }
 
+// header returns the size of a chunk's header in this file.
 func (l logFile) header() int {
 	if l.number == 0 {
 		return manifestHeader
@@ -76,10 +77,13 @@ func (l logFile) chunk(b []byte) (chunk []byte, position int) {
 	return b[:size], position
 }
 
+// owns reports whether a chunk is valid and belongs to this log, not to an earlier use of the file.
 func (l logFile) owns(chunk []byte) bool {
 	return chunk != nil && (l.number == 0 || binary.LittleEndian.Uint32(chunk[manifestHeader:]) == l.number)
 }
 
+// endsAt reports whether b begins with the end-of-file marker of a write-ahead log: an empty chunk
+// that has the next log number.
 func (l logFile) endsAt(b []byte) bool {
 	return l.number != 0 && len(b) >= walHeader && zero(b[:6]) && b[6] == lastChunk+wholeChunk &&
 		binary.LittleEndian.Uint32(b[manifestHeader:]) == l.number+1
@@ -151,8 +155,9 @@ func (l logFile) flippedBit(pos int) int {
 	return -1
 }
 
-// unwritten reports whether a bit of the chunk at pos lies in a sector that was
-// never written. The end of a torn chunk can lack just one bit.
+// unwritten reports whether a bit of the chunk at pos lies in a sector that is all zeros, and so
+// was probably never written. If the missing end of a torn chunk had only one bit set, the chunk
+// would otherwise be mistaken for one with a flipped bit.
 func (l logFile) unwritten(pos, bit int) bool {
 	start := bit / 8 / sectorSize * sectorSize
 	return zero(l.data[max(start, pos):min(start+sectorSize, len(l.data))])
