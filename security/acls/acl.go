@@ -59,6 +59,7 @@ func check(acl security.ACL) error {
 	return checkTexts(acl, invalid)
 }
 
+// checkTexts validates an ACL's resource name, principal and host. invalid builds the error.
 func checkTexts(acl security.ACL, invalid func(string, ...any) error) error {
 	size := 0
 	for _, text := range []string{acl.Name, acl.Principal, acl.Host} {

@@ -12,7 +12,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// kind is the kind of the backend's entries that hold ACLs.
+// kind identifies ACLs among the backend's entries, the named values in which it stores cluster
+// metadata (backend.Entries). Each ACL is one entry.
 const kind = format.KindACL
 
 // entry is the stored form of an ACL. Enumerations use Kafka's numeric codes.

@@ -11,6 +11,10 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
+// This file indexes ACLs for authorization checks: by resource type, then by resource pattern (a
+// literal name or a prefix), then by principal. A check looks up the patterns that match the
+// resource, and combines the operations that their ACLs allow and deny (rules.go).
+
 // Wildcards.
 const (
 	anyName = "*"
@@ -101,10 +105,12 @@ func longestPrefix(p *pattern, name string) *pattern {
 	return p
 }
 
-// prefix returns the longest prefixed pattern that matches a name; its shorter
-// links lead to the other matches. The result is in the chain of the last
-// pattern that sorts at or before the name, because every string that sorts
-// between a prefix and the name also has that prefix.
+// prefix returns the longest prefixed pattern that matches a name, or nil. Following its shorter
+// links gives all other matches.
+//
+// A binary search finds the last pattern that sorts at or before the name. Every match is that
+// pattern or a prefix of it, because any string that sorts between a prefix and the name also
+// begins with that prefix. So it is enough to follow that pattern's shorter links.
 func (r *resources) prefix(name string) *pattern {
 	i, found := slices.BinarySearchFunc(r.prefixed, name, func(p *pattern, name string) int { return cmp.Compare(p.name, name) })
 	switch {
@@ -141,13 +147,14 @@ func (ix *index) authorize(c *client, op kmsg.ACLOperation, on security.Resource
 	return ops.denied&asked == 0 && ops.allowed&asked != 0
 }
 
-// probe is the resource name that AuthorizeAny checks first, as Kafka does.
+// probe is an arbitrary resource name that authorizeAny checks first. Kafka uses the same one.
 const probe = "hardcode"
 
-// authorizeAny reports whether the operation could be allowed on any resource
-// of a type. It follows Kafka's Authorizer.authorizeByResourceType. It first
-// checks the probe name, which stands for names that only wildcards match. The
-// remaining checks ignore implied operations.
+// authorizeAny reports whether the operation is allowed on at least one resource of a type, like
+// Kafka's Authorizer.authorizeByResourceType. It first checks the probe name, which stands for the
+// names that only wildcard ACLs match. It then looks for a pattern that allows the operation and is
+// not overridden by a denial. As in Kafka, that search ignores implied operations, such as DESCRIBE
+// for an ACL that allows READ.
 func (ix *index) authorizeAny(c *client, op kmsg.ACLOperation, on kmsg.ACLResourceType, ifNone bool) bool {
 	if ix.authorize(c, op, security.Resource{Type: on, Name: probe}, ifNone) {
 		return true

@@ -36,8 +36,9 @@ type List struct {
 	// index serves authorization checks. It is nil until the list is loaded.
 	index atomic.Pointer[index]
 
-	// reloader keeps the list in sync with the backend. Its lock is held for the
-	// whole of a change, including the write to the backend.
+	// reloader reloads the list when the stored ACLs may differ from it: after a change through
+	// another gateway, or a write whose outcome is unknown. Its lock is held for the whole of a
+	// change, including the write to the backend.
 	reloader *entrysync.Reader
 	mu       sync.RWMutex
 	acls     map[security.ACL]struct{} // guarded by mu
@@ -75,7 +76,7 @@ func (l *List) load(ctx context.Context) error {
 	return nil
 }
 
-// publish puts a list into effect.
+// publish replaces the ACLs in memory, and rebuilds the index that authorization checks use.
 func (l *List) publish(acls map[security.ACL]struct{}) {
 	l.mu.Lock()
 	l.acls = acls
@@ -221,6 +222,7 @@ func (l *List) change(ctx context.Context, acls map[security.ACL]struct{}, remov
 		}
 	})
 	l.publish(next)
+	// If the outcome of the write is unknown, this starts a reload.
 	l.reloader.Ended(err)
 	return err
 }

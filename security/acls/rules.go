@@ -8,12 +8,16 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
+// This file reduces the ACLs of one resource pattern and one principal to bit sets of allowed and
+// denied operations, so that an authorization check needs only a few bitwise operations.
+
 // set is a set of operations: bit n for the operation with the number n.
 type set uint32
 
 // all is every operation, including those that this package does not know.
 const all = ^set(0)
 
+// only returns the set that contains just op. It is empty if op is out of range.
 func only(op kmsg.ACLOperation) set {
 	if op < 0 {
 		return 0
@@ -54,12 +58,14 @@ func (s *sets) add(acl security.ACL) {
 	s.named |= named
 }
 
+// and returns the combined effect of two groups of ACLs: the union of each of their sets.
 func (s sets) and(other sets) sets {
 	return sets{s.allowed | other.allowed, s.named | other.named, s.denied | other.denied}
 }
 
 // rules holds the ACLs of one pattern for one principal, by host.
 type rules struct {
+	// anywhere is for the ACLs with the host "*", and from for those with a specific host.
 	anywhere sets
 	from     []hostSets
 }
@@ -100,8 +106,8 @@ func (r *rules) of(from *client) sets {
 	return s
 }
 
-// client is a requester. Its address is parsed lazily, when an ACL first needs
-// it.
+// client is the principal and IP address whose access is being checked. host is the address as
+// text. It is parsed only when an ACL names a specific host; tried records that this was done.
 type client struct {
 	principal security.Principal
 	host      string

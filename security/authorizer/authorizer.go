@@ -28,6 +28,7 @@ type Candidate struct {
 	Make func() (security.Authorizer, error)
 }
 
+// key describes the configuration key that selects a candidate. It also accepts [None].
 var key = choice.Key[Candidate]{
 	Name: "authorization.authorizer", Kind: "authorizers", NameOf: func(c Candidate) string { return c.Name }, Words: []string{None},
 }

@@ -30,8 +30,10 @@ type results struct {
 	ACLs       security.ACLs
 }
 
+// words tells the configuration check which values authorization.authorizer accepts.
 func words(p params) choice.Out { return key.Tell(p.Candidates) }
 
+// provide creates the selected authorizer, and wraps it so that super users are allowed everything.
 func provide(p params) (results, error) {
 	users, err := p.Config.superUsers()
 	if err != nil {

@@ -1,19 +1,18 @@
-// Package iggypermissions is the authorizer "iggy": a client has the
-// permissions of the Iggy user with the same name.
+// Package iggypermissions is the authorizer "iggy": a client has the permissions of the Iggy user
+// with the same name.
 //
-// The gateway looks up users with its own Iggy account, which needs the
-// permission read_users. Results are cached for [Config.CacheTime] and
-// refreshed in the background before they expire, so that requests are
-// authorized from memory. Unknown and inactive users are denied everything, as
-// is a user who could not be looked up.
+// The gateway looks up users with its own Iggy account, which needs the permission read_users.
+// Results are cached for [Config.CacheTime] and refreshed in the background before they expire, so
+// that requests are authorized from memory. Unknown and inactive users are denied everything, as is
+// a user who could not be looked up.
 //
-// While the server is unreachable, cached permissions stay valid for
-// [Config.StaleTime]. They give no access to topics meanwhile, because the
-// topics are on the same server. But Kafka clients retry after an outage and
-// treat a denial as fatal, so a denial would make consumers leave their groups.
+// While the server is unreachable, cached permissions stay valid for [Config.StaleTime]. Denying
+// access instead would do harm: Kafka clients retry after an outage but treat a denial as fatal, so
+// consumers would leave their groups. Outdated permissions give no access to topics meanwhile,
+// because the topics are on the same server.
 //
-// The tables in rights.go map Iggy permissions to Kafka operations. kafka-acls
-// can list them; only Iggy's own tools can change them.
+// The tables in rights.go map Iggy permissions to Kafka operations. kafka-acls can list the
+// permissions; only Iggy's own tools can change them.
 package iggypermissions
 
 import (
@@ -46,7 +45,8 @@ const (
 	// lookupTimeout bounds one lookup, independently of the requests that wait for
 	// it.
 	lookupTimeout = 10 * time.Second
-	// placesFresh is how long the IDs of streams and topics are cached.
+	// placesFresh is how long the "places" are cached: the mapping from Iggy's numeric stream and
+	// topic IDs, which permissions refer to, to names.
 	placesFresh = time.Second
 	// logInterval is the minimum time between two log lines about rejected
 	// lookups.
@@ -163,10 +163,15 @@ func (a *Authorizer) AuthorizeAny(ctx context.Context, who security.Requester, o
 	return g.other(op, on)
 }
 
+// nothing is the empty set of permissions.
 var nothing = &grants{}
 
-// grantsOf returns a principal's permissions. An unauthenticated client has
-// none, even if an Iggy user is named ANONYMOUS.
+// grantsOf returns a principal's permissions. An unauthenticated client has none, even if an Iggy
+// user is named ANONYMOUS.
+//
+// Once a cached entry is half of CacheTime old, grantsOf starts a refresh in the background. It
+// waits for the refresh only if it has no valid entry. Concurrent calls for one user share a
+// lookup.
 func (a *Authorizer) grantsOf(ctx context.Context, p security.Principal) *grants {
 	if p.Type != security.UserType || p.Name == "" || p == security.Anonymous || ctx.Err() != nil {
 		return nothing
@@ -214,6 +219,7 @@ func (a *Authorizer) held(e entry, now time.Time) *grants {
 	return e.grants
 }
 
+// known returns a user's cache entry, or the zero entry.
 func (a *Authorizer) known(user string) entry {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -16,6 +16,8 @@ import (
 	"github.com/iggykafka/gateway/security/acls"
 )
 
+// This file presents Iggy's permissions as read-only Kafka ACLs, so that kafka-acls can list them.
+
 // listFresh is how long the listing of all permissions is cached. A DeleteAcls
 // request reads it once per filter.
 const listFresh = time.Second
@@ -89,7 +91,9 @@ func (a *Authorizer) unlisted(err error) error {
 	return security.Refuse(kerr.UnknownServerError, "The Iggy server rejected the gateway's request for user permissions.")
 }
 
-// aclsOf returns the ACLs that are equivalent to a user's permissions.
+// aclsOf returns the ACLs that are equivalent to a user's permissions. Rights on all topics become
+// wildcard ACLs, and a single topic gets ACLs only for what it allows beyond those. at has the
+// names of the existing streams and topics.
 func (a *Authorizer) aclsOf(who security.Principal, g *grants, at iggy.Places) []security.ACL {
 	if who == security.Anonymous {
 		return nil // grantsOf denies this name everything
@@ -102,6 +106,8 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, at iggy.Places) [
 		})
 	}
 	everywhere := g.global
+	// Without a mapping of topics to streams, all topics are in one stream, so the rights on that
+	// stream apply to every topic.
 	if !a.server.Mapped() {
 		for _, r := range g.streams { // there is only one stream
 			everywhere |= r
@@ -126,8 +132,8 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, at iggy.Places) [
 	return list
 }
 
-// operations calls each for the topic operations that r allows and others does
-// not.
+// operations calls each for every Kafka topic operation that the rights r allow and the rights
+// others do not.
 func operations(r, others rights, each func(kmsg.ACLOperation)) {
 	for _, rule := range topicRules {
 		if holds(r, rule.operation) && !holds(others, rule.operation) {

@@ -7,6 +7,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 )
 
+// This file maps Iggy's permissions to Kafka operations. Iggy groups topics into streams, and
+// grants permissions globally, for a stream or for a topic. They are first reduced to a set of
+// rights for each of those levels (grants). topicRules and otherRules then say which rights each
+// Kafka operation requires. In Iggy's terms, to poll is to consume and to send is to produce.
+
 // rights is a set of permissions on a topic.
 type rights uint8
 
@@ -53,8 +58,9 @@ type grants struct {
 	readServers, manageServers, manageUsers bool
 }
 
-// newGrants converts an Iggy user's permissions. It ignores those for streams
-// and topics that the gateway does not expose to Kafka clients.
+// newGrants converts an Iggy user's permissions. at translates the numeric stream and topic IDs in
+// them to names. Permissions for streams and topics that the gateway does not expose to Kafka
+// clients are ignored.
 func newGrants(user iggcon.UserInfoDetails, at iggy.Places) *grants {
 	g := &grants{}
 	p := user.Permissions
@@ -66,6 +72,8 @@ func newGrants(user iggcon.UserInfoDetails, at iggy.Places) *grants {
 	g.manageUsers = p.Global.ManageUsers
 	g.addStreams(p.Streams, at)
 	g.everywhere, g.somewhere = g.global, g.global
+	// A right that the user has on every stream of the gateway applies to all topics, provided that
+	// all of those streams exist.
 	if in := all; len(at.Streams) > 0 && !at.Missing {
 		for _, name := range at.Streams {
 			in &= g.streams[name]
@@ -186,6 +194,7 @@ func (g *grants) topic(op kmsg.ACLOperation, stream, name string) bool {
 // existing or future topic.
 func (g *grants) anyTopic(op kmsg.ACLOperation) bool { return holds(g.somewhere, op) }
 
+// holds reports whether the rights r allow an operation on a topic.
 func holds(r rights, op kmsg.ACLOperation) bool {
 	for _, rule := range topicRules {
 		if rule.operation == op {

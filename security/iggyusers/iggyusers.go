@@ -43,14 +43,14 @@ const (
 	// plus the user name. The least recently used one is evicted, and is checked
 	// again when it returns.
 	maxRemembered = 10_000
-	// maxWaiting bounds the checks that are queued for the server. Further ones
-	// fail at once, because each holds one of the sasl.max_logins slots, which
-	// clients with cached passwords need too.
+	// maxWaiting bounds the checks that are queued for the server. Further ones fail at once. The
+	// gateway runs at most sasl.max_logins authentications at a time, and a long queue would leave
+	// no slot for clients whose passwords are cached.
 	maxWaiting = 8
-	// minRefusalTime is the minimum duration of a failed check. The server
-	// responds faster for an unknown user, which would reveal which users exist.
-	// The attempt keeps its authentication slot meanwhile, or the wait of the next
-	// one would reveal the same.
+	// minRefusalTime is the minimum duration of a failed check. The server responds faster for an
+	// unknown user, which would reveal which users exist. The attempt keeps its sasl.max_logins
+	// slot during the delay. Otherwise an attacker could learn the same from how long the next
+	// attempt waits for a slot.
 	minRefusalTime = 250 * time.Millisecond
 )
 
@@ -73,10 +73,11 @@ type Passwords struct {
 
 	flights singleflight.Group
 	waiting chan struct{} // semaphore for queued and running checks
-	asking  chan struct{}
-	rate    *rate.Limiter
-	least   time.Duration // minRefusalTime
-	work    *tasks.Group
+	// asking is the semaphore for running checks.
+	asking chan struct{}
+	rate   *rate.Limiter
+	least  time.Duration // minRefusalTime
+	work   *tasks.Group
 }
 
 // New returns a password source for a server. It must be closed.
@@ -95,12 +96,15 @@ func (p *Passwords) Close() { p.work.Stop() }
 // Verify implements plain.Passwords.
 func (p *Passwords) Verify(ctx context.Context, _ security.Requester, user, password string) error {
 	began := time.Now()
+	// The mark is a keyed hash that stands for the password in the cache.
 	mark := p.known.Mark(user, password)
 	if p.remembers(user, mark) {
 		return nil
 	}
 	until, cached := p.known.Peek(user)
 	err := p.check(ctx, began, user, password, mark)
+	// The server could not check the password, but the client has learned that it is not the cached
+	// one. ErrCacheMismatch makes the attempt count toward the limit on failures.
 	if err != nil && !errors.Is(err, plain.ErrWrong) && cached && began.Before(until) {
 		return fmt.Errorf("%w (%w)", err, sasl.ErrCacheMismatch)
 	}

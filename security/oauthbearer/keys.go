@@ -33,8 +33,9 @@ const (
 // errKey means that a token's key ID is not in the set.
 var errKey = fmt.Errorf("%w: the token's signing key is not in the JWKS", jwkset.ErrKeyNotFound)
 
-// Keys is a key set that is reloaded periodically. It is safe for concurrent
-// use, and implements jwkset.Storage for readers.
+// Keys holds the public keys with which token signatures are verified. They come from a JSON Web
+// Key Set (JWKS, RFC 7517) in a file or at a URL, which is reloaded periodically. It is safe for
+// concurrent use, and implements jwkset.Storage for readers.
 type Keys struct {
 	jwkset.Storage
 	source  source
@@ -167,8 +168,9 @@ func (k *Keys) KeyRead(ctx context.Context, id string) (jwkset.JWK, error) {
 // If a reload is in flight, it waits for that instead, or until ctx is done.
 func (k *Keys) reloadIfDue(ctx context.Context) {
 	if !k.reading.TryAcquire(1) {
-		// A waiting login holds one of sasl.max_logins. Waiting for an issuer that is
-		// known to fail would lock out the clients whose keys are loaded.
+		// Another reload is in flight. Do not wait for it if the last one failed: each waiting
+		// authentication occupies one of the sasl.max_logins slots, and would block the clients
+		// whose keys are already loaded.
 		if k.failed.Load() || k.reading.Acquire(ctx, 1) != nil {
 			return
 		}
@@ -193,6 +195,8 @@ func (k *Keys) load(ctx context.Context) error {
 // could not be loaded.
 func (k *Keys) unsure() bool { return k.failed.Load() || k.empty() }
 
+// loadLocked reads the key set and replaces the keys. After an error, the previous keys stay in
+// use. The caller holds k.reading.
 func (k *Keys) loadLocked(ctx context.Context) (err error) {
 	defer func() {
 		k.loadedAt = time.Now()

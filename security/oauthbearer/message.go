@@ -24,7 +24,8 @@ var (
 // separator separates the parts of a message, and ends it when doubled.
 const separator = "\x01"
 
-// parse reads a client's message (RFC 7628 §3.1):
+// parse reads a client's message (RFC 7628 §3.1). It returns the bearer token and, in as, the
+// optional authorization ID: the user that the client asks to act as. The syntax is:
 //
 //	n,[a=authzid],\x01auth=Bearer token\x01[name=value\x01]...\x01
 func parse(message string) (as, token string, err error) {
@@ -77,6 +78,7 @@ func parseHeader(header string) (as string, err error) {
 		return "", nil
 	}
 	name, found := strings.CutPrefix(fields[1], "a=")
+	// "," and "=" are escaped as =2C and =3D. Any other "=" is invalid.
 	plain := strings.NewReplacer("=2C", "", "=3D", "").Replace(name)
 	if !found || name == "" || strings.Contains(plain, "=") {
 		return "", errMessage

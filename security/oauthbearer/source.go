@@ -17,6 +17,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
+// This file has the two implementations of the interface source (keys.go), from which the JSON Web
+// Key Set is loaded: a local file and a URL. Their method every returns the longest interval
+// between two reads, and read returns nil if the content is known to be unchanged.
+
 // file is a key set in a file, which is read when it has changed.
 type file struct {
 	path     string
@@ -77,7 +81,9 @@ func (r *remote) prepare() (*http.Client, http.Header, error) {
 
 // redirect is the http.Client's CheckRedirect. It rejects unsafe redirects.
 func redirect(to *http.Request, via []*http.Request) error {
-	if to.URL.Host != via[0].URL.Host { // net/http would pass it to subdomains and other ports
+	// Send the bearer token only to the configured host. net/http would also forward it to
+	// subdomains and other ports.
+	if to.URL.Host != via[0].URL.Host {
 		to.Header.Del("Authorization")
 	}
 	switch {

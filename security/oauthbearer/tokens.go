@@ -104,6 +104,10 @@ func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 }
 
 // parse checks a token's signature and standard claims, and stores its claims in read.
+//
+// A token usually names its signing key in the "kid" header. If the key is unknown, the issuer may
+// have rotated its keys, so the key set is reloaded. If that fails, the error is
+// sasl.ErrUnavailable, because the token may well be valid.
 func (t *Tokens) parse(ctx context.Context, token string, read jwt.MapClaims) (*jwt.Token, error) {
 	unnamed := false
 	keyOf := func(parsed *jwt.Token) (any, error) {
@@ -160,6 +164,7 @@ var reasons = []error{
 	jwt.ErrTokenMalformed, jwt.ErrTokenInvalidClaims,
 }
 
+// reason replaces an error of the jwt library with one that is safe to log.
 func reason(err error) error {
 	for _, known := range reasons {
 		if errors.Is(err, known) {

@@ -17,8 +17,8 @@ type Candidate struct {
 	Make func() (Passwords, error)
 }
 
-// key describes sasl.plain.passwords. It also accepts [Auto], which Choose
-// resolves to a name.
+// key describes the configuration key that selects a candidate. Besides the candidates' names, it
+// accepts [Auto], which Choose resolves to a name.
 var key = choice.Key[Candidate]{
 	Name: "sasl.plain.passwords", Kind: "candidates", NameOf: func(c Candidate) string { return c.Name }, Words: []string{Auto},
 }

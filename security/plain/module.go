@@ -32,6 +32,7 @@ var Module = fx.Module("plain", fx.Provide(
 		m, err := Choose(p.Config.Passwords, p.candidates())
 		return sasl.Out{Mechanism: m}, err
 	},
+	// Tell the configuration check which values sasl.plain.passwords accepts.
 	func(p params) choice.Out { return key.Tell(p.candidates()) },
 ))
 

@@ -54,7 +54,8 @@ const (
 // Mechanism is PLAIN. It implements sasl.Mechanism.
 type Mechanism struct {
 	passwords Passwords
-	missing   error
+	// missing is why the mechanism cannot be used, or nil.
+	missing error
 }
 
 // New returns the mechanism with a password source.

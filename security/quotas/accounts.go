@@ -9,6 +9,11 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
+// An account records the recent usage of one client, or of all clients that share a quota. Clients
+// choose their own client IDs, so the number of accounts is limited (quotas.max_accounts). Beyond
+// the limit, new clients are charged to one overflow account for each user and, if those run out
+// too, to an account that they all share.
+
 const (
 	// shards is the number of independently locked maps of accounts.
 	shards = 32
@@ -67,8 +72,9 @@ func newAccounts(w windows, most int) *accounts {
 	return a
 }
 
-// of returns the account for a key. If the shard is full, it returns the
-// overflow account of user, or else the shared one.
+// of returns the account for a key, and creates it if necessary. If the key's shard is full, it
+// returns the overflow account of user, or else the shared one. now is the time since the quota
+// manager was created.
 func (a *accounts) of(k key, user string, now time.Duration) *account {
 	k.user, k.client = short(k.user), short(k.client)
 	s := &a.shards[(maphash.String(a.seed, k.client)^maphash.String(a.seed, k.user)*3)%shards]

@@ -11,7 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// ranges is the upper bound of a quota's value.
+// ranges describes the values that are valid for one quota key. All must be positive. If most is
+// set, they must also be integers that do not exceed it.
 type ranges struct {
 	most  float64 // 0: unbounded, and fractions are allowed
 	named string  // the Kafka type whose maximum that is, for messages
@@ -59,8 +60,8 @@ func invalid(format string, args ...any) error {
 // address, in bytes.
 const longestEntity = 4096
 
-// checkEntity validates an entity, and returns the quota keys that are valid
-// for it.
+// checkEntity validates an entity, which says whom a quota applies to: a user, a client ID, both,
+// or an IP address. It returns the quota keys that are valid for the entity.
 func checkEntity(e security.QuotaEntity) (map[string]ranges, error) {
 	if len(e) == 0 {
 		return nil, invalid("Invalid empty client quota entity")

@@ -21,7 +21,10 @@ type index struct {
 	anyone    float64 // the quota of all other addresses
 }
 
-// levels are the quotas of one kind, in order of precedence.
+// levels are the quotas of one kind, such as produced bytes, in Kafka's order of precedence (see
+// the package comment). "any" in a field's name stands for Kafka's default entity: userAnyClient
+// has the quotas for a named user with the default client ID. configured is the fallback from the
+// gateway's configuration.
 type levels struct {
 	some bool // at least one quota is set
 
@@ -38,8 +41,8 @@ type levels struct {
 
 type pair struct{ user, client string }
 
-// found is a client's quota, and whether its account is keyed by user, by
-// client ID, or by both.
+// found is the quota that applies to a client. byUser and byClient say how usage is counted against
+// it: separately for each user, for each client ID, or for each pair of both.
 type found struct {
 	quota            float64 // 0: none
 	byUser, byClient bool
@@ -116,7 +119,7 @@ func newIndex(entries map[string]security.QuotaEntry, c Config) *index {
 	return ix
 }
 
-// add adds the quota of an entity.
+// add stores the quota of an entity at its level. A nil name in the entity means the default.
 func (l *levels) add(e security.QuotaEntity, quota float64) {
 	user, byUser := e[userType]
 	client, byClient := e[clientType]

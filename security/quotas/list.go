@@ -13,8 +13,12 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// DescribeQuotas implements security.QuotaList. The maps of the entries are shared:
-// read only.
+// This file implements DescribeClientQuotas and AlterClientQuotas. An entity says whom a quota
+// applies to. It maps entity types (user, client-id, ip) to names, where a nil name means the
+// default.
+
+// DescribeQuotas implements security.QuotaList. The returned entries share their maps with q, so
+// the caller must not modify them.
 func (q *Quotas) DescribeQuotas(ctx context.Context, filters []security.QuotaFilter, strict bool) ([]security.QuotaEntry, error) {
 	if err := q.reloader.Await(ctx); err != nil {
 		return nil, err
@@ -104,6 +108,7 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 		return errs
 	}
 	if err := q.entries.ChangeEntries(ctx, kind, stored); err != nil {
+		// If the outcome of the write is unknown, this starts a reload.
 		q.reloader.Ended(err)
 		for i := range errs {
 			if errs[i] == nil {

@@ -83,10 +83,12 @@ func orDefault(c Config) Config {
 	return c
 }
 
+// managers describes the configuration key that selects a candidate. It also accepts [None].
 var managers = choice.Key[Candidate]{
 	Name: "quotas.keeper", Kind: "keepers", NameOf: func(c Candidate) string { return c.Name }, Words: []string{None},
 }
 
+// words tells the configuration check which values quotas.keeper accepts.
 func words(p params) choice.Out { return managers.Tell(p.Candidates) }
 
 func provide(p params) (results, error) {

@@ -19,14 +19,16 @@ import (
 type Quotas struct {
 	config  Config
 	entries backend.Entries
+	// epoch is when q was created. Accounts measure time from it.
 	epoch   time.Time
 	windows windows
 	// index serves the lookups of clients' quotas.
 	index    atomic.Pointer[index]
 	accounts *accounts
 
-	// reloader keeps the list in sync with the backend. Its lock is held for the
-	// whole of a change, including the write to the backend.
+	// reloader reloads the list when the stored quotas may differ from it: after a change through
+	// another gateway, or a write whose outcome is unknown. Its lock is held for the whole of a
+	// change, including the write to the backend.
 	reloader *entrysync.Reader
 	mu       sync.RWMutex
 	list     map[string]security.QuotaEntry // by name of the stored entry; guarded by mu
@@ -64,7 +66,7 @@ func (q *Quotas) load(ctx context.Context) error {
 	return nil
 }
 
-// publish puts a list into effect.
+// publish replaces the quotas in memory, and rebuilds the index that lookups use.
 func (q *Quotas) publish(list map[string]security.QuotaEntry) {
 	q.mu.Lock()
 	q.list = list
@@ -72,7 +74,7 @@ func (q *Quotas) publish(list map[string]security.QuotaEntry) {
 	q.index.Store(newIndex(list, q.config))
 }
 
-// Use implements security.Quotas.
+// Use implements security.Quotas. It records usage, and returns how long to throttle the client.
 func (q *Quotas) Use(who security.Requester, kind security.QuotaKind, amount float64) time.Duration {
 	f := q.find(who, kind)
 	if f.quota == 0 {
@@ -82,7 +84,8 @@ func (q *Quotas) Use(who security.Requester, kind security.QuotaKind, amount flo
 	return account.use(now, q.windows, kind, f.quota, amount*unit(kind))
 }
 
-// TryUse implements security.Quotas.
+// TryUse implements security.Quotas. It records usage only if the client is within its quota, and
+// otherwise returns how long the client must wait.
 func (q *Quotas) TryUse(who security.Requester, kind security.QuotaKind, amount float64) time.Duration {
 	f := q.find(who, kind)
 	if f.quota == 0 {
@@ -92,7 +95,8 @@ func (q *Quotas) TryUse(who security.Requester, kind security.QuotaKind, amount 
 	return account.tryUse(now, q.windows, kind, f.quota, amount*unit(kind))
 }
 
-// Most implements security.Quotas.
+// Most implements security.Quotas. It returns the largest amount that an idle client can use at
+// once without being throttled.
 func (q *Quotas) Most(who security.Requester, kind security.QuotaKind) float64 {
 	f := q.find(who, kind)
 	if f.quota == 0 {
@@ -116,6 +120,7 @@ func (q *Quotas) find(who security.Requester, kind security.QuotaKind) found {
 	return l.find(who.Principal.Name, who.ClientID)
 }
 
+// account returns the account that tracks a client's usage of a quota, and the time since q.epoch.
 func (q *Quotas) account(f found, who security.Requester, kind security.QuotaKind) (*account, time.Duration) {
 	k := key{kind: kind}
 	if f.byUser {

@@ -9,9 +9,10 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// kind is the kind of the backend entries that hold quotas. Each entity has one
-// entry: its name is the entity and its value is the quotas, both as JSON
-// objects. encoding/json sorts map keys, so an entity always has the same name.
+// kind identifies quotas among the backend's entries, the named values in which it stores cluster
+// metadata (backend.Entries). Each quota entity, such as a user or a client ID, has one entry. The
+// entry's name is the entity and its value is the quotas, both as JSON objects. encoding/json sorts
+// map keys, so an entity always has the same name.
 const kind = format.KindQuota
 
 // nameOf returns the name of an entity's entry.

@@ -8,9 +8,10 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// fakes creates credentials for users that do not exist. They are derived from
-// a secret, so that a name always gets the same salt. The secret is that of the
-// credential store or, if it has none, a random one per process.
+// fakes creates credentials for users that do not exist, so that a client cannot tell from the
+// server's challenge whether a user exists. They are derived from a secret, so that a name always
+// gets the same salt, as a real user would. The secret is that of the credential store (kept) or,
+// if the store has none, a random one that lasts as long as the process (own).
 type fakes struct {
 	kept security.ScramFakes // nil if the store keeps no secret
 	own  []byte
@@ -41,8 +42,8 @@ func shapeOf(users security.ScramCredentials, mechanism int8) security.ScramShap
 	return security.KafkaScramShape
 }
 
-// credential returns the fake credential of a user. Expand cannot fail here,
-// because salts are far below its limit of 16,320 bytes.
+// credential returns the fake credential of a user, with the iteration count and salt format in
+// shape. hkdf.Expand cannot fail here, because the output is far below its limit of 16,320 bytes.
 func (f fakes) credential(mechanism int8, user string, shape security.ScramShape) security.ScramCredential {
 	size := security.ScramHash(mechanism)().Size()
 	raw, _ := hkdf.Expand(sha512.New, f.secret(), security.ScramName(mechanism)+"/"+user, shape.SaltLength+2*size)

@@ -53,6 +53,7 @@ func (p *Passwords) Check(ctx context.Context, user, password string) (bool, err
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
+	// The mark is a keyed hash that stands for the password in the cache.
 	mark := p.known.Mark(user, password)
 	if p.remembers(user, mark) {
 		return true, nil
@@ -61,6 +62,8 @@ func (p *Passwords) Check(ctx context.Context, user, password string) (bool, err
 		return false, err
 	}
 	defer p.turns.Give()
+	// Check every mechanism, with a fake credential where the user has none, so that the duration
+	// does not reveal which credentials exist.
 	is := false
 	for _, m := range p.mechanisms {
 		c, known := m.credential(user)

@@ -6,11 +6,15 @@ import (
 	"hash"
 )
 
+// Checking a password with PBKDF2 keeps a CPU busy for milliseconds. This file makes the
+// computation call a yield function at short intervals, so that it can pause for other work.
+
 // yieldEvery is the number of hash sums between two yields of a password check.
 // A PBKDF2 iteration has two sums; this many take 0.1 to 0.2 ms.
 const yieldEvery = 512
 
-// savedHash is a hash whose state HMAC can save, which halves its work.
+// savedHash is a hash whose state can be saved and restored. crypto/hmac uses that to halve its
+// work, so the wrapper must keep these methods.
 type savedHash interface {
 	hash.Hash
 	encoding.BinaryMarshaler

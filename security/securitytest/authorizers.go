@@ -13,15 +13,15 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Authorizing is an authorizer under test.
+// Authorizing describes an authorizer under test to [Authorizers].
 type Authorizing struct {
 	Authorizer security.Authorizer
-	// May are requests that it must allow; there is at least one.
+	// May lists requests that the authorizer must allow. There must be at least one.
 	May []Question
 	// MayAny are requests that AuthorizeAny must allow. Their resource names are
 	// ignored.
 	MayAny []Question
-	// MayNot are requests that it must deny.
+	// MayNot lists requests that the authorizer must deny.
 	MayNot []Question
 	// Fail, if not nil, makes the authorizer's source of permissions fail.
 	Fail func()
@@ -74,6 +74,7 @@ func Authorizers(t *testing.T, open func(t *testing.T) Authorizing) {
 	}
 }
 
+// asked checks the decisions for the requests in May, MayAny and MayNot.
 func asked(t *testing.T, a Authorizing) {
 	require.NotEmpty(t, a.May)
 	for _, q := range a.May {
@@ -97,6 +98,7 @@ func everything(who security.Requester, name string) (all []Question) {
 	return all
 }
 
+// askedByStrangers checks that unknown and malformed principals are denied everything.
 func askedByStrangers(t *testing.T, a Authorizing) {
 	for _, p := range []security.Principal{security.User("securitytest-nobody"), {Type: "Securitytest", Name: "nobody"}, security.User(""), {}} {
 		for _, name := range []string{a.May[0].On.Name, "", "*", security.ClusterName} {
@@ -125,6 +127,7 @@ func oddQuestions(t *testing.T, a Authorizing) {
 	}
 }
 
+// endedContext checks that every request is denied once its context is canceled.
 func endedContext(t *testing.T, a Authorizing) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -134,6 +137,7 @@ func endedContext(t *testing.T, a Authorizing) {
 	}
 }
 
+// manyAtOnce checks that concurrent requests get the right decisions.
 func manyAtOnce(t *testing.T, a Authorizing) {
 	var group sync.WaitGroup
 	for range 16 {
@@ -217,6 +221,8 @@ func create(t *testing.T, acls security.ACLs, list ...security.ACL) {
 	}
 }
 
+// managed checks that creating and deleting ACLs takes effect at once, and that a denial overrides
+// an ACL that allows.
 func managed(t *testing.T, a Authorizing) {
 	acls := lists(t, a)
 	allowed, denied := grant("securitytest-a", prefix+"t"), grant("securitytest-a", prefix+"t")
@@ -244,6 +250,8 @@ func managed(t *testing.T, a Authorizing) {
 	require.False(t, question.ask(t.Context(), a.Authorizer))
 }
 
+// narrow checks that an ACL grants nothing beyond its principal, resource and operation, except the
+// implied DESCRIBE.
 func narrow(t *testing.T, a Authorizing) {
 	acls := lists(t, a)
 	create(t, acls, grant("securitytest-a", prefix+"t"))

@@ -13,11 +13,12 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Bounds is the conformance suite for every security.Quotas, even one whose
-// quotas cannot be listed or changed. [Quotas], the suite for a
-// security.QuotaList, includes it. open returns an unused quota manager. It
-// runs in a synctest bubble, and must not start a goroutine that outlives the
-// test.
+// Bounds is the conformance suite for the enforcement of quotas. It applies to every
+// security.Quotas, even one whose quotas cannot be listed or changed. [Quotas], the suite for a
+// security.QuotaList, includes it.
+//
+// open must return a quota manager that has recorded no usage. It runs in a synctest bubble, and
+// must not start a goroutine that outlives the test.
 func Bounds(t *testing.T, open func(t *testing.T) security.Quotas) {
 	for name, test := range map[string]func(*testing.T, security.Quotas){
 		"Answers":    boundsAnswers,
@@ -75,7 +76,8 @@ func boundsAnswers(t *testing.T, q security.Quotas) {
 	require.Equal(t, began, time.Now(), "it blocks")
 }
 
-// eachBound runs a test for each quota kind that limits a sample client.
+// eachBound calls test for each quota kind that limits a sample client. most is the amount that the
+// client may use in one burst.
 func eachBound(q security.Quotas, test func(who security.Requester, kind security.QuotaKind, most float64)) {
 	for _, kind := range security.QuotaKinds {
 		// Use only one client, because others may share its account.
@@ -108,6 +110,7 @@ func boundsTryUse(t *testing.T, q security.Quotas) {
 	})
 }
 
+// A negative amount refunds earlier usage.
 func boundsGivenBack(t *testing.T, q security.Quotas) {
 	eachBound(q, func(who security.Requester, kind security.QuotaKind, most float64) {
 		require.NotZero(t, q.Use(who, kind, 3*most+1), "%v", kind)

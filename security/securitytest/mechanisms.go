@@ -32,14 +32,15 @@ type Mechanism struct {
 	Mechanism sasl.Mechanism
 	// User is the user that Right authenticates as.
 	User string
-	// Right starts an authentication that succeeds. Each call starts a new one.
+	// Right returns a client with valid credentials. Each call returns a new one.
 	Right func() (Login, error)
-	// Wrong start authentications that must fail. The keys name the cases.
+	// Wrong has functions that return clients whose authentication must fail, by test case name.
 	Wrong map[string]func() (Login, error)
 	// Secrets are strings that must not appear in any error or message to a
 	// client.
 	Secrets []string
-	// Replays means that a token can be reused, because it is the secret itself.
+	// Replays means that the tokens of a successful authentication work again in a new one. That is
+	// so for mechanisms such as PLAIN, in which the token is the secret itself.
 	Replays bool
 }
 
@@ -113,6 +114,7 @@ func (m Mechanism) run(ctx context.Context, begin func() (Login, error), change 
 	return a
 }
 
+// right performs an authentication with valid credentials, and requires it to succeed.
 func (m Mechanism) right(t *testing.T) attempt {
 	t.Helper()
 	a := m.run(t.Context(), m.Right, nil)
@@ -165,6 +167,7 @@ func testWrong(t *testing.T, m Mechanism) {
 	m.right(t)
 }
 
+// testGarbage replaces each token in turn with random bytes, or flips one of its bits.
 func testGarbage(t *testing.T, m Mechanism) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for at := range len(m.right(t).tokens) {
@@ -199,6 +202,7 @@ func noise(random *rand.Rand, n int) []byte {
 	return b
 }
 
+// testTruncated cuts each token short. A truncated last token must be rejected.
 func testTruncated(t *testing.T, m Mechanism) {
 	whole := m.right(t).tokens
 	for at := range whole {
@@ -216,6 +220,7 @@ func testTruncated(t *testing.T, m Mechanism) {
 	}
 }
 
+// testHuge checks that an oversized token is rejected with a short error.
 func testHuge(t *testing.T, m Mechanism) {
 	for at := range len(m.right(t).tokens) {
 		for _, fill := range []string{"\x00", "a", ",", "=", "\x01", "."} {
@@ -231,6 +236,7 @@ func testHuge(t *testing.T, m Mechanism) {
 	}
 }
 
+// testReplay sends the tokens of an earlier authentication again.
 func testReplay(t *testing.T, m Mechanism) {
 	seen := m.right(t).tokens
 	a := m.run(t.Context(), m.Right, func(i int, token []byte) []byte {
@@ -246,6 +252,7 @@ func testReplay(t *testing.T, m Mechanism) {
 	m.refused(t, a)
 }
 
+// testTwice checks that an exchange accepts no more tokens once it has failed or succeeded.
 func testTwice(t *testing.T, m Mechanism) {
 	a := m.right(t)
 	for _, first := range []func(sasl.Exchange){
@@ -278,6 +285,7 @@ func testTwice(t *testing.T, m Mechanism) {
 	}
 }
 
+// testContextEnded checks that a canceled context is not reported as wrong credentials.
 func testContextEnded(t *testing.T, m Mechanism) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

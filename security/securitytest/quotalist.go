@@ -15,6 +15,9 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
+// This file has the tests of the [Quotas] suite that list and change quotas. Each calls open to get
+// the quota manager under test.
+
 // shownQuotas formats entries as text, in order.
 func shownQuotas(entries []security.QuotaEntry) []string {
 	var lines []string
@@ -33,6 +36,8 @@ func shownQuotas(entries []security.QuotaEntry) []string {
 	return lines
 }
 
+// quotaDescribe checks the filters and the order of DescribeQuotas. In the expected results, an
+// entity type without a name, such as "user", stands for the default of that type.
 func quotaDescribe(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	for _, e := range []security.QuotaEntity{
@@ -75,6 +80,8 @@ func quotaDescribe(t *testing.T, open func() QuotaKeeper) {
 	}
 }
 
+// quotaAlter checks setting and removing quotas, validate-only requests, and that an invalid change
+// does not affect the others in its request.
 func quotaAlter(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	alice := Entity("user", "alice")

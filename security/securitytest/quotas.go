@@ -101,6 +101,7 @@ func Requester(user, id string) security.Requester {
 
 const byteRate = "producer_byte_rate"
 
+// quotaNothing checks that nothing is limited while no quota is set.
 func quotaNothing(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	for _, kind := range security.QuotaKinds {
@@ -115,6 +116,8 @@ func quotaNothing(t *testing.T, open func() QuotaKeeper) {
 	require.Empty(t, found)
 }
 
+// quotaPrecedence sets a quota at each of Kafka's eight levels, and removes them in order of
+// precedence. Most returns ten seconds' worth of the quota in effect.
 func quotaPrecedence(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	levels := []security.QuotaEntity{
@@ -132,6 +135,7 @@ func quotaPrecedence(t *testing.T, open func() QuotaKeeper) {
 	require.True(t, math.IsInf(q.Most(Requester("alice", "app"), security.ProducedBytes), 1))
 }
 
+// quotaRates checks the throttle times for byte rates and request time.
 func quotaRates(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("user", "alice"), byteRate, 1000)
@@ -155,6 +159,7 @@ func quotaRates(t *testing.T, open func() QuotaKeeper) {
 	require.Zero(t, q.Use(Requester("carl", ""), security.RequestTime, 0.1), "an account of his own")
 }
 
+// quotaPartitions checks the token bucket of controller_mutation_rate.
 func quotaPartitions(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("client-id", "app"), "controller_mutation_rate", 2)
@@ -166,6 +171,7 @@ func quotaPartitions(t *testing.T, open func() QuotaKeeper) {
 	require.Zero(t, q.TryUse(who, security.PartitionChanges, 1))
 }
 
+// quotaGivenBack checks that a negative amount refunds earlier usage.
 func quotaGivenBack(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("client-id", "app"), "consumer_byte_rate", 100)
@@ -175,6 +181,7 @@ func quotaGivenBack(t *testing.T, open func() QuotaKeeper) {
 	require.Zero(t, q.Use(who, security.FetchedBytes, 1000))
 }
 
+// quotaMost checks that Most returns exactly the largest burst that is not throttled.
 func quotaMost(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("client-id", "app"), "consumer_byte_rate", 100)
@@ -183,6 +190,7 @@ func quotaMost(t *testing.T, open func() QuotaKeeper) {
 	require.NotZero(t, q.Use(who, security.FetchedBytes, 1))
 }
 
+// quotaAddresses checks that the connection rate of an IP address overrides the default.
 func quotaAddresses(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("ip", "10.0.0.1"), security.ConnectionRateQuota, 3)
@@ -194,6 +202,7 @@ func quotaAddresses(t *testing.T, open func() QuotaKeeper) {
 	require.Equal(t, 5.0, q.ConnectionRate("10.0.0.1"))
 }
 
+// quotaRestart checks that a new manager loads the stored quotas, including unusual names.
 func quotaRestart(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	odd := Entity("user", "a b/c%25ü=*\x00\"<default>", "client-id", "*")
@@ -211,6 +220,7 @@ func quotaRestart(t *testing.T, open func() QuotaKeeper) {
 	require.NotZero(t, again.Use(Requester("bob", ""), security.RequestTime, 1))
 }
 
+// quotaManyAtOnce checks that concurrent calls neither exceed a quota nor lose a change.
 func quotaManyAtOnce(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("client-id", "app"), "controller_mutation_rate", 1)
@@ -241,6 +251,7 @@ func quotaManyAtOnce(t *testing.T, open func() QuotaKeeper) {
 	require.Len(t, found, 51, "no change is lost")
 }
 
+// quotaOthers checks that a client above its quota does not get other clients throttled.
 func quotaOthers(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("client-id", "greedy"), byteRate, 10)

@@ -78,7 +78,8 @@ func (u *Users) AlterScramCredentials(_ context.Context, changes []security.Scra
 	return nil
 }
 
-// Fix gives a user a credential that cannot be altered.
+// Fix gives a user a read-only credential, like one from the users file. AlterScramCredentials then
+// rejects all changes to that user.
 func (u *Users) Fix(user string, mechanism int8, c security.ScramCredential) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -140,7 +141,8 @@ func (h *scramHarness) set(user string, mechanism int8, c *security.ScramCredent
 	require.NoError(h, h.AlterScramCredentials(h.Context(), []security.ScramChange{{User: user, Mechanism: mechanism, Credential: c}}))
 }
 
-// holds checks the list of users, and checks it again after a restart.
+// holds checks that the store has exactly these users. If the store is persistent, it reopens the
+// store and checks again.
 func (h *scramHarness) holds(want ...security.ScramUser) {
 	h.Helper()
 	look := func(c security.ScramCredentials) {
@@ -176,6 +178,7 @@ func scramUser(name string, sha256, sha512 int32) security.ScramUser {
 	return u
 }
 
+// scramNobody checks an empty store, in which deleting a credential is not an error.
 func scramNobody(h *scramHarness) {
 	users, err := h.ScramUsers(h.Context())
 	require.NoError(h, err)
@@ -188,6 +191,7 @@ func scramNobody(h *scramHarness) {
 	require.False(h, ok)
 }
 
+// scramLife sets, replaces and deletes credentials.
 func scramLife(h *scramHarness) {
 	first, second := Credential(security.ScramSHA256, "first", 4096), Credential(security.ScramSHA512, "second", 16384)
 	h.set("bob", security.ScramSHA256, &first)
@@ -211,6 +215,7 @@ func scramLife(h *scramHarness) {
 	require.False(h, ok)
 }
 
+// scramNames checks that unusual user names are stored unchanged.
 func scramNames(h *scramHarness) {
 	names := []string{" ", "#", "/", "SCRAM-SHA-256/x", "a,b=c", "a:SCRAM-SHA-256$", "nul\x00", "ü", "\U0001f511", strings.Repeat("n", 3000)}
 	var want []security.ScramUser
@@ -225,6 +230,7 @@ func scramNames(h *scramHarness) {
 	}
 }
 
+// scramMany stores a thousand credentials in one call.
 func scramMany(h *scramHarness) {
 	var changes []security.ScramChange
 	var want []security.ScramUser

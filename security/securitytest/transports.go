@@ -18,7 +18,8 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 )
 
-// Transported is a transport under test, and its clients.
+// Transported describes a transport under test to [Transports]. A transport secures a listener's
+// connections, as TLS does.
 type Transported struct {
 	Transport server.Transport
 	// Clients are clients that must be accepted; there is at least one.
@@ -41,8 +42,8 @@ type TransportClient struct {
 // waitTimeout bounds every wait for something that must happen.
 const waitTimeout = 30 * time.Second
 
-// returns runs a call that must not block on the peer. If it does, closing the
-// connection below releases it, and the test fails.
+// returns runs a call that must not block on the peer. below is the underlying TCP connection. If
+// the call blocks, returns closes that connection to release it, and fails the test.
 func returns(t *testing.T, below net.Conn, name string, call func()) {
 	t.Helper()
 	release := time.AfterFunc(2*waitTimeout, func() { below.Close() })
@@ -130,6 +131,7 @@ func secure(t *testing.T, on Transported, c TransportClient) (secured, security.
 	return s, who
 }
 
+// principals checks each valid client's principal, and that Close also closes the TCP connection.
 func principals(t *testing.T, on Transported) {
 	for _, c := range on.Clients {
 		s, who := secure(t, on, c)
@@ -168,6 +170,7 @@ func refused(t *testing.T, on Transported, within time.Duration, client func(ctx
 	return err
 }
 
+// strangers checks that clients without valid credentials are rejected before the timeout.
 func strangers(t *testing.T, on Transported) {
 	for _, c := range on.Strangers {
 		err := refused(t, on, waitTimeout, func(ctx context.Context, raw net.Conn) {
@@ -182,6 +185,7 @@ func strangers(t *testing.T, on Transported) {
 	}
 }
 
+// garbage checks that bytes which are not a valid handshake are rejected.
 func garbage(t *testing.T, on Transported) {
 	if !on.Listens {
 		return
@@ -201,6 +205,7 @@ func garbage(t *testing.T, on Transported) {
 	}
 }
 
+// silent checks that a stalled handshake ends with its context, and that an aborted one fails.
 func silent(t *testing.T, on Transported) {
 	if !on.Listens {
 		return
@@ -215,6 +220,7 @@ func silent(t *testing.T, on Transported) {
 	refused(t, on, waitTimeout, func(_ context.Context, raw net.Conn) { raw.Close() })
 }
 
+// bothWays sends data of many sizes in both directions at once.
 func bothWays(t *testing.T, on Transported) {
 	s, _ := secure(t, on, on.Clients[0])
 	deadline := time.Now().Add(waitTimeout)
@@ -261,6 +267,7 @@ func bothWays(t *testing.T, on Transported) {
 	}
 }
 
+// halfClosed checks that the server can still respond after the client has closed its write side.
 func halfClosed(t *testing.T, on Transported) {
 	s, _ := secure(t, on, on.Clients[0])
 	_, err := s.client.Write([]byte("question"))
@@ -281,6 +288,7 @@ func halfClosed(t *testing.T, on Transported) {
 	require.Equal(t, "answer", string(answer))
 }
 
+// gone checks that a read fails when the client resets the connection.
 func gone(t *testing.T, on Transported) {
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
@@ -303,6 +311,7 @@ func gone(t *testing.T, on Transported) {
 	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
 }
 
+// readDeadline checks that a connection stays usable after a read has timed out.
 func readDeadline(t *testing.T, on Transported) {
 	s, _ := secure(t, on, on.Clients[0])
 	one := make([]byte, 1)
@@ -320,6 +329,7 @@ func readDeadline(t *testing.T, on Transported) {
 	}
 }
 
+// closeEndsRead checks that Close unblocks a read.
 func closeEndsRead(t *testing.T, on Transported) {
 	s, _ := secure(t, on, on.Clients[0])
 	ended := make(chan error, 1)
@@ -377,6 +387,7 @@ func full(nc net.Conn) bool {
 	return !writable(raw)
 }
 
+// outlive checks that open connections keep working after the transport is closed.
 func outlive(t *testing.T, on Transported) {
 	s, _ := secure(t, on, on.Clients[0])
 	require.NoError(t, on.Transport.Close())

@@ -11,11 +11,19 @@ import (
 	"golang.org/x/text/language"
 )
 
-// The grammar of rules, as Kafka's SslPrincipalMapper has it:
+// This file maps the subject of a client certificate to a principal name. Rules that were written
+// for a Kafka broker must give the same names here, so it reproduces the behavior of Java's regular
+// expressions where Go's differs, and rejects the syntax that it cannot reproduce.
+
+// rulePattern is the grammar of one rule of tls.principal_mapping_rules, as in Kafka's
+// SslPrincipalMapper. Rules are separated by commas, and each is one of:
 //
-//	RULE:pattern/replacement/[LU]  or  DEFAULT, joined by commas
+//	RULE:pattern/replacement/[LU]
+//	DEFAULT
 //
-// where a backslash keeps the character after it from ending a part.
+// A backslash escapes the next character, such as a slash. The capture groups are DEFAULT, the
+// pattern, the replacement and the case suffix. The last alternative matches anything else, so that
+// parseRule can report it.
 const rulePattern = `(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?).*?|.*?`
 
 var (
@@ -61,6 +69,7 @@ func parseMapping(text string) (mapping, error) {
 	return m, nil
 }
 
+// parseRule parses one rule. empty is true if text is empty, as between two commas.
 func parseRule(text string) (r rule, empty bool, err error) {
 	found := ruleParser.FindStringSubmatch(text)
 	if rest := text[len(found[0]):]; rest != "" {
@@ -129,7 +138,7 @@ func upper(s string) string { return cases.Upper(language.English).String(s) }
 // legitimate subject contains one, so such a subject matches no pattern.
 const lineEnds = "\r\u0085\u2028\u2029"
 
-// name returns the principal's name.
+// name returns the principal name for a certificate's subject, given as a distinguished name.
 func (m mapping) name(distinguished string) (string, error) {
 	for _, r := range m {
 		switch {

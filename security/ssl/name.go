@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// keywords are the attribute types that RFC 2253 has names for (its section 2.3,
-// with UID and STREET of its table). Java names no other.
+// keywords maps the OIDs of attribute types to their short names in RFC 2253, section 2.3. Java
+// prints all other types as numeric OIDs, and so does this file.
 var keywords = map[string]string{
 	"2.5.4.3":                    "CN",
 	"2.5.4.7":                    "L",
@@ -67,6 +67,8 @@ func distinguishedName(subject []byte) (string, error) {
 	return b.String(), nil
 }
 
+// write writes "type=value". As in Java, a value of an unknown type, or one that is not a string,
+// is written as "#" and its DER encoding in hex.
 func (a attribute) write(b *strings.Builder) {
 	word, known := keywords[a.Type.String()]
 	if !known {
@@ -105,8 +107,8 @@ func asUTF8(raw []byte) string {
 // position.
 const escaped = `,=+<>#;"\`
 
-// writeEscaped writes a value. Blanks and carriage returns at its ends are escaped
-// one by one.
+// writeEscaped writes an attribute's value with Java's escaping. Besides the characters in escaped,
+// each leading or trailing space or carriage return gets a backslash.
 func writeEscaped(b *strings.Builder, value string) {
 	blank := func(r rune) bool { return r == ' ' || r == '\r' }
 	inner := strings.TrimFunc(value, blank)

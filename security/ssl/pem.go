@@ -10,6 +10,10 @@ import (
 	"strings"
 )
 
+// This file parses the PEM files of a listener. Most of it recognizes common mistakes, such as
+// swapped files or an encrypted key, to give an error that says how to fix them. A choice
+// (config.go) is a file's path together with the configuration key that set it.
+
 // Descriptions of a file's content, for error messages.
 const (
 	aCertificate = "a certificate"

@@ -11,6 +11,11 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
+// SCRAM sends a user's salt before the client has proved anything. To hide which users exist,
+// package scram sends a fake salt for an unknown user, derived from the name and a secret. A real
+// salt does not change, so the fake one must also be the same after a restart and on every gateway.
+// This file therefore keeps the secret in the backend, next to the credentials.
+
 // fakesEntry names the entry with the secret from which the fake salts of
 // unknown users are derived. It cannot collide with a credential's entry, whose
 // name has a "/".
@@ -19,8 +24,8 @@ const fakesEntry = format.SCRAMSecret
 // fakesSize is the length of the secret, in bytes.
 const fakesSize = 64
 
-// ScramFakeSecret implements security.ScramFakes. It is nil as long as there are no
-// users.
+// ScramFakeSecret implements security.ScramFakes. It returns nil until a secret has been loaded or
+// created. A single gateway creates one only once it has a users file or a stored credential.
 func (s *Store) ScramFakeSecret() []byte {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -35,8 +40,8 @@ func (s *Store) takeFakes(stored map[string][]byte) {
 	delete(stored, fakesEntry)
 }
 
-// newFakes returns the secret. If there is none yet, it generates one and adds
-// it to changes. The caller is the only one making a change.
+// newFakes returns the secret. If there is none yet, it generates one and adds it to changes, the
+// entries that the caller is about to store. No other change may run concurrently.
 func (s *Store) newFakes(changes map[string][]byte) []byte {
 	if secret := s.ScramFakeSecret(); secret != nil {
 		return secret
@@ -47,23 +52,24 @@ func (s *Store) newFakes(changes map[string][]byte) []byte {
 	return secret
 }
 
-// shareFakes creates the secret when the gateway becomes the controller, so
-// that gateways which start together do not each store their own. It does so
-// without users too, because another gateway may have a users file. After a
-// failure, the next change of a credential stores one.
+// shareFakes creates the secret in a deployment with several active gateways. It runs only in the
+// gateway that becomes their controller, so that gateways which start together do not each store
+// their own. It creates the secret even if there are no users, because another gateway may have a
+// users file. After a failure, the next change of a credential stores a secret.
 func (s *Store) shareFakes(ctx context.Context) error {
 	if s.ScramFakeSecret() != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
+	// Even an empty change stores the secret; see newFakes.
 	if err := s.AlterScramCredentials(ctx, nil); err != nil {
 		s.log.Warn("cannot store the secret for fake SCRAM challenges; a client that compares the challenges of two gateways can learn which users exist", zap.Error(err))
 	}
 	return nil
 }
 
-// keepFakes creates and stores the secret at startup, if there are users but no
+// keepFakes creates and stores the secret when a single gateway starts, if there are users but no
 // secret yet.
 func (s *Store) keepFakes(ctx context.Context) {
 	if s.file == "" && len(s.stored) == 0 || s.fakes != nil {

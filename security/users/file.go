@@ -18,6 +18,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
+// This file loads the users file (sasl.users_file), in which the operator lists SCRAM credentials,
+// and reloads it when it changes. Its credentials are called fixed, because clients cannot alter
+// them.
+
 // maxFile is the maximum size of the users file in bytes, enough for about
 // 100,000 users.
 const maxFile = 32 << 20
@@ -26,9 +30,9 @@ const maxFile = 32 << 20
 // because editors and configuration management change a file in several steps.
 const quiet = 100 * time.Millisecond
 
-// repeat is the time after which the same error is logged again for a changed
-// file. Saving the file again should report it again, but one change in several
-// steps should not.
+// repeat is the minimum time before the same error is logged again for a file that has changed. An
+// operator who saves the file again should see the error again, but a single save that takes
+// several steps should log it only once.
 const repeat = 5 * time.Second
 
 // follow loads the file, and reloads it whenever it changes.
@@ -83,7 +87,7 @@ func (c Config) Check() error {
 	return err
 }
 
-// read returns the users of a file.
+// read returns the credentials in a users file, and the set of its user names.
 func read(file string) (map[id]security.ScramCredential, map[string]bool, error) {
 	raw, err := smallfile.Read(file, maxFile)
 	if errors.Is(err, fs.ErrNotExist) {

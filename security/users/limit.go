@@ -6,10 +6,10 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// checkLimit rejects changes that would raise the number of credentials above
-// the limit. If the limit is already exceeded, changes that do not raise the
-// number are still accepted. The caller holds the lock of s.reloader, and
-// changes names no credential twice.
+// checkLimit rejects changes that would raise the number of stored credentials above s.most
+// (sasl.max_credentials). If the limit is already exceeded, changes that do not raise the number
+// are still accepted. The caller holds the lock of s.reloader, which serializes changes, and passes
+// at most one change for each credential.
 func (s *Store) checkLimit(changes []security.ScramChange) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -10,6 +10,11 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
+// This file formats and parses credentials. A line of the users file has this form, with the salt
+// and keys in base64. The backend stores the part after the name.
+//
+//	alice:SCRAM-SHA-512$4096:<salt>$<stored key>:<server key>
+
 // id identifies a credential. A user has at most one per mechanism.
 type id struct {
 	user      string
@@ -21,7 +26,7 @@ func FormatLine(user string, mechanism int8, c security.ScramCredential) string 
 	return user + ":" + formatCredential(mechanism, c)
 }
 
-// CheckName reports why a user of this name cannot be written to a users file.
+// CheckName returns an error if a user name cannot be written to a users file.
 func CheckName(user string) error {
 	switch {
 	case user == "":

@@ -6,6 +6,10 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
+// To hide which users exist, package scram answers an unknown user with a fake salt and iteration
+// count, which must look like those of real users. This file tracks which "shape" is most common
+// among the real credentials, so that the fakes can imitate it.
+
 // shapes counts credentials by mechanism and shape: their iteration count and
 // salt format.
 type shapes map[int8]map[security.ScramShape]int
@@ -24,9 +28,10 @@ func (s shapes) remove(mechanism int8, c security.ScramCredential) {
 	}
 }
 
-// typical returns the most frequent shape in two counts combined. Ties are
-// broken by the lower iteration count, then the shorter salt, then a text salt.
-// The result must not vary, or the responses for an unknown user would.
+// typical returns the most frequent shape in two sets of counts combined, or Kafka's default if
+// both are empty. Ties go to the lower iteration count, then the shorter salt, then a text salt.
+// The result must not depend on map order, because a challenge that varied would reveal an unknown
+// user.
 func typical(one, other map[security.ScramShape]int) security.ScramShape {
 	best, most := security.KafkaScramShape, 0
 	look := func(shape security.ScramShape) {

@@ -37,8 +37,10 @@ type Store struct {
 	fault    string           // the error of that read, if any
 	loggedAt time.Time        // when that error was last logged
 
-	reloader *entrysync.Reader // reloads stored; its lock is held during a change
-	shared   bool              // several gateways are active
+	// reloader reloads the stored credentials after a change through another gateway, or a write
+	// whose outcome is unknown. Its lock is held during a change.
+	reloader *entrysync.Reader
+	shared   bool // several gateways are active
 
 	mu     sync.RWMutex
 	stored map[id]security.ScramCredential // from the backend
@@ -47,7 +49,8 @@ type Store struct {
 	shapes shapes                          // counts the shapes in stored
 	// fixedShapes counts the shapes in fixed.
 	fixedShapes shapes
-	fakes       []byte // see fakes.go
+	// fakes is the secret from which the fake salts of unknown users are derived; see fakes.go.
+	fakes []byte
 }
 
 // New returns a store that keeps credentials in entries. Start loads them.
@@ -150,8 +153,9 @@ func (s *Store) put(key id, c *security.ScramCredential) {
 	}
 }
 
-// ScramCredential implements security.ScramCredentials. While a change through another gateway
-// cannot be loaded, it finds only the users of the file.
+// ScramCredential implements security.ScramCredentials. If another gateway has changed the stored
+// credentials and the change cannot be loaded, those in memory may have been revoked. Only the
+// users in the users file are found until a reload succeeds.
 func (s *Store) ScramCredential(user string, mechanism int8) (security.ScramCredential, bool) {
 	current := s.reloader.Await(context.Background()) == nil
 	s.mu.RLock()
@@ -223,6 +227,7 @@ func (s *Store) AlterScramCredentials(ctx context.Context, changes []security.Sc
 	}
 	fakes := s.newFakes(values)
 	if err := s.entries.ChangeEntries(ctx, kind, values); err != nil {
+		// If the outcome of the write is unknown, this starts a reload.
 		s.reloader.Ended(err)
 		return err
 	}

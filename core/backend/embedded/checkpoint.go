@@ -53,9 +53,9 @@ func (p *partition) saveIndex(b *batch, g *segment) {
 	}
 }
 
-// state returns the position up to which the log is known to be valid; mu is
-// held. With storage.sync, that covers only the records that are synced and
-// visible to readers.
+// state returns the partition's offsets and the size of its active segment, which tell recovery up
+// to where the log is known to be valid; mu is held. With storage.sync, that covers only the
+// records that are synced and visible to readers.
 func (p *partition) state(synced bool) partitionState {
 	v := partitionState{
 		start: p.start, next: p.next, active: -1, maxTime: -1, durable: p.durable,

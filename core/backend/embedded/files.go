@@ -22,12 +22,14 @@ const (
 	metaOpenFiles = 100
 )
 
-// files is a cache of open segment files. It opens them on demand, and evicts
-// them with the clock algorithm to stay within a limit.
+// files is a cache of open segment files. It opens them on demand, and stays within a limit by
+// closing those that were not used recently (the clock algorithm, an approximation of LRU).
 type files struct {
-	fs     vfs.FS
-	limit  int
-	ranges *ranges // their descriptors count towards the limit
+	fs    vfs.FS
+	limit int
+	// ranges counts the descriptors that fetches hold for sendfile (ranges.go). They count towards
+	// the limit too.
+	ranges *ranges
 
 	mu   sync.Mutex
 	open []*handle // all open files, in no order

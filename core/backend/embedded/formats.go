@@ -76,7 +76,8 @@ var partitionValues = map[byte]string{
 	keyProducer: "producer state", keyIndex: "index entry", keyTransactions: "transaction index", keyAborted: "aborted transaction",
 }
 
-// checkFormats checks the layout, and then the marker of every value outside the index.
+// checkFormats checks the layout version, and then the version marker of every value. Of the large
+// offset index, it checks only a sample; see checkIndex.
 func (m *meta) checkFormats() error {
 	layout, err := m.get(plainKey(keyFormat))
 	if err != nil {

@@ -10,9 +10,11 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// offsetNames iterates over the groups that have committed offsets, in name
-// order. Their keys sort by the length of the name first, so it merges one
-// sorted sequence per length.
+// offsetNames iterates over the names of the groups that have committed offsets, in sorted order.
+//
+// An offset's key begins with the length of the group's name (see groupKey), so the metadata store
+// is sorted by name only among names of the same length. The iterator therefore keeps the next name
+// of each length, and merges those sequences. bad is the first error that it has met.
 type offsetNames struct {
 	it    *pebble.Iterator
 	heads []string // the next name of each length, sorted

@@ -13,8 +13,8 @@ import (
 // quarantineDir holds what recovery and repair set aside. The store never reads or deletes it.
 const quarantineDir = "quarantine"
 
-// quarantine preserves damaged files for the operator, in a subdirectory of quarantineDir that is
-// named after the time at which the store was created in this process. Files keep their paths
+// quarantine preserves damaged files for the operator. Each run of the gateway or of Repair uses
+// its own subdirectory of quarantineDir, named after its start time. Files keep their paths
 // relative to the data directory.
 type quarantine struct {
 	fs   vfs.FS

@@ -31,9 +31,9 @@ func (p *partition) read(r backend.Read) ([]byte, backend.Bounds, error) {
 	}
 }
 
-// readGap handles an offset that no segment has at or after it. At the log end offset, it returns
-// nothing. Below it, the file with the last records is missing, and readGap returns an empty batch
-// that covers their offsets, so that the consumer moves past them.
+// readGap is the result of a read that finds no records at or after its offset. At the log end
+// offset, it is empty. Below that offset, the file with the last records is missing, and readGap
+// returns an empty batch that covers their offsets, so that the consumer moves past them.
 func readGap(r backend.Read, bounds backend.Bounds) []byte {
 	if r.Offset >= bounds.End || r.MaxBytes < record.HeaderSize && !r.AtLeastOne {
 		return nil

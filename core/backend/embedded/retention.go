@@ -60,6 +60,8 @@ func (p *partition) expired(cfg topicconfig.Config, now int64) int {
 	for i, g := range p.segments {
 		old := cfg.RetentionMs >= 0 && now-g.lastTimestamp() > cfg.RetentionMs
 		large := cfg.RetentionBytes >= 0 && total-g.size >= cfg.RetentionBytes
+		// Retention does not apply to a mirror (mirror.go), whose log start offset follows its
+		// source's.
 		goes := cfg.Delete && cfg.MirrorSource == "" && (old || large) || p.belowStart(g)
 		if !goes || !g.droppable() {
 			return i

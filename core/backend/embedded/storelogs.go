@@ -47,8 +47,8 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 }
 
 // Concurrency implements backend.Concurrent. Appends may overlap while they wait for the disk. self
-// is the backend as the caller sees it. If that is a decorator around this store, overlapping is
-// not offered, because the decorator may not support it.
+// is the backend as the caller sees it. If that is a wrapper which has inherited this method by
+// embedding the store, it has not opted in, and appends do not overlap.
 func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
 	own, _ := self.(*Store)
 	return backend.Concurrency{Appends: own == s}
