@@ -44,8 +44,8 @@ func (s *slots[K]) take(ctx context.Context, key K, rank security.Rank, held *he
 		return demand, err
 	}
 	*held = append(*held, func() {
-		// Release the slot. With true, the newest waiter gets it if the queue is so long that the
-		// oldest clients have probably timed out.
+		// Release the slot. The argument true gives it to the newest waiter if the oldest has
+		// waited so long that its client has probably timed out.
 		k.queue.Give(true)
 		s.leave(key, k)
 	})

@@ -1,11 +1,11 @@
-// Package alterpartitionassignments handles AlterPartitionReassignments (key 45,
-// AlterPartitionAssignments to the codec), versions 0 to 1 (KIP-455): it moves partitions to
-// other brokers, or cancels such a move. v1 (KIP-860) lets the sender forbid a change of the
-// replication factor.
+// Package alterpartitionassignments handles AlterPartitionReassignments (key 45, which kmsg calls
+// AlterPartitionAssignments), versions 0 to 1 (KIP-455): it moves partitions to other brokers, or
+// cancels such a move. v1 (KIP-860) lets the sender forbid a change of the replication factor.
 //
-// A partition moves to one of several active gateways without copying data. The response waits
-// for the new leader, so there is never a move to cancel. A cancellation removes the stored
-// assignment instead.
+// When several gateways are active, they share one store, so moving a partition only changes its
+// leader and copies no data. The response waits for the new leader, so there is never a move in
+// progress to cancel. Instead, a cancellation (a null replica list) removes the stored assignment
+// that an earlier request made.
 package alterpartitionassignments
 
 import (
@@ -70,6 +70,7 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterParti
 	topics, leaders := topicadmin.NewFinder(m.topics), topicadmin.Reassignment{}
 	cancelled := map[backend.Partition]bool{}
 	var ids []backend.Partition // in the order of the request
+	// First pass: validate each partition, and collect the moves and the cancellations.
 	resp.Topics = results(req, func(topic string, p *partition) topicadmin.Fault {
 		id, fault := m.check(ctx, topics, topic, p)
 		if ids = append(ids, id); fault.OK() && p.Replicas == nil {
@@ -84,6 +85,8 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterParti
 	defer cancel()
 	unassigned := m.unassign(moving, slices.Collect(maps.Keys(cancelled)))
 	moved := leaders.Apply(moving, m.topics)
+	// Second pass: give each valid partition the result of its move or cancellation. ids is a flat
+	// list, so drop each topic's partitions from its front once the topic is done.
 	for t, topic := range resp.Topics {
 		for i := range topic.Partitions {
 			fault := moved

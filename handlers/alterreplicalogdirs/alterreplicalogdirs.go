@@ -51,6 +51,7 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterRepli
 		for j := range d.Topics {
 			t := &d.Topics[j]
 			for _, index := range t.Partitions {
+				// Slot returns the response entry for a key, and appends one if the key is new.
 				topic := lists.Slot(&resp.Topics, topicAt, t.Topic, kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic})
 				out := lists.Slot(&topic.Partitions, partitionAt, partitionKey{topicAt[t.Topic], index}, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: index})
 				switch {

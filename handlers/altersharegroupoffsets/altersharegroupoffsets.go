@@ -44,6 +44,8 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *kmsg.AlterSh
 	return resp, nil
 }
 
+// alterTopic sets the start offsets of the requested partitions that exist, and returns a result
+// for every requested partition.
 func (a alterer) alterTopic(ctx context.Context, call handler.Call, group string, t kmsg.AlterShareGroupOffsetsRequestTopic) kmsg.AlterShareGroupOffsetsResponseTopic {
 	topic, lookupErr := a.Topic(ctx, call, t.Topic)
 	starts := map[int32]int64{}

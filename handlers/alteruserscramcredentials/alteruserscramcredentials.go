@@ -95,6 +95,7 @@ var (
 type plan struct {
 	users   security.ScramCredentials
 	refusal topicadmin.Fault // if set, applies to every change
+	// at maps a user name to its index in results.
 	at      map[string]int
 	results []result
 	planned []security.ScramChange // parallel to results; valid while the result's code is 0
@@ -208,7 +209,8 @@ func (p *plan) fail(code int16, message *string) {
 	}
 }
 
-// fail returns the error once for each distinct user.
+// fail builds the response when the whole request is rejected before it reaches the handler. It
+// reports the error once for each distinct user.
 func fail(ctx context.Context, call handler.Call, req *request, f handler.Failure) (*response, error) {
 	if err := call.Reserve(ctx, cost(req)); err != nil {
 		return nil, err

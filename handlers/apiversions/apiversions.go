@@ -35,6 +35,7 @@ type Params struct {
 	// Features are the features of the cluster, if it has any.
 	Features []feature.Feature
 
+	// imports is true if the gateway serves ImportRecords, its private API for migrating topics.
 	imports mirror.Served
 }
 
@@ -45,8 +46,9 @@ func NewHandler(p Params) handler.Handler {
 		handler.Unsupported(unsupported), handler.BeforeLogin(), handler.ClosesAfter(misdirected))
 }
 
-// misdirected reports whether the client has reached another node than it meant to. The Java
-// client would keep such a connection to its coordinator, and never use it again.
+// misdirected reports whether the response tells the client that it has reached the wrong node or
+// cluster. The gateway then closes the connection. Otherwise the Java client would keep it as its
+// coordinator connection, but never use it again.
 func misdirected(resp kmsg.Response) bool {
 	versions, ok := resp.(*kmsg.ApiVersionsResponse)
 	return ok && versions.ErrorCode == kerr.RebootstrapRequired.Code
@@ -66,7 +68,8 @@ func (s server) apiVersions(ctx context.Context, call handler.Call, req *kmsg.Ap
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if resp.ErrorCode = s.check(ctx, req); resp.ErrorCode == 0 {
 		resp.ApiKeys = rows(call.APIs)
-		if bool(s.imports) && req.ClientSoftwareName == mirror.Software { // other clients never see the private API
+		// Advertise ImportRecords only to the gateway's own migration tool.
+		if bool(s.imports) && req.ClientSoftwareName == mirror.Software {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: mirror.ImportKey})
 		}
 		s.addFeatures(resp, req.Version)

@@ -41,6 +41,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 		return nil, err
 	}
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
+	// ids are the groups to describe, and refused are the finished error entries of the others.
 	ids, refused := groupapi.Split(ctx, call, req.Groups, d.groups != nil, refuse)
 	resp.Groups = refused
 	size := newSize(req.Version, resp.Groups, len(ids))
@@ -52,6 +53,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 		return nil, err
 	}
 	topics := groupapi.Topics{}
+	// A group is not described if a member is assigned a topic that the caller may not describe.
 	hidden := func(m coordinator.ConsumerMember) bool {
 		return topics.Denied(ctx, call, m.Assignment) || topics.Denied(ctx, call, m.Target)
 	}
@@ -72,6 +74,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 	return resp, nil
 }
 
+// find asks the coordinator to describe the groups. It returns coordinator.ErrTooLarge if the
+// response would not fit in a frame.
 func (d describer) find(ctx context.Context, call handler.Call, ids []string, size *size) ([]coordinator.ConsumerDescription, error) {
 	switch {
 	case size.wire > int64(call.MaxFrame):

@@ -11,6 +11,10 @@ import (
 	"github.com/iggykafka/gateway/internal/common/groupapi"
 )
 
+// This file computes the size of a response before it is built. The size depends on what the
+// groups' members have sent, so it must be checked against max_frame_size and charged to the memory
+// budget before the coordinator copies the groups.
+
 // The memory of a response's parts in bytes, in addition to their encoding.
 const (
 	groupMemory     = 512
@@ -19,10 +23,11 @@ const (
 	partitionMemory = 4
 )
 
-// layout is the encoding of every version.
+// layout computes encoded sizes. All versions of this API use the flexible encoding.
 const layout = encoded.Flexible
 
-// size adds up the encoded length of a response and the memory that it needs.
+// size adds up the encoded length of a response (wire) and the memory that its Go values need
+// (memory), both in bytes.
 type size struct {
 	version      int16
 	wire, memory int64
@@ -37,7 +42,9 @@ func newSize(version int16, refused []kmsg.ConsumerGroupDescribeResponseGroup, m
 	return s
 }
 
-// bill returns the size budget for the coordinator: the groups must fit in the rest of the frame.
+// bill returns the size limit and the callbacks that the coordinator uses while it describes
+// groups. The coordinator calls Price for each group to get its encoded size, and fails if the sum
+// exceeds Limit. It then calls Reserve with the sum, and only after that copies the groups.
 func (s *size) bill(call handler.Call) coordinator.ConsumerBill {
 	frame := s.wire
 	return coordinator.ConsumerBill{

@@ -63,7 +63,10 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 	}
 	r := request(call, req)
 	r.Catalog = h.catalogs.Current(ctx)
-	var fatal error // closes the connection
+	// The coordinator calls Match to resolve a regular expression subscription, and treats its
+	// error as an invalid pattern. Other failures, such as a lack of memory, must close the
+	// connection instead, so Match also saves them in fatal.
+	var fatal error
 	r.Match = func(pattern string) ([]string, error) {
 		names, invalid, err := h.patterns.match(ctx, call, pattern, r.Catalog)
 		if fatal = err; err != nil {

@@ -13,10 +13,15 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
+// This file resolves regular expression subscriptions. The expressions come from clients, so the
+// memory for parsing and compiling them is limited, and is reserved in advance.
+
 // A short expression can compile to a very large program, so its size is limited.
 const (
-	maxInstructions   = 1 << 16
-	maxUnicodeClasses = 64 // each takes kilobytes before the size is known
+	maxInstructions = 1 << 16
+	// Each Unicode class, such as \pL, takes kilobytes to parse, before the program's size is
+	// known. So their number is limited separately.
+	maxUnicodeClasses = 64
 	// syntaxMemory is the memory for parsing one byte, and instructionMemory that for
 	// compiling and running one instruction.
 	syntaxMemory      = 512
@@ -34,7 +39,7 @@ type patterns struct {
 }
 
 type matches struct {
-	catalog uint64 // its version
+	catalog uint64 // version of the topic catalog that was searched
 	names   []string
 }
 
@@ -43,8 +48,9 @@ func newPatterns() *patterns {
 	return &patterns{cache}
 }
 
-// match returns the names that a pattern matches in full, or why it is invalid. The
-// catalog may be nil. err means that the request cannot be completed.
+// match returns the names of the catalog's topics that the pattern matches in full. The catalog, a
+// snapshot of all topics, may be nil. invalid is the reason why the pattern is rejected, for the
+// client. err is any other failure, and closes the connection.
 func (p *patterns) match(ctx context.Context, call handler.Call, pattern string, catalog *coordinator.Catalog) (names []string, invalid, err error) {
 	if catalog == nil {
 		catalog = &coordinator.Catalog{}
@@ -78,7 +84,7 @@ func (p *patterns) match(ctx context.Context, call handler.Call, pattern string,
 	return names, nil, nil
 }
 
-// parse returns an expression and an estimate of its instructions.
+// parse parses a pattern, and estimates the number of instructions in its compiled program.
 func parse(pattern string) (*syntax.Regexp, int, error) {
 	if strings.Count(pattern, `\p`)+strings.Count(pattern, `\P`) > maxUnicodeClasses {
 		return nil, 0, errTooComplex
@@ -96,7 +102,8 @@ func parse(pattern string) (*syntax.Regexp, int, error) {
 	return parsed, size, nil
 }
 
-// instructions cannot overflow, because the parser limits nested repetitions to 1000.
+// instructions estimates the size of the compiled program. The result cannot overflow, because the
+// parser limits nested repetitions to 1000.
 func instructions(re *syntax.Regexp) int {
 	n := 1 + len(re.Rune)
 	for _, sub := range re.Sub {

@@ -124,7 +124,8 @@ func (g grower) growTopic(ctx context.Context, call handler.Call, t *kmsg.Create
 	if fault := g.check(t, f.topic.Partitions); !fault.OK() {
 		return fault
 	}
-	// As in Kafka, validate_only requests count against the quota too.
+	// Charge the new partitions to the client's quota. As in Kafka, validate_only requests count
+	// too.
 	if !call.Change(int(t.Count-f.topic.Partitions), req.Version >= strictSince) {
 		return topicadmin.OverQuota
 	}
@@ -138,6 +139,7 @@ func (g grower) growTopic(ctx context.Context, call handler.Call, t *kmsg.Create
 	if err != nil {
 		return topicadmin.Failed(err)
 	}
+	// If the request assigns replicas, move each new partition to the requested leader.
 	leaders, p := topicadmin.Reassignment{}, backend.Partition{Topic: f.topic.ID, Index: f.topic.Partitions}
 	for _, a := range t.Assignment {
 		leaders.Add(p, a.Replicas)

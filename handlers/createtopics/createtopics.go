@@ -127,7 +127,8 @@ func (c *checker) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestTo
 		return refuse(t.Topic, fault)
 	}
 	partitions := c.Partitions(t)
-	if !c.call.Change(int(partitions), c.strict) { // as in Kafka, validate_only counts against the quota too
+	// Charge the partitions to the client's quota. As in Kafka, validate_only counts too.
+	if !c.call.Change(int(partitions), c.strict) {
 		return refuse(t.Topic, topicadmin.OverQuota)
 	}
 	if c.validateOnly {

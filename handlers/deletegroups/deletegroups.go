@@ -43,8 +43,8 @@ func NewHandler(p Params) handler.Handler {
 	return deleter{p.Groups, p.Offsets, p.Shares, txnapi.Only(p.Transactions)}.handler()
 }
 
-// New returns a handler that asks the transaction coordinator of the gateway that runs it.
-// It does not delete the start offsets of share groups.
+// New returns a handler that finds the transaction coordinator in each request's context. It does
+// not delete the start offsets of share groups.
 //
 // Deprecated: Use [NewHandler].
 func New(groups coordinator.Remover, offsets backend.Offsets) handler.Handler {
@@ -63,6 +63,7 @@ type deleter struct {
 	groups  coordinator.Remover
 	offsets backend.Offsets
 	shares  coordinator.SharePartitions // nil if share groups are off
+	// gateway returns the transaction coordinator to use for a request.
 	gateway txnapi.Fallback
 }
 
@@ -84,7 +85,10 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 	return resp, nil
 }
 
-// remove deletes one group. It does nothing if the client has disconnected.
+// remove deletes one group and returns its error code. It removes the group from the coordinator,
+// and then deletes its share offsets, its pending offsets in transactions and its committed
+// offsets. The result is GROUP_ID_NOT_FOUND only if none of these existed. remove does nothing if
+// the client has disconnected.
 func (d deleter) remove(ctx context.Context, group string) int16 {
 	if err := ctx.Err(); err != nil {
 		return errcode.Offsets(err)

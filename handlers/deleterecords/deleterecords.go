@@ -108,6 +108,8 @@ func (d deleter) deleteFromPartition(ctx context.Context, topics *topicadmin.Fin
 	switch {
 	case err != nil:
 		return none, errcode.Log(err)
+	// Records cannot be deleted from a topic that is only compacted, or from a mirror, which is a
+	// read-only copy of another cluster's topic.
 	case found.Config.Compact && !found.Config.Delete, found.Config.MirrorSource != "":
 		return none, kerr.PolicyViolation.Code
 	case offset < end:

@@ -1,5 +1,5 @@
-// Package deletesharegroupoffsets handles DeleteShareGroupOffsets (key 92), version 0: it removes
-// what a share group without members has stored about some topics (KIP-932).
+// Package deletesharegroupoffsets handles DeleteShareGroupOffsets (key 92), version 0: it deletes a
+// share group's offsets for the given topics (KIP-932). The group must have no members.
 package deletesharegroupoffsets
 
 import (

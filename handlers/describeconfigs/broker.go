@@ -33,6 +33,7 @@ func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) re
 		return resource{fault: topicadmin.Refuse(kerr.InvalidRequest,
 			"Unexpected broker id, expected %d or empty string, but received %s", s.Node.ID, name)}
 	}
+	// Start with the static configs, and let the dynamic ones override them.
 	byName := map[string]topicconfig.Entry{}
 	for _, broker := range []settings.Broker{s.Broker, listenerConfigs(s.Node)} {
 		for name := range broker.Values {
@@ -48,7 +49,7 @@ func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) re
 	for i := range configs {
 		c := &configs[i]
 		c.ReadOnly = s.Stored == nil || !s.Stored.Dynamic(c.Name)
-		if c.ReadOnly && *c.Value == "" { // not set
+		if c.ReadOnly && *c.Value == "" { // an empty static value means that the config is not set
 			c.Value, c.ConfigSynonyms = nil, nil
 		}
 	}

@@ -20,6 +20,7 @@ func newSizer(req *kmsg.DescribeConfigsRequest) *sizer {
 	return &sizer{version: req.Version, layout: l, sum: l.Header() + 4 + l.Array(len(req.Resources)) + l.Tags()}
 }
 
+// resource returns the encoded size of one resource's result. It does not add it to p.sum.
 func (p *sizer) resource(r *kmsg.DescribeConfigsResponseResource) int64 {
 	l := p.layout
 	sum := 2 + l.NullableString(r.ErrorMessage) + 1 + l.String(len(r.ResourceName)) + l.Array(len(r.Configs)) + l.Tags()

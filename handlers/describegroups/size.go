@@ -9,6 +9,10 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
+// This file computes the size of a response before it is built. The coordinator describes groups in
+// two passes. The first only measures them, so that the size can be checked against max_frame_size
+// and charged to the memory budget. The second copies them.
+
 // The memory of a response's parts in bytes, in addition to their encoded size. A group has an
 // entry in the set of distinct IDs, a description and a response struct. A member has a
 // description and a response struct.
@@ -50,8 +54,9 @@ func (t *sizer) refuse(ids []string) error {
 	return nil
 }
 
-// bill returns the size budget for the coordinator. The coordinator counts only groups, so the
-// limit excludes the rest of the response.
+// bill returns the size limit and the callbacks for the coordinator. It calls Price to get each
+// group's encoded size, and Reserve with their sum. The coordinator counts only groups, so Limit
+// excludes the rest of the response.
 func (t *sizer) bill() coordinator.Bill {
 	return coordinator.Bill{
 		Limit: int64(t.call.MaxFrame) - t.frame,
@@ -111,6 +116,8 @@ const (
 	flexibleSince = 5
 )
 
+// sum returns the encoded size of a set of strings or byte arrays, including their length prefixes.
+// width is the size of a prefix in versions that are not flexible.
 func sum(version int16, s coordinator.Sum, width int) int64 {
 	if version >= flexibleSince {
 		return s.Compact()

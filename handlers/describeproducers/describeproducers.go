@@ -148,7 +148,7 @@ func (d describer) describePartition(ctx context.Context, topics *topicadmin.Fin
 
 type producer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
-// producers returns the producers of a partition, by id.
+// producers returns the producers of a partition, sorted by producer ID.
 func (d describer) producers(ctx context.Context, p backend.Partition) ([]producer, error) {
 	if err := d.leaders.Check(p); err != nil {
 		return nil, err
@@ -171,6 +171,8 @@ func (d describer) producers(ctx context.Context, p backend.Partition) ([]produc
 	if err != nil {
 		return nil, err
 	}
+	// Merge in the transaction state. A producer may have such state without being in the first
+	// list, or may have a later epoch there.
 	for _, t := range transactional {
 		i, found := slices.BinarySearchFunc(all, t.ProducerID, func(p producer, id int64) int { return cmp.Compare(p.ProducerID, id) })
 		if !found {

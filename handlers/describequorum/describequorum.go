@@ -82,9 +82,9 @@ func isQuorum(req *kmsg.DescribeQuorumRequest) bool {
 		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
 }
 
-// fill describes the quorum. There is no real metadata log, so it is reported as empty and
-// every voter has caught up. Addresses are those of the client's listener, under the name that
-// Kafka gives to such a listener.
+// fill describes the quorum. There is no real metadata log, so it is reported as empty and every
+// voter has caught up. Each node's address is that of the listener on which the client connected.
+// The listener is named after its security protocol, as in Kafka's default configuration.
 func (d describer) fill(resp *kmsg.DescribeQuorumResponse, at handler.Listener) {
 	c, now := topology.Snapshot(d.Gateways, d.Node.ID, at), d.Now().UnixMilli()
 	p := kmsg.NewDescribeQuorumResponseTopicPartition()

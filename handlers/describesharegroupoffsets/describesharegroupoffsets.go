@@ -66,7 +66,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	return resp, nil
 }
 
-// topicsOf returns the partitions to describe for a group.
+// topicsOf returns the topics and partitions to describe for a group. A request with a null list
+// gets all those for which the group has offsets, except topics that the caller may not describe.
 func (d describer) topicsOf(ctx context.Context, call handler.Call, g kmsg.DescribeShareGroupOffsetsRequestGroup) ([]topicRequest, error) {
 	switch {
 	case d.service == nil:
@@ -93,6 +94,8 @@ func (d describer) topicsOf(ctx context.Context, call handler.Call, g kmsg.Descr
 	return topics, err
 }
 
+// describeTopic returns the start offset and lag of each requested partition. If allowed is false,
+// every partition gets TOPIC_AUTHORIZATION_FAILED.
 func (d describer) describeTopic(ctx context.Context, group string, t topicRequest, allowed bool) topicResult {
 	topic, lookupErr := backend.Topic{}, error(kerr.TopicAuthorizationFailed)
 	if allowed {

@@ -183,6 +183,8 @@ func (p *page) fill(ctx context.Context, topic backend.Topic) bool {
 	result.AuthorizedOperations = p.operations(ctx, topic.Name)
 	result.Partitions = make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, n)
 	copies, none := p.replicasOf(topic.ID), []int32{}
+	// at holds a partition's leader and replicas. A single gateway leads every partition. With
+	// several gateways, the loop looks up each partition's leader.
 	at := p.cluster.Place(backend.Leader{ID: p.node.ID, Epoch: p.epochOf(topic.ID)}, copies)
 	for i := range n {
 		if p.gateways != nil {

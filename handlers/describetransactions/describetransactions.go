@@ -49,8 +49,10 @@ func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 }
 
 type describer struct {
-	txns     transaction.Describer
-	topics   backend.Topics
+	txns   transaction.Describer
+	topics backend.Topics
+	// fallback finds the coordinator in a request's context if txns is nil. Only the deprecated
+	// constructors use it.
 	fallback txnapi.Fallback
 }
 
@@ -149,8 +151,7 @@ func (d describer) visibleTopics(ctx context.Context, call handler.Call, partiti
 
 const (
 	layout = encoded.Flexible
-	// stateMemory is the memory that an ID of the response takes in memory, in addition to its
-	// topics.
+	// stateMemory is the memory for one transactional ID in the response, excluding its topics.
 	stateMemory = int64(unsafe.Sizeof(state{}))
 	// fixedSize is the encoded size of a state's code, timeout, start time and producer.
 	fixedSize = 2 + 4 + 8 + 8 + 2

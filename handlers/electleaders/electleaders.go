@@ -1,10 +1,11 @@
-// Package electleaders handles ElectLeaders (key 43), versions 0 to 2 (KIP-183): in Kafka, it
-// moves leadership back to the preferred replicas. v1 (KIP-460) adds unclean elections and a
-// top-level code, v2 is flexible.
+// Package electleaders handles ElectLeaders (key 43), versions 0 to 2 (KIP-183): in Kafka, it moves
+// leadership back to the preferred replicas. v1 (KIP-460) adds unclean elections and a top-level
+// code, v2 is flexible.
 //
-// The gateway has no replicas to elect. In Kafka, an unclean election is the operator's
-// consent to lose data. Here, an unclean election that names a partition accepts that
-// partition's loss of records; see [backend.LossRecovery].
+// The gateway has no replicas to elect, so it uses this API for something else. A backend can
+// detect that its storage has lost records of a partition, and then waits for an operator to accept
+// that loss; see [backend.LossRecovery]. A preferred election reports such a pending loss. An
+// unclean election, which in Kafka too is the operator's consent to lose data, accepts it.
 package electleaders
 
 import (
@@ -122,8 +123,9 @@ func describe(loss backend.Loss) string {
 	return fmt.Sprintf("the records at offsets %d to %d are lost, and new records get offsets from %d on", loss.From, loss.To-1, loss.From)
 }
 
-// all lists every topic, and no partition: a loss is accepted only for a partition that is
-// named. A backend that fails closes the connection at v0, which has no error code for that.
+// all handles a request for all partitions. It lists every topic without partitions and changes
+// nothing, because a loss is accepted only for a partition that the request names. In v0, which has
+// no top-level error code, a backend error closes the connection.
 func (e elector) all(ctx context.Context, call handler.Call, version int16) (*kmsg.ElectLeadersResponse, error) {
 	topics, err := e.topics.AllTopics(ctx)
 	switch {

@@ -7,8 +7,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
-// New returns the handler for the given node. It refuses transactional IDs if the gateway
-// that runs it has no transaction coordinator.
+// New returns the handler for the given node. It looks for a transaction coordinator in each
+// request's context, and refuses transactional IDs if there is none.
 //
 // Deprecated: Use [NewHandler].
 func New(node *settings.Node) handler.Handler { return NewTransactional(node, nil) }

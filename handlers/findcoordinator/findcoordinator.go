@@ -1,9 +1,10 @@
-// Package findcoordinator handles FindCoordinator (key 10), versions 0 to 6: which node
-// coordinates a group or a transactional ID. That is always the controller.
+// Package findcoordinator handles FindCoordinator (key 10), versions 0 to 6: it returns the node
+// that coordinates a group or a transactional ID. The gateway that is the cluster's controller
+// coordinates all of them.
 //
-// KIP-98 (v1) adds the key type and an error text, KIP-699 (v4) several keys in one request
-// with a code each. Share partitions (type 2, KIP-932, v6) have a coordinator only among
-// several gateways. Other types are refused with INVALID_REQUEST.
+// KIP-98 (v1) adds the key type and an error message. KIP-699 (v4) allows several keys in one
+// request, each with its own error code. Share partitions (key type 2, KIP-932, v6) have a
+// coordinator only if several gateways are active. Other key types get INVALID_REQUEST.
 package findcoordinator
 
 import (
@@ -75,6 +76,7 @@ type finder struct {
 
 func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
+	// A handler from a deprecated constructor finds its dependencies in the request's context.
 	gateway := f.fallback(ctx)
 	f.transactions = f.transactions || gateway.Coordinator != nil
 	if f.gateways == nil {
@@ -86,7 +88,7 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoord
 		if denied := cmp.Or(all, denial(ctx, call, req.CoordinatorType, req.CoordinatorKey)); !denied.OK() {
 			result = refusal(denied)
 		} else if result.ErrorCode == 0 {
-			result.ErrorMessage = new("NONE") // as Kafka
+			result.ErrorMessage = new("NONE") // Kafka sends this message on success
 		}
 		resp.ErrorCode, resp.ErrorMessage = result.ErrorCode, result.ErrorMessage
 		resp.NodeID, resp.Host, resp.Port = result.NodeID, result.Host, result.Port

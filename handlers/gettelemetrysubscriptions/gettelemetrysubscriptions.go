@@ -24,8 +24,8 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.GetTelemetrySubscriptionsRe
 // lists them.
 var codecs = []int8{int8(record.Zstd), int8(record.LZ4), int8(record.Gzip), int8(record.Snappy)}
 
-// New returns the handler. The API is advertised only while metrics are wanted, because
-// clients request a subscription as soon as they see it, and log that they did.
+// New returns the handler. The API is advertised only while some client metrics are configured,
+// because clients request a subscription as soon as they see the API, and log that they did.
 func New(store *telemetry.Store) handler.Handler {
 	return handler.New(0, 0, guard.Of(new(kmsg.GetTelemetrySubscriptionsRequest)), badRequest, server{store}.subscribe,
 		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))

@@ -1,5 +1,7 @@
-// Package importrecords handles ImportRecords (key 20000), the gateway's own API that fills mirror
-// topics. Package internal/common/mirror defines the messages and the contract.
+// Package importrecords handles ImportRecords (key 20000), a private API of the gateway that is not
+// part of Kafka. The migration tool uses it to fill a mirror topic: a read-only copy of a topic in
+// another cluster (the source), with the same offsets. Unlike Produce, an import keeps the offsets
+// of its batches. Package internal/common/mirror defines the messages and their rules.
 package importrecords
 
 import (
@@ -40,8 +42,10 @@ type importer struct {
 	topics  backend.Topics
 	mirrors backend.Mirrors // nil if the backend has none
 	readers *readers
-	guards  importguard.Guards
-	audit   audit // may be nil
+	// guards lists the plugins that check or change produced records. An import would bypass them,
+	// so it is refused for the topics that they cover.
+	guards importguard.Guards
+	audit  audit // may be nil
 }
 
 func (im importer) handler() handler.Handler {
@@ -80,6 +84,7 @@ func (im importer) importRecords(ctx context.Context, call handler.Call, req *mi
 		if imported.Err != nil {
 			*results[i] = failed(imported.Err)
 		}
+		// Also return the log's bounds after an offset mismatch, so that the client can resume.
 		if imported.Err == nil || errors.Is(imported.Err, backend.ErrOffsetOutOfRange) {
 			results[i].LogStart, results[i].End = imported.Bounds.Start, imported.Bounds.End
 		}
@@ -93,13 +98,15 @@ func cost(req *mirror.ImportRequest) int64 {
 	for _, p := range req.Partitions {
 		sum += partitionMemory
 		for b, rest, err := record.Parse(p.Batches); err == nil; b, rest, err = record.Parse(rest) {
-			sum, decoder = sum+2*batchMemory, max(decoder, b.DecoderMemory()) // their slice grows
+			// Count each batch twice, because the slice of batches may have spare capacity.
+			sum, decoder = sum+2*batchMemory, max(decoder, b.DecoderMemory())
 		}
 	}
 	return sum + decoder
 }
 
-// admit makes every check that does not need the partition's log.
+// admit authorizes and validates one partition's import, and converts it for the backend. The
+// checks that need the partition's log are left to the backend.
 func (im importer) admit(ctx context.Context, call handler.Call, p *mirror.Import) (backend.Import, error) {
 	in := backend.Import{
 		Partition: backend.Partition{Topic: p.TopicID, Index: p.Partition}, Source: p.Source, ExpectedEnd: p.ExpectedEnd, LogStart: p.LogStart,
@@ -119,6 +126,7 @@ func (im importer) admit(ctx context.Context, call handler.Call, p *mirror.Impor
 	if in.Batches, err = parseBatches(ctx, p, topic.Config.MaxDecompressedBytes); err != nil {
 		return in, err
 	}
+	// Audit only the first import into each topic on a connection.
 	if im.audit != nil && call.Peer.First("import "+topic.ID.String()) {
 		who := security.Requester{Principal: call.Principal, Host: strings.TrimPrefix(call.Host, "/"), Listener: call.Listener.Name, ClientID: call.ClientID}
 		im.audit.Imported(who, topic.Name, p.Source)
@@ -180,7 +188,7 @@ func failed(err error) mirror.ImportResult {
 	case errors.Is(err, record.ErrInvalid):
 		result.ErrorCode = kerr.InvalidRecord.Code
 	case result.ErrorCode == kerr.UnknownServerError.Code, errors.Is(err, backend.ErrStorage), errors.Is(err, backend.ErrOutcomeUnknown):
-		return result // the text may name files
+		return result // omit the message, which may contain file paths
 	}
 	result.ErrorMessage = new(err.Error())
 	return result

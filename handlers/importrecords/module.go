@@ -23,7 +23,8 @@ type params struct {
 	Audit     security.Audit              `optional:"true"`
 }
 
-// Module adds the handler to the gateway.
+// Module adds the handler to the gateway. It also provides mirror.Served, which tells the
+// ApiVersions handler whether the backend supports imports.
 var Module = fx.Module("importrecords", fx.Provide(provide, func(b backend.Backend) mirror.Served {
 	_, ok := backend.As[backend.Mirrors](b)
 	return mirror.Served(ok)

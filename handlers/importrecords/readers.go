@@ -8,7 +8,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// rejoinTime is how long after the gateway's start a group counts as active without members.
+// An import also copies the source's log start offset, which deletes older records from the mirror
+// topic. This file holds that offset back, so that it does not delete records which a group on this
+// gateway is still consuming. Only active groups count, so an abandoned group cannot keep records
+// forever.
+
+// rejoinTime is how long group members are given to rejoin after the gateway starts. During that
+// time, a group without members may still count as active.
 const rejoinTime = time.Minute
 
 // readerStore is what readers needs of a backend.
@@ -25,8 +31,9 @@ type readers struct {
 	started time.Time
 }
 
-// limitLogStarts lowers each import's log start offset to the commits of the active groups. If
-// those cannot be read, no log start offset moves, and a later import catches up.
+// limitLogStarts lowers each import's log start offset to the lowest offset that an active group
+// has committed. If the committed offsets cannot be read, it sets every LogStart to 0, which
+// deletes nothing. A later import then advances the log start.
 func (r *readers) limitLogStarts(ctx context.Context, imports []backend.Import) {
 	var moving []backend.Partition
 	for _, in := range imports {
@@ -48,7 +55,8 @@ func (r *readers) limitLogStarts(ctx context.Context, imports []backend.Import) 
 	}
 }
 
-// lowestCommits returns the lowest commit of an active group in those partitions that have one.
+// lowestCommits returns, for each partition, the lowest offset that an active group has committed.
+// Partitions without such an offset are omitted.
 func (r *readers) lowestCommits(ctx context.Context, ps []backend.Partition) (map[backend.Partition]int64, error) {
 	lowest := map[backend.Partition]int64{}
 	note := func(p backend.Partition, offset int64) {
@@ -83,8 +91,9 @@ func (r *readers) lowestCommits(ctx context.Context, ps []backend.Partition) (ma
 	if time.Since(r.started) >= rejoinTime {
 		return lowest, nil
 	}
-	// Members may not have rejoined since a restart. A commit with a leader epoch was made by a
-	// consumer of this gateway, because copied ones have none.
+	// The gateway has just started, so members may not have rejoined yet. Also count the offsets
+	// that this gateway's own consumers committed before the restart. Those have a leader epoch,
+	// whereas offsets copied from the source have none.
 	ownBeforeRestart := func(c backend.CommittedOffset) bool { return c.LeaderEpoch >= 0 && c.CommitTime.Before(r.started) }
 	groups, err := r.store.OffsetGroups(ctx)
 	for i := 0; i < len(groups) && err == nil; i++ {

@@ -70,6 +70,7 @@ type producers struct {
 }
 
 func (p producers) init(ctx context.Context, call handler.Call, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
+	// A handler from a deprecated constructor finds the coordinator in the request's context.
 	p.txns = cmp.Or(p.txns, p.fallback(ctx).Coordinator)
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	producer, code := p.assign(ctx, call, req)
@@ -85,12 +86,13 @@ func (p producers) assign(ctx context.Context, call handler.Call, req *kmsg.Init
 	case id != nil && !call.Allowed(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId, *id):
 		return producer, kerr.TransactionalIDAuthorizationFailed.Code
 	case id == nil && !call.ShownCluster(ctx, kmsg.ACLOperationIdempotentWrite) &&
-		!call.AllowedAny(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic): // KIP-679
+		!call.AllowedAny(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic): // KIP-679: WRITE on any topic is enough
 		return producer, kerr.ClusterAuthorizationFailed.Code
 	case id != nil && *id == "", (req.ProducerID == none) != (req.ProducerEpoch == none):
 		return producer, kerr.InvalidRequest.Code
 	case id != nil && p.txns == nil:
-		return producer, kerr.TransactionalIDAuthorizationFailed.Code // see txnapi.Allowed
+		// Transactions are disabled. This is the only code that makes every client fail at once.
+		return producer, kerr.TransactionalIDAuthorizationFailed.Code
 	case id != nil:
 		next, refusal := p.txns.Init(ctx, transaction.InitRequest{
 			ID:      *id,

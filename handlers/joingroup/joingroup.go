@@ -65,8 +65,8 @@ func (j joiner) join(ctx context.Context, call handler.Call, req *kmsg.JoinGroup
 		RequireMemberID:   req.Version >= idRequired,
 		CanSkipAssignment: req.Version >= canSkip,
 	})
-	// The leader's response holds every member's metadata. All calls that wait for the same
-	// member get the same result, so each reserves memory for its own response.
+	// The leader's response holds every member's metadata, and can be large. Several requests of
+	// the same member may be waiting for this result, so each reserves memory for its own response.
 	if err := call.Reserve(ctx, size(joined.Members)); err != nil {
 		return nil, err
 	}

@@ -45,11 +45,13 @@ type lister struct {
 	shares coordinator.SharePartitions // nil if share groups are off
 }
 
-// list relies on the codec: filters that a version does not have are empty.
+// list handles one request. It needs no version checks, because kmsg leaves the filters empty in
+// versions that lack them.
 func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
 	found, err := sharegroups.List(ctx, l.groups, l.shares, coordinator.Filter{States: req.StatesFilter, Types: req.TypesFilter})
-	// The groups that have members can be listed without the backend, unless the client asks
-	// for share groups by their type.
+	// An error means that the backend could not list the share groups that have only stored
+	// offsets. The coordinator's groups are still in found, so return those, unless the client
+	// filters by group type.
 	if err != nil && len(req.TypesFilter) > 0 {
 		resp := kmsg.NewPtrListGroupsResponse()
 		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code

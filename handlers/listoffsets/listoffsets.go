@@ -73,9 +73,12 @@ type partitionKey struct {
 }
 
 func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+	// If a wrapper hides the store's transactions, look for them in the request's context.
 	if l.txns == nil {
 		l.txns = txnapi.From(ctx).StableReader(l.store)
 	}
+	// Count how often the request names each partition, because a repeated one is an error. The
+	// loop below resets a count to 0 once the partition has its result.
 	named := make(map[partitionKey]int)
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
@@ -118,7 +121,8 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 	return resp, ctx.Err()
 }
 
-// search is a partition that has passed the checks, and its place in the response.
+// search is a partition that has passed the checks. topic and partition are the indexes of its
+// result in the response.
 type search struct {
 	id               backend.Partition
 	ask              *kmsg.ListOffsetsRequestTopicPartition
@@ -172,8 +176,8 @@ func (l lister) searchPartition(
 	return out
 }
 
-// committed applies read_committed to the result of find. As in Kafka, a search by time
-// that leads to an undecided record finds nothing.
+// committed applies read_committed to the result of find. As in Kafka, a search by timestamp finds
+// nothing if the record is at or above the last stable offset.
 func (l lister) committed(ctx context.Context, id backend.Partition, timestamp int64, found backend.Found) (backend.Found, error) {
 	stable, err := l.txns.Stable(ctx, id)
 	switch {

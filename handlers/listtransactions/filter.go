@@ -13,20 +13,22 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
+// This file implements the filters of a ListTransactions request: by state, producer ID, duration
+// and a regular expression for the transactional ID.
+
 // states are Kafka's transaction states. The gateway never reports the last two.
 var states = []string{
 	"Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence",
 }
 
 const (
-	// maxPattern is the longest pattern in bytes. Parsing a short one can take
-	// much memory: \pL is a table of hundreds of ranges.
+	// maxPattern is the maximum length of a pattern in bytes. Even a short pattern can take much
+	// memory to parse: \pL becomes a table of hundreds of ranges.
 	maxPattern = 1024
-	// patternMemory is the memory that a byte of a pattern takes while it is parsed, at worst,
-	// in bytes.
+	// patternMemory is the worst-case memory for parsing one byte of a pattern, in bytes.
 	patternMemory = 8 << 10
-	// maxNodes limits a pattern whose counted repetitions are expanded, and nodeMemory is
-	// what compiling takes for each node, in bytes.
+	// maxNodes limits the syntax nodes of a pattern after repetitions such as x{100} are expanded.
+	// nodeMemory is the memory for compiling one node, in bytes.
 	maxNodes   = 8192
 	nodeMemory = 1 << 10
 )
@@ -41,7 +43,8 @@ type filter struct {
 	pattern       *regexp.Regexp
 }
 
-// newFilter reports false for an invalid pattern. An error closes the connection.
+// newFilter builds the filter for a request, and reserves memory for compiling its pattern. valid
+// is false if the pattern is malformed or too large. An error closes the connection.
 func newFilter(ctx context.Context, call handler.Call, req *kmsg.ListTransactionsRequest, now time.Time) (f filter, valid bool, err error) {
 	f = filter{
 		states: slices.Sorted(slices.Values(req.StateFilters)), producerIDs: slices.Sorted(slices.Values(req.ProducerIDFilters)),
@@ -61,11 +64,13 @@ func newFilter(ctx context.Context, call handler.Call, req *kmsg.ListTransaction
 	if err := call.Reserve(ctx, int64(len(*pattern))*patternMemory+int64(nodes)*nodeMemory); err != nil {
 		return f, false, err
 	}
-	// The empty group prevents the optimization of anchored patterns, which copies each
-	// character class for each of its repetitions.
+	// Package regexp has an optimization for anchored patterns that copies each character class
+	// once per repetition, which can take far more memory. The leading empty group turns it off.
 	if f.pattern, _ = regexp.Compile("()" + *pattern); f.pattern == nil {
 		return f, false, nil
 	}
+	// The pattern must match the whole ID. With the longest match, comparing it to the ID tests
+	// that.
 	f.pattern.Longest()
 	return f, true, nil
 }
@@ -114,7 +119,7 @@ func passes[T string | int64](list []T, value T) bool {
 	return found || len(list) == 0
 }
 
-// unknownStates returns the filters that no transaction can pass, each once.
+// unknownStates returns the distinct state filters that are not names of Kafka transaction states.
 func unknownStates(filters []string) []string {
 	seen := make(map[string]bool)
 	var found []string

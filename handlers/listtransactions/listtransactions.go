@@ -23,7 +23,7 @@ import (
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.ListTransactionsResponse, code int16) { r.ErrorCode = code })
 
-// listingMemory is the memory that a listed ID takes in memory, in addition to its encoded form.
+// listingMemory is the memory for one listed transactional ID, in addition to its encoded size.
 const listingMemory = int64(unsafe.Sizeof(transaction.Description{}) + unsafe.Sizeof(kmsg.ListTransactionsResponseTransactionState{}))
 
 // Params are the dependencies of the handler. Later releases may add fields.
@@ -58,6 +58,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListTrans
 		return resp, nil
 	}
 	resp.UnknownStateFilters = unknownStates(req.StateFilters)
+	// A handler from a deprecated constructor finds the coordinator in the request's context.
 	if l.txns = cmp.Or[transaction.Describer](l.txns, l.fallback(ctx).Coordinator); l.txns == nil {
 		return resp, nil
 	}

@@ -15,6 +15,9 @@ import (
 	"github.com/iggykafka/gateway/internal/common/lookup"
 )
 
+// This file handles a Metadata request that names its topics. It looks each one up by name or ID,
+// and creates a missing topic if automatic creation is allowed.
+
 var noID [16]byte
 
 // wanted identifies what an entry of a request asks for.

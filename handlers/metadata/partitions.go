@@ -14,9 +14,9 @@ type partition = kmsg.MetadataResponseTopicPartition
 // listenerErrors is the first version that knows LISTENER_NOT_FOUND.
 const listenerErrors = 6
 
-// ownPartitions returns a function that lists a topic's partitions when there is only one
-// gateway, which is the leader and every replica. Topics with the same leadership share one
-// slice.
+// ownPartitions returns a function that lists a topic's partitions when there is only one gateway,
+// which is the leader and every replica. Topics with the same leader epoch and replica count then
+// have identical partition entries. To save memory, they all use a prefix of one shared slice.
 func ownPartitions(p *plan, node int32) func(*entry) []partition {
 	lists := map[leadership][]partition{}
 	for l, n := range p.longest() {
@@ -32,7 +32,8 @@ func ownPartitions(p *plan, node int32) func(*entry) []partition {
 	return func(e *entry) []partition { return lists[e.leadership][:e.partitions:e.partitions] }
 }
 
-// spreadPartitions lists the partitions of topics that several gateways lead.
+// spreadPartitions returns a function that lists a topic's partitions when several gateways are
+// active. It looks up the leader of each partition.
 func spreadPartitions(p *plan, gateways backend.Gateways) func(*entry) []partition {
 	return func(e *entry) []partition {
 		list := make([]partition, e.partitions)

@@ -9,6 +9,9 @@ import (
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
+// This file computes the encoded size and the memory of a Metadata response, so that the handler
+// can check both before it builds the response.
+
 // plan is the content of a response before it is built.
 type plan struct {
 	version   int16
@@ -104,7 +107,8 @@ func (p *plan) memory() int64 {
 	return sum
 }
 
-// longest returns the highest partition count among the topics of each leadership.
+// longest groups the topics by leader epoch and replica count, and returns the highest partition
+// count in each group. That is the length of the slice which the group shares; see ownPartitions.
 func (p *plan) longest() map[leadership]int32 {
 	longest := map[leadership]int32{}
 	for i := range p.topics {

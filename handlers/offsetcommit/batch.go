@@ -17,7 +17,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// The first versions with these parts of KIP-848.
+// This file turns an OffsetCommit request into a batch of commits to store. Each check removes the
+// partitions that fail it from the batch, and sets their error codes in the response.
+
+// The first versions with these parts of KIP-848: member epochs, and topics identified by ID.
 const (
 	memberEpochs = 9
 	topicIDs     = 10
@@ -55,8 +58,8 @@ func (b *batch) keep(passes func(*backend.Commit) bool, code int16) {
 	b.commits, b.codes = b.commits[:n], b.codes[:n]
 }
 
-// cost is the memory that a commit takes, in bytes. The key of each partition has the
-// group's name in it.
+// cost returns the memory that handling a request takes, in bytes. The group name counts once for
+// each partition, because it is part of each stored key.
 func cost(req *kmsg.OffsetCommitRequest, partitions int64) int64 {
 	sum := partitions * (partitionMemory + textCopies*int64(len(req.Group)))
 	for i := range req.Topics {
@@ -88,6 +91,7 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 		if err == nil {
 			topic, err = lookup.Topic(ctx, call, c.store, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDs)
 		}
+		// source is set only if the migration tool is copying offsets from another cluster.
 		code, source := lookup.Code(err, errcode.Offsets), mirror.Marked(&from.UnknownTags)
 		for j := range from.Partitions {
 			p, result := &from.Partitions[j], &to.Partitions[j]

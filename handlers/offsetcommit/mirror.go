@@ -10,8 +10,14 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 )
 
-// markCopied makes a commit one that is copied from a mirror's source, and returns its error code.
-// The source's leader epochs mean nothing here, and a consumer resets an offset beyond the log end.
+// A mirror topic is a read-only copy of a topic in another cluster, its source. The migration tool
+// also copies the source's committed offsets, with OffsetCommit requests that name the source. This
+// file handles those commits.
+
+// markCopied validates a commit that is copied from source, marks it as copied, and returns its
+// error code. The topic must be a mirror of that source. The offset must not be beyond the log end,
+// because a consumer would then reset its position. The leader epoch is dropped, because the
+// source's epochs mean nothing in this cluster.
 func (c committer) markCopied(ctx context.Context, commit *backend.Commit, topic *backend.Topic, source string) int16 {
 	logs, ok := backend.As[backend.Logs](c.store)
 	if !ok || topic.Config.MirrorSource != source {
@@ -25,9 +31,11 @@ func (c committer) markCopied(ctx context.Context, commit *backend.Commit, topic
 	return errcode.Offsets(err)
 }
 
-// storeCode returns the code for all commits of a request that the store has refused.
+// storeCode converts the store's error to the code for all commits of the request.
 func storeCode(err error) int16 {
-	if errors.Is(err, backend.ErrNotMirror) { // promoted since the check: the retry finds out which topic
+	// A mirror was promoted to an ordinary topic after markCopied checked it. Return a retriable
+	// code: on the retry, markCopied rejects only that topic.
+	if errors.Is(err, backend.ErrNotMirror) {
 		return kerr.CoordinatorLoadInProgress.Code
 	}
 	return errcode.Offsets(err)

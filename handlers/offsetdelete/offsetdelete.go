@@ -62,7 +62,7 @@ func NewHandler(p Params) handler.Handler {
 	return deleter{p.Groups, p.Store, txnapi.Only(p.Transactions)}.handler()
 }
 
-// New returns a handler that asks the transaction coordinator of the gateway that runs it.
+// New returns a handler that finds the transaction coordinator in each request's context.
 //
 // Deprecated: Use [NewHandler].
 func New(groups coordinator.Describer, store Store) handler.Handler {
@@ -80,8 +80,9 @@ var checks = []handler.Check{
 }
 
 type deleter struct {
-	groups  coordinator.Describer
-	store   Store
+	groups coordinator.Describer
+	store  Store
+	// gateway returns the transaction coordinator to use for a request.
 	gateway txnapi.Fallback
 }
 
@@ -130,8 +131,8 @@ func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.Of
 	case req.Group == "":
 		return nil, kerr.InvalidGroupID.Code, nil
 	}
-	// Results share the members' metadata with the group: only their headers
-	// are copied.
+	// Describe the group, with no size limit. The description shares the members' metadata with the
+	// coordinator, so only the member structs need memory.
 	found, err := d.groups.Describe(ctx, []string{req.Group}, coordinator.Bill{
 		Limit:   math.MaxInt64,
 		Price:   func(l coordinator.Lengths) int64 { return int64(l.Members) * memberMemory },
@@ -147,6 +148,8 @@ func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.Of
 		return nil, kerr.GroupIDNotFound.Code, nil
 	case group.Type != "" && group.Type != coordinator.TypeClassic:
 		return d.streamsSubscriptions(ctx, req)
+	// The coordinator does not know the group. It still exists if it has pending or committed
+	// offsets.
 	case group.State == coordinator.Dead:
 		if found, code := d.gateway(ctx).HasPending(req.Group); found || code != 0 {
 			return nil, code, nil
@@ -193,6 +196,7 @@ func (d deleter) resolve(ctx context.Context, call handler.Call, req *kmsg.Offse
 			case subscribed != nil && subscribed(from.Topic):
 				code = kerr.GroupSubscribedToTopic.Code
 			default:
+				// Committing offset -1 deletes the partition's committed offset.
 				commits = append(commits, backend.Commit{
 					Partition:       backend.Partition{Topic: found.topic.ID, Index: index},
 					CommittedOffset: backend.CommittedOffset{Offset: -1, LeaderEpoch: -1},

@@ -14,6 +14,9 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
+// This file finds the topics to which a group's members subscribe, for each type of group.
+// OffsetDelete must not delete the offsets of those topics.
+
 // consumerProtocol is the protocol type of groups whose members' metadata are
 // ConsumerProtocolSubscription.
 const consumerProtocol = "consumer"
@@ -21,7 +24,8 @@ const consumerProtocol = "consumer"
 // memberMemory is the memory for one described member, in bytes.
 const memberMemory = int64(unsafe.Sizeof(coordinator.MemberDescription{}))
 
-// topics reports whether a group subscribes to a topic of the request. It is nil for none.
+// topics reports whether a group subscribes to the named topic of the request. A nil function means
+// that the group subscribes to nothing.
 type topics func(name string) bool
 
 // marks records, for each topic of a request, whether a member subscribes to it. The values
@@ -61,11 +65,12 @@ func (t marks) mark(metadata []byte) bool {
 	return r.Ok()
 }
 
-// consumerSubscriptions is deleter.checkGroup for a consumer group (KIP-848), whose
-// subscriptions the coordinator knows.
+// consumerSubscriptions returns the subscribed topics of a consumer group (KIP-848), which the
+// coordinator knows. Its results are those of deleter.checkGroup.
 func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (topics, int16, error) {
 	groups, ok := coordinator.As[coordinator.ConsumerGroups](d.groups)
-	if !ok { // a wrapper hides the capability
+	// A plugin has wrapped the coordinator and hides the subscriptions, so refuse to be safe.
+	if !ok {
 		return nil, kerr.NonEmptyGroup.Code, nil
 	}
 	found, err := groups.DescribeConsumers(ctx, []string{req.Group}, coordinator.ConsumerBill{
@@ -84,10 +89,12 @@ func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, r
 	return among(found[0].Topics), 0, nil
 }
 
-// streamsSubscriptions is deleter.checkGroup for a streams group, which reads its source topics.
+// streamsSubscriptions returns the topics that a streams group reads. Its results are those of
+// deleter.checkGroup.
 func (d deleter) streamsSubscriptions(ctx context.Context, req *kmsg.OffsetDeleteRequest) (topics, int16, error) {
 	groups, ok := coordinator.As[coordinator.Subscriptions](d.groups)
-	if !ok { // a wrapper hides the capability
+	// A plugin has wrapped the coordinator and hides the subscriptions, so refuse to be safe.
+	if !ok {
 		return nil, kerr.NonEmptyGroup.Code, nil
 	}
 	return among(groups.SubscribedTopics(ctx, req.Group)), 0, nil

@@ -7,8 +7,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
-// Coordinators are what the handler asks before it reads offsets. For each that is nil, it
-// asks the coordinator of the gateway that runs it.
+// Coordinators are the coordinators that the handler consults before it reads offsets. If one is
+// nil, the handler looks for it in each request's context.
 //
 // Deprecated: Use [Params].
 type Coordinators struct {

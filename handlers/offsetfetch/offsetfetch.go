@@ -86,6 +86,7 @@ type fetcher struct {
 }
 
 func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchResponse, error) {
+	// A handler from a deprecated constructor finds its coordinators in the request's context.
 	gateway := f.fallback(ctx)
 	q := query{store: f.Store, call: call, version: req.Version, groups: cmp.Or(f.Groups, gateway.Groups)}
 	if req.RequireStable {

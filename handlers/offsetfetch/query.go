@@ -33,12 +33,12 @@ type query struct {
 	store   Store
 	call    handler.Call
 	version int16
-	names   map[uuid.UUID]string // "": no such topic
+	names   map[uuid.UUID]string // cache of topic names; "" if unknown or denied
 	wire    int64                // lower bound for the response size so far
 
 	groups       coordinator.ConsumerGroups     // may be nil
 	transactions transaction.PendingOffsets     // nil unless offsets must be stable
-	unstable     map[transaction.Partition]bool // of the current group
+	unstable     map[transaction.Partition]bool // the current group's partitions with pending offsets
 }
 
 // group returns the result for one group. A returned error closes the connection; a backend
@@ -73,8 +73,10 @@ func (q *query) group(ctx context.Context, requested *kmsg.OffsetFetchRequestGro
 	return result, nil
 }
 
-// consult asks the coordinators about a group and returns their error code, if any.
-// It must run before the offsets are read; see [transaction.PendingOffsets].
+// consult checks the member's epoch with the group coordinator and, for require_stable, asks the
+// transaction coordinator which partitions have pending offsets. It returns an error code, or 0. It
+// must run before the offsets are read. Otherwise a transaction could commit in between, and the
+// old offset would be returned as stable.
 func (q *query) consult(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup) int16 {
 	member := ""
 	if requested.MemberID != nil {
@@ -134,8 +136,8 @@ func (q *query) set(p *kmsg.OffsetFetchResponseGroupTopicPartition, where backen
 	p.Offset, p.LeaderEpoch, p.Metadata = c.Offset, c.LeaderEpoch, &c.Metadata
 }
 
-// named returns the offsets of the partitions that the request names. Topics and partitions
-// that do not exist have nothing committed, which is no error; only an unknown id is one.
+// named returns the offsets of the partitions that the request names. An unknown topic name or
+// partition gets offset −1 and no error. An unknown topic ID gets an error.
 func (q *query) named(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
 	count := 0
 	for i := range requested.Topics {

@@ -6,7 +6,7 @@ import (
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
-// New returns the handler. It uses the transaction coordinator of the gateway that runs it.
+// New returns a handler that finds the transaction coordinator in each request's context.
 //
 // Deprecated: Use [NewHandler].
 func New(store Store) handler.Handler { return NewTransactional(store, nil) }

@@ -24,8 +24,8 @@ const expansion = 8
 // badRequest responds to a malformed request with a top-level INVALID_REQUEST.
 var badRequest = handler.InvalidRequest(func(r *kmsg.PushTelemetryResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler. The API is advertised only while metrics are wanted, because
-// clients request a subscription as soon as they see it, and log that they did.
+// New returns the handler. The API is advertised only while some client metrics are configured,
+// because clients request a subscription as soon as they see the API, and log that they did.
 func New(store *telemetry.Store) handler.Handler {
 	return handler.New(0, 0, guard.Of(new(kmsg.PushTelemetryRequest)), badRequest, receiver{store}.push,
 		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))
@@ -86,7 +86,8 @@ var codes = []struct {
 	{telemetry.ErrInvalid, kerr.InvalidRecord},
 }
 
-// codeOf returns the code of an error; ok is false when it closes the connection.
+// codeOf returns the Kafka error code for err, or 0 for nil. ok is false for an error without a
+// code, which closes the connection.
 func codeOf(err error) (code int16, ok bool) {
 	for _, c := range codes {
 		if errors.Is(err, c.err) {

@@ -50,7 +50,8 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 		return resp, nil
 	}
 
-	// All partitions are acknowledged before the first wait, so that they can share a commit.
+	// Submit the acknowledgements of all partitions before waiting for any, so that they can be
+	// stored together.
 	acks := shareapi.Acknowledger{Service: a.service, Member: member, Readable: shareapi.NewReadable(call, a.topics), Renews: req.IsRenewAck}
 	var pending []shareapi.Acknowledgement
 	for _, t := range req.Topics {

@@ -10,7 +10,9 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/share/shareapi"
 )
 
-// response lists each partition once, in the order of its first result.
+// response collects the results of a ShareFetch. A partition can have both a fetch result and an
+// acknowledgement result, which share one entry. Entries are in order of their first result.
+// topicAt and partitionAt hold their indexes.
 type response struct {
 	topics      []kmsg.ShareFetchResponseTopic
 	topicAt     map[uuid.UUID]int
@@ -21,7 +23,8 @@ func newResponse() *response {
 	return &response{topicAt: map[uuid.UUID]int{}, partitionAt: map[backend.Partition]int{}}
 }
 
-// partition returns a partition's entry, which is valid until the next call.
+// partition returns a partition's entry, and adds it if it is missing. The pointer is valid only
+// until the next call, which may grow the slice.
 func (r *response) partition(id backend.Partition) *kmsg.ShareFetchResponseTopicPartition {
 	if _, ok := r.topicAt[id.Topic]; !ok {
 		r.topicAt[id.Topic] = len(r.topics)
@@ -46,7 +49,8 @@ func (r *response) addFetched(fetched []share.Fetched) {
 	}
 }
 
-// addAcknowledged keeps the first error of a partition that a request names twice.
+// addAcknowledged records the result of a partition's acknowledgements. If the request names the
+// partition twice, the first error is kept.
 func (r *response) addAcknowledged(id backend.Partition, err error) {
 	p := r.partition(id)
 	if p.AcknowledgeErrorCode == 0 {

@@ -48,7 +48,10 @@ type fetcher struct {
 	limits  settings.Fetch
 }
 
-// deliver releases the acquired records that middleware has removed from the response.
+// deliver runs around all middleware. Records are locked for the member when fetch acquires them,
+// but middleware may then remove them from the response, or fail the request. deliver releases the
+// records that the client will not receive, so that they do not stay locked until their locks
+// expire.
 func (f fetcher) deliver(ctx context.Context, call handler.Call, req *kmsg.ShareFetchRequest, next handler.Handler) (kmsg.Response, error) {
 	ctx, delivery := share.BeginDelivery(ctx)
 	resp, err := next.Handle(ctx, call, req)
@@ -60,6 +63,7 @@ func (f fetcher) deliver(ctx context.Context, call handler.Call, req *kmsg.Share
 	return resp, err
 }
 
+// sent returns the offset ranges that a response reports as acquired, by partition.
 func sent(resp *kmsg.ShareFetchResponse) map[backend.Partition][]window.Range {
 	ranges := map[backend.Partition][]window.Range{}
 	for _, t := range resp.Topics {
@@ -93,11 +97,12 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFe
 	}
 	readable := shareapi.NewReadable(call, f.topics)
 	acks := acknowledge(ctx, shareapi.Acknowledger{Service: f.service, Member: member, Readable: readable, Renews: req.IsRenewAck}, req)
-	if req.IsRenewAck { // the member is still busy with its records
+	// A request that renews locks fetches nothing: the member is still processing its records.
+	if req.IsRenewAck {
 		session = nil
 	}
 
-	// The acknowledgements are stored while the records are read.
+	// Fetch now and wait for the acknowledgements afterwards, so that they are stored meanwhile.
 	out := newResponse()
 	var wanted []backend.Partition
 	for _, p := range session {
@@ -105,6 +110,7 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFe
 			shareapi.FailFetch(out.partition(p), err)
 			continue
 		}
+		// The first response of a session lists every partition, even those without records.
 		if wanted = append(wanted, p); req.ShareSessionEpoch == share.OpenEpoch {
 			out.partition(p)
 		}
@@ -146,10 +152,14 @@ func (f fetcher) session(conn context.Context, m share.Member, req *kmsg.ShareFe
 	return f.service.Sessions.Continue(m, req.ShareSessionEpoch, named, forget)
 }
 
-// request applies the gateway's limits. Each fetch starts at another partition, so that none starves.
+// request builds the request for the share service, within the gateway's limits on size and wait
+// time. It rotates the partitions on each fetch, so that none starves. listed is the maximum number
+// of partitions in the response.
 func (f fetcher) request(call handler.Call, m share.Member, req *kmsg.ShareFetchRequest, wanted []backend.Partition, listed int) share.FetchRequest {
 	maxBytes := min(int(min(req.MaxBytes, f.limits.MaxBytes)), call.MaxBytes())
-	if call.MaxFrame > 0 { // the smallest record may need a range that is three times its size
+	// Give records only a quarter of the frame's free space. In the worst case, each tiny record
+	// adds an acquired range of three times its own size.
+	if call.MaxFrame > 0 {
 		maxBytes = min(maxBytes, (call.MaxFrame-f.leaders.HintsSize(call.Listener.Name)-shareapi.PartitionSize*(listed+1))/4)
 	}
 	first := f.service.Sessions.NextTurn(m) % len(wanted)

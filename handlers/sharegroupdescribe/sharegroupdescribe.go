@@ -20,8 +20,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/sharegroups"
 )
 
-// groupMemory is the memory that a group of the request takes in memory during handling, and
-// at least what a refusal takes in the response besides the group's ID, in bytes.
+// groupMemory is the memory for handling one requested group, in bytes. It also serves as an upper
+// bound for the encoded size of a group's error entry, excluding the group ID.
 const groupMemory = 256
 
 // New returns the handler. If groups is nil, the API is not advertised and every group
@@ -63,6 +63,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Sh
 		return nil, err
 	}
 	topics := groupapi.Topics{}
+	// A group is not described if a member is assigned a topic that the caller may not describe.
 	hidden := func(m coordinator.ShareMember) bool { return topics.Denied(ctx, call, m.Assignment) }
 	for i := range found {
 		switch from := &found[i]; {

@@ -7,6 +7,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
+// This file converts the coordinator's description of a streams group to kmsg response types.
+
 func group(d *coordinator.StreamsDescription) kmsg.StreamsGroupDescribeResponseGroup {
 	g := kmsg.NewStreamsGroupDescribeResponseGroup()
 	g.Group, g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = d.Group, string(d.State), d.Epoch, d.AssignmentEpoch, &d.Assignor

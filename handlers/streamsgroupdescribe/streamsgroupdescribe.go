@@ -62,7 +62,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.St
 	return resp, nil
 }
 
-// find describes groups within what the refused ones leave of a frame.
+// find asks the coordinator to describe the groups. Their size limit is the frame size minus the
+// entries of the groups that were already refused.
 func (d describer) find(ctx context.Context, call handler.Call, ids []string, refused []kmsg.StreamsGroupDescribeResponseGroup) ([]coordinator.StreamsDescription, error) {
 	left := int64(call.MaxFrame) - refusalSize // for the header
 	for i := range refused {

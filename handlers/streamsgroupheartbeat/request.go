@@ -10,6 +10,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
+// This file converts a StreamsGroupHeartbeat request to the coordinator's types, and estimates the
+// memory that handling it takes.
+
 // The memory that the parts of a request or response take while it is handled, in bytes.
 const (
 	entryMemory     = 256 // a subtopology, topic, config, tag, offset or list of tasks
@@ -40,7 +43,8 @@ func requestMemory(req *kmsg.StreamsGroupHeartbeatRequest) int64 {
 	return int64(entries)*entryMemory + int64(tasks)*taskMemory
 }
 
-// convert maps a list, and keeps the difference between null and empty.
+// convert applies f to each element of a list. A nil list stays nil, because in a heartbeat null
+// means "unchanged", which differs from empty.
 func convert[From, To any](list []From, f func(From) To) []To {
 	if list == nil {
 		return nil
@@ -92,8 +96,8 @@ func subtopology(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) coordin
 	}
 }
 
-// pick returns the names at some indexes. An index out of range gives "", which the
-// coordinator refuses.
+// pick returns the names at the given indexes, which is how a copartition group refers to its
+// topics. An index out of range gives "", which the coordinator rejects.
 func pick(names []string, indexes []int16) []string {
 	return convert(indexes, func(i int16) string {
 		if i < 0 || int(i) >= len(names) {

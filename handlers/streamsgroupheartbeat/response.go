@@ -8,9 +8,12 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
+// This file converts the coordinator's heartbeat result to a response.
+
 // clientTagsSince is the first version whose clients know the status MISSING_CLIENT_TAGS.
 const clientTagsSince = 1
 
+// responseMemory estimates the memory that the response takes, in bytes.
 func responseMemory(result *coordinator.StreamsHeartbeatResult) (n int64) {
 	add := func(name string, partitions []int32) {
 		n += int64(entryMemory + len(name) + len(partitions)*partitionMemory)
@@ -39,7 +42,8 @@ func responseMemory(result *coordinator.StreamsHeartbeatResult) (n int64) {
 	return n
 }
 
-// response appends creationProblems to the status that reports missing internal topics.
+// response builds the response for a successful heartbeat. creationProblems describes the internal
+// topics that could not be created, and is appended to the MISSING_INTERNAL_TOPICS status.
 func response(version int16, result *coordinator.StreamsHeartbeatResult, creationProblems string) *kmsg.StreamsGroupHeartbeatResponse {
 	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
 	resp.MemberID, resp.MemberEpoch, resp.EndpointInformationEpoch = result.MemberID, result.Epoch, result.EndpointEpoch

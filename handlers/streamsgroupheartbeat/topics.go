@@ -19,8 +19,9 @@ import (
 	"github.com/iggykafka/gateway/internal/common/topiccreate"
 )
 
-// A heartbeat must return well within the member's session. It starts no creation after
-// createPeriod, and leaves the other topics to the next heartbeat.
+// Topics are created during a heartbeat, which must return well within the member's session
+// timeout. So no new creation starts after createPeriod, and the next heartbeat creates the
+// remaining topics. createTimeout bounds all creations of one heartbeat together.
 const (
 	createPeriod  = 2 * time.Second
 	createTimeout = 10 * time.Second
@@ -35,8 +36,8 @@ type internalTopics struct {
 	cfg     settings.Topics
 }
 
-// create creates topics, and returns what to append to the status that reports them as
-// missing: "" unless something failed.
+// create creates the missing topics. It returns a description of any failures, which the caller
+// appends to the heartbeat's MISSING_INTERNAL_TOPICS status, or "" if there were none.
 func (it internalTopics) create(ctx context.Context, call handler.Call, missing []coordinator.InternalTopic) (problems string) {
 	if len(missing) == 0 {
 		return ""
@@ -97,7 +98,9 @@ func explain(fault topicadmin.Fault) string {
 	switch {
 	case fault.Message != nil:
 		return *fault.Message
-	case fault.Code == kerr.NotController.Code: // the code that makes clients of CreateTopics retry
+	// Topic creation reports an unreachable backend as NOT_CONTROLLER, so that CreateTopics clients
+	// retry. That code's own description would mislead here.
+	case fault.Code == kerr.NotController.Code:
 		return "The storage backend is unavailable."
 	}
 	return kerr.TypedErrorForCode(fault.Code).Description

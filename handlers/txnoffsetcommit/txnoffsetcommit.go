@@ -28,11 +28,16 @@ import (
 
 // The first versions with each behavior.
 const (
+	// Clients can handle COORDINATOR_LOAD_IN_PROGRESS.
 	loadInProgress = 2
-	namesMember    = 3
-	abortable      = 4
-	addsGroup      = 5
-	topicIDs       = 6
+	// The request identifies the group member.
+	namesMember = 3
+	// Clients know TRANSACTION_ABORTABLE.
+	abortable = 4
+	// The request adds the group to the transaction, without AddOffsetsToTxn.
+	addsGroup = 5
+	// Topics are identified by ID.
+	topicIDs = 6
 )
 
 // partitionMemory is the memory that a partition takes while it is handled, in addition to its
@@ -83,7 +88,8 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 	return resp, nil
 }
 
-// compatible replaces the codes that are fatal to the clients of old versions.
+// compatible replaces an error code that clients of an old version would treat as fatal with one
+// that they can recover from.
 func compatible(version, code int16) int16 {
 	switch {
 	case version < loadInProgress && code == kerr.CoordinatorLoadInProgress.Code:
@@ -94,8 +100,9 @@ func compatible(version, code int16) int16 {
 	return code
 }
 
-// resolve lists every partition in resp, and sets the codes of those that it refuses. It
-// returns the offsets of the others, and where their codes go.
+// resolve adds every partition of the request to resp, and sets the error code of those that fail
+// its checks. For the other partitions, it returns the offsets to commit and pointers to their
+// error codes in resp.
 func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.TxnOffsetCommitRequest, resp *kmsg.TxnOffsetCommitResponse) (offsets []transaction.Offset, codes []*int16) {
 	refusal := c.refusal(ctx, call, req)
 	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
@@ -144,7 +151,8 @@ func (c committer) refusal(ctx context.Context, call handler.Call, req *kmsg.Txn
 	return 0
 }
 
-// checkMember makes the group check of OffsetCommit, with Kafka's exceptions for transactions.
+// checkMember checks group membership as OffsetCommit does, with Kafka's exceptions for
+// transactions.
 func (c committer) checkMember(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, offsets []transaction.Offset) coordinator.Code {
 	partitions := lists.Map(offsets, func(o transaction.Offset) coordinator.Partition { return coordinator.Partition(o.Partition) })
 	code := c.groups.CheckCommit(ctx, coordinator.HeartbeatRequest{

@@ -80,7 +80,8 @@ func (u updater) update(ctx context.Context, call handler.Call, req *kmsg.Update
 	return resp, nil
 }
 
-// refusal returns why an update fails, in Kafka's order, or "" if it changes nothing.
+// refusal returns the reason why an update is rejected, or "" if it asks for the feature's current
+// level. The checks run in Kafka's order.
 func (u updater) refusal(version int16, f *kmsg.UpdateFeaturesRequestFeatureUpdate) string {
 	known := slices.IndexFunc(u.Features, func(have feature.Feature) bool { return have.Name == f.Feature })
 	switch {

@@ -57,7 +57,7 @@ func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxn
 		resp    = response(req, 0)
 		topics  = topicadmin.NewFinder(w.topics)
 		markers []backend.Marker
-		codes   []*int16 // of each marker, in resp
+		codes   []*int16 // points to each marker's error code in resp
 	)
 	for i := range req.Markers {
 		m := &req.Markers[i]
