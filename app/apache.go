@@ -14,8 +14,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/offsetfile"
 )
 
-// apacheVariables has a finding if the environment configures Apache Iggy's own Kafka gateway. It
-// shows no values, because one is a password.
+// apacheVariables returns a warning if environment variables for Apache Iggy's own Kafka gateway,
+// which is a different program, are set. The warning names the variables but not their values,
+// because one is a password.
 func apacheVariables(environ []string) doctor.Report {
 	var names []string
 	for _, variable := range environ {
@@ -34,8 +35,9 @@ func apacheVariables(environ []string) doctor.Report {
 	}}
 }
 
-// isServiceLink reports whether Kubernetes has set a variable, for a service with a name such as
-// iggy-kafka-gateway.
+// isServiceLink reports whether Kubernetes set the variable. Kubernetes sets variables for each
+// Service, and those for a Service named iggy-kafka-gateway, for example, also begin with
+// IGGY_KAFKA_.
 func isServiceLink(name string, environ []string) bool {
 	return slices.ContainsFunc(environ, func(variable string) bool {
 		service, _, found := strings.Cut(variable, "_SERVICE_HOST=")
@@ -43,7 +45,8 @@ func isServiceLink(name string, environ []string) bool {
 	})
 }
 
-// exportApacheOffsets is exportOffsets for the offsets that Apache's gateway has stored in Iggy.
+// exportApacheOffsets reads the consumer offsets that Apache Iggy's own Kafka gateway has stored in
+// Iggy, and writes them to the named file in the same format as exportOffsets.
 func (p program) exportApacheOffsets(ctx context.Context, l loaded, name string) error {
 	if l.Storage.Backend != string(chosen.Iggy) {
 		return errors.New("--from-apache reads from Iggy; pass the gateway's --config, with storage.backend: iggy")

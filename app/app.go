@@ -50,15 +50,15 @@ func Main(modules ...fx.Option) {
 	}.run(context.Background()))
 }
 
-// exitOnSecondSignal ends a command that cannot react to signals, because it is blocked in
-// reading or writing a pipe or a terminal.
+// exitOnSecondSignal exits the process shortly after the second SIGTERM or SIGINT. It is a fallback
+// for a command that cannot react to signals, because it is blocked on a pipe or a terminal.
 func exitOnSecondSignal() {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, os.Interrupt)
 	go func() {
 		<-signals
 		<-signals
-		time.Sleep(2 * time.Second) // any other command reports the signal and exits at once
+		time.Sleep(2 * time.Second) // give the command time to report the signal and exit by itself
 		os.Exit(exitFailed)
 	}()
 }

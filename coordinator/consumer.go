@@ -163,7 +163,8 @@ func (c *Catalog) Find(name string) (Topic, bool) {
 	return c.Topics[i], true
 }
 
-// ConsumerBill is a [Bill] for descriptions of consumer groups.
+// ConsumerBill tells DescribeConsumers how to compute and limit the size of a response before it is
+// built. Its fields have the same meaning as those of [Bill].
 type ConsumerBill struct {
 	Limit   int64
 	Price   func(ConsumerLengths) int64

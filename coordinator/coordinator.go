@@ -303,15 +303,18 @@ type Counter interface {
 	Count() Counts
 }
 
-// AbandonedFinder is the optional capability of a coordinator whose List and Count include groups
-// with expired sessions. Callers find it with [As].
+// AbandonedFinder is the optional capability to find groups that are still included in List and
+// Count although all their members' sessions have expired. The memory coordinator has such groups,
+// because it usually removes expired members only when a request names the group. Callers find the
+// capability with [As].
 type AbandonedFinder interface {
 	// FindAbandoned returns, by ID, the groups whose sessions have all run out. It visits
 	// every group, and changes none.
 	FindAbandoned() map[string]Abandoned
 }
 
-// Abandoned is what Count includes for a group whose sessions have all run out.
+// Abandoned holds the state and the number of members with which Count reports a group whose
+// sessions have all expired.
 type Abandoned struct {
 	State   State
 	Members int

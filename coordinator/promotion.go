@@ -8,8 +8,9 @@ import (
 // ErrNotCoordinator means that another gateway hosts the groups, or that none does yet.
 var ErrNotCoordinator = errors.New("this gateway is not the coordinator")
 
-// Promotion runs a coordinator on the controller, the one of several active gateways that
-// hosts all groups. It is nil if the gateway is the only active one.
+// Promotion delays the start of a coordinator when several gateways are active at once. Only one of
+// them, the controller, hosts groups, and a gateway is "promoted" when it becomes the controller.
+// The Promotion is nil if the gateway is the only active one.
 //
 // A coordinator that loads state or works in the background takes a Promotion from fx, as an
 // optional dependency, and uses it in place of lifecycle hooks. Until the promotion, no client

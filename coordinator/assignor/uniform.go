@@ -25,7 +25,7 @@ func (Uniform) Assign(g Group) error {
 }
 
 // balancer is the state of one run of Uniform.
-type balancer struct {
+type balancer struct { // sorted by ascending load
 	topics  []Topic
 	members []*candidate
 	byLoad  []*candidate // ascending
@@ -36,7 +36,7 @@ type balancer struct {
 type candidate struct {
 	index    int // in Group.Members
 	position int // in balancer.byLoad
-	load     int
+	load     int // the number of partitions that the member has been given
 	owned    []share
 	interest *interest
 }
@@ -49,10 +49,12 @@ type share struct {
 
 // interest is a subscription, shared by the members that have it.
 type interest struct {
-	topics []bool
-	tried  int // the last round in which one of its members could take nothing
+	topics []bool // indexed like Group.Topics; true if subscribed
+	tried  int    // the last balancer.round in which no partition could be moved to this subscription
 }
 
+// newBalancer starts from the previous assignment in g. Members that share one Topics slice also
+// share one interest, so that shed tests their subscription only once.
 func newBalancer(g Group) *balancer {
 	b := &balancer{topics: g.Topics, members: make([]*candidate, len(g.Members))}
 	type sliceID struct {
@@ -114,8 +116,9 @@ func (b *balancer) placeUnassigned() {
 	}
 }
 
-// level makes one pass from the highest load down, and reports whether it moved a
-// partition. Every move lowers the sum of the squared loads, so the passes end.
+// level evens out the loads. It visits the members from the highest load down, moves partitions
+// away from each, and reports whether it moved any. Every move lowers the sum of the squared loads,
+// so repeated calls eventually return false.
 func (b *balancer) level() (moved bool) {
 	for i := len(b.byLoad) - 1; i > 0; i-- {
 		for b.shed(b.byLoad[i]) {
@@ -173,6 +176,8 @@ func (b *balancer) firstWithLoad(load int) int {
 	return sort.Search(len(b.byLoad), func(i int) bool { return b.byLoad[i].load >= load })
 }
 
+// swap exchanges c with the candidate at a position in byLoad. A load changes by only one, so
+// moving c to the edge of the run of equal loads keeps byLoad sorted.
 func (b *balancer) swap(c *candidate, position int) {
 	other := b.byLoad[position]
 	b.byLoad[c.position], b.byLoad[position] = other, c

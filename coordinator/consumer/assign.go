@@ -20,8 +20,8 @@ func (s *state) assignor() string {
 	return best
 }
 
-// assign computes the target assignment if it is outdated and due. After an error
-// the previous one stays.
+// assign computes a new target assignment if the current one is older than the group epoch and the
+// assignor is allowed to run now. If the assignor fails, the previous target stays.
 func (s *state) assign(now time.Time) error {
 	if !s.AssignmentDue(now) {
 		return nil
@@ -53,7 +53,8 @@ func (s *state) assign(now time.Time) error {
 	return nil
 }
 
-// assignorInput returns the input for an assignor, and the topics in it.
+// assignorInput converts the group to the index-based form that assignors take. The second result
+// holds the group's own record of each topic in the input, in the same order.
 func (s *state) assignorInput() (assignor.Group, []*topic) {
 	s.number()
 	input := assignor.Group{ID: s.ID, Members: make([]assignor.Member, len(s.Members))}

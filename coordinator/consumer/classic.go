@@ -12,7 +12,12 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// Step responds to a request of the classic protocol. No call is ever parked.
+// This file lets members that use the classic protocol (JoinGroup, SyncGroup, Heartbeat and
+// LeaveGroup) take part in a consumer group, which happens while an application migrates from one
+// protocol to the other. A member is classic if its protocols field is not nil.
+
+// Step responds to a request of the classic protocol. Unlike in a classic group, no request waits
+// for other members, so the response is always returned immediately.
 func (s *state) Step(now time.Time, event group.Event) []group.Effect {
 	switch e := event.(type) {
 	case group.Join:
@@ -29,9 +34,9 @@ func (s *state) Step(now time.Time, event group.Event) []group.Effect {
 	return nil
 }
 
-// join is a classic member's heartbeat with all fields: the subscription and the
-// owned partitions are in its metadata. The response names no leader, so no member
-// computes an assignment.
+// join handles JoinGroup, which has the same effect as a ConsumerGroupHeartbeat with every field
+// set: the protocol metadata holds the member's subscription and the partitions that it owns. The
+// response names no leader, so no member computes an assignment.
 func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	r := e.Request
 	refusal := func(code coordinator.Code) coordinator.JoinResult {
@@ -49,7 +54,8 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	if !ok {
 		return refusal(coordinator.InconsistentGroupProtocol)
 	}
-	// A cooperative member that was expelled must learn that it lost its partitions.
+	// An unknown member that reports owned partitions has been removed from the group, and still
+	// consumes them. UNKNOWN_MEMBER_ID tells it that it has lost them.
 	owns := len(metadata.owned) > 0
 	if m == nil && r.MemberID != "" && owns && !s.invited.has(r.MemberID) {
 		return refusal(coordinator.UnknownMemberID)
@@ -86,7 +92,7 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	s.reconcile(m, claimsOf(metadata.owned, m.heldTopics()), now)
 	s.refresh(m, now)
 	m.Responded()
-	s.await(m, now) // for its SyncGroup
+	s.await(m, now) // the member must send SyncGroup within its rebalance timeout
 	s.protocol = protocol
 	return coordinator.JoinResult{Generation: m.Epoch, ProtocolType: protocolType, Protocol: protocol, MemberID: m.ID}
 }
@@ -111,10 +117,11 @@ func (s *state) classicJoiner(r coordinator.JoinRequest) (*member, coordinator.C
 	return m, refusal.Code
 }
 
-// invitations holds the hashes of the last member IDs that were handed to new members who
-// report owned partitions. Some clients report their previous partitions as a hint, and must
-// not be mistaken for expelled members. A member whose hash has been evicted is given a new
-// ID.
+// invitations remembers the member IDs most recently issued with MEMBER_ID_REQUIRED to new members
+// that reported owned partitions. Some clients report their previous partitions as a hint for the
+// assignor, and join must not mistake them for removed members when they return with the new ID.
+// Only hashes of the last 32 IDs are kept. A client whose ID has been evicted gets
+// UNKNOWN_MEMBER_ID and starts over.
 type invitations [32]uint64
 
 func (v *invitations) add(id string) {
@@ -136,7 +143,8 @@ func hash(id string) uint64 {
 	return h.Sum64()
 }
 
-// setMetadata completes the profile of a classic member.
+// setMetadata fills in the rack, protocols and subscription of a classic member's profile from its
+// JoinGroup request.
 func (s *state) setMetadata(p *profile, list []coordinator.Protocol, md metadata) {
 	p.Rack, p.protocols = md.rack, &protocols{list: list, version: md.version}
 	p.subscription = s.subscribe(nil, md.topics, "", nil)
@@ -181,6 +189,8 @@ func (s *state) classicMember(id string, instance *string, generation int32) (*m
 	return m, coordinator.None
 }
 
+// sync handles SyncGroup. It returns the assignment that the coordinator has computed, or
+// REBALANCE_IN_PROGRESS if there is a newer target assignment for which the member must rejoin.
 func (s *state) sync(now time.Time, r coordinator.SyncRequest) coordinator.SyncResult {
 	m, code := s.classicMember(r.MemberID, r.InstanceID, r.Generation)
 	if m == nil {
@@ -202,8 +212,9 @@ func (s *state) sync(now time.Time, r coordinator.SyncRequest) coordinator.SyncR
 	}
 }
 
-// classicHeartbeat tells a member to join again whenever that would move it towards
-// its target.
+// classicHeartbeat handles Heartbeat. A classic member's assignment changes only when it rejoins,
+// so it gets REBALANCE_IN_PROGRESS whenever rejoining would bring it closer to its target
+// assignment. It does not rejoin while other members still hold partitions of its target.
 func (s *state) classicHeartbeat(now time.Time, r coordinator.HeartbeatRequest) coordinator.Code {
 	m, code := s.classicMember(r.MemberID, r.InstanceID, r.Generation)
 	if m == nil {
@@ -220,8 +231,8 @@ func (s *state) classicHeartbeat(now time.Time, r coordinator.HeartbeatRequest) 
 	return coordinator.RebalanceInProgress
 }
 
-// removeAll is LeaveGroup. Administrators also use it to remove members that use the
-// consumer group protocol.
+// removeAll handles LeaveGroup, and returns one code for each identity. Administrators also send
+// that request to remove members that use the consumer group protocol.
 func (s *state) removeAll(now time.Time, identities []coordinator.Identity) []coordinator.Code {
 	codes := make([]coordinator.Code, len(identities))
 	before := len(s.Members)

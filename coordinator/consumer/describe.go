@@ -8,7 +8,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// Describe returns the group as DescribeGroups shows it.
+// Describe returns the group as DescribeGroups shows it. That API covers only classic groups, so a
+// consumer group is reported as Dead, with its type.
 func (g *Group) Describe() coordinator.Description {
 	if g.classic != nil {
 		return g.classic.Describe()
@@ -24,7 +25,7 @@ func (g *Group) Lengths() coordinator.Lengths {
 	return coordinator.Lengths{Group: g.id, State: coordinator.Dead, Type: coordinator.TypeConsumer}
 }
 
-// groupType returns "" for a group that does not exist.
+// groupType returns the group's type, or "" if the group does not exist.
 func (g *Group) groupType() string {
 	if g.Empty() {
 		return ""
@@ -89,7 +90,8 @@ func (g *Group) ConsumerLengths() coordinator.ConsumerLengths {
 	return l
 }
 
-// measure adds one assignment.
+// measure adds the size of one member's current or target assignment to l. It skips deleted topics,
+// whose partition count is 0.
 func measure(l *coordinator.ConsumerLengths, partitions []partition) {
 	topics := 0
 	for t, run := range runs(partitions) {

@@ -16,7 +16,7 @@ import (
 //	assignment     version, partitions, user data
 //	partitions     a list of: topic, list of indexes
 //
-// A later version starts like the one before it.
+// latestEmbedded is the highest version of these formats that this package knows.
 const latestEmbedded = 3
 
 // metadata is a decoded subscription.
@@ -51,7 +51,7 @@ func readMetadata(b []byte) (metadata, bool) {
 	return md, !r.Failed && md.version >= 0
 }
 
-// readAssignment decodes an assignment. No bytes are an empty assignment.
+// readAssignment decodes an assignment. An empty b is a valid assignment without partitions.
 func readAssignment(b []byte) (assigned []coordinator.TopicPartitions, userData []byte, ok bool) {
 	if len(b) == 0 {
 		return nil, nil, true

@@ -18,8 +18,9 @@ type Env struct {
 	FirstEpoch func() int32
 	// Assignors includes the one that Config names.
 	Assignors map[string]assignor.Assignor
-	// Reserve sets aside capacity for a group that grows, or reports that there is
-	// none. The caller settles it with [Group.Reserved].
+	// Reserve reserves members and bytes against the limits for all groups, and returns false if
+	// they are not available. After each step, the caller uses [Group.Reserved] to learn how much
+	// was reserved, and releases the part that the group did not use.
 	Reserve func(group.Usage) bool
 	// AssignorFailed is called with each error of an assignor.
 	AssignorFailed func(group, assignor string, err error)
@@ -33,8 +34,8 @@ func (e *Env) newClassic(id string) *group.Group {
 	return group.New(id, e.Config)
 }
 
-// The memory of a group's parts in bytes, not counting their strings. Each is more
-// than the part takes in a snapshot.
+// These are the estimated memory sizes of a group's parts in bytes, excluding their strings. Each
+// is larger than the part's encoded size, so the total also bounds the size of a snapshot.
 const (
 	memberBytes       = 512
 	protocolBytes     = 112

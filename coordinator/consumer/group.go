@@ -8,12 +8,14 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// Group is a group with either protocol. It starts as an empty classic group. The
-// methods that it shares with [group.Group] have the same contract.
+// Group is a group that uses either the classic protocol or the consumer group protocol, and
+// switches between them as members join and leave. It starts as an empty classic group. Most of its
+// methods delegate to the state machine of the current protocol, and have the same contract as
+// those of [group.Group].
 type Group struct {
 	id      string
 	env     *Env
-	account machine.Account // outlasts a change of protocol
+	account machine.Account // tracks reserved capacity and unsaved changes, across changes of protocol
 	// Exactly one of classic and consumer is set.
 	classic    *group.Group
 	consumer   *state
@@ -69,6 +71,7 @@ func (g *Group) Step(now time.Time, e group.Event) []group.Effect {
 		if g.consumer.Idle() && join.Request.MemberID == "" {
 			return g.joinEmpty(now, join)
 		}
+		// The caller has already reserved join.Room, so the group may grow by that much.
 		g.account.Grant(machine.Plus(g.consumer.Usage(), join.Room))
 	}
 	effects := g.consumer.Step(now, e)
@@ -145,7 +148,8 @@ func (g *Group) become(classic *group.Group, consumer *state) {
 	g.classic, g.consumer = classic, consumer
 }
 
-// Reserved returns what the group has got from [Env.Reserve] since the last call.
+// Reserved returns the capacity that the group has reserved through [Env.Reserve] since the last
+// call.
 func (g *Group) Reserved() group.Usage { return g.account.Reserved() }
 
 // Mark returns the group's contribution to the coordinator's totals.
@@ -175,7 +179,8 @@ func (g *Group) Idle() bool { return g.current().Idle() }
 // Empty reports whether the group holds nothing and may be discarded.
 func (g *Group) Empty() bool { return g.classic != nil && g.classic.Empty() }
 
-// Forget makes an idle group Empty.
+// Forget discards the persistent state of a group without members, so that [Group.Empty] becomes
+// true.
 func (g *Group) Forget() {
 	if g.consumer != nil && g.Idle() {
 		g.become(g.env.newClassic(g.id), nil)
@@ -203,7 +208,8 @@ func (g *Group) History() []coordinator.Rebalance { return g.current().History()
 // Snapshot returns the state to save; see [Restore].
 func (g *Group) Snapshot() []byte { return g.current().Snapshot() }
 
-// Spoiled reports whether [Group.Unsaved] would report a change.
+// Spoiled reports whether the group has a change that needs saving. Unlike [Group.Unsaved], it does
+// not clear that flag.
 func (g *Group) Spoiled() bool {
 	if g.classic != nil {
 		return g.classic.Spoiled()
@@ -211,7 +217,7 @@ func (g *Group) Spoiled() bool {
 	return g.account.Spoiled()
 }
 
-// Unsaved returns what has changed since the last call.
+// Unsaved returns the kind of change that needs saving since the last call.
 func (g *Group) Unsaved() group.Unsaved {
 	if g.classic != nil {
 		return g.classic.Unsaved()

@@ -8,13 +8,14 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// Heartbeat is a ConsumerGroupHeartbeat request with what the caller adds to it.
+// Heartbeat is a ConsumerGroupHeartbeat request, together with the values that the coordinator
+// determines for it.
 type Heartbeat struct {
-	// Request has a member ID. Its Match is not called.
+	// Request always has a member ID. The group does not call Request.Match; see Matched.
 	Request        coordinator.ConsumerHeartbeatRequest
 	SessionTimeout time.Duration
-	// Matched holds the topics that Pattern matches, if [Group.PatternToMatch] has
-	// asked for them.
+	// Pattern is the regular expression that [Group.PatternToMatch] returned, and Matched holds the
+	// topics that match it. Both are empty if no matching was needed.
 	Pattern string
 	Matched []string
 }
@@ -30,8 +31,9 @@ type Response struct {
 // that changed ACLs take effect.
 const rematchInterval = time.Minute
 
-// PatternToMatch returns the pattern whose matches a heartbeat needs, or "". The
-// caller matches it, because that takes long and involves the authorizer.
+// PatternToMatch returns the subscription's regular expression if it must be matched against the
+// topics before the heartbeat is applied, and otherwise "". The caller does the matching without
+// holding the group's lock, because it is slow and calls the authorizer.
 func (g *Group) PatternToMatch(now time.Time, r coordinator.ConsumerHeartbeatRequest) string {
 	var m *member
 	if g.consumer != nil {
@@ -52,6 +54,9 @@ func (g *Group) PatternToMatch(now time.Time, r coordinator.ConsumerHeartbeatReq
 	return ""
 }
 
+// heartbeat applies a ConsumerGroupHeartbeat request. It updates the member's subscription and
+// settings, starts a new group epoch if necessary, recomputes the target assignment, and moves the
+// member one step towards its target.
 func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 	r := h.Request
 	var owned claims
@@ -95,8 +100,8 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 		return refuse(coordinator.UnknownServerError, "Failed to compute a new target assignment for epoch %d: %v", s.Epoch, err)
 	}
 
-	// A member with an old epoch has missed a response. One that sends all fields may have
-	// missed one too.
+	// Send the assignment even if it is unchanged when the member may have missed a response: its
+	// epoch is old, or it has sent every field, as clients do after an error.
 	send := r.Epoch != m.Epoch || r.RebalanceTimeout >= 0 && r.Owned != nil && (r.Topics != nil || r.Pattern != nil)
 	if !s.IsReconciled(&m.Member) || reason != "" {
 		before := m.Epoch
@@ -113,8 +118,10 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 	return response
 }
 
-// caller returns the member that sends a request or that the sender replaces. It is
-// nil for a new member.
+// caller returns the member that sent a request, or the static member that the sender replaces. It
+// returns nil for a new member, and an error outcome if the sender is unknown or fenced. A member
+// may send its previous epoch, because a response may have been lost, provided that it owns only
+// partitions that are still recorded as its own.
 func (s *state) caller(r coordinator.ConsumerHeartbeatRequest, owned claims) (*member, machine.Outcome) {
 	if r.Epoch == coordinator.JoinEpoch {
 		return s.Joiner(r.MemberID, r.InstanceID, func(m *member) bool { return m.protocols != nil || m.Epoch == coordinator.StaticLeaveEpoch })
@@ -132,8 +139,9 @@ func (s *state) caller(r coordinator.ConsumerHeartbeatRequest, owned claims) (*m
 	return m, machine.Outcome{}
 }
 
-// profileOf returns the profile that a heartbeat gives a member, which is nil if it
-// is new. It also reports whether the profile has the heartbeat's matches.
+// profileOf returns the profile that a member has after a heartbeat. m is nil for a new member.
+// Fields that the request omits keep their values. matched reports whether the subscription uses
+// the newly matched topics in h.Matched.
 func (s *state) profileOf(m *member, h Heartbeat) (p profile, matched bool) {
 	r, cfg := h.Request, s.env.Config
 	var current *subscription
@@ -159,7 +167,7 @@ func (s *state) profileOf(m *member, h Heartbeat) (p profile, matched bool) {
 	} else if current != nil && pattern == current.pattern {
 		matches = current.matched
 	} else if m != nil {
-		m.matchedCatalog = 0
+		m.matchedCatalog = 0 // the new pattern has not been matched yet, so the next heartbeat must do that
 	}
 	p.subscription = s.subscribe(current, names, pattern, matches)
 	return p, matched

@@ -9,7 +9,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// profile is what a member's requests say about it.
+// profile holds the settings that a member sends in its requests. It is comparable, so == detects
+// whether a heartbeat has changed anything.
 type profile struct {
 	machine.Identity
 	assignor     string
@@ -17,17 +18,18 @@ type profile struct {
 	protocols    *protocols // nil unless the member uses the classic protocol
 }
 
-// protocols is what a classic member joined with.
+// protocols holds the protocols from a classic member's JoinGroup request.
 type protocols struct {
 	list    []coordinator.Protocol
 	version int16 // of the embedded consumer protocol
 }
 
+// member is a member of a consumer group.
 type member struct {
 	profile
 	machine.Member
-	held   []partition // assigned, or being revoked; in order
-	target []partition // in order
+	held   []partition // sorted; the partitions that it is assigned or has yet to revoke
+	target []partition // sorted; the partitions that the assignor wants it to have
 
 	matchedCatalog uint64    // the catalog version that the pattern was matched against
 	rematchAt      time.Time // when to match again, because ACLs may have changed
@@ -35,7 +37,7 @@ type member struct {
 	index int // in state.Members; valid only after state.number
 }
 
-// size is the member's memory, without its subscription and partitions.
+// size returns the member's estimated memory in bytes, without its subscription and partitions.
 func (p *profile) size() int64 {
 	n := memberBytes + p.TextSize() + len(p.assignor)
 	if p.protocols != nil {
@@ -46,7 +48,8 @@ func (p *profile) size() int64 {
 	return int64(n)
 }
 
-// rosterSize is what the member counts towards groups.max_roster_bytes.
+// rosterSize returns the bytes that the member counts towards groups.max_roster_bytes, which limits
+// the size of a group's member list.
 func (p *profile) rosterSize() int64 {
 	return int64(len(p.ID) + len(p.Instance) + p.subscription.requestSize)
 }
@@ -62,8 +65,8 @@ func (s *state) number() {
 	}
 }
 
-// admit checks the limits for a profile that replaces that of m, which is nil for a
-// new member. The catalog may be nil.
+// admit checks the size limits, and reserves capacity, for replacing the profile of m with p. m is
+// nil for a new member. The catalog, which lists the cluster's topics, may be nil.
 func (s *state) admit(m *member, p *profile, catalog *coordinator.Catalog) coordinator.Code {
 	growth, roster := group.Usage{Members: 1, Bytes: p.size()}, p.rosterSize()
 	if m != nil {
@@ -112,6 +115,7 @@ func (s *state) remove(m *member) {
 	m.release(func(*slot) bool { return true })
 }
 
+// enlist adds a member to the member list and to the group's totals. unlist reverses that.
 func (s *state) enlist(m *member) {
 	s.Enlist(m)
 	s.count(m, 1)

@@ -9,6 +9,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
+// This file converts a classic group into a consumer group and back, without stopping its members.
+// See "Migration" in the package comment.
+
 // upgrade returns the consumer group that the classic group becomes when a member
 // joins with a heartbeat. The classic group is unchanged, so the caller can discard
 // the result if the response is an error.
@@ -76,8 +79,9 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 	return Response{}
 }
 
-// seize gives a member those of the named partitions that are free. They either become its
-// target, or it has to revoke them.
+// seize records that a member of the former classic group holds the named partitions, except those
+// that another member already holds. If keep is true and the member subscribes to the topic, a
+// partition also becomes part of its target. Otherwise the member must revoke it.
 func (s *state) seize(m *member, named []coordinator.TopicPartitions, keep bool) {
 	for _, tp := range named {
 		t := s.byName[tp.Name]
@@ -97,8 +101,9 @@ func (s *state) seize(m *member, named []coordinator.TopicPartitions, keep bool)
 	}
 }
 
-// settle completes a step of a consumer group. A group that has only classic members becomes a
-// classic group. So does one without members, unless groups are persistent.
+// settle runs after every request or tick of a consumer group. If only classic members remain, it
+// converts the group to a classic group. If no members remain and groups are not persistent, it
+// replaces the group with an empty classic one.
 func (g *Group) settle(now time.Time) {
 	s := g.consumer
 	if s == nil {

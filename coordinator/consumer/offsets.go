@@ -32,6 +32,8 @@ func (s *state) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 	return coordinator.None
 }
 
+// checkFetch returns None if the member exists and has the given epoch, and may therefore fetch
+// committed offsets.
 func (s *state) checkFetch(memberID string, epoch int32) coordinator.Code {
 	switch m := s.Find(memberID); {
 	case m == nil:
@@ -42,7 +44,7 @@ func (s *state) checkFetch(memberID string, epoch int32) coordinator.Code {
 	return coordinator.None
 }
 
-// staleCode is the error for a wrong epoch in the member's protocol.
+// staleCode returns the error code for a wrong epoch, which depends on the member's protocol.
 func (m *member) staleCode() coordinator.Code {
 	if m.protocols != nil {
 		return coordinator.IllegalGeneration

@@ -9,11 +9,18 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// claims yields the slots of the partitions that a member says it owns, with nil for
-// a partition that the group does not know. It is nil if the member did not say.
+// This file moves a member from the partitions that it holds towards its target assignment
+// (reconciliation in KIP-848). A member "holds" a partition according to the coordinator's records,
+// and "owns" it according to its own heartbeat. Each partition has a slot, which records its
+// current holder and its target member.
+
+// claims iterates over the slots of the partitions that a heartbeat reports as owned. It yields nil
+// for a partition that the group does not know. A nil claims means that the heartbeat did not
+// include the list.
 type claims iter.Seq[*slot]
 
-// claimsOf returns the claims in a list of partitions, whose topics find looks up.
+// claimsOf converts the owned partitions of a request to claims. find looks up a topic, and returns
+// nil if it is unknown.
 func claimsOf(owned []coordinator.TopicPartitions, find func(coordinator.TopicPartitions) *topic) claims {
 	return func(yield func(*slot) bool) {
 		for _, tp := range owned {
@@ -27,8 +34,8 @@ func claimsOf(owned []coordinator.TopicPartitions, find func(coordinator.TopicPa
 	}
 }
 
-// mayInclude reports whether the member may still own a partition that it holds and
-// for which match is true.
+// mayInclude reports whether m may still be consuming any partition that it holds and for which
+// match is true. If the member reported no list, that must be assumed.
 func (c claims) mayInclude(m *member, match func(*slot) bool) bool {
 	if c == nil {
 		return true
@@ -41,7 +48,7 @@ func (c claims) mayInclude(m *member, match func(*slot) bool) bool {
 	return false
 }
 
-// within reports whether the member is known to own only partitions that it holds.
+// within reports whether m reported a list, and holds every partition in it.
 func (c claims) within(m *member) bool {
 	if c == nil {
 		return false
@@ -66,6 +73,8 @@ type holdings struct {
 	owned claims
 }
 
+// Confirm frees the partitions that the member was told to revoke, and returns true, once the
+// member no longer reports any of them.
 func (h holdings) Confirm() bool {
 	if h.owned.mayInclude(h.m, isRevoking) {
 		return false
@@ -74,6 +83,9 @@ func (h holdings) Confirm() bool {
 	return true
 }
 
+// Revoke handles the held partitions that are not in the member's target. If the member reports
+// none of them, they are freed at once. Otherwise they are marked as being revoked, and pending is
+// true.
 func (h holdings) Revoke() (changed, pending bool) {
 	surplus := func(sl *slot) bool { return sl.target != h.m }
 	if !slices.ContainsFunc(h.m.held, func(p partition) bool { return surplus(p.slot()) }) {
@@ -89,6 +101,8 @@ func (h holdings) Revoke() (changed, pending bool) {
 	return true, true
 }
 
+// Acquire gives the member every free partition of its target. waits reports that other members
+// still hold some of the rest.
 func (h holdings) Acquire(epoch int32) (changed, waits bool) {
 	for _, p := range h.m.target {
 		switch p.slot().holder {
@@ -106,8 +120,9 @@ func (h holdings) Acquire(epoch int32) (changed, waits bool) {
 	return changed, waits
 }
 
-// restart prepares a static member for a new process, which owns nothing yet. The
-// member keeps its assignment.
+// restart resets a static member whose client process has stopped or been replaced. The old process
+// can no longer confirm a revocation, so the partitions being revoked are freed. The member keeps
+// the rest of its assignment, and gets the given epoch.
 func (s *state) restart(m *member, epoch int32) {
 	m.release(isRevoking)
 	for _, p := range m.held {
@@ -124,6 +139,7 @@ func (m *member) assignment() []coordinator.TopicPartitions {
 	return export(m.held, func(p partition) bool { return !p.slot().revoking })
 }
 
+// hold makes m the holder of a partition, as of a member epoch.
 func (m *member) hold(p partition, epoch int32) {
 	sl := p.slot()
 	sl.holder, sl.epoch = m, epoch

@@ -29,6 +29,8 @@ func Restore(id string, env *Env, snapshot []byte, now time.Time) (*Group, error
 	return g, nil
 }
 
+// restore reads the fields of a consumer group in the order in which Snapshot writes them;
+// snapshot.go describes the format. Errors are recorded in r.
 func (s *state) restore(r *codec.Reader, now time.Time) {
 	s.ReadEpochs(r)
 	s.protocol = r.Text()
@@ -45,6 +47,8 @@ func (s *state) restore(r *codec.Reader, now time.Time) {
 	r.Each(func() { s.restoreTopic(r) })
 }
 
+// restoreMember reads one member, which refers to its subscription by an index into subscriptions,
+// and adds it to the group.
 func (s *state) restoreMember(r *codec.Reader, subscriptions []*subscription, now time.Time) {
 	m := &member{}
 	m.Identity = machine.Identity{ID: r.Text(), Instance: r.Text(), Rack: r.Text(), ClientID: r.Text(), ClientHost: r.Text()}
@@ -68,6 +72,8 @@ func (s *state) restoreMember(r *codec.Reader, subscriptions []*subscription, no
 	s.enlist(m)
 }
 
+// restoreTopic reads one topic, with the target member and the holder of each partition. Members
+// are stored as their index plus 1, and 0 means none.
 func (s *state) restoreTopic(r *codec.Reader) {
 	name, id := r.Text(), r.TopicID()
 	count, slots := r.Int32(), r.Count()
@@ -92,7 +98,7 @@ func (s *state) restoreTopic(r *codec.Reader) {
 			m.addTarget(p)
 		}
 		if holder := r.Number(int64(len(s.Members))); holder > 0 {
-			n := r.Number(2*math.MaxInt32 + 1)
+			n := r.Number(2*math.MaxInt32 + 1) // twice the epoch, plus 1 if the partition is being revoked
 			s.Members[holder-1].hold(p, int32(n/2))
 			p.slot().revoking = n%2 == 1
 		}

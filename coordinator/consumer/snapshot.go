@@ -30,6 +30,7 @@ import (
 // Timeouts are not saved. They start again when the group is restored.
 const snapshotVersion = 2
 
+// Snapshot encodes the group in the format described at snapshotVersion.
 func (s *state) Snapshot() []byte {
 	b := append(make([]byte, 0, 64+s.Bytes/8), snapshotVersion)
 	b = s.AppendEpochs(b)

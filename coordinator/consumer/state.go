@@ -13,28 +13,29 @@ import (
 // protocolType is the protocol type of consumers.
 const protocolType = "consumer"
 
-// state is a group while it uses the consumer group protocol.
+// state holds the members, subscriptions and partitions of a group while it uses the consumer group
+// protocol. [Group] switches between it and the classic state machine.
 type state struct {
 	machine.Roster[*member]
 	env *Env
 
-	assignors counts // requested by members
+	assignors counts // how many members request each assignor
 
 	classicMembers int
-	protocols      counts // supported by classic members
-	protocol       string // the last that a classic member was given
+	protocols      counts // how many classic members support each protocol
+	protocol       string // the protocol in the most recent JoinGroup response
 	invited        invitations
 
 	subscriptions map[string]*subscription // by key
-	subscribed    counts                   // topic names, counted over subscriptions
+	subscribed    counts                   // how many distinct subscriptions include each topic name
 
-	topics     []*topic          // by name, then by ID
+	topics     []*topic          // sorted by name, then by ID
 	byName     map[string]*topic // without deleted topics
 	byID       map[uuid.UUID]*topic
-	catalog    uint64 // the version of the last catalog that was applied
-	unresolved bool   // a subscription is newer than that
+	catalog    uint64 // the version of the last list of topics that resolve applied
+	unresolved bool   // some subscribed topics have yet to be looked up in that list
 
-	roster int64 // see member.rosterSize
+	roster int64 // the sum of the members' rosterSize
 }
 
 // newState returns a group without members.
@@ -60,7 +61,8 @@ func (c counts) add(name string, n int) {
 	}
 }
 
-// finish completes a step.
+// finish runs at the end of every request. If the last member has just left, it drops the group's
+// topics.
 func (s *state) finish(now time.Time) {
 	if s.Finish(now, s.assignor) {
 		s.pruneTopics()

@@ -7,20 +7,23 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// subscription is immutable, and shared by all members that have the same one.
+// subscription is a set of topic names and an optional regular expression. All members with an
+// equal subscription share one value, which saves memory in large groups. Only the members field
+// changes after creation.
 type subscription struct {
 	names   []string // sorted
 	pattern string
-	matched []string // by the pattern, sorted
-	topics  []string // names and matched, sorted
+	matched []string // the topics that match the pattern, sorted
+	topics  []string // the union of names and matched, sorted
 
-	key         string // the three inputs in the encoding of a snapshot
-	requestSize int    // of names and pattern
-	members     int
+	key         string // names, pattern and matched, encoded as in a snapshot; the key in state.subscriptions
+	requestSize int    // the total length of names and pattern, in bytes
+	members     int    // how many members have this subscription
 }
 
-// subscribe returns the group's subscription with these values, or a new one. It is
-// cheap if they are those of current, which may be nil.
+// subscribe returns the group's existing subscription with these values, or creates one. current is
+// the member's present subscription, or nil. It is checked first, because most heartbeats change
+// nothing.
 func (s *state) subscribe(current *subscription, names []string, pattern string, matched []string) *subscription {
 	if current != nil && pattern == current.pattern && same(names, current.names) && same(matched, current.matched) {
 		return current
@@ -51,7 +54,8 @@ func (sub *subscription) size() int64 {
 	return int64(subscriptionBytes + 2*len(sub.key) + nameBytes*len(sub.topics))
 }
 
-// countSubscription adds a member to a subscription (n = 1) or subtracts one (n = −1).
+// countSubscription adds a member to a subscription (n = 1) or subtracts one (n = −1). The first
+// member registers the subscription with the group, and the last one removes it.
 func (s *state) countSubscription(sub *subscription, n int) {
 	before := sub.members
 	sub.members += n

@@ -24,10 +24,10 @@ type topic struct {
 
 // slot is the state of one partition.
 type slot struct {
-	target   *member
-	holder   *member
-	epoch    int32 // the holder's epoch when it got the partition
-	revoking bool  // the holder was told to revoke the partition
+	target   *member // the member that the assignor has chosen, or nil
+	holder   *member // the member that currently has the partition, or nil
+	epoch    int32   // the holder's epoch when it got the partition
+	revoking bool    // the holder was told to revoke the partition
 }
 
 type partition struct {
@@ -60,7 +60,7 @@ func topicSize(name string, partitions int) int64 {
 	return topicBytes + int64(len(name)) + partitionBytes*int64(partitions)
 }
 
-// runs yields the partitions of each topic in an ordered list.
+// runs splits a sorted list of partitions by topic, and yields each topic with its partitions.
 func runs(partitions []partition) iter.Seq2[*topic, []partition] {
 	return func(yield func(*topic, []partition) bool) {
 		for rest := partitions; len(rest) > 0; {
@@ -76,7 +76,8 @@ func runs(partitions []partition) iter.Seq2[*topic, []partition] {
 	}
 }
 
-// export copies the partitions for which keep is true. The result is not nil.
+// export converts the partitions for which keep is true to the form used in responses. The result
+// is never nil, because a nil assignment means "unchanged".
 func export(partitions []partition, keep func(partition) bool) []coordinator.TopicPartitions {
 	out := []coordinator.TopicPartitions{}
 	for t, run := range runs(partitions) {
@@ -93,8 +94,8 @@ func export(partitions []partition, keep func(partition) bool) []coordinator.Top
 	return out
 }
 
-// newTopicsSize returns how much the group grows if it catches up with the catalog
-// on the named topics.
+// newTopicsSize returns the additional memory in bytes that the group needs to track the named
+// topics, with the partition counts in the catalog.
 func (s *state) newTopicsSize(names []string, catalog *coordinator.Catalog) (size int64) {
 	if catalog == nil {
 		return 0
@@ -107,6 +108,8 @@ func (s *state) newTopicsSize(names []string, catalog *coordinator.Catalog) (siz
 	return size
 }
 
+// growth returns the additional memory in bytes that the group needs to track all partitions of a
+// topic.
 func (s *state) growth(found coordinator.Topic) int64 {
 	if t := s.byID[found.ID]; t != nil {
 		return partitionBytes * max(0, int64(found.Partitions)-int64(len(t.slots)))
@@ -114,9 +117,9 @@ func (s *state) growth(found coordinator.Topic) int64 {
 	return topicSize(found.Name, int(found.Partitions))
 }
 
-// resolve applies a catalog, which may be nil, and reports whether a subscribed topic
-// has changed. A topic that does not fit in memory is left as it was, until a later
-// heartbeat finds capacity.
+// resolve updates the group's topics from the catalog, which lists the cluster's topics and may be
+// nil. It reports whether a subscribed topic was created, deleted or resized. An update that would
+// exceed a memory limit is skipped, and a later heartbeat tries again.
 func (s *state) resolve(catalog *coordinator.Catalog) (changed bool) {
 	// Concurrent requests may arrive with an older catalog.
 	if catalog == nil || catalog.Version < s.catalog || catalog.Version == s.catalog && !s.unresolved {
@@ -164,7 +167,8 @@ func (s *state) putTopic(found coordinator.Topic) *topic {
 	return t
 }
 
-// assignable reports whether the assignor gets a topic.
+// assignable reports whether a topic exists and has a subscriber, so that its partitions must be
+// assigned.
 func (s *state) assignable(t *topic) bool { return t.count > 0 && s.subscribed[t.name] > 0 }
 
 // pruneTopics forgets the topics that are neither assignable nor held. They must be

@@ -39,15 +39,16 @@ type Coordinator struct {
 	log    *zap.Logger
 	clock  host.Clock
 	shares atomic.Pointer[coordinator.SharePartitions] // nil if share groups are off
-	// shutDown asks the program to exit. It handles a failure after Start has
-	// returned.
+	// shutDown asks the program to exit. It is called if loading fails permanently, which may
+	// happen after Start has returned.
 	shutDown func()
 
-	// elsewhere is set while one of several gateways is not yet promoted. That may never happen,
-	// so calls do not wait for it.
+	// elsewhere is set while several gateways are active and this one is not the controller, which
+	// hosts all groups. It may never become the controller, so calls fail instead of waiting for
+	// the groups to load.
 	elsewhere atomic.Bool
 
-	ready     atomic.Bool
+	ready     atomic.Bool            // the groups are loaded
 	loadError atomic.Pointer[string] // the last load error
 	failed    atomic.Bool            // the last save failed; further failures are not logged
 	loaded    chan struct{}          // closed when ready

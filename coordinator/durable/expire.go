@@ -11,6 +11,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/host"
 )
 
+// This file deletes committed offsets after groups.offsets_retention, and deletes the groups that
+// are left with neither members nor offsets.
+
 // consumerProtocol is the protocol type whose metadata says what a member subscribes to.
 const consumerProtocol = "consumer"
 
@@ -40,9 +43,9 @@ func (c *Coordinator) checkAll() {
 	}
 }
 
-// checkGroup deletes a group's expired offsets, and the group itself if it has neither members
-// nor offsets. Share offsets never expire. They keep an empty group only for the retention
-// time, and then outlive it.
+// checkGroup deletes a group's expired offsets, and then the group itself if it has neither members
+// nor offsets. The offsets of a share group never expire. An empty share group that has some is
+// kept for the retention time and then deleted, while its offsets remain.
 func (c *Coordinator) checkGroup(id string, hasShareOffsets func(id string) bool) error {
 	now := c.clock.Now()
 	var due due
@@ -54,6 +57,8 @@ func (c *Coordinator) checkGroup(id string, hasShareOffsets func(id string) bool
 	if err != nil || left > 0 || !due.idle {
 		return err
 	}
+	// No lock was held during the call above. Keep the group if a member has come and gone, or if a
+	// client has committed recently.
 	code := c.host.RemoveGroup(c.ctx, id, func(g host.Summary) bool {
 		return g.EmptySince().Equal(due.since) && c.clock.Now().Sub(g.LastCommit()) >= commitGrace
 	})
@@ -65,7 +70,7 @@ func (c *Coordinator) checkGroup(id string, hasShareOffsets func(id string) bool
 
 // due describes which offsets of a group have expired.
 type due struct {
-	scan   bool
+	scan   bool                    // false if the group's offsets need not be examined
 	before time.Time               // offsets committed before this time expire
 	keep   func(topic string) bool // except those of these topics
 	idle   bool                    // delete the group with its last offset
@@ -73,7 +78,8 @@ type due struct {
 	since  time.Time               // when it became empty
 }
 
-// due selects the offsets that expire, one retention after their commit (KIP-211):
+// due decides which of a group's offsets may expire. An offset expires when the retention time has
+// passed since its commit (KIP-211), if the group's state allows it:
 //
 //	empty, with a protocol type      all, once it has been empty for one retention
 //	empty, without one               all

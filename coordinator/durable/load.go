@@ -80,7 +80,8 @@ func (c *Coordinator) loadOnce() (n int, err error) {
 	return n, nil
 }
 
-// wait waits until the groups are loaded or ctx ends. It fails if they are another gateway's.
+// wait waits until the groups are loaded or ctx ends. It fails immediately if another gateway hosts
+// the groups.
 func (c *Coordinator) wait(ctx context.Context) error {
 	switch {
 	case c.ready.Load():

@@ -35,9 +35,9 @@ func (g *Group) drop(id string) {
 	g.bytes -= pendingSize(id)
 }
 
-// admit adds the caller as a member and parks its Join. If no rebalance is in progress, it
-// starts one in which only the new member has joined; the others find out from their next
-// heartbeat.
+// admit adds the caller as a member, and makes its Join wait for the join phase to complete (the
+// call is "parked"). If no rebalance is in progress, it starts one in which only the new member has
+// joined; the others find out from their next heartbeat.
 func (g *Group) admit(now time.Time, e Join, id string) {
 	r := e.Request
 	// The client ID is only a label: two clients with the same one are different members. It

@@ -104,8 +104,8 @@ func (g *Group) History() []coordinator.Rebalance {
 	return out
 }
 
-// Mark is a group's contribution to the coordinator's totals, and the fields that ListGroups
-// reports.
+// Mark is a summary of a group: its contribution to the coordinator's totals, and the fields that
+// ListGroups reports.
 type Mark struct {
 	Usage        Usage
 	State        coordinator.State

@@ -115,10 +115,10 @@ func (g *Group) refuse(e Join, code coordinator.Code) {
 	g.respondJoin(e.Call, coordinator.JoinResult{Code: code, MemberID: e.Request.MemberID})
 }
 
-// checkLimits enforces the size limits. The member limit applies only to new members: a
-// replaced static member and a pending ID are already counted. The byte limits apply to any
-// join that adds bytes, so a member cannot grow without bound by rejoining, but an unchanged
-// member always fits.
+// checkLimits enforces the size limits. The member limit applies only to new members: a replaced
+// static member and a pending ID are already counted. The byte limits apply to any join that adds
+// bytes, so a member cannot grow without bound by rejoining, but an unchanged member always fits.
+// caller is the existing member, or nil. claims reports that the request has a pending ID.
 func (g *Group) checkLimits(e Join, caller *member, claims bool) coordinator.Code {
 	r, id := e.Request, e.Request.MemberID
 	isNew := id == "" && caller == nil
@@ -132,6 +132,7 @@ func (g *Group) checkLimits(e Join, caller *member, claims bool) coordinator.Cod
 	if caller != nil {
 		instance = caller.instance // a member keeps its instance ID even if the request omits it
 	}
+	// roster is the growth of the leader's member list, and grow is the growth in memory.
 	roster := rosterSize(id, instance, r.Protocols)
 	grow := joinSize(id, instance, r.Protocols)
 	switch {

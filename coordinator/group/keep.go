@@ -71,7 +71,8 @@ func (e SaveFailed) apply(g *Group, now time.Time) {
 	g.startRebalance(now, nil, notSaved)
 }
 
-// Forget makes a persistent group without members Empty, so that it may be discarded.
+// Forget discards the persistent state of a group, so that [Group.Empty] is true if the group has
+// no members or pending IDs. It is the last step in deleting a group.
 func (g *Group) Forget() {
 	g.kept = false
 	if g.Empty() {

@@ -6,6 +6,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
+// This file tracks the size of a group, both in memory, for the capacity limits, and in a
+// DescribeGroups response.
+
 // Usage is what a group counts towards the limits for all groups.
 type Usage struct {
 	Members int   // including pending IDs

@@ -7,6 +7,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
+// A JoinGroup or SyncGroup request that must wait for other members is "parked": the group records
+// its call number, and responds to it in a later step. This file parks and releases calls.
+
 // parkJoin makes a Join wait. Only the call's number is stored, because the response depends
 // only on the member. A member may have several parked calls, if its client repeats a request
 // on a new connection, and all get the same response. Kafka never responds to the earlier

@@ -83,8 +83,11 @@ func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*
 	if len(state) == 0 {
 		return g, nil
 	}
+	// This package reads only version 1. Version 2 is a consumer group, and is rejected as invalid
+	// below. Later versions are read by package host, so here they are reported as a newer format,
+	// which keeps the caller from discarding them as corrupt.
 	untyped := format.GroupSnapshot
-	untyped.Latest = 2 // only package host reads later versions; here they must fail as newer, not be discarded as corrupt
+	untyped.Latest = 2 // the format before snapshots named their group type
 	if err := untyped.Check(state); err != nil {
 		return nil, err
 	}

@@ -53,9 +53,9 @@ type Group struct {
 	since     instant // when it became empty
 	committed instant // the last commit by a non-member
 
-	reason     reason // why the current rebalance started
-	rebalances uint32
-	past       []record
+	reason     reason   // why the current rebalance started
+	rebalances uint32   // the number of completed rebalances
+	past       []record // the most recent of them, oldest first
 
 	sums   *sums // nil: no members
 	roster int64 // upper bound for the size of the leader's member list

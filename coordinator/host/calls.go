@@ -16,6 +16,7 @@ func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.
 	if id == "" {
 		join.NewID = c.newID(r)
 	}
+	// If a capacity limit is reached, remove the expired members of all groups and try once more.
 	t := c.join(join)
 	if t.ready && t.effect.Join.Code == coordinator.CoordinatorNotAvailable {
 		c.sweep()
@@ -28,7 +29,8 @@ func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.
 	return coordinator.JoinResult{Code: coordinator.NotCoordinator, MemberID: id}
 }
 
-// join makes one attempt at a Join. Only a new member may create the group.
+// join makes one attempt at a Join. Only a new member may create the group. The result holds either
+// the response or the channel on which it will arrive.
 func (c *Host) join(join group.Join) ticket {
 	r := join.Request
 	var e *entry
@@ -115,8 +117,9 @@ func (c *Host) commitByNonMember(r coordinator.HeartbeatRequest) coordinator.Cod
 	return c.step(e, room, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
 }
 
-// applyUnparked applies an event that is never parked. It may wait for the resulting state to
-// be saved, and returns NotCoordinator if ctx ends first.
+// applyUnparked applies an event that never waits for other members, such as a heartbeat. event
+// builds it from a call number. The call may still wait for the resulting state to be saved, and
+// returns NotCoordinator if ctx ends first.
 func (c *Host) applyUnparked(ctx context.Context, id string, event func(group.Call) group.Event) group.Effect {
 	if e := c.lookup(id); e != nil {
 		t := c.step(e, group.Usage{}, event)

@@ -76,14 +76,15 @@ func consumerRefusal(o machine.Outcome) coordinator.ConsumerHeartbeatResult {
 	return coordinator.ConsumerHeartbeatResult{Code: o.Code, Message: o.Message}
 }
 
-// heartbeat makes one attempt. If the result must wait for a save, the channel
-// reports whether that succeeded.
+// heartbeat makes one attempt to apply a ConsumerGroupHeartbeat request. The channel is nil unless
+// the response must wait until the group is saved. It then reports whether the save succeeded.
 func (c *Host) heartbeat(h *consumer.Heartbeat) (coordinator.ConsumerHeartbeatResult, <-chan bool) {
 	r := h.Request
 	e, g, refusal := c.lockForHeartbeat(h)
 	if e == nil {
 		return refusal, nil
 	}
+	// Matching a regular expression against all topics is slow, so the group is unlocked meanwhile.
 	if pattern := g.PatternToMatch(c.clock.Now(), r); pattern != "" && pattern != h.Pattern && r.Match != nil {
 		c.release(e, e.machine.Mark(), group.Usage{}, nil)
 		matched, err := r.Match(pattern)

@@ -56,13 +56,17 @@ func describeAndCache(e *entry) coordinator.Description {
 	return cached.clone()
 }
 
-// cachedFormat locks only the groups that have no current cachedDescription.
+// cachedFormat implements [layout] for DescribeGroups. It uses a group's cachedDescription if that
+// is still valid, and otherwise locks and reads the group. In its methods, price is the size of a
+// description in bytes, and room is the size that the response may still take.
 type cachedFormat struct {
 	locked  lockedFormat[coordinator.Description]
 	priceOf func(coordinator.Lengths) int64
 	now     time.Time // when the call began
 }
 
+// current returns the entry's cached description if no timeout can have changed the group since,
+// and otherwise nil. e may be nil.
 func (f *cachedFormat) current(e *entry) *cachedDescription {
 	if e != nil {
 		if cached := e.cached.Load(); cached != nil && f.now.Before(cached.until) {

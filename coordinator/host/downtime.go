@@ -2,11 +2,12 @@ package host
 
 import "time"
 
-// Downtime returns for how long, in total, the members' requests could not reach the host. It must
-// not block, and its result must not fall.
+// Downtime returns the total time for which members' requests could not reach the host because of
+// an outage. It must not block, and its result must never decrease.
 type Downtime func() time.Duration
 
-// WithDowntime keeps that time from counting against sessions and rebalances.
+// WithDowntime excludes the time that d reports from session and rebalance timeouts, so that an
+// outage does not remove members that could not send heartbeats.
 func WithDowntime(d Downtime) Option { return func(h *Host) { h.downtime = d } }
 
 func noDowntime() time.Duration { return 0 }

@@ -18,12 +18,13 @@ type entry struct {
 	gone    bool // deleted from the map; look the group up again
 	stored  bool // the store may hold a state for the group
 	machine machine.Machine
-	last    group.Call
-	waiting map[group.Call]chan group.Effect
-	saves   *saves      // nil while there is nothing to save
-	timer   func() bool // stops the timer; nil if none is running
-	wakeAt  time.Time
-	// downtime is the part of the host's downtime that the timeouts already leave out.
+	last    group.Call                       // the most recently issued call number
+	waiting map[group.Call]chan group.Effect // the calls that wait for a response
+	saves   *saves                           // nil while there is nothing to save
+	timer   func() bool                      // stops the timer; nil if none is running
+	wakeAt  time.Time                        // when the timer fires
+	// downtime is the value of Host.downtime by which the group's timeouts have already been
+	// postponed.
 	downtime time.Duration
 }
 
@@ -86,16 +87,19 @@ func (c *Host) create(id string) *entry {
 	}
 }
 
-// release settles a locked entry and unlocks it.
+// release calls [Host.settle] for a locked entry, and then unlocks it.
 func (c *Host) release(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
 	defer e.mu.Unlock()
 	c.settle(e, before, reserved, effects)
 }
 
-// settle completes a step of a locked entry. It updates the totals with the group's actual
-// growth, queues a save if one is needed, delivers the responses, deletes the group if it is
-// empty, and sets the timer for the next deadline. Each call waits on its own channel, so a
-// step wakes only the calls that it responds to.
+// settle does the host's work after the state machine of a locked entry has handled an event.
+// before is the group's summary from before the event, reserved is the capacity that was reserved
+// for it, and effects are its responses.
+//
+// settle updates the totals with the group's actual growth, queues a save if one is needed,
+// delivers the responses, deletes the group if it is empty, and sets the timer for the next
+// deadline. Each call waits on its own channel, so only the calls that get a response are woken.
 func (c *Host) settle(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
 	c.updateTotals(e, before, reserved)
 	for _, eff := range c.hold(e, effects) {

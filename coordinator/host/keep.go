@@ -137,15 +137,16 @@ var saveRetries = backoff.Policy{First: time.Second, Max: time.Minute}
 // host is closed.
 func (c *Host) pause(s *saves) { c.sleep(saveRetries.Delay(s.failed), s.more) }
 
-// A consumer group that many members change at once pauses between saves, so that it
-// writes about 4 MB a second at most, however many heartbeats arrive.
+// When many members change a group at once, the host pauses between its saves, in proportion to
+// their size. That limits the group's writes to about 4 MB a second, however many heartbeats
+// arrive.
 const (
 	pausePerByte = 250 * time.Nanosecond
 	longestPace  = 500 * time.Millisecond
 	shortestPace = time.Millisecond
 )
 
-// pace waits after a save of some bytes, so that the next one covers more changes.
+// pace pauses after a save of the given size, so that the next save covers more changes.
 func (c *Host) pace(bytes int) {
 	if d := time.Duration(bytes) * pausePerByte; d >= shortestPace {
 		c.sleep(min(d, longestPace), nil)

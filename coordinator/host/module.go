@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/assignor"
 )
 
-// Plugins is what other modules may add to a coordinator. All of it is optional.
+// Plugins holds the optional dependencies that other fx modules may supply to a coordinator.
 type Plugins struct {
 	fx.In
 	Assignors []assignor.Assignor       `group:"gateway.assignors"`

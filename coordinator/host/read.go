@@ -12,7 +12,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// A layout measures and copies groups for one describe API.
+// A layout measures and copies groups for one of the describe APIs. D is that API's description of
+// a group. Throughout this file, "price" is the size of a description in bytes.
 type layout[D any] interface {
 	// price applies the group's timeouts and returns the size of its description. e is its
 	// entry, unlocked, or nil.
@@ -53,7 +54,8 @@ func describe[D any](
 	return out, nil
 }
 
-// lockedFormat reads each group under its lock.
+// lockedFormat implements [layout] by locking each group while it calls priceOf or copyOf. A group
+// that does not exist is represented by a temporary empty one.
 type lockedFormat[D any] struct {
 	host    *Host
 	priceOf func(*entry) int64
@@ -84,8 +86,8 @@ func (f lockedFormat[D]) copyWithin(id string, e *entry, room int64) (d D, price
 // findAtOnce is how many ids find looks up under one lock.
 const findAtOnce = 256
 
-// find returns the entries of groups, unlocked, and nil for those that do not exist.
-// Without a lock between them, the lookups' cache misses overlap.
+// find returns the unlocked entry for each ID, or nil if that group does not exist. It does many
+// lookups under one lock, which lets the CPU overlap their cache misses.
 func (c *Host) find(ids []string) []*entry {
 	entries := make([]*entry, 0, len(ids))
 	for some := range slices.Chunk(ids, findAtOnce) {
@@ -181,7 +183,8 @@ func (c *Host) IDs() []string {
 	return slices.AppendSeq(make([]string, 0, len(c.groups)), maps.Keys(c.groups))
 }
 
-// Look is Inspect for a classic group.
+// Look calls with under the group's lock, if the group exists and is a classic group. with must not
+// change the group.
 func (c *Host) Look(id string, with func(*group.Group)) {
 	c.Inspect(id, func(g *consumer.Group) {
 		if classic := g.Classic(); classic != nil {
@@ -190,7 +193,7 @@ func (c *Host) Look(id string, with func(*group.Group)) {
 	})
 }
 
-// Inspect is InspectGroup for a classic or consumer group.
+// Inspect is like [Host.InspectGroup], but calls with only for a classic or consumer group.
 func (c *Host) Inspect(id string, with func(*consumer.Group)) {
 	c.InspectGroup(id, func(s Summary) {
 		if g, ok := s.(*consumer.Group); ok {
@@ -199,8 +202,8 @@ func (c *Host) Inspect(id string, with func(*consumer.Group)) {
 	})
 }
 
-// Summary is what can be read of a group of any type. A classic or consumer group is a
-// [*consumer.Group], whose methods describe these.
+// Summary is a read-only view of a group of any type. For a classic or consumer group, its dynamic
+// type is [*consumer.Group], which documents these methods.
 type Summary interface {
 	List() coordinator.Listing
 	Idle() bool

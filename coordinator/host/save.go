@@ -10,27 +10,32 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
+// This file saves persistent groups. A group with unsaved changes has one goroutine, which writes
+// one state at a time. A response that depends on a change is held until that write has finished.
+// See [Kept] for the guarantees.
+
 // saves is the save queue of one entry. The entry's lock guards it.
 type saves struct {
-	now    *save // in flight
-	next   *save // queued; later changes replace its state
-	failed int   // the number of consecutive failures
-	more   chan struct{}
+	now    *save         // in flight
+	next   *save         // queued; later changes replace its state
+	failed int           // the number of consecutive failures
+	more   chan struct{} // ends the pause after a failed save when there is new work
 }
 
 // save is one state to save, and the calls that wait for it.
 type save struct {
-	state      []byte // nil deletes the stored state
-	unsaved    group.Unsaved
+	state      []byte        // nil deletes the stored state
+	unsaved    group.Unsaved // the kind of change that is being saved
 	generation int32
-	held       []group.Effect
-	removals   []chan<- coordinator.Code
+	held       []group.Effect            // responses of the classic protocol, sent when the save ends
+	removals   []chan<- coordinator.Code // calls of Remove that wait for the deletion
 
-	// deferred means that state and revision are taken when the save begins.
+	// deferred means that the snapshot is taken when the save begins, not when it is queued. Groups
+	// other than classic ones change too often to be encoded after every change.
 	deferred   bool
 	of         machine.Machine // the machine that revision belongs to
 	revision   uint64
-	heartbeats []chan<- bool
+	heartbeats []chan<- bool // heartbeats that wait to learn whether the save succeeded
 }
 
 // await returns a channel that reports whether the newest save succeeded.
@@ -157,7 +162,8 @@ func (c *Host) saver(e *entry) {
 		}
 		if err == nil {
 			e.saves.failed = 0
-			// A lone client that waits for each response gains nothing from a pause.
+			// Pause only if several members are changing the group. A pause lets one save cover
+			// many changes, but would only delay a single client.
 			busy := s.deferred && (len(s.heartbeats) > 1 || e.saves.next != nil)
 			c.saved(e, s)
 			if busy {
@@ -173,7 +179,8 @@ func (c *Host) saver(e *entry) {
 	}
 }
 
-// saved completes a successful save of a locked entry, and unlocks it.
+// saved handles a successful save. It sends the responses that waited for it and, if the save was a
+// deletion, removes the group. The entry must be locked, and saved unlocks it.
 func (c *Host) saved(e *entry, s *save) {
 	before := e.machine.Mark()
 	code := coordinator.NonEmptyGroup
@@ -201,8 +208,8 @@ func (c *Host) saved(e *entry, s *save) {
 	}
 }
 
-// unsaved completes a failed save of a locked entry, and unlocks it. It returns the entry's
-// queue if the save is to be retried.
+// unsaved handles a failed save. It fails the calls that waited for it, and returns the entry's
+// queue if a retry has been queued. The entry must be locked, and unsaved unlocks it.
 func (c *Host) unsaved(e *entry, s *save) (again *saves) {
 	for _, ch := range s.removals {
 		ch <- coordinator.CoordinatorNotAvailable
@@ -266,12 +273,12 @@ func (c *Host) Remove(ctx context.Context, id string) coordinator.Code {
 	return c.RemoveGroup(ctx, id, func(Summary) bool { return true })
 }
 
-// RemoveIf is RemoveWhen for a classic group.
+// RemoveIf is like [Host.RemoveGroup], but removes only a classic group.
 func (c *Host) RemoveIf(ctx context.Context, id string, yes func(*group.Group) bool) coordinator.Code {
 	return c.RemoveWhen(ctx, id, func(g *consumer.Group) bool { return g.Classic() != nil && yes(g.Classic()) })
 }
 
-// RemoveWhen is RemoveGroup for a classic or consumer group.
+// RemoveWhen is like [Host.RemoveGroup], but removes only a classic or consumer group.
 func (c *Host) RemoveWhen(ctx context.Context, id string, yes func(*consumer.Group) bool) coordinator.Code {
 	return c.RemoveGroup(ctx, id, func(s Summary) bool {
 		g, ok := s.(*consumer.Group)
@@ -279,8 +286,8 @@ func (c *Host) RemoveWhen(ctx context.Context, id string, yes func(*consumer.Gro
 	})
 }
 
-// RemoveGroup removes a group if yes is true for it at that moment. Otherwise it
-// returns NonEmptyGroup.
+// RemoveGroup is a conditional [Host.Remove]. It calls the predicate yes under the group's lock,
+// and returns NonEmptyGroup without removing the group if the result is false.
 func (c *Host) RemoveGroup(ctx context.Context, id string, yes func(Summary) bool) coordinator.Code {
 	e := c.lookup(id)
 	if e == nil {

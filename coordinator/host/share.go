@@ -58,7 +58,9 @@ func (c *Host) CheckShareGroupEmpty(ctx context.Context, id string, create bool)
 	if id == "" || len(id) > codec.MaxString {
 		return coordinator.InvalidGroupID, ""
 	}
-	epoch := coordinator.LeaveEpoch // with which no group is created
+	// The check runs as if it were a heartbeat, to reuse the lookup, creation and saving of the
+	// group. Only the join epoch creates a missing group.
+	epoch := coordinator.LeaveEpoch // never creates a group
 	if create && c.persister != nil {
 		epoch = coordinator.JoinEpoch
 	}
@@ -66,7 +68,7 @@ func (c *Host) CheckShareGroupEmpty(ctx context.Context, id string, create bool)
 		switch {
 		case !g.Idle():
 			return machine.Outcome{Code: coordinator.NonEmptyGroup}
-		case !g.EmptySince().IsZero():
+		case !g.EmptySince().IsZero(): // the group exists and is empty
 			return machine.Outcome{}
 		}
 		if code := g.Fits(group.Usage{}); code != coordinator.None {

@@ -16,12 +16,16 @@ import (
 	"github.com/iggykafka/gateway/internal/common/groupconfig"
 )
 
-// groupType is a type of group with a protocol of its own.
+// This file has the generic code for share groups and streams groups: it creates and restores their
+// state machines, and applies heartbeats and describe requests to them. Classic and consumer groups
+// share one machine, [consumer.Group], and have their own code.
+
+// groupType describes one of these types of group. groupTypes lists them.
 type groupType struct {
 	name string
 	// create returns a group without members.
 	create func(id string, env machine.Env) machine.Machine
-	// restore reads a typed snapshot after the type's name. It reports errors to the reader.
+	// restore decodes the part of a snapshot that follows the type's name. It records errors in r.
 	restore func(id string, env machine.Env, r *codec.Reader, now time.Time) machine.Machine
 	// commitsOffsets means that members commit offsets as classic members do. A group
 	// without members then changes between this type and classic when a member joins.
@@ -69,16 +73,18 @@ func (c *Host) restore(id string, snapshot []byte) (machine.Machine, error) {
 	return g, r.Err()
 }
 
-// replace gives a locked entry a new machine. It returns the mark to settle the step
-// with, given the one from before the step.
+// replace gives a locked entry a new state machine. before is the group's summary from the start of
+// the request. replace returns it adjusted for the new machine, so that comparing it with the
+// summary afterwards still updates the totals correctly.
 func (e *entry) replace(next machine.Machine, before group.Mark) group.Mark {
 	before.Rebalances -= e.machine.Mark().Rebalances // the new machine counts from 0
 	e.machine = next
 	return before
 }
 
-// yieldToClassic turns a locked group without members into a classic group, if its type
-// allows that.
+// yieldToClassic converts a locked streams group without members into a classic group, so that a
+// classic member can join and use its committed offsets. It converts no type that lacks
+// commitsOffsets.
 func (c *Host) yieldToClassic(e *entry) {
 	c.expire(e)
 	if groupTypes[e.machine.List().Type].commitsOffsets && e.machine.Idle() {
@@ -88,8 +94,9 @@ func (c *Host) yieldToClassic(e *entry) {
 	}
 }
 
-// expire applies the timeouts of a locked group of a registered type. One that is not
-// persistent may then be gone, and must not refuse a request for another type.
+// expire applies the timeouts of a locked share or streams group, and does nothing for other types.
+// It is called before a request is applied: if all members have expired and the group is not
+// persistent, the group ceases to exist, and its ID is free for another type.
 func (c *Host) expire(e *entry) {
 	if _, either := e.machine.(*consumer.Group); !either {
 		before := e.machine.Mark()
@@ -104,10 +111,13 @@ func (c *Host) timeouts(id string, t groupconfig.Timeouts) (session, heartbeat t
 	return cmp.Or(session, c.cfg.ConsumerSessionTimeout), cmp.Or(heartbeat, c.cfg.ConsumerHeartbeatInterval)
 }
 
-// heartbeatAs applies a heartbeat with a member epoch to a group of type t, whose machine
-// is an M, and waits until the response may be sent. Only a member that joins creates a
-// group. step runs under the group's lock, after the group's timeouts have been applied.
-// It runs a second time if it finds no capacity.
+// heartbeatAs applies a heartbeat to the group with the given ID, and waits for any save that the
+// response depends on. The group must have type t, whose state machine has the Go type M. A missing
+// group is created only if epoch is the join epoch.
+//
+// step does the protocol's own work. It runs under the group's lock, after the group's timeouts
+// have been applied. If it fails for lack of capacity, the expired members of all groups are
+// removed, and step runs once more.
 func heartbeatAs[M machine.Machine](
 	ctx context.Context, c *Host, t groupType, id string, epoch int32, step func(g M, now time.Time) machine.Outcome,
 ) machine.Outcome {
@@ -159,6 +169,8 @@ func attemptAs[M machine.Machine](
 	before, now := e.machine.Mark(), c.clock.Now()
 	effects := e.machine.Tick(now)
 	var unused group.Usage
+	// A classic group without members only stands for committed offsets, so another type that
+	// commits offsets may take it over.
 	convertible := t.commitsOffsets && classicOf(e.machine) != nil && e.machine.Idle()
 	switch g, same := e.machine.(M); {
 	case same && !g.Empty():
@@ -206,8 +218,9 @@ func noMembers(id string) machine.Outcome {
 // not exist, without its ID.
 const absentBytes = 256
 
-// describeAs describes the groups whose machine is an M. size estimates a description
-// before it is made. other describes any other group, given its type or "".
+// describeAs describes groups within the size limit in b. For a group whose state machine has the
+// Go type M, size estimates the description and describeOne builds it. For any other group, other
+// builds the description from the group's type, which is "" if the group does not exist.
 func describeAs[M machine.Machine, D any](
 	ctx context.Context, c *Host, ids []string, b coordinator.Budget,
 	size func(M) int64, describeOne func(M) D, other func(id, groupType string) D,

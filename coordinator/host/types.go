@@ -1,7 +1,7 @@
 package host
 
-// groupTypes lists the types of groups other than classic and consumer groups, which
-// are one machine because they turn into each other.
+// groupTypes lists the group types by name. It omits classic and consumer groups, which share one
+// state machine, [consumer.Group], because each can be converted into the other.
 var groupTypes = map[string]groupType{
 	shareType.name:   shareType,
 	streamsType.name: streamsType,

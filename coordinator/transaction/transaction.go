@@ -152,7 +152,7 @@ type Description struct {
 	Groups []string
 }
 
-// State is the state of a transactional ID, by Kafka's name.
+// State is the state of a transactional ID, with the name that Kafka uses.
 type State string
 
 // The states.

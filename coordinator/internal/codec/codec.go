@@ -52,7 +52,7 @@ func NewReader(b []byte) *Reader { return &Reader{rest: b} }
 // Err returns the first error.
 func (r *Reader) Err() error { return r.err }
 
-// Require fails the reader with a problem unless ok is true.
+// Require records problem as the reader's error if ok is false and there is no earlier error.
 func (r *Reader) Require(ok bool, problem string) {
 	if !ok && r.err == nil {
 		r.rest, r.err = nil, fmt.Errorf("%w: %s", ErrSnapshot, problem)
@@ -72,7 +72,8 @@ func (r *Reader) Number(limit int64) int64 {
 // Int32 reads a number that is not negative.
 func (r *Reader) Int32() int32 { return int32(r.Number(math.MaxInt32)) } // #nosec G115 -- within the limit
 
-// Count reads the length of a list or string, which the remaining bytes must cover.
+// Count reads the length of a list or string. It fails if the length exceeds the number of
+// remaining bytes, so corrupt data cannot cause a large allocation.
 func (r *Reader) Count() int {
 	n := int(r.Int32())
 	if r.Require(n <= len(r.rest), "unexpected end of data"); r.err != nil {
@@ -81,7 +82,7 @@ func (r *Reader) Count() int {
 	return n
 }
 
-// Bytes returns a part of the snapshot, not a copy.
+// Bytes reads a length-prefixed byte string. The result shares memory with the snapshot.
 func (r *Reader) Bytes() []byte {
 	n := r.Count()
 	b := r.rest[:n]
@@ -99,7 +100,7 @@ func (r *Reader) Text() string {
 // Strings reads a list of strings.
 func (r *Reader) Strings() []string { return List(r, r.Text) }
 
-// Millis reads a timeout as the protocol carries it.
+// Millis reads a timeout, which is stored as a 32-bit number of milliseconds.
 func (r *Reader) Millis() time.Duration { return time.Duration(r.Int32()) * time.Millisecond }
 
 // TopicID reads a string of 16 bytes.

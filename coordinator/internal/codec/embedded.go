@@ -2,12 +2,12 @@ package codec
 
 import "encoding/binary"
 
-// Embedded reads the consumer protocol, which classic members embed in their metadata and
-// assignments. Unlike snapshots, it has big-endian numbers of fixed width. It returns zero values
-// after its first error.
+// Embedded decodes Kafka's ConsumerProtocol formats, which classic consumers embed in the opaque
+// metadata of JoinGroup and the assignment of SyncGroup. Their numbers are big-endian and of fixed
+// width. After the first error, every method returns a zero value.
 type Embedded struct {
-	Rest   []byte
-	Failed bool
+	Rest   []byte // the bytes that have not been read yet
+	Failed bool   // a read went past the end
 }
 
 // Take returns the next n bytes, or nil if n is negative, which means null.

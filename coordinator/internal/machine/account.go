@@ -2,10 +2,13 @@ package machine
 
 import "github.com/iggykafka/gateway/coordinator/group"
 
-// Account tracks a group's capacity and saves. The zero value is ready to use.
+// Account does two kinds of bookkeeping for a group. It tracks the members and bytes that the group
+// has reserved against the coordinator's limits for all groups. It also numbers the group's
+// changes, so that the coordinator knows which of them have been saved. The zero value is ready to
+// use.
 type Account struct {
-	granted  group.Usage // what the group may use at the end of this step
-	reserved group.Usage // through Env.Reserve, since Reserved was called
+	granted  group.Usage // the total that the group may use without reserving more
+	reserved group.Usage // obtained from Env.Reserve since the last call of Reserved
 
 	revision uint64 // counts the changes that must be saved
 	reported uint64 // the revision that Unsaved last saw
@@ -15,7 +18,8 @@ type Account struct {
 // Grant sets what the group may use without reserving more.
 func (a *Account) Grant(total group.Usage) { a.granted = total }
 
-// afford reports whether the group may grow to a total usage in this step.
+// afford reports whether the group may grow to the given total usage. It reserves the part that
+// exceeds what has already been granted.
 func (a *Account) afford(env *Env, total group.Usage) bool {
 	more := group.Usage{Members: max(0, total.Members-a.granted.Members), Bytes: max(0, total.Bytes-a.granted.Bytes)}
 	if more == (group.Usage{}) {
@@ -33,17 +37,17 @@ func Plus(a, b group.Usage) group.Usage {
 	return group.Usage{Members: a.Members + b.Members, Bytes: a.Bytes + b.Bytes}
 }
 
-// Reserved implements [Machine].
+// Reserved returns the capacity that has been reserved since the last call.
 func (a *Account) Reserved() group.Usage {
 	reserved := a.reserved
 	a.reserved = group.Usage{}
 	return reserved
 }
 
-// Spoiled implements [Machine].
+// Spoiled reports whether the group has changed since the last call of Unsaved.
 func (a *Account) Spoiled() bool { return a.reported != a.revision }
 
-// Unsaved implements [Machine].
+// Unsaved returns Changed if the group has changed since the last call, and otherwise Saved.
 func (a *Account) Unsaved() group.Unsaved {
 	if !a.Spoiled() {
 		return group.Saved
@@ -52,8 +56,8 @@ func (a *Account) Unsaved() group.Unsaved {
 	return group.Changed
 }
 
-// Revision implements [Machine].
+// Revision returns the number of the group's latest change.
 func (a *Account) Revision() uint64 { return a.revision }
 
-// MarkSaved implements [Machine].
+// MarkSaved records that all changes up to a revision are stored.
 func (a *Account) MarkSaved(revision uint64) { a.saved = max(a.saved, revision) }

@@ -9,15 +9,16 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
-// groupBytes is the memory of a group without members, with its history.
+// groupBytes is the estimated memory of a group without members, including its rebalance history.
 const groupBytes = 3072
 
-// maxKeptBytes limits a group that is persistent, so that its snapshot always fits.
+// maxKeptBytes limits the estimated memory of a persistent group, so that its snapshot never
+// exceeds coordinator.MaxSavedState.
 const maxKeptBytes = coordinator.MaxSavedState / 4 * 3
 
-// Core is the part of a group that is the same in all protocols with server-side
-// assignment. With a [Roster], it implements all of [Machine] except Step, CheckFetch, Tick,
-// SubscribedTopics and Snapshot.
+// Core holds the state that consumer, share and streams groups have in common. In all three, the
+// coordinator computes the assignment. A [Roster] adds the members, and together they implement all
+// of [Machine] except Step, CheckFetch, Tick, SubscribedTopics and Snapshot.
 //
 // The group epoch grows with every change that needs a new target assignment. The
 // assignment epoch is the group epoch for which the target was computed. A member is
@@ -28,7 +29,8 @@ type Core struct {
 	Env Env
 	// Type is the group's type. Kafka also uses it as the protocol type.
 	Type string
-	// Reported, unless nil, replaces State in listings and totals.
+	// Reported, if not nil, returns the state to show in listings and totals instead of
+	// [Core.State]. Share and streams groups use it, because their states differ.
 	Reported func() coordinator.State
 
 	FirstEpoch      int32 // from Env.FirstEpoch, or 0; a lower epoch is from an earlier group
@@ -36,19 +38,19 @@ type Core struct {
 	AssignmentEpoch int32
 
 	Size int // the number of members
-	// Bytes is the memory of members, topics and assignments. The machine keeps it up to date, and
-	// above what the group takes in a snapshot.
+	// Bytes is the estimated memory of members, topics and assignments. The type that embeds Core
+	// keeps it up to date, and ensures that it exceeds the size of the group's snapshot.
 	Bytes int64
 
 	Committed time.Time // when a client outside the group last committed
 
 	reconciled     int       // members that have reached the target assignment
-	nextAssignment time.Time // the assignor does not run before
-	due            time.Time // no timeout passes before
+	nextAssignment time.Time // the earliest time at which the assignor may run again
+	due            time.Time // a lower bound for the next timeout of any member
 	since          time.Time // when the last member left
-	forgotten      bool
+	forgotten      bool      // the group has been deleted; see Forget
 
-	open       *coordinator.Rebalance // in progress
+	open       *coordinator.Rebalance // the rebalance in progress, or nil
 	history    []coordinator.Rebalance
 	rebalances uint32
 }
@@ -65,8 +67,8 @@ func newCore(id, groupType string, env Env) Core {
 	}
 }
 
-// Changed records a change that must be saved. If m is not nil, the member must not
-// get a response before that; see [Core.Awaits].
+// Changed records a change that must be saved. If m is not nil, the change concerns that member,
+// whose next response must wait for the save; see [Core.Awaits].
 func (c *Core) Changed(m *Member) {
 	if !c.Env.Keep {
 		return
@@ -80,7 +82,8 @@ func (c *Core) Changed(m *Member) {
 // Awaits reports whether a member has a change that is not saved yet.
 func (c *Core) Awaits(m *Member) bool { return m.revision > c.saved }
 
-// Bump starts a new group epoch.
+// Bump increments the group epoch, which makes the target assignment outdated. reason is shown in
+// the rebalance history.
 func (c *Core) Bump(now time.Time, reason string) {
 	c.Epoch = c.Epoch%math.MaxInt32 + 1
 	c.Changed(nil)
@@ -102,12 +105,13 @@ func (c *Core) AssignmentDue(now time.Time) bool {
 	return c.Epoch != c.AssignmentEpoch && !now.Before(c.nextAssignment)
 }
 
-// Assigned records a new target assignment of some partitions or tasks.
+// Assigned records that a new target assignment has been computed for the given number of
+// partitions or tasks.
 func (c *Core) Assigned(now time.Time, partitions int) {
 	c.AssignmentEpoch, c.reconciled = c.Epoch, 0
 	c.Changed(nil)
 	if c.Size+partitions > largeGroup {
-		c.AssignmentFailed(now)
+		c.AssignmentFailed(now) // not a failure: large groups use the same delay
 	}
 }
 
@@ -117,9 +121,9 @@ func (c *Core) AssignmentFailed(now time.Time) { c.DelayAssignment(now.Add(assig
 // DelayAssignment keeps the assignor from running before a time.
 func (c *Core) DelayAssignment(until time.Time) { c.nextAssignment = until }
 
-// Finish must end every step. It records a rebalance that has completed, under the
-// name of an assignor. It reports whether the step has emptied the group, which can
-// then release what it no longer needs.
+// Finish must be called at the end of every request or tick. If a rebalance has just completed,
+// Finish adds it to the history, with the name that assignor returns. It reports whether the group
+// has just lost its last member, so that the caller can free memory.
 func (c *Core) Finish(now time.Time, assignor func() string) (emptied bool) {
 	c.Grant(c.Usage())
 	if c.Idle() {
@@ -167,8 +171,8 @@ func (c *Core) Usage() group.Usage {
 	return group.Usage{Members: c.Size, Bytes: groupBytes + int64(len(c.ID)) + c.Bytes}
 }
 
-// Fits reserves capacity for the group to grow by some members and bytes. [Core.RefuseGrowth]
-// explains a code other than None.
+// Fits checks the limits for the group to grow by the given members and bytes, and reserves that
+// capacity. If it returns a code other than None, [Core.RefuseGrowth] builds the error message.
 func (c *Core) Fits(growth group.Usage) coordinator.Code {
 	total := Plus(c.Usage(), growth)
 	switch {

@@ -7,12 +7,12 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Identity is what the requests of all protocols say about a member.
+// Identity holds the IDs and timeouts that a member sends in its requests, in all protocols.
 type Identity struct {
 	ID                   string
 	Instance, Rack       string // "" for none
 	ClientID, ClientHost string
-	Session, Rebalance   time.Duration
+	Session, Rebalance   time.Duration // the session timeout and the rebalance timeout
 }
 
 // NewIdentity returns the identity of a member that joins. It has the client's ID and host only if
@@ -25,8 +25,8 @@ func NewIdentity(cfg *coordinator.Config, id string, instance *string, clientID,
 	return who
 }
 
-// SetRebalanceTimeout must follow a change of the session timeout, which stands in
-// for a timeout that is not positive.
+// SetRebalanceTimeout sets the rebalance timeout, capped at the configured maximum. If timeout is
+// not positive, the session timeout is used instead, so set Session first.
 func (i *Identity) SetRebalanceTimeout(cfg *coordinator.Config, timeout time.Duration) {
 	if i.Rebalance = timeout; timeout <= 0 {
 		i.Rebalance = i.Session
@@ -36,7 +36,7 @@ func (i *Identity) SetRebalanceTimeout(cfg *coordinator.Config, timeout time.Dur
 	}
 }
 
-// TextSize is the length of all strings.
+// TextSize returns the total length of the identity's strings.
 func (i *Identity) TextSize() int {
 	return len(i.ID) + len(i.Instance) + len(i.Rack) + len(i.ClientID) + len(i.ClientHost)
 }
@@ -52,7 +52,7 @@ func ValueOr[T any](p *T, fallback T) T {
 	return *p
 }
 
-// Optional returns nil for a zero value.
+// Optional returns a pointer to v, or nil if v is the zero value.
 func Optional[T comparable](v T) *T {
 	if v == *new(T) {
 		return nil

@@ -16,8 +16,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
-// Machine is the state of one group of any type. Each type adds the requests of its
-// own protocol.
+// Machine is the state machine of one group of any type. Each type has further methods for the
+// requests of its own protocol.
 type Machine interface {
 	// Step applies a request of the classic protocol, or the check of an offset commit.
 	Step(now time.Time, e group.Event) []group.Effect
@@ -49,7 +49,7 @@ type Machine interface {
 	Idle() bool
 	// Empty reports whether the group holds nothing and may be discarded.
 	Empty() bool
-	// Forget makes an idle group Empty.
+	// Forget discards the persistent state of a group without members, so that Empty becomes true.
 	Forget()
 	// EmptySince returns when the last member left, or zero.
 	EmptySince() time.Time
@@ -63,9 +63,9 @@ type Machine interface {
 	Revision() uint64
 	// MarkSaved records that the snapshot of a revision is stored.
 	MarkSaved(revision uint64)
-	// Unsaved returns what has changed since the last call.
+	// Unsaved returns the kind of change that needs saving since the last call.
 	Unsaved() group.Unsaved
-	// Spoiled reports whether Unsaved would report a change.
+	// Spoiled reports whether there is such a change. Unlike Unsaved, it does not clear it.
 	Spoiled() bool
 }
 

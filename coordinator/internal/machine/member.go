@@ -2,7 +2,8 @@ package machine
 
 import "time"
 
-// Progress says how far a member is from its target.
+// Progress is a member's stage in reconciliation: the process of moving from the partitions or
+// tasks that it holds to its target, which is the set that the assignor has chosen for it.
 type Progress uint8
 
 // The steps of reconciliation.
@@ -12,8 +13,9 @@ const (
 	Unreleased                 // it waits for other members to revoke a part of its target
 )
 
-// Member is the part of a member that is the same in all protocols. Change its epoch
-// and progress with [Core.Move], and move it to the leave epoch when it is removed.
+// Member holds the epoch, progress and deadlines that a member has in every protocol. Change its
+// epoch and progress only with [Core.Move], which keeps the count of reconciled members correct.
+// When the member is removed, move it to coordinator.LeaveEpoch.
 type Member struct {
 	Epoch    int32
 	Previous int32 // the epoch that the member last sent, which it may send again
@@ -24,17 +26,20 @@ type Member struct {
 	revision     uint64    // of the member's last change
 }
 
-// Holdings is what one member holds: its partitions or tasks. A value describes one
-// heartbeat, in which the member may have reported what it owns.
+// Holdings gives [Core.Reconcile] access to one member's partitions or tasks, which each protocol
+// stores in its own way. A value is valid for one heartbeat, and includes the list of owned
+// partitions or tasks if that heartbeat has one.
 type Holdings interface {
-	// Confirm frees what the member was told to revoke. It does nothing and returns false
-	// if the member may still own any of that.
+	// Confirm frees the partitions or tasks that the member was told to revoke, and returns true.
+	// If the member may still be using any of them, it does nothing and returns false.
 	Confirm() bool
-	// Revoke takes away what is not in the member's target, and reports whether there
-	// is any. If the member may still own it, it stays held until Confirm, and pending is true.
+	// Revoke removes from the member's assignment everything that is not in its target. changed
+	// reports whether anything was removed. If the member may still be using any of it, pending is
+	// true, and no other member can get it until Confirm succeeds.
 	Revoke() (changed, pending bool)
-	// Acquire gives the member, at an epoch, all of its target that is free. It reports
-	// whether there is any, and whether others still hold a part of the target.
+	// Acquire assigns to the member, as of the given epoch, every part of its target that no other
+	// member holds. changed reports whether anything was assigned. waits reports whether other
+	// members still hold a part of the target.
 	Acquire(epoch int32) (changed, waits bool)
 }
 
@@ -111,7 +116,8 @@ func (c *Core) Await(m *Member, end time.Time) {
 // Responded stops the member's rebalance timeout.
 func (m *Member) Responded() { m.rebalanceEnd = time.Time{} }
 
-// watch makes sure that [Roster.Expire] looks at the members at a deadline. Zero is no deadline.
+// watch moves the group's next timeout check, in [Roster.Expire], forward to deadline if that is
+// earlier. A zero deadline is ignored.
 func (c *Core) watch(deadline time.Time) {
 	if !deadline.IsZero() && (c.due.IsZero() || deadline.Before(c.due)) {
 		c.due = deadline

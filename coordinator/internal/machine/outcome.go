@@ -10,7 +10,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
-// Outcome is what the host needs to know about the response to a heartbeat.
+// Outcome is the part of a heartbeat's result that is the same in all protocols: the error, if any,
+// and whether the response must wait for a save. The zero value means success.
 type Outcome struct {
 	Code    coordinator.Code
 	Message string
@@ -18,8 +19,8 @@ type Outcome struct {
 	Unsaved bool
 }
 
-// Refuse returns an error. IDs can make the message too long for the protocol, so it
-// is cut.
+// Refuse returns an Outcome with an error code and a formatted message. It truncates the message to
+// the protocol's limit, because the message may include long IDs from the client.
 func Refuse(code coordinator.Code, format string, args ...any) Outcome {
 	message := fmt.Sprintf(format, args...)
 	if len(message) > codec.MaxString {
@@ -38,7 +39,8 @@ func WrongType(group, wanted string) Outcome {
 	return Refuse(coordinator.GroupIDNotFound, "Group %s is not a %s group.", group, wanted)
 }
 
-// Fenced is the error for a member that sends another epoch than its own. detail may be empty.
+// Fenced returns the error for a member whose request has the wrong epoch. detail is added to the
+// message, and may be empty.
 func (c *Core) Fenced(m *Member, received int32, detail string) Outcome {
 	relation := "smaller"
 	if received > m.Epoch {
@@ -48,7 +50,7 @@ func (c *Core) Fenced(m *Member, received int32, detail string) Outcome {
 		"the group coordinator (%d)%s. The member must abandon all its partitions and rejoin.", c.Type, relation, received, m.Epoch, detail)
 }
 
-// RefuseGrowth explains a code of [Core.Fits].
+// RefuseGrowth returns the error for a code from [Core.Fits], with a message that names the limit.
 func (c *Core) RefuseGrowth(code coordinator.Code) Outcome {
 	if code == coordinator.GroupMaxSizeReached {
 		return Refuse(code, "The %s group has reached its maximum capacity of %d members, or its maximum size in bytes.", c.Type, c.Env.Config.MaxMembers)
@@ -56,8 +58,8 @@ func (c *Core) RefuseGrowth(code coordinator.Code) Outcome {
 	return Refuse(code, "The coordinator has reached groups.max_total_members or groups.memory_budget.")
 }
 
-// RefuseClassic is [Machine.Step] for a group that has neither classic members nor
-// committed offsets. The codes are Kafka's.
+// RefuseClassic rejects a request of the classic protocol or an offset commit, with the code that
+// Kafka uses. Share and streams groups call it from [Machine.Step].
 func RefuseClassic(event group.Event) []group.Effect {
 	switch e := event.(type) {
 	case group.Join:

@@ -19,11 +19,12 @@ type Entry interface {
 func (i *Identity) AsIdentity() *Identity { return i }
 func (m *Member) AsMember() *Member       { return m }
 
-// Roster is a [Core] with the group's members. Its methods return nil for a member that it lacks.
+// Roster is a [Core] together with the group's list of members. M is the protocol's member type.
+// Methods that look up a member return a nil M if there is none.
 type Roster[M Entry] struct {
 	Core
-	Members    []M // by member ID
-	ByInstance map[string]M
+	Members    []M          // sorted by member ID
+	ByInstance map[string]M // the static members, by instance ID
 }
 
 // NewRoster returns a group without members.
@@ -53,7 +54,7 @@ func (r *Roster[M]) Enlist(m M) {
 	}
 }
 
-// Unlist takes a member out.
+// Unlist removes a member from the list.
 func (r *Roster[M]) Unlist(m M) {
 	i, _ := r.position(m.AsIdentity().ID)
 	r.Members, r.Size = slices.Delete(r.Members, i, i+1), r.Size-1
@@ -74,8 +75,9 @@ func (r *Roster[M]) Identify(id string, instance *string) (none M, _ Outcome) {
 	return m, Outcome{}
 }
 
-// Joiner returns the member that joins again, or the static member that the sender replaces, which
-// must have released its instance ID. It is nil for a new member.
+// Joiner finds the existing member for a join request: the member with that ID, or the static
+// member that the sender replaces. It returns nil for a new member. A static member may be replaced
+// only if released reports that it has given up its instance ID.
 func (r *Roster[M]) Joiner(id string, instance *string, released func(M) bool) (none M, _ Outcome) {
 	switch m, static := r.Find(id), r.ByInstance[ValueOr(instance, "")]; {
 	case static == none || static == m:
@@ -129,8 +131,9 @@ func (r *Roster[M]) AllExpired(now time.Time) bool {
 	return !slices.ContainsFunc(r.Members, func(m M) bool { return m.AsMember().expired(now) == "" })
 }
 
-// Resume checks a member that was read from a snapshot, starts its timeouts and counts its
-// progress. The caller then enlists it.
+// Resume validates a member that was read from a snapshot, starts its timeouts, and counts it if it
+// has reached its target assignment. Errors are recorded in from. The caller then adds the member
+// with [Roster.Enlist].
 func (r *Roster[M]) Resume(from *codec.Reader, entry M, now time.Time) {
 	who, m := entry.AsIdentity(), entry.AsMember()
 	_, taken := r.ByInstance[who.Instance]

@@ -29,8 +29,8 @@ func (c *Core) AppendHeader(b []byte) []byte {
 	return c.AppendEpochs(codec.AppendString(append(b, TypedSnapshot), c.Type))
 }
 
-// AppendEpochs appends the group epoch, the assignment epoch and the time since the
-// group is empty.
+// AppendEpochs appends the group epoch, the assignment epoch and the time at which the group became
+// empty.
 func (c *Core) AppendEpochs(b []byte) []byte {
 	var since int64
 	if !c.since.IsZero() {
@@ -48,7 +48,9 @@ func (c *Core) ReadEpochs(r *codec.Reader) {
 	}
 }
 
-// Restored must follow the reading of a snapshot.
+// Restored must be called after a snapshot has been read. It checks that no bytes remain, and that
+// the group has either members or a time at which it became empty. It also records the group's
+// current size as already reserved.
 func (c *Core) Restored(r *codec.Reader) {
 	r.Require(c.Idle() != c.since.IsZero(), "members do not fit the time since the group is empty")
 	r.End()

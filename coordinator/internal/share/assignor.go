@@ -44,7 +44,8 @@ func simpleAssign(members []*member, topics []coordinator.Topic) []assignment {
 	return targets
 }
 
-// pool numbers the partitions of some topics from 0.
+// pool is a set of topics whose partitions are distributed together. It numbers all their
+// partitions consecutively from 0, so that distribute can work with plain integers.
 type pool struct {
 	topics []coordinator.Topic
 	first  []int // the number of each topic's partition 0
@@ -93,11 +94,14 @@ func (p pool) assignment(numbers []int) (a assignment) {
 	return a
 }
 
-// distribute returns the partitions of each member, given those that it had. Each partition
-// gets as few members as it takes for every member to have one. The members' counts differ
-// by one at most, and within that they keep what they had.
+// distribute assigns the partitions 0 to partitions-1. previous holds each member's earlier
+// partitions, and the result holds its new ones. If there are more members than partitions,
+// partitions are shared, by just enough members for everyone to get one. The members' partition
+// counts differ by at most one. Within that limit, members keep their earlier partitions.
 func distribute(partitions int, previous [][]int) [][]int {
 	members := len(previous)
+	// Each partition is to have sharing members. Each member gets quota partitions, and extras
+	// members get one more.
 	sharing := (members + partitions - 1) / partitions
 	quota, extras := sharing*partitions/members, sharing*partitions%members
 	out, sharers := make([][]int, members), make([]int, partitions)
@@ -121,13 +125,14 @@ func distribute(partitions int, previous [][]int) [][]int {
 		}
 	}
 
-	// The queue has a member once for each partition that it lacks, and deals them in turns.
+	// Queue each member once for every partition that it still needs, in round-robin order. The
+	// remaining partitions are then handed out along the queue.
 	var queue []int
 	for round := range quota + 1 {
 		for m := range members {
 			if len(out[m]) <= round && (round < quota || extras > 0) {
 				queue = append(queue, m)
-				extras -= round / quota
+				extras -= round / quota // subtracts 1 only in the last round, which gives out the extras
 			}
 		}
 	}

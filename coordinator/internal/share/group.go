@@ -16,8 +16,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// The memory of a group's parts in bytes, not counting their strings. Each is more than
-// the part takes in a snapshot or a description.
+// These are the estimated memory sizes of a group's parts in bytes, excluding their strings. Each
+// is larger than the part's size in a snapshot or a description.
 const (
 	memberBytes    = 384
 	nameBytes      = 64
@@ -30,14 +30,14 @@ type Group struct {
 	machine.Roster[*member]
 	subscribed map[string]int // the number of members that subscribe to each topic
 
-	topics     []coordinator.Topic // those that are subscribed to and exist, by name
-	catalog    uint64              // the version of the last catalog that was applied
-	unresolved bool                // a subscription is newer than that
+	topics     []coordinator.Topic // the subscribed topics that exist, sorted by name
+	catalog    uint64              // the version of the last list of topics that resolve applied
+	unresolved bool                // a subscription has changed since then
 }
 
 var _ machine.Machine = (*Group)(nil)
 
-// profile is what a member's requests say about it.
+// profile holds the IDs, timeouts and subscription that a member sends in its requests.
 type profile struct {
 	machine.Identity
 	topics []string // sorted; never modified
@@ -46,7 +46,8 @@ type profile struct {
 type member struct {
 	profile
 	machine.Member
-	// assigned is what the member was last told. Neither it nor target is ever modified.
+	// assigned is the assignment that was last sent to the member, and target is the one that it
+	// gets next. Both are replaced as a whole, never modified in place.
 	assigned, target assignment
 }
 
@@ -81,8 +82,9 @@ func (a assignment) equal(b assignment) bool {
 	})
 }
 
-// assignmentsSize counts the target twice, so that a member never needs more capacity
-// to reach it.
+// assignmentsSize returns the memory to account for a member's two assignments. The current one
+// counts as at least as large as the target, so that moving to the target never needs more capacity
+// and cannot fail.
 func assignmentsSize(assigned, target assignment) int64 {
 	return target.size() + max(assigned.size(), target.size())
 }
@@ -121,7 +123,7 @@ func (g *Group) setTopics(topics []coordinator.Topic) {
 	g.topics = topics
 }
 
-// finish completes a step.
+// finish runs at the end of every request or tick. It drops the topics of an empty group.
 func (g *Group) finish(now time.Time) {
 	if g.Idle() {
 		g.setTopics(nil)

@@ -98,8 +98,8 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 		return Response{Outcome: g.RefuseGrowth(code)}
 	}
 
-	// A member with an old epoch has missed a response. One that sends all fields may have
-	// missed one too.
+	// Send the assignment even if it is unchanged when the member may have missed a response: its
+	// epoch is old, or it has sent its subscription, as clients do after an error.
 	send := r.Epoch != m.Epoch || r.Topics != nil
 	if !g.IsReconciled(&m.Member) {
 		send = g.Reconcile(&m.Member, holdings{g, m}, 0, now) || send
@@ -112,13 +112,15 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 	return response
 }
 
-// Create makes a new group one that is saved although it has no members.
+// Create marks a new group without members as changed, so that it is saved. It is used when an
+// administrator sets the offsets of a share group that does not exist yet.
 func (g *Group) Create(now time.Time) {
 	g.Changed(nil)
 	g.finish(now)
 }
 
-// profileOf returns the profile that a heartbeat gives a member, which is nil if it is new.
+// profileOf returns the settings that a member has after a heartbeat. m is nil for a new member.
+// Fields that the request omits keep their values.
 func (g *Group) profileOf(m *member, h Heartbeat) profile {
 	r := h.Request
 	p := profile{Identity: machine.NewIdentity(g.Env.Config, r.MemberID, nil, r.ClientID, r.ClientHost)}
@@ -163,8 +165,9 @@ func (g *Group) put(m *member, p profile) (_ *member, reason string, _ coordinat
 	return m, reason, coordinator.None
 }
 
-// resolve applies a catalog, which may be nil, and reports whether a subscribed topic has
-// changed. If the topics do not fit in memory, a later heartbeat tries again.
+// resolve looks up the subscribed topics in the catalog, which lists the cluster's topics and may
+// be nil. It reports whether one was created, deleted or resized. If the update would exceed a
+// memory limit, it is skipped, and a later heartbeat tries again.
 func (g *Group) resolve(catalog *coordinator.Catalog) (changed bool) {
 	// Concurrent requests may arrive with an older catalog.
 	if catalog == nil || catalog.Version < g.catalog || catalog.Version == g.catalog && !g.unresolved {
@@ -179,15 +182,16 @@ func (g *Group) resolve(catalog *coordinator.Catalog) (changed bool) {
 	if g.Fits(group.Usage{Bytes: topicsSize(topics) - topicsSize(g.topics)}) != coordinator.None {
 		return false
 	}
-	// The epoch has already grown for a topic that lost its last subscriber.
+	// Ignore topics that have lost their last subscriber: the group epoch was already incremented
+	// when that happened.
 	known := slices.DeleteFunc(slices.Clone(g.topics), func(t coordinator.Topic) bool { return g.subscribed[t.Name] == 0 })
 	g.catalog, g.unresolved = catalog.Version, false
 	g.setTopics(topics)
 	return !slices.Equal(topics, known)
 }
 
-// assign computes the target assignment if it is outdated and due. If it does not fit in
-// memory, the previous one stays.
+// assign computes a new target assignment if the current one is outdated and the assignor is
+// allowed to run now. If the new one would exceed a memory limit, the previous one stays.
 func (g *Group) assign(now time.Time, interval time.Duration) coordinator.Code {
 	if !g.AssignmentDue(now) {
 		return coordinator.None
@@ -216,7 +220,8 @@ func (g *Group) assign(now time.Time, interval time.Duration) coordinator.Code {
 	return coordinator.None
 }
 
-// holdings implements [machine.Holdings] for partitions that need no revocation.
+// holdings implements [machine.Holdings] for a share group. Its members share partitions, so
+// nothing has to be revoked, and Acquire simply replaces the assignment with the target.
 type holdings struct {
 	g *Group
 	m *member

@@ -54,7 +54,8 @@ func (a assignment) appendTo(b []byte) []byte {
 // maxPartitions is the most partitions that a group can assign within its size limit.
 const maxPartitions = coordinator.MaxSavedState / partitionBytes
 
-// Restore reads a snapshot from after the type's name. It reports errors to the reader.
+// Restore decodes a share group. r is positioned after the type's name in the snapshot, and records
+// any error.
 func Restore(id string, env machine.Env, r *codec.Reader, now time.Time) *Group {
 	g := New(id, env)
 	g.ReadEpochs(r)

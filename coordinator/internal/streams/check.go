@@ -70,8 +70,8 @@ func malformed(r coordinator.StreamsHeartbeatRequest) string {
 	return ""
 }
 
-// measure returns the size of what a group may keep of a request, and the length of its
-// longest string.
+// measure returns the total size of the request's strings that the group may retain, and the length
+// of the longest one.
 func measure(r coordinator.StreamsHeartbeatRequest) (size, longest int) {
 	add := func(texts ...string) {
 		for _, s := range texts {

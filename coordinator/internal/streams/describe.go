@@ -51,7 +51,8 @@ func (g *Group) DescriptionSize() int64 {
 	return int64(describedGroup + len(g.ID) + g.Size*describedMember + entries*describedEntry + tasks*describedTask + text)
 }
 
-// runs yields the partitions of each subtopology in a sorted list of tasks.
+// runs splits a sorted list of tasks by subtopology, and yields each subtopology with the partition
+// numbers of its tasks.
 func (p *plan) runs(tasks []task) iter.Seq2[coordinator.Subtopology, []int32] {
 	return func(yield func(coordinator.Subtopology, []int32) bool) {
 		var partitions []int32
@@ -68,6 +69,8 @@ func (p *plan) runs(tasks []task) iter.Seq2[coordinator.Subtopology, []int32] {
 	}
 }
 
+// export converts an assignment, which identifies subtopologies by index, to the form used in
+// responses, which identifies them by ID.
 func (p *plan) export(a sticky.Assignment) coordinator.TaskAssignment {
 	list := func(tasks []task) (out []coordinator.Tasks) {
 		for s, partitions := range p.runs(tasks) {
@@ -78,8 +81,9 @@ func (p *plan) export(a sticky.Assignment) coordinator.TaskAssignment {
 	return coordinator.TaskAssignment{Active: list(a.Active), Standby: list(a.Standby)}
 }
 
-// endpointPartitions returns where interactive queries find each partition's state. The
-// result is not nil.
+// endpointPartitions lists the partitions of each member that has an endpoint, so that interactive
+// queries can be routed to it. The result is never nil, because nil means "unchanged" in a
+// response.
 func (g *Group) endpointPartitions() []coordinator.EndpointPartitions {
 	list := make([]coordinator.EndpointPartitions, 0, g.endpoints)
 	for _, m := range g.Members {

@@ -28,34 +28,34 @@ import (
 // assignorName is the name of the only assignor.
 const assignorName = "sticky"
 
-// The memory of a group's parts in bytes, not counting their strings. Each is more than
-// the part takes in a snapshot.
+// These are the estimated memory sizes of a group's parts in bytes, excluding their strings. Each
+// is larger than the part's encoded size, so the total also bounds the size of a snapshot.
 const (
 	memberBytes    = 768
 	entryBytes     = 256 // a topic, config or subtopology, in the topology and its layout
 	pairBytes      = 48  // a tag or a task offset
-	taskBytes      = 256 // a copy of a task, in a target and with two holders
+	taskBytes      = 256 // one active or standby copy of a task, in a target and on up to two members
 	partitionBytes = 8   // a copy of a source partition, in the list of endpoints
 )
 
 // Group is one streams group.
 type Group struct {
 	machine.Roster[*member]
-	plan *plan // nil until the first member joins
+	plan *plan // the topology and its tasks; nil until the first member joins
 
-	holders map[task][]*member
-	roster  int64 // see profile.rosterSize
-	// planBytes is the part of Bytes that stands for the plan. It shrinks only when the
-	// members have released the tasks of earlier plans.
+	holders map[task][]*member // the members that run each task, or have yet to revoke it
+	roster  int64              // see profile.rosterSize
+	// planBytes is the part of Bytes that accounts for the plan and its tasks. When a smaller plan
+	// replaces a larger one, it is reduced only after the members have released the old tasks.
 	planBytes int64
 
-	catalog      uint64    // the version of the last catalog that was applied
+	catalog      uint64    // the version of the last list of topics that was applied
 	initialDelay time.Time // when the delay after the first member's join ends
-	assignedAt   time.Time
+	assignedAt   time.Time // when the target assignment was last computed
 
-	endpoints     int // members that have one
-	endpointEpoch int32
-	shutdownBy    string // the member that asked all to stop
+	endpoints     int    // how many members have an endpoint for interactive queries
+	endpointEpoch int32  // changes whenever members must fetch the endpoints again
+	shutdownBy    string // the ID of the member that asked the application to shut down
 }
 
 var _ machine.Machine = (*Group)(nil)
@@ -68,7 +68,8 @@ func New(id string, env machine.Env) *Group {
 	return g
 }
 
-// State adds NotReady to the states of the core.
+// State returns NotReady if the group has members but its topics are missing or have the wrong
+// partition counts. Otherwise it returns the usual state.
 func (g *Group) State() coordinator.State {
 	if !g.Idle() && g.plan.layout.Problem != nil {
 		return coordinator.NotReady
@@ -84,7 +85,8 @@ func (g *Group) Tick(now time.Time) []group.Effect {
 	return nil
 }
 
-// finish ends every step.
+// finish runs at the end of every request or tick. Once the group is stable or empty, no member has
+// tasks of an earlier plan, so only the current plan's memory is counted.
 func (g *Group) finish(now time.Time) {
 	if g.Idle() || g.Core.State() == coordinator.Stable {
 		g.chargePlan(g.plan.bytes)
@@ -94,6 +96,7 @@ func (g *Group) finish(now time.Time) {
 	}
 }
 
+// chargePlan sets the memory that is counted for the plan, and adjusts the group's total.
 func (g *Group) chargePlan(bytes int64) {
 	g.Bytes += bytes - g.planBytes
 	g.planBytes = bytes

@@ -29,8 +29,9 @@ type Heartbeat struct {
 	topology *topology.Topology // of a request that joins
 }
 
-// Heartbeat applies a request. The result has neither the outcome's code nor the values
-// that come straight from the group's configs.
+// Heartbeat applies a StreamsGroupHeartbeat request. An error is returned in the Outcome, not in
+// result. The caller fills in the fields of result that come directly from the group's configs,
+// such as the heartbeat interval.
 func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.StreamsHeartbeatResult, _ machine.Outcome) {
 	g.Tick(now)
 	r := h.Request
@@ -50,7 +51,8 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	g.noteShutdown(r)
 	delay := g.assign(now, h.AssignmentInterval)
 
-	// A member that is behind, or runs other tasks than it should, may have missed a response.
+	// Send the assignment even if it is unchanged when the member may have missed a response: its
+	// epoch is old or, as checked below, it reports other tasks than it was assigned.
 	send := r.Epoch != m.Epoch
 	changed := r.Epoch == coordinator.JoinEpoch
 	if !g.IsReconciled(&m.Member) || changed {
@@ -81,8 +83,10 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	return result, machine.Outcome{Unsaved: g.Awaits(&m.Member)}
 }
 
-// caller returns the member that sends a request or that the sender replaces, and the
-// tasks that it runs. The member is nil if it is new.
+// caller returns the member that sent a request, or the static member that the sender replaces, and
+// the tasks that the sender reports. The member is nil if it is new. A member may send its previous
+// epoch, because a response may have been lost, provided that it runs only tasks that are still
+// recorded as its own.
 func (g *Group) caller(r coordinator.StreamsHeartbeatRequest) (*member, claims, machine.Outcome) {
 	if r.Epoch == coordinator.JoinEpoch {
 		m, refusal := g.Joiner(r.MemberID, r.InstanceID, func(m *member) bool { return m.Epoch == coordinator.StaticLeaveEpoch })
@@ -101,8 +105,9 @@ func (g *Group) caller(r coordinator.StreamsHeartbeatRequest) (*member, claims, 
 	return m, owned, machine.Outcome{}
 }
 
-// update applies a heartbeat to the profile of m, which is nil for a new member, and to
-// the group's plan. A refusal changes nothing.
+// update applies a heartbeat to the member's settings and to the group's plan (its topology, topics
+// and configs), after checking the size limits. m is nil for a new member. If update returns an
+// error, it has changed nothing.
 func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.Outcome) {
 	r := h.Request
 	switch {
@@ -151,7 +156,8 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 	return m, machine.Outcome{}
 }
 
-// profileOf returns the profile that a heartbeat gives a member, which is nil if it is new.
+// profileOf returns the settings that a member has after a heartbeat. m is nil for a new member.
+// Fields that the request omits keep their values.
 func (g *Group) profileOf(m *member, h Heartbeat) (p profile) {
 	r, cfg := h.Request, g.Env.Config
 	if r.Epoch != coordinator.JoinEpoch {
@@ -196,7 +202,8 @@ func (g *Group) leave(now time.Time, m *member, r coordinator.StreamsHeartbeatRe
 	g.finish(now)
 }
 
-// noteShutdown records the first request to stop. It lasts until the group is empty.
+// noteShutdown records the first member that asks the whole application to shut down. All members
+// are then told to stop, until the group is empty.
 func (g *Group) noteShutdown(r coordinator.StreamsHeartbeatRequest) {
 	if r.Shutdown && g.shutdownBy == "" {
 		const longest = 256 // the ID becomes part of a status
@@ -208,7 +215,8 @@ func (g *Group) noteShutdown(r coordinator.StreamsHeartbeatRequest) {
 // isStale reports whether a member has joined with an older topology than the group's.
 func (g *Group) isStale(m *member) bool { return m.topologyEpoch < g.plan.topology.Spec().Epoch }
 
-// statuses returns what a member should know, in Kafka's order and words.
+// statuses returns the conditions to report to a member, with Kafka's order and wording. delay
+// names the delay that holds back the assignment, or is "".
 func (g *Group) statuses(m *member, delay string) (list []coordinator.StreamsStatus) {
 	add := func(code coordinator.StreamsStatusCode, format string, args ...any) {
 		list = append(list, coordinator.StreamsStatus{Code: code, Detail: fmt.Sprintf(format, args...)})

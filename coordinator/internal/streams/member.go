@@ -10,27 +10,29 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/streams/sticky"
 )
 
-// profile is what a member's requests say about it.
+// profile holds the values that a member sends in its requests.
 type profile struct {
 	attributes
-	tags []coordinator.KeyValue // by key
-	// The offsets are only hints, and are not saved.
+	tags []coordinator.KeyValue // sorted by key
+	// offsets and endOffsets report the member's progress in its tasks' changelogs. They are only
+	// hints for the assignor, and are not saved.
 	offsets, endOffsets []coordinator.TaskOffset
 }
 
-// attributes is the comparable part of a profile.
+// attributes holds the fields of a profile that can be compared with ==.
 type attributes struct {
 	machine.Identity
-	process       string
+	process       string               // identifies the application instance, whose members share a state directory
 	endpoint      coordinator.Endpoint // zero for none
 	topologyEpoch int32
 }
 
+// member is a member of a streams group, which is one stream thread.
 type member struct {
 	machine.Member
 	profile
-	held   map[task]holding
-	target sticky.Assignment
+	held   map[task]holding  // the tasks that it is assigned or has yet to revoke
+	target sticky.Assignment // the tasks that the assignor wants it to have
 }
 
 // text is the length of all strings in a profile.
@@ -47,9 +49,10 @@ func (p *profile) text() int {
 	return n
 }
 
+// pairs returns the number of tags and task offsets, for size estimates.
 func (p *profile) pairs() int { return len(p.tags) + len(p.offsets) + len(p.endOffsets) }
 
-// size is the member's memory, without its tasks.
+// size returns the member's estimated memory in bytes, without its tasks.
 func (p *profile) size() int64 { return int64(memberBytes + p.pairs()*pairBytes + p.text()) }
 
 // dropOffsets removes the task offsets, and returns the memory that they took.
@@ -78,7 +81,7 @@ func (g *Group) put(m *member, p profile) (_ *member, reason string) {
 	switch {
 	case m == nil:
 		m, reason = &member{held: map[task]holding{}}, "a member joined"
-	case m.attributes == p.attributes && slices.Equal(m.tags, p.tags):
+	case m.attributes == p.attributes && slices.Equal(m.tags, p.tags): // at most the task offsets have changed, and they are not saved
 		g.Bytes += p.size() - m.size()
 		m.profile = p
 		return m, ""
@@ -116,6 +119,7 @@ func (g *Group) remove(m *member) {
 	}
 }
 
+// enlist adds a member to the member list and to the group's totals. unlist reverses that.
 func (g *Group) enlist(m *member) {
 	g.Enlist(m)
 	g.count(m, 1)

@@ -12,17 +12,19 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
 )
 
-// plan is the input of an assignment besides the members. It is immutable.
+// plan holds everything, other than the members, that determines a streams group's assignment: the
+// topology, the existing topics, the group's configs and the tasks that follow from them. It is
+// immutable; a change creates a new plan.
 type plan struct {
 	topology *topology.Topology
-	topics   map[string]coordinator.Topic // of the topology, if they exist
-	standbys int
-	tags     []string // over which standby tasks are spread
+	topics   map[string]coordinator.Topic // the topology's topics that exist, by name
+	standbys int                          // the number of standby replicas of each stateful task
+	tags     []string                     // the client tag keys over which standby tasks are spread
 
 	layout  topology.Layout
 	readers map[uuid.UUID][]int // the subtopologies that read a topic
-	tasks   int
-	bytes   int64
+	tasks   int                 // the total number of tasks
+	bytes   int64               // the estimated memory of the plan and its tasks
 }
 
 func newPlan(t *topology.Topology, topics map[string]coordinator.Topic, standbys int, tags []string) *plan {
@@ -44,8 +46,8 @@ func newPlan(t *topology.Topology, topics map[string]coordinator.Topic, standbys
 	return p
 }
 
-// nextPlan returns the plan for a heartbeat's topics and settings, and what has changed.
-// If nothing has, that is the current plan.
+// nextPlan returns the plan for the topics and settings that come with a heartbeat, and the reason
+// why it differs from the current plan. If nothing has changed, it returns the current plan and "".
 func (g *Group) nextPlan(h Heartbeat) (_ *plan, reason string) {
 	p, catalog := g.plan, h.Request.Catalog
 	if p == nil {
@@ -100,6 +102,8 @@ func (g *Group) assign(now time.Time, interval time.Duration) (delay string) {
 	return ""
 }
 
+// assignorInput converts a member to the form that the assignor takes. A task for which the member
+// reports an offset has state on its disk.
 func (p *plan) assignorInput(m *member) sticky.Member {
 	in := sticky.Member{Process: m.process, Previous: m.target}
 	for _, key := range p.tags {

@@ -11,7 +11,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
 )
 
-// Restore reads what follows the type in a snapshot. The caller checks the reader's error.
+// Restore decodes a streams group; [Group.Snapshot] describes the format. from is positioned after
+// the type's name in the snapshot. The caller must check from.Err.
 func Restore(id string, env machine.Env, from *codec.Reader, now time.Time) *Group {
 	g, r := New(id, env), reader{from}
 	g.ReadEpochs(from)
@@ -29,13 +30,14 @@ func Restore(id string, env machine.Env, from *codec.Reader, now time.Time) *Gro
 	g.shutdownBy = r.Text()
 	r.Each(func() { g.restoreMember(r, now) })
 	g.chargePlan(max(g.plan.bytes, int64(len(g.holders))*taskBytes))
-	// Members may have seen endpoint epochs that were never saved. One that comes from
-	// the clock makes them all fetch the endpoints again.
+	// The endpoint epoch is not saved. Derive it from the clock, so that it almost certainly
+	// differs from the value that members have, and they all fetch the endpoints again.
 	g.endpointEpoch = int32(now.UnixMilli() & math.MaxInt32) // #nosec G115 -- masked
 	g.Restored(from)
 	return g
 }
 
+// restoreMember reads one member with its tasks, and adds it to the group.
 func (g *Group) restoreMember(r reader, now time.Time) {
 	m := &member{held: map[task]holding{}}
 	m.Identity = machine.Identity{ID: r.Text(), Instance: r.Text(), Rack: r.Text(), ClientID: r.Text(), ClientHost: r.Text()}
@@ -56,6 +58,7 @@ func (g *Group) restoreMember(r reader, now time.Time) {
 	g.enlist(m)
 }
 
+// reader adds methods for the types in a streams snapshot to a codec.Reader.
 type reader struct{ *codec.Reader }
 
 func (r reader) signed() int32 { return int32(r.Number(math.MaxUint32) - signedOffset) } // #nosec G115 -- within the limit
@@ -83,6 +86,7 @@ func (r reader) internalTopic() coordinator.InternalTopic {
 	}
 }
 
+// tasks reads a sorted list of tasks, given the number of subtopologies.
 func (r reader) tasks(subtopologies int) []task {
 	previous := task{Subtopology: -1}
 	return codec.List(r.Reader, func() task {

@@ -48,8 +48,10 @@ func (g *Group) Snapshot() []byte {
 	return w
 }
 
+// signedOffset is added to a signed number, because snapshots hold only unsigned varints.
 const signedOffset = 1 << 31
 
+// writer appends the values of a snapshot to a byte slice.
 type writer []byte
 
 func (w *writer) number(n int64)        { *w = codec.AppendNumber(*w, n) }

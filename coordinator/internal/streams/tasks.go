@@ -8,8 +8,13 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/streams/sticky"
 )
 
+// This file records which member runs which task, and moves a member towards its target assignment.
+// It maintains two rules: a task is active on at most one member, and at most one member of a
+// process (an application instance) has it in any role.
+
 type task = sticky.Task
 
+// role is the way in which a member runs a task.
 type role uint8
 
 const (
@@ -18,16 +23,17 @@ const (
 	standby
 )
 
-// holding is a member's relation to a task. The zero value means that there is none.
+// holding records how a member has one task. The zero value means that it does not have the task.
 type holding struct {
-	assigned role  // what the member was told to run
-	revoking role  // what the member may still run, until it confirms otherwise
-	epoch    int32 // at which the member got the active task
+	assigned role  // the role in which the member was told to run the task
+	revoking role  // the role that it was told to give up, until it confirms that
+	epoch    int32 // the member epoch at which it got the task as an active task
 }
 
 func (h holding) has(r role) bool { return h.assigned == r || h.revoking == r }
 
-// hold sets a member's holding of a task.
+// hold records h as the holding of task t by m, in both m.held and g.holders. A zero h removes the
+// task from the member.
 func (g *Group) hold(m *member, t task, h holding) {
 	if !h.has(active) {
 		h.epoch = 0
@@ -45,15 +51,16 @@ func (g *Group) hold(m *member, t task, h holding) {
 	}
 }
 
-// blocked reports whether another member keeps m from running a task in a role.
+// blocked reports whether m must wait before it runs t in role r, because another member of the
+// same process has the task, or because r is active and the task is active on another member.
 func (g *Group) blocked(m *member, t task, r role) bool {
 	return slices.ContainsFunc(g.holders[t], func(other *member) bool {
 		return other != m && (other.process == m.process || r == active && other.held[t].has(active))
 	})
 }
 
-// dropShared takes from a member that has joined from another process the tasks that
-// the process already has.
+// dropShared is called when a member has rejoined from a different process. It removes the member's
+// tasks that another member of that process already has.
 func (g *Group) dropShared(m *member) {
 	for t := range m.held {
 		if g.blocked(m, t, standby) {
@@ -62,8 +69,9 @@ func (g *Group) dropShared(m *member) {
 	}
 }
 
-// restart prepares a static member for a new process, which runs nothing yet. The member
-// keeps its assignment.
+// restart resets a static member whose client process has stopped or been replaced. The old process
+// can no longer confirm a revocation, so the tasks being revoked are freed. The member keeps the
+// rest of its assignment, and gets the given epoch.
 func (g *Group) restart(m *member, epoch int32) {
 	for t, h := range m.held {
 		g.hold(m, t, holding{assigned: h.assigned, epoch: g.FirstEpoch})
@@ -103,7 +111,8 @@ type claim struct {
 	role role
 }
 
-// claims is nil if the member did not say what it runs.
+// claims is the set of tasks that a heartbeat reports as running. It is nil if the heartbeat did
+// not include them.
 type claims map[claim]bool
 
 // claimsOf looks up the tasks of a request. A warm-up task counts as a standby task, and
@@ -130,10 +139,12 @@ func (g *Group) claimsOf(owned *coordinator.TaskAssignment) claims {
 	return c
 }
 
+// mayInclude reports whether the member may still run t in role r. If it reported no tasks, that
+// must be assumed.
 func (c claims) mayInclude(t task, r role) bool { return c == nil || c[claim{t, r}] }
 
-// within reports whether the member is known to run only what it may. A standby task
-// that has become active since the member's last response counts as such.
+// within reports whether m reported its tasks, and holds each of them in the reported role. A task
+// that is reported as standby but has since been made active is also accepted.
 func (c claims) within(m *member) bool {
 	for claimed := range c {
 		if h := m.held[claimed.task]; !h.has(claimed.role) && !h.has(active) {
@@ -143,7 +154,7 @@ func (c claims) within(m *member) bool {
 	return c != nil
 }
 
-// differ reports whether the member is known to run something else than its assignment.
+// differ reports whether m reported its tasks, and they differ from its assignment.
 func (c claims) differ(m *member) bool {
 	if c == nil {
 		return false
@@ -166,6 +177,8 @@ type holdings struct {
 	owned claims
 }
 
+// Confirm frees the tasks that the member was told to revoke, and returns true, once the member no
+// longer reports any of them.
 func (s holdings) Confirm() bool {
 	for t, h := range s.m.held {
 		if h.revoking != none && s.owned.mayInclude(t, h.revoking) {
@@ -183,6 +196,8 @@ func (s holdings) releaseRevoked() {
 	}
 }
 
+// Revoke takes away the roles that the member's target does not have. pending reports that the
+// member may still be running such a task, and must confirm.
 func (s holdings) Revoke() (changed, pending bool) {
 	for t, h := range s.m.held {
 		// A standby task that is to become active runs on until it can be promoted.
@@ -197,6 +212,8 @@ func (s holdings) Revoke() (changed, pending bool) {
 	return changed, pending
 }
 
+// Acquire gives the member every task of its target that no other member blocks. waits reports that
+// some are blocked.
 func (s holdings) Acquire(epoch int32) (changed, waits bool) {
 	acquire := func(r role, tasks []task) {
 		for _, t := range tasks {

@@ -10,9 +10,12 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// The methods in this file take a locked entry.
+// This file saves the state changes of a transactional ID, and carries out commits and aborts. A
+// transaction is "decided", or prepared, once it is known whether it commits or aborts. The caller
+// of every method here must hold the entry's lock.
 
-// advance moves an entry to its next state, saves it and carries out a decision.
+// advance makes next the entry's state, after checking the limits, and saves it. If next is a
+// decided transaction, advance also tries to complete it.
 //
 // A state whose save fails is kept and saved again later. The failed write may have
 // reached the store, so going back could contradict what a restart would load.
@@ -28,8 +31,9 @@ func (h *Host) advance(ctx context.Context, e *entry, next *state.State) transac
 	return h.settle(ctx, e)
 }
 
-// settle saves the entry's state if that is required, and then tries to complete a
-// prepared transaction. Only a failed save is a refusal.
+// settle finishes an entry's outstanding work. It saves the state if that is required, and then
+// tries to complete a decided transaction. It returns an error code only if the save fails; a
+// failed completion is retried in the background.
 func (h *Host) settle(ctx context.Context, e *entry) transaction.Code {
 	if e.saved == saveRequired {
 		if err := h.save(ctx, e); err != nil {
@@ -44,6 +48,8 @@ func (h *Host) settle(ctx context.Context, e *entry) transaction.Code {
 	return transaction.None
 }
 
+// install makes next the entry's state in memory, and updates the usage totals and the index of
+// pending offsets. It does not save the state.
 func (h *Host) install(e *entry, next *state.State) {
 	if s := e.state.Load(); s == nil || s.Phase != transaction.Ongoing {
 		h.startTimeout(e)
@@ -63,7 +69,8 @@ func (h *Host) save(ctx context.Context, e *entry) error {
 	return nil
 }
 
-// complete carries out a decision that is in the store.
+// complete carries out a commit or abort that has been saved. It writes the transaction markers
+// and, for a commit, stores the pending offsets as committed.
 func (h *Host) complete(ctx context.Context, e *entry) error {
 	s := e.state.Load()
 	if len(s.Partitions) > 0 {
@@ -83,8 +90,9 @@ func (h *Host) complete(ctx context.Context, e *entry) error {
 		}
 	}
 	h.install(e, s.Complete(time.Now()))
-	// A repeated marker is harmless, so the completion can wait for the producer's next
-	// write. Repeated offsets are not, because the group may be deleted in between.
+	// If the completed state is not saved, a restart repeats this function. Writing a marker again
+	// is harmless, so the save can be deferred. Committing offsets again is not, because the group
+	// may have been deleted in between, so with offsets the state is saved now.
 	e.saved = saveDeferred
 	if hasOffsets {
 		return h.save(ctx, e)
@@ -114,7 +122,8 @@ func toCommitted(o state.PendingOffset) CommittedOffset {
 	return CommittedOffset{Offset: o.Offset, Time: time.UnixMilli(o.Time)}
 }
 
-// committed identifies a group's committed offsets.
+// committed reads a group's committed offsets, with their commit times, for the given partitions.
+// It omits partitions that have none.
 func (h *Host) committed(ctx context.Context, group string, partitions []transaction.Partition) (map[transaction.Partition]state.Committed, error) {
 	if len(partitions) == 0 {
 		return nil, nil

@@ -9,7 +9,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 )
 
-// release sets a locked entry's timer to its next task, and unlocks it.
+// release unlocks an entry, after setting its timer for the next background task: retrying a save,
+// completing a decided transaction, aborting one that times out, or expiring the ID.
 func (h *Host) release(e *entry) {
 	defer h.table.unlock(e)
 	var wait time.Duration

@@ -58,7 +58,8 @@ type Host struct {
 	table   *table
 	pending pendingOffsets
 	loaded  atomic.Bool
-	// mayHaveOrphans is set from TakeOver until all partitions have been searched for orphans.
+	// mayHaveOrphans is set from TakeOver until all partitions have been searched for orphans:
+	// transactions that are open in a partition but unknown to the coordinator. See repair.go.
 	mayHaveOrphans atomic.Bool
 	// expiredEarly counts the IDs that makeRoom has removed.
 	expiredEarly atomic.Uint64
@@ -109,9 +110,10 @@ func (h *Host) Start(ctx context.Context) error {
 	return nil
 }
 
-// TakeOver is Start for a store whose partitions are on other gateways. It waits for none of
-// them: orphaned transactions are ended in the background, while requests are served. Until that
-// is done, Add checks the partitions that it adds.
+// TakeOver replaces Start when this gateway becomes the coordinator for several gateways, so that
+// partitions may be on other machines. It loads the states, but waits for no partition.
+// Transactions that are open in a partition but in no state are ended in the background, while
+// requests are served. Until that is done, Add checks each partition that it adds for them.
 func (h *Host) TakeOver(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lifecycleTimeout)
 	defer cancel()

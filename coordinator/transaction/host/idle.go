@@ -15,7 +15,8 @@ import (
 // idleIDs orders the entries that have no unfinished transaction by their last use, oldest
 // first. The zero value is empty. It is not safe for concurrent use.
 type idleIDs struct {
-	// unused have never begun a transaction, and used have completed one.
+	// unused holds the IDs that have never begun a transaction, and used those that have completed
+	// one.
 	unused, used list.List
 }
 
@@ -25,7 +26,8 @@ type idleID struct {
 	since time.Time
 }
 
-// update files an entry under its next state.
+// update moves an entry to the end of the list that matches its next state. An entry that is being
+// removed or has an open transaction is in neither list.
 func (q *idleIDs) update(e *entry, next *state.State) {
 	if e.idle != nil {
 		q.unused.Remove(e.idle) // a list ignores the elements of another
@@ -41,9 +43,10 @@ func (q *idleIDs) update(e *entry, next *state.State) {
 	}
 }
 
-// lockOldest returns the locked entry that should expire first, or nil. An ID that has been
-// used qualifies only if it has been idle since before a time. An unused ID that is newer goes
-// last, because its producer is probably about to use it.
+// lockOldest locks and returns the entry that should expire first, or returns nil. It prefers
+// unused IDs that have been idle since before idleBefore, and then used IDs that have. A more
+// recent unused ID is the last choice, because its producer is probably about to use it. A more
+// recent used ID is never chosen.
 func (q *idleIDs) lockOldest(idleBefore time.Time) *entry {
 	old := func(since time.Time) bool { return since.Before(idleBefore) }
 	if e := lockFirst(&q.unused, old); e != nil {
@@ -55,8 +58,8 @@ func (q *idleIDs) lockOldest(idleBefore time.Time) *entry {
 	return lockFirst(&q.unused, func(time.Time) bool { return true })
 }
 
-// lockFirst returns the first of the leading IDs that qualify. An entry that is locked already is
-// skipped, because it is in use.
+// lockFirst locks and returns the first entry of a list that is not already locked, and so not in
+// use. It returns nil as soon as it reaches an entry that does not qualify.
 func lockFirst(ids *list.List, qualifies func(idleSince time.Time) bool) *entry {
 	for element := ids.Front(); element != nil; element = element.Next() {
 		id := element.Value.(idleID)

@@ -18,8 +18,8 @@ type pendingOffsets struct {
 	loaded map[string]bool
 }
 
-// markLoaded records that the offsets of a transactional ID are from before the start. The
-// mark ends with the transaction.
+// markLoaded records that the pending offsets of a transactional ID were loaded from the store at
+// startup. The mark is removed when the transaction ends.
 func (p *pendingOffsets) markLoaded(id string, s *state.State) {
 	if len(s.Groups) == 0 {
 		return
@@ -60,7 +60,8 @@ func (p *pendingOffsets) replace(id string, from, to *state.State) {
 	}
 }
 
-// partitions returns those of a group that have a pending offset, or one from before the start.
+// partitions returns the partitions for which a group has a pending offset. If onlyLoaded is true,
+// it considers only the transactions that were loaded at startup.
 func (p *pendingOffsets) partitions(group string, onlyLoaded bool) map[transaction.Partition]bool {
 	p.mu.RLock()
 	defer p.mu.RUnlock()

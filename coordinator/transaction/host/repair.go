@@ -11,6 +11,11 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
+// This file repairs two inconsistencies that lost writes can leave between the coordinator's states
+// and the partitions. A state is "outdated" if a partition has seen a higher epoch of its producer.
+// A transaction is an "orphan" if it is open in a partition, but no state includes it, so that
+// nothing would ever end it.
+
 // repair undoes the effects of lost writes, until the host stops. The states and each
 // partition can lose their latest writes independently, as in a power failure. A partition
 // on another server can do so while the host is running.
@@ -51,6 +56,8 @@ func (h *Host) retireOutdated() error {
 	return errors.Join(errs...)
 }
 
+// retire removes a transactional ID, after aborting its open transaction, unless the ID has been
+// given another producer ID in the meantime.
 func (h *Host) retire(id string, outdated transaction.Producer) error {
 	code := h.serve(h.ctx, id, func(ctx context.Context, e *entry) transaction.Code {
 		for s := e.state.Load(); s != nil && s.Producer.ID == outdated.ID; s = e.state.Load() {
@@ -103,6 +110,7 @@ func (h *Host) endOrphans(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
+// endIfOrphan locks the entry of a transactional ID and calls endOrphan.
 func (h *Host) endIfOrphan(ctx context.Context, id string, t OpenTransaction) error {
 	e, err := h.table.lock(ctx, id)
 	if err != nil {
@@ -112,8 +120,9 @@ func (h *Host) endIfOrphan(ctx context.Context, id string, t OpenTransaction) er
 	return h.endOrphan(ctx, e, t)
 }
 
-// endOrphansBeforeAdd keeps the records of an orphan with the producer's epoch from becoming part
-// of its next transaction. The entry is locked.
+// endOrphansBeforeAdd ends any orphan that the producer has in the partitions that it is about to
+// add. Otherwise the orphan's records would become part of the new transaction, and commit with it.
+// The entry must be locked.
 func (h *Host) endOrphansBeforeAdd(ctx context.Context, e *entry, r transaction.AddRequest) error {
 	if !h.mayHaveOrphans.Load() {
 		return nil
@@ -126,7 +135,8 @@ func (h *Host) endOrphansBeforeAdd(ctx context.Context, e *entry, r transaction.
 	return nil
 }
 
-// endOrphan ends a transaction if it is open, and the locked entry does not account for it.
+// endOrphan writes a marker for t if t is still open in its partition and is not part of the
+// entry's open transaction. The entry must be locked.
 func (h *Host) endOrphan(ctx context.Context, e *entry, t OpenTransaction) error {
 	marker, orphan := e.state.Load().Orphan(t.Producer, t.Partition)
 	if !orphan {

@@ -163,7 +163,8 @@ func (h *Host) End(ctx context.Context, r transaction.EndRequest) (transaction.P
 		if s == nil {
 			return transaction.InvalidProducerIDMapping // without using up a producer ID
 		}
-		// A limit kept the transaction from beginning, but librdkafka aborts it all the same.
+		// librdkafka sends an abort even if a limit kept the transaction from beginning. There is
+		// nothing to abort, so report success.
 		if e.limited && !r.Commit && !r.BumpEpoch && !s.Open() && r.Producer == s.Producer {
 			producer = s.Producer
 			return transaction.None
@@ -218,7 +219,8 @@ func (h *Host) Pending(group string) (map[transaction.Partition]bool, transactio
 
 func validID(id string) bool { return id != "" && len(id) <= MaxIDLength }
 
-// serve calls request with the locked entry of an ID, whose state is in the store.
+// serve does the work that all requests share. It validates the ID, locks its entry, finishes any
+// outstanding save, and then calls request with the locked entry.
 func (h *Host) serve(ctx context.Context, id string, request func(context.Context, *entry) transaction.Code) transaction.Code {
 	switch {
 	case !validID(id):
@@ -241,7 +243,8 @@ func (h *Host) serve(ctx context.Context, id string, request func(context.Contex
 	return request(ctx, e)
 }
 
-// env returns the inputs of a transition that may bump the epoch.
+// env returns the current time and, if the ID is new or its epochs are exhausted, a new producer
+// ID. A state transition that may bump the epoch needs these.
 func (h *Host) env(ctx context.Context, s *state.State) (env state.Env, err error) {
 	if s.NeedsID() {
 		env.FreshID, err = h.store.NewProducerID(ctx)

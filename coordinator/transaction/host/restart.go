@@ -8,9 +8,15 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
 )
 
-// inputAge tells whether a producer may hold input that was consumed before the host started.
-// If the groups were lost in that restart, another consumer may have been given the same input.
-// The membership check cannot tell: the producer may name no consumer, or one that has rejoined.
+// This file protects exactly-once processing when the gateway restarts and loses its groups, as it
+// does with the memory group coordinator. Transactions survive the restart, but the partitions of a
+// group may be given to a new consumer while a transactional producer still works on records that
+// the old consumer read (its "input"). If both committed, those records would be processed twice,
+// so offsets for such input are refused.
+
+// inputAge records whether a producer may hold input that was consumed before the host started. The
+// usual membership check cannot detect that: the producer may name no consumer, or one that has
+// since rejoined.
 //
 // Offsets that were pending before the restart may commit. They passed the membership check then,
 // and consumers that require stable offsets have been waiting for them since.
@@ -35,7 +41,7 @@ func loadedInputAge(s *state.State) inputAge {
 	return inputUnknown
 }
 
-// after returns the age once a request or a timeout has led to a state.
+// after returns the age that follows a when the transactional ID moves to the state next.
 func (a inputAge) after(next *state.State) inputAge {
 	switch {
 	case next == nil, next.Phase == transaction.Empty, next.Phase == transaction.PrepareAbort:
@@ -46,8 +52,9 @@ func (a inputAge) after(next *state.State) inputAge {
 	return a
 }
 
-// checkInput returns why the offsets of a locked entry may be stale, or nil. committed holds the
-// group's committed offsets for the request's partitions.
+// checkInput returns an error if the offsets in r may be for input from before the restart, or
+// conflict with such offsets. committed holds the group's committed offsets for the request's
+// partitions. The entry must be locked.
 func (h *Host) checkInput(e *entry, r transaction.OffsetsRequest, committed map[transaction.Partition]state.Committed) error {
 	switch {
 	case !r.VolatileGroup:
@@ -57,9 +64,10 @@ func (h *Host) checkInput(e *entry, r transaction.OffsetsRequest, committed map[
 	case e.input == inputUnknown && time.Since(h.started) < h.cfg.MaxTimeout:
 		return errors.New("the producer may have begun the transaction before the gateway restarted and lost its groups")
 	}
-	// A producer with input of unknown age has sent no offsets since the start, so any that
-	// exist are another's. Current input conflicts only with offsets from before the start,
-	// which a consumer that does not require stable offsets has not waited for.
+	// Look for evidence of a second consumer. A producer whose input has an unknown age has sent no
+	// offsets since the start, so any pending or newly committed offset is another producer's. A
+	// producer with current input conflicts only with offsets that have been pending since before
+	// the start: its consumer did not wait for them, unless it requires stable offsets.
 	unknown := e.input == inputUnknown
 	pending := h.pending.partitions(r.Group, !unknown)
 	for _, o := range r.Offsets {

@@ -29,7 +29,7 @@ const (
 // request is worth retrying.
 var errSharedLimit = errors.New("shared limit reached")
 
-// entry is one transactional ID.
+// entry holds the state, lock and timer of one transactional ID.
 type entry struct {
 	id string
 	// state may be read at any time. It is written with the lock held.
@@ -40,16 +40,17 @@ type entry struct {
 	// lock guards the fields below. It is a channel so that a wait can be cancelled.
 	lock    chan struct{}
 	saved   saveStatus
-	counted usage
+	counted usage // what the entry currently contributes to table.total
 	input   inputAge
 	// limited is set if a limit has refused a request since the state last changed.
 	limited bool
 	timer   *time.Timer
 	// retryAt is the earliest time for more background work, after some has failed.
 	retryAt time.Time
-	// downtimeBefore is the part of the host's downtime that does not extend the open transaction.
+	// downtimeBefore is the host's total downtime when the open transaction began. Only later
+	// downtime extends the transaction's timeout.
 	downtimeBefore time.Duration
-	removed        bool
+	removed        bool // the entry is no longer in the table; look the ID up again
 }
 
 func (e *entry) tryLock() bool {
@@ -68,11 +69,13 @@ const (
 	saveDone saveStatus = iota
 	// saveRequired means that nothing may be done with the state until it is saved.
 	saveRequired
-	// saveDeferred means that the store has an earlier state from which this one follows.
+	// saveDeferred means that the save can wait, because a restart would reach this state again
+	// from the one that is stored.
 	saveDeferred
 )
 
-// usage is what states take of the limits.
+// usage is what counts towards the limits: the number of IDs, the number of open transactions, and
+// the size of those transactions' states in bytes.
 type usage struct{ ids, open, openSize int }
 
 func usageOf(s *state.State) usage {
@@ -151,9 +154,9 @@ func (t *table) all() []*entry {
 	return slices.Collect(maps.Values(t.entries))
 }
 
-// admit counts the next state of a locked entry, or returns the limit that it would
-// exceed. Only growth is refused, so a transaction can always end. The limits of one
-// transaction come first, because no retry can overcome them.
+// admit checks the limits for the next state of a locked entry, and updates the totals if they
+// allow it. Only growth is refused, so a transaction can always end. The limits on a single
+// transaction are checked first, because no retry can overcome them.
 func (t *table) admit(e *entry, next *state.State) error {
 	was, want := e.counted, usageOf(next)
 	ongoing := next != nil && next.Phase == transaction.Ongoing
@@ -176,7 +179,8 @@ func (t *table) admit(e *entry, next *state.State) error {
 	return nil
 }
 
-// count counts the state of a locked entry, whatever the limits are.
+// count updates the totals and the idle lists for the state of a locked entry, without checking the
+// limits.
 func (t *table) count(e *entry, s *state.State) {
 	want := usageOf(s)
 	t.mu.Lock()
@@ -185,8 +189,8 @@ func (t *table) count(e *entry, s *state.State) {
 	t.idle.update(e, s)
 }
 
-// lockExpendable reports whether there is no capacity for another ID. If so, it also returns
-// the result of [idleIDs.lockOldest].
+// lockExpendable reports whether the table has reached transactions.max_ids. If so, it also locks
+// and returns the idle entry that should expire first, if any; see [idleIDs.lockOldest].
 func (t *table) lockExpendable(usedBefore time.Time) (oldest *entry, full bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

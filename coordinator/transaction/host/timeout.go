@@ -7,10 +7,11 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
 )
 
-// Outages describes the time in which producers cannot end their transactions. That time does not
-// count towards a transaction's timeout.
+// Outages describes the periods in which producers cannot commit or abort because the gateway is
+// unavailable. Those periods do not count towards a transaction's timeout.
 type Outages struct {
-	// Downtime returns the total of that time while this host has run. It must not block or be nil.
+	// Downtime returns the total length of those periods since this host started. It must not be
+	// nil, and must not block.
 	Downtime func() time.Duration
 	// AfterFailover restarts the timeouts of the open transactions that the host loads, because it
 	// cannot know when its predecessor stopped serving. This extends a transaction by at most the
@@ -18,13 +19,17 @@ type Outages struct {
 	AfterFailover bool
 }
 
-// Exclude sets the outages. Call it before the host starts.
+// Exclude sets the outages that do not count towards transaction timeouts. Call it before the host
+// starts.
 func (h *Host) Exclude(o Outages) { h.outages = o }
 
-// startTimeout notes that a locked entry's next transaction may begin now.
+// startTimeout records the current downtime total in a locked entry, whose next transaction may
+// begin now. deadline adds only the downtime after this point.
 func (h *Host) startTimeout(e *entry) { e.downtimeBefore = h.outages.Downtime() }
 
-// resumeTimeout extends the timeout of a transaction that has been loaded.
+// resumeTimeout extends the timeout of a transaction that was loaded after a failover, by the time
+// for which it has already been open, up to transactions.max_timeout. It does so by lowering
+// downtimeBefore, which makes deadline count that time as downtime.
 func (h *Host) resumeTimeout(e *entry, s *state.State) {
 	if h.outages.AfterFailover && s.Phase == transaction.Ongoing {
 		e.downtimeBefore -= min(max(time.Since(s.Started), 0), h.cfg.MaxTimeout)

@@ -44,10 +44,11 @@ type Member struct {
 	Stored []Task
 }
 
+// process is one instance of the application.
 type process struct {
 	members []*member
 	tags    []string
-	tasks   int
+	tasks   int // the number of active and standby tasks of all its members
 }
 
 type member struct {
@@ -57,13 +58,13 @@ type member struct {
 
 func (m *member) tasks() int { return len(m.Active) + len(m.Standby) }
 
-// placement tracks the copies of one task.
+// placement tracks where one task runs. Its active task and each standby task is a "copy".
 type placement struct {
 	Task
 	stateful bool
-	previous *member    // had the active task
-	warm     []*member  // had a standby task, or have the state on disk
-	copies   []*process // the active one first
+	previous *member    // the member that had the active task before
+	warm     []*member  // the members that had a standby task, or have the state on disk
+	copies   []*process // the processes that have been given a copy, the active one first
 }
 
 type assignor struct {
@@ -121,6 +122,9 @@ func newAssignor(members []Member, subtopologies []Subtopology) *assignor {
 	return a
 }
 
+// assignActive gives each task to its previous member if possible, otherwise to a member that has
+// its state, and otherwise to the least loaded member. Every member gets share tasks, and extra
+// members get one more.
 func (a *assignor) assignActive() {
 	share, extra := len(a.tasks)/len(a.members), len(a.tasks)%len(a.members)
 	hasRoom := func(m *member) bool { return len(m.Active) < share || len(m.Active) == share && extra > 0 }
@@ -134,8 +138,8 @@ func (a *assignor) assignActive() {
 		m.Active = append(m.Active, t.Task)
 		t.place(m)
 	}
-	// In the order of partitions, a member that has too many tasks keeps some of each
-	// subtopology.
+	// Visit the tasks by partition number, so that a member that must give up tasks keeps some of
+	// each subtopology.
 	byPartition := slices.Clone(a.tasks)
 	slices.SortStableFunc(byPartition, func(a, b *placement) int { return cmp.Compare(a.Partition, b.Partition) })
 	for _, t := range byPartition {
@@ -153,6 +157,8 @@ func (a *assignor) assignActive() {
 	}
 }
 
+// assignStandby gives each stateful task the given number of standby tasks. It first uses members
+// that have the task's state, up to an even share of all tasks, and then any member.
 func (a *assignor) assignStandby(standbys int) {
 	stateful := slices.DeleteFunc(slices.Clone(a.tasks), func(t *placement) bool { return !t.stateful })
 	share := (len(a.tasks) + standbys*len(stateful) + len(a.members) - 1) / len(a.members)
@@ -222,6 +228,8 @@ func leastLoaded(members []*member, suitable func(*member) bool) (best *member) 
 	return best
 }
 
+// lighter reports whether a's process has fewer tasks per member than b's or, if they are equal,
+// whether a has fewer tasks than b.
 func lighter(a, b *member) bool {
 	p, q := a.process, b.process
 	return cmp.Or(cmp.Compare(p.tasks*len(q.members), q.tasks*len(p.members)), cmp.Compare(a.tasks(), b.tasks())) < 0

@@ -11,7 +11,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// Layout is a topology applied to the topics that exist.
+// Layout is the result of checking a topology against the topics that exist: either the number of
+// tasks of each subtopology, or the reason why there can be no tasks yet.
 type Layout struct {
 	// Problem says why no tasks can be assigned. It is nil if they can.
 	Problem *coordinator.StreamsStatus
@@ -43,8 +44,8 @@ func (c counts) format(names []string) string {
 	return "{" + strings.Join(entries, ", ") + "}"
 }
 
-// Layout applies the topology to topics. existing returns a topic's partition count,
-// or 0 if it does not exist.
+// Layout derives the tasks and the internal topics' partition counts from the source topics.
+// existing returns a topic's partition count, or 0 if it does not exist.
 func (t *Topology) Layout(existing func(topic string) int32) Layout {
 	wanted, problem := t.partitionCounts(existing)
 	if problem != nil {
@@ -92,7 +93,7 @@ func (c counts) apply(topics []coordinator.InternalTopic) []coordinator.Internal
 // topics have no influence, so the result is the same before and after their creation.
 func (t *Topology) partitionCounts(existing func(string) int32) (counts, *coordinator.StreamsStatus) {
 	wanted := counts{}
-	fixed := counts{} // has every repartition topic; 0 unless the application chose the count
+	fixed := counts{} // every repartition topic, with the count that the application chose, or 0
 	var missing []string
 	for _, s := range t.spec.Subtopologies {
 		for _, topic := range s.RepartitionSources {
@@ -108,6 +109,8 @@ func (t *Topology) partitionCounts(existing func(string) int32) (counts, *coordi
 		return nil, &coordinator.StreamsStatus{Code: coordinator.MissingSourceTopics, Detail: "Source topics " + summarize(lists.Set(missing)) + " are missing."}
 	}
 	maps.Copy(wanted, fixed)
+	// A repartition topic without a chosen count gets one partition for each task of the largest
+	// subtopology that writes to it.
 	for _, i := range t.order {
 		s := t.spec.Subtopologies[i]
 		n := wanted.largest(Inputs(s))
@@ -124,7 +127,8 @@ func (t *Topology) partitionCounts(existing func(string) int32) (counts, *coordi
 			}
 		}
 	}
-	// A changelog may also be a source topic, so changelogs are counted apart.
+	// A changelog has one partition for each task. It may also be a source topic, so its count is
+	// stored in wanted only after all of them are computed.
 	changelogs := counts{}
 	for _, s := range t.spec.Subtopologies {
 		n := wanted.largest(Inputs(s))
@@ -136,8 +140,10 @@ func (t *Topology) partitionCounts(existing func(string) int32) (counts, *coordi
 	return wanted, nil
 }
 
-// copartition gives all repartition topics in a group the count of its source topics,
-// or else that of its topics with a fixed count, or else the highest.
+// copartition gives all topics of a copartition group the same partition count. That is the count
+// of the group's source topics. If it has none, it is the count that the application chose for its
+// repartition topics (see fixed) or, failing that, the highest count in the group. It returns a
+// problem if counts that cannot be changed disagree.
 func (c counts) copartition(group []string, fixed counts) *coordinator.StreamsStatus {
 	var sources, pinned []string
 	for _, name := range group {
@@ -147,6 +153,7 @@ func (c counts) copartition(group []string, fixed counts) *coordinator.StreamsSt
 			pinned = append(pinned, name)
 		}
 	}
+	// binding holds the topics that determine the count, and shown those that an error lists.
 	binding, shown := sources, sources
 	if sources == nil {
 		binding, shown = pinned, group

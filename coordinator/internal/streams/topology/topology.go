@@ -19,7 +19,7 @@ type Topology struct {
 	spec    coordinator.Topology
 	topics  []string         // that must exist, sorted
 	readers map[string][]int // the subtopologies that read a topic
-	order   []int            // subtopologies, each after one that gives it a partition count
+	order   []int            // subtopology indexes, in the order in which partition counts are derived; see sort
 }
 
 // New validates a topology. It does not keep the argument's slices.
@@ -73,8 +73,10 @@ func check(s coordinator.Subtopology) error {
 	return nil
 }
 
-// sort sets t.order, and fails unless every repartition topic can get a partition count.
-// A subtopology comes after all that write its inputs, unless they form a loop.
+// sort orders the subtopologies topologically, in t.order. A repartition topic gets its partition
+// count from the subtopologies that write to it, so those come before its readers. In a loop, a
+// subtopology is taken as soon as the count of at least one of its inputs is known. sort fails if
+// some repartition topic can get no count.
 func (t *Topology) sort() error {
 	subtopologies := t.spec.Subtopologies
 	known := map[string]bool{} // repartition topics with a partition count
@@ -84,6 +86,7 @@ func (t *Topology) sort() error {
 		}
 	}
 	var ready, partly []int // subtopologies with all, and with some, of their input counts
+	// unknown holds, for each subtopology, the number of inputs whose count is not known yet.
 	unknown, done := make([]int, len(subtopologies)), make([]bool, len(subtopologies))
 	learn := func(i int) {
 		if unknown[i] == 0 {
@@ -135,6 +138,8 @@ func (t *Topology) sort() error {
 	return nil
 }
 
+// normalize returns a copy of a topology with all its lists sorted, so that equal topologies
+// compare equal.
 func normalize(spec coordinator.Topology) coordinator.Topology {
 	out := coordinator.Topology{Epoch: spec.Epoch}
 	for _, s := range spec.Subtopologies {

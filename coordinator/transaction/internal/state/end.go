@@ -6,15 +6,17 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 )
 
-// End decides the transaction. After None, [State.Successor] of the returned state is
-// the producer's identity for its next transaction.
+// End handles EndTxn: it moves an ongoing transaction to PrepareCommit or PrepareAbort. If the code
+// is None, [State.Successor] of the returned state is the producer's ID and epoch for its next
+// transaction.
 func (s *State) End(env Env, r transaction.EndRequest) (*State, transaction.Code) {
 	prepared, complete := transaction.PrepareAbort, transaction.CompleteAbort
 	if r.Commit {
 		prepared, complete = transaction.PrepareCommit, transaction.CompleteCommit
 	}
-	// With an epoch for each transaction, a retry has the previous identity. Otherwise, it
-	// is any request that finds its transaction complete.
+	// Detect a retry of a request that has already completed. With transaction version 2
+	// (BumpEpoch), ending a transaction bumps the epoch, so the retry has the previous one. With
+	// older versions, the retry has the current epoch.
 	retry := s.complete() && !r.BumpEpoch && r.Producer == s.Producer ||
 		s.complete() && r.BumpEpoch && s.bumped() && r.Producer == s.Previous
 	switch code := s.Check(r.Producer); {
@@ -96,7 +98,8 @@ func (s *State) Orphan(p transaction.Producer, partition transaction.Partition) 
 	if s.Open() && s.Has(partition) && (p == s.Producer || p == s.Previous) {
 		return Marker{}, false
 	}
-	// Only an epoch that belonged to a single transaction proves which one committed.
+	// An orphan is aborted, unless it is known to be the transaction that last committed. Only
+	// transaction version 2 can prove that, because each transaction has its own epoch.
 	commit := s != nil && s.Phase == transaction.CompleteCommit && p == s.Previous
 	return Marker{Producer: p, Commit: commit}, true
 }

@@ -2,8 +2,9 @@ package state
 
 import "github.com/iggykafka/gateway/coordinator/transaction"
 
-// Init gives the ID to a producer (KIP-98, KIP-360). If a transaction is ongoing, Init
-// only aborts it and returns ConcurrentTransactions: complete the abort and call again.
+// Init handles InitProducerId: it gives a producer the transactional ID's next epoch, which fences
+// earlier producers (KIP-98, KIP-360). If a transaction is ongoing, Init only starts to abort it
+// and returns ConcurrentTransactions. The caller then completes the abort and calls Init again.
 func (s *State) Init(env Env, r transaction.InitRequest) (*State, transaction.Code) {
 	newInstance := r.Current == transaction.NoProducer()
 	next := &State{

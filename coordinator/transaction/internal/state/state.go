@@ -46,7 +46,7 @@ type State struct {
 	Groups     []Group
 }
 
-// Env is what a transition needs from outside.
+// Env holds the inputs of a transition that the state machine cannot obtain itself.
 type Env struct {
 	Now time.Time
 	// FreshID is an unused producer ID. It must be set if [State.NeedsID] is true.
