@@ -39,6 +39,8 @@ type brokerView struct {
 	keys map[string]string // the key that each name comes from
 }
 
+// brokerConfigs translates a configuration to Kafka's broker configs. isSet reports whether the
+// user set one of the gateway's keys.
 func brokerConfigs(c Config, isSet func(key string) bool) brokerView {
 	b := brokerView{settings.Broker{Values: map[string]string{}, Set: map[string]bool{}}, map[string]string{}}
 	show := func(name, key, value string) {

@@ -44,8 +44,9 @@ func boundsOf(k config.Key) bounds {
 	return b
 }
 
-// check normalizes the values and reports those that cannot work, alone or together.
-// The choices are those of the modules, by key pattern.
+// check normalizes the configuration's values, and reports to r those that cannot work, alone or
+// together. choices holds the valid values of the keys that select a module, such as
+// groups.coordinator, by key pattern.
 func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	keys := l.tree().Keys()
 	unknown := normalizeChoices(keys, choices)
@@ -85,7 +86,8 @@ func (l *loaded) checkScaleOut(choices map[string][]string, r *config.Report) {
 	if !l.ScaleOut.Enabled {
 		return
 	}
-	// A program whose backend module ignores storage.backend is checked when it is built.
+	// If no module offers choices for storage.backend, the program has a backend of its own. That
+	// case is checked later, when the gateway is built.
 	if choices["storage.backend"] != nil && l.Storage.Backend != string(chosen.Iggy) {
 		r.RejectLines(scaleout.ErrBackend)
 	}

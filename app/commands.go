@@ -138,7 +138,7 @@ func (p program) interruptible(ctx context.Context) context.Context {
 	return ctx
 }
 
-// seeHelp adds the command that shows the help to an error in the command line.
+// seeHelp appends a pointer to the command's --help to a usage error.
 func seeHelp(c *cobra.Command, err error) error {
 	return fmt.Errorf("%w; see %s --help", err, c.CommandPath())
 }

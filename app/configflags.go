@@ -14,16 +14,20 @@ import (
 // parsed later, together with those of the file and the environment.
 type configFlags struct {
 	program  program
-	defaults loaded // with the sections of the plugins
+	defaults loaded // the default configuration, including the sections of plugins
 	err      error  // the error from finding the plugins' sections
 	file     string
 	keys     *pflag.FlagSet
 }
 
+// newConfigFlags creates a flag for each configuration key. The flags are hidden from help, because
+// there are so many, but are offered in shell completion.
 func newConfigFlags(p program) *configFlags {
 	f := &configFlags{program: p, defaults: loaded{Config: DefaultConfig()}, keys: pflag.NewFlagSet("keys", pflag.ContinueOnError)}
 	f.defaults.plugins, f.err = pluginSections(p.modules)
-	var named []string // the command line itself names the entries of maps such as listeners
+	// Keys such as listeners.NAME.listen contain a name that the user chooses, so their flags can
+	// only be discovered from the command line itself.
+	var named []string // the names of the flags on the command line
 	for _, arg := range p.args {
 		if name, found := strings.CutPrefix(arg, "--"); found {
 			name, _, _ = strings.Cut(name, "=")
@@ -48,11 +52,13 @@ func newConfigFlags(p program) *configFlags {
 func (f *configFlags) addTo(c *cobra.Command) {
 	c.Flags().StringVar(&f.file, "config", "", "YAML configuration `FILE` (default: $"+config.FileVar+")")
 	c.Flags().AddFlagSet(f.keys)
-	// If the modules cannot be wired together, their flags are unknown. Report the former error.
+	// If the modules cannot be wired together, the plugins' flags are unknown. Accept unknown flags
+	// then, so that the user sees the wiring error instead.
 	c.FParseErrWhitelist.UnknownFlags = f.err != nil
 }
 
-// command makes c a command that loads the configuration and then calls run.
+// command sets up c to load the configuration from the file, the environment and the flags, and
+// then to call run with it. It returns c.
 func (f *configFlags) command(c *cobra.Command, run func(p program, l loaded, args []string) error) *cobra.Command {
 	f.addTo(c)
 	if c.Args == nil {

@@ -9,10 +9,11 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
 
-// diagnosisTimeout bounds doctor's check of one plugin or registry.
+// diagnosisTimeout limits how long the doctor command checks one plugin or schema registry.
 const diagnosisTimeout = time.Minute
 
-// diagnoseDependencies checks the servers that plugins and the console use.
+// diagnoseDependencies checks, for the doctor command, the external servers that plugins and the
+// web console use. A plugin takes part by giving its settings a Diagnose method.
 func (l loaded) diagnoseDependencies(ctx context.Context) (findings doctor.Report) {
 	run := func(section string, failure doctor.Status, diagnose func(context.Context) ([]string, error)) {
 		ctx, cancel := context.WithTimeout(ctx, diagnosisTimeout)

@@ -29,7 +29,8 @@ func Options(c Config, log *zap.Logger) fx.Option {
 	return loaded{Config: c, limits: resources.Limits{OpenFiles: resources.OpenFiles()}}.options(log)
 }
 
-// build wires a gateway without starting it. Its error names the plugins involved.
+// build creates the fx application of a gateway without starting it. Its error names the plugins
+// involved.
 func (l loaded) build(log *zap.Logger, modules ...fx.Option) (*fx.App, error) {
 	app, err := wiring.New(fxEvents(log), l.options(log), modules...)
 	if err != nil {
@@ -38,9 +39,11 @@ func (l loaded) build(log *zap.Logger, modules ...fx.Option) (*fx.App, error) {
 	return app, nil
 }
 
-// cause removes fx's path through the graph from an error, since it tells an operator nothing.
+// cause removes fx's chain of dependencies from an error, since it tells an operator nothing.
 func cause(err error) error { return wiring.Cause(err) }
 
+// options returns the fx options that supply the configuration sections, the logger and the metrics
+// registry to the modules.
 func (l loaded) options(log *zap.Logger) fx.Option {
 	c := l.withinOpenFiles()
 	if c.Storage.Backend == string(chosen.Memory) {
@@ -79,7 +82,8 @@ func (l loaded) catalog() (*topicconfig.Catalog, error) {
 	return topicconfig.NewCatalog(defaults)
 }
 
-// store returns what the embedded store needs besides its section.
+// store returns the options of the embedded store that do not come from the storage section. The
+// memory backend is the embedded store on an in-memory file system.
 func (l loaded) store(log *zap.Logger) embedded.Options {
 	options := embedded.Options{Log: log.Named("storage"), ProducerExpiration: l.Producer.IDExpiration}
 	if l.Storage.Backend == string(chosen.Memory) {

@@ -33,7 +33,7 @@ const exampleIntroduction = `# Configuration for kafka-gateway: every key with i
 # meaning. An unknown key prevents startup.
 `
 
-// addHelp adds the command help and the topic keys.
+// addHelp adds the "help" command, and the help topic "keys", which lists the configuration keys.
 func addHelp(root *cobra.Command, flags *configFlags) {
 	keys := &cobra.Command{Use: "keys", Short: "Describe every configuration key"}
 	keys.SetHelpFunc(func(c *cobra.Command, _ []string) {

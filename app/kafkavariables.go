@@ -12,8 +12,13 @@ import (
 	"github.com/iggykafka/gateway/internal/util/config"
 )
 
-// kafkaKeys maps patterns of Kafka's broker settings to keys, beyond those that brokerConfigs shows.
-// It includes settings that Bitnami's image has added.
+// This file helps users who replace a Kafka container with the gateway and keep its KAFKA_*
+// environment variables. The gateway ignores those variables, so it warns about each one and names
+// the configuration key to use instead.
+
+// kafkaKeys pairs a pattern for Kafka's broker settings with the equivalent key of the gateway. It
+// omits the settings that brokerConfigs already maps, and includes some that only Bitnami's image
+// has.
 var kafkaKeys = [][2]string{
 	{"listeners", "listen"}, {"advertised.listeners", "advertise"}, {"listener.security.protocol.map", "protocol"},
 	{"log.dir", "storage.dir"}, {"log.dirs", "storage.dir"}, {"max.connection.creation.rate", "connection_rate"},
@@ -38,12 +43,13 @@ var (
 		`request|sasl|security|share|socket|ssl|transaction|unclean|zookeeper)\.`)
 	// ofListener matches the prefix with which a security setting applies to one listener.
 	ofListener = regexp.MustCompile(`^listener\.name\..*\.((?:sasl|ssl)\.)`)
-	// coarseTime matches the settings that Kafka also has in milliseconds.
+	// coarseTime matches the settings in hours or minutes that also have a variant in milliseconds.
 	coarseTime = regexp.MustCompile(`^(log\.(?:retention|roll|roll\.jitter))\.(?:hours|minutes)$`)
 )
 
-// kafkaVariables has findings if the environment configures a Kafka broker, as the images of Apache,
-// Confluent and Bitnami expect. It shows no values, because some are passwords.
+// kafkaVariables returns warnings for the environment variables that would configure a broker in
+// the Kafka images of Apache, Confluent and Bitnami. The warnings show no values, because some are
+// passwords.
 func kafkaVariables(environ []string) (findings doctor.Report) {
 	var others []string
 	for _, variable := range slices.Sorted(slices.Values(environ)) {
@@ -52,6 +58,7 @@ func kafkaVariables(environ []string) (findings doctor.Report) {
 		if !found || strings.HasPrefix(name, config.EnvPrefix) || config.IsServiceVariable(variable) {
 			continue
 		}
+		// Bitnami's prefix KAFKA_CFG_ is used only for broker settings.
 		rest, certain := strings.CutPrefix(rest, "CFG_")
 		setting := strings.ReplaceAll(strings.ToLower(rest), "_", ".")
 		if remedy := replacementOf(setting); remedy != "" {
@@ -69,7 +76,8 @@ func kafkaVariables(environ []string) (findings doctor.Report) {
 	return findings
 }
 
-// replacementOf says what to use instead of a broker setting, or returns "".
+// replacementOf returns advice on what to use instead of a broker setting, or "" if there is no
+// equivalent.
 func replacementOf(setting string) string {
 	setting = coarseTime.ReplaceAllString(ofListener.ReplaceAllString(setting, "$1"), "$1.ms")
 	use := func(key string) string { return fmt.Sprintf("use the key %s (%s)", key, config.EnvName(key)) }

@@ -28,7 +28,7 @@ var advancedKeys = []string{
 	"authorization.max_acls", "authorization.*_time", "quotas.window*", "quotas.max_*", "audit.rate*",
 }
 
-// keyGroups holds each key once, by how many users need it.
+// keyGroups divides the configuration keys into the three sections of "help keys".
 type keyGroups struct{ common, other, advanced []config.Key }
 
 func groupKeys(keys []config.Key) keyGroups {

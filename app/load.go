@@ -20,14 +20,16 @@ type Faults []string
 // Error returns the lines.
 func (f Faults) Error() string { return strings.Join(f, "\n") }
 
-// loaded is a configuration with the origins of its values.
+// loaded is the configuration after the file, the environment and the flags have been read,
+// together with the source of each value.
 type loaded struct {
 	Config
 	plugins config.Plugins
-	origin  map[string]string // by key; other keys have their default
-	limits  resources.Limits  // of the process
+	origin  map[string]string // where each key was set; keys with their default are absent
+	limits  resources.Limits  // the process's limits on open files and memory
 
-	// These outlive the fx graphs of a running gateway. If they are nil, each graph gets new ones.
+	// A gateway that loses its lease (see standby.go) is rebuilt as a new fx application. These
+	// values are kept across such rebuilds. If they are nil, each application gets new ones.
 	secrets *scaleout.Secrets
 	shared  *iggy.SharedSettings
 }
@@ -65,7 +67,8 @@ func (l loaded) withPlugins(modules []fx.Option) []fx.Option {
 //go:embed config_docs.txt
 var docFile string
 
-// tree returns the keys of l. Setting one changes l.
+// tree returns the configuration keys, with their help and parsing rules. Each key points to its
+// field in l, so setting a key changes l.
 func (l *loaded) tree() config.Tree {
 	help := map[string]string{}
 	for line := range strings.Lines(docFile) {

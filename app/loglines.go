@@ -84,7 +84,7 @@ func textOf(f zapcore.Field) (text string) {
 // limit, and reports how many lines it has dropped.
 type samplingCore struct {
 	zapcore.Core
-	all zapcore.Core
+	all zapcore.Core // the same core without sampling
 }
 
 const auditName = "audit"

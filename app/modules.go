@@ -10,8 +10,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/config"
 )
 
-// inspect builds the graph of the modules with the default configuration and passes some of
-// its values to read. It starts nothing, and it runs nothing that the modules invoke.
+// inspect obtains values that the modules provide, without running the gateway. It builds their fx
+// graph with the default configuration, and calls read with the values that In asks for. It then
+// aborts the build with a sentinel error, so none of the modules' fx.Invoke functions or start
+// hooks run.
 func inspect[In any](modules []fx.Option, read func(In)) error {
 	done := errors.New("inspected")
 	_, err := loaded{Config: DefaultConfig()}.build(zap.NewNop(),

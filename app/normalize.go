@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// ownChoices are the valid values of the keys for which no module lists them.
+// ownChoices holds the valid values of the enum keys that do not select a module.
 var ownChoices = map[string][]string{
 	"storage.backend":               chosen.Choices(),
 	"groups.retain_client_identity": {string(coordinator.Auto), string(coordinator.On), string(coordinator.Off)},
@@ -20,7 +20,8 @@ var ownChoices = map[string][]string{
 	"log.format":                    {"console", "json"},
 }
 
-// spellings are values of keys that their sections validate.
+// spellings holds the standard spelling of enum values that their own configuration section
+// validates. They are only normalized here, never rejected.
 var spellings = map[string][]string{
 	"iggy.fetch_compression":      {"producer", "none", "gzip", "snappy", "lz4", "zstd"},
 	"iggy.protocol":               {"auto"},
@@ -30,8 +31,9 @@ var spellings = map[string][]string{
 	"sasl.oauthbearer.algorithms": {"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"},
 }
 
-// normalizeChoices gives the value of each enum its standard spelling. It returns errors for
-// the values that are not valid, by key.
+// normalizeChoices rewrites the value of each enum key in its standard spelling, for example in the
+// right case. ofModules holds the valid values of the keys that select a module, and is nil if the
+// modules could not be wired. The result holds the errors for invalid values, by key.
 func normalizeChoices(keys []config.Key, ofModules map[string][]string) map[string][]error {
 	unknown := map[string][]error{}
 	for _, k := range keys {

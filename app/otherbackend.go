@@ -10,8 +10,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/chosen"
 )
 
-// backendOf returns the built-in backend that a key is for, if the selected one ignores the key.
-// A plugin's backend may read any key.
+// backendOf returns the built-in backend that a configuration key belongs to, and reports whether
+// the selected backend ignores the key. A plugin's backend may read any key, so it is assumed to
+// ignore none.
 func (l loaded) backendOf(key string) (other chosen.Choice, ignored bool) {
 	selected := chosen.Choice(l.Storage.Backend)
 	switch {
@@ -23,7 +24,8 @@ func (l loaded) backendOf(key string) (other chosen.Choice, ignored bool) {
 	return chosen.Embedded, selected == chosen.Iggy && strings.HasPrefix(key, "storage.") && key != "storage.backend"
 }
 
-// otherBackendSettings has a finding for each backend that is configured but not selected.
+// otherBackendSettings returns a warning for each backend whose keys are set although it is not
+// selected. That usually means that the user forgot to set storage.backend.
 func (l loaded) otherBackendSettings() (findings doctor.Report) {
 	defaults := map[string]string{}
 	for _, k := range (&loaded{Config: DefaultConfig()}).tree().Keys() {
@@ -33,7 +35,8 @@ func (l loaded) otherBackendSettings() (findings doctor.Report) {
 	keys := map[chosen.Choice][]string{}
 	for _, k := range l.tree().Keys() {
 		_, set := l.origin[k.Name]
-		// A copy of config.example.yaml sets every key, and selects a backend.
+		// A copy of config.example.yaml sets every key, including storage.backend. So if the
+		// backend was chosen explicitly, keys that have their default value cause no warning.
 		if other, ignored := l.backendOf(k.Name); ignored && set && k.String() != "" && (!explicit || k.String() != defaults[k.Name]) {
 			keys[other] = append(keys[other], k.Name)
 		}

@@ -39,9 +39,10 @@ func (c Config) wantedDescriptors() descriptors {
 	return d
 }
 
-// within lowers connections and segments until all descriptors fit a limit, so that
-// neither can starve the other. A value that the user changed is kept if it leaves enough
-// for the other. Otherwise segments get a quarter, or what connections do not need.
+// within lowers connections and segments until all descriptors fit the limit on open files, so that
+// neither use can starve the other. A limit of 0 changes nothing. A value that the user changed is
+// kept if it leaves enough for the other. Otherwise segment files get a quarter of the available
+// descriptors, or more if connections do not need them.
 func (d descriptors) within(limit int) descriptors {
 	// Under a very low limit, rely on the reserve not being used up all at once.
 	available := limit - min(d.reserved, limit/2)

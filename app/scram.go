@@ -19,6 +19,8 @@ import (
 	"github.com/iggykafka/gateway/security/users"
 )
 
+// scramCommand returns the "scram" command, which hashes a password for the users file. It needs no
+// running gateway.
 func (p program) scramCommand(ctx context.Context) *cobra.Command {
 	var (
 		only       string

@@ -45,9 +45,10 @@ func (p program) serve(ctx context.Context, l loaded) error {
 	return p.runGateway(ctx, l, log)
 }
 
-// Serve runs a gateway until ctx ends, and then shuts it down gracefully. Unlike an fx.App with
-// [Options], it rejoins as the program does after it has lost its lease. It leaves signals, the
-// standard log and the Go runtime alone, so one process can call it several times.
+// Serve runs a gateway until ctx ends, and then shuts it down gracefully. With iggy.standby or
+// scale_out.enabled, a gateway may serve only while it holds a lease in Iggy. If it loses the
+// lease, Serve restarts it as the command does, which an fx.App with [Options] cannot. Serve leaves
+// signals, the standard log and the Go runtime alone, so one process can call it several times.
 func Serve(ctx context.Context, c Config, log *zap.Logger, modules ...fx.Option) error {
 	l := loaded{Config: c, limits: resources.Limits{OpenFiles: resources.OpenFiles()}}
 	return program{out: io.Discard, modules: modules}.runGateway(ctx, l, log)
@@ -82,7 +83,8 @@ func (l loaded) shutdownTimeout() time.Duration {
 	return timeout
 }
 
-// graph is a gateway that can be started once.
+// graph is the fx application of a gateway, with the components that the program uses directly. It
+// can be started only once.
 type graph struct {
 	app    *fx.App
 	server *server.Server
@@ -103,7 +105,8 @@ func (p program) buildGraph(l loaded, log *zap.Logger) (g *graph, err error) {
 	return g, err
 }
 
-// serveClients prints the ready line of a started gateway, and waits until it has to stop.
+// serveClients prints the "is ready on" line of a started gateway, and then waits for a signal, the
+// end of ctx or a fatal error.
 func (p program) serveClients(ctx context.Context, l loaded, log *zap.Logger, g *graph) error {
 	l.warnAboutMissingUsers(ctx, log, g.users)
 	fmt.Fprintf(p.out, "kafka-gateway is ready on %s\n", addresses(g.server.Bound()))

@@ -10,16 +10,20 @@ import (
 	"github.com/iggykafka/gateway/internal/util/wiring"
 )
 
-// ownKeys match the keys in which the gateways of a deployment may differ permanently: their
-// identity, addresses, capacity and monitoring, and how they reach Iggy.
+// Several gateways that use the same Iggy streams should have the same configuration. This file
+// collects the settings that the Iggy backend compares between them.
+
+// ownKeys holds the patterns of the keys that are not compared, because each gateway may have its
+// own value: its identity, addresses, capacity and monitoring, and how it reaches Iggy.
 var ownKeys = []string{
 	"node_id", "*listen", "*advertise", "scale_out.*", "storage.*", "admin.*", "log.*", "metrics.*", "tracing.*",
 	"memory_budget", "*max_connections", "*connection_rate", "shutdown_drain",
 	"iggy.address", "iggy.username", "iggy.tls.*", "iggy.connections.*", "iggy.cache_bytes", "iggy.compaction.*", "iggy.standby", "iggy.accept_*",
 }
 
-// iggyOptions returns what the Iggy backend needs besides its section. A gateway that expects
-// others also compares the names of its plugins, which only its graph knows.
+// iggyOptions returns the options of the Iggy backend that do not come from the iggy section. With
+// standbys or scale-out, l.shared is set, and the names of the plugins are compared too. They are
+// added here because they are known only once fx has wired the modules.
 func (l loaded) iggyOptions(plugins wiring.Plugins) iggy.Options {
 	shared := cmp.Or(l.shared, new(iggy.SharedSettings))
 	if l.Storage.Backend == string(chosen.Iggy) || l.shared != nil {
@@ -31,8 +35,8 @@ func (l loaded) iggyOptions(plugins wiring.Plugins) iggy.Options {
 	return iggy.Options{ProducerExpiration: l.Producer.IDExpiration, Shared: shared}
 }
 
-// sharedValues returns what the gateway compares with the others on its Iggy streams. That
-// includes the names of its listeners.
+// sharedValues returns the settings to compare, by key. It omits secrets, file paths and ownKeys,
+// and adds the names of the listeners.
 func (l loaded) sharedValues() map[string]string {
 	values := map[string]string{}
 	for _, k := range l.tree().Keys() {

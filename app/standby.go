@@ -13,6 +13,11 @@ import (
 	"github.com/iggykafka/gateway/internal/common/peer"
 )
 
+// This file runs a gateway that shares its Iggy streams with other gateways (iggy.standby or
+// scale_out.enabled). Such a gateway may serve clients only while it holds a lease, which is a
+// time-limited lock stored in Iggy. Until it gets the lease, it is a standby. A "term" is one cycle
+// of waiting for the lease and serving until it is lost.
+
 // restartDelay is the pause after a takeover that failed because Iggy was unreachable.
 const restartDelay = time.Second
 
@@ -20,8 +25,8 @@ var errLeaseLost = errors.New("the lease is lost")
 
 var errWrongSecret = errors.New("scale_out.secret_file: the controller has another secret; give every gateway a copy of the same file, or name the controller's in scale_out.second_secret_file")
 
-// serveWithStandbys alternates between standing by and serving. Each term has a graph of its
-// own, so a gateway that loses its lease keeps no connection and no cached state.
+// serveWithStandbys runs one term after another, until the program has to exit. Each term has a new
+// fx application, so a gateway that loses its lease keeps no connection and no cached state.
 func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logger, g *graph) error {
 	if l.Groups.Coordinator == "memory" {
 		log.Warn("consumer groups have to rejoin after every takeover; set groups.coordinator to durable to keep them")
@@ -29,6 +34,7 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 	for served := false; ; {
 		again, err := p.serveTerm(ctx, l, log, g)
 		served = served || errors.Is(err, errLeaseLost)
+		// A wrong secret is fatal only at the first start. Later, the secret may be being rotated.
 		if served && errors.Is(err, errWrongSecret) { // the next graph reads the file again
 			again = true
 			time.Sleep(restartDelay)
@@ -45,8 +51,9 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 	}
 }
 
-// serveTerm stands by, and then serves until the lease is lost or the program has to end. The
-// graph is stopped when it returns.
+// serveTerm waits for the lease, and then serves until the lease is lost or the program has to
+// exit. again reports whether another term should follow. When serveTerm returns, g is no longer
+// running.
 func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *graph) (again bool, err error) {
 	stopping, err := p.standBy(ctx, log, g)
 	switch {
@@ -73,11 +80,12 @@ func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *gr
 	return true, errLeaseLost
 }
 
-// standBy starts the graph, which returns once the gateway is active. stopping is true if a
-// signal or the end of ctx came first. The start may have succeeded nevertheless.
+// standBy starts the fx application, which blocks until the gateway holds the lease. stopping is
+// true if a signal arrived or ctx ended first. The gateway then withdraws its claim to the lease,
+// but the start may have succeeded nevertheless, in which case err is nil.
 func (p program) standBy(ctx context.Context, log *zap.Logger, g *graph) (stopping bool, err error) {
 	started := make(chan error, 1)
-	// fx would not undo a start whose context has ended.
+	// Do not let ctx cancel the start: fx would then fail to stop the modules already started.
 	go func() { started <- g.app.Start(context.WithoutCancel(ctx)) }()
 	select {
 	case err := <-started:
@@ -100,7 +108,7 @@ func (p program) standBy(ctx context.Context, log *zap.Logger, g *graph) (stoppi
 func (g *graph) abandon(log *zap.Logger, within time.Duration) error {
 	ended, end := context.WithCancel(context.Background())
 	end()
-	_ = g.server.Stop(ended) // it reports requests that have not returned yet
+	_ = g.server.Stop(ended) // an expired context skips the drain; the error only reports unfinished requests
 
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()

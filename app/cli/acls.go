@@ -21,7 +21,7 @@ func acls(o *options) *cobra.Command {
 	return family("acls", "List, create and delete ACLs", aclsList(o), aclsCreate(o), aclsDelete(o))
 }
 
-// aclRow is an ACL, with what a command did to it.
+// aclRow is one ACL in a command's output. Result and Error are set only by create and delete.
 type aclRow struct {
 	Principal    string                      `json:"principal"`
 	Host         string                      `json:"host"`
@@ -34,7 +34,8 @@ type aclRow struct {
 	Error        string                      `json:"error,omitempty"`
 }
 
-// note records the outcome of a change, and returns its error.
+// note records in r the outcome of creating or deleting the ACL. result is the text to show on
+// success. If code is an error, note returns it with a description of the ACL.
 func (r *aclRow) note(result string, code int16, message *string) error {
 	r.Result = result
 	err := responseError(code, message)
@@ -72,6 +73,7 @@ type aclFlags struct {
 	allow, deny                      aclSubjects
 }
 
+// aclSubjects holds the principals and hosts of either the --allow-* or the --deny-* flags.
 type aclSubjects struct{ principals, hosts []string }
 
 func (s aclSubjects) empty() bool { return len(s.principals)+len(s.hosts) == 0 }
@@ -84,7 +86,8 @@ func anyOrContains[T comparable](list []T, value T) bool {
 	return len(list) == 0 || slices.Contains(list, value)
 }
 
-// newACLCommand adds the flags to c. The first pattern type is the default.
+// newACLCommand adds the ACL flags to c, and binds them to f. patterns lists the valid values of
+// --resource-pattern-type, with the default first.
 func newACLCommand(c *cobra.Command, f *aclFlags, patterns ...string) *cobra.Command {
 	f.pattern = patterns[0]
 	set := c.Flags()
@@ -102,6 +105,8 @@ func newACLCommand(c *cobra.Command, f *aclFlags, patterns ...string) *cobra.Com
 	return c
 }
 
+// normalize validates the flags, parses the operations, and adds "User:" to principals that have no
+// type.
 func (f *aclFlags) normalize(c *cobra.Command, _ []string) error {
 	// An unset shell variable must not turn a filter into one that matches everything.
 	for _, name := range []string{"topic", "group", "transactional-id", "operation", "allow-host", "deny-host"} {
@@ -200,6 +205,7 @@ func (f *aclFlags) combinations() (rows aclRows) {
 
 // matches applies the flags as a filter. A flag that is not given matches everything.
 func (f *aclFlags) matches(r aclRow) bool {
+	// Giving only --allow-* flags excludes all deny ACLs, and the other way round.
 	subjects, others := f.allow, f.deny
 	if r.Permission == kmsg.ACLPermissionTypeDeny {
 		subjects, others = others, subjects

@@ -61,6 +61,8 @@ func unreachable(addresses []string, err error, try *attempt) *Unreachable {
 	return &Unreachable{addresses, err, advice(err, remote, try)}
 }
 
+// advice returns the most likely remedy for a connection error. remote reports that the server sent
+// a TLS alert. try holds the TLS and SASL settings that were used.
 func advice(err error, remote bool, try *attempt) string {
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):

@@ -15,6 +15,7 @@ func clusterCommands(o *options) *cobra.Command {
 	return family("cluster", "Describe the cluster, and show or change broker configs", clusterDescribe(o), clusterConfigs(o), clusterAlter(o))
 }
 
+// clusterFull is the output of "cluster describe".
 type clusterFull struct {
 	ID         string      `json:"id"`
 	Controller int32       `json:"controller"` // −1: none
@@ -79,7 +80,8 @@ func clusterAlter(o *options) *cobra.Command {
 	})
 }
 
-// findBroker returns the first broker for the ID −1.
+// findBroker checks that the broker with an ID exists, and returns it as a config resource. The ID
+// −1 selects the first broker.
 func findBroker(ctx context.Context, admin cluster, id int32) (configResource, error) {
 	brokers, err := admin.ListBrokers(ctx)
 	if err != nil {

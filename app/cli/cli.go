@@ -117,7 +117,7 @@ func (o *options) addFlags(flags *pflag.FlagSet, timeoutUsage string) {
 	o.connection.AddFlags(flags)
 }
 
-// bootstrapOf returns nil if the environment names no cluster.
+// bootstrapOf returns the addresses in the BootstrapVar environment variable, or nil.
 func bootstrapOf(environ []string) []string {
 	for _, entry := range environ {
 		if value, ok := strings.CutPrefix(entry, BootstrapVar+"="); ok && value != "" {
@@ -127,7 +127,8 @@ func bootstrapOf(environ []string) []string {
 	return nil
 }
 
-// addresses chooses the cluster. A file on the command line takes precedence over the environment.
+// addresses returns the bootstrap addresses from the first source that has any: --bootstrap, the
+// --command-config file p, the environment, or the default.
 func (o *options) addresses(p clientProperties) []string {
 	switch named := p.brokers(); {
 	case o.bootstrap != nil:
@@ -147,10 +148,10 @@ func (o *options) addresses(p clientProperties) []string {
 type options struct {
 	program    string // the binary's name, for hints
 	conditions conditions
-	regex      bool
-	bootstrap  []string // nil unless the flag is given
-	fromEnv    []string
-	running    *cobra.Command // nil during completion
+	regex      bool           // --regex: the arguments are patterns
+	bootstrap  []string       // nil unless the flag is given
+	fromEnv    []string       // the bootstrap addresses from the environment
+	running    *cobra.Command // the command being run; nil during shell completion
 	connection Connection
 	json       bool
 	timeout    time.Duration
@@ -179,6 +180,8 @@ func (o *options) does(work action) func(*cobra.Command, []string) error {
 	}
 }
 
+// do connects and runs the action. It retries while the group coordinator is not ready, and applies
+// --if-exists and --if-not-exists to the result.
 func (o *options) do(ctx context.Context, work action, args []string) (result, error) {
 	admin, err := o.connect(ctx)
 	if err != nil {
@@ -203,6 +206,7 @@ func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (cluster, error)
 	if err != nil {
 		return cluster{}, err
 	}
+	// Only top-level commands, such as produce and consume, have flags that replace properties.
 	if o.running != nil && o.running.Parent() == o.running.Root() {
 		try.properties.warnAboutIgnored(o.running)
 	}
@@ -215,7 +219,8 @@ func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (cluster, error)
 	return admin, nil
 }
 
-// explain turns an error of the client into one for the user.
+// explain rewrites an error of the Kafka client as a message for the user. It covers interruptions,
+// timeouts and authorization failures.
 func (o *options) explain(c *cobra.Command, err error) error {
 	if err == nil || errors.As(err, new(*Unreachable)) || errors.As(err, new(UsageError)) {
 		return err

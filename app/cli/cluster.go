@@ -64,7 +64,8 @@ func requestEach[T any](ctx context.Context, names []string, request func(contex
 	return nil
 }
 
-// ListTopicsWithInternal is kadm's, with Err set on topics that may not be described.
+// ListTopicsWithInternal wraps the kadm method. It sets Err on each topic that the user is not
+// authorized to describe, instead of failing as a whole.
 func (c cluster) ListTopicsWithInternal(ctx context.Context, topics ...string) (kadm.TopicDetails, error) {
 	found, err := c.Client.ListTopicsWithInternal(ctx, topics...)
 	if !denied(err) || len(topics) == 0 {
@@ -76,8 +77,8 @@ func (c cluster) ListTopicsWithInternal(ctx context.Context, topics ...string) (
 		func(topic string, err error) { found[topic] = kadm.TopicDetail{Topic: topic, Err: err} })
 }
 
-// DescribeTopicConfigs is kadm's, with Err set on topics whose configs may not be
-// described.
+// DescribeTopicConfigs wraps the kadm method. It sets Err on each topic whose configs the user is
+// not authorized to describe, instead of failing as a whole.
 func (c cluster) DescribeTopicConfigs(ctx context.Context, topics ...string) (kadm.ResourceConfigs, error) {
 	found, err := c.Client.DescribeTopicConfigs(ctx, topics...)
 	if !denied(err) || len(topics) == 0 {
@@ -90,8 +91,8 @@ func (c cluster) DescribeTopicConfigs(ctx context.Context, topics ...string) (ka
 	return found, err
 }
 
-// Lag is kadm's, with DescribeErr set on groups that may not be described, or whose
-// topics may not.
+// Lag wraps the kadm method. It sets DescribeErr on a group if the user is not authorized to
+// describe the group or its topics, instead of failing as a whole.
 func (c cluster) Lag(ctx context.Context, groups ...string) (kadm.DescribedGroupLags, error) {
 	found, err := c.Client.Lag(ctx, groups...)
 	if !denied(err) || len(groups) == 0 {

@@ -36,8 +36,9 @@ var listers = map[string]lister{
 // completion scripts pass names through the shell's expansions.
 var shellSafe = regexp.MustCompile(`^[\pL\pN_.][\pL\pN_.@+/:-]*$`)
 
-// addCompletion completes a command's arguments, as its usage line names them, and its flags
-// --topic and --group.
+// addCompletion adds shell completion of names from the cluster to a command. It covers flags such
+// as --topic and --group, and the arguments if the usage line has a placeholder in listers, as in
+// "describe TOPIC...".
 func (o *options) addCompletion(c *cobra.Command) {
 	c.ValidArgsFunction = cobra.NoFileCompletions
 	if words := strings.Fields(c.Use); len(words) > 1 && c.Name() != "create" {

@@ -8,11 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// conditions are the flags that turn one kind of failure into a result, so that a script can
-// run twice. They look at the cluster's response: checking first would race with other clients.
+// conditions holds the flags --if-exists and --if-not-exists. They turn a "does not exist" or
+// "already exists" error into a normal result, so that a script can be run twice. They are applied
+// to the cluster's response, because checking beforehand would race with other clients.
 type conditions struct{ ifExists, ifNotExists bool }
 
-// addTo adds the flag that a command has, if any.
+// addTo adds --if-exists or --if-not-exists to c, if it is a command that supports one.
 func (k *conditions) addTo(c *cobra.Command) {
 	switch nameOf(c) {
 	case "topics create", "users create":
@@ -37,7 +38,8 @@ func (k conditions) excuse(err error) string {
 	return ""
 }
 
-// apply rewrites what [done.outcome] returned. Anything else passes unchanged.
+// apply replaces the errors that the flags cover with normal results, in the outcome of a command
+// that changes resources (a [done]). It returns any other result and error unchanged.
 func (k conditions) apply(found result, err error) (result, error) {
 	d, ok := found.(done)
 	if !ok || !slices.ContainsFunc(d, func(c change) bool { return k.excuse(c.err) != "" }) {

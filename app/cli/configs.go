@@ -13,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// configResource is a broker or a group. name is empty for the defaults of all brokers.
+// configResource identifies the broker or group whose configs a command shows or changes. name is
+// the resource name in the request, which is empty for the defaults of all brokers. label is the
+// name to show to the user.
 type configResource struct {
 	kind        kmsg.ConfigResourceType
 	name, label string

@@ -75,7 +75,8 @@ type attempt struct {
 	spokeTLS atomic.Bool // a server responded with a TLS handshake, even if the connection failed later
 }
 
-// newAttempt reads the connection's files. Its errors are those of Settle.
+// newAttempt reads the connection's files and prepares an attempt. It returns the same errors as
+// [Connection.Settle].
 func (c Connection) newAttempt() (*attempt, error) {
 	s, err := c.resolve()
 	if err != nil {
@@ -145,10 +146,12 @@ type connectionSettings struct {
 	tls   *tls.Config // nil for plaintext
 	login sasl.Mechanism
 	user  string // the SASL user, or "" if only the server can determine it
-	// blanks names the trailing blanks of the password or token file, or is empty.
+	// blanks is a hint that the password or token file ends in white space, for use if
+	// authentication fails. It is empty otherwise.
 	blanks string
 }
 
+// resolve reads the --command-config file, if there is one, and applies the flags on top of it.
 func (c Connection) resolve() (s connectionSettings, err error) {
 	if c.CommandConfig != "" {
 		if s, err = readProperties(c.CommandConfig); err != nil {
@@ -251,7 +254,8 @@ func loadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(smallfile.PEM(certificate), smallfile.PEM(key))
 }
 
-// pool reads CA certificates: PEM, or a truststore that opens without a password.
+// pool returns the CA certificates in content, which is PEM or a Java truststore that needs no
+// password.
 func pool(content []byte) (*x509.CertPool, error) {
 	if keystore.Is(content) {
 		p, err := keystore.Trusted(content, "")

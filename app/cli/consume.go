@@ -18,13 +18,13 @@ import (
 	"github.com/iggykafka/gateway/app/internal/terminal"
 )
 
-// consumer is one run of the command consume.
+// consumer holds the flags and state of one run of the "consume" command.
 type consumer struct {
 	*options
-	span          span
+	span          span // --offset: where to start and stop
 	group, format string
 	partitions    []int32
-	limit         int64
+	limit         int64 // --num; 0 means no limit
 	readCommitted bool
 	outages       outages
 	registry      registryFlags
@@ -117,7 +117,8 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	return errors.Join(err, admin.raw.CommitMarkedOffsets(ctx))
 }
 
-// start returns a consuming client. If the span has an end, it also returns what is left to read.
+// start returns a client that is consuming the topics. If --offset gives an end, it also returns
+// the offsets that remain to be read in each partition; otherwise that result is nil.
 func (k *consumer) start(ctx context.Context, topics []string) (cluster, remaining, error) {
 	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(k.isolation()), kgo.ConsumeStartOffset(k.span.offset()), kgo.WithHooks(&k.outages)}
 	if k.span.exact { // otherwise an offset past the end would read from the start
@@ -146,6 +147,9 @@ func (k *consumer) isolation() kgo.IsolationLevel {
 	return kgo.ReadUncommitted()
 }
 
+// assign makes the client consume the topics. With an end or with --partitions, it looks up the
+// start offsets and assigns each partition directly. It returns the offsets that remain to be read,
+// or nil if there is no end.
 func (k *consumer) assign(ctx context.Context, admin cluster, topics []string) (remaining, error) {
 	topics, err := k.topicNames(ctx, admin, topics)
 	if err != nil {
@@ -181,8 +185,8 @@ func (k *consumer) assign(ctx context.Context, admin cluster, topics []string) (
 // there are any left.
 const idleCheck = 500 * time.Millisecond
 
-// poll prints records until --num or the end is reached. A record counts as consumed only
-// after it has been printed.
+// poll passes records to show until --num or the end of every partition in left is reached. A
+// record's offset is marked for commit only after the record has been shown. Warnings go to notes.
 func (k *consumer) poll(ctx context.Context, admin cluster, left remaining, notes io.Writer, show func([]*kgo.Record) error) error {
 	var shown int64
 	for ctx.Err() == nil && (left == nil || len(left) > 0) && (k.limit == 0 || shown < k.limit) {

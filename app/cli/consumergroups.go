@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// describeByType describes a group that DescribeGroups does not show. It returns nil if
-// the group does not exist.
+// describeByType describes a consumer (KIP-848), share or streams group, none of which
+// DescribeGroups covers, by trying each type's own API. It returns nil if the group does not exist.
 func describeByType(ctx context.Context, admin cluster, name string) (*groupFull, error) {
 	for _, try := range []func(context.Context, cluster, string) (*groupFull, error){describeConsumerGroup, describeShareGroup, describeStreamsGroup} {
 		if full, err := try(ctx, admin, name); full != nil || err != nil {
@@ -62,8 +62,9 @@ func describeConsumerGroup(ctx context.Context, admin cluster, name string) (*gr
 	return full, nil
 }
 
-// withLag returns a group without members, and its lag in every partition of the topics
-// that it has committed in or is assigned.
+// withLag returns a description of a group that has only its lag filled in. It covers every
+// partition of the assigned topics, and of the topics in which the group has committed offsets. The
+// caller adds the state and the members.
 func withLag(ctx context.Context, admin cluster, name string, assigned []string) (*groupFull, error) {
 	committed, err := admin.FetchOffsets(ctx, name)
 	if err != nil {
@@ -80,7 +81,7 @@ func withLag(ctx context.Context, admin cluster, name string, assigned []string)
 			committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: end.Topic, Partition: end.Partition, At: -1}})
 		}
 	})
-	// kadm computes the lag of classic groups only, so it gets one without members.
+	// kadm computes the lag of classic groups only, so pass it an empty classic group.
 	return new(describe(kadm.DescribedGroupLag{
 		Group: name, Lag: kadm.CalculateGroupLagWithStartOffsets(kadm.DescribedGroup{Group: name, State: "Empty"}, committed, starts, ends),
 	})), nil

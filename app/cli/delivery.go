@@ -15,25 +15,27 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// delivery sends the records of an input, and explains the first failure.
+// delivery sends the records that the "produce" command reads. If one fails, it reports the
+// record's position in the input and the broker's reason.
 type delivery struct {
 	client       *kgo.Client
-	rejections   *rejections
+	rejections   *rejections // the error messages from the broker's Produce responses
 	timeout      time.Duration
 	maxBytes     int64
-	acknowledged func(*kgo.Record) error
+	acknowledged func(*kgo.Record) error // called for each record that was written
 
 	mu     sync.Mutex
 	failed *failedBatch
 }
 
-// failedBatch is the first batch that failed. franz-go reports its records in order.
+// failedBatch describes the first batch that failed. franz-go calls back for each of its records in
+// order, so counting those calls finds the record that the broker identified by its index.
 type failedBatch struct {
 	rejection
 	partition int32
-	first     location
+	first     location // the input position of the batch's first record
 	cause     error
-	reported  int // records
+	reported  int // how many of the batch's records have been called back so far
 }
 
 // run produces all records and waits for their acknowledgements. It stops at the first
@@ -76,8 +78,9 @@ func (d *delivery) run(ctx context.Context, read readRecord) error {
 	}
 }
 
-// completed handles the outcome of a record. If the broker blames a later record of a failed
-// batch, it returns the error once that record is reported.
+// completed is the callback for a produced record. A non-nil result stops the command. If the
+// broker has identified a later record of a failed batch as the cause, completed returns nil until
+// that record's callback, so that the error can name its position in the input.
 func (d *delivery) completed(r *inputRecord, err error) error {
 	if err == nil {
 		return d.acknowledged(&r.Record)
@@ -112,11 +115,13 @@ func (d *delivery) failure() error {
 	return d.failed.asWhole()
 }
 
+// asWhole returns the batch's error, with the position of its first record.
 func (b *failedBatch) asWhole() error {
 	return fmt.Errorf("%v was not produced: %w", b.first, b.cause)
 }
 
-// explain describes the failed batch that begins with a record.
+// explain builds the failedBatch for r, the first record that failed. It replaces franz-go's
+// generic error with the broker's reason or with advice, where there is any.
 func (d *delivery) explain(r *inputRecord, err error) *failedBatch {
 	b := &failedBatch{rejection: rejection{record: unset}, partition: r.Partition, first: r.location, cause: simplify(err)}
 	var found rejection

@@ -32,6 +32,8 @@ func planTopicDeletion(ctx context.Context, admin cluster, topics []string) (res
 	return d.outcome()
 }
 
+// planTrim predicts the result of "topics trim", which deletes the records before an offset. If
+// before is −1, it deletes all records.
 func planTrim(ctx context.Context, admin cluster, topic string, partitions []int32, before int64) (result, error) {
 	starts, ends, err := bounds(ctx, admin, []string{topic})
 	if err != nil {

@@ -54,6 +54,7 @@ func groupsList(o *options) *cobra.Command {
 			for _, g := range found.Sorted() {
 				rows = append(rows, groupRow{g.Group, g.GroupType, g.ProtocolType, g.State})
 			}
+			// With the memory coordinator, add a note that groups without members are not listed.
 			if forgets, _ := forgetsGroups(ctx, admin); forgets && (len(states) == 0 || slices.Contains(states, "Empty")) {
 				return annotated{rows, stoppedGroups}, err
 			}
@@ -98,6 +99,7 @@ type lagRow struct {
 	failed    bool   // the partition exists, and its lag is unknown
 }
 
+// setError records why a partition's lag is unknown. A deleted topic does not fail the command.
 func (l *lagRow) setError(err error) {
 	l.Error = simplify(err).Error()
 	l.failed = errors.As(err, new(*kerr.Error)) && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID)
@@ -164,6 +166,8 @@ func groupsDescribe(o *options) *cobra.Command {
 	return c
 }
 
+// describeGroups describes the named groups, of any type, with their lag. It returns the groups
+// that it could describe together with the errors of the others.
 func describeGroups(ctx context.Context, admin cluster, names []string) (result, error) {
 	if len(names) == 0 { // to kadm, that means all groups
 		return groupsFull{}, nil
@@ -204,9 +208,9 @@ func noClassicGroup(g kadm.DescribedGroupLag) bool {
 	return errors.Is(g.DescribeErr, kerr.GroupIDNotFound) || g.DescribeErr == nil && g.State == "Dead"
 }
 
-// withCommittedOffsets describes a group that the coordinator does not know by its committed
-// offsets. With the memory coordinator, those are all that remains after the last member leaves. If
-// there are none, it sets the error GROUP_ID_NOT_FOUND.
+// withCommittedOffsets builds the description of a group from its committed offsets alone. It is
+// for groups that the coordinator does not know: with the memory coordinator, only the offsets
+// remain after the last member leaves. If there are none, it sets the error GROUP_ID_NOT_FOUND.
 func withCommittedOffsets(ctx context.Context, admin cluster, g kadm.DescribedGroupLag) kadm.DescribedGroupLag {
 	committed, err := admin.FetchOffsets(ctx, g.Group)
 	if err != nil || len(committed) == 0 {
@@ -226,6 +230,7 @@ func withCommittedOffsets(ctx context.Context, admin cluster, g kadm.DescribedGr
 // noMembers is the state shown for a group that has only committed offsets.
 const noMembers = "no members"
 
+// describe converts kadm's description of a classic group to the command's output.
 func describe(g kadm.DescribedGroupLag) groupFull {
 	full := groupFull{
 		Group: g.Group, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol,
@@ -331,7 +336,8 @@ func groupsForget(o *options) *cobra.Command {
 	return c
 }
 
-// forgotten lists the outcome of forget for each chosen partition.
+// forgotten builds the output of "groups forget". It calls outcome for each chosen partition to get
+// its result text or error.
 func forgotten(chosen kadm.TopicsSet, outcome func(topic string, partition int32) (string, error)) (result, error) {
 	var d done
 	for _, topic := range chosen.Sorted() {

@@ -16,7 +16,12 @@ import (
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
-// Limits of the input for one record, so that a wrong file cannot fill memory.
+// This file parses the standard input of the "produce" command into records. By default, each line
+// is one value. The --format flag selects JSON instead, or a "layout": a pattern such as '%k %v\n',
+// in the syntax of franz-go's kgo.RecordReader.
+
+// These limits apply to the input for a single record, so that piping in the wrong file cannot
+// exhaust memory.
 const (
 	maxInputRecord  = 128 << 20
 	maxInputHeaders = 100_000
@@ -25,27 +30,31 @@ const (
 var (
 	errInputTooLong   = fmt.Errorf("the input for one record exceeds %d MiB", maxInputRecord>>20)
 	errTooManyHeaders = fmt.Errorf("too many headers; the limit is %d", maxInputHeaders)
-	// A CR can also be a part of a value, as in HL7, so produce does not guess.
+	// errOnlyCR rejects input that has carriage returns (CR) but no line feeds (LF). The CRs may
+	// end lines, or they may be part of one value, as in HL7 messages, so the user must say which.
 	errOnlyCR = errors.New(`the lines end in CR alone; convert them with tr '\r' '\n', or write the whole input as one record with -f '%v'`)
 )
 
-// unset is the value of a record's numbers that the input does not give.
+// unset marks a numeric field of a record, such as its partition, that the input did not specify.
 const unset = -1
 
-// inputRecord is a record as the input of produce describes it.
+// inputRecord is a record that was read from the input, with its position for error messages.
 type inputRecord struct {
 	kgo.Record
 	location
 	// doubt is a warning about input that is valid but may not be what the user meant.
 	doubt string
-	// keyOrigin and valueOrigin are what the input says about decoding the field with a schema.
+	// keyOrigin and valueOrigin are set if the input was written by "consume --json" with a schema
+	// registry, and tell how that command decoded the key and the value.
 	keyOrigin, valueOrigin origin
 }
 
-// origin is the inverse of [decoding] for one field.
+// origin tells how "consume --json" decoded a key or a value. It is read back from JSON fields such
+// as value_schema, value_error and value_warning; see [decoding]. The "produce" command uses it to
+// avoid writing decoded or incomplete text in place of the original bytes.
 type origin struct {
 	schema           *schemas.Schema // nil unless the field was decoded
-	failure, warning string
+	failure, warning string          // why decoding failed, and why it was incomplete
 }
 
 func newInputRecord(number int) *inputRecord {
@@ -71,10 +80,12 @@ func (l location) String() string {
 	return fmt.Sprintf("record %d (line %d)", l.number, l.line)
 }
 
-// readRecord fills in the next record, or returns io.EOF. It sets the line even if it fails.
+// readRecord reads the next record of the input into its argument, or returns io.EOF. It sets the
+// record's line number even on failure, so that the error can be located.
 type readRecord func(*inputRecord) error
 
-// recordReader returns a reader of the input of produce.
+// recordReader returns the function that reads records from in. format is the value of --format:
+// empty for one value per line, "json", or a layout.
 func recordReader(in io.Reader, format string) (readRecord, error) {
 	switch {
 	case format == "":
@@ -87,6 +98,7 @@ func recordReader(in io.Reader, format string) (readRecord, error) {
 	case isLineLayout(format):
 		return lineLayoutReader(in, format)
 	}
+	// The layout's records may span lines, so let franz-go read the stream directly.
 	limited := &cappedReader{in: in}
 	reader, err := kgo.NewRecordReader(limited, format)
 	return func(r *inputRecord) error {
@@ -96,20 +108,23 @@ func recordReader(in io.Reader, format string) (readRecord, error) {
 }
 
 var (
+	// newline matches a line feed in a layout, written as \n or literally.
 	newline = regexp.MustCompile(`\\n|\n`)
-	// multiline matches the parts of a layout that can read a line ending: sizes, JSON values,
-	// regular expressions, binary numbers and escaped bytes.
+	// multiline matches the layout directives whose data may contain a line ending: fields with a
+	// size prefix, JSON values, regular expressions, binary numbers and escaped bytes.
 	multiline = regexp.MustCompile(`%[TKVH]|\{(json|re|big|little|byte|\d)|\\[rx\\]|\r`)
 )
 
-// isLineLayout reports whether each record of a layout is exactly one line.
+// isLineLayout reports whether a layout describes exactly one line per record: its only line feed
+// is at its end, and none of its fields can contain another.
 func isLineLayout(layout string) bool {
 	end := newline.FindStringIndex(layout)
 	return end != nil && end[1] == len(layout) && !multiline.MatchString(layout)
 }
 
-// lineLayoutReader applies a layout to each line. If it read the whole stream, a line without
-// the delimiter would become a part of the next record's key.
+// lineLayoutReader splits the input into lines, and parses each line with the layout separately.
+// That makes a malformed line an error. If franz-go read the whole stream with '%k %v\n', a line
+// without a space would silently become part of the next record's key.
 func lineLayoutReader(in io.Reader, layout string) (readRecord, error) {
 	var text bytes.Buffer
 	reader, err := kgo.NewRecordReader(&text, layout)
@@ -129,12 +144,14 @@ func lineLayoutReader(in io.Reader, layout string) (readRecord, error) {
 	}), err
 }
 
-// errSkipLine is for an empty line that the format cannot read as a record.
+// errSkipLine tells eachLine to ignore a line. It is returned for an empty line that does not match
+// the layout.
 var errSkipLine = errors.New("skip the line")
 
-// eachLine decodes each line, without its LF or CRLF.
+// eachLine returns a readRecord that reads one line per call, removes its LF or CRLF, and passes it
+// to decode.
 func eachLine(in io.Reader, decode func(line []byte, r *kgo.Record) error) readRecord {
-	scanner := sync.OnceValue(func() *bufio.Scanner { // textOf waits for input
+	scanner := sync.OnceValue(func() *bufio.Scanner { // created on first use, because textOf blocks
 		lines := bufio.NewScanner(textOf(in))
 		lines.Buffer(nil, maxInputRecord)
 		lines.Split(splitAtLF())
@@ -159,7 +176,8 @@ func eachLine(in io.Reader, decode func(line []byte, r *kgo.Record) error) readR
 	}
 }
 
-// splitAtLF returns bufio.ScanLines for one input. It fails if that has CRs between text, and no LF.
+// splitAtLF returns a split function for one scanner. It behaves like bufio.ScanLines, except that
+// it returns errOnlyCR if the input has no LF, but has a CR before its last byte.
 func splitAtLF() bufio.SplitFunc {
 	first := true
 	return func(data []byte, atEOF bool) (int, []byte, error) {
@@ -173,13 +191,15 @@ func splitAtLF() bufio.SplitFunc {
 	}
 }
 
-// textOf applies a byte order mark. The decoder waits for three bytes, so it is used only if
-// the first byte can begin a mark.
+// textOf returns a reader that removes a leading byte order mark, and converts UTF-16 to UTF-8 if
+// the mark says so. It blocks until the first byte arrives. The converter waits for three bytes,
+// which would delay a short line typed at a terminal, so it is used only if the first byte can
+// begin a mark.
 func textOf(in io.Reader) io.Reader {
 	buffered := bufio.NewReader(in)
 	first, err := buffered.Peek(1)
 	switch {
-	case errors.Is(err, io.EOF): // a terminal reports the end only once
+	case errors.Is(err, io.EOF): // do not read again: a terminal reports EOF only once
 		return bytes.NewReader(nil)
 	case err == nil && first[0] >= 0xef:
 		return smallfile.TextReader(buffered)
@@ -187,11 +207,12 @@ func textOf(in io.Reader) io.Reader {
 	return buffered
 }
 
-// cappedReader fails once the record that is being read exceeds a limit.
+// cappedReader returns an error once the current record exceeds maxInputRecord bytes or
+// maxInputHeaders headers. The caller sets record and resets read before each record.
 type cappedReader struct {
 	in     io.Reader
 	record *kgo.Record
-	read   int // bytes
+	read   int // bytes read for the current record
 }
 
 func (c *cappedReader) Read(p []byte) (int, error) {

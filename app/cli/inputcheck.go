@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// inputCheck finds the parts of the input that produce cannot store, or that are probably
-// mistakes. It prints each kind of warning once.
+// inputCheck examines each record that the "produce" command reads. It warns about fields that will
+// be ignored or are probably mistakes, once for each kind of warning, and rejects records that
+// cannot be written.
 type inputCheck struct {
 	topic string
 
@@ -17,7 +18,8 @@ type inputCheck struct {
 	warned map[string]bool
 }
 
-// stop ends the output, because the input's reader can outlive the command.
+// stop discards further warnings. The goroutine that reads the input cannot be interrupted, so it
+// may still run after the command has returned.
 func (c *inputCheck) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -21,18 +21,26 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
+// This file parses one JSON object from the input of "produce --format json" into a record. It
+// accepts the output of "consume --json", and that of kcat -J.
+
+// doubtNoValue is the warning for an object without a value field.
 const doubtNoValue = `has no "value", so it is written as a tombstone; "value":null states that explicitly`
 
-// kcatNames are the fields that kcat -J names differently.
+// kcatNames maps the field names of kcat -J to those of jsonRecord, where they differ.
 var kcatNames = map[string]string{"payload": "value", "payload_error": "value_error", "ts": "timestamp"}
 
-// kcatRecord matches a record of kcat -J, which copies binary data into its strings.
+// kcatRecord matches the start of a record printed by kcat -J. kcat copies binary data into its
+// strings unescaped, so such a record may not be valid UTF-8.
 var kcatRecord = regexp.MustCompile(`^\{"topic":"[^"]*","partition":\d+,"offset":\d+,"(tstype|broker)":`)
 
-// decodeRecord reads the fields of a jsonRecord. It works on tokens, because decoding into the
-// struct would drop a repeated field and would allocate any number of headers.
+// decodeRecord parses a JSON object with the fields of a jsonRecord into r. It reads token by
+// token, because unmarshaling into the struct would hide a repeated field, and would allocate an
+// unlimited number of headers.
 func decodeRecord(text []byte, r *inputRecord) error {
 	d := recordDecoder{binary: !utf8.Valid(text) && kcatRecord.Match(text)}
+	// encoding/json would replace invalid UTF-8. To preserve kcat's binary data, map each byte to
+	// one Latin-1 character here; recordDecoder.token maps the characters back.
 	if d.binary {
 		text, _ = charmap.ISO8859_1.NewDecoder().Bytes(text) // every byte is valid
 	}
@@ -102,8 +110,9 @@ func (d recordDecoder) token() (json.Token, error) {
 	return token, nil
 }
 
-// fields calls field with the name of each field of an open object, in lower case and after
-// renaming. The callback must read the field's value.
+// fields reads the rest of an object whose opening brace has been read. It calls field with each
+// field's name, in lower case and translated through renamed. The callback must read the field's
+// value. what names the object in error messages.
 func (d recordDecoder) fields(what string, renamed map[string]string, field func(name string) error) error {
 	var seen []string
 	for {
@@ -166,7 +175,7 @@ func (d recordDecoder) integer(name string, bits int, set func(int64)) error {
 		return err
 	}
 	number, _ := token.(json.Number)
-	n, err := strconv.ParseInt(strings.TrimSuffix(number.String(), ".0"), 10, bits) // as pandas writes a column with gaps
+	n, err := strconv.ParseInt(strings.TrimSuffix(number.String(), ".0"), 10, bits) // pandas writes 3 as 3.0 in a column with missing values
 	if err != nil {
 		return fmt.Errorf("%q must be an integer of at most %d bits, without quotes", name, bits)
 	}

@@ -13,6 +13,9 @@ import (
 
 const nothingLost = "has no loss to accept; nothing was changed"
 
+// topicsAcceptLoss returns the "topics accept-loss" command. When the gateway finds that Iggy has
+// lost records of a partition, it fails requests for that partition with KAFKA_STORAGE_ERROR. This
+// command lets an operator accept the loss, so that the partition is served again.
 func topicsAcceptLoss(o *options) *cobra.Command {
 	var (
 		partition int32
@@ -51,14 +54,16 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 	return c
 }
 
-// resolveLoss describes what a partition has lost, or returns "" if that is nothing. With accept,
-// it sends the unclean election that accepts the loss. The gateway responds to a preferred
-// election with the same description, and changes nothing.
+// resolveLoss returns a description of the records that a partition has lost, or "" if there is no
+// loss. Kafka has no request for this, so the gateway reuses ElectLeaders: a preferred election
+// only returns the description, as an error message, and an unclean election also accepts the loss.
+// accept selects the unclean election.
 func resolveLoss(ctx context.Context, admin cluster, topic string, partition int32, accept bool) (string, error) {
-	// A Kafka broker would really hold the election, so only a failed partition gets one.
+	// A Kafka broker would really elect a leader, so send the request only for a failed partition.
 	if failed, err := storageFailed(ctx, admin, topic, partition); !failed {
 		return "", err
 	}
+	// lost is the error with which the gateway's response reports a loss.
 	how, lost := kadm.ElectPreferredReplica, error(kerr.PreferredLeaderNotAvailable)
 	if accept {
 		how, lost = kadm.ElectLiveReplica, nil
@@ -73,7 +78,8 @@ func resolveLoss(ctx context.Context, admin cluster, topic string, partition int
 	case errors.Is(r.Err, lost):
 		return cmp.Or(r.ErrMessage, "it is not known which records are lost"), nil
 	case errors.Is(r.Err, kerr.ElectionNotNeeded), errors.Is(r.Err, kerr.KafkaStorageError):
-		// Either it has just recovered, or it fails for another reason.
+		// Either the partition has just recovered, or it fails for another reason than lost
+		// records.
 		if failed, err := storageFailed(ctx, admin, topic, partition); !failed {
 			return "", err
 		}

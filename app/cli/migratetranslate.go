@@ -19,6 +19,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
+// migrateTranslate returns the "migrate translate" command. A migration copies records from a
+// source cluster to a target cluster, where they may get different offsets, and records that
+// mapping on the target. This command looks up the target offsets for applications, such as Spark
+// jobs, that store offsets themselves instead of committing them to Kafka.
 func migrateTranslate(o *migrateOptions) *cobra.Command {
 	return &cobra.Command{
 		Use: "translate [TOPIC:PARTITION:OFFSET... | JSON]", Short: "Map source offsets to target offsets",
@@ -56,18 +60,24 @@ func migrateTranslate(o *migrateOptions) *cobra.Command {
 	}
 }
 
+// maxOffsetsInput is the maximum number of bytes that the command reads from standard input.
 const maxOffsetsInput = 16 << 20
 
-// sourceOffset matches the lines of kafka-get-offsets, and a partition as this program names it.
+// sourceOffset matches one offset, and captures its topic, partition and offset. It accepts
+// orders:0:1500, as Kafka's kafka-get-offsets tool prints it. It also accepts orders/0:1500,
+// because this program prints partitions as orders/0, and "=" before the offset.
 var sourceOffset = regexp.MustCompile(`^([^:/]+)[:/]([0-9]+)[:=]([0-9]+)$`)
 
-// parseSourceOffsets reads a list of TOPIC:PARTITION:OFFSET, or Spark's JSON.
+// parseSourceOffsets parses the offsets to translate. text is either a list of
+// TOPIC:PARTITION:OFFSET, separated by white space or commas, or a JSON object in the format of
+// [sparkOffsets]. spark reports that it was JSON, so that the output can use the same format.
 func parseSourceOffsets(text string) (offsets []migrate.Translation, spark bool, err error) {
 	if spark = strings.HasPrefix(strings.TrimSpace(text), "{"); spark {
 		offsets, err = parseSparkOffsets(text)
-		text = ""
+		text = "" // skip the loop below
 	}
 	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
+		// If word does not match, the padding leaves empty strings, which fail to parse below.
 		parts := append(sourceOffset.FindStringSubmatch(word), "", "", "", "")
 		partition, badPartition := strconv.ParseInt(parts[2], 10, 32)
 		offset, badOffset := strconv.ParseInt(parts[3], 10, 64)
@@ -82,6 +92,8 @@ func parseSourceOffsets(text string) (offsets []migrate.Translation, spark bool,
 	return offsets, spark, err
 }
 
+// parseSparkOffsets parses JSON in the format of [sparkOffsets], and returns the offsets sorted by
+// topic and partition.
 func parseSparkOffsets(text string) (offsets []migrate.Translation, err error) {
 	var topics map[string]map[int32]*int64
 	malformed := errors.New(`the JSON must map topics to partitions to offsets, as in {"orders":{"0":1500}}`)
@@ -90,7 +102,7 @@ func parseSparkOffsets(text string) (offsets []migrate.Translation, err error) {
 	}
 	for topic, partitions := range topics {
 		for partition, offset := range partitions {
-			if offset == nil || *offset < -2 {
+			if offset == nil || *offset < -2 { // Spark uses -1 for "latest" and -2 for "earliest"
 				return nil, malformed
 			}
 			offsets = append(offsets, migrate.Translation{Topic: topic, Partition: partition, Source: *offset})
@@ -102,6 +114,7 @@ func parseSparkOffsets(text string) (offsets []migrate.Translation, err error) {
 	return offsets, nil
 }
 
+// translations is the command's default output: a table of source and target offsets.
 type translations []migrate.Translation
 
 func (all translations) table(t *table) {
@@ -111,9 +124,11 @@ func (all translations) table(t *table) {
 	}
 }
 
-// sparkOffsets is a value of Spark's option startingOffsets.
+// sparkOffsets maps topics to partitions to offsets. As JSON, it is the format of the
+// startingOffsets option of Apache Spark's Kafka source: {"orders":{"0":1500}}.
 type sparkOffsets map[string]map[int32]int64
 
+// newSparkOffsets returns the target offsets in Spark's format.
 func newSparkOffsets(offsets []migrate.Translation) sparkOffsets {
 	topics := sparkOffsets{}
 	for _, o := range offsets {
@@ -125,6 +140,8 @@ func newSparkOffsets(offsets []migrate.Translation) sparkOffsets {
 	return topics
 }
 
+// table prints the JSON as a single line, even without --json, so that it can be pasted into a
+// Spark job.
 func (s sparkOffsets) table(t *table) {
 	line, _ := json.Marshal(s) // maps of numbers always encode
 	t.row(string(line))

@@ -7,10 +7,11 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// timeForms describes the values of a moment for help.
+// timeForms lists the accepted time formats, for the help of flags.
 const timeForms = "2026-01-31, 2026-01-31T12:00:00Z, or Unix seconds or milliseconds"
 
-// moment is a flag that takes a time.
+// moment is the value of a flag that takes a time. It also accepts -1, -2 and -3, the special
+// timestamps of ListOffsets.
 type moment struct{ time.Time }
 
 // Set implements pflag.Value.
@@ -20,7 +21,7 @@ func (m *moment) Set(text string) (err error) {
 		return nil
 	}
 	if m.Time, err = parse.Time(text); err == nil && m.UnixMilli() < 0 {
-		m.Time = time.UnixMilli(0) // a negative timestamp would be one of those
+		m.Time = time.UnixMilli(0) // a time before 1970 would be mistaken for a special timestamp
 	}
 	return err
 }
@@ -35,7 +36,8 @@ func (m *moment) String() string {
 	return m.UTC().Format("2006-01-02T15:04:05.999Z07:00")
 }
 
-// annotate adds the time, as it was understood, to a result.
+// annotate adds a note to a result that shows how the time was parsed. It adds none if the flag is
+// unset or holds a special timestamp.
 func (m *moment) annotate(r result) result {
 	if m.UnixMilli() < 0 {
 		return r

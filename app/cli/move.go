@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// topicsMove returns the "topics move" command, which sends AlterPartitionReassignments. When
+// several gateways are active, that request chooses the gateway that leads a partition.
 func topicsMove(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use: "move TOPIC...", Short: "Assign partitions to a gateway, or remove their assignment", Args: named("topic"),
@@ -49,22 +51,23 @@ func topicsMove(o *options) *cobra.Command {
 	return c
 }
 
-// planMove refuses to change the number of replicas, because Kafka would delete the others. Nil
-// replicas cancel.
+// planMove builds the request that assigns the partitions in args to the given brokers, or cancels
+// their assignment if replicas is nil. It refuses to change the number of replicas, because on a
+// Kafka cluster a shorter list would delete the other replicas.
 func planMove(ctx context.Context, admin cluster, args []string, replicas []int32) (req kadm.AlterPartitionAssignmentsReq, _ error) {
 	found, err := existing(ctx, admin, topicsOf(args)...)
 	if err != nil {
 		return nil, err
 	}
 	chosen, err := choose(args, func(topic string) []int32 { return found[topic].Partitions.Numbers() })
-	if errors.As(err, new(UsageError)) { // it names another command's flag
+	if errors.As(err, new(UsageError)) { // the message of choose refers to --topic, which this command lacks
 		return nil, UsageError{errors.New("write each argument as TOPIC or TOPIC:0,1,2")}
 	} else if err != nil {
 		return nil, err
 	}
 	for _, topic := range chosen.Sorted() {
 		for _, p := range topic.Partitions {
-			// A gateway is listed once for each copy that Iggy keeps.
+			// Metadata repeats a gateway's ID once for each replica in Iggy, so remove the repeats.
 			now := slices.Compact(found[topic.Topic].Partitions[p].Replicas)
 			if replicas != nil && len(now) > 0 && len(now) != len(replicas) {
 				return nil, fmt.Errorf("%s/%d is on %v, so --to must name exactly as many brokers", topic.Topic, p, now)

@@ -34,8 +34,8 @@ func (rows offsetRows) table(t *table) {
 	}
 }
 
-// position is the flag --at: a word for one of Kafka's special timestamps, or a
-// time.
+// position is the value of the --at flag. It is either a word for one of Kafka's special
+// timestamps, such as "earliest", or a time.
 type position struct {
 	word string
 	moment

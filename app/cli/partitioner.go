@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// partitioner keeps the partition of a record that has one, and otherwise chooses as Java
-// clients do.
+// partitioner is the partitioner of the "produce" command. If the input or --partition gave a
+// record a partition, it uses that one. Otherwise it chooses as the Java client does.
 type partitioner struct{}
 
 // ForTopic implements kgo.Partitioner.
@@ -15,12 +15,16 @@ func (partitioner) ForTopic(topic string) kgo.TopicPartitioner {
 	return topicPartitioner{kgo.UniformBytesPartitioner(64<<10, true, true, nil).ForTopic(topic).(kgo.TopicBackupPartitioner)}
 }
 
+// topicPartitioner overrides franz-go's partitioner for the records that already have a partition.
 type topicPartitioner struct{ kgo.TopicBackupPartitioner }
 
+// RequiresConsistency reports whether r must go to its partition even if that is unavailable.
 func (p topicPartitioner) RequiresConsistency(r *kgo.Record) bool {
 	return r.Partition != unset || p.TopicBackupPartitioner.RequiresConsistency(r)
 }
 
+// PartitionByBackup returns the partition for r. "Backup" is franz-go's term for the number of
+// records buffered for each partition.
 func (p topicPartitioner) PartitionByBackup(r *kgo.Record, n int, backup kgo.TopicBackupIter) int {
 	if r.Partition != unset {
 		return int(r.Partition)

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// addRegex adds the flag that makes a command's arguments patterns.
+// addRegex adds the --regex flag, with which a command treats its arguments as regular expressions.
 func (o *options) addRegex(c *cobra.Command) {
 	c.Flags().BoolVarP(&o.regex, "regex", "r", false, "treat each argument as a regular expression that must match a whole name")
 }
@@ -37,9 +37,9 @@ func matching(patterns, names []string) (matched, unmatched []string, err error)
 	return slices.Compact(matched), unmatched, nil
 }
 
-// topicNames returns the topics that a command's arguments select. Patterns never select
-// internal topics. A pattern without a match is probably a mistake, so it is an error unless
-// --if-exists is set. Only then can arguments select nothing.
+// topicNames returns the topics that a command's arguments select: the arguments themselves or,
+// with --regex, the matching topics other than internal ones. A pattern without a match is probably
+// a mistake, so it is an error unless --if-exists is set.
 func (o *options) topicNames(ctx context.Context, admin cluster, args []string) ([]string, error) {
 	if !o.regex || len(args) == 0 {
 		return args, nil
@@ -55,8 +55,9 @@ func (o *options) topicNames(ctx context.Context, admin cluster, args []string) 
 	return matched, err
 }
 
-// onTopics runs an action on the selected topics. If patterns select none, it returns empty:
-// to kadm, an empty list means all topics.
+// onTopics wraps an action so that it gets the selected topic names as its arguments. If the
+// patterns match no topic, it returns the result empty without calling work, because kadm would
+// take an empty list to mean all topics.
 func (o *options) onTopics(empty result, work action) action {
 	return func(ctx context.Context, admin cluster, args []string) (result, error) {
 		topics, err := o.topicNames(ctx, admin, args)
@@ -70,8 +71,9 @@ func (o *options) onTopics(empty result, work action) action {
 	}
 }
 
-// changesTopics makes c a command that changes topics. A pattern can match more than its author
-// expects, so with --regex the command only shows its plan unless --execute is set.
+// changesTopics sets up c to call change for the selected topics, and adds the flags --regex,
+// --dry-run and --execute. A pattern can match more than its author expects, so with --regex the
+// command only shows its plan unless --execute is set.
 func (o *options) changesTopics(c *cobra.Command, change func(ctx context.Context, admin cluster, topics []string, dryRun bool) (result, error)) {
 	var dryRun, execute bool
 	o.addRegex(c)

@@ -88,7 +88,7 @@ func writeJSON(w io.Writer, value any, indent string) error {
 	return err
 }
 
-// done is the outcome of a command that changed something.
+// done is the result of a command that changes resources, with one entry for each resource.
 type done []change
 
 // change is the outcome for one resource.
@@ -177,7 +177,8 @@ func simplify(err error) error {
 	return err
 }
 
-// named requires at least one argument, and rejects empty ones.
+// named returns an argument check that requires at least one name, and rejects empty ones. what is
+// the kind of name, such as "topic", for the error message.
 func named(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
@@ -211,5 +212,5 @@ func family(use, short string, members ...*cobra.Command) *cobra.Command {
 	return command.Family(use, short, members...)
 }
 
-// orEmpty returns an optional text of a response, or "".
+// orEmpty returns the value of a nullable string, or "" if it is null.
 func orEmpty(text *string) string { return *cmp.Or(text, new("")) }

@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// producer is one run of the command produce.
+// producer holds the flags and state of one run of the "produce" command.
 type producer struct {
 	*options
 	topic, key, format, compression string
@@ -29,6 +29,7 @@ type producer struct {
 	byKey                           bool
 	schemas                         schemaEncoder
 
+	// checkFlags derives the remaining fields from the flags.
 	extraHeaders      []kgo.RecordHeader
 	defaultKey        []byte
 	overridePartition bool
@@ -143,6 +144,8 @@ func (p *producer) checkFlags(flags *pflag.FlagSet) error {
 	return nil
 }
 
+// applyFlags sets a record's topic, and applies the flags for headers, partition, key and
+// tombstones.
 func (p *producer) applyFlags(r *kgo.Record) {
 	r.Topic, r.Headers = p.topic, append(r.Headers, p.extraHeaders...)
 	if p.overridePartition {

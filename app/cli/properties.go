@@ -40,7 +40,7 @@ func parseProperties(content []byte) (clientProperties, error) {
 	return p, nil
 }
 
-// brokers returns nil if the properties name no cluster.
+// brokers returns the bootstrap addresses in the properties, or nil if there are none.
 func (p clientProperties) brokers() []string {
 	if list := cmp.Or(p["bootstrap.servers"], p["metadata.broker.list"]); list != "" { // the latter is librdkafka's
 		return strings.Fields(strings.ReplaceAll(list, ",", " "))
@@ -48,8 +48,9 @@ func (p clientProperties) brokers() []string {
 	return nil
 }
 
-// flagsOfProperties are the properties that would change which records a command reads or
-// writes, but are not applied, and the flags that take their place.
+// flagsOfProperties pairs client properties that the commands ignore with the flags to use instead.
+// These properties would change which records are read or written, so ignoring them deserves a
+// warning.
 var flagsOfProperties = [][2]string{{"group.id", "group"}, {"isolation.level", "read-committed"}, {"schema.registry.url", "registry"}}
 
 // warnAboutIgnored warns about each of flagsOfProperties that is set, if the command has the
@@ -108,7 +109,8 @@ func (p clientProperties) tls() (*tls.Config, error) {
 	return c, nil
 }
 
-// librdkafkaTLS reads the files that kcat and librdkafka name in keys of their own.
+// librdkafkaTLS applies the CA and client certificate properties of librdkafka and kcat, whose
+// names differ from those of the Java client.
 func (p clientProperties) librdkafkaTLS(c *tls.Config) error {
 	if file := p["ssl.ca.location"]; file != "" && file != "probe" {
 		pem, err := readFile(file)
@@ -129,7 +131,8 @@ func (p clientProperties) librdkafkaTLS(c *tls.Config) error {
 	return nil
 }
 
-// truststore returns nil if there is none.
+// truststore returns the CA certificates of the ssl.truststore.* properties, or nil if none are
+// configured.
 func (p clientProperties) truststore() (*x509.CertPool, error) {
 	content, err := p.store("ssl.truststore")
 	switch {
@@ -168,8 +171,9 @@ func (p clientProperties) keystore() ([]tls.Certificate, error) {
 	return []tls.Certificate{pair}, nil
 }
 
-// store returns the content of a store, which is empty if there is none. The content shows
-// whether it is PEM, PKCS12 or JKS, whatever the store's type says.
+// store returns the content of the keystore or truststore whose properties start with name, or
+// nothing if it is not configured. The format (PEM, PKCS12 or JKS) is detected from the content, so
+// the type property is ignored.
 func (p clientProperties) store(name string) ([]byte, error) {
 	location := p[name+".location"]
 	if location == "" {
@@ -185,7 +189,7 @@ func (p clientProperties) store(name string) ([]byte, error) {
 	return content, nil
 }
 
-// storeError names the store's file, and the property with the password that is wrong.
+// storeError adds the store's file name to err and, if a password was wrong, the property to check.
 func (p clientProperties) storeError(name string, err error) error {
 	switch {
 	case err == nil:

@@ -160,7 +160,8 @@ func quotasAlter(o *options) *cobra.Command {
 	return c
 }
 
-// eachItem makes a flag take a list with commas, as kafka-configs and rpk do.
+// eachItem wraps a flag's set function so that the flag accepts a comma-separated list, as in
+// kafka-configs and rpk.
 func eachItem(set func(string) error) func(string) error {
 	return func(text string) error {
 		for item := range strings.SplitSeq(text, ",") {

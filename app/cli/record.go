@@ -16,7 +16,8 @@ const formatHelp = `--format takes json, or a layout as in rpk: %k key, %v value
 
 const formatJSON = "json"
 
-// parseFormat reads the flag --format. A layout without a field is a mistyped name.
+// parseFormat parses the value of --format, which is "json" or a layout such as '%k %v\n'. A value
+// without any % directive is rejected, because it is probably a mistyped format name.
 func parseFormat(text string) (string, error) {
 	switch {
 	case strings.EqualFold(text, formatJSON):
@@ -51,6 +52,8 @@ type jsonValue struct {
 	ValueBase64 []byte  `json:"value_base64,omitempty"`
 }
 
+// toJSON returns data as text if it is valid UTF-8, and otherwise as bytes, which JSON encodes in
+// base64. Both results are nil for null data.
 func toJSON(data []byte) (text *string, binary []byte) {
 	if data == nil || !utf8.Valid(data) {
 		return nil, data

@@ -16,7 +16,7 @@ import (
 // schemaWait is how long consume waits for a schema before it prints records undecoded.
 const schemaWait = 5 * time.Second
 
-// registryFlags says how to reach a schema registry.
+// registryFlags holds the flags with the address and credentials of a schema registry.
 type registryFlags struct{ schemas.Settings }
 
 func (r *registryFlags) add(f *pflag.FlagSet, usage string) {
@@ -29,7 +29,7 @@ func (r *registryFlags) add(f *pflag.FlagSet, usage string) {
 	f.StringVar(&r.Key, "registry-key", "", "PEM `file` with the private key, if it is not in the --registry-cert file")
 }
 
-// open returns nil if none of the flags is set.
+// open returns a client for the registry, or nil if none of the flags is set.
 func (r registryFlags) open(timeout time.Duration) (registry *schemas.Registry, err error) {
 	if r == (registryFlags{}) {
 		return nil, nil
@@ -45,6 +45,7 @@ func (r registryFlags) open(timeout time.Duration) (registry *schemas.Registry, 
 	r.Timeout, r.Wait = timeout, min(timeout, schemaWait)
 	registry, err = schemas.Open(r.Settings)
 	if invalid, ok := errors.AsType[*schemas.SettingError](err); ok {
+		// Convert the name of the invalid setting to that of its flag, such as --registry-cert.
 		suffix := strings.NewReplacer("-url", "", "_", "-", "certificate", "cert").Replace("-" + invalid.Setting)
 		return nil, UsageError{fmt.Errorf("--registry%s: %w", suffix, invalid.Err)}
 	}

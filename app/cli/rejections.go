@@ -17,8 +17,10 @@ type rejection struct {
 	record int // the index in the batch of the first record at fault, or unset
 }
 
-// rejections collects the explanations in the Produce responses for one topic. franz-go passes
-// on only the error code, and has no hook for responses, so they are read from its connections.
+// rejections collects the error messages in the Produce responses for one topic, so that the
+// "produce" command can show why a batch was refused. franz-go passes on only the error code, and
+// has no hook for responses, so this type wraps the client's connections and parses the responses a
+// second time.
 type rejections struct {
 	mu    sync.Mutex
 	first map[rejectionKey]rejection
@@ -54,7 +56,8 @@ func (r *rejections) add(p kmsg.ProduceResponseTopicPartition) {
 	}
 }
 
-// watch returns a connection that adds the rejections that pass through it.
+// watch wraps a connection so that the errors in its Produce responses are recorded in r. It also
+// reads the request headers, because decoding a response requires the request's version.
 func (r *rejections) watch(conn net.Conn) net.Conn {
 	const (
 		requestHeader = 8 // API key, version and correlation ID
@@ -96,7 +99,8 @@ func (r *rejections) addResponse(version int16, body *kbin.Reader) {
 	}
 }
 
-// watchedConn shows each frame to a splitter before the other side can react to it.
+// watchedConn passes all bytes that are written or read to a frameSplitter. It does so before the
+// broker or the client sees them, so a rejection is recorded before its callback runs.
 type watchedConn struct {
 	net.Conn
 	written, read frameSplitter
@@ -113,7 +117,8 @@ func (c *watchedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// frameSplitter cuts a stream into size-prefixed frames, and handles the first keep bytes of each.
+// frameSplitter splits a byte stream into Kafka's size-prefixed frames. It calls handle for each
+// complete frame, with at most its first keep bytes.
 type frameSplitter struct {
 	keep   int
 	handle func(frame []byte)

@@ -17,7 +17,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// moveRow is what a reset does to a partition.
+// moveRow is one row in the output of "groups reset": a partition's committed offset before and
+// after the reset.
 type moveRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -230,7 +231,8 @@ func commit(ctx context.Context, admin cluster, group string, moves moveRows) er
 	})
 }
 
-// record marks the moves that the cluster has made, and returns the errors of the others.
+// record sets Done on each row that the cluster has committed, and returns the errors of the
+// others. response looks up a row's partition in the cluster's response.
 func (rows moveRows) record(response func(moveRow) (responded bool, err error)) (failed error) {
 	for i, m := range rows {
 		switch responded, err := response(m); {
@@ -249,8 +251,8 @@ func hasMembers(group string) error {
 	return fmt.Errorf("group %s has members: stop them first, or they would continue from their current positions", group)
 }
 
-// choose parses entries of the form TOPIC or TOPIC:0,1,2. all returns a topic's partitions, which
-// the first form selects.
+// choose parses arguments of the form TOPIC or TOPIC:0,1,2 into a set of partitions. all returns
+// the partitions that a topic has. A plain TOPIC selects all of them.
 func choose(from []string, all func(topic string) []int32) (kadm.TopicsSet, error) {
 	chosen := kadm.TopicsSet{}
 	for _, entry := range from {
@@ -274,7 +276,7 @@ func choose(from []string, all func(topic string) []int32) (kadm.TopicsSet, erro
 	return chosen, nil
 }
 
-// topicsOf returns the topic names of such entries.
+// topicsOf returns the topic names of arguments of the form TOPIC or TOPIC:0,1,2.
 func topicsOf(from []string) []string {
 	names := make([]string, len(from))
 	for i, entry := range from {

@@ -21,13 +21,15 @@ type decoding struct {
 	ValueWarning string          `json:"value_warning,omitempty"`
 }
 
-// maxDecodeWarnings bounds the warnings about a topic whose binary data only looks framed.
+// maxDecodeWarnings limits the number of distinct warnings. Binary data that happens to start like
+// a schema ID could otherwise cause a different warning for every record.
 const maxDecodeWarnings = 20
 
-// schemaDecoder replaces the keys and values that have a schema with JSON.
+// schemaDecoder converts keys and values that were serialized with a schema registry to JSON, for
+// the "consume" command.
 type schemaDecoder struct {
 	registry *schemas.Registry // nil: nothing is decoded
-	keys     bool
+	keys     bool              // the output format prints keys, so they are decoded too
 	notes    io.Writer
 	warned   map[string]bool
 	// undecoded counts the records with a key or a value that was printed raw.
@@ -39,7 +41,8 @@ func newSchemaDecoder(registry *schemas.Registry, format string, notes io.Writer
 	return &schemaDecoder{registry: registry, keys: printsKeys, notes: notes, warned: map[string]bool{}}
 }
 
-// decode returns a copy, so that the decoded text of a whole poll is not kept in memory.
+// decode returns r with its key and value converted to JSON, and a report of the schemas and
+// errors. It changes a copy of r, so that the decoded text of a whole poll is not kept in memory.
 func (d *schemaDecoder) decode(ctx context.Context, r *kgo.Record) (*kgo.Record, decoding) {
 	var result decoding
 	if d.registry == nil {
@@ -64,6 +67,9 @@ func (d *schemaDecoder) err() error {
 	return fmt.Errorf("%s could not be decoded", counted(d.undecoded, "record"))
 }
 
+// field decodes a key or a value in place. name is "key" or "value", and headerName is the record
+// header that may identify its schema. It returns the schema, the reason if decoding failed, and a
+// warning if the result is incomplete.
 func (d *schemaDecoder) field(ctx context.Context, r *kgo.Record, name string, data *[]byte, headerName string) (_ *schemas.Schema, reason, warning string) {
 	var header []byte
 	for _, h := range r.Headers {

@@ -14,7 +14,8 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
 
-// schemaEncoder converts the JSON keys and values that produce reads.
+// schemaEncoder serializes the JSON keys and values that the "produce" command reads, with schemas
+// from a schema registry.
 type schemaEncoder struct {
 	registry   registryFlags
 	key, value fieldEncoder
@@ -22,7 +23,7 @@ type schemaEncoder struct {
 
 // fieldEncoder is the part of a schemaEncoder for keys, or for values.
 type fieldEncoder struct {
-	name, header     string
+	name, header     string // "key" or "value", and the record header that can identify its schema
 	subject, message string
 	version          int
 	encoder          *schemas.Encoder // nil: the field is not converted
@@ -84,7 +85,10 @@ func (e *schemaEncoder) encode(r *inputRecord) error {
 	return e.value.encode(&r.Record, &r.Value, r.valueOrigin)
 }
 
-// encode leaves null alone.
+// encode replaces the JSON in data, which is the record's key or value, with its serialized form. A
+// null stays null. from tells how "consume --json" decoded the field, if the input came from that
+// command. encode returns an error rather than write something other than the original record: text
+// that was decoded only in part or not at all, or decoded text with no schema to encode it.
 func (f *fieldEncoder) encode(r *kgo.Record, data *[]byte, from origin) (err error) {
 	const copyRaw = "copy the bytes with consume and produce without --registry"
 	switch {
@@ -102,7 +106,8 @@ func (f *fieldEncoder) encode(r *kgo.Record, data *[]byte, from origin) (err err
 	} else if err != nil {
 		return fmt.Errorf("the %s does not match subject %s: %w", f.name, f.subject, err)
 	}
-	// Consumers would prefer the header of a copied record to the new prefix.
+	// A copied record may have a header that identifies its old schema. Remove it, because
+	// consumers would prefer it to the schema ID that now prefixes the data.
 	r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == f.header })
 	return nil
 }

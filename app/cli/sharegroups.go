@@ -29,8 +29,8 @@ func findShareGroup(ctx context.Context, admin cluster, name string) (*kadm.Desc
 	return &g, g.Err
 }
 
-// describeShareGroup returns nil for a group of any other type. A partition's start offset
-// stands in for its committed offset.
+// describeShareGroup describes a share group, and returns nil for a group of any other type. A
+// share group has no committed offsets, so its start offset in each partition is shown instead.
 func describeShareGroup(ctx context.Context, admin cluster, name string) (*groupFull, error) {
 	g, err := findShareGroup(ctx, admin, name)
 	if g == nil || err != nil {
@@ -107,7 +107,7 @@ func positions(ctx context.Context, admin cluster, group string) (_ kadm.OffsetR
 	return starts, true, nil
 }
 
-// alterShareOffsets is commit for a share group.
+// alterShareOffsets carries out "groups reset" for a share group, by setting its start offsets.
 func alterShareOffsets(ctx context.Context, admin cluster, group string, moves moveRows) error {
 	responses, err := admin.AlterShareGroupOffsets(ctx, group, moves.offsets())
 	if errors.Is(err, kerr.NonEmptyGroup) {

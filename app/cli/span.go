@@ -16,6 +16,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
+// This file implements the --offset flag of the "consume" command. It parses the range to read,
+// resolves it to offsets in each partition, and detects when all of them have been read.
+
 const spanHelp = `--offset applies to each partition:
   start, end    the oldest record, or the next new one
   42            that offset
@@ -26,16 +29,16 @@ Add :end to stop at the current end, as in :end or -10:end. 10:20 stops before o
 :@TIME stops before the first record at or after a time, as in @-2h:@-1h or :@2026-01-31.
 After a time, a duration gives the length of the range, as in @2026-01-31:6h.`
 
-// span is the flag --offset of consume.
+// span is the parsed value of --offset: the range of records to read in each partition.
 type span struct {
-	text  string
-	exact bool   // n is an offset
+	text  string // the flag as the user wrote it
+	exact bool   // n is an absolute offset
 	back  bool   // n counts back from the end; otherwise forward from the start
 	n     int64  // not negative
-	at    moment // takes precedence if set
-	toEnd bool   // stop at the current end, or before stop or until
-	stop  int64
-	until moment
+	at    moment // the start time; if set, n is not used
+	toEnd bool   // the range has an end: the current log end offset, stop or until, whichever is first
+	stop  int64  // the first offset not to read, or math.MaxInt64
+	until moment // the end time, if set
 }
 
 // Set implements pflag.Value.
@@ -73,11 +76,12 @@ func (s *span) Set(text string) (err error) {
 	return nil
 }
 
-// setTimes reads what follows a leading @: a time, or a range as rpk writes it, with no second @.
+// setTimes parses the text after a leading @. That is a start time, or START:END without a second
+// @, as rpk writes a range. Times contain colons too, so it tries each colon as the separator.
 func (s *span) setTimes(text string, now time.Time) (err error) {
 	s.at, err = timeOrAgo(text, now)
 	for i := 0; i < len(text) && err != nil && !s.toEnd; i++ {
-		if text[i] == ':' { // times contain colons too
+		if text[i] == ':' { // a possible separator
 			if at, until, ok := timeRange(text[:i], text[i+1:], now); ok {
 				s.at, s.until, s.toEnd, err = at, until, true, nil
 			}
@@ -99,7 +103,8 @@ func timeRange(start, end string, now time.Time) (at, until moment, ok bool) {
 	if err != nil {
 		return at, until, false
 	}
-	// 30s is also a Unix time, but not one that can end this range.
+	// A value such as 30s can be a duration or a Unix time in seconds. Treat it as a duration
+	// unless it is also a time that is not before the start.
 	if length, err := parse.Duration(end); err == nil && length > 0 && (endErr != nil || until.Before(at.Time)) {
 		return at, moment{at.Add(length)}, true
 	}
@@ -133,7 +138,8 @@ func (s *span) String() string { return s.text }
 // Type implements pflag.Value.
 func (s *span) Type() string { return "position" }
 
-// offset returns the start for the client to resolve.
+// offset returns the start of the range as a kgo.Offset, which franz-go resolves for each
+// partition.
 func (s *span) offset() kgo.Offset {
 	switch {
 	case !s.at.IsZero():
@@ -146,7 +152,8 @@ func (s *span) offset() kgo.Offset {
 	return kgo.NewOffset().AtStart().Relative(s.n)
 }
 
-// within returns the start in a partition with these bounds. It ignores the time.
+// within returns the first offset to read in a partition with the given start and end offsets. If
+// the range starts at a time, the caller passes the offset for that time as start.
 func (s *span) within(start, end int64) int64 {
 	switch {
 	case s.exact:
@@ -162,14 +169,14 @@ type topicPartition struct {
 	partition int32
 }
 
-// unread are the offsets of a partition from next up to, but without, end.
+// unread is the range of a partition's offsets that is still to be read. end is exclusive.
 type unread struct{ next, end int64 }
 
 // remaining holds the partitions that have not been read to their end. Nil means that the
 // consumer has no end.
 type remaining map[topicPartition]unread
 
-// take records the progress, and reports whether the record lies before the end.
+// take notes that r has been fetched, and reports whether it is within the range to print.
 func (left remaining) take(client *kgo.Client, r *kgo.Record) bool {
 	if left == nil {
 		return true
@@ -182,6 +189,8 @@ func (left remaining) take(client *kgo.Client, r *kgo.Record) bool {
 	return open && r.Offset < u.end
 }
 
+// advance sets the next offset to read in a partition. If that reaches the end, it removes the
+// partition from left and stops fetching it.
 func (left remaining) advance(client *kgo.Client, at topicPartition, next int64) {
 	if end := left[at].end; next < end {
 		left[at] = unread{next, end}
@@ -231,8 +240,10 @@ func (k *consumer) resolve(ctx context.Context, admin cluster, found kadm.TopicD
 	return left, nil
 }
 
-// skipGaps moves past offsets that hold no record. Compaction, retention and record filters
-// can remove the last records of a partition, and the client does not report its position.
+// skipGaps is called when a poll returns nothing. It advances each partition past offsets that hold
+// no record, so that the command does not wait forever for the end of its range. Compaction,
+// retention and record filters can remove the last records of a partition, and franz-go does not
+// report its position, so skipGaps finds the next record with its own Fetch requests.
 func (k *consumer) skipGaps(ctx context.Context, admin cluster, left remaining) error {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)
 	defer cancel()

@@ -15,13 +15,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// This file finds "stopped" groups, which have committed offsets but no members. The gateway's
+// memory coordinator forgets such groups, so ListGroups omits them. Their names can still be read
+// from the __consumer_offsets topic.
+
 const (
 	stoppedGroups = "stopped groups are not listed, because groups.coordinator is memory; groups describe --all shows their offsets"
 	offsetsTopic  = "__consumer_offsets"
 )
 
-// forgetsGroups reports whether the gateway uses the memory coordinator. That coordinator never
-// expires offsets, so it is recognized by the maximum value of offsets.retention.minutes.
+// forgetsGroups reports whether the cluster is a gateway with the memory coordinator. That
+// coordinator never expires offsets, so it is recognized by the maximum value of
+// offsets.retention.minutes.
 func forgetsGroups(ctx context.Context, admin cluster) (bool, error) {
 	brokers, err := admin.ListBrokers(ctx)
 	if err != nil || len(brokers) == 0 {
@@ -36,6 +41,8 @@ func forgetsGroups(ctx context.Context, admin cluster) (bool, error) {
 	}), described[0].Err
 }
 
+// describeAllGroups implements "groups describe --all". It describes the listed groups and the
+// stopped ones.
 func (o *options) describeAllGroups(ctx context.Context, admin cluster) (result, error) {
 	listed, err := admin.ListGroups(ctx)
 	if err != nil {

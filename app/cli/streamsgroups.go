@@ -11,8 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// withStreamsGroups returns franz-go's default versions, and StreamsGroupDescribe. franz-go can
-// encode that request, but neither permits nor routes it.
+// withStreamsGroups returns franz-go's default API versions with StreamsGroupDescribe added.
+// franz-go can encode that request, but does not allow it by default, and does not route it to the
+// coordinator.
 func withStreamsGroups() *kversion.Versions {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.StreamsGroupDescribe.Int16(), kmsg.NewPtrStreamsGroupDescribeRequest().MaxVersion())
@@ -64,7 +65,8 @@ func describeStreamsGroup(ctx context.Context, admin cluster, name string) (*gro
 	}
 	full.State, full.ProtocolType, full.Type, full.Epoch, full.Members = g.State, "streams", "streams", g.Epoch, members
 	full.Protocol = orEmpty(g.AssignorName)
-	// A subtopology has as many tasks as its largest topic has partitions.
+	// A subtopology has as many tasks as its largest topic has partitions, so a task's partition
+	// may not exist in a smaller topic. Remove those partitions from the assignments.
 	exists := map[string]bool{}
 	for _, l := range full.Offsets {
 		exists[l.name()] = true

@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// settings reads --set flags.
+// settings parses the NAME=VALUE arguments of --set into configs.
 func settings(set []string) (map[string]*string, error) {
 	configs := map[string]*string{}
 	for _, entry := range set {

@@ -199,8 +199,8 @@ func (all topicsFull) table(t *table) {
 	}
 }
 
-// hidden returns the topics whose configs the caller may not describe. That is a note, not an
-// error.
+// hidden returns the topics whose configs the user is not authorized to describe. The command
+// prints a note about them instead of failing.
 func (all topicsFull) hidden() (topics []string) {
 	for _, topic := range all {
 		if topic.Configs == nil {

@@ -21,7 +21,7 @@ func transactions(o *options) *cobra.Command {
 		transactionsList(o), transactionsDescribe(o), transactionsAbort(o))
 }
 
-// The states that abort tells apart.
+// These are the transaction states that the "abort" command needs to distinguish.
 const (
 	stateEmpty          = "Empty"   // the producer has not begun a transaction
 	stateOngoing        = "Ongoing" // the outcome is not decided
@@ -154,6 +154,8 @@ func describeTransaction(ctx context.Context, admin cluster, id string) (kadm.De
 	}
 }
 
+// transactionPartitions lists the partitions of a transaction, each with the offset of the
+// transaction's first record if DescribeProducers returns it.
 func transactionPartitions(ctx context.Context, admin cluster, x kadm.DescribedTransaction) []transactionPartition {
 	rows := []transactionPartition{}
 	for _, topic := range x.Topics.Sorted() {
@@ -201,11 +203,12 @@ func transactionsAbort(o *options) *cobra.Command {
 	return c
 }
 
-// fence takes over a transactional ID as a new producer does, which makes the coordinator abort
-// the open transaction. Writing markers directly would let the other partitions commit.
+// fence aborts a transaction by sending InitProducerId for its transactional ID, as a new producer
+// would. The coordinator then aborts the transaction in all its partitions. Writing abort markers
+// directly would not fence the producer, which could still commit the other partitions.
 //
-// Before a retry it looks at the ID again: a fenced application often restarts at once, and its
-// next transaction must not be aborted too.
+// Before each retry, fence describes the ID again: a fenced application often restarts at once, and
+// its next transaction must not be aborted too.
 func fence(ctx context.Context, admin cluster, x kadm.DescribedTransaction) (outcome string, err error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &x.TxnID, x.TimeoutMillis

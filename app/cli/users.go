@@ -77,8 +77,9 @@ func alterCredential(ctx context.Context, admin cluster, user string, remove []k
 	return withMessage(altered[user].Err, altered[user].ErrMessage)
 }
 
-// passwordCommand makes c a command that reads a password and stores it in the credentials
-// that choose returns.
+// passwordCommand sets up c to read a password and store it for the user in its argument. choose
+// returns the mechanisms and iteration counts of the credentials to write. verb, such as "created",
+// is shown on success.
 func passwordCommand(o *options, c *cobra.Command, verb string, choose func(context.Context, cluster, string) ([]kadm.CredInfo, error)) *cobra.Command {
 	var password string
 	c.Args = one("user")

@@ -30,8 +30,9 @@ func (w *watchdog) sent() {
 	}
 }
 
-// completed runs report for a record that has its outcome. The time that report takes does not
-// count, because it blocks while a pager does not read the output.
+// completed counts a record as no longer in flight, and calls report. The timer is stopped
+// meanwhile, because report prints, and may block for as long as a pager such as less does not read
+// the output.
 func (w *watchdog) completed(report func()) {
 	w.timer.Stop()
 	report()

@@ -39,7 +39,8 @@ func Execute(ctx context.Context, root *cobra.Command, args []string) (r Result)
 	return r
 }
 
-// prepare adapts a command and its subcommands. It returns the boolean flags of all of them.
+// prepare sets up a command and all its subcommands. It makes them set *started when they run, and
+// makes their flags use the parsers of package parse. It returns all their boolean flags.
 func prepare(c *cobra.Command, started *bool) (switches []*pflag.Flag) {
 	if run := c.RunE; run != nil {
 		c.RunE = func(c *cobra.Command, args []string) error {
@@ -57,8 +58,9 @@ func prepare(c *cobra.Command, started *bool) (switches []*pflag.Flag) {
 	for _, sub := range c.Commands() {
 		switches = append(switches, prepare(sub, started)...)
 	}
-	// Cobra assumes that a flag it does not know takes a value, so it would overlook the
-	// command in "--json doctor".
+	// Cobra assumes that an unknown flag takes a value, so in "--json doctor" it would take the
+	// command for the value of --json. To prevent that, declare the subcommands' boolean flags on
+	// the parent too, as hidden placeholders.
 	for _, f := range switches {
 		if c.Flags().Lookup(f.Name) == nil {
 			c.Flags().AddFlag(&pflag.Flag{Name: f.Name, NoOptDefVal: "true", Hidden: true, Value: misplaced{}})
@@ -67,7 +69,8 @@ func prepare(c *cobra.Command, started *bool) (switches []*pflag.Flag) {
 	return switches
 }
 
-// misplaced is a boolean flag of a subcommand. It is parsed only if no subcommand is named.
+// misplaced is the value of such a placeholder flag. It is set only if the command line names no
+// subcommand that has the flag, which is an error.
 type misplaced struct{}
 
 func (misplaced) Set(string) error { return errors.New("the flag belongs to another command") }

@@ -11,14 +11,16 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// translators rewrite a value from the spellings of package parse to the one that pflag
-// expects, by pflag's name of the type. On its own, pflag reads 010 as 8 and rejects 7d.
+// translators make all flags accept the same syntax as configuration values, which package parse
+// defines. Each one converts a value to the form that pflag expects, and is keyed by pflag's name
+// for the type. On its own, pflag reads 010 as 8 and rejects 7d.
 var translators = map[string]func(string) (string, error){
 	"int": integer(strconv.IntSize), "int8": integer(8), "int16": integer(16), "int32": integer(32), "int64": integer(64),
 	"intSlice": each(integer(strconv.IntSize)), "int32Slice": each(integer(32)), "int64Slice": each(integer(64)),
 	"bool": format(parse.Bool), "duration": format(parse.Duration), "float64": format(parse.Float),
 }
 
+// format turns a parser into a translator, which prints the parsed value in Go's default format.
 func format[T any](read func(string) (T, error)) func(string) (string, error) {
 	return func(text string) (string, error) {
 		value, err := read(text)
@@ -30,6 +32,7 @@ func integer(bits int) func(string) (string, error) {
 	return format(func(text string) (int64, error) { return parse.Int(text, bits) })
 }
 
+// each applies a translator to every item of a comma-separated list.
 func each(translate func(string) (string, error)) func(string) (string, error) {
 	return func(text string) (_ string, err error) {
 		items := strings.Split(text, ",")
@@ -52,6 +55,7 @@ func useSharedParser(f *pflag.Flag) {
 	}
 }
 
+// translated is a flag value that translates its text before pflag parses it.
 type translated struct {
 	pflag.Value
 	translate func(string) (string, error)
