@@ -34,7 +34,7 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 	for served := false; ; {
 		again, err := p.serveTerm(ctx, l, log, g)
 		served = served || errors.Is(err, errLeaseLost)
-		// A wrong secret is fatal only at the first start. Later, the secret may be being rotated.
+		// A wrong secret is fatal only if this gateway has never served. Otherwise, keep retrying.
 		if served && errors.Is(err, errWrongSecret) { // the next graph reads the file again
 			again = true
 			time.Sleep(restartDelay)

@@ -19,6 +19,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
+// This file reads the client properties file that --command-config names, and converts its TLS and
+// SASL properties to connection settings.
+
 // clientProperties are the settings of a Java client or of librdkafka.
 type clientProperties map[string]string
 

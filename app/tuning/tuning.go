@@ -84,6 +84,7 @@ func (c *tuner) adjust() bool {
 		return false
 	}
 	percent := percentFor(inUse(), c.limit)
+	// Changing GOGC has a cost, so ignore changes of up to 10%, unless they reach a bound.
 	if d := percent - c.percent; d != 0 && (d < -c.percent/10 || d > c.percent/10 || percent == minPercent || percent == maxPercent) {
 		c.percent = percent
 		debug.SetGCPercent(percent) // this stops the world for a few microseconds
@@ -92,7 +93,7 @@ func (c *tuner) adjust() bool {
 }
 
 // percentFor returns the GOGC that lets the heap grow to limit, clamped to minPercent and
-// maxPercent. Go applies GOGC to all memory that a collection scans, which is used.
+// maxPercent. used is the memory that a collection scans, to which Go applies the percentage.
 func percentFor(used, limit uint64) int {
 	if used == 0 {
 		return maxPercent

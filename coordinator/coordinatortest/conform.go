@@ -38,8 +38,9 @@ type Traits struct {
 	Restart func(t *testing.T, old coordinator.Coordinator, cfg coordinator.Config) coordinator.Coordinator
 }
 
-// Conform tests the rules of the group protocol that are observable through the interface. At
-// most one Traits describes how the coordinator differs.
+// Conform runs the conformance suite, which tests the rules of the group protocol that are
+// observable through the interface. Pass one Traits value if the coordinator differs from the
+// memory coordinator.
 //
 // Every rule runs in a testing/synctest bubble, where time advances only when all goroutines
 // are blocked. The coordinator must therefore use package time for its clock, and stop its
@@ -106,6 +107,7 @@ type call[R any] struct {
 	cancel context.CancelFunc
 }
 
+// begin runs do in a goroutine, and returns once that has finished or is blocked.
 func begin[R any](s *suite, do func(context.Context) R) *call[R] {
 	ctx, cancel := context.WithCancel(s.Context())
 	c := &call[R]{s, make(chan R, 1), cancel}
@@ -148,7 +150,8 @@ func request(client string, change ...func(*coordinator.JoinRequest)) coordinato
 	return r
 }
 
-// change modifies a request.
+// change modifies a JoinGroup request. The functions below set its member ID (as), group (in),
+// instance ID (static), version (v4, v9), timeouts (lasting) and protocols (listing).
 type change = func(*coordinator.JoinRequest)
 
 func as(id string) change           { return func(r *coordinator.JoinRequest) { r.MemberID = id } }
@@ -165,6 +168,7 @@ func listing(protocols ...coordinator.Protocol) change {
 	return func(r *coordinator.JoinRequest) { r.Protocols = protocols }
 }
 
+// join starts a JoinGroup request of a client, with the given changes to the default request.
 func (s *suite) join(client string, changes ...change) *call[coordinator.JoinResult] {
 	return s.joinAs(request(client, changes...))
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// consumers returns the capability, or skips the rule for a coordinator without it.
+// consumers returns the coordinator as a ConsumerGroups, or skips the test if it does not implement
+// that.
 func (s *suite) consumers() coordinator.ConsumerGroups {
 	groups, ok := coordinator.As[coordinator.ConsumerGroups](s.Coordinator)
 	if !ok {
@@ -19,8 +20,8 @@ func (s *suite) consumers() coordinator.ConsumerGroups {
 	return groups
 }
 
-// consume sends a heartbeat with all fields to the group "g", for a topic with two
-// partitions.
+// consume sends a ConsumerGroupHeartbeat with every field set to the group "g", subscribing to a
+// topic with two partitions. owned lists the partitions that the member reports.
 func (s *suite) consume(member string, epoch int32, owned ...int32) coordinator.ConsumerHeartbeatResult {
 	topic := coordinator.Topic{Name: "t", ID: uuid.UUID{1}, Partitions: 2}
 	r := coordinator.ConsumerHeartbeatRequest{
@@ -41,7 +42,9 @@ func (s *suite) describeConsumer() coordinator.ConsumerDescription {
 	return found[0]
 }
 
-// consumerRules are those of the optional capability [coordinator.ConsumerGroups].
+// consumerRules covers the consumer group protocol (KIP-848), which is the optional capability
+// [coordinator.ConsumerGroups]. Each rule is a subtest of Conform, and runs in virtual time;
+// conform.go has the helpers.
 func consumerRules() rules {
 	return rules{
 		"a consumer group moves a partition after its revocation": func(s *suite) {

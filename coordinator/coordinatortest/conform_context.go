@@ -8,6 +8,13 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
+// Each rule is a subtest of Conform, written with the helpers in conform.go. Time is virtual, and
+// s.until(d) advances it to d after the start. s.join sends a JoinGroup for the group "g" in the
+// background, and s.again rejoins with a member ID. On the returned call, waits asserts that there
+// is no response yet, answer returns the response, and cut disconnects. s.pair sets up a stable
+// group of two members, at 6s. s.beat sends a Heartbeat. By default, sessions last 10s and the
+// initial rebalance delay is 3s.
+
 // contextRules covers connections that close while a call waits.
 func contextRules() rules {
 	return rules{
@@ -47,7 +54,7 @@ func contextRules() rules {
 			gone := s.again(b, "b").waits()
 			s.until(15 * time.Second)
 			require.Equal(s, coordinator.RebalanceInProgress, s.beat(a))
-			s.until(17 * time.Second) // longer than b's session: it waits
+			s.until(17 * time.Second) // b's session has not expired, because its Join was waiting
 			gone.cut()
 			s.until(24 * time.Second)
 			require.Equal(s, coordinator.RebalanceInProgress, s.beat(a))

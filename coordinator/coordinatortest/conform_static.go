@@ -8,6 +8,13 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
+// Each rule is a subtest of Conform, written with the helpers in conform.go. Time is virtual, and
+// s.until(d) advances it to d after the start. s.join sends a JoinGroup for the group "g" in the
+// background, and s.again rejoins with a member ID. On the returned call, waits asserts that there
+// is no response yet, answer returns the response, and cut disconnects. s.pair sets up a stable
+// group of two members, at 6s. s.beat sends a Heartbeat. By default, sessions last 10s and the
+// initial rebalance delay is 3s.
+
 // staticRules covers static membership (KIP-345 and KIP-814).
 func staticRules() rules {
 	return rules{
@@ -104,6 +111,8 @@ func (s *suite) withStaticLeader(both ...change) (st, follower coordinator.JoinR
 	return s.twoWith(append(both, static("s")), both, "ps", "pa")
 }
 
+// twoWith returns a stable group of two members, the leader first. first and second modify their
+// Join requests, and give1 and give2 are their assignments.
 func (s *suite) twoWith(first, second []change, give1, give2 string) (one, two coordinator.JoinResult) {
 	s.Helper()
 	s.config(nil)

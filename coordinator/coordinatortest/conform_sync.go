@@ -9,6 +9,13 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
+// Each rule is a subtest of Conform, written with the helpers in conform.go. Time is virtual, and
+// s.until(d) advances it to d after the start. s.join sends a JoinGroup for the group "g" in the
+// background, and s.again rejoins with a member ID. On the returned call, waits asserts that there
+// is no response yet, answer returns the response, and cut disconnects. s.pair sets up a stable
+// group of two members, at 6s. s.beat sends a Heartbeat. By default, sessions last 10s and the
+// initial rebalance delay is 3s.
+
 // syncRules covers SyncGroup and its deadline.
 func syncRules() rules {
 	return rules{
@@ -153,7 +160,7 @@ func syncRules() rules {
 	}
 }
 
-// syncOf is the Sync of a follower.
+// syncOf returns the SyncGroup request of a follower, for the member and generation in r.
 func syncOf(r coordinator.HeartbeatRequest) coordinator.SyncRequest {
 	return coordinator.SyncRequest{Group: r.Group, MemberID: r.MemberID, InstanceID: r.InstanceID, Generation: r.Generation}
 }

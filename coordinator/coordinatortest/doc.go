@@ -4,8 +4,13 @@
 //
 //   - [Module] puts any coordinator into a gateway under test.
 //
-//   - [Conform] is the suite that every coordinator must pass:
+//   - [Conform] is the suite that every coordinator must pass.
 //
-// func TestConform(t *testing.T) { coordinatortest.Conform(t, func(_ *testing.T, cfg
-// coordinator.Config) coordinator.Coordinator { return memory.New(cfg) }) }
+// For example:
+//
+//	func TestConform(t *testing.T) {
+//		coordinatortest.Conform(t, func(_ *testing.T, cfg coordinator.Config) coordinator.Coordinator {
+//			return memory.New(cfg)
+//		})
+//	}
 package coordinatortest

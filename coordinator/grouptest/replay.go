@@ -15,16 +15,17 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
-// Replay drives a coordinator in a bubble of testing/synctest.
+// Replay is a [Driver] that runs a scenario against a [coordinator.Coordinator]. It must be used
+// inside a testing/synctest bubble, so that the scenario's times are virtual.
 type Replay struct {
 	t      *testing.T
 	c      coordinator.Coordinator
 	start  time.Time
-	lines  chan string
-	cancel map[string]context.CancelFunc
+	lines  chan string                   // the responses that have not been collected yet
+	cancel map[string]context.CancelFunc // disconnects a call, by its name in the scenario
 }
 
-// NewReplay returns a driver whose time 0s is now.
+// NewReplay returns a driver for c. The scenario's times count from now.
 func NewReplay(t *testing.T, c coordinator.Coordinator) *Replay {
 	return &Replay{t: t, c: c, start: time.Now(), lines: make(chan string, 1<<16), cancel: map[string]context.CancelFunc{}}
 }
@@ -32,7 +33,7 @@ func NewReplay(t *testing.T, c coordinator.Coordinator) *Replay {
 // Restart continues the scenario with another coordinator.
 func (d *Replay) Restart(c coordinator.Coordinator) { d.c = c }
 
-// Until waits until a time.
+// Until advances the time to at, and returns the responses that have arrived meanwhile.
 func (d *Replay) Until(at time.Duration) []string {
 	if wait := at - time.Since(d.start); wait > 0 {
 		time.Sleep(wait)
@@ -41,7 +42,9 @@ func (d *Replay) Until(at time.Duration) []string {
 	return d.collect()
 }
 
-// Submit makes a call in a goroutine of its own.
+// Submit advances the time to at, and sends the event ev to the group id in a new goroutine. name
+// identifies the call in the output. It returns all responses that have arrived since the last
+// call.
 func (d *Replay) Submit(at time.Duration, name, id string, ev any) []string {
 	before := d.Until(at)
 	if e, ok := ev.(Disconnect); ok {
@@ -123,8 +126,8 @@ func (d *Replay) Stop() {
 // State returns nothing, because a coordinator does not expose its internal state.
 func (d *Replay) State() string { return "" }
 
-// Answers returns the sorted responses of one directive, without the state. Responses at the
-// same time come from different goroutines, so their order is undefined.
+// Answers extracts the response lines from the output of one scenario directive, and sorts them.
+// Responses at the same time come from different goroutines, so their order is undefined.
 func Answers(output string) []string {
 	var out []string
 	for line := range strings.Lines(output) {

@@ -153,7 +153,7 @@ func (a args) duration(key string, otherwise time.Duration) time.Duration {
 	return d
 }
 
-// list splits a comma-separated value; a=b:c,d:e as well.
+// list returns the comma-separated items of a field's value, or nil if it is absent or empty.
 func (a args) list(key string) []string {
 	v, ok := a.lookup(key)
 	if !ok || v == "" {
@@ -162,10 +162,10 @@ func (a args) list(key string) []string {
 	return strings.Split(v, ",")
 }
 
-// Plenty is a Room that never runs out.
+// Plenty is more capacity than any scenario needs, for the Room field of an event.
 var Plenty = group.Usage{Members: 1 << 30, Bytes: 1 << 50}
 
-// event reads an event line.
+// event builds the event that a scenario line describes, for the group with the given name.
 func event(verb, name string, a args) any {
 	member := coordinator.HeartbeatRequest{
 		Group: name, MemberID: a.text("member", ""), InstanceID: a.pointer("instance"), Generation: int32(a.number("gen", 0)),
@@ -200,7 +200,7 @@ func event(verb, name string, a args) any {
 			id, data, _ := strings.Cut(s, ":")
 			r.Assignments = append(r.Assignments, coordinator.Assignment{MemberID: id, Data: []byte(data)})
 		}
-		for i := range a.number("bytes-each", 0) { // bytes= for each of client-1, client-2, ...
+		for i := range a.number("bytes-each", 0) { // give client-1, client-2, ... an assignment whose size is the field bytes
 			id := fmt.Sprintf("%s-%d", a.text("client", "x"), i+1)
 			r.Assignments = append(r.Assignments, coordinator.Assignment{MemberID: id, Data: make([]byte, a.number("bytes", 0))})
 		}
@@ -212,7 +212,7 @@ func event(verb, name string, a args) any {
 		return group.Heartbeat{Request: member}
 	case "commit":
 		return group.CheckCommit{Request: member}
-	case "leave": // who=member/instance,...; "" is nobody
+	case "leave": // who=member/instance,...; "" is an empty member ID
 		var e group.Leave
 		for _, who := range a.list("who") {
 			id, instance, static := strings.Cut(strings.Trim(who, `"`), "/")
@@ -236,7 +236,7 @@ func event(verb, name string, a args) any {
 	return nil
 }
 
-// Configure reads the settings that scenarios change.
+// Configure applies a scenario's "config" line to cfg.
 func Configure(t *testing.T, cfg *coordinator.Config, line string) {
 	a := args{t: t, line: line, fields: strings.Fields(line)[1:]}
 	cfg.InitialRebalanceDelay = a.duration("initial-delay", cfg.InitialRebalanceDelay)

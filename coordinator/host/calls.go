@@ -7,6 +7,11 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
+// This file has the host's methods for the classic group protocol. Each one locks the group's
+// entry, reserves the capacity that the request may need, and passes the request to the state
+// machine as an event. The result is a ticket, which holds either the response or a channel on
+// which to wait for it.
+
 // Join admits, renews or refuses a member; see [coordinator.Joiner].
 func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.JoinResult {
 	if code := group.CheckJoin(&c.cfg, r); code != coordinator.None {

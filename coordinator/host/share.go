@@ -12,6 +12,9 @@ import (
 	"github.com/iggykafka/gateway/internal/common/groupconfig"
 )
 
+// This file connects share groups (KIP-932) to the host. Package share has their state machine, and
+// typed.go has the locking and saving that they have in common with streams groups.
+
 var _ coordinator.ShareGroups = (*Host)(nil)
 
 var shareType = groupType{

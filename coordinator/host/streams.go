@@ -11,6 +11,9 @@ import (
 	"github.com/iggykafka/gateway/internal/common/groupconfig"
 )
 
+// This file connects streams groups (KIP-1071) to the host. Package streams has their state
+// machine, and typed.go has the locking and saving that they have in common with share groups.
+
 var _ coordinator.StreamsGroups = (*Host)(nil)
 
 var streamsType = groupType{

@@ -12,10 +12,11 @@ import (
 // width is the maximum length of a line of help.
 const width = 90
 
-// Footer is the annotation of a command with the text that ends its help.
+// Footer is the key of a cobra annotation whose value is printed at the end of the command's help.
 const Footer = "footer"
 
-// WriteHelp prints the help of a command. That of the root has no flags, to fit one screen.
+// WriteHelp prints the help of a command. For the root command it omits the flags, so that the help
+// fits on one screen.
 func WriteHelp(c *cobra.Command) {
 	var b strings.Builder
 	section := func(title, text string) {
@@ -33,6 +34,8 @@ func WriteHelp(c *cobra.Command) {
 	section("Available Commands:\n", subcommands(c))
 	section("Examples:\n", c.Example)
 	if c.HasParent() && c.Runnable() {
+		// pflag prints this after boolean flags that have a custom value type. Replace it with
+		// spaces, which keeps the columns aligned.
 		const form = "[=true|false]"
 		blank := strings.NewReplacer(form, strings.Repeat(" ", len(form)))
 		common := pflag.NewFlagSet("common", pflag.ContinueOnError)

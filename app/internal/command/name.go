@@ -22,7 +22,8 @@ func Program(path string) string {
 	return DefaultProgram
 }
 
-// RenameHelp puts the root's name into the help of a command and its subcommands.
+// RenameHelp replaces DefaultProgram with the root command's name in the help of c and its
+// subcommands, so that a custom binary's examples show its own name.
 func RenameHelp(c *cobra.Command) {
 	rename := strings.NewReplacer(DefaultProgram+" ", c.Root().Name()+" ").Replace
 	c.Long, c.Example = rename(c.Long), rename(c.Example)

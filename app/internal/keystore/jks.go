@@ -13,7 +13,8 @@ import (
 	"golang.org/x/text/encoding/charmap"
 )
 
-// trustedJKS returns what Java trusts: the trusted entries, and the certificate of each key.
+// trustedJKS returns the certificates that Java would trust in a JKS store: its trusted certificate
+// entries, and the leaf certificate of each private key.
 func trustedJKS(content []byte, password string) ([]*x509.Certificate, error) {
 	store, err := loadJKS(content, password)
 	if err != nil {
@@ -34,6 +35,7 @@ func trustedJKS(content []byte, password string) ([]*x509.Certificate, error) {
 	return nil, err
 }
 
+// keyJKS returns the only private key of a JKS store, and its certificate chain.
 func keyJKS(content []byte, password, keyPassword string) (crypto.PrivateKey, []*x509.Certificate, error) {
 	store, err := loadJKS(content, password)
 	if err != nil {
@@ -62,7 +64,8 @@ func keyJKS(content []byte, password, keyPassword string) (crypto.PrivateKey, []
 	return key, certificates, err
 }
 
-// loadJKS reads a store. The password only verifies a checksum, which is skipped without one.
+// loadJKS parses a JKS store. The store's password only protects a checksum, so with an empty
+// password a checksum mismatch is ignored, as in Java.
 func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 	store := jks.New(jks.WithCaseExactAliases())
 	secret, err := latin1(password)
@@ -79,7 +82,8 @@ func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 	return store, nil
 }
 
-// latin1 encodes a password for the library, which widens each byte to a Java char.
+// latin1 encodes a password as Latin-1, because the JKS library converts each byte of a password to
+// one Java char.
 func latin1(password string) ([]byte, error) {
 	encoded, err := charmap.ISO8859_1.NewEncoder().Bytes([]byte(password))
 	if err != nil {

@@ -32,7 +32,7 @@ var (
 	pkcs12Start = regexp.MustCompile(`^30(80|81..|82....|83......)020103`)
 )
 
-// Is reports whether the content starts like a store.
+// Is reports whether content begins like a JKS, JCEKS or PKCS12 store.
 func Is(content []byte) bool {
 	return bytes.HasPrefix(content, jksMagic) || bytes.HasPrefix(content, jceksMagic) ||
 		pkcs12Start.MatchString(hex.EncodeToString(content[:min(len(content), 8)]))
@@ -83,7 +83,8 @@ func KeyPair(content []byte, password, keyPassword string) (tls.Certificate, err
 	return chain(key, certificates)
 }
 
-// chain finds the key's certificate and its issuers. A store may hold others, in any order.
+// chain builds a TLS certificate from a private key, the certificate that matches it, and that
+// certificate's issuers. certificates may include unrelated ones, in any order.
 func chain(key crypto.PrivateKey, certificates []*x509.Certificate) (tls.Certificate, error) {
 	signer, ok := key.(crypto.Signer)
 	if !ok {

@@ -14,8 +14,10 @@ import (
 // trustedAttribute is the object identifier with which Java marks a trusted certificate.
 const trustedAttribute = "2.16.840.1.113894.746875.1.1"
 
-// trustedPKCS12 also accepts a store with a private key, since one file often serves as both
-// keystore and truststore. Java trusts that key's certificate, but not its issuers.
+// trustedPKCS12 returns the certificates that Java would trust in a PKCS12 store. It also accepts a
+// store with a private key, since one file often serves as both keystore and truststore. Java
+// trusts that key's certificate but not its issuers, and every certificate that is marked with
+// trustedAttribute.
 func trustedPKCS12(content []byte, password string) ([]*x509.Certificate, error) {
 	certificates, err := pkcs12.DecodeTrustStore(content, password)
 	if err == nil {
@@ -39,11 +41,13 @@ func trustedPKCS12(content []byte, password string) ([]*x509.Certificate, error)
 	return trusted, nil
 }
 
-// marked returns the certificates that must be the marked ones, in a store that has some. The
-// library does not say which they are. Java writes entry after entry, the key's with its whole chain,
-// so they are those outside the chain. One that may be either is left out.
+// marked infers which certificates have trustedAttribute, in a store that has a private key and at
+// least one such certificate. The pkcs12 library returns all certificates in file order, but not
+// their attributes. Java writes the key's chain consecutively, starting with leaf, so the
+// certificates outside that run are the marked ones. A certificate that could be either part of the
+// chain or marked is left out.
 func marked(certificates []*x509.Certificate, leaf *x509.Certificate) (found []*x509.Certificate) {
-	var issued *x509.Certificate // the end of the chain, while it may continue
+	var issued *x509.Certificate // the latest certificate of the chain, or nil outside the chain
 	for _, c := range certificates {
 		if c.Equal(leaf) || issued != nil && !c.Equal(issued) && issued.Issuer.String() == c.Subject.String() {
 			issued = c
@@ -51,12 +55,14 @@ func marked(certificates []*x509.Certificate, leaf *x509.Certificate) (found []*
 			issued, found = nil, append(found, c)
 		}
 	}
-	if len(found) == 0 && !slices.ContainsFunc(certificates[1:], leaf.Equal) { // the chain ends before the last
+	if len(found) == 0 && !slices.ContainsFunc(certificates[1:], leaf.Equal) { // all look like the chain, but one is marked, so it is the last
 		return certificates[len(certificates)-1:]
 	}
 	return found
 }
 
+// keyPKCS12 returns the only private key of a PKCS12 store, and all its certificates. It translates
+// the library's errors, most of which can be recognized only by their text.
 func keyPKCS12(content []byte, password string) (crypto.PrivateKey, []*x509.Certificate, error) {
 	key, first, others, err := pkcs12.DecodeChain(content, password)
 	if err != nil && password != "" && strings.Contains(err.Error(), "no MAC in data") {

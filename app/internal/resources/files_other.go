@@ -2,5 +2,5 @@
 
 package resources
 
-// OpenFiles returns 0: there is no such limit, or no way to learn it.
+// OpenFiles returns 0, which means that the limit on open files is unknown on this platform.
 func OpenFiles() int { return 0 }

@@ -88,7 +88,8 @@ func (p *Progress) Stop() {
 	p.erase()
 }
 
-// Above returns a writer to w that removes the status line before each write.
+// Above wraps w so that each write first erases the status line. The line is redrawn later, so the
+// output appears above it.
 func (p *Progress) Above(w io.Writer) io.Writer {
 	if p.out == nil {
 		return w

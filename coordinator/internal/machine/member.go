@@ -116,8 +116,8 @@ func (c *Core) Await(m *Member, end time.Time) {
 // Responded stops the member's rebalance timeout.
 func (m *Member) Responded() { m.rebalanceEnd = time.Time{} }
 
-// watch moves the group's next timeout check, in [Roster.Expire], forward to deadline if that is
-// earlier. A zero deadline is ignored.
+// watch ensures that [Roster.Expire] checks the members no later than deadline. A zero deadline is
+// ignored.
 func (c *Core) watch(deadline time.Time) {
 	if !deadline.IsZero() && (c.due.IsZero() || deadline.Before(c.due)) {
 		c.due = deadline

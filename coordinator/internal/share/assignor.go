@@ -100,8 +100,8 @@ func (p pool) assignment(numbers []int) (a assignment) {
 // counts differ by at most one. Within that limit, members keep their earlier partitions.
 func distribute(partitions int, previous [][]int) [][]int {
 	members := len(previous)
-	// Each partition is to have sharing members. Each member gets quota partitions, and extras
-	// members get one more.
+	// sharing is the number of members per partition, and quota the number of partitions per
+	// member. extras is how many members get one partition more than quota.
 	sharing := (members + partitions - 1) / partitions
 	quota, extras := sharing*partitions/members, sharing*partitions%members
 	out, sharers := make([][]int, members), make([]int, partitions)
