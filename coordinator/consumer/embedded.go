@@ -17,6 +17,7 @@ import (
 //	partitions     a list of: topic, list of indexes
 //
 // latestEmbedded is the highest version of these formats that this package knows.
+// A later version only appends fields, so it can be read as this one.
 const latestEmbedded = 3
 
 // metadata is a decoded subscription.
