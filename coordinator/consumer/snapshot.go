@@ -27,7 +27,7 @@ import (
 //	    target, holder    member index + 1; 0 for none
 //	    if it has a holder: 2 × the epoch of the assignment, + 1 if it is being revoked
 //
-// Timeouts are not saved. They start again when the group is restored.
+// Deadlines are not saved. The timeouts start again when the group is restored.
 const snapshotVersion = 2
 
 // Snapshot encodes the group in the format described at snapshotVersion.

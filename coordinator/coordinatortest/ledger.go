@@ -25,7 +25,7 @@ type Ledger struct {
 
 var _ coordinator.Ledger = (*Ledger)(nil)
 
-// Fail makes every call fail with err, until it is called with nil.
+// Fail makes EachGroup, SaveGroup and ExpireOffsets fail with err, until it is called with nil.
 func (l *Ledger) Fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

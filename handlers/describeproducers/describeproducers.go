@@ -172,7 +172,7 @@ func (d describer) producers(ctx context.Context, p backend.Partition) ([]produc
 		return nil, err
 	}
 	// Merge in the transaction state. A producer may have such state without being in the first
-	// list, or may have a later epoch there.
+	// list, or may have a later epoch in that state.
 	for _, t := range transactional {
 		i, found := slices.BinarySearchFunc(all, t.ProducerID, func(p producer, id int64) int { return cmp.Compare(p.ProducerID, id) })
 		if !found {

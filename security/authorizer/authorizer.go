@@ -1,5 +1,5 @@
-// Package authorizer selects the authorizer that the configuration names. It
-// creates that one of the registered candidates, and no other.
+// Package authorizer selects the authorizer that the configuration names. Plugins
+// register candidates, and only the selected one is created.
 //
 // An authorizer is registered by an fx option that provides an [Out] with its
 // name and constructor:

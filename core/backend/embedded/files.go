@@ -24,6 +24,7 @@ const (
 
 // files is a cache of open segment files. It opens them on demand, and stays within a limit by
 // closing those that were not used recently (the clock algorithm, an approximation of LRU).
+// It exceeds the limit while all open files are in use.
 type files struct {
 	fs    vfs.FS
 	limit int
