@@ -47,8 +47,8 @@ func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.Po
 			if _, _, err := d.describePartition(ctx, p); err != nil {
 				return driver.Polled{}, err
 			}
-		case errors.Is(err, driver.ErrFailedRead) && !synced && d.dialect == codec.V010:
-			// A new primary may not have applied the messages that its statistics count.
+		case errors.Is(err, driver.ErrFailedRead) && !synced:
+			// The polled node may not have applied the messages that the statistics count.
 		case err != nil:
 			return driver.Polled{}, err
 		case len(polled.Messages) > 0 || polled.Current > 0:

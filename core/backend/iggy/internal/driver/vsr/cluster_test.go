@@ -219,6 +219,19 @@ func TestPollsNeverGoBack(t *testing.T) {
 	}
 }
 
+func TestLaggingNodeIsNoFailedRead(t *testing.T) {
+	reader, c := fakeCluster(t)
+	c.ElectSeparately(0, 2)
+	reader.send("a") // its polls now go to node 2, and its requests for statistics to node 0
+	c.Lag(2)
+	c.Elect(0)
+	join(t, c.Address(), patience).send("b")
+
+	polled, err := reader.Poll(t.Context(), topic, 0, iggcon.OffsetPollingStrategy(1), 1)
+	require.NoError(t, err)
+	require.Len(t, polled.Messages, 1)
+}
+
 func TestSyncShowsAnotherClientsSends(t *testing.T) {
 	writer, c := fakeCluster(t)
 	writer.send("a")
