@@ -862,9 +862,9 @@ quotas:
   max_quotas: 10000
 
 audit:
-  # Logs failed authentications, denied operations and rejected connections
-  # under the logger name "audit" (default true). Metrics count these events
-  # either way.
+  # Logs administrative changes, failed authentications, denied operations and
+  # rejected connections under the logger name "audit" (default true). Metrics
+  # count the failures either way.
   enabled: true
 
   # The maximum number of audit lines per minute for each event type from one IP

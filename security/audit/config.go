@@ -7,9 +7,9 @@ import (
 
 // Config is the section "audit".
 type Config struct {
-	// Enabled logs failed authentications, denied operations and rejected connections
-	// under the logger name "audit" (default true). Metrics count these events either
-	// way.
+	// Enabled logs administrative changes, failed authentications, denied operations and
+	// rejected connections under the logger name "audit" (default true). Metrics count the
+	// failures either way.
 	Enabled bool `koanf:"enabled"`
 	// RatePerSource is the maximum number of audit lines per minute for each event
 	// type from one IP address (default 10; 0: unlimited).
