@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dustin/go-humanize"
+	"go.uber.org/zap/zapcore"
 
 	"github.com/iggykafka/gateway/app/doctor"
 	"github.com/iggykafka/gateway/core/backend/chosen"
@@ -97,6 +98,8 @@ func (l loaded) checkAccess(s doctor.Setup) (i item) {
 	i.require(s.Authorizer, "there is no authorizer, so every client may do everything", "set authorization.authorizer to acls")
 	i.require(!s.Strangers, "clients get access without an ACL", "unset authorization.allow_if_no_acl, and remove User:ANONYMOUS from authorization.super_users")
 	i.require(l.Audit.Enabled, "the audit log is disabled", "set audit.enabled")
+	level, _ := zapcore.ParseLevel(l.Log.Level) // loading has validated it
+	i.require(level.Enabled(zapcore.InfoLevel), "log.level hides the audit log's administrative changes", "set log.level to info")
 	if name := l.Authorization.Authorizer; name != "acls" {
 		i.unchecked = "what the authorizer " + name + " allows"
 	}

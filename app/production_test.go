@@ -285,6 +285,7 @@ func TestChecklistFindsEachMistake(t *testing.T) {
 		"sasl.max_reauth=0s":                     "authentication",
 		"authorization.allow_if_no_acl=true":     "authorization",
 		oauth + "allow_unverified_audience=true": "authentication",
+		"log.level=warn":                         "authorization",
 		"audit.enabled=false":                    "authorization",
 		"admin.basic_auth=false":                 "admin port",
 		"iggy.token_file=":                       "secrets",
