@@ -217,7 +217,8 @@ func TestImportsAreAuditedOncePerTopicAndConnection(t *testing.T) {
 		g.reconnect()
 	}
 	var topics []any
-	for _, line := range logs.All() {
+	// The log also has the creation of the topics.
+	for _, line := range logs.FilterMessage("records are being imported").All() {
 		require.Equal(t, source, line.ContextMap()["source"])
 		require.Equal(t, "127.0.0.1", line.ContextMap()["host"])
 		topics = append(topics, line.ContextMap()["topic"])
