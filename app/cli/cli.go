@@ -277,7 +277,8 @@ func connect(ctx context.Context, addresses []string, how Connection, wrapConn f
 	return try.connect(ctx, addresses, wrapConn, opts...)
 }
 
-func (a *attempt) connect(ctx context.Context, addresses []string, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
+// newClient returns a client that has not connected yet.
+func (a *attempt) newClient(addresses []string, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
 	addresses, err := seeds(addresses, a.tls != nil)
 	if err != nil {
 		return nil, UsageError{fmt.Errorf("--bootstrap: %w", err)}
@@ -289,7 +290,16 @@ func (a *attempt) connect(ctx context.Context, addresses []string, wrapConn func
 	if err != nil {
 		return nil, UsageError{err}
 	}
+	return client, nil
+}
+
+func (a *attempt) connect(ctx context.Context, addresses []string, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
+	client, err := a.newClient(addresses, wrapConn, opts...)
+	if err != nil {
+		return nil, err
+	}
 	if err := client.Ping(ctx); err != nil {
+		addresses, _ = client.OptValue(kgo.SeedBrokers).([]string) // without their schemes
 		client.Close()
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return nil, errInterrupted

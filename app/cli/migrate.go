@@ -107,13 +107,15 @@ func (s *side) reword(text string) string {
 	return strings.ReplaceAll(connectionFlag.ReplaceAllString(text, "--"+s.flag+"-$1"), "-bootstrap", "")
 }
 
+const migrateClientID = "kafka-gateway-migrate"
+
 // connectTimeout is short, because a wrong address is likelier at the start than an outage.
 const connectTimeout = 30 * time.Second
 
 func (s *side) connect(ctx context.Context, timeout time.Duration) (*kgo.Client, error) {
 	ctx, cancel := context.WithTimeout(ctx, min(timeout, connectTimeout))
 	defer cancel()
-	client, err := connect(ctx, s.addresses, s.connection, nil, kgo.ClientID("kafka-gateway-migrate"))
+	client, err := connect(ctx, s.addresses, s.connection, nil, kgo.ClientID(migrateClientID))
 	if err == nil || errors.Is(err, errInterrupted) {
 		return client, err
 	}
@@ -197,11 +199,7 @@ func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d disp
 	var source *kgo.Client
 	follow, _ := c.Flags().GetBool("follow")
 	if needsSource {
-		if source, err = o.from.connect(c.Context(), o.Timeout); err != nil {
-			if follow && !errors.As(err, new(UsageError)) && o.promoted(c.Context()) {
-				d.say("the run ends, because every topic is promoted and the source is unreachable")
-				return nil, nil // a service manager would restart a run that fails
-			}
+		if source, err = o.connectSource(c.Context(), follow, d); err != nil {
 			return nil, err
 		}
 		defer source.Close()
@@ -227,8 +225,24 @@ func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d disp
 	return work(c.Context(), m, d)
 }
 
-// promoted reports whether the target is known to have no mirror left.
-func (o *migrateOptions) promoted(ctx context.Context) bool {
+// connectSource connects to the source. If a run that follows resumes a replica, it returns a client
+// even though the source is unreachable. The run then waits for the source, and so notices a
+// promotion, which it would miss if a service manager kept restarting it.
+func (o *migrateOptions) connectSource(ctx context.Context, follow bool, d display) (*kgo.Client, error) {
+	source, err := o.from.connect(ctx, o.Timeout)
+	if err == nil || !follow || errors.As(err, new(UsageError)) || !o.hasReplica(ctx) {
+		return source, err
+	}
+	d.say("%v", err)
+	try, err := o.from.connection.newAttempt()
+	if err != nil {
+		return nil, err
+	}
+	return try.newClient(o.from.addresses, nil, kgo.ClientID(migrateClientID))
+}
+
+// hasReplica reports whether the target is known to have a migration with the same offsets.
+func (o *migrateOptions) hasReplica(ctx context.Context) bool {
 	target, err := o.to.connect(ctx, o.Timeout)
 	if err != nil {
 		return false
@@ -239,6 +253,5 @@ func (o *migrateOptions) promoted(ctx context.Context) bool {
 		return false
 	}
 	defer m.Close()
-	promoted, _ := m.Promoted(ctx)
-	return promoted
+	return m.HasReplica(ctx)
 }

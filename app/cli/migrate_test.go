@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -82,6 +83,7 @@ func TestMigrateWithTheSameOffsets(t *testing.T) {
 	source.Create(t, "orders", 1)
 	source.Produce(t, migratetest.Numbered("orders", 0, 0, 10)...)
 	source.Trim(t, "orders", 0, 4)
+	source.Create(t, "refunds", 1)
 	sides := " --from " + source.Addr + " --to " + target
 
 	unit, err := os.ReadFile("../../deploy/debian/kafka-gateway-replica.service")
@@ -98,11 +100,24 @@ func TestMigrateWithTheSameOffsets(t *testing.T) {
 		return err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
 	})
 	withoutSource := string(service) + " --from " + porttest.Address(t) + " --to " + target
-	_, err = migrateLine(t, withoutSource, "")
-	require.ErrorContains(t, err, "source: ")
-	out, err := migrateLine(t, "promote --to "+target, "")
+	_, err = migrateLine(t, withoutSource+" --state-topic other", "")
+	require.ErrorContains(t, err, "source: ", "a new migration does not wait for its source")
+	var waitingErr error
+	waiting, stopped := context.WithCancel(t.Context())
+	go func() {
+		defer stopped()
+		_, waitingErr = migrateLine(t, withoutSource, "")
+	}()
+	out, err := migrateLine(t, "promote --topics orders --to "+target, "")
 	require.NoError(t, err)
 	require.Regexp(t, `orders +promoted +20\S+ \(.* ago\) +20\S+ \(.* ago\)`, out)
+	migratetest.Await(t, "the end of the run without a source", func() bool {
+		_, err := migrateLine(t, "promote --topics orders --to "+target, "") // it may have started after the first
+		return err == nil && waiting.Err() != nil
+	})
+	require.NoError(t, waitingErr, "a mirror is left, and a service manager must not restart the run")
+	_, err = migrateLine(t, "promote --to "+target, "")
+	require.NoError(t, err)
 	_, err = migrateLine(t, withoutSource, "")
 	require.NoError(t, err, "a service manager must stop restarting the run")
 	require.Regexp(t, `(?s)6 copied.*<nil>$`, <-ended)

@@ -219,8 +219,14 @@ func (m *Migration) setLastQuotas(ctx context.Context, target cluster.Metadata, 
 	return m.log.Append(ctx, &source)
 }
 
-// Promoted reports whether finish or promote came last, and has left no mirror. It needs only the target.
-func (m *Migration) Promoted(ctx context.Context) (bool, error) {
+// HasReplica reports whether the target is known to have a migration with the same offsets. It needs only the target.
+func (m *Migration) HasReplica(ctx context.Context) bool {
+	_, err := m.openTarget(ctx)
+	return err == nil && m.same()
+}
+
+// allPromoted reports whether finish or promote came last, and has left no mirror.
+func (m *Migration) allPromoted(ctx context.Context) (bool, error) {
 	target, err := m.target.Metadata(ctx)
 	if err == nil {
 		err = m.readState(ctx, target)
@@ -232,14 +238,14 @@ func (m *Migration) Promoted(ctx context.Context) (bool, error) {
 // awaitSource returns once the source responds, or the run has ended: because finish or promote was
 // started meanwhile, or because the source is unreachable and no mirror is left.
 func (m *Migration) awaitSource(ctx context.Context) (ended bool, err error) {
-	if _, err := m.Promoted(ctx); err != nil {
+	if _, err := m.allPromoted(ctx); err != nil {
 		return false, err
 	}
 	began := m.state().Generation()
 	var failed error // of the target
 	err = m.source.Retry(ctx, func() error {
 		unreachable := m.source.Client.Ping(ctx)
-		ended, failed = m.Promoted(ctx)
+		ended, failed = m.allPromoted(ctx)
 		s := m.state()
 		ended = ended && unreachable != nil || s.Generation() > began && s.Claim.Same && s.Claim.Finishing
 		if ended || failed != nil {
