@@ -164,7 +164,9 @@ func (gs *groups) read(ctx context.Context, s *survey) (all []*group, err error)
 				return nil, err
 			}
 		}
-		g.compare(s, topics, from[name], to[name])
+		if g.compare(s, topics, from[name], to[name]); g.share != nil && g.promoted(s) {
+			g.share.missing = nil
+		}
 		g.streams, g.changelogs = isStreams(s, gs.listed[name], g), changelogsOf(s, gs.listed, name)
 		all = append(all, g)
 	}

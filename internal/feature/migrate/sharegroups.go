@@ -3,6 +3,7 @@ package migrate
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -53,6 +54,15 @@ func (gs *groups) readShareGroup(ctx context.Context, name string) (*shareGroup,
 		return g, nil
 	}
 	return g, err
+}
+
+// promoted reports whether all topics of a share group are promoted, so that its configs are the
+// target's own. A group without start offsets may read any topic.
+func (g *group) promoted(s *survey) bool {
+	if len(g.offsets) > 0 {
+		return !slices.ContainsFunc(g.offsets, func(o groupOffset) bool { return !o.promoted })
+	}
+	return len(s.topics) > 0 && !slices.ContainsFunc(s.topics, func(t *topic) bool { return !t.promoted() })
 }
 
 func groupOverrides(ctx context.Context, c *cluster.Cluster, name string) (configs, error) {

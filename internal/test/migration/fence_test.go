@@ -83,6 +83,19 @@ func TestPromotionFencesShareGroups(t *testing.T) {
 	described, err := target.Admin.DescribeShareGroupOffsets(t.Context(), "workers")
 	require.NoError(t, err)
 	require.EqualValues(t, 3, described["workers"].Offsets["orders"][0].StartOffset)
+	setting := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
+	}}}
+	_, err = setting.RequestWith(t.Context(), p.source.Client)
+	require.NoError(t, err)
+	_, _ = p.try() // it fails, because the source has a late commit
+	describe := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers", ConfigNames: []string{"share.auto.offset.reset"}},
+	}}
+	configs, err := describe.RequestWith(t.Context(), target.Client)
+	require.NoError(t, err)
+	require.Equal(t, "latest", *configs.Resources[0].Configs[0].Value)
 	moveTo(target, 7)
 }
 
