@@ -5,6 +5,7 @@
 package importrecords
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,10 +59,15 @@ func (im importer) importRecords(ctx context.Context, call handler.Call, req *mi
 	if err := call.Reserve(ctx, cost(req)); err != nil {
 		return nil, err
 	}
-	resp := &mirror.ImportResponse{Partitions: make([]mirror.ImportResult, len(req.Partitions))}
+	resp := &mirror.ImportResponse{Partitions: make([]mirror.ImportResult, len(req.Partitions)+len(req.Probes))}
 	var denied error
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationAlter) {
 		denied = refusal{kerr.ClusterAuthorizationFailed, "importing needs ALTER on the cluster"}
+	}
+	for i, topic := range req.Probes {
+		if err := cmp.Or(denied, im.checkGuards(topic)); err != nil {
+			resp.Partitions[len(req.Partitions)+i] = failed(err)
+		}
 	}
 	var imports []backend.Import
 	var results []*mirror.ImportResult
@@ -94,7 +100,7 @@ func (im importer) importRecords(ctx context.Context, call handler.Call, req *mi
 
 // cost is the memory that a request takes. Batches are decompressed one at a time.
 func cost(req *mirror.ImportRequest) int64 {
-	var sum, decoder int64
+	sum, decoder := int64(len(req.Probes))*partitionMemory, int64(0)
 	for _, p := range req.Partitions {
 		sum += partitionMemory
 		for b, rest, err := record.Parse(p.Batches); err == nil; b, rest, err = record.Parse(rest) {
@@ -118,10 +124,8 @@ func (im importer) admit(ctx context.Context, call handler.Call, p *mirror.Impor
 	case im.mirrors == nil || p.Source == "" || p.Source != topic.Config.MirrorSource:
 		return in, backend.ErrNotMirror
 	}
-	if plugins := im.guards.Covering(topic.Name); len(plugins) > 0 {
-		return in, refusal{kerr.PolicyViolation, fmt.Sprintf(
-			"an import would bypass the Produce filter or middleware of %s; to allow that, add the plugin to the gateway's mirror.exempt_plugins",
-			strings.Join(plugins, ", "))}
+	if err := im.checkGuards(topic.Name); err != nil {
+		return in, err
 	}
 	if in.Batches, err = parseBatches(ctx, p, topic.Config.MaxDecompressedBytes); err != nil {
 		return in, err
@@ -132,6 +136,17 @@ func (im importer) admit(ctx context.Context, call handler.Call, p *mirror.Impor
 		im.audit.Imported(who, topic.Name, p.Source)
 	}
 	return in, im.raiseEpoch(p)
+}
+
+// checkGuards refuses a topic whose imports would bypass a plugin.
+func (im importer) checkGuards(topic string) error {
+	plugins := im.guards.Covering(topic)
+	if len(plugins) == 0 {
+		return nil
+	}
+	return refusal{kerr.PolicyViolation, fmt.Sprintf(
+		"an import would bypass the Produce filter or middleware of %s; to allow that, add the plugin to the gateway's mirror.exempt_plugins",
+		strings.Join(plugins, ", "))}
 }
 
 // raiseEpoch keeps a mirror's leader epoch above its source's. It refuses one from a wrong clock,

@@ -17,6 +17,9 @@ const ImportKey = apikey.ImportRecords
 type ImportRequest struct {
 	Version    int16
 	Partitions []Import
+	// Probes are names of topics, which need not exist. The result of each is POLICY_VIOLATION if
+	// imports into it would bypass a plugin.
+	Probes []string
 }
 
 // Import is the part of an [ImportRequest] for one partition.
@@ -38,7 +41,7 @@ type Import struct {
 	Batches []byte
 }
 
-// ImportResponse has one result for each partition of the request, in the same order.
+// ImportResponse has one result for each partition of the request, and then for each probe, in the same order.
 type ImportResponse struct {
 	Version        int16
 	ThrottleMillis int32
@@ -92,6 +95,10 @@ func (r *ImportRequest) AppendTo(dst []byte) []byte {
 		dst = kbin.AppendInt32(dst, p.SourceEpoch)
 		dst = kbin.AppendBytes(dst, p.Batches)
 	}
+	dst = kbin.AppendArrayLen(dst, len(r.Probes))
+	for _, topic := range r.Probes {
+		dst = kbin.AppendString(dst, topic)
+	}
 	return dst
 }
 
@@ -104,6 +111,10 @@ func (r *ImportRequest) ReadFrom(src []byte) error {
 			TopicID: b.Uuid(), Partition: b.Int32(), Source: b.String(), ExpectedEnd: b.Int64(), LogStart: b.Int64(),
 			SourceEpoch: b.Int32(), Batches: b.Bytes(),
 		}
+	}
+	r.Probes = make([]string, max(b.ArrayLen(), 0))
+	for i := range r.Probes {
+		r.Probes[i] = b.String()
 	}
 	return b.Complete()
 }

@@ -65,7 +65,7 @@ func TestAppendGapCoversEveryOffset(t *testing.T) {
 }
 
 func TestMessagesRoundTrip(t *testing.T) {
-	req := &mirror.ImportRequest{Partitions: []mirror.Import{{TopicID: [16]byte{1}, Partition: 2, Source: "s", ExpectedEnd: 3, LogStart: 4, SourceEpoch: 6, Batches: []byte{5}}}}
+	req := &mirror.ImportRequest{Partitions: []mirror.Import{{TopicID: [16]byte{1}, Partition: 2, Source: "s", ExpectedEnd: 3, LogStart: 4, SourceEpoch: 6, Batches: []byte{5}}}, Probes: []string{"t"}}
 	var gotReq mirror.ImportRequest
 	require.NoError(t, gotReq.ReadFrom(req.AppendTo(nil)))
 	require.Equal(t, req, &gotReq)

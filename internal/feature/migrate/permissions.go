@@ -111,6 +111,24 @@ func (p *planner) topicPermissions(ctx context.Context, _ *Plan) error {
 	return nil
 }
 
+// pluginRefusals reports the topics whose imports a plugin on the target would refuse.
+func (p *planner) pluginRefusals(ctx context.Context, _ *Plan) error {
+	open := slices.DeleteFunc(slices.Clone(p.survey.topics), func(t *topic) bool { return !p.same() || t.promoted() })
+	for names := range slices.Chunk(namesOf(open), topicsPerRequest) {
+		refusals, err := p.target.ProbeImports(ctx, names)
+		if err != nil {
+			return err
+		}
+		for i, why := range refusals {
+			if errors.Is(why, kerr.PolicyViolation) { // clusterPermissions reports a denial
+				p.denied[names[i]] = true
+				p.findings.add(Error, names[i], "the target will refuse the records: %v", why)
+			}
+		}
+	}
+	return nil
+}
+
 func (p *planner) reportMissing(subject string, side *cluster.Cluster, missing []string) {
 	if len(missing) > 0 {
 		p.denied[subject] = true

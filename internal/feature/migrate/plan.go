@@ -56,7 +56,7 @@ type planner struct {
 	profile  *profile
 	catalog  *topicconfig.Catalog
 	scanAll  bool
-	denied   map[string]bool // topics for which a permission is missing
+	denied   map[string]bool // topics for which a permission is missing, or that a plugin refuses
 	findings findings
 }
 
@@ -78,7 +78,9 @@ func (m *Migration) Plan(ctx context.Context, scanAll bool) (plan *Plan, err err
 	}
 	p.survey.report(&p.findings)
 	plan = &Plan{Topics: []PlannedTopic{}, Groups: []PlannedGroup{}, Offsets: m.offsets()}
-	for _, step := range []func(context.Context, *Plan) error{p.topicPermissions, p.topics, p.applications, p.groups, p.access, p.clusterPermissions, p.users} {
+	for _, step := range []func(context.Context, *Plan) error{
+		p.topicPermissions, p.pluginRefusals, p.topics, p.applications, p.groups, p.access, p.clusterPermissions, p.users,
+	} {
 		if err := step(ctx, plan); err != nil {
 			return nil, err
 		}

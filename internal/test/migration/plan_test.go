@@ -2,6 +2,7 @@ package migration
 
 import (
 	"bytes"
+	"context"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,7 +11,10 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
+	"github.com/iggykafka/gateway/plugin"
 )
 
 func TestPlanNamesMissingPermissions(t *testing.T) {
@@ -44,6 +48,21 @@ func TestPlanNamesMissingPermissions(t *testing.T) {
 		require.Contains(t, text(plan.Findings)+"\n", want)
 	}
 	require.Equal(t, "blocked", plan.Topics[0].Action)
+}
+
+func TestPlanPredictsTheRefusalOfAFilter(t *testing.T) {
+	t.Parallel()
+	pass := func(context.Context, handler.Call, *plugin.Record) error { return nil }
+	p := ordersBetween(t, start(t), start(t, plugin.New("checks", plugin.Filter{Topics: []string{"orders"}, Produce: pass})))
+	p.source.Create(t, "refunds", 1)
+	require.False(t, migrate.HasErrors(p.plan().Findings), "produced records pass the filter")
+	p.same()
+	for _, other := range []string{"create", "resume"} {
+		plan := p.plan()
+		require.Regexp(t, "error: orders: the target will refuse the records: .*of checks;.*mirror.exempt_plugins", text(plan.Findings))
+		require.Equal(t, []string{"blocked", other}, []string{plan.Topics[0].Action, plan.Topics[1].Action})
+		require.Contains(t, p.fail(), "mirror.exempt_plugins")
+	}
 }
 
 func TestPlanEstimatesTheSizeOnTheTarget(t *testing.T) {

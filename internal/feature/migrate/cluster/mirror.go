@@ -68,6 +68,22 @@ func (c *Cluster) Import(ctx context.Context, imports []Import) []Imported {
 	return results
 }
 
+// ProbeImports returns why a plugin would refuse imports into each of some topics, which need not exist. It retries.
+func (c *Cluster) ProbeImports(ctx context.Context, topics []string) (refusals []error, _ error) {
+	req := mirror.ImportRequest{Probes: topics}
+	err := c.Retry(ctx, func() error {
+		resp, err := req.RequestWith(ctx, c.Client)
+		if err != nil || len(resp.Partitions) != len(topics) {
+			return cmp.Or(err, errOmitted)
+		}
+		for _, p := range resp.Partitions {
+			refusals = append(refusals, Refusal(p.ErrorCode, p.ErrorMessage))
+		}
+		return nil
+	})
+	return refusals, err
+}
+
 // ImportedEnds returns the offsets at which the imported records of a topic end. They have leader
 // epoch 0, and the records after its promotion a later one. It retries.
 func (c *Cluster) ImportedEnds(ctx context.Context, t Topic) (map[Partition]int64, error) {
