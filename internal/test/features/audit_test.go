@@ -86,11 +86,12 @@ func TestChangesAreAudited(t *testing.T) {
 		send(controller, request(kmsg.WriteTxnMarkers, 1, `{"Markers":[{"ProducerID":7,"Topics":[{"Topic":"b","Partitions":[0]}]}]}`),
 			"PRODUCER 7 [topic b, commit=false] refused [UNKNOWN_TOPIC_OR_PARTITION]")
 		send(controller, request(kmsg.OffsetCommit, 8, `{"Group":"g","Generation":-1,"Topics":[{"Topic":"a","Partitions":[{"Partition":0},{"Partition":1}]}]}`))
-		send(controller, request(kmsg.OffsetDelete, 0, `{"Group":"g",`+partition+`}`), "GROUP g [a] made")
-		send(controller, request(kmsg.OffsetDelete, 0, `{"Group":"h",`+partition+`}`), "GROUP h [a] refused [GROUP_ID_NOT_FOUND]")
+		send(controller, request(kmsg.OffsetDelete, 0, `{"Group":"g",`+partition+`}`), "GROUP g [topic a partition 0] made")
+		send(controller, request(kmsg.OffsetDelete, 0, `{"Group":"h",`+partition+`}`), "GROUP h [topic a partition 0] refused [GROUP_ID_NOT_FOUND]")
 		send(controller, request(kmsg.DeleteGroups, 2, `{"Groups":["g"]}`), "GROUP g made")
-		send(controller, request(kmsg.AlterShareGroupOffsets, 0, `{"GroupID":"s",`+partition+`}`), "GROUP s [a] made")
-		send(controller, request(kmsg.DeleteShareGroupOffsets, 0, `{"GroupID":"s","Topics":[{"Topic":"a"}]}`), "GROUP s [a] made")
+		send(controller, request(kmsg.AlterShareGroupOffsets, 0, `{"GroupID":"s","Topics":[{"Topic":"a","Partitions":[{"Partition":1,"StartOffset":7}]}]}`),
+			"GROUP s [topic a partition 1 to offset 7] made")
+		send(controller, request(kmsg.DeleteShareGroupOffsets, 0, `{"GroupID":"s","Topics":[{"Topic":"a"}]}`), "GROUP s [topic a] made")
 		send(member, &kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: 5000, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: created.Topics[0].TopicID}}}, "TOPIC a made")
 		send(member, request(kmsg.DeleteTopics, 5, `{"TopicNames":["c"]}`), "TOPIC c made")
 		require.Len(t, hosts, 1, "forwarded requests have the same address as direct ones")

@@ -141,15 +141,19 @@ func (l *List) describe(req kmsg.Request) bool {
 		}
 	case *kmsg.OffsetDeleteRequest:
 		for _, t := range req.Topics {
-			l.add(t.Topic, "GROUP", req.Group, t.Topic)
+			l.add(t.Topic, "GROUP", req.Group, each(t.Partitions, func(p kmsg.OffsetDeleteRequestTopicPartition) string {
+				return fmt.Sprintf("topic %s partition %d", t.Topic, p.Partition)
+			})...)
 		}
 	case *kmsg.AlterShareGroupOffsetsRequest:
 		for _, t := range req.Topics {
-			l.add(t.Topic, "GROUP", req.GroupID, t.Topic)
+			l.add(t.Topic, "GROUP", req.GroupID, each(t.Partitions, func(p kmsg.AlterShareGroupOffsetsRequestTopicPartition) string {
+				return fmt.Sprintf("topic %s partition %d to offset %d", t.Topic, p.Partition, p.StartOffset)
+			})...)
 		}
 	case *kmsg.DeleteShareGroupOffsetsRequest:
 		for _, t := range req.Topics {
-			l.add(t.Topic, "GROUP", req.GroupID, t.Topic)
+			l.add(t.Topic, "GROUP", req.GroupID, "topic "+t.Topic)
 		}
 	default:
 		return false

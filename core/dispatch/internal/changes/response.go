@@ -6,14 +6,11 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/outcome"
 )
-
-// inconclusive are the errors after which a change may have taken effect.
-var inconclusive = []int16{kerr.RequestTimedOut.Code, kerr.UnknownServerError.Code, kerr.KafkaStorageError.Code, kerr.CoordinatorNotAvailable.Code}
 
 // Outcomes yields the changes with their outcomes. resp is nil if the handler has failed.
 func (l *List) Outcomes(resp kmsg.Response) iter.Seq[security.Change] {
@@ -24,7 +21,7 @@ func (l *List) Outcomes(resp kmsg.Response) iter.Seq[security.Change] {
 			if len(r.codes) == 0 && overall != 0 {
 				r.codes = []int16{overall}
 			}
-			e.Resource, e.Outcome = valueOr(r.name, e.Resource), outcome(r.codes)
+			e.Resource, e.Outcome = valueOr(r.name, e.Resource), outcome.Of(r.codes...)
 			e.Errors = slices.DeleteFunc(slices.Clone(r.codes), func(code int16) bool { return code == 0 })
 			changes := []security.Change{e.Change}
 			if deleted, ok := resp.(*kmsg.DeleteACLsResponse); ok && e.Outcome == security.ChangeMade {
@@ -39,20 +36,10 @@ func (l *List) Outcomes(resp kmsg.Response) iter.Seq[security.Change] {
 	}
 }
 
-func outcome(codes []int16) security.Outcome {
-	switch {
-	case slices.Contains(codes, 0):
-		return security.ChangeMade
-	case len(codes) == 0, slices.ContainsFunc(codes, func(code int16) bool { return slices.Contains(inconclusive, code) }):
-		return security.ChangeUnknown
-	}
-	return security.ChangeRefused
-}
-
 func deletedACLs(r kmsg.DeleteACLsResponseResult) (changes []security.Change) {
 	for _, a := range r.MatchingACLs {
 		changes = append(changes, security.Change{
-			ResourceType: a.ResourceType.String(), Resource: a.ResourceName, Outcome: outcome([]int16{a.ErrorCode}),
+			ResourceType: a.ResourceType.String(), Resource: a.ResourceName, Outcome: outcome.Of(a.ErrorCode),
 			Details: acl(a.Principal, a.Host, a.PermissionType, a.Operation, a.ResourcePatternType),
 		})
 	}
