@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the programs that `make test-clients` needs and that are not on PATH yet, with
 # apt-get (Debian 12 or later; through sudo unless run as root). On another system, install
-# the programs listed below with its package manager.
+# the programs listed below with its package manager. helm comes from conda-forge, if micromamba is on PATH.
 #
 # The client libraries need no root: on their first run the tests download the pinned
 # versions with Maven, pip and npm into .cache.
@@ -25,13 +25,23 @@ has chromium-headless-shell || has chromium || has chromium-browser || has googl
 # deploy/prometheus, in `make test-system`. Debian 12 has promtool only in the server's package.
 has promtool || if grep -qs '^12' /etc/debian_version; then need prometheus; else need promtool; fi
 
+sudo=
+[ "$(id -u)" = 0 ] || sudo=sudo
+
+# deploy/helm, in `make test-system`. Debian has no helm, and the chart's tests are skipped without it.
+if ! has helm && has micromamba; then
+	prefix=$(mktemp -d)
+	micromamba create --quiet --yes --prefix "$prefix/env" --channel conda-forge kubernetes-helm &&
+		$sudo install "$prefix/env/bin/helm" /usr/local/bin/helm || true
+	rm -rf "$prefix"
+fi
+has helm || echo "helm is not installed, so the tests of the chart will be skipped" >&2
+
 [ -n "$packages" ] || exit 0
 if ! has apt-get; then
 	echo "apt-get not found; install the equivalents of these Debian packages:$packages" >&2
 	exit 1
 fi
-sudo=
-[ "$(id -u)" = 0 ] || sudo=sudo
 echo "installing:$packages"
 $sudo apt-get update -qq
 # shellcheck disable=SC2086 # one argument for each package
