@@ -5,9 +5,12 @@
 #
 # The arguments are the name that all gateways share, the Iggy server's name, and each gateway's
 # own name. Each host gets a directory with its files. Existing files are kept, so run it again to
-# add a gateway, or after you delete a host's tls.crt to renew it.
+# add a gateway, or after you delete a host's tls.crt to renew it. It needs kafka-gateway and openssl.
 set -eu
 [ $# -ge 3 ] || { echo "usage: $0 SHARED_NAME IGGY_HOST GATEWAY_HOST..." >&2; exit 2; }
+for program in kafka-gateway openssl; do
+	command -v $program >/dev/null || { echo "$0: $program is not on PATH" >&2; exit 1; }
+done
 shared=$1 iggy=$2
 shift 2
 umask 077

@@ -1,14 +1,24 @@
-# List your gateways. Without a replica, remove the second job.
+# For a primary and its replica. See docs/production.md.
+# On Iggy, list all gateways, and remove the service labels and the second job.
+# After a promotion, remove the primary and the second job.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
-rule_files: [../prometheus/alerts.yaml]
+rule_files: [../prometheus/alerts.yaml] # also right for /etc/prometheus
+# Alerts notify nobody without an Alertmanager (Debian: prometheus-alertmanager) that has a receiver.
+# alerting: {alertmanagers: [{static_configs: [{targets: ["localhost:9093"]}]}]}
+# Its default port is also the gateway's, so run it on another machine.
 scrape_configs:
   - job_name: kafka-gateway
     scheme: https
     tls_config: {ca_file: /etc/prometheus/kafka-ca.crt}
     static_configs:
-      - targets: ["kafka-1.example.com:9644", "kafka-2.example.com:9644"]
+      # Gateways with the same service label count as one deployment, so a ready replica would
+      # hide a primary that does not serve. Standbys and active gateways on Iggy must share it.
+      - targets: ["kafka-1.example.com:9644"]
+        labels: {service: primary}
+      - targets: ["kafka-2.example.com:9644"]
+        labels: {service: replica}
   - job_name: kafka-gateway-replica
     static_configs:
       - targets: ["kafka-2.example.com:9095"]
