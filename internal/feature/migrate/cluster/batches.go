@@ -41,7 +41,7 @@ func (b *Batches) Add(ctx context.Context, c *Chunk, from int64, limit int) (add
 func (b *Batches) addFirst(ctx context.Context, c *Chunk, raw []byte, rebuildLimit int) error {
 	batch, _, err := record.Parse(raw)
 	if err != nil || batch.BaseOffset < c.Next || batch.Count == 0 || c.hidden(batch) {
-		return b.rebuild(ctx, c, raw, batch.LogAppendTime(), rebuildLimit)
+		return b.rebuild(ctx, c, raw, batch.LogAppendTime() || messageHasLogAppendTime(raw), rebuildLimit)
 	}
 	if b.Bytes, err = mirror.AppendBatch(mirror.AppendGap(b.Bytes, b.end, batch.BaseOffset), batch); err != nil {
 		return err

@@ -20,6 +20,11 @@ const (
 	logAppendTime = 1 << 3
 )
 
+// messageHasLogAppendTime reports whether raw is a message of format 1 whose timestamp the broker has set.
+func messageHasLogAppendTime(raw []byte) bool {
+	return len(raw) > atAttributes && raw[atMagic] == 1 && raw[atAttributes]&logAppendTime != 0
+}
+
 // readMessageSet reads the formats before Kafka 0.11, which old logs can still hold.
 func (c *Chunk) readMessageSet(_ context.Context, raw []byte, visit func(*Record) bool) error {
 	p, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: c.Next},
@@ -31,7 +36,7 @@ func (c *Chunk) readMessageSet(_ context.Context, raw []byte, visit func(*Record
 		out := Record{Offset: r.Offset, Timestamp: -1, Key: r.Key, Value: r.Value, Codec: record.Codec(r.Attrs.CompressionType())}
 		switch {
 		case raw[atMagic] == 0:
-		case raw[atAttributes]&logAppendTime != 0: // the broker stamps only the outer message
+		case messageHasLogAppendTime(raw): // the broker stamps only the outer message
 			out.Timestamp = int64(binary.BigEndian.Uint64(raw[atTimestamp:])) // #nosec G115 -- a signed field
 		default:
 			out.Timestamp = r.Timestamp.UnixMilli()

@@ -64,7 +64,15 @@ func TestLZ4OfFormat0(t *testing.T) {
 
 func TestLogAppendTimeOfFormat1(t *testing.T) {
 	inner := sealed((&kmsg.MessageV1{Magic: 1, Timestamp: 11, Value: []byte("v1")}).AppendTo(nil))
-	all, err := readAll(t, sealed((&kmsg.MessageV1{Offset: 5, Magic: 1, Attributes: 3 | logAppendTime, Timestamp: 99, Value: lz4Frame(t, inner)}).AppendTo(nil)))
+	source := sealed((&kmsg.MessageV1{Offset: 5, Magic: 1, Attributes: 3 | logAppendTime, Timestamp: 99, Value: lz4Frame(t, inner)}).AppendTo(nil))
+	all, err := readAll(t, source)
 	require.NoError(t, err)
 	require.Equal(t, []Record{{Offset: 5, Timestamp: 99, Value: []byte("v1"), Codec: record.LZ4}}, all)
+
+	log, err := imported(t, newChunk(&kmsg.FetchResponseTopicPartition{RecordBatches: source}, 5, Committed), 1<<20)
+	require.NoError(t, err)
+	batch, _, err := record.Parse(log)
+	require.NoError(t, err)
+	require.True(t, batch.LogAppendTime(), "the copy keeps the timestamp type")
+	require.EqualValues(t, 99, batch.MaxTimestamp)
 }
