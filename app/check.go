@@ -16,7 +16,7 @@ import (
 
 // bounds are the minimum and maximum of a number, in its own unit: bytes, or nanoseconds for a
 // duration.
-type bounds struct{ least, most int64 }
+type bounds struct{ min, max int64 }
 
 // maxDuration limits durations, so that adding one to the current time never overflows.
 const maxDuration = int64(100 * 365 * 24 * time.Hour)
@@ -27,13 +27,13 @@ const maxDuration = int64(100 * 365 * 24 * time.Hour)
 func boundsOf(k config.Key) bounds {
 	b := bounds{1, math.MaxInt64}
 	if k.Zero {
-		b.least = 0
+		b.min = 0
 	}
 	switch _, bits := k.Int(); {
 	case k.Kind() == config.Duration:
-		b.most = maxDuration
+		b.max = maxDuration
 	case bits == 32:
-		b.most = math.MaxInt32
+		b.max = math.MaxInt32
 	}
 	switch k.Pattern {
 	case "groups.min_session_timeout", "groups.max_session_timeout": // int32 of ms on the wire
@@ -56,8 +56,8 @@ func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	keys = slices.DeleteFunc(keys, func(k config.Key) bool { return r.Rejected(k.Name) || l.unused(k.Name) })
 	for _, k := range keys {
 		if n, bits := k.Int(); bits > 0 && !strings.HasPrefix(k.Name, "plugins.") {
-			if b := boundsOf(k); n < b.least || n > b.most {
-				r.Reject(k.Name, "%s is out of range; set %s to %s", k, k.FormatInt(b.least), k.FormatInt(b.most))
+			if b := boundsOf(k); n < b.min || n > b.max {
+				r.Reject(k.Name, "%s is out of range; set %s to %s", k, k.FormatInt(b.min), k.FormatInt(b.max))
 			}
 		}
 		for _, err := range unknown[k.Name] {

@@ -33,26 +33,26 @@ func (l loaded) checklist(s doctor.Setup, report doctor.Report) doctor.Report {
 		l.checkRedundancy().findings("redundancy", ""),
 		checkMemory(uint64(max(s.Memory, 0)), available, known).findings("memory size", "there is enough memory for peak load"),
 		checkWarnings(report).findings("warnings", "the other checks found no problem"),
-		item{unchecked: "the firewall, the stored ACLs, the disk's size, alerts and backups"}.findings("environment", ""),
+		checklistItem{unchecked: "the firewall, the stored ACLs, the disk's size, alerts and backups"}.findings("environment", ""),
 	)
 }
 
-// item is the result for one item of the checklist.
-type item struct {
+// checklistItem is the result for one item of the checklist.
+type checklistItem struct {
 	failures doctor.Report
 	// unchecked names what doctor cannot see. Such an item is never reported as OK.
 	unchecked string
 }
 
 // require records a failure unless the condition holds.
-func (i *item) require(holds bool, problem, remedy string) {
+func (i *checklistItem) require(holds bool, problem, remedy string) {
 	if !holds {
 		i.failures = append(i.failures, doctor.Finding{Status: doctor.Fail, Text: problem, Remedy: remedy})
 	}
 }
 
 // findings returns the item's failures, or else what was not checked, or else the text passed.
-func (i item) findings(name, passed string) doctor.Report {
+func (i checklistItem) findings(name, passed string) doctor.Report {
 	switch {
 	case i.failures != nil:
 		for n := range i.failures {
@@ -65,7 +65,7 @@ func (i item) findings(name, passed string) doctor.Report {
 	return doctor.Report{{Check: name, Status: doctor.OK, Text: passed}}
 }
 
-func (l loaded) checkEncryption(s doctor.Setup) (i item) {
+func (l loaded) checkEncryption(s doctor.Setup) (i checklistItem) {
 	for _, at := range s.Listeners {
 		i.require(at.Encrypted(), fmt.Sprintf("%s (%s) does not use TLS", at.Listen, at.Key), "set its protocol to SASL_SSL")
 	}
@@ -73,7 +73,7 @@ func (l loaded) checkEncryption(s doctor.Setup) (i item) {
 	return i
 }
 
-func (l loaded) checkAuthentication() (i item) {
+func (l loaded) checkAuthentication() (i checklistItem) {
 	usesSASL := false
 	for _, at := range l.Server.All() {
 		name := fmt.Sprintf("%s (%slisten)", at.Listen, at.Section)
@@ -94,7 +94,7 @@ func (l loaded) checkAuthentication() (i item) {
 	return i
 }
 
-func (l loaded) checkAccess(s doctor.Setup) (i item) {
+func (l loaded) checkAccess(s doctor.Setup) (i checklistItem) {
 	i.require(s.Authorizer, "there is no authorizer, so every client may do everything", "set authorization.authorizer to acls")
 	i.require(!s.Strangers, "clients get access without an ACL", "unset authorization.allow_if_no_acl, and remove User:ANONYMOUS from authorization.super_users")
 	i.require(l.Audit.Enabled, "the audit log is disabled", "set audit.enabled")
@@ -106,13 +106,13 @@ func (l loaded) checkAccess(s doctor.Setup) (i item) {
 	return i
 }
 
-func checkAdminListener(s doctor.Setup) (i item) {
+func checkAdminListener(s doctor.Setup) (i checklistItem) {
 	i.require(s.Admin != "", "there is no admin listener, so nothing can be monitored", "set admin.listen")
 	i.require(s.AdminTLS && s.BasicAuth, "the console lacks TLS or a login", "set admin.certificate, admin.key and admin.basic_auth")
 	return i
 }
 
-func (l loaded) checkSecrets(s doctor.Setup) (i item) {
+func (l loaded) checkSecrets(s doctor.Setup) (i checklistItem) {
 	if s.Storage == string(chosen.Iggy) {
 		i.require(l.Iggy.TokenFile != "" || l.Iggy.Token != "" && strings.HasPrefix(l.origin["iggy.token"], "env "),
 			"the gateway has no Iggy token from a file of its own or from the environment", "create a token, and set iggy.token_file")
@@ -135,7 +135,7 @@ func (l loaded) isPluginSecret(k config.Key) bool {
 	return k.OfPlugin() && (k.Secret || k.Path) && l.origin[k.Name] != ""
 }
 
-func (l loaded) checkDurability() (i item) {
+func (l loaded) checkDurability() (i checklistItem) {
 	i.require(l.Groups.Coordinator != "memory", "groups are kept only in memory", "set groups.coordinator to durable")
 	switch chosen.Choice(l.Storage.Backend) {
 	case chosen.Embedded:
@@ -154,26 +154,26 @@ func (l loaded) checkDurability() (i item) {
 	return i
 }
 
-func (l loaded) checkRedundancy() (i item) {
+func (l loaded) checkRedundancy() (i checklistItem) {
 	if l.Storage.Backend != string(chosen.Iggy) {
-		return item{unchecked: "whether a replica follows this gateway"}
+		return checklistItem{unchecked: "whether a replica follows this gateway"}
 	}
 	i.require(l.Iggy.Standby || l.ScaleOut.Enabled, "no other gateway can take over", "set iggy.standby or scale_out.enabled")
 	i.unchecked = "whether another gateway runs on another machine"
 	return i
 }
 
-func checkMemory(budgets, available uint64, known bool) (i item) {
+func checkMemory(budgets, available uint64, known bool) (i checklistItem) {
 	need := memoryFactor * budgets
 	if !known {
-		return item{unchecked: "whether " + humanize.IBytes(need) + " of memory are available"}
+		return checklistItem{unchecked: "whether " + humanize.IBytes(need) + " of memory are available"}
 	}
 	i.require(available >= need, fmt.Sprintf("peak load needs %s of memory, and %s is available", humanize.IBytes(need), humanize.IBytes(available)),
 		"give the gateway more memory, or lower memory_budget and groups.memory_budget")
 	return i
 }
 
-func checkWarnings(report doctor.Report) (i item) {
+func checkWarnings(report doctor.Report) (i checklistItem) {
 	var checks []string
 	for _, f := range report {
 		if (f.Status == doctor.Warn || f.Status == doctor.Fail) && !slices.Contains(checks, f.Check) {

@@ -62,9 +62,9 @@ func addVersion(root *cobra.Command, flags *configFlags) {
 	flags.addTo(c)
 	c.Flags().Lookup("config").Hidden = true
 	root.AddCommand(c)
-	asked, serve := root.Flags().Bool("version", false, "print version and build information"), root.RunE
+	wantVersion, serve := root.Flags().Bool("version", false, "print version and build information"), root.RunE
 	root.RunE = func(root *cobra.Command, args []string) error {
-		if *asked {
+		if *wantVersion {
 			writeVersion(root.OutOrStdout(), readBuild())
 			return nil
 		}

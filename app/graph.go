@@ -39,8 +39,8 @@ func (l loaded) build(log *zap.Logger, modules ...fx.Option) (*fx.App, error) {
 	return app, nil
 }
 
-// cause removes fx's chain of dependencies from an error, since it tells an operator nothing.
-func cause(err error) error { return wiring.Cause(err) }
+// rootCause removes fx's chain of dependencies from an error, since it tells an operator nothing.
+func rootCause(err error) error { return wiring.Cause(err) }
 
 // options returns the fx options that supply the configuration sections, the logger and the metrics
 // registry to the modules.

@@ -93,9 +93,9 @@ func configCommand(flags *configFlags) *cobra.Command {
 	}, func(p program, l loaded, _ []string) error {
 		return config.WriteValues(p.out, l.tree().Keys(), l.origin)
 	})
-	asked, show := c.Flags().Bool("example", false, "print a configuration file with all keys and their defaults"), c.RunE
+	wantExample, show := c.Flags().Bool("example", false, "print a configuration file with all keys and their defaults"), c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if !*asked {
+		if !*wantExample {
 			return show(c, args)
 		}
 		if flags.err == nil {

@@ -41,8 +41,8 @@ var (
 	brokerSetting = regexp.MustCompile(`^(advertised|alter|auto|background|broker|compression|connections?|controlled|controller|create|delegation|` +
 		`early|fetch|group|inter|leader|listener|log|max|metadata|metrics?|min|num|offsets|principal|process|producer|queued|quota|remote|replica|` +
 		`request|sasl|security|share|socket|ssl|transaction|unclean|zookeeper)\.`)
-	// ofListener matches the prefix with which a security setting applies to one listener.
-	ofListener = regexp.MustCompile(`^listener\.name\..*\.((?:sasl|ssl)\.)`)
+	// listenerPrefix matches the prefix with which a security setting applies to one listener.
+	listenerPrefix = regexp.MustCompile(`^listener\.name\..*\.((?:sasl|ssl)\.)`)
 	// coarseTime matches the settings in hours or minutes that also have a variant in milliseconds.
 	coarseTime = regexp.MustCompile(`^(log\.(?:retention|roll|roll\.jitter))\.(?:hours|minutes)$`)
 )
@@ -79,7 +79,7 @@ func kafkaVariables(environ []string) (findings doctor.Report) {
 // replacementOf returns advice on what to use instead of a broker setting, or "" if there is no
 // equivalent.
 func replacementOf(setting string) string {
-	setting = coarseTime.ReplaceAllString(ofListener.ReplaceAllString(setting, "$1"), "$1.ms")
+	setting = coarseTime.ReplaceAllString(listenerPrefix.ReplaceAllString(setting, "$1"), "$1.ms")
 	use := func(key string) string { return fmt.Sprintf("use the key %s (%s)", key, config.EnvName(key)) }
 	for _, pair := range kafkaKeys {
 		if matched, _ := path.Match(pair[0], setting); matched { // the patterns are valid

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// ownChoices holds the valid values of the enum keys that do not select a module.
-var ownChoices = map[string][]string{
+// enumChoices holds the valid values of the enum keys that do not select a module.
+var enumChoices = map[string][]string{
 	"storage.backend":               chosen.Choices(),
 	"groups.retain_client_identity": {string(coordinator.Auto), string(coordinator.On), string(coordinator.Off)},
 	"admin.sensitive_pages":         {admin.SensitiveAuto, admin.SensitiveOn, admin.SensitiveOff},
@@ -37,7 +37,7 @@ var spellings = map[string][]string{
 func normalizeChoices(keys []config.Key, ofModules map[string][]string) map[string][]error {
 	unknown := map[string][]error{}
 	for _, k := range keys {
-		choices, own := ofModules[k.Pattern], ownChoices[k.Pattern]
+		choices, own := ofModules[k.Pattern], enumChoices[k.Pattern]
 		// Modules can add backends, so the built-in list may be incomplete if their graph failed.
 		if choices == nil && (ofModules != nil || k.Name != "storage.backend") {
 			choices = own

@@ -148,7 +148,7 @@ func (p program) withStore(ctx context.Context, l loaded, work func(context.Cont
 		err = fmt.Errorf("ended by a signal (%v)", s)
 	}
 	cancel()
-	return errors.Join(err, p.stop(app, stopGrace))
+	return errors.Join(err, p.stop(app, closeTimeout))
 }
 
 // checkStoreExists returns an error if storage.dir does not exist. That happens when the path is

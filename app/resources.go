@@ -39,26 +39,26 @@ func (c Config) wantedDescriptors() descriptors {
 	return d
 }
 
-// within lowers connections and segments until all descriptors fit the limit on open files, so that
+// fitTo lowers connections and segments until all descriptors fit the limit on open files, so that
 // neither use can starve the other. A limit of 0 changes nothing. A value that the user changed is
 // kept if it leaves enough for the other. Otherwise segment files get a quarter of the available
 // descriptors, or more if connections do not need them.
-func (d descriptors) within(limit int) descriptors {
+func (d descriptors) fitTo(limit int) descriptors {
 	// Under a very low limit, rely on the reserve not being used up all at once.
 	available := limit - min(d.reserved, limit/2)
 	if limit == 0 || d.connections <= available-d.segments {
 		return d
 	}
 	defaults := DefaultConfig()
-	least := min(d.segments, embedded.MinOpenFiles)
-	share := max(available-d.connections, available/4, least)
+	minSegments := min(d.segments, embedded.MinOpenFiles)
+	forSegments := max(available-d.connections, available/4, minSegments)
 	switch {
 	case d.segments != defaults.Storage.OpenFiles && d.segments <= available/4*3:
-		share = d.segments
-	case d.connections != defaults.Server.MaxConnections && d.connections <= available-least:
-		share = available - d.connections
+		forSegments = d.segments
+	case d.connections != defaults.Server.MaxConnections && d.connections <= available-minSegments:
+		forSegments = available - d.connections
 	}
-	d.segments = min(d.segments, share)
+	d.segments = min(d.segments, forSegments)
 	d.connections = min(d.connections, max(1, available-d.segments))
 	return d
 }
@@ -66,7 +66,7 @@ func (d descriptors) within(limit int) descriptors {
 // withinOpenFiles returns the configuration, fitted to the limit on open files.
 func (l loaded) withinOpenFiles() Config {
 	c := l.Config
-	d := c.wantedDescriptors().within(l.limits.OpenFiles)
+	d := c.wantedDescriptors().fitTo(l.limits.OpenFiles)
 	if c.Server.MaxConnections = d.connections; d.segments > 0 {
 		c.Storage.OpenFiles = d.segments
 	}
@@ -95,7 +95,7 @@ func (c Config) fetchMemory() int64 {
 // logLimits logs how the limits of the process affect the configuration.
 func (l loaded) logLimits(log *zap.Logger) {
 	wanted := l.wantedDescriptors()
-	if got := wanted.within(l.limits.OpenFiles); got != wanted {
+	if got := wanted.fitTo(l.limits.OpenFiles); got != wanted {
 		fields := []zap.Field{
 			zap.Int("limit", l.limits.OpenFiles), zap.Int("needed", wanted.connections+wanted.segments+wanted.reserved),
 			zap.Int("max_connections", got.connections),

@@ -34,7 +34,7 @@ func TestDescriptorsFitTheLimit(t *testing.T) {
 		"a limit below the minimum":  {20, 10_000, 1000, 1, 16},
 	} {
 		require.Equal(t, descriptors{c.wantConnections, c.wantSegments, reserved},
-			descriptors{c.connections, c.segments, reserved}.within(c.limit), name)
+			descriptors{c.connections, c.segments, reserved}.fitTo(c.limit), name)
 	}
 }
 

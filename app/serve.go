@@ -20,8 +20,8 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
 )
 
-// stopGrace is the time that the gateway has to close its files, in addition to the drain time.
-const stopGrace = 5 * time.Second
+// closeTimeout is the time that the gateway has to close its files, in addition to the drain time.
+const closeTimeout = 5 * time.Second
 
 // errSecondSignal means that a second signal interrupted the graceful shutdown.
 var errSecondSignal = errors.New("ended by a second signal before all requests were answered")
@@ -76,7 +76,7 @@ func (p program) runGateway(ctx context.Context, l loaded, log *zap.Logger) erro
 
 // shutdownTimeout bounds a graceful shutdown.
 func (l loaded) shutdownTimeout() time.Duration {
-	timeout := l.Server.ShutdownDrain + stopGrace
+	timeout := l.Server.ShutdownDrain + closeTimeout
 	if l.ScaleOut.Enabled {
 		timeout += scaleout.HandoverTime
 	}
@@ -177,7 +177,7 @@ func (p program) stop(app *fx.App, within time.Duration) error {
 	select {
 	case err := <-stopped:
 		if err != nil {
-			return fmt.Errorf("the shutdown failed: %w", cause(err))
+			return fmt.Errorf("the shutdown failed: %w", rootCause(err))
 		}
 		return nil
 	case <-p.signals:
@@ -199,7 +199,7 @@ func (s shutdowner) Shutdown(...fx.ShutdownOption) error {
 // cause reduces an fx error to what an operator needs. If a line begins with one or more
 // configuration keys, it appends the origin of the value, as for all configuration errors.
 func (l loaded) cause(err error) error {
-	err = cause(err)
+	err = rootCause(err)
 	lines := strings.Split(err.Error(), "\n")
 	for i, line := range lines {
 		keys, _, _ := strings.Cut(line, ": ")

@@ -13,9 +13,9 @@ import (
 // Several gateways that use the same Iggy streams should have the same configuration. This file
 // collects the settings that the Iggy backend compares between them.
 
-// ownKeys holds the patterns of the keys that are not compared, because each gateway may have its
-// own value: its identity, addresses, capacity and monitoring, and how it reaches Iggy.
-var ownKeys = []string{
+// perGatewayKeys holds the patterns of the keys that are not compared, because each gateway may
+// have its own value: its identity, addresses, capacity and monitoring, and how it reaches Iggy.
+var perGatewayKeys = []string{
 	"node_id", "*listen", "*advertise", "scale_out.*", "storage.*", "admin.*", "log.*", "metrics.*", "tracing.*",
 	"memory_budget", "*max_connections", "*connection_rate", "shutdown_drain",
 	"iggy.address", "iggy.username", "iggy.tls.*", "iggy.connections.*", "iggy.cache_bytes", "iggy.compaction.*", "iggy.standby", "iggy.accept_*",
@@ -35,12 +35,12 @@ func (l loaded) iggyOptions(plugins wiring.Plugins) iggy.Options {
 	return iggy.Options{ProducerExpiration: l.Producer.IDExpiration, Shared: shared}
 }
 
-// sharedValues returns the settings to compare, by key. It omits secrets, file paths and ownKeys,
-// and adds the names of the listeners.
+// sharedValues returns the settings to compare, by key. It omits secrets, file paths and
+// perGatewayKeys, and adds the names of the listeners.
 func (l loaded) sharedValues() map[string]string {
 	values := map[string]string{}
 	for _, k := range l.tree().Keys() {
-		if !k.Secret && !k.Path && !slices.ContainsFunc(ownKeys, func(pattern string) bool { return !k.OfPlugin() && matchesKey(pattern, k) }) {
+		if !k.Secret && !k.Path && !slices.ContainsFunc(perGatewayKeys, func(pattern string) bool { return !k.OfPlugin() && matchesKey(pattern, k) }) {
 			values[k.Name] = k.String()
 		}
 	}

@@ -65,7 +65,7 @@ func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *gr
 		return false, l.cause(errWrongSecret)
 	case !stopping && err != nil && (g.iggy.LeaseLost() || errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown)):
 		time.Sleep(restartDelay)
-		return true, cause(err)
+		return true, rootCause(err)
 	case err != nil:
 		return false, l.cause(err)
 	}
@@ -74,7 +74,7 @@ func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *gr
 			return false, errors.Join(err, p.stop(g.app, l.shutdownTimeout()))
 		}
 	}
-	if err := g.abandon(log, stopGrace+3*l.Iggy.RequestTimeout); err != nil {
+	if err := g.abandon(log, closeTimeout+3*l.Iggy.RequestTimeout); err != nil {
 		return false, err
 	}
 	return true, errLeaseLost
@@ -114,10 +114,10 @@ func (g *graph) abandon(log *zap.Logger, within time.Duration) error {
 	defer cancel()
 	err := g.app.Stop(ctx)
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("the gateway lost its lease and could not stop serving: %w", cause(err))
+		return fmt.Errorf("the gateway lost its lease and could not stop serving: %w", rootCause(err))
 	}
 	if err != nil {
-		log.Warn("errors while stopping after the loss of the lease", zap.Error(cause(err)))
+		log.Warn("errors while stopping after the loss of the lease", zap.Error(rootCause(err)))
 	}
 	return nil
 }

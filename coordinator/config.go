@@ -130,36 +130,36 @@ func (c Config) WithDefaults() Config {
 // Validate returns one error for each problem in the configuration, or nil if there is
 // none. Each error includes the full name of the configuration key.
 func (c Config) Validate() []error {
-	var faults []error
-	fault := func(key, format string, args ...any) {
-		faults = append(faults, fmt.Errorf("groups."+key+": "+format, args...))
+	var errs []error
+	invalid := func(key, format string, args ...any) {
+		errs = append(errs, fmt.Errorf("groups."+key+": "+format, args...))
 	}
 	positive := func(key string, value any, ok bool) {
 		if !ok {
-			fault(key, "%v is not positive", value)
+			invalid(key, "%v is not positive", value)
 		}
 	}
 	notNegative := func(key string, d time.Duration) {
 		if d < 0 {
-			fault(key, "%v is negative", d)
+			invalid(key, "%v is negative", d)
 		}
 	}
 	positive("min_session_timeout", c.MinSessionTimeout, c.MinSessionTimeout > 0)
 	if c.MaxSessionTimeout < c.MinSessionTimeout {
-		fault("max_session_timeout", "%v is below groups.min_session_timeout, %v", c.MaxSessionTimeout, c.MinSessionTimeout)
+		invalid("max_session_timeout", "%v is below groups.min_session_timeout, %v", c.MaxSessionTimeout, c.MinSessionTimeout)
 	}
 	notNegative("max_rebalance_timeout", c.MaxRebalanceTimeout)
 	notNegative("initial_rebalance_delay", c.InitialRebalanceDelay)
 	positive("new_member_join_timeout", c.NewMemberJoinTimeout, c.NewMemberJoinTimeout > 0)
 	c = c.WithDefaults()
 	if c.ConsumerHeartbeatInterval < time.Millisecond {
-		fault("consumer_heartbeat_interval", "%v is below 1ms", c.ConsumerHeartbeatInterval)
+		invalid("consumer_heartbeat_interval", "%v is below 1ms", c.ConsumerHeartbeatInterval)
 	}
 	if c.ConsumerSessionTimeout <= c.ConsumerHeartbeatInterval {
-		fault("consumer_session_timeout", "%v is not above groups.consumer_heartbeat_interval, %v", c.ConsumerSessionTimeout, c.ConsumerHeartbeatInterval)
+		invalid("consumer_session_timeout", "%v is not above groups.consumer_heartbeat_interval, %v", c.ConsumerSessionTimeout, c.ConsumerHeartbeatInterval)
 	}
 	if longest := math.MaxInt32 * time.Millisecond; c.ConsumerSessionTimeout > longest {
-		fault("consumer_session_timeout", "%v is above the protocol's limit, %v", c.ConsumerSessionTimeout, longest)
+		invalid("consumer_session_timeout", "%v is above the protocol's limit, %v", c.ConsumerSessionTimeout, longest)
 	}
 	positive("max_groups", c.MaxGroups, c.MaxGroups > 0)
 	positive("max_members", c.MaxMembers, c.MaxMembers > 0)
@@ -170,5 +170,5 @@ func (c Config) Validate() []error {
 	positive("memory_budget", c.MemoryBudget, c.MemoryBudget > 0)
 	positive("offsets_retention", c.OffsetsRetention, c.OffsetsRetention > 0)
 	positive("offsets_check_interval", c.OffsetsCheckInterval, c.OffsetsCheckInterval > 0)
-	return faults
+	return errs
 }

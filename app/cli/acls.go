@@ -37,9 +37,9 @@ type aclRow struct {
 	Error        string                      `json:"error,omitempty"`
 }
 
-// note records in r the outcome of creating or deleting the ACL. result is the text to show on
+// setOutcome records in r the outcome of creating or deleting the ACL. result is the text to show on
 // success. If code is an error, note returns it with a description of the ACL.
-func (r *aclRow) note(result string, code int16, message *string) error {
+func (r *aclRow) setOutcome(result string, code int16, message *string) error {
 	r.Result = result
 	err := responseError(code, message)
 	if err == nil {
@@ -262,7 +262,7 @@ func aclsList(o *options) *cobra.Command {
 	f := &aclFlags{}
 	return newACLCommand(&cobra.Command{
 		Use: "list", Short: "List ACLs", Long: "List ACLs.\n\n" + aclFilterHelp, Args: none,
-		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (result, error) {
 			rows, err := f.find(ctx, admin)
 			if err != nil {
 				return nil, err
@@ -286,7 +286,7 @@ func aclsCreate(o *options) *cobra.Command {
 			}
 			return f.checkEffective()
 		},
-		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (result, error) {
 			rows, req := f.combinations(), kmsg.NewPtrCreateACLsRequest()
 			for _, r := range rows {
 				req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
@@ -299,7 +299,7 @@ func aclsCreate(o *options) *cobra.Command {
 				return nil, cmp.Or(err, errIncomplete)
 			}
 			for i, r := range resp.Results {
-				err = errors.Join(err, rows[i].note("created", r.ErrorCode, r.ErrorMessage))
+				err = errors.Join(err, rows[i].setOutcome("created", r.ErrorCode, r.ErrorMessage))
 			}
 			return rows, err
 		}),
@@ -320,7 +320,7 @@ func aclsDelete(o *options) *cobra.Command {
 			}
 			return nil
 		},
-		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (result, error) {
 			rows, err := f.find(ctx, admin)
 			if err != nil {
 				return nil, err
@@ -344,7 +344,7 @@ func aclsDelete(o *options) *cobra.Command {
 				for _, match := range r.MatchingACLs {
 					r.ErrorCode, r.ErrorMessage = cmp.Or(r.ErrorCode, match.ErrorCode), cmp.Or(r.ErrorMessage, match.ErrorMessage)
 				}
-				err = errors.Join(err, rows[i].note("deleted", r.ErrorCode, r.ErrorMessage))
+				err = errors.Join(err, rows[i].setOutcome("deleted", r.ErrorCode, r.ErrorMessage))
 			}
 			return rows, err
 		}),

@@ -73,8 +73,8 @@ func advice(err error, remote bool, try *attempt) string {
 		return "the server's certificate must be replaced"
 	case remote:
 		return "the server may require a client certificate from a CA that it trusts: --cert and --key"
-	case errors.Is(err, kerr.SaslAuthenticationFailed) && try.blanks != "":
-		return try.blanks + "; remove them, and if that does not help, see the gateway's audit log"
+	case errors.Is(err, kerr.SaslAuthenticationFailed) && try.whitespaceHint != "":
+		return try.whitespaceHint + "; remove them, and if that does not help, see the gateway's audit log"
 	case errors.Is(err, kerr.SaslAuthenticationFailed) && try.TokenFile != "":
 		return "the token was rejected; the gateway's audit log has the reason"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
@@ -86,16 +86,16 @@ func advice(err error, remote bool, try *attempt) string {
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		return adviceLimits
 	case errors.Is(err, errClosed):
-		return try.closed()
+		return try.closedAdvice()
 	}
 	return adviceNoBroker
 }
 
-// closed returns the advice for a connection that the server closed without a response.
-func (a *attempt) closed() string {
+// closedAdvice returns the advice for a connection that the server closed without a response.
+func (a *attempt) closedAdvice() string {
 	encrypts, usesSASL := a.tls != nil, a.connectionSettings.login != nil
 	switch {
-	case encrypts && !a.spokeTLS.Load():
+	case encrypts && !a.usedTLS.Load():
 		return "the listener may not use TLS: omit --tls, --ca and --cert"
 	case encrypts && !usesSASL:
 		return "the listener may require SASL: --user and --password-file"

@@ -15,8 +15,8 @@ func clusterCommands(o *options) *cobra.Command {
 	return family("cluster", "Describe the cluster, and show or change broker configs", clusterDescribe(o), clusterConfigs(o), clusterAlter(o))
 }
 
-// clusterFull is the output of "cluster describe".
-type clusterFull struct {
+// clusterDetails is the output of "cluster describe".
+type clusterDetails struct {
 	ID         string      `json:"id"`
 	Controller int32       `json:"controller"` // −1: none
 	Brokers    []brokerRow `json:"brokers"`
@@ -30,9 +30,9 @@ type brokerRow struct {
 	Leads   int    `json:"leads"` // partitions of the topics that the caller may describe
 }
 
-func (c clusterFull) table(t *table) {
+func (c clusterDetails) table(t *table) {
 	t.row("id", c.ID)
-	t.row("controller", number(int64(c.Controller)))
+	t.row("controller", formatNumber(int64(c.Controller)))
 	t.row("partitions without a leader", c.Leaderless)
 	t.gap()
 	t.row("BROKER", "ADDRESS", "RACK", "LEADS")
@@ -43,14 +43,14 @@ func (c clusterFull) table(t *table) {
 
 func clusterDescribe(o *options) *cobra.Command {
 	return &cobra.Command{Use: "describe", Short: "Show the cluster ID, the controller and the brokers", Args: none,
-		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (result, error) {
 			m, err := admin.Metadata(ctx)
 			if err != nil {
 				return nil, err
 			}
 			leads := map[int32]int{}
 			m.Topics.EachPartition(func(p kadm.PartitionDetail) { leads[p.Leader]++ })
-			full := clusterFull{m.Cluster, m.Controller, []brokerRow{}, leads[-1]}
+			full := clusterDetails{m.Cluster, m.Controller, []brokerRow{}, leads[-1]}
 			for _, b := range m.Brokers {
 				full.Brokers = append(full.Brokers, brokerRow{b.NodeID, net.JoinHostPort(b.Host, fmt.Sprint(b.Port)), orEmpty(b.Rack), leads[b.NodeID]})
 			}
@@ -61,7 +61,7 @@ func clusterDescribe(o *options) *cobra.Command {
 func clusterConfigs(o *options) *cobra.Command {
 	c := &cobra.Command{Use: "configs", Short: "Show the configs of a broker", Args: none}
 	id := c.Flags().Int32("broker", -1, "node ID of the broker; -1 takes the first")
-	return o.showsConfigs(c, func(ctx context.Context, admin cluster, _ []string) (configResource, error) {
+	return o.setUpShowConfigs(c, func(ctx context.Context, admin cluster, _ []string) (configResource, error) {
 		return findBroker(ctx, admin, *id)
 	})
 }
@@ -72,7 +72,7 @@ func clusterAlter(o *options) *cobra.Command {
 		Example: "  kafka-gateway cluster alter --set log.retention.ms=30d",
 	}
 	id := c.Flags().Int32("broker", -1, "node ID of the broker; -1 changes the default for all brokers")
-	return o.altersConfigs(c, func(ctx context.Context, admin cluster, _ []string) (configResource, error) {
+	return o.setUpAlterConfigs(c, func(ctx context.Context, admin cluster, _ []string) (configResource, error) {
 		if *id == -1 {
 			return configResource{kmsg.ConfigResourceTypeBroker, "", "cluster"}, nil
 		}

@@ -162,14 +162,14 @@ type options struct {
 // print. A result that is returned together with an error is printed too.
 type action func(ctx context.Context, admin cluster, args []string) (result, error)
 
-// does returns a RunE that connects, runs the action within --timeout and prints its result.
-func (o *options) does(work action) func(*cobra.Command, []string) error {
+// runE returns a RunE that connects, runs the action within --timeout and prints its result.
+func (o *options) runE(work action) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		o.running = c
 		ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
 		defer cancel()
 		progress := terminal.StartProgress(c.ErrOrStderr(), "waiting for the cluster")
-		found, err := o.do(ctx, work, args)
+		found, err := o.runAction(ctx, work, args)
 		progress.Stop()
 		err = o.explain(c, err)
 		if found != nil {
@@ -180,9 +180,10 @@ func (o *options) does(work action) func(*cobra.Command, []string) error {
 	}
 }
 
-// do connects and runs the action. It retries while the group coordinator is not ready, and applies
+// runAction connects and runs the action. It retries while the group coordinator is not ready, and
+// applies
 // --if-exists and --if-not-exists to the result.
-func (o *options) do(ctx context.Context, work action, args []string) (result, error) {
+func (o *options) runAction(ctx context.Context, work action, args []string) (result, error) {
 	admin, err := o.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -279,7 +280,7 @@ func connect(ctx context.Context, addresses []string, how Connection, wrapConn f
 
 // newClient returns a client that has not connected yet.
 func (a *attempt) newClient(addresses []string, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
-	addresses, err := seeds(addresses, a.tls != nil)
+	addresses, err := seedAddresses(addresses, a.tls != nil)
 	if err != nil {
 		return nil, UsageError{fmt.Errorf("--bootstrap: %w", err)}
 	}
@@ -313,8 +314,8 @@ func (a *attempt) connect(ctx context.Context, addresses []string, wrapConn func
 	return client, nil
 }
 
-// seeds removes the scheme from addresses such as PLAINTEXT://host:9092.
-func seeds(addresses []string, encrypted bool) (plain []string, err error) {
+// seedAddresses removes the scheme from addresses such as PLAINTEXT://host:9092.
+func seedAddresses(addresses []string, encrypted bool) (plain []string, err error) {
 	for _, text := range addresses {
 		scheme, address, err := parse.Address(text)
 		switch {

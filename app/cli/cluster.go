@@ -22,8 +22,8 @@ type cluster struct {
 	raw *kgo.Client
 }
 
-// maxNamed is the maximum number of names in an error message.
-const maxNamed = 5
+// maxNamesInError is the maximum number of names in an error message.
+const maxNamesInError = 5
 
 // nameInDenial adds the requested names to an authorization error, and returns other errors
 // unchanged. No names means a request for all resources, where the cluster does not report which
@@ -38,10 +38,10 @@ func nameInDenial(err error, names ...string) error {
 	return fmt.Errorf("%s: %w", list(names), simplify(err))
 }
 
-// list joins up to maxNamed names, and adds the number of the remaining ones.
+// list joins up to maxNamesInError names, and adds the number of the remaining ones.
 func list(names []string) string {
-	what := strings.Join(names[:min(len(names), maxNamed)], ", ")
-	if more := len(names) - maxNamed; more > 0 {
+	what := strings.Join(names[:min(len(names), maxNamesInError)], ", ")
+	if more := len(names) - maxNamesInError; more > 0 {
 		what = fmt.Sprintf("%s and %d more", what, more)
 	}
 	return what

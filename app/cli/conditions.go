@@ -23,9 +23,9 @@ func (k *conditions) addTo(c *cobra.Command) {
 	}
 }
 
-// excuse returns the result to report instead of an error, or "" if the flags do not cover the
+// resultInsteadOf returns the result to report instead of an error, or "" if the flags do not cover the
 // error.
-func (k conditions) excuse(err error) string {
+func (k conditions) resultInsteadOf(err error) string {
 	is := func(targets ...error) bool {
 		return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 	}
@@ -39,14 +39,14 @@ func (k conditions) excuse(err error) string {
 }
 
 // apply replaces the errors that the flags cover with normal results, in the outcome of a command
-// that changes resources (a [done]). It returns any other result and error unchanged.
+// that changes resources (a [changeReport]). It returns any other result and error unchanged.
 func (k conditions) apply(found result, err error) (result, error) {
-	d, ok := found.(done)
-	if !ok || !slices.ContainsFunc(d, func(c change) bool { return k.excuse(c.err) != "" }) {
+	d, ok := found.(changeReport)
+	if !ok || !slices.ContainsFunc(d, func(c change) bool { return k.resultInsteadOf(c.err) != "" }) {
 		return found, err
 	}
 	for i, c := range d {
-		if result := k.excuse(c.err); result != "" {
+		if result := k.resultInsteadOf(c.err); result != "" {
 			d[i] = change{Name: c.Name, Result: result}
 		}
 	}

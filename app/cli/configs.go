@@ -43,15 +43,15 @@ func (rows configRows) table(t *table) {
 	}
 }
 
-// showsConfigs makes c print the configs of a resource.
-func (o *options) showsConfigs(c *cobra.Command, target configTarget) *cobra.Command {
+// setUpShowConfigs makes c print the configs of a resource.
+func (o *options) setUpShowConfigs(c *cobra.Command, target configTarget) *cobra.Command {
 	all := c.Flags().Bool("all", false, "also show the configs that have their default")
-	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
-		of, err := target(ctx, admin, args)
+	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+		resource, err := target(ctx, admin, args)
 		if err != nil {
 			return nil, err
 		}
-		req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: of.kind, ResourceName: of.name}}}
+		req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: resource.kind, ResourceName: resource.name}}}
 		resp, err := req.RequestWith(ctx, admin.raw)
 		if err != nil {
 			return nil, err
@@ -59,7 +59,7 @@ func (o *options) showsConfigs(c *cobra.Command, target configTarget) *cobra.Com
 		rows := configRows{}
 		for _, r := range resp.Resources {
 			if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-				return nil, nameInDenial(withMessage(err, orEmpty(r.ErrorMessage)), of.label)
+				return nil, nameInDenial(withMessage(err, orEmpty(r.ErrorMessage)), resource.label)
 			}
 			for _, config := range r.Configs {
 				if *all || config.Source != kmsg.ConfigSourceDefaultConfig {
@@ -73,17 +73,17 @@ func (o *options) showsConfigs(c *cobra.Command, target configTarget) *cobra.Com
 	return c
 }
 
-// altersConfigs makes c change the configs of a resource.
-func (o *options) altersConfigs(c *cobra.Command, target configTarget) *cobra.Command {
+// setUpAlterConfigs makes c change the configs of a resource.
+func (o *options) setUpAlterConfigs(c *cobra.Command, target configTarget) *cobra.Command {
 	set := c.Flags().StringArray("set", nil, "config to set, as NAME=VALUE; may be repeated")
 	unset := c.Flags().StringArray("unset", nil, "config to reset to its default; may be repeated")
 	dryRun := c.Flags().Bool("dry-run", false, "validate the request without changing anything")
-	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
 		if len(*set)+len(*unset) == 0 {
 			return nil, UsageError{errors.New(nameOf(c) + " needs --set or --unset")}
 		}
-		values, invalid := settings(*set)
-		of, err := target(ctx, admin, args)
+		values, invalid := parseSettings(*set)
+		resource, err := target(ctx, admin, args)
 		if err = cmp.Or(invalid, err); err != nil {
 			return nil, err
 		}
@@ -95,7 +95,7 @@ func (o *options) altersConfigs(c *cobra.Command, target configTarget) *cobra.Co
 			changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
 		}
 		resp, err := (&kmsg.IncrementalAlterConfigsRequest{
-			ValidateOnly: *dryRun, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: of.kind, ResourceName: of.name, Configs: changes}},
+			ValidateOnly: *dryRun, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: resource.kind, ResourceName: resource.name, Configs: changes}},
 		}).RequestWith(ctx, admin.raw)
 		if err != nil {
 			return nil, err
@@ -104,9 +104,9 @@ func (o *options) altersConfigs(c *cobra.Command, target configTarget) *cobra.Co
 		if *dryRun {
 			changed = "configs would be changed"
 		}
-		var d done
+		var d changeReport
 		for _, r := range resp.Resources {
-			d.note(of.label, changed, withMessage(kerr.ErrorForCode(r.ErrorCode), orEmpty(r.ErrorMessage)))
+			d.add(resource.label, changed, withMessage(kerr.ErrorForCode(r.ErrorCode), orEmpty(r.ErrorMessage)))
 		}
 		return d.outcome()
 	})
@@ -114,11 +114,11 @@ func (o *options) altersConfigs(c *cobra.Command, target configTarget) *cobra.Co
 }
 
 func groupsConfigs(o *options) *cobra.Command {
-	return o.showsConfigs(&cobra.Command{Use: "configs GROUP", Short: "Show the configs of a group", Args: one("group")}, groupTarget)
+	return o.setUpShowConfigs(&cobra.Command{Use: "configs GROUP", Short: "Show the configs of a group", Args: one("group")}, groupTarget)
 }
 
 func groupsAlter(o *options) *cobra.Command {
-	return o.altersConfigs(&cobra.Command{
+	return o.setUpAlterConfigs(&cobra.Command{
 		Use: "alter GROUP", Short: "Change the configs of a group, which need not exist", Args: one("group"),
 		Example: "  kafka-gateway groups alter jobs --set share.auto.offset.reset=earliest",
 	}, groupTarget)

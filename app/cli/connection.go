@@ -72,7 +72,7 @@ const (
 type attempt struct {
 	Connection
 	connectionSettings
-	spokeTLS atomic.Bool // a server responded with a TLS handshake, even if the connection failed later
+	usedTLS atomic.Bool // a server responded with a TLS handshake, even if the connection failed later
 }
 
 // newAttempt reads the connection's files and prepares an attempt. It returns the same errors as
@@ -88,7 +88,7 @@ func (c Connection) newAttempt() (*attempt, error) {
 	}
 	check := s.tls.VerifyConnection
 	s.tls.VerifyConnection = func(state tls.ConnectionState) error {
-		a.spokeTLS.Store(true)
+		a.usedTLS.Store(true)
 		if check == nil {
 			return nil
 		}
@@ -146,9 +146,9 @@ type connectionSettings struct {
 	tls   *tls.Config // nil for plaintext
 	login sasl.Mechanism
 	user  string // the SASL user, or "" if only the server can determine it
-	// blanks is a hint that the password or token file ends in white space, for use if
+	// whitespaceHint is a hint that the password or token file ends in white space, for use if
 	// authentication fails. It is empty otherwise.
-	blanks string
+	whitespaceHint string
 }
 
 // resolve reads the --command-config file, if there is one, and applies the flags on top of it.
@@ -158,7 +158,7 @@ func (c Connection) resolve() (s connectionSettings, err error) {
 			return connectionSettings{}, UsageError{fmt.Errorf("--command-config %s: %w", c.CommandConfig, err)}
 		}
 	}
-	if err := errors.Join(c.secure(&s), c.login(&s)); err != nil {
+	if err := errors.Join(c.applyTLSFlags(&s), c.applySASLFlags(&s)); err != nil {
 		return connectionSettings{}, UsageError{err}
 	}
 	return s, nil
@@ -185,8 +185,8 @@ func (c Connection) describeUser() string {
 	return "an unauthenticated user"
 }
 
-// secure applies the TLS flags.
-func (c Connection) secure(s *connectionSettings) error {
+// applyTLSFlags sets s.tls from the TLS flags, which override the properties.
+func (c Connection) applyTLSFlags(s *connectionSettings) error {
 	if !c.TLS && c.CA == "" && c.Certificate == "" && c.Key == "" {
 		return nil
 	}
@@ -198,7 +198,7 @@ func (c Connection) secure(s *connectionSettings) error {
 		if err != nil {
 			return fmt.Errorf("--ca: %w", err)
 		}
-		if s.tls.RootCAs, err = pool(pem); err != nil {
+		if s.tls.RootCAs, err = certPool(pem); err != nil {
 			return fmt.Errorf("--ca %s %w", c.CA, err)
 		}
 	}
@@ -254,9 +254,9 @@ func loadKeyPair(certificateFile, keyFile string) (tls.Certificate, error) {
 	return tls.X509KeyPair(smallfile.PEM(certificate), smallfile.PEM(key))
 }
 
-// pool returns the CA certificates in content, which is PEM or a Java truststore that needs no
+// certPool returns the CA certificates in content, which is PEM or a Java truststore that needs no
 // password.
-func pool(content []byte) (*x509.CertPool, error) {
+func certPool(content []byte) (*x509.CertPool, error) {
 	if keystore.Is(content) {
 		p, err := keystore.Trusted(content, "")
 		if errors.Is(err, keystore.ErrPassword) {
@@ -271,15 +271,15 @@ func pool(content []byte) (*x509.CertPool, error) {
 	return p, nil
 }
 
-// login applies the SASL flags.
-func (c Connection) login(s *connectionSettings) error {
+// applySASLFlags sets s.login from the SASL flags, which override the properties.
+func (c Connection) applySASLFlags(s *connectionSettings) error {
 	switch {
 	case c.TokenFile != "":
 		if c.User != "" || c.PasswordFile != "" || c.Mechanism != "" && !strings.EqualFold(c.Mechanism, mechanismOAuth) {
 			return errors.New("--token-file uses OAUTHBEARER, and excludes --user, --password-file or another --mechanism")
 		}
 		var err error
-		if _, s.blanks, err = firstLine("--token-file", c.TokenFile); err != nil {
+		if _, s.whitespaceHint, err = firstLine("--token-file", c.TokenFile); err != nil {
 			return err
 		}
 		s.login = oauth.Oauth(func(context.Context) (oauth.Auth, error) {
@@ -293,14 +293,14 @@ func (c Connection) login(s *connectionSettings) error {
 	case c.User == "" || c.PasswordFile == "":
 		return errors.New("SASL needs --user and --password-file, or --token-file")
 	}
-	password, blanks, err := firstLine("--password-file", c.PasswordFile)
+	password, hint, err := firstLine("--password-file", c.PasswordFile)
 	if err != nil {
 		return err
 	}
 	if s.login, err = passwordMechanism(cmp.Or(c.Mechanism, mechanismSHA512), c.User, password); err != nil {
 		return fmt.Errorf("--mechanism: %w", err)
 	}
-	s.user, s.blanks = c.User, blanks
+	s.user, s.whitespaceHint = c.User, hint
 	return nil
 }
 
@@ -319,9 +319,9 @@ func passwordMechanism(mechanism, user, password string) (sasl.Mechanism, error)
 }
 
 // firstLine reads a file that holds one secret, and removes the line ending that editors add. It
-// keeps trailing spaces, which may be part of a password. blanks describes them, as a hint in case
-// the secret is rejected.
-func firstLine(flag, name string) (secret, blanks string, err error) {
+// keeps trailing spaces, which may be part of a password. whitespaceHint describes them, as a hint
+// in case the secret is rejected.
+func firstLine(flag, name string) (secret, whitespaceHint string, err error) {
 	content, err := readFile(name)
 	if err != nil {
 		return "", "", fmt.Errorf("%s: %w", flag, err)
@@ -331,7 +331,7 @@ func firstLine(flag, name string) (secret, blanks string, err error) {
 		return "", "", fmt.Errorf("%s: %s must contain exactly one line", flag, name)
 	}
 	if found := smallfile.TrailingBlanks(content); found != "" {
-		blanks = fmt.Sprintf("%s %s has %s", flag, name, found)
+		whitespaceHint = fmt.Sprintf("%s %s has %s", flag, name, found)
 	}
-	return secret, blanks, nil
+	return secret, whitespaceHint, nil
 }

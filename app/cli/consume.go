@@ -21,7 +21,7 @@ import (
 // consumer holds the flags and state of one run of the "consume" command.
 type consumer struct {
 	*options
-	span          span // --offset: where to start and stop
+	offsets       offsetRange // --offset: where to start and stop
 	group, format string
 	partitions    []int32
 	limit         int64 // --num; 0 means no limit
@@ -33,8 +33,8 @@ type consumer struct {
 func consume(o *options) *cobra.Command {
 	k := &consumer{options: o, format: `%v\n`}
 	c := &cobra.Command{
-		Use: "consume TOPIC...", Short: "Print the records of topics", Args: named("topic"),
-		Long: "Print the records of topics, and wait for more until Ctrl-C, --num or :end stops it.\n\n" + spanHelp + "\n\n" + formatHelp,
+		Use: "consume TOPIC...", Short: "Print the records of topics", Args: requireNames("topic"),
+		Long: "Print the records of topics, and wait for more until Ctrl-C, --num or :end stops it.\n\n" + offsetHelp + "\n\n" + formatHelp,
 		Example: "  kafka-gateway consume orders -o :end\n" +
 			"  kafka-gateway consume orders -o -10 --json\n" +
 			"  kafka-gateway consume orders -o @-2h:@-1h\n" +
@@ -42,7 +42,7 @@ func consume(o *options) *cobra.Command {
 		RunE: func(c *cobra.Command, topics []string) error { return escaped(o.explain(c, k.run(c, topics))) },
 	}
 	f := c.Flags()
-	f.VarP(&k.span, "offset", "o", "where to start and stop (default: start); in a group, committed offsets take precedence")
+	f.VarP(&k.offsets, "offset", "o", "where to start and stop (default: start); in a group, committed offsets take precedence")
 	f.Int64VarP(&k.limit, "num", "n", 0, "stop after this many records")
 	f.StringVarP(&k.group, "group", "g", "", "join this consumer group, and commit the offsets of printed records")
 	f.Int32SliceVarP(&k.partitions, "partitions", "p", nil, "partitions to read (default: all)")
@@ -59,7 +59,7 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	switch {
 	case k.limit < 0:
 		return UsageError{errors.New("--num must not be negative")}
-	case k.group != "" && k.span.toEnd:
+	case k.group != "" && k.offsets.toEnd:
 		return UsageError{errors.New("--offset with an end does not work in a group; use --num")}
 	case k.json && c.Flags().Changed("format") && k.format != formatJSON:
 		return UsageError{errors.New("--json and --format exclude each other")}
@@ -87,7 +87,7 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	}
 	defer admin.raw.CloseAllowingRebalance()
 	notes := c.ErrOrStderr()
-	if times := k.span.times(); times != "" {
+	if times := k.offsets.describeTimes(); times != "" {
 		fmt.Fprintln(notes, "kafka-gateway: note: reading", times)
 	}
 	status := notes
@@ -120,9 +120,9 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 // start returns a client that is consuming the topics. If --offset gives an end, it also returns
 // the offsets that remain to be read in each partition; otherwise that result is nil.
 func (k *consumer) start(ctx context.Context, topics []string) (cluster, remaining, error) {
-	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(k.isolation()), kgo.ConsumeStartOffset(k.span.offset()), kgo.WithHooks(&k.outages)}
-	if k.span.exact { // otherwise an offset past the end would read from the start
-		opts = append(opts, kgo.ConsumeResetOffset(k.span.offset()))
+	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(k.isolation()), kgo.ConsumeStartOffset(k.offsets.offset()), kgo.WithHooks(&k.outages)}
+	if k.offsets.absolute { // otherwise an offset past the end would read from the start
+		opts = append(opts, kgo.ConsumeResetOffset(k.offsets.offset()))
 	}
 	if k.group != "" {
 		opts = append(opts, kgo.ConsumerGroup(k.group), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll())
@@ -155,15 +155,15 @@ func (k *consumer) assign(ctx context.Context, admin cluster, topics []string) (
 	if err != nil {
 		return nil, err
 	}
-	found, err := existing(ctx, admin, topics...)
+	found, err := existingTopics(ctx, admin, topics...)
 	if err != nil {
 		return nil, err
 	}
-	if !k.span.toEnd && len(k.partitions) == 0 {
+	if !k.offsets.toEnd && len(k.partitions) == 0 {
 		admin.raw.AddConsumeTopics(topics...)
 		return nil, nil
 	}
-	left, err := k.resolve(ctx, admin, found)
+	left, err := k.resolveRanges(ctx, admin, found)
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +175,7 @@ func (k *consumer) assign(ctx context.Context, admin cluster, topics []string) (
 		offsets[at.topic][at.partition] = kgo.NewOffset().At(r.next)
 	}
 	admin.raw.AddConsumePartitions(offsets)
-	if !k.span.toEnd {
+	if !k.offsets.toEnd {
 		return nil, nil
 	}
 	return left, nil
@@ -210,7 +210,7 @@ func (k *consumer) poll(ctx context.Context, admin cluster, left remaining, note
 		}
 		admin.raw.MarkCommitRecords(consumed...)
 		admin.raw.AllowRebalance()
-		if err := fatal(fetches, notes); err != nil {
+		if err := firstFatalError(fetches, notes); err != nil {
 			return err
 		}
 		if len(consumed) == 0 && left != nil {
@@ -222,9 +222,9 @@ func (k *consumer) poll(ctx context.Context, admin cluster, left remaining, note
 	return nil
 }
 
-// fatal returns the first error of a poll from which the client does not recover. It prints
+// firstFatalError returns the first error of a poll from which the client does not recover. It prints
 // the others.
-func fatal(fetches kgo.Fetches, notes io.Writer) error {
+func firstFatalError(fetches kgo.Fetches, notes io.Writer) error {
 	for _, f := range fetches.Errors() {
 		switch {
 		case errors.Is(f.Err, context.DeadlineExceeded), errors.Is(f.Err, context.Canceled):

@@ -15,8 +15,8 @@ import (
 
 // describeByType describes a consumer (KIP-848), share or streams group, none of which
 // DescribeGroups covers, by trying each type's own API. It returns nil if the group does not exist.
-func describeByType(ctx context.Context, admin cluster, name string) (*groupFull, error) {
-	for _, try := range []func(context.Context, cluster, string) (*groupFull, error){describeConsumerGroup, describeShareGroup, describeStreamsGroup} {
+func describeByType(ctx context.Context, admin cluster, name string) (*groupDetails, error) {
+	for _, try := range []func(context.Context, cluster, string) (*groupDetails, error){describeConsumerGroup, describeShareGroup, describeStreamsGroup} {
 		if full, err := try(ctx, admin, name); full != nil || err != nil {
 			return full, err
 		}
@@ -24,8 +24,8 @@ func describeByType(ctx context.Context, admin cluster, name string) (*groupFull
 	return nil, nil
 }
 
-// serves reports whether the cluster supports an API. It returns true if ApiVersions fails.
-func serves(ctx context.Context, admin cluster, api kmsg.Key) bool {
+// supportsAPI reports whether the cluster supports an API. It returns true if ApiVersions fails.
+func supportsAPI(ctx context.Context, admin cluster, api kmsg.Key) bool {
 	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, admin.raw)
 	return err != nil || slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == api.Int16() })
 }
@@ -37,8 +37,8 @@ func hasOtherType(err error) bool {
 
 // describeConsumerGroup describes a group that uses the consumer group protocol
 // (KIP-848). It returns nil for any other group.
-func describeConsumerGroup(ctx context.Context, admin cluster, name string) (*groupFull, error) {
-	if !serves(ctx, admin, kmsg.ConsumerGroupDescribe) {
+func describeConsumerGroup(ctx context.Context, admin cluster, name string) (*groupDetails, error) {
+	if !supportsAPI(ctx, admin, kmsg.ConsumerGroupDescribe) {
 		return nil, nil
 	}
 	described, err := admin.DescribeConsumerGroups(ctx, name)
@@ -58,21 +58,21 @@ func describeConsumerGroup(ctx context.Context, admin cluster, name string) (*gr
 			Member: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(m.Assignment),
 		})
 	}
-	full.nameOwners()
+	full.setOwners()
 	return full, nil
 }
 
 // withLag returns a description of a group that has only its lag filled in. It covers every
 // partition of the assigned topics, and of the topics in which the group has committed offsets. The
 // caller adds the state and the members.
-func withLag(ctx context.Context, admin cluster, name string, assigned []string) (*groupFull, error) {
+func withLag(ctx context.Context, admin cluster, name string, assigned []string) (*groupDetails, error) {
 	committed, err := admin.FetchOffsets(ctx, name)
 	if err != nil {
 		return nil, err
 	}
 	var starts, ends kadm.ListedOffsets
 	if topics := append(committed.Partitions().Topics(), assigned...); len(topics) > 0 {
-		if starts, ends, err = bounds(ctx, admin, slices.Compact(slices.Sorted(slices.Values(topics)))); err != nil {
+		if starts, ends, err = offsetBounds(ctx, admin, slices.Compact(slices.Sorted(slices.Values(topics)))); err != nil {
 			return nil, err
 		}
 	}
@@ -82,14 +82,14 @@ func withLag(ctx context.Context, admin cluster, name string, assigned []string)
 		}
 	})
 	// kadm computes the lag of classic groups only, so pass it an empty classic group.
-	return new(describe(kadm.DescribedGroupLag{
+	return new(describeClassicGroup(kadm.DescribedGroupLag{
 		Group: name, Lag: kadm.CalculateGroupLagWithStartOffsets(kadm.DescribedGroup{Group: name, State: "Empty"}, committed, starts, ends),
 	})), nil
 }
 
-// nameOwners adds to each partition the members that it is assigned to. Only a share group
+// setOwners adds to each partition the members that it is assigned to. Only a share group
 // has more than one.
-func (g *groupFull) nameOwners() {
+func (g *groupDetails) setOwners() {
 	owners := map[string][]string{}
 	for _, m := range g.Members {
 		for _, partition := range m.Assigned {

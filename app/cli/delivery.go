@@ -98,7 +98,7 @@ func (d *delivery) completed(r *inputRecord, err error) error {
 	b.reported++
 	switch {
 	case b.record == unset, b.record == 0:
-		return b.asWhole()
+		return b.batchError()
 	case b.record == index:
 		return fmt.Errorf("%v was not produced: %w; the other records of its batch, from %v on, were not produced either", r.location, b.cause, b.first)
 	}
@@ -112,11 +112,11 @@ func (d *delivery) failure() error {
 	if d.failed == nil {
 		return nil
 	}
-	return d.failed.asWhole()
+	return d.failed.batchError()
 }
 
-// asWhole returns the batch's error, with the position of its first record.
-func (b *failedBatch) asWhole() error {
+// batchError returns the batch's error, with the position of its first record.
+func (b *failedBatch) batchError() error {
 	return fmt.Errorf("%v was not produced: %w", b.first, b.cause)
 }
 
@@ -132,13 +132,13 @@ func (d *delivery) explain(r *inputRecord, err error) *failedBatch {
 	}
 	switch {
 	case code == kerr.MessageTooLarge && byBroker:
-		b.cause = explained{code, fmt.Sprintf("the batch that it begins is too large for the topic; raise the topic's max.message.bytes, or lower --max-message-bytes (%s)",
+		b.cause = explainedError{code, fmt.Sprintf("the batch that it begins is too large for the topic; raise the topic's max.message.bytes, or lower --max-message-bytes (%s)",
 			parse.FormatSize(d.maxBytes))}
 	case code == kerr.MessageTooLarge:
-		b.cause = explained{code, fmt.Sprintf("its value has %d bytes; a batch must fit both --max-message-bytes (%s) and the topic's max.message.bytes",
+		b.cause = explainedError{code, fmt.Sprintf("its value has %d bytes; a batch must fit both --max-message-bytes (%s) and the topic's max.message.bytes",
 			len(r.Value), parse.FormatSize(d.maxBytes))}
 	case found.reason != "" && !isDenial(code):
-		b.rejection, b.cause = found, explained{code, found.reason}
+		b.rejection, b.cause = found, explainedError{code, found.reason}
 	case strings.Contains(err.Error(), "invalid record partitioning choice"): // in a topic that was just created
 		b.cause = noSuchPartition(&r.Record)
 	}

@@ -25,9 +25,9 @@ func planTopicDeletion(ctx context.Context, admin cluster, topics []string) (res
 	if err != nil {
 		return nil, err
 	}
-	var d done
+	var d changeReport
 	for _, topic := range found.Sorted() {
-		d.note(topic.Topic, "would be deleted, with "+english.Plural(len(topic.Partitions), "partition", ""), topic.Err)
+		d.add(topic.Topic, "would be deleted, with "+english.Plural(len(topic.Partitions), "partition", ""), topic.Err)
 	}
 	return d.outcome()
 }
@@ -35,12 +35,12 @@ func planTopicDeletion(ctx context.Context, admin cluster, topics []string) (res
 // planTrim predicts the result of "topics trim", which deletes the records before an offset. If
 // before is −1, it deletes all records.
 func planTrim(ctx context.Context, admin cluster, topic string, partitions []int32, before int64) (result, error) {
-	starts, ends, err := bounds(ctx, admin, []string{topic})
+	starts, ends, err := offsetBounds(ctx, admin, []string{topic})
 	if err != nil {
 		return nil, err
 	}
 	deletable := allowsDeletion(ctx, admin, topic)
-	var d done
+	var d changeReport
 	for _, p := range partitions {
 		start, _ := starts.Lookup(topic, p)
 		end, exists := ends.Lookup(topic, p)
@@ -55,7 +55,7 @@ func planTrim(ctx context.Context, admin cluster, topic string, partitions []int
 		case before < 0 || before > end.Offset:
 			err = cmp.Or[error](err, kerr.OffsetOutOfRange)
 		}
-		d.note(fmt.Sprintf("%s/%d", topic, p),
+		d.add(fmt.Sprintf("%s/%d", topic, p),
 			fmt.Sprintf("would start at offset %d, deleting %s", first, english.Plural(int(first-start.Offset), "record", "")), explainTrimError(err, end))
 	}
 	return d.outcome()
@@ -74,9 +74,9 @@ func planGroupDeletion(ctx context.Context, admin cluster, groups []string) (res
 	if err != nil {
 		return nil, err
 	}
-	var d done
+	var d changeReport
 	for _, group := range groups {
-		committed, _, err := positions(ctx, admin, group)
+		committed, _, err := groupOffsets(ctx, admin, group)
 		offsets := len(committed.Sorted())
 		switch g, exists := listed[group]; {
 		case err != nil:
@@ -85,7 +85,7 @@ func planGroupDeletion(ctx context.Context, admin cluster, groups []string) (res
 		case !exists && offsets == 0:
 			err = kerr.GroupIDNotFound
 		}
-		d.note(group, "would be deleted, with "+english.Plural(offsets, "committed offset", ""), err)
+		d.add(group, "would be deleted, with "+english.Plural(offsets, "committed offset", ""), err)
 	}
 	return d.outcome()
 }

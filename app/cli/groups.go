@@ -43,7 +43,7 @@ var groupStates = []string{"Unknown", "PreparingRebalance", "CompletingRebalance
 func groupsList(o *options) *cobra.Command {
 	var states []string
 	c := &cobra.Command{Use: "list", Short: "List all groups", Args: none,
-		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (_ result, err error) {
+		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (_ result, err error) {
 			for i := range states { // a broker lists nothing for a state that is misspelled
 				if states[i], err = parse.Enum(states[i], groupStates...); err != nil {
 					return nil, UsageError{fmt.Errorf("--state: %w", err)}
@@ -56,7 +56,7 @@ func groupsList(o *options) *cobra.Command {
 			}
 			// With the memory coordinator, add a note that groups without members are not listed.
 			if forgets, _ := forgetsGroups(ctx, admin); forgets && (len(states) == 0 || slices.Contains(states, "Empty")) {
-				return annotated{rows, stoppedGroups}, err
+				return annotated{rows, stoppedGroupsNote}, err
 			}
 			return rows, err
 		})}
@@ -64,8 +64,8 @@ func groupsList(o *options) *cobra.Command {
 	return c
 }
 
-// groupFull is the detailed description of a group.
-type groupFull struct {
+// groupDetails is the detailed description of a group.
+type groupDetails struct {
 	Group        string      `json:"group"`
 	State        string      `json:"state"`
 	ProtocolType string      `json:"protocol_type"`
@@ -105,9 +105,9 @@ func (l *lagRow) setError(err error) {
 	l.failed = errors.As(err, new(*kerr.Error)) && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID)
 }
 
-type groupsFull []groupFull
+type groupDetailsList []groupDetails
 
-func (all groupsFull) table(t *table) {
+func (all groupDetailsList) table(t *table) {
 	for i, g := range all {
 		if i > 0 {
 			t.gap()
@@ -128,13 +128,13 @@ func (all groupsFull) table(t *table) {
 			t.gap()
 			t.row("TOPIC", "PARTITION", "COMMITTED", "START", "END", "LAG", "MEMBER")
 			for _, l := range g.Offsets {
-				t.row(l.Topic, l.Partition, number(l.Committed), number(l.Start), number(l.End), number(l.Lag), l.Member)
+				t.row(l.Topic, l.Partition, formatNumber(l.Committed), formatNumber(l.Start), formatNumber(l.End), formatNumber(l.Lag), l.Member)
 			}
 		}
 	}
 }
 
-func (g *groupFull) memberTable(t *table) {
+func (g *groupDetails) memberTable(t *table) {
 	columns := 5
 	if g.Type == "streams" {
 		columns += 2
@@ -154,9 +154,9 @@ func groupsDescribe(o *options) *cobra.Command {
 		if all {
 			return none(c, args)
 		}
-		return named("group, or --all")(c, args)
+		return requireNames("group, or --all")(c, args)
 	}
-	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
 		if all {
 			return o.describeAllGroups(ctx, admin)
 		}
@@ -170,13 +170,13 @@ func groupsDescribe(o *options) *cobra.Command {
 // that it could describe together with the errors of the others.
 func describeGroups(ctx context.Context, admin cluster, names []string) (result, error) {
 	if len(names) == 0 { // to kadm, that means all groups
-		return groupsFull{}, nil
+		return groupDetailsList{}, nil
 	}
 	lags, err := admin.Lag(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
-	full, failed := groupsFull{}, error(nil)
+	full, failed := groupDetailsList{}, error(nil)
 	for _, g := range lags.Sorted() {
 		if noClassicGroup(g) {
 			switch found, err := describeByType(ctx, admin, g.Group); {
@@ -193,7 +193,7 @@ func describeGroups(ctx context.Context, admin cluster, names []string) (result,
 			failed = errors.Join(failed, fmt.Errorf("%s: %w", g.Group, simplify(err)))
 			continue
 		}
-		full = append(full, describe(g))
+		full = append(full, describeClassicGroup(g))
 	}
 	for _, g := range full {
 		if i := slices.IndexFunc(g.Offsets, func(l lagRow) bool { return l.failed }); i >= 0 {
@@ -217,7 +217,7 @@ func withCommittedOffsets(ctx context.Context, admin cluster, g kadm.DescribedGr
 		g.DescribeErr = cmp.Or[error](err, kerr.GroupIDNotFound)
 		return g
 	}
-	starts, ends, err := bounds(ctx, admin, committed.Partitions().Topics())
+	starts, ends, err := offsetBounds(ctx, admin, committed.Partitions().Topics())
 	if err != nil {
 		g.DescribeErr = err
 		return g
@@ -230,9 +230,9 @@ func withCommittedOffsets(ctx context.Context, admin cluster, g kadm.DescribedGr
 // noMembers is the state shown for a group that has only committed offsets.
 const noMembers = "no members"
 
-// describe converts kadm's description of a classic group to the command's output.
-func describe(g kadm.DescribedGroupLag) groupFull {
-	full := groupFull{
+// describeClassicGroup converts kadm's description of a classic group to the command's output.
+func describeClassicGroup(g kadm.DescribedGroupLag) groupDetails {
+	full := groupDetails{
 		Group: g.Group, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol,
 		Members: []memberRow{}, Offsets: []lagRow{},
 	}
@@ -269,8 +269,8 @@ func describe(g kadm.DescribedGroupLag) groupFull {
 
 func groupsDelete(o *options) *cobra.Command {
 	var dryRun bool
-	c := &cobra.Command{Use: "delete GROUP...", Short: "Delete groups that have no members, with their committed offsets", Args: named("group"),
-		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c := &cobra.Command{Use: "delete GROUP...", Short: "Delete groups that have no members, with their committed offsets", Args: requireNames("group"),
+		RunE: o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
 			if dryRun {
 				return planGroupDeletion(ctx, admin, args)
 			}
@@ -283,9 +283,9 @@ func groupsDelete(o *options) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			var d done
+			var d changeReport
 			for _, response := range responses.Sorted() {
-				d.note(response.Group, "deleted", withMessage(response.Err, response.ErrMessage))
+				d.add(response.Group, "deleted", withMessage(response.Err, response.ErrMessage))
 			}
 			return d.outcome()
 		})}
@@ -297,23 +297,23 @@ func groupsForget(o *options) *cobra.Command {
 	var from []string
 	var dryRun bool
 	c := &cobra.Command{Use: "forget GROUP --topic TOPIC", Short: "Delete a group's committed offsets for the given topics", Args: one("group"),
-		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
 			if len(from) == 0 {
 				return nil, UsageError{errors.New("groups forget needs --topic")}
 			}
-			committed, share, err := positions(ctx, admin, args[0])
+			committed, share, err := groupOffsets(ctx, admin, args[0])
 			if err != nil {
 				return nil, err
 			}
 			if share && !slices.Equal(from, topicsOf(from)) {
 				return nil, fmt.Errorf("%s is a share group, whose offsets can be deleted only for whole topics", args[0])
 			}
-			chosen, err := choose(from, func(topic string) []int32 { return slices.Collect(maps.Keys(committed[topic])) })
+			chosen, err := parsePartitions(from, func(topic string) []int32 { return slices.Collect(maps.Keys(committed[topic])) })
 			if err != nil {
 				return nil, err
 			}
 			if dryRun {
-				return forgotten(chosen, func(topic string, p int32) (string, error) {
+				return forgetResult(chosen, func(topic string, p int32) (string, error) {
 					return fmt.Sprintf("offset %d would be forgotten", committed[topic][p].At), nil
 				})
 			}
@@ -324,7 +324,7 @@ func groupsForget(o *options) *cobra.Command {
 			if err != nil {
 				return nil, nameInDenial(err, args[0])
 			}
-			return forgotten(chosen, func(topic string, p int32) (string, error) {
+			return forgetResult(chosen, func(topic string, p int32) (string, error) {
 				if failed, responded := responses.Lookup(topic, p); responded {
 					return "forgotten", failed
 				}
@@ -336,17 +336,17 @@ func groupsForget(o *options) *cobra.Command {
 	return c
 }
 
-// forgotten builds the output of "groups forget". It calls outcome for each chosen partition to get
+// forgetResult builds the output of "groups forget". It calls outcome for each chosen partition to get
 // its result text or error.
-func forgotten(chosen kadm.TopicsSet, outcome func(topic string, partition int32) (string, error)) (result, error) {
-	var d done
+func forgetResult(chosen kadm.TopicsSet, outcome func(topic string, partition int32) (string, error)) (result, error) {
+	var d changeReport
 	for _, topic := range chosen.Sorted() {
 		if len(topic.Partitions) == 0 {
-			d.note(topic.Topic, "nothing was committed", nil)
+			d.add(topic.Topic, "nothing was committed", nil)
 		}
 		for _, p := range topic.Partitions {
 			result, err := outcome(topic.Topic, p)
-			d.note(fmt.Sprintf("%s/%d", topic.Topic, p), result, err)
+			d.add(fmt.Sprintf("%s/%d", topic.Topic, p), result, err)
 		}
 	}
 	return d.outcome()

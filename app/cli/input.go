@@ -42,8 +42,8 @@ const unset = -1
 type inputRecord struct {
 	kgo.Record
 	location
-	// doubt is a warning about input that is valid but may not be what the user meant.
-	doubt string
+	// warning is a warning about input that is valid but may not be what the user meant.
+	warning string
 	// keyOrigin and valueOrigin are set if the input was written by "consume --json" with a schema
 	// registry, and tell how that command decoded the key and the value.
 	keyOrigin, valueOrigin origin
@@ -163,7 +163,7 @@ func eachLine(in io.Reader, decode func(line []byte, r *kgo.Record) error) readR
 		for line++; lines.Scan(); line++ {
 			r.line = line
 			if bytes.ContainsRune(lines.Bytes(), '\r') {
-				r.doubt = "has a CR, which does not end a line and is kept in the record"
+				r.warning = "has a CR, which does not end a line and is kept in the record"
 			}
 			if err := decode(lines.Bytes(), &r.Record); !errors.Is(err, errSkipLine) {
 				return err

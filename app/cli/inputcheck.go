@@ -36,8 +36,8 @@ func (c *inputCheck) warn(r *inputRecord, kind, text string) {
 }
 
 func (c *inputCheck) check(r *inputRecord) error {
-	if r.doubt != "" {
-		c.warn(r, r.doubt, r.doubt)
+	if r.warning != "" {
+		c.warn(r, r.warning, r.warning)
 	}
 	if r.Topic != "" && r.Topic != c.topic {
 		c.warn(r, "topic", "names another topic, which is ignored: all records go to "+c.topic)

@@ -24,8 +24,8 @@ import (
 // This file parses one JSON object from the input of "produce --format json" into a record. It
 // accepts the output of "consume --json", and that of kcat -J.
 
-// doubtNoValue is the warning for an object without a value field.
-const doubtNoValue = `has no "value", so it is written as a tombstone; "value":null states that explicitly`
+// warningNoValue is the warning for an object without a value field.
+const warningNoValue = `has no "value", so it is written as a tombstone; "value":null states that explicitly`
 
 // kcatNames maps the field names of kcat -J to those of jsonRecord, where they differ.
 var kcatNames = map[string]string{"payload": "value", "payload_error": "value_error", "ts": "timestamp"}
@@ -49,7 +49,7 @@ func decodeRecord(text []byte, r *inputRecord) error {
 	}
 	d.Decoder = json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
-	r.doubt = doubtNoValue
+	r.warning = warningNoValue
 	if _, err := d.token(); err != nil { // the opening brace
 		return err
 	}
@@ -66,7 +66,7 @@ func decodeRecord(text []byte, r *inputRecord) error {
 		case "key", "key_base64":
 			return d.data(name, &r.Key)
 		case "value", "value_base64":
-			r.doubt = ""
+			r.warning = ""
 			return d.data(name, &r.Value)
 		case "headers":
 			return d.headers(&r.Headers)

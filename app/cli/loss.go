@@ -31,20 +31,20 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 		Example: "  kafka-gateway topics accept-loss orders --partition 3\n  kafka-gateway topics accept-loss orders --partition 3 --execute",
 		Args:    one("topic"),
 	}
-	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
 		if !c.Flags().Changed("partition") {
 			return nil, UsageError{errors.New("topics accept-loss needs --partition")}
 		}
 		lost, err := resolveLoss(ctx, admin, args[0], partition, execute)
-		var d done
+		var d changeReport
 		name := fmt.Sprintf("%s/%d", args[0], partition)
 		switch {
 		case lost == "":
-			d.note(name, nothingLost, err)
+			d.add(name, nothingLost, err)
 		case execute:
-			d.note(name, "is served again: "+lost, nil)
+			d.add(name, "is served again: "+lost, nil)
 		default:
-			d.note(name, "would be served again: "+lost, nil)
+			d.add(name, "would be served again: "+lost, nil)
 			return annotated{d, "nothing was changed; add --execute to accept the loss"}, nil
 		}
 		return d.outcome()

@@ -21,6 +21,12 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 )
 
+// This file has what the "migrate" subcommands share. A migration copies topics from a source cluster
+// to a target cluster, which are its two "sides". A "run" is one execution of "migrate run". If
+// offsets are preserved, each copy is a mirror: a read-only topic, which becomes an ordinary one when
+// it is promoted. Package migrate does the work; this package parses flags and prints results.
+
+// The permissions that the subcommands need, for the hint after an authorization error.
 const (
 	migrateReads  = "READ and DESCRIBE_CONFIGS on the topics, and DESCRIBE on the groups and on the cluster"
 	migrateWrites = migrateReads + "; on the target also CREATE, ALTER, ALTER_CONFIGS and WRITE on the topics, READ on the groups, and for --offsets same ALTER on the cluster (migrate plan names what is missing)"
@@ -33,6 +39,7 @@ type migrateOptions struct {
 	migrate.Options
 }
 
+// migration returns the "migrate" command with its subcommands.
 func migration() *cobra.Command {
 	o := &migrateOptions{from: side{flag: "from", name: "source"}, to: side{flag: "to", name: "target"}}
 	c := family("migrate", "Copy a Kafka cluster or a gateway to another",
@@ -57,7 +64,8 @@ func migration() *cobra.Command {
 	return c
 }
 
-// addSelection adds the flags that choose topics and groups.
+// addSelection adds the flags that choose topics and groups. byDefault describes their default in
+// the help.
 func (o *migrateOptions) addSelection(c *cobra.Command, byDefault string) {
 	s, flags := &o.Selection, c.Flags()
 	flags.StringSliceVar(&s.Topics, "topics", nil, "topic `patterns`, in which * stands for any characters (default: "+byDefault+")")
@@ -137,6 +145,7 @@ type display struct {
 	onTerminal bool
 }
 
+// say prints a message above the status line.
 func (d display) say(format string, args ...any) {
 	d.errs.Println(Printable(fmt.Sprintf(format, args...)))
 }
@@ -155,7 +164,8 @@ func (o *migrateOptions) tidyLists() {
 	}
 }
 
-// user returns the side's user in the form of migrate.Options.TargetUser.
+// user returns the name of the user that connects to the side, for migrate.Options.TargetUser. It is
+// "*" if a token or a certificate authenticates a user whose name is not known here.
 func (s *side) user() string {
 	resolved, _ := s.connection.resolve() // connect has reported any error
 	if resolved.user == "" && (resolved.login != nil || resolved.tls != nil && len(resolved.tls.Certificates) > 0) {
@@ -195,6 +205,7 @@ func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateActio
 	return escaped(err)
 }
 
+// connectAndDo opens the clients that the action needs, runs it, and closes them.
 func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d display, work migrateAction) (_ result, err error) {
 	var source *kgo.Client
 	follow, _ := c.Flags().GetBool("follow")

@@ -12,6 +12,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
+// migratePromote returns the "migrate promote" command, which fails over to the target cluster when
+// the source cluster is lost. "migrate run" keeps each copied topic as a mirror, which is read-only.
+// Promoting a mirror makes it an ordinary topic that accepts producers, even if it lacks the source's
+// latest records. In the help, a "run" is an earlier execution of "migrate run".
 func migratePromote(o *migrateOptions) *cobra.Command {
 	c := &cobra.Command{
 		Use: "promote", Short: "Open the mirrors to producers when the source is lost", Args: none,
@@ -34,6 +38,9 @@ func migratePromote(o *migrateOptions) *cobra.Command {
 	return c
 }
 
+// migratePromoted is the command's output. For each topic, it shows how current the copy was: the
+// last time at which it had all of the source's records (COMPLETE UNTIL), and the time of the
+// consumer offsets that were copied last (COMMITS AS OF).
 type migratePromoted struct{ *migrate.Promotion }
 
 func (p migratePromoted) table(t *table) {
@@ -58,6 +65,7 @@ func (p migratePromoted) table(t *table) {
 	}
 }
 
+// timeAndAge formats a time together with how long ago it was, or "never" for the zero time.
 func timeAndAge(at time.Time) string {
 	if at.IsZero() {
 		return "never"

@@ -19,6 +19,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
+// migrateRun returns the "migrate run" command, which copies from the source cluster to the target.
+// One execution of it is called a run; migrate.go defines the other terms.
 func migrateRun(o *migrateOptions) *cobra.Command {
 	var run migrate.RunOptions
 	var listen string
@@ -51,6 +53,7 @@ func migrateRun(o *migrateOptions) *cobra.Command {
 	return c
 }
 
+// serveProgress serves the metrics and readiness of a run over HTTP, until stop is called.
 func serveProgress(address string, p *migrate.Progress) (stop func(), err error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
@@ -66,6 +69,8 @@ func serveProgress(address string, p *migrate.Progress) (stop func(), err error)
 	}, nil
 }
 
+// migrateFinish returns the "migrate finish" command, the planned end of a migration. It copies what
+// is left, and makes the target's topics ready for producers.
 func migrateFinish(o *migrateOptions) *cobra.Command {
 	run := migrate.RunOptions{Progress: &migrate.Progress{}}
 	c := &cobra.Command{
@@ -113,6 +118,7 @@ func copying(run migrate.RunOptions, operation func(*migrate.Migration, context.
 // linesEvery is the number of seconds between progress lines where there is no terminal.
 const linesEvery = 10
 
+// showProgress updates the status line every second, until stop is called.
 func showProgress(d display, p *migrate.Progress) (stop func()) {
 	m, last, n := meter{{at: time.Now()}}, "", 0
 	return tasks.Repeat(time.Second, func() {
@@ -125,6 +131,7 @@ func showProgress(d display, p *migrate.Progress) (stop func()) {
 	})
 }
 
+// reading is a sample of the progress: the records and bytes copied, and the offsets still to copy.
 type reading struct {
 	at                        time.Time
 	records, bytes, remaining int64
@@ -143,7 +150,8 @@ func (m *meter) add(now reading) string {
 		return text
 	}
 	text += ", " + humanize.Comma(now.remaining) + " to go"
-	// Offsets pass faster than records where there are gaps. A live source adds to what remains.
+	// Estimate the speed from the larger of two measures. The count of records is too low where
+	// offsets have gaps, and the drop in remaining offsets is too low while the source still grows.
 	if passed := max(first.remaining-now.remaining, now.records-first.records); passed > 0 {
 		left := min(seconds*float64(now.remaining)/float64(passed), (10_000 * time.Hour).Seconds())
 		text += ", " + parse.FormatDuration(time.Duration(left+1)*time.Second) + " left"
@@ -158,11 +166,13 @@ func byteSize(n int64) string {
 	return humanize.Bytes(uint64(n))
 }
 
+// counted formats a count with its noun, as in "1 topic" or "2 topics".
 func counted[N int | int64](n N, noun string) string { return english.Plural(int(n), noun, "") }
 
+// migrateSummary is the output of "migrate run" and "migrate finish".
 type migrateSummary struct{ *migrate.Summary }
 
-// table omits the findings, which were printed when they were made.
+// table omits the warnings and errors (findings), which were printed as they occurred.
 func (s migrateSummary) table(t *table) {
 	t.row("topics", fmt.Sprintf("%d with %s", s.Topics, counted(s.Partitions, "partition")))
 	t.row("records", fmt.Sprintf("%s copied (%s in %.1fs, %s/s)", humanize.Comma(s.Records), byteSize(s.Bytes), s.Seconds, byteSize(int64(float64(s.Bytes)/s.Seconds))))

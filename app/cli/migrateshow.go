@@ -12,6 +12,11 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 )
 
+// This file has the "migrate" subcommands that change nothing: plan, status and verify. A "run" is one
+// execution of "migrate run", and a "finding" is a warning or error to show to the user. migrate.go
+// defines the other terms.
+
+// migratePlan returns the "migrate plan" command, a dry run.
 func migratePlan(o *migrateOptions) *cobra.Command {
 	var scan bool
 	c := &cobra.Command{
@@ -39,6 +44,7 @@ func migratePlan(o *migrateOptions) *cobra.Command {
 	return c
 }
 
+// migratePlanned is the output of "migrate plan".
 type migratePlanned struct{ *migrate.Plan }
 
 func (p migratePlanned) table(t *table) {
@@ -71,6 +77,8 @@ func showFindings(t *table, findings []migrate.Finding) {
 	}
 }
 
+// migrateStatus returns the "migrate status" command, which tells whether clients can move to the
+// target without losing records.
 func migrateStatus(o *migrateOptions) *cobra.Command {
 	var watch time.Duration
 	var check bool
@@ -111,6 +119,7 @@ func addObserve(c *cobra.Command, watch *time.Duration) {
 	c.Flags().DurationVar(watch, "observe", 2*time.Second, "how long to watch the source for clients that still write")
 }
 
+// migrateState is the output of "migrate status".
 type migrateState struct{ *migrate.Status }
 
 func (s migrateState) table(t *table) {
@@ -142,6 +151,7 @@ func (s migrateState) table(t *table) {
 	}
 }
 
+// migrateVerify returns the "migrate verify" command, which compares the records of both clusters.
 func migrateVerify(o *migrateOptions) *cobra.Command {
 	c := &cobra.Command{
 		Use: "verify", Short: "Compare both sides record by record", Args: none,
@@ -162,6 +172,7 @@ func migrateVerify(o *migrateOptions) *cobra.Command {
 	return c
 }
 
+// migrateVerified is the output of "migrate verify".
 type migrateVerified struct{ *migrate.Verification }
 
 func (v migrateVerified) table(t *table) {

@@ -10,12 +10,12 @@ import (
 // timeForms lists the accepted time formats, for the help of flags.
 const timeForms = "2026-01-31, 2026-01-31T12:00:00Z, or Unix seconds or milliseconds"
 
-// moment is the value of a flag that takes a time. It also accepts -1, -2 and -3, the special
+// timeFlag is the value of a flag that takes a time. It also accepts -1, -2 and -3, the special
 // timestamps of ListOffsets.
-type moment struct{ time.Time }
+type timeFlag struct{ time.Time }
 
 // Set implements pflag.Value.
-func (m *moment) Set(text string) (err error) {
+func (m *timeFlag) Set(text string) (err error) {
 	if special, err := strconv.ParseInt(text, 10, 64); err == nil && special < 0 && special >= -3 {
 		m.Time = time.UnixMilli(special) // Kafka's latest, earliest and max-timestamp
 		return nil
@@ -27,9 +27,9 @@ func (m *moment) Set(text string) (err error) {
 }
 
 // Type implements pflag.Value.
-func (m *moment) Type() string { return "time" }
+func (m *timeFlag) Type() string { return "time" }
 
-func (m *moment) String() string {
+func (m *timeFlag) String() string {
 	if m.IsZero() {
 		return ""
 	}
@@ -38,7 +38,7 @@ func (m *moment) String() string {
 
 // annotate adds a note to a result that shows how the time was parsed. It adds none if the flag is
 // unset or holds a special timestamp.
-func (m *moment) annotate(r result) result {
+func (m *timeFlag) annotate(r result) result {
 	if m.UnixMilli() < 0 {
 		return r
 	}

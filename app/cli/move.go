@@ -15,7 +15,7 @@ import (
 // several gateways are active, that request chooses the gateway that leads a partition.
 func topicsMove(o *options) *cobra.Command {
 	c := &cobra.Command{
-		Use: "move TOPIC...", Short: "Assign partitions to a gateway, or remove their assignment", Args: named("topic"),
+		Use: "move TOPIC...", Short: "Assign partitions to a gateway, or remove their assignment", Args: requireNames("topic"),
 		Long: "Assign partitions to a gateway. Write TOPIC:0,1,2 for some of a topic's partitions.\n" +
 			"With --cancel, the controller places them again. On Kafka, that cancels a reassignment\nin progress.",
 		Example: "  kafka-gateway topics move orders:0,1 --to 2\n  kafka-gateway topics move orders --cancel",
@@ -23,7 +23,7 @@ func topicsMove(o *options) *cobra.Command {
 	to := c.Flags().Int32Slice("to", nil, "node ID of the gateway; on Kafka, those of all replicas")
 	cancel := c.Flags().Bool("cancel", false, "remove the assignment")
 	c.MarkFlagsMutuallyExclusive("to", "cancel")
-	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
 		if len(*to) == 0 && !*cancel {
 			return nil, UsageError{errors.New("topics move needs --to or --cancel")}
 		}
@@ -35,15 +35,15 @@ func topicsMove(o *options) *cobra.Command {
 		if err != nil {
 			return nil, nameInDenial(err, args...)
 		}
-		var d done
+		var d changeReport
 		for _, a := range responses.Sorted() {
 			switch name, err := fmt.Sprintf("%s/%d", a.Topic, a.Partition), withMessage(a.Err, a.ErrMessage); {
 			case errors.Is(err, kerr.NoReassignmentInProgress):
-				d.note(name, "has no assignment", nil)
+				d.add(name, "has no assignment", nil)
 			case *cancel:
-				d.note(name, "assignment removed", err)
+				d.add(name, "assignment removed", err)
 			default:
-				d.note(name, fmt.Sprint("assigned to ", *to), err)
+				d.add(name, fmt.Sprint("assigned to ", *to), err)
 			}
 		}
 		return d.outcome()
@@ -55,12 +55,12 @@ func topicsMove(o *options) *cobra.Command {
 // their assignment if replicas is nil. It refuses to change the number of replicas, because on a
 // Kafka cluster a shorter list would delete the other replicas.
 func planMove(ctx context.Context, admin cluster, args []string, replicas []int32) (req kadm.AlterPartitionAssignmentsReq, _ error) {
-	found, err := existing(ctx, admin, topicsOf(args)...)
+	found, err := existingTopics(ctx, admin, topicsOf(args)...)
 	if err != nil {
 		return nil, err
 	}
-	chosen, err := choose(args, func(topic string) []int32 { return found[topic].Partitions.Numbers() })
-	if errors.As(err, new(UsageError)) { // the message of choose refers to --topic, which this command lacks
+	chosen, err := parsePartitions(args, func(topic string) []int32 { return found[topic].Partitions.Numbers() })
+	if errors.As(err, new(UsageError)) { // the message of parsePartitions refers to --topic, which this command lacks
 		return nil, UsageError{errors.New("write each argument as TOPIC or TOPIC:0,1,2")}
 	} else if err != nil {
 		return nil, err

@@ -30,7 +30,7 @@ type offsetRows []offsetRow
 func (rows offsetRows) table(t *table) {
 	t.row("TOPIC", "PARTITION", "OFFSET", "TIMESTAMP")
 	for _, r := range rows {
-		t.row(r.Topic, r.Partition, number(r.Offset), number(r.Timestamp))
+		t.row(r.Topic, r.Partition, formatNumber(r.Offset), formatNumber(r.Timestamp))
 	}
 }
 
@@ -38,7 +38,7 @@ func (rows offsetRows) table(t *table) {
 // timestamps, such as "earliest", or a time.
 type position struct {
 	word string
-	moment
+	timeFlag
 }
 
 // Set implements pflag.Value.
@@ -47,16 +47,16 @@ func (p *position) Set(text string) error {
 	if *p = (position{word: word}); err == nil {
 		return nil
 	}
-	return p.moment.Set(text)
+	return p.timeFlag.Set(text)
 }
 
-func (p *position) String() string { return cmp.Or(p.word, p.moment.String()) }
+func (p *position) String() string { return cmp.Or(p.word, p.timeFlag.String()) }
 
 func offsetsList(o *options) *cobra.Command {
 	at := position{word: "latest"}
 	c := &cobra.Command{Use: "list [TOPIC...]", Short: "List one offset per partition for the given topics, or for all topics", Args: cobra.ArbitraryArgs,
-		RunE: o.does(o.onTopics(offsetRows{}, func(ctx context.Context, admin cluster, args []string) (result, error) {
-			found, err := existing(ctx, admin, args...)
+		RunE: o.runE(o.onTopics(offsetRows{}, func(ctx context.Context, admin cluster, args []string) (result, error) {
+			found, err := existingTopics(ctx, admin, args...)
 			if err != nil {
 				return nil, err
 			}
@@ -99,8 +99,8 @@ func (p *position) list(ctx context.Context, admin cluster, topics []string) (ka
 	return admin.ListOffsetsAfterMilli(ctx, p.UnixMilli(), topics...)
 }
 
-// existing returns the named topics, or all topics without names. A missing topic is an error.
-func existing(ctx context.Context, admin cluster, names ...string) (kadm.TopicDetails, error) {
+// existingTopics returns the named topics, or all topics without names. A missing topic is an error.
+func existingTopics(ctx context.Context, admin cluster, names ...string) (kadm.TopicDetails, error) {
 	list := admin.ListTopics // without the internal ones
 	if len(names) > 0 {
 		list = admin.ListTopicsWithInternal

@@ -71,15 +71,15 @@ func (o *options) onTopics(empty result, work action) action {
 	}
 }
 
-// changesTopics sets up c to call change for the selected topics, and adds the flags --regex,
+// setUpTopicChange sets up c to call change for the selected topics, and adds the flags --regex,
 // --dry-run and --execute. A pattern can match more than its author expects, so with --regex the
 // command only shows its plan unless --execute is set.
-func (o *options) changesTopics(c *cobra.Command, change func(ctx context.Context, admin cluster, topics []string, dryRun bool) (result, error)) {
+func (o *options) setUpTopicChange(c *cobra.Command, change func(ctx context.Context, admin cluster, topics []string, dryRun bool) (result, error)) {
 	var dryRun, execute bool
 	o.addRegex(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be done, and change nothing")
 	c.Flags().BoolVar(&execute, "execute", false, "with --regex, change the matching topics instead of listing them")
-	c.RunE = o.does(o.onTopics(done{}, func(ctx context.Context, admin cluster, topics []string) (result, error) {
+	c.RunE = o.runE(o.onTopics(changeReport{}, func(ctx context.Context, admin cluster, topics []string) (result, error) {
 		switch {
 		case dryRun && execute:
 			return nil, UsageError{errors.New("--dry-run and --execute exclude each other")}

@@ -88,8 +88,8 @@ func writeJSON(w io.Writer, value any, indent string) error {
 	return err
 }
 
-// done is the result of a command that changes resources, with one entry for each resource.
-type done []change
+// changeReport is the result of a command that changes resources, with one entry for each resource.
+type changeReport []change
 
 // change is the outcome for one resource.
 type change struct {
@@ -99,8 +99,8 @@ type change struct {
 	err    error
 }
 
-// note adds the outcome for a resource: result if err is nil, and otherwise a failure.
-func (d *done) note(name, result string, err error) {
+// add adds the outcome for a resource: result if err is nil, and otherwise a failure.
+func (d *changeReport) add(name, result string, err error) {
 	c := change{Name: name, Result: result}
 	if err = simplify(err); err != nil {
 		c.Result, c.Error, c.err = "failed", err.Error(), err
@@ -109,7 +109,7 @@ func (d *done) note(name, result string, err error) {
 }
 
 // table shows the changes that succeeded. The command's error reports the others.
-func (d done) table(t *table) {
+func (d changeReport) table(t *table) {
 	for _, c := range d {
 		if c.Error == "" {
 			t.row(c.Name, c.Result)
@@ -118,7 +118,7 @@ func (d done) table(t *table) {
 }
 
 // outcome returns the changes sorted by name, and the joined errors of those that failed.
-func (d done) outcome() (result, error) {
+func (d changeReport) outcome() (result, error) {
 	slices.SortStableFunc(d, func(a, b change) int { return strings.Compare(a.Name, b.Name) })
 	var failed error
 	for _, c := range d {
@@ -136,24 +136,24 @@ func withMessage(err error, text string) error {
 	if !errors.As(err, &code) || text == "" || text == code.Description || isDenial(code) && onlyRepeatsCode(text) {
 		return simplify(err)
 	}
-	return explained{code, text}
+	return explainedError{code, text}
 }
 
-// explained is a Kafka error code whose generic description is replaced by text, which may be
+// explainedError is a Kafka error code whose generic description is replaced by text, which may be
 // empty.
-type explained struct {
+type explainedError struct {
 	code *kerr.Error
 	text string
 }
 
-func (e explained) Error() string {
+func (e explainedError) Error() string {
 	if e.text == "" {
 		return e.code.Message
 	}
 	return fmt.Sprintf("%s: %s", e.code.Message, e.text)
 }
 
-func (e explained) Unwrap() error { return e.code }
+func (e explainedError) Unwrap() error { return e.code }
 
 // simplify removes the client library's wrapping from an error, and rewords some errors for the
 // user.
@@ -162,7 +162,7 @@ func simplify(err error) error {
 	if errors.As(err, &shards) && len(shards.Errs) == 1 {
 		err = shards.Errs[0].Err
 	}
-	if short, ok := bareDenial(err); ok {
+	if short, ok := withoutGenericText(err); ok {
 		return short
 	}
 	var op *net.OpError
@@ -177,9 +177,9 @@ func simplify(err error) error {
 	return err
 }
 
-// named returns an argument check that requires at least one name, and rejects empty ones. what is
-// the kind of name, such as "topic", for the error message.
-func named(what string) cobra.PositionalArgs {
+// requireNames returns an argument check that requires at least one name, and rejects empty ones.
+// what is the kind of name, such as "topic", for the error message.
+func requireNames(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if len(args) == 0 {
 			return UsageError{fmt.Errorf("%s needs the name of a %s", nameOf(c), what)}
@@ -191,10 +191,10 @@ func named(what string) cobra.PositionalArgs {
 	}
 }
 
-// one requires exactly one argument.
+// one returns an argument check that requires exactly one name.
 func one(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
-		if err := named(what)(c, args); err != nil {
+		if err := requireNames(what)(c, args); err != nil {
 			return err
 		}
 		if len(args) > 1 {
@@ -204,7 +204,7 @@ func one(what string) cobra.PositionalArgs {
 	}
 }
 
-// none rejects all arguments.
+// none is the argument check of a command that takes no arguments.
 func none(c *cobra.Command, args []string) error { return command.NoArgs(c, args) }
 
 // family returns a command that only holds subcommands.

@@ -104,8 +104,8 @@ func (p *producer) run(c *cobra.Command) error {
 		if err := read(r); err != nil {
 			return err
 		}
-		if r.doubt == doubtNoValue && p.tombstone {
-			r.doubt = ""
+		if r.warning == warningNoValue && p.tombstone {
+			r.warning = ""
 		}
 		if err := input.check(r); err != nil {
 			return err
@@ -181,7 +181,7 @@ func (p *producer) clientOptions() []kgo.Opt {
 func (p *producer) checkTopic(ctx context.Context, admin cluster) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	found, err := existing(ctx, admin, p.topic)
+	found, err := existingTopics(ctx, admin, p.topic)
 	partitions := len(found[p.topic].Partitions)
 	switch {
 	case err != nil && p.autoCreate:

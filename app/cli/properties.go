@@ -118,7 +118,7 @@ func (p clientProperties) librdkafkaTLS(c *tls.Config) error {
 	if file := p["ssl.ca.location"]; file != "" && file != "probe" {
 		pem, err := readFile(file)
 		if err == nil {
-			c.RootCAs, err = pool(pem)
+			c.RootCAs, err = certPool(pem)
 		}
 		if err != nil {
 			return fmt.Errorf("ssl.ca.location: %w", err)
@@ -145,7 +145,7 @@ func (p clientProperties) truststore() (*x509.CertPool, error) {
 		roots, err := keystore.Trusted(content, p["ssl.truststore.password"])
 		return roots, p.storeError("ssl.truststore", err)
 	}
-	roots, err := pool(content)
+	roots, err := certPool(content)
 	if err != nil {
 		return nil, fmt.Errorf("ssl.truststore %w", err)
 	}

@@ -159,9 +159,9 @@ func FuzzInput(f *testing.F) {
 		if p, err := parseProperties(data); err == nil {
 			_ = p.login(&connectionSettings{})
 		}
-		var s span
+		var s offsetRange
 		if s.Set(string(data)) == nil {
-			require.InDelta(t, 15, s.within(10, 20), 5)
+			require.InDelta(t, 15, s.firstOffset(10, 20), 5)
 		}
 	})
 }

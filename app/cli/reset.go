@@ -17,9 +17,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// moveRow is one row in the output of "groups reset": a partition's committed offset before and
+// resetRow is one row in the output of "groups reset": a partition's committed offset before and
 // after the reset.
-type moveRow struct {
+type resetRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Before    int64  `json:"before"` // −1: nothing was committed
@@ -27,9 +27,9 @@ type moveRow struct {
 	Done      bool   `json:"done"`
 }
 
-type moveRows []moveRow
+type resetRows []resetRow
 
-func (rows moveRows) offsets() kadm.Offsets {
+func (rows resetRows) offsets() kadm.Offsets {
 	offsets := kadm.Offsets{}
 	for _, m := range rows {
 		offsets.AddOffset(m.Topic, m.Partition, m.After, -1)
@@ -37,28 +37,28 @@ func (rows moveRows) offsets() kadm.Offsets {
 	return offsets
 }
 
-func (rows moveRows) table(t *table) {
+func (rows resetRows) table(t *table) {
 	t.row("TOPIC", "PARTITION", "COMMITTED", "NEW", "STATE")
 	for _, r := range rows {
 		state := "would be reset"
 		if r.Done {
 			state = "reset"
 		}
-		t.row(r.Topic, r.Partition, number(r.Before), r.After, state)
+		t.row(r.Topic, r.Partition, formatNumber(r.Before), r.After, state)
 	}
 }
 
-// target is the position to reset to. Exactly one of its fields is set by a flag.
-type target struct {
+// resetTarget is the position to reset to. Exactly one of its fields is set by a flag.
+type resetTarget struct {
 	earliest, latest bool
 	offset, shift    int64
-	at               moment
+	at               timeFlag
 	by               time.Duration
 }
 
 func groupsReset(o *options) *cobra.Command {
 	var (
-		to      target
+		to      resetTarget
 		from    []string
 		execute bool
 		asShare bool
@@ -70,28 +70,28 @@ func groupsReset(o *options) *cobra.Command {
 			"--to-latest, --to-offset, --to-time, --by-duration and --shift-by. Without --execute,\nthe command only shows its plan.",
 		Args: one("group"),
 	}
-	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
 		if c.Flags().Changed("to-earliest") != to.earliest || c.Flags().Changed("to-latest") != to.latest {
 			return nil, UsageError{errors.New("--to-earliest=false and --to-latest=false name no position")}
 		}
 		if c.Flags().Changed("by-duration") { // -1h and 1h both mean an hour ago
-			to.at = moment{time.UnixMilli(max(0, time.Now().Add(-to.by.Abs()).UnixMilli()))}
+			to.at = timeFlag{time.UnixMilli(max(0, time.Now().Add(-to.by.Abs()).UnixMilli()))}
 		}
-		committed, share, err := positions(ctx, admin, args[0])
+		committed, share, err := groupOffsets(ctx, admin, args[0])
 		if err != nil {
 			return nil, err
 		}
 		if asShare && !share {
 			committed, share = nil, true
 		}
-		moves, err := plan(ctx, admin, c, args[0], committed, from, to)
+		moves, err := planReset(ctx, admin, c, args[0], committed, from, to)
 		if err != nil {
 			return nil, err
 		}
 		if execute && share {
 			err = alterShareOffsets(ctx, admin, args[0], moves)
 		} else if execute {
-			err = commit(ctx, admin, args[0], moves)
+			err = commitOffsets(ctx, admin, args[0], moves)
 		}
 		return to.at.annotate(moves), err
 	})
@@ -111,13 +111,13 @@ func groupsReset(o *options) *cobra.Command {
 	return c
 }
 
-// plan computes the new offset of each partition, within the partition's start and end offsets.
-func plan(ctx context.Context, admin cluster, c *cobra.Command, group string, committed kadm.OffsetResponses, from []string, to target) (moveRows, error) {
+// planReset computes the new offset of each partition, within the partition's start and end offsets.
+func planReset(ctx context.Context, admin cluster, c *cobra.Command, group string, committed kadm.OffsetResponses, from []string, to resetTarget) (resetRows, error) {
 	topics, err := partitionsToReset(ctx, admin, group, committed, from)
 	if err != nil {
 		return nil, err
 	}
-	starts, ends, err := bounds(ctx, admin, topics.Topics())
+	starts, ends, err := offsetBounds(ctx, admin, topics.Topics())
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func plan(ctx context.Context, admin cluster, c *cobra.Command, group string, co
 	if err != nil {
 		return nil, err
 	}
-	moves := moveRows{}
+	moves := resetRows{}
 	for _, topic := range topics.Sorted() {
 		for _, p := range topic.Partitions {
 			start, startErr := offsetIn(starts, topic.Topic, p)
@@ -133,7 +133,7 @@ func plan(ctx context.Context, admin cluster, c *cobra.Command, group string, co
 			if err := cmp.Or(startErr, endErr); err != nil {
 				return nil, err
 			}
-			move := moveRow{Topic: topic.Topic, Partition: p, Before: -1}
+			move := resetRow{Topic: topic.Topic, Partition: p, Before: -1}
 			if at, ok := committed.Lookup(topic.Topic, p); at.Err != nil {
 				return nil, fmt.Errorf("%s/%d: %w", topic.Topic, p, simplify(at.Err))
 			} else if ok {
@@ -171,17 +171,17 @@ func partitionsToReset(ctx context.Context, admin cluster, group string, committ
 		}
 		return all, nil
 	}
-	found, err := existing(ctx, admin, topicsOf(from)...)
+	found, err := existingTopics(ctx, admin, topicsOf(from)...)
 	if err != nil {
 		return nil, err
 	}
-	return choose(from, func(topic string) []int32 { return found[topic].Partitions.Numbers() })
+	return parsePartitions(from, func(topic string) []int32 { return found[topic].Partitions.Numbers() })
 }
 
 // resolve returns a function that computes a partition's target offset.
-func (to target) resolve(ctx context.Context, admin cluster, c *cobra.Command, topics []string, starts, ends kadm.ListedOffsets) (func(moveRow) (int64, error), error) {
-	listed := func(offsets kadm.ListedOffsets) func(moveRow) (int64, error) {
-		return func(m moveRow) (int64, error) { return offsetIn(offsets, m.Topic, m.Partition) }
+func (to resetTarget) resolve(ctx context.Context, admin cluster, c *cobra.Command, topics []string, starts, ends kadm.ListedOffsets) (func(resetRow) (int64, error), error) {
+	listed := func(offsets kadm.ListedOffsets) func(resetRow) (int64, error) {
+		return func(m resetRow) (int64, error) { return offsetIn(offsets, m.Topic, m.Partition) }
 	}
 	switch flags := c.Flags(); {
 	case flags.Changed("to-earliest"):
@@ -189,9 +189,9 @@ func (to target) resolve(ctx context.Context, admin cluster, c *cobra.Command, t
 	case flags.Changed("to-latest"):
 		return listed(ends), nil
 	case flags.Changed("to-offset"):
-		return func(moveRow) (int64, error) { return to.offset, nil }, nil
+		return func(resetRow) (int64, error) { return to.offset, nil }, nil
 	case flags.Changed("shift-by"):
-		return func(m moveRow) (int64, error) {
+		return func(m resetRow) (int64, error) {
 			if m.Before < 0 {
 				return 0, fmt.Errorf("%s/%d: the group has committed nothing that could be shifted", m.Topic, m.Partition)
 			}
@@ -203,9 +203,9 @@ func (to target) resolve(ctx context.Context, admin cluster, c *cobra.Command, t
 	return listed(offsets), err
 }
 
-// commit commits the planned offsets. If the group has gained members in the meantime, the
+// commitOffsets commits the planned offsets. If the group has gained members in the meantime, the
 // coordinator rejects all of them.
-func commit(ctx context.Context, admin cluster, group string, moves moveRows) error {
+func commitOffsets(ctx context.Context, admin cluster, group string, moves resetRows) error {
 	described, err := admin.DescribeGroups(ctx, group)
 	if err != nil {
 		return nameInDenial(err, group)
@@ -225,7 +225,7 @@ func commit(ctx context.Context, admin cluster, group string, moves moveRows) er
 	if err != nil {
 		return nameInDenial(err, group)
 	}
-	return moves.record(func(m moveRow) (bool, error) {
+	return moves.record(func(m resetRow) (bool, error) {
 		response, ok := responses.Lookup(m.Topic, m.Partition)
 		return ok, response.Err
 	})
@@ -233,7 +233,7 @@ func commit(ctx context.Context, admin cluster, group string, moves moveRows) er
 
 // record sets Done on each row that the cluster has committed, and returns the errors of the
 // others. response looks up a row's partition in the cluster's response.
-func (rows moveRows) record(response func(moveRow) (responded bool, err error)) (failed error) {
+func (rows resetRows) record(response func(resetRow) (responded bool, err error)) (failed error) {
 	for i, m := range rows {
 		switch responded, err := response(m); {
 		case !responded:
@@ -251,14 +251,14 @@ func hasMembers(group string) error {
 	return fmt.Errorf("group %s has members: stop them first, or they would continue from their current positions", group)
 }
 
-// choose parses arguments of the form TOPIC or TOPIC:0,1,2 into a set of partitions. all returns
-// the partitions that a topic has. A plain TOPIC selects all of them.
-func choose(from []string, all func(topic string) []int32) (kadm.TopicsSet, error) {
+// parsePartitions parses arguments of the form TOPIC or TOPIC:0,1,2 into a set of partitions. all
+// returns the partitions that a topic has. A plain TOPIC selects all of them.
+func parsePartitions(from []string, all func(topic string) []int32) (kadm.TopicsSet, error) {
 	chosen := kadm.TopicsSet{}
 	for _, entry := range from {
-		topic, list, some := strings.Cut(entry, ":")
+		topic, list, hasList := strings.Cut(entry, ":")
 		partitions := all(topic)
-		if !some {
+		if !hasList {
 			chosen.Add(topic, partitions...)
 			continue
 		}

@@ -92,7 +92,7 @@ func (o *options) printNotes(w io.Writer, found result) {
 	if n, ok := found.(annotated); ok {
 		fmt.Fprintln(w, "kafka-gateway: note:", n.note)
 	}
-	if topics, _ := found.(topicsFull); topics.hidden() != nil {
+	if topics, _ := found.(topicDetailsList); topics.hidden() != nil {
 		fmt.Fprintln(w, "kafka-gateway: note:", Printable(fmt.Sprintf("configs of %s are hidden without DESCRIBE_CONFIGS on the topic; the command ran as %s %s",
 			list(topics.hidden()), o.connection.describeUser(), o.permissionsHint())))
 	}
@@ -106,9 +106,9 @@ func denied(err error) bool {
 
 func isDenial(code *kerr.Error) bool { return strings.HasSuffix(code.Message, "_AUTHORIZATION_FAILED") }
 
-// bareDenial returns an unwrapped authorization error without its generic description, which only
-// repeats the code. It returns false for any other error.
-func bareDenial(err error) (error, bool) {
+// withoutGenericText returns an unwrapped authorization error without its generic description,
+// which only repeats the code. It returns false for any other error.
+func withoutGenericText(err error) (error, bool) {
 	if auth, ok := err.(*kadm.AuthError); ok {
 		err = auth.Err
 	}
@@ -116,7 +116,7 @@ func bareDenial(err error) (error, bool) {
 	if !ok || !isDenial(code) {
 		return nil, false
 	}
-	return explained{code, ""}, true
+	return explainedError{code, ""}, true
 }
 
 // onlyRepeatsCode reports whether the message of an authorization error adds nothing to its code,

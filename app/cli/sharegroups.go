@@ -15,7 +15,7 @@ import (
 
 // findShareGroup returns a share group (KIP-932), or nil for any other group.
 func findShareGroup(ctx context.Context, admin cluster, name string) (*kadm.DescribedShareGroup, error) {
-	if !serves(ctx, admin, kmsg.ShareGroupDescribe) {
+	if !supportsAPI(ctx, admin, kmsg.ShareGroupDescribe) {
 		return nil, nil
 	}
 	described, err := admin.DescribeShareGroups(ctx, name)
@@ -31,12 +31,12 @@ func findShareGroup(ctx context.Context, admin cluster, name string) (*kadm.Desc
 
 // describeShareGroup describes a share group, and returns nil for a group of any other type. A
 // share group has no committed offsets, so its start offset in each partition is shown instead.
-func describeShareGroup(ctx context.Context, admin cluster, name string) (*groupFull, error) {
+func describeShareGroup(ctx context.Context, admin cluster, name string) (*groupDetails, error) {
 	g, err := findShareGroup(ctx, admin, name)
 	if g == nil || err != nil {
 		return nil, err
 	}
-	full := groupFull{
+	full := groupDetails{
 		Group: name, State: g.GroupState, ProtocolType: "share", Protocol: g.Assignor, Type: "share", Epoch: g.GroupEpoch,
 		Members: []memberRow{}, Offsets: []lagRow{},
 	}
@@ -45,8 +45,8 @@ func describeShareGroup(ctx context.Context, admin cluster, name string) (*group
 		return nil, err
 	}
 	partitions := kadm.TopicsSet{}
-	for topic, some := range offsets {
-		partitions.Add(topic, slices.Collect(maps.Keys(some))...)
+	for topic, byPartition := range offsets {
+		partitions.Add(topic, slices.Collect(maps.Keys(byPartition))...)
 	}
 	for _, m := range g.Members {
 		full.Members = append(full.Members, memberRow{Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(m.Assignment)})
@@ -55,7 +55,7 @@ func describeShareGroup(ctx context.Context, admin cluster, name string) (*group
 	if len(partitions) == 0 {
 		return &full, nil
 	}
-	starts, ends, err := bounds(ctx, admin, partitions.Topics())
+	starts, ends, err := offsetBounds(ctx, admin, partitions.Topics())
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func describeShareGroup(ctx context.Context, admin cluster, name string) (*group
 			full.Offsets = append(full.Offsets, row)
 		}
 	}
-	full.nameOwners()
+	full.setOwners()
 	return &full, nil
 }
 
@@ -82,8 +82,8 @@ func shareOffsets(ctx context.Context, admin cluster, group string) (kadm.ShareO
 	return described[group].Offsets, cmp.Or(err, described[group].Err)
 }
 
-// positions returns a group's committed offsets, or its start offsets if it is a share group.
-func positions(ctx context.Context, admin cluster, group string) (_ kadm.OffsetResponses, share bool, _ error) {
+// groupOffsets returns a group's committed offsets, or its start offsets if it is a share group.
+func groupOffsets(ctx context.Context, admin cluster, group string) (_ kadm.OffsetResponses, share bool, _ error) {
 	committed, err := admin.FetchOffsets(ctx, group)
 	if err != nil {
 		return nil, false, err
@@ -108,14 +108,14 @@ func positions(ctx context.Context, admin cluster, group string) (_ kadm.OffsetR
 }
 
 // alterShareOffsets carries out "groups reset" for a share group, by setting its start offsets.
-func alterShareOffsets(ctx context.Context, admin cluster, group string, moves moveRows) error {
+func alterShareOffsets(ctx context.Context, admin cluster, group string, moves resetRows) error {
 	responses, err := admin.AlterShareGroupOffsets(ctx, group, moves.offsets())
 	if errors.Is(err, kerr.NonEmptyGroup) {
 		return hasMembers(group)
 	} else if err != nil {
 		return err
 	}
-	return moves.record(func(m moveRow) (bool, error) {
+	return moves.record(func(m resetRow) (bool, error) {
 		err, ok := responses[m.Topic][m.Partition]
 		return ok, err
 	})
@@ -129,9 +129,9 @@ func forgetShareOffsets(ctx context.Context, admin cluster, group string, topics
 	} else if err != nil {
 		return nil, err
 	}
-	var d done
+	var d changeReport
 	for _, topic := range slices.Sorted(maps.Keys(responses)) {
-		d.note(topic, "forgotten", responses[topic])
+		d.add(topic, "forgotten", responses[topic])
 	}
 	return d.outcome()
 }

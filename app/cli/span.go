@@ -19,7 +19,7 @@ import (
 // This file implements the --offset flag of the "consume" command. It parses the range to read,
 // resolves it to offsets in each partition, and detects when all of them have been read.
 
-const spanHelp = `--offset applies to each partition:
+const offsetHelp = `--offset applies to each partition:
   start, end    the oldest record, or the next new one
   42            that offset
   +10, -10      ten after the start, or ten before the end
@@ -29,21 +29,21 @@ Add :end to stop at the current end, as in :end or -10:end. 10:20 stops before o
 :@TIME stops before the first record at or after a time, as in @-2h:@-1h or :@2026-01-31.
 After a time, a duration gives the length of the range, as in @2026-01-31:6h.`
 
-// span is the parsed value of --offset: the range of records to read in each partition.
-type span struct {
-	text  string // the flag as the user wrote it
-	exact bool   // n is an absolute offset
-	back  bool   // n counts back from the end; otherwise forward from the start
-	n     int64  // not negative
-	at    moment // the start time; if set, n is not used
-	toEnd bool   // the range has an end: the current log end offset, stop or until, whichever is first
-	stop  int64  // the first offset not to read, or math.MaxInt64
-	until moment // the end time, if set
+// offsetRange is the parsed value of --offset: the range of records to read in each partition.
+type offsetRange struct {
+	text     string   // the flag as the user wrote it
+	absolute bool     // n is an offset, not a distance from the start or end
+	fromEnd  bool     // n counts back from the end; otherwise forward from the start
+	n        int64    // not negative
+	at       timeFlag // the start time; if set, n is not used
+	toEnd    bool     // the range has an end: the current log end offset, stop or until, whichever is first
+	stop     int64    // the first offset not to read, or math.MaxInt64
+	until    timeFlag // the end time, if set
 }
 
 // Set implements pflag.Value.
-func (s *span) Set(text string) (err error) {
-	*s = span{text: text, stop: math.MaxInt64}
+func (s *offsetRange) Set(text string) (err error) {
+	*s = offsetRange{text: text, stop: math.MaxInt64}
 	text, s.toEnd = strings.CutSuffix(strings.TrimSpace(text), ":end")
 	now := time.Now()
 	if start, until, found := strings.Cut(text, ":@"); found && !s.toEnd {
@@ -63,14 +63,14 @@ func (s *span) Set(text string) (err error) {
 		}
 	}
 	if word, err := parse.Enum(text, "", "start", "earliest", "oldest", "beginning", "end", "latest", "newest"); err == nil {
-		s.back = slices.Contains([]string{"end", "latest", "newest"}, word)
+		s.fromEnd = slices.Contains([]string{"end", "latest", "newest"}, word)
 		return nil
 	}
-	s.back, s.exact = text[0] == '-', text[0] != '-' && text[0] != '+'
+	s.fromEnd, s.absolute = text[0] == '-', text[0] != '-' && text[0] != '+'
 	if s.n, err = parse.Int(text, 63); err != nil {
 		return fmt.Errorf("%q is not start, end, an offset, +N, -N or @TIME", s.text)
 	}
-	if s.n = max(s.n, -s.n); s.exact && s.stop < s.n {
+	if s.n = max(s.n, -s.n); s.absolute && s.stop < s.n {
 		return fmt.Errorf("the range ends at offset %d, before it starts at %d", s.stop, s.n)
 	}
 	return nil
@@ -78,7 +78,7 @@ func (s *span) Set(text string) (err error) {
 
 // setTimes parses the text after a leading @. That is a start time, or START:END without a second
 // @, as rpk writes a range. Times contain colons too, so it tries each colon as the separator.
-func (s *span) setTimes(text string, now time.Time) (err error) {
+func (s *offsetRange) setTimes(text string, now time.Time) (err error) {
 	s.at, err = timeOrAgo(text, now)
 	for i := 0; i < len(text) && err != nil && !s.toEnd; i++ {
 		if text[i] == ':' { // a possible separator
@@ -94,7 +94,7 @@ func (s *span) setTimes(text string, now time.Time) (err error) {
 }
 
 // timeRange reads an optional start, and an end that is a time or the length of the range.
-func timeRange(start, end string, now time.Time) (at, until moment, ok bool) {
+func timeRange(start, end string, now time.Time) (at, until timeFlag, ok bool) {
 	until, endErr := timeOrAgo(end, now)
 	if start == "" {
 		return at, until, endErr == nil
@@ -106,23 +106,24 @@ func timeRange(start, end string, now time.Time) (at, until moment, ok bool) {
 	// A value such as 30s can be a duration or a Unix time in seconds. Treat it as a duration
 	// unless it is also a time that is not before the start.
 	if length, err := parse.Duration(end); err == nil && length > 0 && (endErr != nil || until.Before(at.Time)) {
-		return at, moment{at.Add(length)}, true
+		return at, timeFlag{at.Add(length)}, true
 	}
 	return at, until, endErr == nil
 }
 
 // timeOrAgo reads a time, or a negative duration from now.
-func timeOrAgo(text string, now time.Time) (m moment, err error) {
+func timeOrAgo(text string, now time.Time) (m timeFlag, err error) {
 	if !strings.HasPrefix(text, "-") {
 		err = m.Set(text)
 		return m, err
 	}
 	ago, err := parse.Duration(text)
-	return moment{time.UnixMilli(max(0, now.Add(ago).UnixMilli()))}, err
+	return timeFlag{time.UnixMilli(max(0, now.Add(ago).UnixMilli()))}, err
 }
 
-// times describes the times of the span as they were understood. It is empty if there are none.
-func (s *span) times() string {
+// describeTimes describes the times of the range as they were understood. It is empty if there are
+// none.
+func (s *offsetRange) describeTimes() string {
 	var parts []string
 	if !s.at.IsZero() {
 		parts = append(parts, "from the time "+s.at.String())
@@ -133,32 +134,32 @@ func (s *span) times() string {
 	return strings.Join(parts, " ")
 }
 
-func (s *span) String() string { return s.text }
+func (s *offsetRange) String() string { return s.text }
 
 // Type implements pflag.Value.
-func (s *span) Type() string { return "position" }
+func (s *offsetRange) Type() string { return "position" }
 
 // offset returns the start of the range as a kgo.Offset, which franz-go resolves for each
 // partition.
-func (s *span) offset() kgo.Offset {
+func (s *offsetRange) offset() kgo.Offset {
 	switch {
 	case !s.at.IsZero():
 		return kgo.NewOffset().AfterMilli(s.at.UnixMilli())
-	case s.exact:
+	case s.absolute:
 		return kgo.NewOffset().At(s.n)
-	case s.back:
+	case s.fromEnd:
 		return kgo.NewOffset().AtEnd().Relative(-s.n)
 	}
 	return kgo.NewOffset().AtStart().Relative(s.n)
 }
 
-// within returns the first offset to read in a partition with the given start and end offsets. If
+// firstOffset returns the first offset to read in a partition with the given start and end offsets. If
 // the range starts at a time, the caller passes the offset for that time as start.
-func (s *span) within(start, end int64) int64 {
+func (s *offsetRange) firstOffset(start, end int64) int64 {
 	switch {
-	case s.exact:
+	case s.absolute:
 		return min(max(s.n, start), end)
-	case s.back:
+	case s.fromEnd:
 		return max(end-s.n, start)
 	}
 	return min(start+s.n, end)
@@ -169,14 +170,14 @@ type topicPartition struct {
 	partition int32
 }
 
-// unread is the range of a partition's offsets that is still to be read. end is exclusive.
-type unread struct{ next, end int64 }
+// unreadRange is the range of a partition's offsets that is still to be read. end is exclusive.
+type unreadRange struct{ next, end int64 }
 
 // remaining holds the partitions that have not been read to their end. Nil means that the
 // consumer has no end.
-type remaining map[topicPartition]unread
+type remaining map[topicPartition]unreadRange
 
-// take notes that r has been fetched, and reports whether it is within the range to print.
+// take records that r has been fetched, and reports whether it is within the range to print.
 func (left remaining) take(client *kgo.Client, r *kgo.Record) bool {
 	if left == nil {
 		return true
@@ -193,25 +194,25 @@ func (left remaining) take(client *kgo.Client, r *kgo.Record) bool {
 // partition from left and stops fetching it.
 func (left remaining) advance(client *kgo.Client, at topicPartition, next int64) {
 	if end := left[at].end; next < end {
-		left[at] = unread{next, end}
+		left[at] = unreadRange{next, end}
 		return
 	}
 	delete(left, at)
 	client.PauseFetchPartitions(map[string][]int32{at.topic: {at.partition}})
 }
 
-// resolve finds the offsets at which each chosen partition starts and currently ends.
-func (k *consumer) resolve(ctx context.Context, admin cluster, found kadm.TopicDetails) (remaining, error) {
-	starts, ends, err := bounds(ctx, admin, found.Names())
+// resolveRanges finds the offsets at which each chosen partition starts and currently ends.
+func (k *consumer) resolveRanges(ctx context.Context, admin cluster, found kadm.TopicDetails) (remaining, error) {
+	starts, ends, err := offsetBounds(ctx, admin, found.Names())
 	if err == nil && k.readCommitted {
 		ends, err = admin.ListCommittedOffsets(ctx, found.Names()...)
 	}
-	if err == nil && !k.span.at.IsZero() {
-		starts, err = admin.ListOffsetsAfterMilli(ctx, k.span.at.UnixMilli(), found.Names()...)
+	if err == nil && !k.offsets.at.IsZero() {
+		starts, err = admin.ListOffsetsAfterMilli(ctx, k.offsets.at.UnixMilli(), found.Names()...)
 	}
 	stops := ends
-	if err == nil && !k.span.until.IsZero() {
-		stops, err = admin.ListOffsetsAfterMilli(ctx, k.span.until.UnixMilli(), found.Names()...)
+	if err == nil && !k.offsets.until.IsZero() {
+		stops, err = admin.ListOffsetsAfterMilli(ctx, k.offsets.until.UnixMilli(), found.Names()...)
 	}
 	if err != nil {
 		return nil, err
@@ -232,7 +233,7 @@ func (k *consumer) resolve(ctx context.Context, admin cluster, found kadm.TopicD
 			if err := cmp.Or(start.Err, stop.Err, end.Err); err != nil {
 				return nil, fmt.Errorf("%s/%d: %w", topic, p, simplify(err))
 			}
-			if u := (unread{k.span.within(start.Offset, end.Offset), min(end.Offset, stop.Offset, k.span.stop)}); u.next < u.end || !k.span.toEnd {
+			if u := (unreadRange{k.offsets.firstOffset(start.Offset, end.Offset), min(end.Offset, stop.Offset, k.offsets.stop)}); u.next < u.end || !k.offsets.toEnd {
 				left[topicPartition{topic, p}] = u
 			}
 		}
@@ -261,8 +262,8 @@ func (k *consumer) skipGaps(ctx context.Context, admin cluster, left remaining) 
 }
 
 // nextRecord returns the offset of the first unread record, or the end if there is none.
-func (k *consumer) nextRecord(ctx context.Context, admin cluster, at topicPartition, u unread) (int64, error) {
-	found, err := existing(ctx, admin, at.topic)
+func (k *consumer) nextRecord(ctx context.Context, admin cluster, at topicPartition, u unreadRange) (int64, error) {
+	found, err := existingTopics(ctx, admin, at.topic)
 	if err != nil {
 		return 0, err
 	}

@@ -20,8 +20,8 @@ import (
 // from the __consumer_offsets topic.
 
 const (
-	stoppedGroups = "stopped groups are not listed, because groups.coordinator is memory; groups describe --all shows their offsets"
-	offsetsTopic  = "__consumer_offsets"
+	stoppedGroupsNote = "stopped groups are not listed, because groups.coordinator is memory; groups describe --all shows their offsets"
+	offsetsTopic      = "__consumer_offsets"
 )
 
 // forgetsGroups reports whether the cluster is a gateway with the memory coordinator. That
@@ -49,14 +49,14 @@ func (o *options) describeAllGroups(ctx context.Context, admin cluster) (result,
 		return nil, err
 	}
 	var stopped []string
-	forgets, unknown := forgetsGroups(ctx, admin)
+	forgets, configErr := forgetsGroups(ctx, admin)
 	if forgets {
 		if stopped, err = o.groupsWithOffsets(ctx, admin); err != nil {
 			err = fmt.Errorf("stopped groups are missing, because %s cannot be read: %w", offsetsTopic, simplify(err))
 		}
 	}
 	found, failed := describeGroups(ctx, admin, slices.Compact(slices.Sorted(slices.Values(append(stopped, listed.Groups()...)))))
-	if found != nil && unknown != nil {
+	if found != nil && configErr != nil {
 		found = annotated{found, "stopped groups are missing if groups.coordinator is memory; finding that out needs DESCRIBE_CONFIGS on the cluster"}
 	}
 	return found, errors.Join(failed, err)
@@ -65,7 +65,7 @@ func (o *options) describeAllGroups(ctx context.Context, admin cluster) (result,
 // groupsWithOffsets reads the names of groups from the offsets topic. A name may occur several
 // times.
 func (o *options) groupsWithOffsets(ctx context.Context, admin cluster) (groups []string, _ error) {
-	k := &consumer{options: o, span: span{toEnd: true, stop: math.MaxInt64}}
+	k := &consumer{options: o, offsets: offsetRange{toEnd: true, stop: math.MaxInt64}}
 	left, err := k.assign(ctx, admin, []string{offsetsTopic})
 	if err != nil {
 		return nil, err

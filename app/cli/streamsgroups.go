@@ -21,8 +21,8 @@ func withStreamsGroups() *kversion.Versions {
 }
 
 // describeStreamsGroup describes a streams group (KIP-1071). It returns nil for any other group.
-func describeStreamsGroup(ctx context.Context, admin cluster, name string) (*groupFull, error) {
-	if !serves(ctx, admin, kmsg.StreamsGroupDescribe) {
+func describeStreamsGroup(ctx context.Context, admin cluster, name string) (*groupDetails, error) {
+	if !supportsAPI(ctx, admin, kmsg.StreamsGroupDescribe) {
 		return nil, nil
 	}
 	found := admin.FindGroupCoordinators(ctx, name)[name]
@@ -74,7 +74,7 @@ func describeStreamsGroup(ctx context.Context, admin cluster, name string) (*gro
 	for i := range members {
 		members[i].Assigned = slices.DeleteFunc(members[i].Assigned, func(partition string) bool { return !exists[partition] })
 	}
-	full.nameOwners()
+	full.setOwners()
 	return full, nil
 }
 

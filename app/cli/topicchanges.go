@@ -17,15 +17,15 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// settings parses the NAME=VALUE arguments of --set into configs.
-func settings(set []string) (map[string]*string, error) {
+// parseSettings parses the NAME=VALUE arguments of --set into configs.
+func parseSettings(set []string) (map[string]*string, error) {
 	configs := map[string]*string{}
 	for _, entry := range set {
 		name, value, found := strings.Cut(entry, "=")
 		if !found || name == "" {
 			return nil, UsageError{fmt.Errorf("--set %q: write NAME=VALUE", entry)}
 		}
-		value, err := withoutUnit(name, value)
+		value, err := plainConfigValue(name, value)
 		if err != nil {
 			return nil, fmt.Errorf("--set %s: %w", name, err)
 		}
@@ -34,8 +34,8 @@ func settings(set []string) (map[string]*string, error) {
 	return configs, nil
 }
 
-// withoutUnit converts a value such as 7d or 1GiB to the integer that a topic config takes.
-func withoutUnit(name, value string) (string, error) {
+// plainConfigValue converts a value such as 7d or 1GiB to the integer that a topic config takes.
+func plainConfigValue(name, value string) (string, error) {
 	inMillis, inBytes := strings.HasSuffix(name, ".ms"), strings.HasSuffix(name, ".bytes")
 	if !inMillis && !inBytes || !strings.ContainsAny(value, "0123456789") {
 		return value, nil
@@ -62,9 +62,9 @@ func topicsCreate(o *options) *cobra.Command {
 		set        []string
 		dryRun     bool
 	)
-	c := &cobra.Command{Use: "create TOPIC...", Short: "Create topics", Args: named("topic"),
-		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
-			configs, err := settings(set)
+	c := &cobra.Command{Use: "create TOPIC...", Short: "Create topics", Args: requireNames("topic"),
+		RunE: o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+			configs, err := parseSettings(set)
 			if err != nil {
 				return nil, err
 			}
@@ -72,13 +72,13 @@ func topicsCreate(o *options) *cobra.Command {
 			if dryRun {
 				create, word = admin.ValidateCreateTopics, "could be created"
 			}
-			made, err := create(ctx, partitions, replicas, configs, args...)
+			created, err := create(ctx, partitions, replicas, configs, args...)
 			if err != nil {
 				return nil, err
 			}
-			var d done
-			for _, topic := range made.Sorted() {
-				d.note(topic.Topic, word, withMessage(topic.Err, topic.ErrMessage))
+			var d changeReport
+			for _, topic := range created.Sorted() {
+				d.add(topic.Topic, word, withMessage(topic.Err, topic.ErrMessage))
 			}
 			return d.outcome()
 		})}
@@ -94,9 +94,9 @@ func topicsAlter(o *options) *cobra.Command {
 		partitions int32
 		set, unset []string
 	)
-	c := &cobra.Command{Use: "alter TOPIC...", Short: "Change topic configs or add partitions", Args: named("topic")}
+	c := &cobra.Command{Use: "alter TOPIC...", Short: "Change topic configs or add partitions", Args: requireNames("topic")}
 	alter := func(ctx context.Context, admin cluster, args []string, dryRun bool) (result, error) {
-		values, err := settings(set)
+		values, err := parseSettings(set)
 		if err != nil {
 			return nil, err
 		}
@@ -114,14 +114,14 @@ func topicsAlter(o *options) *cobra.Command {
 		if dryRun {
 			setConfigs, addPartitions, changed, has = admin.ValidateAlterTopicConfigs, admin.ValidateUpdatePartitions, "configs would be changed", "would have"
 		}
-		var d done
+		var d changeReport
 		if len(changes) > 0 {
 			responses, err := setConfigs(ctx, changes, args...)
 			if err != nil {
 				return nil, nameInDenial(err, args...)
 			}
 			for _, response := range responses {
-				d.note(response.Name, changed, withMessage(response.Err, response.ErrMessage))
+				d.add(response.Name, changed, withMessage(response.Err, response.ErrMessage))
 			}
 		}
 		if c.Flags().Changed("partitions") {
@@ -130,12 +130,12 @@ func topicsAlter(o *options) *cobra.Command {
 				return nil, nameInDenial(err, args...)
 			}
 			for _, response := range responses.Sorted() {
-				d.note(response.Topic, fmt.Sprintf("%s %d partitions", has, partitions), withMessage(response.Err, response.ErrMessage))
+				d.add(response.Topic, fmt.Sprintf("%s %d partitions", has, partitions), withMessage(response.Err, response.ErrMessage))
 			}
 		}
 		return d.outcome()
 	}
-	o.changesTopics(c, alter)
+	o.setUpTopicChange(c, alter)
 	c.Flags().Int32VarP(&partitions, "partitions", "p", 0, "new total number of partitions")
 	c.Flags().StringArrayVar(&set, "set", nil, "topic config to set, as NAME=VALUE; may be repeated")
 	c.Flags().StringArrayVar(&unset, "unset", nil, "topic config to reset to its default; may be repeated")
@@ -143,9 +143,9 @@ func topicsAlter(o *options) *cobra.Command {
 }
 
 func topicsDelete(o *options) *cobra.Command {
-	c := &cobra.Command{Use: "delete TOPIC...", Short: "Delete topics with their records and committed offsets", Args: named("topic"),
+	c := &cobra.Command{Use: "delete TOPIC...", Short: "Delete topics with their records and committed offsets", Args: requireNames("topic"),
 		Example: "  kafka-gateway topics delete orders --if-exists\n  kafka-gateway topics delete --regex 'test-.*' --execute"}
-	o.changesTopics(c, func(ctx context.Context, admin cluster, args []string, dryRun bool) (result, error) {
+	o.setUpTopicChange(c, func(ctx context.Context, admin cluster, args []string, dryRun bool) (result, error) {
 		if dryRun {
 			return planTopicDeletion(ctx, admin, args)
 		}
@@ -153,9 +153,9 @@ func topicsDelete(o *options) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		var d done
+		var d changeReport
 		for _, response := range responses.Sorted() {
-			d.note(response.Topic, "deleted", withMessage(response.Err, response.ErrMessage))
+			d.add(response.Topic, "deleted", withMessage(response.Err, response.ErrMessage))
 		}
 		return d.outcome()
 	})
@@ -169,12 +169,12 @@ func topicsTrim(o *options) *cobra.Command {
 		dryRun     bool
 	)
 	c := &cobra.Command{Use: "trim TOPIC --before OFFSET", Short: "Delete the records before an offset", Args: one("topic")}
-	c.RunE = o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
 		if !c.Flags().Changed("before") {
 			return nil, UsageError{errors.New("topics trim needs --before")}
 		}
 		if len(partitions) == 0 {
-			found, err := existing(ctx, admin, args...)
+			found, err := existingTopics(ctx, admin, args...)
 			if err != nil {
 				return nil, err
 			}
@@ -195,10 +195,10 @@ func topicsTrim(o *options) *cobra.Command {
 		if responses.Error() != nil {
 			ends, _ = admin.ListEndOffsets(ctx, args...) // only used in error messages
 		}
-		var d done
+		var d changeReport
 		for _, response := range responses.Sorted() {
 			end, _ := ends.Lookup(response.Topic, response.Partition)
-			d.note(fmt.Sprintf("%s/%d", response.Topic, response.Partition), fmt.Sprintf("starts at offset %d", response.LowWatermark), explainTrimError(response.Err, end))
+			d.add(fmt.Sprintf("%s/%d", response.Topic, response.Partition), fmt.Sprintf("starts at offset %d", response.LowWatermark), explainTrimError(response.Err, end))
 		}
 		return d.outcome()
 	})

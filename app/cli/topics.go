@@ -36,41 +36,41 @@ type topicRows []topicRow
 func (rows topicRows) table(t *table) {
 	t.row("TOPIC", "PARTITIONS", "REPLICAS", "RECORDS", "SIZE")
 	for _, r := range rows {
-		t.row(r.Topic, r.Partitions, r.Replicas, number(r.Records), size(r.Bytes))
+		t.row(r.Topic, r.Partitions, r.Replicas, formatNumber(r.Records), formatSize(r.Bytes))
 	}
 }
 
-// number formats a number, or "-" if it is negative, which means unknown.
-func number(n int64) string {
+// formatNumber formats a number, or "-" if it is negative, which means unknown.
+func formatNumber(n int64) string {
 	if n < 0 {
 		return "-"
 	}
 	return strconv.FormatInt(n, 10)
 }
 
-// size formats a number of bytes with a unit, or "-" if it is negative.
-func size(n int64) string {
+// formatSize formats a number of bytes with a unit, or "-" if it is negative.
+func formatSize(n int64) string {
 	if n < 0 {
 		return "-"
 	}
 	return humanize.IBytes(uint64(n))
 }
 
-// recordsMeaning is the help for two columns. No Kafka request returns the number of records, and
+// columnsHelp is the help for two columns. No Kafka request returns the number of records, and
 // sizes need an additional permission.
-const recordsMeaning = "RECORDS counts offsets, so it includes records that compaction has removed.\n" +
+const columnsHelp = "RECORDS counts offsets, so it includes records that compaction has removed.\n" +
 	"SIZE requires DESCRIBE permission on the cluster and shows \"-\" without it."
 
 func topicsList(o *options) *cobra.Command {
 	internal := false
-	c := &cobra.Command{Use: "list [--regex PATTERN...]", Short: "List topics", Long: "List all topics, or those that match a pattern.\n\n" + recordsMeaning,
+	c := &cobra.Command{Use: "list [--regex PATTERN...]", Short: "List topics", Long: "List all topics, or those that match a pattern.\n\n" + columnsHelp,
 		Args: func(c *cobra.Command, args []string) error {
 			if o.regex {
 				return nil
 			}
 			return none(c, args)
 		},
-		RunE: o.does(func(ctx context.Context, admin cluster, patterns []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin cluster, patterns []string) (result, error) {
 			list := admin.ListTopics
 			if internal {
 				list = admin.ListTopicsWithInternal
@@ -101,7 +101,7 @@ func topicsList(o *options) *cobra.Command {
 
 // summarize returns a row for each topic, with its number of records and its size.
 func summarize(ctx context.Context, admin cluster, found kadm.TopicDetails) (topicRows, error) {
-	starts, ends, err := bounds(ctx, admin, found.Names())
+	starts, ends, err := offsetBounds(ctx, admin, found.Names())
 	if err != nil {
 		return nil, err
 	}
@@ -127,8 +127,8 @@ func summarize(ctx context.Context, admin cluster, found kadm.TopicDetails) (top
 	return rows, nil
 }
 
-// bounds returns the start and end offsets of all partitions of the topics.
-func bounds(ctx context.Context, admin cluster, topics []string) (starts, ends kadm.ListedOffsets, err error) {
+// offsetBounds returns the start and end offsets of all partitions of the topics.
+func offsetBounds(ctx context.Context, admin cluster, topics []string) (starts, ends kadm.ListedOffsets, err error) {
 	if starts, err = admin.ListStartOffsets(ctx, topics...); err != nil {
 		return nil, nil, err
 	}
@@ -155,8 +155,8 @@ func diskSizes(ctx context.Context, admin cluster, found kadm.TopicDetails) map[
 	return sizes
 }
 
-// topicFull is the detailed description of a topic.
-type topicFull struct {
+// topicDetails is the detailed description of a topic.
+type topicDetails struct {
 	Topic      string            `json:"topic"`
 	ID         string            `json:"id"` // as Kafka's tools write it
 	Partitions []partitionRow    `json:"partitions"`
@@ -172,9 +172,9 @@ type partitionRow struct {
 	Bytes     int64   `json:"bytes"`
 }
 
-type topicsFull []topicFull
+type topicDetailsList []topicDetails
 
-func (all topicsFull) table(t *table) {
+func (all topicDetailsList) table(t *table) {
 	for i, topic := range all {
 		if i > 0 {
 			t.gap()
@@ -194,14 +194,14 @@ func (all topicsFull) table(t *table) {
 			if min(p.Start, p.End) < 0 {
 				records = -1
 			}
-			t.row(p.Partition, p.Leader, strings.Trim(fmt.Sprint(p.Replicas), "[]"), number(p.Start), number(p.End), number(records), size(p.Bytes))
+			t.row(p.Partition, p.Leader, strings.Trim(fmt.Sprint(p.Replicas), "[]"), formatNumber(p.Start), formatNumber(p.End), formatNumber(records), formatSize(p.Bytes))
 		}
 	}
 }
 
 // hidden returns the topics whose configs the user is not authorized to describe. The command
 // prints a note about them instead of failing.
-func (all topicsFull) hidden() (topics []string) {
+func (all topicDetailsList) hidden() (topics []string) {
 	for _, topic := range all {
 		if topic.Configs == nil {
 			topics = append(topics, topic.Topic)
@@ -212,8 +212,8 @@ func (all topicsFull) hidden() (topics []string) {
 
 func topicsDescribe(o *options) *cobra.Command {
 	c := &cobra.Command{Use: "describe TOPIC...", Short: "Show the partitions, offsets, sizes and configs of topics",
-		Long: "Show the partitions, offsets, sizes and configs of topics.\n\n" + recordsMeaning, Args: named("topic"),
-		RunE: o.does(o.onTopics(topicsFull{}, func(ctx context.Context, admin cluster, args []string) (result, error) {
+		Long: "Show the partitions, offsets, sizes and configs of topics.\n\n" + columnsHelp, Args: requireNames("topic"),
+		RunE: o.runE(o.onTopics(topicDetailsList{}, func(ctx context.Context, admin cluster, args []string) (result, error) {
 			found, err := admin.ListTopicsWithInternal(ctx, args...)
 			if err != nil {
 				return nil, err
@@ -224,7 +224,7 @@ func topicsDescribe(o *options) *cobra.Command {
 					continue
 				}
 				delete(found, topic.Topic)
-				if o.conditions.excuse(topic.Err) == "" {
+				if o.conditions.resultInsteadOf(topic.Err) == "" {
 					missing = errors.Join(missing, fmt.Errorf("%s: %w", topic.Topic, simplify(topic.Err)))
 				}
 			}
@@ -232,7 +232,7 @@ func topicsDescribe(o *options) *cobra.Command {
 			case len(found) == 0 && missing != nil:
 				return nil, missing
 			case len(found) == 0:
-				return topicsFull{}, nil
+				return topicDetailsList{}, nil
 			}
 			full, err := describeTopics(ctx, admin, found)
 			return full, errors.Join(missing, err)
@@ -241,8 +241,8 @@ func topicsDescribe(o *options) *cobra.Command {
 	return c
 }
 
-func describeTopics(ctx context.Context, admin cluster, found kadm.TopicDetails) (topicsFull, error) {
-	starts, ends, err := bounds(ctx, admin, found.Names())
+func describeTopics(ctx context.Context, admin cluster, found kadm.TopicDetails) (topicDetailsList, error) {
+	starts, ends, err := offsetBounds(ctx, admin, found.Names())
 	if err != nil {
 		return nil, err
 	}
@@ -251,9 +251,9 @@ func describeTopics(ctx context.Context, admin cluster, found kadm.TopicDetails)
 		return nil, err
 	}
 	sizes := diskSizes(ctx, admin, found)
-	all, failed := topicsFull{}, error(nil)
+	all, failed := topicDetailsList{}, error(nil)
 	for _, topic := range found.Sorted() {
-		full := topicFull{Topic: topic.Topic, ID: base64.RawURLEncoding.EncodeToString(topic.ID[:]), Configs: map[string]string{}}
+		full := topicDetails{Topic: topic.Topic, ID: base64.RawURLEncoding.EncodeToString(topic.ID[:]), Configs: map[string]string{}}
 		for _, p := range topic.Partitions.Sorted() {
 			row := partitionRow{Partition: p.Partition, Leader: p.Leader, Replicas: p.Replicas, Bytes: -1}
 			var startErr, endErr error

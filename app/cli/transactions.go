@@ -51,7 +51,7 @@ func (rows transactionRows) table(t *table) {
 func transactionsList(o *options) *cobra.Command {
 	var states []string
 	c := &cobra.Command{Use: "list", Short: "List transactional IDs and the state of their latest transaction", Args: none,
-		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (_ result, err error) {
+		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (_ result, err error) {
 			for i := range states { // a broker lists nothing for a state that is misspelled
 				if states[i], err = parse.Enum(states[i], transactionStates...); err != nil {
 					return nil, UsageError{fmt.Errorf("--state: %w", err)}
@@ -71,8 +71,8 @@ func transactionsList(o *options) *cobra.Command {
 	return c
 }
 
-// transactionFull is a transactional ID with its latest transaction.
-type transactionFull struct {
+// transactionDetails is a transactional ID with its latest transaction.
+type transactionDetails struct {
 	transactionRow
 	ProducerEpoch int16                  `json:"producer_epoch"`
 	TimeoutMillis int32                  `json:"timeout_ms"`
@@ -86,14 +86,14 @@ type transactionPartition struct {
 	FirstOffset int64  `json:"first_offset"` // −1: unknown, or nothing is written yet
 }
 
-type transactionsFull []transactionFull
+type transactionDetailsList []transactionDetails
 
-func (all transactionsFull) table(t *table) {
+func (all transactionDetailsList) table(t *table) {
 	for i, x := range all {
 		if i > 0 {
 			t.gap()
 		}
-		var started moment
+		var started timeFlag
 		if x.Started >= 0 {
 			started.Time = time.UnixMilli(x.Started)
 		}
@@ -109,26 +109,26 @@ func (all transactionsFull) table(t *table) {
 			t.row("TOPIC", "PARTITION", "FIRST-OFFSET")
 		}
 		for _, p := range x.Partitions {
-			t.row(p.Topic, p.Partition, number(p.FirstOffset))
+			t.row(p.Topic, p.Partition, formatNumber(p.FirstOffset))
 		}
 	}
 }
 
 func transactionsDescribe(o *options) *cobra.Command {
 	return &cobra.Command{
-		Use: "describe TRANSACTIONAL_ID...", Short: "Show the producer, start time and partitions of transactions", Args: named("transactional ID"),
+		Use: "describe TRANSACTIONAL_ID...", Short: "Show the producer, start time and partitions of transactions", Args: requireNames("transactional ID"),
 		Long: "Show the producer, start time and partitions of transactions.\n\n" +
 			"FIRST-OFFSET is the transaction's first record, where read_committed consumers wait.\n" +
 			`It requires READ permission on the topic and shows "-" without it.`,
-		RunE: o.does(func(ctx context.Context, admin cluster, ids []string) (result, error) {
-			all, failed := transactionsFull{}, error(nil)
+		RunE: o.runE(func(ctx context.Context, admin cluster, ids []string) (result, error) {
+			all, failed := transactionDetailsList{}, error(nil)
 			for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 				x, err := describeTransaction(ctx, admin, id)
 				if err != nil {
 					failed = errors.Join(failed, fmt.Errorf("%s: %w", id, err))
 					continue
 				}
-				all = append(all, transactionFull{
+				all = append(all, transactionDetails{
 					transactionRow{id, x.State, x.ProducerID, x.Coordinator},
 					x.ProducerEpoch, x.TimeoutMillis, x.StartTimestamp, transactionPartitions(ctx, admin, x),
 				})
@@ -176,25 +176,25 @@ func transactionPartitions(ctx context.Context, admin cluster, x kadm.DescribedT
 func transactionsAbort(o *options) *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{
-		Use: "abort TRANSACTIONAL_ID...", Short: "Abort open transactions and fence their producers", Args: named("transactional ID"),
+		Use: "abort TRANSACTIONAL_ID...", Short: "Abort open transactions and fence their producers", Args: requireNames("transactional ID"),
 		Long: "Abort open transactions in all their partitions, and fence their producers, which must\n" +
 			"then be restarted. An ID without an open transaction is left alone. If the producer\n" +
 			"commits at the same moment, its commit may come first and then stands.",
-		RunE: o.does(func(ctx context.Context, admin cluster, ids []string) (result, error) {
-			var d done
+		RunE: o.runE(func(ctx context.Context, admin cluster, ids []string) (result, error) {
+			var d changeReport
 			for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 				switch x, err := describeTransaction(ctx, admin, id); {
 				case err != nil:
-					d.note(id, "", err)
+					d.add(id, "", err)
 				case x.State != stateOngoing:
-					d.note(id, "", fmt.Errorf("there is no transaction to abort: the state is %s", x.State))
+					d.add(id, "", fmt.Errorf("there is no transaction to abort: the state is %s", x.State))
 				case dryRun:
 					partitions := 0
 					x.Topics.Each(func(string, int32) { partitions++ })
-					d.note(id, "would be aborted in "+english.Plural(partitions, "partition", ""), nil)
+					d.add(id, "would be aborted in "+english.Plural(partitions, "partition", ""), nil)
 				default:
-					outcome, err := fence(ctx, admin, x)
-					d.note(id, outcome, err)
+					outcome, err := fenceProducer(ctx, admin, x)
+					d.add(id, outcome, err)
 				}
 			}
 			return d.outcome()
@@ -203,13 +203,13 @@ func transactionsAbort(o *options) *cobra.Command {
 	return c
 }
 
-// fence aborts a transaction by sending InitProducerId for its transactional ID, as a new producer
-// would. The coordinator then aborts the transaction in all its partitions. Writing abort markers
-// directly would not fence the producer, which could still commit the other partitions.
+// fenceProducer aborts a transaction by sending InitProducerId for its transactional ID, as a new
+// producer would. The coordinator then aborts the transaction in all its partitions. Writing abort
+// markers directly would not fence the producer, which could still commit the other partitions.
 //
 // Before each retry, fence describes the ID again: a fenced application often restarts at once, and
 // its next transaction must not be aborted too.
-func fence(ctx context.Context, admin cluster, x kadm.DescribedTransaction) (outcome string, err error) {
+func fenceProducer(ctx context.Context, admin cluster, x kadm.DescribedTransaction) (outcome string, err error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &x.TxnID, x.TimeoutMillis
 	for {

@@ -35,7 +35,7 @@ func (rows credentialRows) table(t *table) {
 
 func usersList(o *options) *cobra.Command {
 	return &cobra.Command{Use: "list", Short: "List users and their SCRAM mechanisms", Args: none,
-		RunE: o.does(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (result, error) {
 			found, err := admin.DescribeUserSCRAMs(ctx)
 			if err != nil {
 				return nil, err
@@ -84,17 +84,17 @@ func passwordCommand(o *options, c *cobra.Command, verb string, choose func(cont
 	var password string
 	c.Args = one("user")
 	c.Long = c.Short + ".\nThe password is read from the terminal, or from the first line of standard input."
-	store := o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	store := o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
 		user := args[0]
-		var d done
+		var d changeReport
 		credentials, err := choose(ctx, admin, user)
 		if err != nil {
-			d.note(user, verb, err)
+			d.add(user, verb, err)
 			return d.outcome()
 		}
 		for _, c := range credentials {
 			set := kadm.UpsertSCRAM{User: user, Mechanism: c.Mechanism, Iterations: c.Iterations, Password: password}
-			d.note(user+"/"+c.Mechanism.String(), verb, alterCredential(ctx, admin, user, nil, []kadm.UpsertSCRAM{set}))
+			d.add(user+"/"+c.Mechanism.String(), verb, alterCredential(ctx, admin, user, nil, []kadm.UpsertSCRAM{set}))
 		}
 		return d.outcome()
 	})
@@ -134,13 +134,13 @@ func usersUpdate(o *options) *cobra.Command {
 
 func usersDelete(o *options) *cobra.Command {
 	var dryRun bool
-	c := &cobra.Command{Use: "delete USER...", Short: "Delete users; their ACLs and quotas remain", Args: named("user"),
-		RunE: o.does(func(ctx context.Context, admin cluster, args []string) (result, error) {
-			var d done
+	c := &cobra.Command{Use: "delete USER...", Short: "Delete users; their ACLs and quotas remain", Args: requireNames("user"),
+		RunE: o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+			var d changeReport
 			for _, user := range args {
 				credentials, err := credentialsOf(ctx, admin, user)
 				if dryRun {
-					d.note(user, "would be deleted", err)
+					d.add(user, "would be deleted", err)
 					continue
 				}
 				for _, c := range credentials {
@@ -148,7 +148,7 @@ func usersDelete(o *options) *cobra.Command {
 						err = alterCredential(ctx, admin, user, []kadm.DeleteSCRAM{{User: user, Mechanism: c.Mechanism}}, nil)
 					}
 				}
-				d.note(user, "deleted", err)
+				d.add(user, "deleted", err)
 			}
 			return d.outcome()
 		})}

@@ -151,10 +151,12 @@ func (s Setup) configuration() (r Report) {
 	return r
 }
 
+// ok returns the finding for a check that has passed.
 func ok(check, format string, args ...any) Finding {
 	return Finding{Check: check, Status: OK, Text: fmt.Sprintf(format, args...)}
 }
 
+// found returns a finding with the given status and remedy.
 func found(check string, status Status, text, remedy string) Finding {
 	return Finding{Check: check, Status: status, Text: text, Remedy: remedy}
 }

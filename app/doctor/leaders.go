@@ -14,7 +14,8 @@ import (
 // shownLeaderless is how many partitions without a leader a finding names.
 const shownLeaderless = 5
 
-// leaders checks that every partition has a listed leader. It shows how several brokers share them.
+// leaders checks that every partition has a listed leader. If there are several brokers, it also
+// reports how many partitions each one leads.
 func leaders(meta *kmsg.MetadataResponse) (findings []Finding) {
 	const check = "leaders"
 	led := map[int32]int{}

@@ -7,6 +7,9 @@ import (
 	"net/http"
 )
 
+// This file has the checks for standby gateways. With the Iggy backend, one gateway is active and
+// serves clients. A standby waits, and takes over if the active one fails.
+
 // probe requests a health check from the admin listener.
 func (s Setup) probe(ctx context.Context, path string) (*http.Response, error) {
 	scheme := "http://"
@@ -39,6 +42,7 @@ func (s Setup) following(ctx context.Context) bool {
 	return string(body) == "standby\n"
 }
 
+// standingBy is reported instead of the client checks if this gateway is a standby.
 var standingBy = found("reachable", Note, "this gateway is a standby and follows the active one, so it refuses Kafka connections",
 	"to check what clients find, name all gateways with --bootstrap")
 

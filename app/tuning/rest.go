@@ -24,7 +24,7 @@ func collectWhenIdle() (stop func()) {
 	before := heapNow()
 	return tasks.Repeat(idleCheckInterval, func() {
 		now := heapNow()
-		if now.worthwhile(before) {
+		if now.worthCollecting(before) {
 			runtime.GC()
 			now = heapNow()
 		}
@@ -40,9 +40,9 @@ type heap struct {
 	goal      uint64 // size that triggers the next collection
 }
 
-// worthwhile reports whether to force a collection: there is much garbage, and at the allocation
+// worthCollecting reports whether to force a collection: there is much garbage, and at the allocation
 // rate since the previous snapshot no regular collection is due soon.
-func (h heap) worthwhile(before heap) bool {
+func (h heap) worthCollecting(before heap) bool {
 	if h.objects < h.live+max(minGarbage, h.live/minGarbageDivisor) {
 		return false
 	}

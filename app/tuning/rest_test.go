@@ -29,7 +29,7 @@ func TestWorthwhile(t *testing.T) {
 	} {
 		before := heap{allocated: 1000 * mib}
 		c.heap.allocated = before.allocated + c.allocated
-		require.Equal(t, c.want, c.heap.worthwhile(before), name)
+		require.Equal(t, c.want, c.heap.worthCollecting(before), name)
 	}
 }
 

@@ -19,63 +19,63 @@ func (Uniform) Name() string { return "uniform" }
 func (Uniform) Assign(g Group) error {
 	b := newBalancer(g)
 	b.placeUnassigned()
-	for b.level() {
+	for b.evenOut() {
 	}
 	return nil
 }
 
 // balancer is the state of one run of Uniform.
-type balancer struct { // sorted by ascending load
+type balancer struct {
 	topics  []Topic
 	members []*candidate
-	byLoad  []*candidate // ascending
-	round   int          // counts the calls of shed
+	byLoad  []*candidate // sorted by ascending load
+	round   int          // counts the calls of moveOnePartition
 }
 
 // candidate is a member and the partitions that it gets.
 type candidate struct {
-	index    int // in Group.Members
-	position int // in balancer.byLoad
-	load     int // the number of partitions that the member has been given
-	owned    []share
-	interest *interest
+	index        int // in Group.Members
+	position     int // in balancer.byLoad
+	load         int // the number of partitions that the member has been given
+	owned        []topicShare
+	subscription *subscription
 }
 
-// share is the partitions that a member gets of one topic.
-type share struct {
+// topicShare is the partitions that a member gets of one topic.
+type topicShare struct {
 	topic      int
 	partitions []int
 }
 
-// interest is a subscription, shared by the members that have it.
-type interest struct {
+// subscription is a set of topics, shared by the members that have it.
+type subscription struct {
 	topics []bool // indexed like Group.Topics; true if subscribed
 	tried  int    // the last balancer.round in which no partition could be moved to this subscription
 }
 
 // newBalancer starts from the previous assignment in g. Members that share one Topics slice also
-// share one interest, so that shed tests their subscription only once.
+// share one subscription, so that moveOnePartition tests it only once.
 func newBalancer(g Group) *balancer {
 	b := &balancer{topics: g.Topics, members: make([]*candidate, len(g.Members))}
 	type sliceID struct {
 		first  *int
 		length int
 	}
-	interests := map[sliceID]*interest{}
+	subscriptions := map[sliceID]*subscription{}
 	for i, m := range g.Members {
 		id := sliceID{length: len(m.Topics)}
 		if id.length > 0 {
 			id.first = &m.Topics[0]
 		}
-		in := interests[id]
-		if in == nil {
-			in = &interest{topics: make([]bool, len(g.Topics))}
+		sub := subscriptions[id]
+		if sub == nil {
+			sub = &subscription{topics: make([]bool, len(g.Topics))}
 			for _, t := range m.Topics {
-				in.topics[t] = true
+				sub.topics[t] = true
 			}
-			interests[id] = in
+			subscriptions[id] = sub
 		}
-		b.members[i] = &candidate{index: i, interest: in}
+		b.members[i] = &candidate{index: i, subscription: sub}
 	}
 	for t, topic := range g.Topics {
 		for p, owner := range topic.Owners {
@@ -95,7 +95,7 @@ func newBalancer(g Group) *balancer {
 
 func (c *candidate) add(topic, partition int) {
 	if n := len(c.owned); n == 0 || c.owned[n-1].topic != topic {
-		c.owned = append(c.owned, share{topic: topic})
+		c.owned = append(c.owned, topicShare{topic: topic})
 	}
 	last := &c.owned[len(c.owned)-1]
 	last.partitions = append(last.partitions, partition)
@@ -109,43 +109,43 @@ func (b *balancer) placeUnassigned() {
 			if owner != Unassigned {
 				continue
 			}
-			if i := slices.IndexFunc(b.byLoad, func(c *candidate) bool { return c.interest.topics[t] }); i >= 0 {
+			if i := slices.IndexFunc(b.byLoad, func(c *candidate) bool { return c.subscription.topics[t] }); i >= 0 {
 				b.give(b.byLoad[i], t, p)
 			}
 		}
 	}
 }
 
-// level evens out the loads. It visits the members from the highest load down, moves partitions
+// evenOut evens out the loads. It visits the members from the highest load down, moves partitions
 // away from each, and reports whether it moved any. Every move lowers the sum of the squared loads,
 // so repeated calls eventually return false.
-func (b *balancer) level() (moved bool) {
+func (b *balancer) evenOut() (moved bool) {
 	for i := len(b.byLoad) - 1; i > 0; i-- {
-		for b.shed(b.byLoad[i]) {
+		for b.moveOnePartition(b.byLoad[i]) {
 			moved = true
 		}
 	}
 	return moved
 }
 
-// shed moves one partition of a member to a subscriber with at least two partitions
+// moveOnePartition moves one partition of a member to a subscriber with at least two partitions
 // fewer, if there is one.
-func (b *balancer) shed(from *candidate) bool {
+func (b *balancer) moveOnePartition(from *candidate) bool {
 	b.round++
 	for _, to := range b.byLoad {
 		if to.load > from.load-2 {
 			break
 		}
-		if to.interest.tried == b.round {
+		if to.subscription.tried == b.round {
 			continue
 		}
 		for i, s := range slices.Backward(from.owned) {
-			if to.interest.topics[s.topic] {
+			if to.subscription.topics[s.topic] {
 				b.give(to, s.topic, b.take(from, i))
 				return true
 			}
 		}
-		to.interest.tried = b.round
+		to.subscription.tried = b.round
 	}
 	return false
 }

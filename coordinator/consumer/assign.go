@@ -56,7 +56,7 @@ func (s *state) assign(now time.Time) error {
 // assignorInput converts the group to the index-based form that assignors take. The second result
 // holds the group's own record of each topic in the input, in the same order.
 func (s *state) assignorInput() (assignor.Group, []*topic) {
-	s.number()
+	s.indexMembers()
 	input := assignor.Group{ID: s.ID, Members: make([]assignor.Member, len(s.Members))}
 	var topics []*topic
 	indexes := map[string]int{}

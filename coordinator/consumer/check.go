@@ -13,7 +13,7 @@ import (
 // Check rejects a heartbeat that no group would accept. It needs no group, so that
 // none is created for an invalid request. The messages are Kafka's.
 func Check(env *Env, r coordinator.ConsumerHeartbeatRequest) Response {
-	if problem := malformed(r); problem != "" {
+	if problem := validateFields(r); problem != "" {
 		return refuse(coordinator.InvalidRequest, "%s", problem)
 	}
 	if len(r.Group) > codec.MaxString {
@@ -37,8 +37,8 @@ func Check(env *Env, r coordinator.ConsumerHeartbeatRequest) Response {
 	return Response{}
 }
 
-// malformed returns what is wrong with the fields of a request, or "".
-func malformed(r coordinator.ConsumerHeartbeatRequest) string {
+// validateFields returns what is wrong with the fields of a request, or "".
+func validateFields(r coordinator.ConsumerHeartbeatRequest) string {
 	joins := r.Epoch == coordinator.JoinEpoch
 	switch {
 	case !joins && machine.Blank(&r.MemberID):

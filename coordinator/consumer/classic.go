@@ -42,7 +42,7 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	refusal := func(code coordinator.Code) coordinator.JoinResult {
 		return coordinator.JoinResult{Code: code, MemberID: r.MemberID}
 	}
-	m, code := s.classicJoiner(r)
+	m, code := s.rejoiningMember(r)
 	if code != coordinator.None {
 		return refusal(code)
 	}
@@ -57,7 +57,7 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	// An unknown member that reports owned partitions has been removed from the group, and still
 	// consumes them. UNKNOWN_MEMBER_ID tells it that it has lost them.
 	owns := len(metadata.owned) > 0
-	if m == nil && r.MemberID != "" && owns && !s.invited.has(r.MemberID) {
+	if m == nil && r.MemberID != "" && owns && !s.issued.has(r.MemberID) {
 		return refusal(coordinator.UnknownMemberID)
 	}
 	p := profile{Identity: machine.NewIdentity(s.env.Config, cmp.Or(r.MemberID, e.NewID), r.InstanceID, r.ClientID, r.ClientHost)}
@@ -72,7 +72,7 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	}
 	if r.MemberID == "" && r.InstanceID == nil && r.RequireMemberID {
 		if owns {
-			s.invited.add(e.NewID)
+			s.issued.add(e.NewID)
 		}
 		return coordinator.JoinResult{Code: coordinator.MemberIDRequired, MemberID: e.NewID}
 	}
@@ -80,26 +80,26 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 		p.protocols.list[i].Metadata = bytes.Clone(p.protocols.list[i].Metadata)
 	}
 	if m != nil && m.ID != p.ID {
-		s.restart(m, coordinator.JoinEpoch)
+		s.resetStaticMember(m, coordinator.JoinEpoch)
 		metadata.owned = nil
 	}
-	s.invited.remove(p.ID)
-	m, reason := s.put(m, p)
+	s.issued.remove(p.ID)
+	m, reason := s.putMember(m, p)
 	if reason != "" {
 		s.Bump(now, reason)
 	}
 	_ = s.assign(now) // reported to Env.AssignorFailed; the previous assignment stays
-	s.reconcile(m, claimsOf(metadata.owned, m.heldTopics()), now)
-	s.refresh(m, now)
+	s.reconcile(m, ownedPartitionsOf(metadata.owned, m.heldTopics()), now)
+	s.restartSession(m, now)
 	m.Responded()
-	s.await(m, now) // the member must send SyncGroup within its rebalance timeout
+	s.startRebalanceTimeout(m, now) // the member must send SyncGroup within its rebalance timeout
 	s.protocol = protocol
 	return coordinator.JoinResult{Generation: m.Epoch, ProtocolType: protocolType, Protocol: protocol, MemberID: m.ID}
 }
 
-// classicJoiner returns the member that joins again or is replaced, or nil for a new
+// rejoiningMember returns the member that joins again or is replaced, or nil for a new
 // one. As in Kafka, a dynamic member may join with an ID that the group does not know.
-func (s *state) classicJoiner(r coordinator.JoinRequest) (*member, coordinator.Code) {
+func (s *state) rejoiningMember(r coordinator.JoinRequest) (*member, coordinator.Code) {
 	if code := group.CheckJoin(s.env.Config, r); code != coordinator.None {
 		return nil, code
 	}
@@ -117,21 +117,21 @@ func (s *state) classicJoiner(r coordinator.JoinRequest) (*member, coordinator.C
 	return m, refusal.Code
 }
 
-// invitations remembers the member IDs most recently issued with MEMBER_ID_REQUIRED to new members
+// issuedIDs remembers the member IDs most recently issued with MEMBER_ID_REQUIRED to new members
 // that reported owned partitions. Some clients report their previous partitions as a hint for the
 // assignor, and join must not mistake them for removed members when they return with the new ID.
 // Only hashes of the last 32 IDs are kept. A client whose ID has been evicted gets
 // UNKNOWN_MEMBER_ID and starts over.
-type invitations [32]uint64
+type issuedIDs [32]uint64
 
-func (v *invitations) add(id string) {
+func (v *issuedIDs) add(id string) {
 	copy(v[1:], v[:])
 	v[0] = hash(id)
 }
 
-func (v *invitations) has(id string) bool { return slices.Contains(v[:], hash(id)) }
+func (v *issuedIDs) has(id string) bool { return slices.Contains(v[:], hash(id)) }
 
-func (v *invitations) remove(id string) {
+func (v *issuedIDs) remove(id string) {
 	if i := slices.Index(v[:], hash(id)); i >= 0 {
 		v[i] = 0
 	}
@@ -154,7 +154,7 @@ func (s *state) setMetadata(p *profile, list []coordinator.Protocol, md metadata
 // classic member knows no topic IDs, and a name may have been reused.
 func (m *member) heldTopics() func(coordinator.TopicPartitions) *topic {
 	byName := map[string]*topic{}
-	for t := range runs(m.held) {
+	for t := range byTopic(m.held) {
 		byName[t.name] = t
 	}
 	return func(tp coordinator.TopicPartitions) *topic { return byName[tp.Name] }
@@ -200,11 +200,11 @@ func (s *state) sync(now time.Time, r coordinator.SyncRequest) coordinator.SyncR
 	if machine.ValueOr(r.ProtocolType, protocolType) != protocolType || !m.supports(protocol) {
 		return coordinator.SyncResult{Code: coordinator.InconsistentGroupProtocol}
 	}
-	s.refresh(m, now)
+	s.restartSession(m, now)
 	m.Responded()
 	// A member that has partitions to revoke learns them from this response.
 	if m.Epoch != s.AssignmentEpoch && m.Progress != machine.Revoking {
-		s.await(m, now)
+		s.startRebalanceTimeout(m, now)
 		return coordinator.SyncResult{Code: coordinator.RebalanceInProgress}
 	}
 	return coordinator.SyncResult{
@@ -220,14 +220,14 @@ func (s *state) classicHeartbeat(now time.Time, r coordinator.HeartbeatRequest) 
 	if m == nil {
 		return code
 	}
-	s.refresh(m, now)
+	s.restartSession(m, now)
 	_ = s.assign(now) // as in join
 	waits := m.Progress == machine.Unreleased && m.Epoch == s.AssignmentEpoch &&
 		slices.ContainsFunc(m.target, func(p partition) bool { return p.slot().holder != nil && p.slot().holder != m })
 	if s.IsReconciled(&m.Member) || waits {
 		return coordinator.None
 	}
-	s.await(m, now)
+	s.startRebalanceTimeout(m, now)
 	return coordinator.RebalanceInProgress
 }
 

@@ -94,7 +94,7 @@ func (g *Group) ConsumerLengths() coordinator.ConsumerLengths {
 // whose partition count is 0.
 func measure(l *coordinator.ConsumerLengths, partitions []partition) {
 	topics := 0
-	for t, run := range runs(partitions) {
+	for t, run := range byTopic(partitions) {
 		if t.count > 0 {
 			topics++
 			l.Strings.Add(len(t.name), 1)

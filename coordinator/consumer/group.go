@@ -75,14 +75,14 @@ func (g *Group) Step(now time.Time, e group.Event) []group.Effect {
 		g.account.Grant(machine.Plus(g.consumer.Usage(), join.Room))
 	}
 	effects := g.consumer.Step(now, e)
-	g.settle(now)
+	g.afterRequest(now)
 	return effects
 }
 
 // Tick applies the timeouts that have passed by now.
 func (g *Group) Tick(now time.Time) []group.Effect {
 	effects := g.current().Tick(now)
-	g.settle(now)
+	g.afterRequest(now)
 	return effects
 }
 
@@ -98,7 +98,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (Response, []group.Effect)
 	g.account.Grant(g.Mark().Usage)
 	if g.consumer != nil {
 		response := g.consumer.heartbeat(now, h)
-		g.settle(now)
+		g.afterRequest(now)
 		return response, effects
 	}
 	if h.Request.Epoch != coordinator.JoinEpoch {
@@ -107,7 +107,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (Response, []group.Effect)
 	upgraded, response := g.upgrade(now, h)
 	if response.Code == coordinator.None {
 		effects = append(effects, g.classic.Abandon()...)
-		g.become(nil, upgraded)
+		g.switchProtocol(nil, upgraded)
 	}
 	return response, effects
 }
@@ -142,8 +142,8 @@ func (g *Group) CheckFetch(memberID string, epoch int32) coordinator.Code {
 	return g.consumer.checkFetch(memberID, epoch)
 }
 
-// become replaces the group's state with that of the other protocol.
-func (g *Group) become(classic *group.Group, consumer *state) {
+// switchProtocol replaces the group's state with that of the other protocol.
+func (g *Group) switchProtocol(classic *group.Group, consumer *state) {
 	g.rebalances = g.Mark().Rebalances
 	g.classic, g.consumer = classic, consumer
 }
@@ -183,7 +183,7 @@ func (g *Group) Empty() bool { return g.classic != nil && g.classic.Empty() }
 // true.
 func (g *Group) Forget() {
 	if g.consumer != nil && g.Idle() {
-		g.become(g.env.newClassic(g.id), nil)
+		g.switchProtocol(g.env.newClassic(g.id), nil)
 	}
 	if g.classic != nil {
 		g.classic.Forget()

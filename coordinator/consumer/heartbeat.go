@@ -59,11 +59,11 @@ func (g *Group) PatternToMatch(now time.Time, r coordinator.ConsumerHeartbeatReq
 // member one step towards its target.
 func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 	r := h.Request
-	var owned claims
+	var owned ownedPartitions
 	if r.Owned != nil {
-		owned = claimsOf(r.Owned, func(tp coordinator.TopicPartitions) *topic { return s.byID[tp.ID] })
+		owned = ownedPartitionsOf(r.Owned, func(tp coordinator.TopicPartitions) *topic { return s.byID[tp.ID] })
 	}
-	m, refusal := s.caller(r, owned)
+	m, refusal := s.sender(r, owned)
 	switch {
 	case refusal.Code != coordinator.None:
 		return responseOf(refusal)
@@ -78,14 +78,14 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 			return responseOf(s.RefuseGrowth(code))
 		}
 		if !isNew && (m.ID != p.ID || m.protocols != nil) {
-			s.restart(m, coordinator.JoinEpoch)
+			s.resetStaticMember(m, coordinator.JoinEpoch)
 		}
-		m, reason = s.put(m, p)
+		m, reason = s.putMember(m, p)
 	}
 	if matched {
 		m.matchedCatalog, m.rematchAt = r.Catalog.Version, now.Add(rematchInterval)
 	}
-	s.refresh(m, now)
+	s.restartSession(m, now)
 
 	cause := reason
 	if s.resolve(r.Catalog) {
@@ -118,11 +118,11 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 	return response
 }
 
-// caller returns the member that sent a request, or the static member that the sender replaces. It
+// sender returns the member that sent a request, or the static member that the sender replaces. It
 // returns nil for a new member, and an error outcome if the sender is unknown or fenced. A member
 // may send its previous epoch, because a response may have been lost, provided that it owns only
 // partitions that are still recorded as its own.
-func (s *state) caller(r coordinator.ConsumerHeartbeatRequest, owned claims) (*member, machine.Outcome) {
+func (s *state) sender(r coordinator.ConsumerHeartbeatRequest, owned ownedPartitions) (*member, machine.Outcome) {
 	if r.Epoch == coordinator.JoinEpoch {
 		return s.Joiner(r.MemberID, r.InstanceID, func(m *member) bool { return m.protocols != nil || m.Epoch == coordinator.StaticLeaveEpoch })
 	}
@@ -177,7 +177,7 @@ func (s *state) profileOf(m *member, h Heartbeat) (p profile, matched bool) {
 // until its session ends.
 func (s *state) leave(now time.Time, m *member, epoch int32) Response {
 	if epoch == coordinator.StaticLeaveEpoch {
-		s.restart(m, epoch)
+		s.resetStaticMember(m, epoch)
 	} else {
 		s.remove(m)
 		s.Bump(now, "a member left")

@@ -34,7 +34,7 @@ type member struct {
 	matchedCatalog uint64    // the catalog version that the pattern was matched against
 	rematchAt      time.Time // when to match again, because ACLs may have changed
 
-	index int // in state.Members; valid only after state.number
+	index int // in state.Members; valid only after state.indexMembers
 }
 
 // size returns the member's estimated memory in bytes, without its subscription and partitions.
@@ -58,8 +58,8 @@ func (p *profile) supports(protocol string) bool {
 	return slices.ContainsFunc(p.protocols.list, func(own coordinator.Protocol) bool { return own.Name == protocol })
 }
 
-// number sets the index of every member.
-func (s *state) number() {
+// indexMembers sets the index of every member.
+func (s *state) indexMembers() {
 	for i, m := range s.Members {
 		m.index = i
 	}
@@ -78,15 +78,15 @@ func (s *state) admit(m *member, p *profile, catalog *coordinator.Catalog) coord
 			growth.Bytes -= m.subscription.size()
 		}
 	}
-	if roster > 0 && s.roster+roster > s.env.Config.MaxRosterBytes {
+	if roster > 0 && s.rosterBytes+roster > s.env.Config.MaxRosterBytes {
 		return coordinator.GroupMaxSizeReached
 	}
 	return s.Fits(growth)
 }
 
-// put gives m a new profile, or adds a member if m is nil. It returns the member, and
+// putMember gives m a new profile, or adds a member if m is nil. It returns the member, and
 // why the group needs a new assignment, if it does.
-func (s *state) put(m *member, p profile) (_ *member, reason string) {
+func (s *state) putMember(m *member, p profile) (_ *member, reason string) {
 	assignor := s.assignor()
 	switch {
 	case m == nil:
@@ -96,10 +96,10 @@ func (s *state) put(m *member, p profile) (_ *member, reason string) {
 		m.dropTargets(p.subscription)
 		fallthrough
 	default:
-		s.unlist(m)
+		s.removeFromRoster(m)
 	}
 	m.profile = p
-	s.enlist(m)
+	s.addToRoster(m)
 	s.Changed(&m.Member)
 	if reason == "" && assignor != s.assignor() {
 		reason = "the preferred assignor changed"
@@ -109,27 +109,28 @@ func (s *state) put(m *member, p profile) (_ *member, reason string) {
 
 // remove ends a membership and frees the member's partitions.
 func (s *state) remove(m *member) {
-	s.unlist(m)
+	s.removeFromRoster(m)
 	s.Move(&m.Member, coordinator.LeaveEpoch, machine.Settled)
 	m.dropTargets(&subscription{})
 	m.release(func(*slot) bool { return true })
 }
 
-// enlist adds a member to the member list and to the group's totals. unlist reverses that.
-func (s *state) enlist(m *member) {
+// addToRoster adds a member to the member list and to the group's totals. removeFromRoster reverses
+// that.
+func (s *state) addToRoster(m *member) {
 	s.Enlist(m)
-	s.count(m, 1)
+	s.addToTotals(m, 1)
 }
 
-func (s *state) unlist(m *member) {
+func (s *state) removeFromRoster(m *member) {
 	s.Unlist(m)
-	s.count(m, -1)
+	s.addToTotals(m, -1)
 }
 
-// count adds a profile to the group's sums (n = 1) or subtracts it (n = −1).
-func (s *state) count(m *member, n int) {
+// addToTotals adds a profile to the group's sums (n = 1) or subtracts it (n = −1).
+func (s *state) addToTotals(m *member, n int) {
 	s.Bytes += int64(n) * m.size()
-	s.roster += int64(n) * m.rosterSize()
+	s.rosterBytes += int64(n) * m.rosterSize()
 	s.countSubscription(m.subscription, n)
 	if m.assignor != "" {
 		s.assignors.add(m.assignor, n)
@@ -147,8 +148,10 @@ func (s *state) count(m *member, n int) {
 	}
 }
 
-// refresh restarts a member's session.
-func (s *state) refresh(m *member, now time.Time) { s.Refresh(&m.Member, now.Add(m.Session)) }
+// restartSession moves the member's session deadline to one session timeout after now.
+func (s *state) restartSession(m *member, now time.Time) { s.Refresh(&m.Member, now.Add(m.Session)) }
 
-// await starts a member's rebalance timeout, unless it is running.
-func (s *state) await(m *member, now time.Time) { s.Await(&m.Member, now.Add(m.Rebalance)) }
+// startRebalanceTimeout starts a member's rebalance timeout, unless it is running.
+func (s *state) startRebalanceTimeout(m *member, now time.Time) {
+	s.Await(&m.Member, now.Add(m.Rebalance))
+}

@@ -58,9 +58,9 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 			Session: old.SessionTimeout, Rebalance: old.RebalanceTimeout,
 		}}
 		s.setMetadata(&p, old.Protocols, md)
-		m, _ := s.put(nil, p)
+		m, _ := s.putMember(nil, p)
 		s.Move(&m.Member, from.Generation, machine.Settled)
-		s.refresh(m, now)
+		s.restartSession(m, now)
 		all = append(all, ownership{m, assigned, md.owned})
 	}
 	// The members' partitions must all be known before any is assigned.
@@ -68,21 +68,21 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 		return responseOf(s.RefuseGrowth(coordinator.CoordinatorNotAvailable))
 	}
 	for _, o := range all {
-		s.seize(o.member, o.assigned, true)
+		s.adoptPartitions(o.member, o.assigned, true)
 	}
 	// During a cooperative rebalance, a member owns more than it is assigned.
 	for _, o := range all {
-		s.seize(o.member, o.owned, false)
+		s.adoptPartitions(o.member, o.owned, false)
 		slices.SortFunc(o.member.held, comparePartitions)
 		slices.SortFunc(o.member.target, comparePartitions)
 	}
 	return Response{}
 }
 
-// seize records that a member of the former classic group holds the named partitions, except those
-// that another member already holds. If keep is true and the member subscribes to the topic, a
-// partition also becomes part of its target. Otherwise the member must revoke it.
-func (s *state) seize(m *member, named []coordinator.TopicPartitions, keep bool) {
+// adoptPartitions records that a member of the former classic group holds the named partitions,
+// except those that another member already holds. If keep is true and the member subscribes to the
+// topic, a partition also becomes part of its target. Otherwise the member must revoke it.
+func (s *state) adoptPartitions(m *member, named []coordinator.TopicPartitions, keep bool) {
 	for _, tp := range named {
 		t := s.byName[tp.Name]
 		for _, index := range tp.Partitions {
@@ -101,10 +101,10 @@ func (s *state) seize(m *member, named []coordinator.TopicPartitions, keep bool)
 	}
 }
 
-// settle runs after every request or tick of a consumer group. If only classic members remain, it
+// afterRequest runs after every request or tick of a consumer group. If only classic members remain, it
 // converts the group to a classic group. If no members remain and groups are not persistent, it
 // replaces the group with an empty classic one.
-func (g *Group) settle(now time.Time) {
+func (g *Group) afterRequest(now time.Time) {
 	s := g.consumer
 	if s == nil {
 		return
@@ -112,9 +112,9 @@ func (g *Group) settle(now time.Time) {
 	s.finish(now)
 	switch {
 	case s.Idle() && !g.env.Keep:
-		g.become(g.env.newClassic(g.id), nil)
+		g.switchProtocol(g.env.newClassic(g.id), nil)
 	case !s.Idle() && s.classicMembers == len(s.Members):
-		g.become(s.toClassic(now), nil)
+		g.switchProtocol(s.toClassic(now), nil)
 	}
 }
 
@@ -124,7 +124,7 @@ func (g *Group) joinEmpty(now time.Time, e group.Join) []group.Effect {
 	classic := g.consumer.toClassic(now)
 	effects := classic.Step(now, e)
 	if !classic.Idle() {
-		g.become(classic, nil)
+		g.switchProtocol(classic, nil)
 	}
 	return effects
 }

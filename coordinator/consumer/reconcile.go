@@ -14,14 +14,14 @@ import (
 // and "owns" it according to its own heartbeat. Each partition has a slot, which records its
 // current holder and its target member.
 
-// claims iterates over the slots of the partitions that a heartbeat reports as owned. It yields nil
-// for a partition that the group does not know. A nil claims means that the heartbeat did not
-// include the list.
-type claims iter.Seq[*slot]
+// ownedPartitions iterates over the slots of the partitions that a heartbeat reports as owned. It
+// yields nil for a partition that the group does not know. A nil value means that the heartbeat did
+// not include the list.
+type ownedPartitions iter.Seq[*slot]
 
-// claimsOf converts the owned partitions of a request to claims. find looks up a topic, and returns
-// nil if it is unknown.
-func claimsOf(owned []coordinator.TopicPartitions, find func(coordinator.TopicPartitions) *topic) claims {
+// ownedPartitionsOf converts the owned partitions of a request to an iterator. find looks up a
+// topic, and returns nil if it is unknown.
+func ownedPartitionsOf(owned []coordinator.TopicPartitions, find func(coordinator.TopicPartitions) *topic) ownedPartitions {
 	return func(yield func(*slot) bool) {
 		for _, tp := range owned {
 			t := find(tp)
@@ -36,7 +36,7 @@ func claimsOf(owned []coordinator.TopicPartitions, find func(coordinator.TopicPa
 
 // mayInclude reports whether m may still be consuming any partition that it holds and for which
 // match is true. If the member reported no list, that must be assumed.
-func (c claims) mayInclude(m *member, match func(*slot) bool) bool {
+func (c ownedPartitions) mayInclude(m *member, match func(*slot) bool) bool {
 	if c == nil {
 		return true
 	}
@@ -49,7 +49,7 @@ func (c claims) mayInclude(m *member, match func(*slot) bool) bool {
 }
 
 // within reports whether m reported a list, and holds every partition in it.
-func (c claims) within(m *member) bool {
+func (c ownedPartitions) within(m *member) bool {
 	if c == nil {
 		return false
 	}
@@ -63,14 +63,14 @@ func (c claims) within(m *member) bool {
 
 // reconcile moves a member one step towards its target, and reports whether its
 // assignment has changed.
-func (s *state) reconcile(m *member, owned claims, now time.Time) (changed bool) {
+func (s *state) reconcile(m *member, owned ownedPartitions, now time.Time) (changed bool) {
 	return s.Reconcile(&m.Member, holdings{m, owned}, m.Rebalance, now)
 }
 
 // holdings implements [machine.Holdings] for partitions.
 type holdings struct {
 	m     *member
-	owned claims
+	owned ownedPartitions
 }
 
 // Confirm frees the partitions that the member was told to revoke, and returns true, once the
@@ -120,10 +120,10 @@ func (h holdings) Acquire(epoch int32) (changed, waits bool) {
 	return changed, waits
 }
 
-// restart resets a static member whose client process has stopped or been replaced. The old process
-// can no longer confirm a revocation, so the partitions being revoked are freed. The member keeps
-// the rest of its assignment, and gets the given epoch.
-func (s *state) restart(m *member, epoch int32) {
+// resetStaticMember resets a static member whose client process has stopped or been replaced. The
+// old process can no longer confirm a revocation, so the partitions being revoked are freed. The
+// member keeps the rest of its assignment, and gets the given epoch.
+func (s *state) resetStaticMember(m *member, epoch int32) {
 	m.release(isRevoking)
 	for _, p := range m.held {
 		p.slot().epoch = s.FirstEpoch

@@ -69,7 +69,7 @@ func (s *state) restoreMember(r *codec.Reader, subscriptions []*subscription, no
 	if r.Require(known == nil || known == m.subscription, "a subscription is listed twice"); r.Err() != nil {
 		return
 	}
-	s.enlist(m)
+	s.addToRoster(m)
 }
 
 // restoreTopic reads one topic, with the target member and the holder of each partition. Members

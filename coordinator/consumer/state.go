@@ -24,18 +24,18 @@ type state struct {
 	classicMembers int
 	protocols      counts // how many classic members support each protocol
 	protocol       string // the protocol in the most recent JoinGroup response
-	invited        invitations
+	issued         issuedIDs
 
 	subscriptions map[string]*subscription // by key
 	subscribed    counts                   // how many distinct subscriptions include each topic name
 
-	topics     []*topic          // sorted by name, then by ID
-	byName     map[string]*topic // without deleted topics
-	byID       map[uuid.UUID]*topic
-	catalog    uint64 // the version of the last list of topics that resolve applied
-	unresolved bool   // some subscribed topics have yet to be looked up in that list
+	topics         []*topic          // sorted by name, then by ID
+	byName         map[string]*topic // without deleted topics
+	byID           map[uuid.UUID]*topic
+	catalogVersion uint64 // the version of the last list of topics that resolve applied
+	unresolved     bool   // some subscribed topics have yet to be looked up in that list
 
-	roster int64 // the sum of the members' rosterSize
+	rosterBytes int64 // the sum of the members' rosterSize
 }
 
 // newState returns a group without members.

@@ -25,7 +25,7 @@ type subscription struct {
 // the member's present subscription, or nil. It is checked first, because most heartbeats change
 // nothing.
 func (s *state) subscribe(current *subscription, names []string, pattern string, matched []string) *subscription {
-	if current != nil && pattern == current.pattern && same(names, current.names) && same(matched, current.matched) {
+	if current != nil && pattern == current.pattern && equalLists(names, current.names) && equalLists(matched, current.matched) {
 		return current
 	}
 	sub := &subscription{names: lists.Set(names), pattern: pattern, matched: lists.Set(matched), requestSize: len(pattern)}
@@ -40,8 +40,8 @@ func (s *state) subscribe(current *subscription, names []string, pattern string,
 	return sub
 }
 
-// same compares two lists, in constant time if they are one slice.
-func same(a, b []string) bool {
+// equalLists compares two lists, in constant time if they are one slice.
+func equalLists(a, b []string) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
 }
 

@@ -60,8 +60,8 @@ func topicSize(name string, partitions int) int64 {
 	return topicBytes + int64(len(name)) + partitionBytes*int64(partitions)
 }
 
-// runs splits a sorted list of partitions by topic, and yields each topic with its partitions.
-func runs(partitions []partition) iter.Seq2[*topic, []partition] {
+// byTopic splits a sorted list of partitions by topic, and yields each topic with its partitions.
+func byTopic(partitions []partition) iter.Seq2[*topic, []partition] {
 	return func(yield func(*topic, []partition) bool) {
 		for rest := partitions; len(rest) > 0; {
 			n := 1
@@ -80,9 +80,9 @@ func runs(partitions []partition) iter.Seq2[*topic, []partition] {
 // is never nil, because a nil assignment means "unchanged".
 func export(partitions []partition, keep func(partition) bool) []coordinator.TopicPartitions {
 	out := []coordinator.TopicPartitions{}
-	for t, run := range runs(partitions) {
-		indexes := make([]int32, 0, len(run))
-		for _, p := range run {
+	for t, ofTopic := range byTopic(partitions) {
+		indexes := make([]int32, 0, len(ofTopic))
+		for _, p := range ofTopic {
 			if keep(p) {
 				indexes = append(indexes, p.index)
 			}
@@ -122,10 +122,10 @@ func (s *state) growth(found coordinator.Topic) int64 {
 // exceed a memory limit is skipped, and a later heartbeat tries again.
 func (s *state) resolve(catalog *coordinator.Catalog) (changed bool) {
 	// Concurrent requests may arrive with an older catalog.
-	if catalog == nil || catalog.Version < s.catalog || catalog.Version == s.catalog && !s.unresolved {
+	if catalog == nil || catalog.Version < s.catalogVersion || catalog.Version == s.catalogVersion && !s.unresolved {
 		return false
 	}
-	s.catalog, s.unresolved = catalog.Version, false
+	s.catalogVersion, s.unresolved = catalog.Version, false
 	for name, t := range s.byName {
 		if found, ok := catalog.Find(name); !ok || found.ID != t.id {
 			delete(s.byName, name)

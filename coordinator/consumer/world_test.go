@@ -143,7 +143,7 @@ func (w *world) verify() {
 	require.NoError(w.t, err)
 	summary := func(s *state) string {
 		var b strings.Builder
-		fmt.Fprintln(&b, s.Bytes, s.roster, s.State(), s.classicMembers, s.assignors, s.protocols, s.subscribed,
+		fmt.Fprintln(&b, s.Bytes, s.rosterBytes, s.State(), s.classicMembers, s.assignors, s.protocols, s.subscribed,
 			len(s.ByInstance), len(s.byName), len(s.byID))
 		for _, m := range s.Members {
 			fmt.Fprintln(&b, m.ID, formatAll(m.held), formatAll(m.target))

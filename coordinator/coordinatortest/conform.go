@@ -50,11 +50,11 @@ func Conform(t *testing.T, open Open, traits ...Traits) {
 	for _, own = range traits {
 	}
 	topics := []rules{
-		joinRules(), syncRules(), staticRules(), memberRules(), contextRules(), readRules(), limitRules(), adminRules(),
+		joinRules(), syncRules(), staticRules(), memberRules(), disconnectRules(), readRules(), limitRules(), adminRules(),
 		consumerRules(),
 	}
 	if own.Keeps {
-		topics = append(topics, keepRules())
+		topics = append(topics, emptyGroupRules())
 	}
 	if own.Restart != nil {
 		topics = append(topics, restartRules())
@@ -81,8 +81,8 @@ type suite struct {
 	start  time.Time
 }
 
-// config opens the coordinator with the default configuration, modified by change.
-func (s *suite) config(change func(*coordinator.Config)) {
+// openWith opens the coordinator with the default configuration, modified by change.
+func (s *suite) openWith(change func(*coordinator.Config)) {
 	cfg := coordinator.DefaultConfig()
 	if change != nil {
 		change(&cfg)
@@ -91,11 +91,13 @@ func (s *suite) config(change func(*coordinator.Config)) {
 	s.Coordinator = s.open(s.T, cfg)
 }
 
-// quick opens a coordinator without an initial delay.
-func (s *suite) quick() { s.config(func(c *coordinator.Config) { c.InitialRebalanceDelay = 0 }) }
+// openWithoutDelay opens a coordinator without an initial delay.
+func (s *suite) openWithoutDelay() {
+	s.openWith(func(c *coordinator.Config) { c.InitialRebalanceDelay = 0 })
+}
 
-// until sleeps until a time since the start of the rule.
-func (s *suite) until(d time.Duration) {
+// advanceTo sleeps until a time since the start of the rule.
+func (s *suite) advanceTo(d time.Duration) {
 	time.Sleep(d - time.Since(s.start))
 	synctest.Wait()
 }
@@ -116,30 +118,30 @@ func begin[R any](s *suite, do func(context.Context) R) *call[R] {
 	return c
 }
 
-// waits requires that the call has not returned yet.
-func (c *call[R]) waits() *call[R] {
+// requireBlocked requires that the call has not returned yet.
+func (c *call[R]) requireBlocked() *call[R] {
 	c.s.Helper()
 	synctest.Wait()
-	require.Empty(c.s, c.done, "answered at %s", time.Since(c.s.start))
+	require.Empty(c.s, c.done, "unexpected response at %s", time.Since(c.s.start))
 	return c
 }
 
-// answer requires that the call has returned, and returns its result.
-func (c *call[R]) answer() R {
+// response requires that the call has returned, and returns its result.
+func (c *call[R]) response() R {
 	c.s.Helper()
 	synctest.Wait()
-	require.Len(c.s, c.done, 1, "no answer at %s", time.Since(c.s.start))
+	require.Len(c.s, c.done, 1, "no response at %s", time.Since(c.s.start))
 	return <-c.done
 }
 
-// cut cancels the call, as a closed connection does.
-func (c *call[R]) cut() R {
+// disconnect cancels the call, as a closed connection does.
+func (c *call[R]) disconnect() R {
 	c.cancel()
-	return c.answer()
+	return c.response()
 }
 
-// request returns a JoinGroup v3 request for the group g.
-func request(client string, change ...func(*coordinator.JoinRequest)) coordinator.JoinRequest {
+// joinRequest returns a JoinGroup v3 request for the group g.
+func joinRequest(client string, change ...func(*coordinator.JoinRequest)) coordinator.JoinRequest {
 	r := coordinator.JoinRequest{
 		Group: "g", ClientID: client, SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute,
 		ProtocolType: "consumer", Protocols: []coordinator.Protocol{{Name: "range", Metadata: []byte(client)}},
@@ -150,95 +152,96 @@ func request(client string, change ...func(*coordinator.JoinRequest)) coordinato
 	return r
 }
 
-// change modifies a JoinGroup request. The functions below set its member ID (as), group (in),
-// instance ID (static), version (v4, v9), timeouts (lasting) and protocols (listing).
-type change = func(*coordinator.JoinRequest)
+// joinOption modifies a JoinGroup request.
+type joinOption = func(*coordinator.JoinRequest)
 
-func as(id string) change           { return func(r *coordinator.JoinRequest) { r.MemberID = id } }
-func in(group string) change        { return func(r *coordinator.JoinRequest) { r.Group = group } }
-func static(id string) change       { return func(r *coordinator.JoinRequest) { r.InstanceID = &id } }
-func v4(r *coordinator.JoinRequest) { r.RequireMemberID = true }
-func v9(r *coordinator.JoinRequest) { r.RequireMemberID, r.CanSkipAssignment = true, true }
+func withMemberID(id string) joinOption { return func(r *coordinator.JoinRequest) { r.MemberID = id } }
+func inGroup(group string) joinOption   { return func(r *coordinator.JoinRequest) { r.Group = group } }
+func withInstanceID(id string) joinOption {
+	return func(r *coordinator.JoinRequest) { r.InstanceID = &id }
+}
+func joinV4(r *coordinator.JoinRequest) { r.RequireMemberID = true }
+func joinV9(r *coordinator.JoinRequest) { r.RequireMemberID, r.CanSkipAssignment = true, true }
 
-func lasting(session, rebalance time.Duration) change {
+func withTimeouts(session, rebalance time.Duration) joinOption {
 	return func(r *coordinator.JoinRequest) { r.SessionTimeout, r.RebalanceTimeout = session, rebalance }
 }
 
-func listing(protocols ...coordinator.Protocol) change {
+func withProtocols(protocols ...coordinator.Protocol) joinOption {
 	return func(r *coordinator.JoinRequest) { r.Protocols = protocols }
 }
 
 // join starts a JoinGroup request of a client, with the given changes to the default request.
-func (s *suite) join(client string, changes ...change) *call[coordinator.JoinResult] {
-	return s.joinAs(request(client, changes...))
+func (s *suite) join(client string, changes ...joinOption) *call[coordinator.JoinResult] {
+	return s.sendJoin(joinRequest(client, changes...))
 }
 
-func (s *suite) joinAs(r coordinator.JoinRequest) *call[coordinator.JoinResult] {
+func (s *suite) sendJoin(r coordinator.JoinRequest) *call[coordinator.JoinResult] {
 	return begin(s, func(ctx context.Context) coordinator.JoinResult { return s.Join(ctx, r) })
 }
 
-// joined requires a Join that succeeded.
-func (s *suite) joined(c *call[coordinator.JoinResult]) coordinator.JoinResult {
+// requireJoined requires a Join that succeeded.
+func (s *suite) requireJoined(c *call[coordinator.JoinResult]) coordinator.JoinResult {
 	s.Helper()
-	r := c.answer()
+	r := c.response()
 	require.Equal(s, coordinator.None, r.Code)
 	return r
 }
 
-// again sends the Join of an existing member.
-func (s *suite) again(m coordinator.JoinResult, client string, changes ...change) *call[coordinator.JoinResult] {
-	return s.join(client, append([]change{as(m.MemberID)}, changes...)...)
+// rejoin sends the Join of an existing member.
+func (s *suite) rejoin(m coordinator.JoinResult, client string, changes ...joinOption) *call[coordinator.JoinResult] {
+	return s.join(client, append([]joinOption{withMemberID(m.MemberID)}, changes...)...)
 }
 
-// sync sends a member's SyncGroup. give alternates member IDs and their assignments.
-func (s *suite) sync(m coordinator.JoinResult, give ...string) *call[coordinator.SyncResult] {
+// sync sends a member's SyncGroup. assignments alternates member IDs and their data.
+func (s *suite) sync(m coordinator.JoinResult, assignments ...string) *call[coordinator.SyncResult] {
 	r := coordinator.SyncRequest{Group: "g", MemberID: m.MemberID, Generation: m.Generation}
-	for i := 0; i < len(give); i += 2 {
-		r.Assignments = append(r.Assignments, coordinator.Assignment{MemberID: give[i], Data: []byte(give[i+1])})
+	for i := 0; i < len(assignments); i += 2 {
+		r.Assignments = append(r.Assignments, coordinator.Assignment{MemberID: assignments[i], Data: []byte(assignments[i+1])})
 	}
 	return begin(s, func(ctx context.Context) coordinator.SyncResult { return s.Sync(ctx, r) })
 }
 
-// synced requires a Sync that succeeded, and returns the assignment.
-func (s *suite) synced(c *call[coordinator.SyncResult]) string {
+// requireSynced requires a Sync that succeeded, and returns the assignment.
+func (s *suite) requireSynced(c *call[coordinator.SyncResult]) string {
 	s.Helper()
-	r := c.answer()
+	r := c.response()
 	require.Equal(s, coordinator.None, r.Code)
 	return string(r.Assignment)
 }
 
-// beat sends a member's Heartbeat.
-func (s *suite) beat(m coordinator.JoinResult) coordinator.Code {
-	return s.Heartbeat(s.Context(), of(m))
+// heartbeat sends a member's Heartbeat.
+func (s *suite) heartbeat(m coordinator.JoinResult) coordinator.Code {
+	return s.Heartbeat(s.Context(), requestFrom(m))
 }
 
-// of returns a request that identifies a member and its generation.
-func of(m coordinator.JoinResult) coordinator.HeartbeatRequest {
+// requestFrom returns a request that identifies a member and its generation.
+func requestFrom(m coordinator.JoinResult) coordinator.HeartbeatRequest {
 	return coordinator.HeartbeatRequest{Group: "g", MemberID: m.MemberID, Generation: m.Generation}
 }
 
-// fenced is like of, with an instance ID.
-func fenced(m coordinator.JoinResult, instance string) coordinator.HeartbeatRequest {
-	r := of(m)
+// staticRequestFrom is like requestFrom, with an instance ID.
+func staticRequestFrom(m coordinator.JoinResult, instance string) coordinator.HeartbeatRequest {
+	r := requestFrom(m)
 	r.InstanceID = &instance
 	return r
 }
 
-// generous is a size budget that accepts every description.
-var generous = coordinator.Bill{Price: func(coordinator.Lengths) int64 { return 0 }}
+// unlimitedSize is a size budget that accepts every description.
+var unlimitedSize = coordinator.Bill{Price: func(coordinator.Lengths) int64 { return 0 }}
 
 // describe returns the description of one group.
 func (s *suite) describe(group string) coordinator.Description {
 	s.Helper()
-	d, err := s.Describe(s.Context(), []string{group}, generous)
+	d, err := s.Describe(s.Context(), []string{group}, unlimitedSize)
 	require.NoError(s, err)
 	require.Len(s, d, 1)
 	return d[0]
 }
 
-// requireAlone requires that a group has lost all its members: it is Empty or does not exist,
+// requireNoMembers requires that a group has lost all its members: it is Empty or does not exist,
 // depending on the coordinator's traits.
-func (s *suite) requireAlone(group string) {
+func (s *suite) requireNoMembers(group string) {
 	s.Helper()
 	d := s.describe(group)
 	require.Empty(s, d.Members)
@@ -247,11 +250,11 @@ func (s *suite) requireAlone(group string) {
 		return
 	}
 	require.Equal(s, coordinator.Dead, d.State)
-	require.NotContains(s, s.listed(), group)
+	require.NotContains(s, s.listedGroups(), group)
 }
 
-// listed returns the ids of the groups that are listed.
-func (s *suite) listed() []string {
+// listedGroups returns the ids of the groups that are listed.
+func (s *suite) listedGroups() []string {
 	var out []string
 	for _, l := range s.List(s.Context(), coordinator.Filter{}) {
 		out = append(out, l.Group)
@@ -259,24 +262,24 @@ func (s *suite) listed() []string {
 	return out
 }
 
-// identity returns the client ID that DescribeGroups should report for a client.
-func (s *suite) identity(client string) string {
+// reportedClientID returns the client ID that DescribeGroups should report for a client.
+func (s *suite) reportedClientID(client string) string {
 	if s.traits.RetainsIdentity {
 		return client
 	}
 	return ""
 }
 
-// pair returns a stable group of two members, the leader first.
-func (s *suite) pair(changes ...change) (a, b coordinator.JoinResult) {
+// stablePair returns a stable group of two members, the leader first.
+func (s *suite) stablePair(changes ...joinOption) (a, b coordinator.JoinResult) {
 	s.Helper()
-	s.config(nil)
+	s.openWith(nil)
 	first, second := s.join("a", changes...), s.join("b", changes...)
-	s.until(6 * time.Second) // the initial delay, extended once
-	a, b = s.joined(first), s.joined(second)
+	s.advanceTo(6 * time.Second) // the initial delay, extended once
+	a, b = s.requireJoined(first), s.requireJoined(second)
 	follower := s.sync(b)
-	require.Equal(s, "pa", s.synced(s.sync(a, a.MemberID, "pa", b.MemberID, "pb")))
-	require.Equal(s, "pb", s.synced(follower))
+	require.Equal(s, "pa", s.requireSynced(s.sync(a, a.MemberID, "pa", b.MemberID, "pb")))
+	require.Equal(s, "pb", s.requireSynced(follower))
 	return a, b
 }
 

@@ -8,44 +8,42 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Each rule is a subtest of Conform, written with the helpers in conform.go. Time is virtual, and
-// s.until(d) advances it to d after the start. s.join sends a JoinGroup for the group "g" in the
-// background, and s.again rejoins with a member ID. On the returned call, waits asserts that there
-// is no response yet, answer returns the response, and cut disconnects. s.pair sets up a stable
-// group of two members, at 6s. s.beat sends a Heartbeat. By default, sessions last 10s and the
-// initial rebalance delay is 3s.
+// Each rule is a subtest of Conform, and uses the helpers in conform.go. Time is virtual:
+// s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
+// in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
+// sessions last 10s and the initial rebalance delay is 3s.
 
 // adminRules covers the calls behind admin tools, status pages and metrics.
 func adminRules() rules {
 	return rules{
-		"a group that is not there cannot be removed": func(s *suite) {
-			s.config(nil)
+		"an unknown group cannot be removed": func(s *suite) {
+			s.openWith(nil)
 			require.Equal(s, coordinator.GroupIDNotFound, s.Remove(s.Context(), "g"))
 			require.Empty(s, s.History(s.Context(), "g"))
 		},
 		"a group with members cannot be removed": func(s *suite) {
-			a, b := s.pair()
+			a, b := s.stablePair()
 			require.Equal(s, coordinator.NonEmptyGroup, s.Remove(s.Context(), "g"))
-			require.Equal(s, coordinator.None, s.beat(a))
-			require.Equal(s, coordinator.None, s.beat(b))
+			require.Equal(s, coordinator.None, s.heartbeat(a))
+			require.Equal(s, coordinator.None, s.heartbeat(b))
 		},
-		"pending ids are future members": func(s *suite) {
-			s.config(nil)
-			sent := s.join("a", v4).answer()
+		"a group with a pending member ID cannot be removed": func(s *suite) {
+			s.openWith(nil)
+			pending := s.join("a", joinV4).response()
 			require.Equal(s, coordinator.NonEmptyGroup, s.Remove(s.Context(), "g"))
-			s.again(sent, "a", v4).waits()
-			s.until(time.Second)
+			s.rejoin(pending, "a", joinV4).requireBlocked()
+			s.advanceTo(time.Second)
 			require.Equal(s, coordinator.NonEmptyGroup, s.Remove(s.Context(), "g"))
 		},
-		"rebalances are remembered with their reasons": func(s *suite) {
-			a, b := s.pair()
-			s.until(8 * time.Second)
+		"the history records each rebalance with its reason": func(s *suite) {
+			a, b := s.stablePair()
+			s.advanceTo(8 * time.Second)
 			c := s.join("c")
-			s.until(9 * time.Second)
-			leader := s.again(a, "a")
-			s.joined(s.again(b, "b"))
-			s.joined(leader)
-			s.joined(c)
+			s.advanceTo(9 * time.Second)
+			leader := s.rejoin(a, "a")
+			s.requireJoined(s.rejoin(b, "b"))
+			s.requireJoined(leader)
+			s.requireJoined(c)
 			got := s.History(s.Context(), "g")
 			require.Len(s, got, 2)
 			for i := range got {
@@ -61,12 +59,12 @@ func adminRules() rules {
 				Began: at(8 * time.Second), Completed: at(9 * time.Second), Generation: 2, Members: 3, Protocol: "range", Reason: got[1].Reason,
 			}, got[1])
 		},
-		"the last rebalances are remembered": func(s *suite) {
-			s.quick()
-			a := s.joined(s.join("a"))
+		"the history keeps only the latest rebalances": func(s *suite) {
+			s.openWithoutDelay()
+			a := s.requireJoined(s.join("a"))
 			for range coordinator.HistoryLength + 5 {
-				s.synced(s.sync(a))
-				a = s.joined(s.again(a, "a")) // the leader, alone: a new generation
+				s.requireSynced(s.sync(a))
+				a = s.requireJoined(s.rejoin(a, "a")) // the leader's rejoin starts a new generation
 			}
 			got := s.History(s.Context(), "g")
 			require.Len(s, got, coordinator.HistoryLength)
@@ -75,32 +73,32 @@ func adminRules() rules {
 			require.EqualValues(s, coordinator.HistoryLength+6, s.Count().Rebalances)
 		},
 		"groups are counted by state": func(s *suite) {
-			s.config(nil)
-			require.Zero(s, s.counted())
+			s.openWith(nil)
+			require.Zero(s, s.groupCounts())
 			first := s.join("a")
-			s.join("b", in("other"))
-			require.Equal(s, counts{preparing: 2, members: 2}, s.counted())
+			s.join("b", inGroup("other"))
+			require.Equal(s, counts{preparing: 2, members: 2}, s.groupCounts())
 			require.Positive(s, s.Count().Bytes)
-			s.until(3 * time.Second)
-			a := s.joined(first)
-			require.Equal(s, counts{completing: 2, members: 2}, s.counted())
-			s.synced(s.sync(a))
-			require.Equal(s, counts{completing: 1, stable: 1, members: 2}, s.counted())
+			s.advanceTo(3 * time.Second)
+			a := s.requireJoined(first)
+			require.Equal(s, counts{completing: 2, members: 2}, s.groupCounts())
+			s.requireSynced(s.sync(a))
+			require.Equal(s, counts{completing: 1, stable: 1, members: 2}, s.groupCounts())
 			s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: a.MemberID}})
 			left := counts{completing: 1, members: 1}
 			if s.traits.Keeps {
 				left.empty = 1
 			}
-			require.Equal(s, left, s.counted())
+			require.Equal(s, left, s.groupCounts())
 			require.EqualValues(s, 2, s.Count().Rebalances)
-			s.until(13 * time.Second)
-			s.requireAlone("other")
+			s.advanceTo(13 * time.Second)
+			s.requireNoMembers("other")
 			if s.traits.Keeps {
-				require.Equal(s, counts{empty: 2}, s.counted())
+				require.Equal(s, counts{empty: 2}, s.groupCounts())
 				require.Equal(s, coordinator.None, s.Remove(s.Context(), "g"))
 				require.Equal(s, coordinator.None, s.Remove(s.Context(), "other"))
 			}
-			require.Zero(s, s.counted())
+			require.Zero(s, s.groupCounts())
 			require.Zero(s, s.Count().Bytes)
 		},
 	}
@@ -109,7 +107,7 @@ func adminRules() rules {
 // counts are groups by state, and members.
 type counts struct{ empty, preparing, completing, stable, members int }
 
-func (s *suite) counted() counts {
+func (s *suite) groupCounts() counts {
 	c := s.Count()
 	return counts{
 		c.Groups[coordinator.Empty], c.Groups[coordinator.PreparingRebalance],

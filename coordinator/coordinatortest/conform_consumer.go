@@ -20,9 +20,9 @@ func (s *suite) consumers() coordinator.ConsumerGroups {
 	return groups
 }
 
-// consume sends a ConsumerGroupHeartbeat with every field set to the group "g", subscribing to a
-// topic with two partitions. owned lists the partitions that the member reports.
-func (s *suite) consume(member string, epoch int32, owned ...int32) coordinator.ConsumerHeartbeatResult {
+// consumerHeartbeat sends a ConsumerGroupHeartbeat with every field set to the group "g",
+// subscribing to a topic with two partitions. owned lists the partitions that the member reports.
+func (s *suite) consumerHeartbeat(member string, epoch int32, owned ...int32) coordinator.ConsumerHeartbeatResult {
 	topic := coordinator.Topic{Name: "t", ID: uuid.UUID{1}, Partitions: 2}
 	r := coordinator.ConsumerHeartbeatRequest{
 		Group: "g", MemberID: member, Epoch: epoch, Topics: []string{"t"}, RebalanceTimeout: time.Minute,
@@ -48,48 +48,48 @@ func (s *suite) describeConsumer() coordinator.ConsumerDescription {
 func consumerRules() rules {
 	return rules{
 		"a consumer group moves a partition after its revocation": func(s *suite) {
-			s.quick()
-			a := s.consume("a", 0)
+			s.openWithoutDelay()
+			a := s.consumerHeartbeat("a", 0)
 			require.Equal(s, []int32{0, 1}, a.Assignment[0].Partitions)
 			require.Equal(s, s.cfg.ConsumerHeartbeatInterval, a.HeartbeatInterval)
-			b := s.consume("b", 0)
-			keep := s.consume("a", a.Epoch, 0, 1).Assignment[0].Partitions
+			b := s.consumerHeartbeat("b", 0)
+			keep := s.consumerHeartbeat("a", a.Epoch, 0, 1).Assignment[0].Partitions
 			require.Len(s, keep, 1)
-			require.Empty(s, s.consume("b", b.Epoch).Assignment)
+			require.Empty(s, s.consumerHeartbeat("b", b.Epoch).Assignment)
 			require.Equal(s, 1, s.Count().Groups[coordinator.Reconciling])
-			require.Equal(s, b.Epoch, s.consume("a", a.Epoch, keep...).Epoch)
-			require.Equal(s, []int32{1 - keep[0]}, s.consume("b", b.Epoch).Assignment[0].Partitions)
+			require.Equal(s, b.Epoch, s.consumerHeartbeat("a", a.Epoch, keep...).Epoch)
+			require.Equal(s, []int32{1 - keep[0]}, s.consumerHeartbeat("b", b.Epoch).Assignment[0].Partitions)
 			require.Equal(s, coordinator.Stable, s.describeConsumer().State)
 			require.Len(s, s.History(s.Context(), "g"), 2)
 			require.EqualValues(s, 2, s.Count().Rebalances)
 		},
 		"a consumer group checks epochs": func(s *suite) {
-			s.quick()
-			epoch := s.consume("a", 0).Epoch
-			require.Equal(s, coordinator.FencedMemberEpoch, s.consume("a", epoch+1).Code)
+			s.openWithoutDelay()
+			epoch := s.consumerHeartbeat("a", 0).Epoch
+			require.Equal(s, coordinator.FencedMemberEpoch, s.consumerHeartbeat("a", epoch+1).Code)
 			for sent, want := range map[int32]coordinator.Code{epoch: coordinator.None, epoch + 1: coordinator.StaleMemberEpoch} {
 				require.Equal(s, want, s.CheckCommit(s.Context(), coordinator.HeartbeatRequest{Group: "g", MemberID: "a", Generation: sent}))
 				require.Equal(s, want, s.consumers().CheckFetch(s.Context(), "g", "a", sent))
 			}
 		},
 		"a consumer group is listed with its type": func(s *suite) {
-			s.quick()
-			s.consume("a", 0)
+			s.openWithoutDelay()
+			s.consumerHeartbeat("a", 0)
 			want := []coordinator.Listing{{Group: "g", ProtocolType: "consumer", State: coordinator.Stable, Type: coordinator.TypeConsumer}}
 			require.Equal(s, want, s.List(s.Context(), coordinator.Filter{}))
 			require.Equal(s, want, s.List(s.Context(), coordinator.Filter{Types: []string{"Consumer"}, States: []string{"stable"}}))
 			require.Empty(s, s.List(s.Context(), coordinator.Filter{Types: []string{"classic"}}))
-			s.consume("b", 0)
+			s.consumerHeartbeat("b", 0)
 			require.Len(s, s.List(s.Context(), coordinator.Filter{States: []string{"Reconciling"}}), 1)
 			require.Equal(s, coordinator.NonEmptyGroup, s.Remove(s.Context(), "g"))
 		},
 		"a consumer group returns its capacity": func(s *suite) {
-			s.config(func(c *coordinator.Config) { c.MaxTotalMembers = 1 })
-			s.consume("a", 0)
-			require.Equal(s, coordinator.CoordinatorNotAvailable, s.consume("b", 0).Code)
-			s.until(s.cfg.ConsumerSessionTimeout)
-			require.Equal(s, coordinator.None, s.consume("b", 0).Code)
-			require.Equal(s, coordinator.None, s.consume("b", coordinator.LeaveEpoch).Code)
+			s.openWith(func(c *coordinator.Config) { c.MaxTotalMembers = 1 })
+			s.consumerHeartbeat("a", 0)
+			require.Equal(s, coordinator.CoordinatorNotAvailable, s.consumerHeartbeat("b", 0).Code)
+			s.advanceTo(s.cfg.ConsumerSessionTimeout)
+			require.Equal(s, coordinator.None, s.consumerHeartbeat("b", 0).Code)
+			require.Equal(s, coordinator.None, s.consumerHeartbeat("b", coordinator.LeaveEpoch).Code)
 			if s.traits.Keeps {
 				require.Equal(s, coordinator.Empty, s.describeConsumer().State)
 				require.Equal(s, coordinator.None, s.Remove(s.Context(), "g"))

@@ -9,199 +9,197 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Each rule is a subtest of Conform, written with the helpers in conform.go. Time is virtual, and
-// s.until(d) advances it to d after the start. s.join sends a JoinGroup for the group "g" in the
-// background, and s.again rejoins with a member ID. On the returned call, waits asserts that there
-// is no response yet, answer returns the response, and cut disconnects. s.pair sets up a stable
-// group of two members, at 6s. s.beat sends a Heartbeat. By default, sessions last 10s and the
-// initial rebalance delay is 3s.
+// Each rule is a subtest of Conform, and uses the helpers in conform.go. Time is virtual:
+// s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
+// in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
+// sessions last 10s and the initial rebalance delay is 3s.
 
 // joinRules covers JoinGroup, the initial delay and the join phase.
 func joinRules() rules {
 	return rules{
-		"a newcomer waits for the initial delay": func(s *suite) {
-			s.config(nil)
+		"the first member waits for the initial delay": func(s *suite) {
+			s.openWith(nil)
 			a := s.join("a")
-			s.until(2999 * time.Millisecond)
-			a.waits()
-			s.until(3 * time.Second)
-			r := s.joined(a)
+			s.advanceTo(2999 * time.Millisecond)
+			a.requireBlocked()
+			s.advanceTo(3 * time.Second)
+			r := s.requireJoined(a)
 			require.Regexp(s, `^a-[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`, r.MemberID)
 			require.Equal(s, coordinator.JoinResult{
 				Generation: 1, ProtocolType: "consumer", Protocol: "range", LeaderID: r.MemberID, MemberID: r.MemberID,
 				Members: []coordinator.JoinedMember{{MemberID: r.MemberID, Metadata: []byte("a")}},
 			}, r)
 		},
-		"from v4 on it needs an id first": func(s *suite) {
-			s.config(nil)
-			sent := s.join("a", v4).answer()
-			require.Equal(s, coordinator.JoinResult{Code: coordinator.MemberIDRequired, MemberID: sent.MemberID}, sent)
-			require.Equal(s, coordinator.UnknownMemberID, s.beat(sent))
-			a := s.again(sent, "a", v4)
-			s.until(3 * time.Second)
-			require.Equal(s, sent.MemberID, s.joined(a).MemberID)
+		"JoinGroup v4 and later require a member ID": func(s *suite) {
+			s.openWith(nil)
+			pending := s.join("a", joinV4).response()
+			require.Equal(s, coordinator.JoinResult{Code: coordinator.MemberIDRequired, MemberID: pending.MemberID}, pending)
+			require.Equal(s, coordinator.UnknownMemberID, s.heartbeat(pending))
+			a := s.rejoin(pending, "a", joinV4)
+			s.advanceTo(3 * time.Second)
+			require.Equal(s, pending.MemberID, s.requireJoined(a).MemberID)
 		},
-		"a late id is unknown": func(s *suite) {
-			s.config(nil)
-			sent := s.join("a", v4).answer()
+		"a pending member ID expires after the session timeout": func(s *suite) {
+			s.openWith(nil)
+			pending := s.join("a", joinV4).response()
 			state := coordinator.PreparingRebalance
 			if s.traits.StableOnly {
 				state = coordinator.Empty
 			}
 			require.Equal(s, state, s.describe("g").State)
-			s.until(10 * time.Second)
-			require.Equal(s, coordinator.JoinResult{Code: coordinator.UnknownMemberID, MemberID: sent.MemberID}, s.again(sent, "a", v4).answer())
+			s.advanceTo(10 * time.Second)
+			require.Equal(s, coordinator.JoinResult{Code: coordinator.UnknownMemberID, MemberID: pending.MemberID}, s.rejoin(pending, "a", joinV4).response())
 			require.Empty(s, s.List(s.Context(), coordinator.Filter{}))
 		},
-		"newcomers prolong the initial delay": func(s *suite) {
-			s.config(nil)
-			a := s.join("a", lasting(10*time.Second, 4*time.Second))
-			s.until(2 * time.Second)
-			b := s.join("b", lasting(10*time.Second, 4*time.Second))
-			s.until(3999 * time.Millisecond)
-			a.waits()
-			s.until(4 * time.Second)
-			require.Len(s, s.joined(a).Members, 2)
-			require.Empty(s, s.joined(b).Members)
+		"new members extend the initial delay": func(s *suite) {
+			s.openWith(nil)
+			a := s.join("a", withTimeouts(10*time.Second, 4*time.Second))
+			s.advanceTo(2 * time.Second)
+			b := s.join("b", withTimeouts(10*time.Second, 4*time.Second))
+			s.advanceTo(3999 * time.Millisecond)
+			a.requireBlocked()
+			s.advanceTo(4 * time.Second)
+			require.Len(s, s.requireJoined(a).Members, 2)
+			require.Empty(s, s.requireJoined(b).Members)
 		},
-		"the initial delay is a generation for all": func(s *suite) {
-			s.config(nil)
+		"members that join during the initial delay share one generation": func(s *suite) {
+			s.openWith(nil)
 			var all []*call[coordinator.JoinResult]
 			for _, client := range []string{"x", "x", "y", "y", "z", "z"} {
 				all = append(all, s.join(client))
 			}
-			s.until(6 * time.Second)
+			s.advanceTo(6 * time.Second)
 			ids := map[string]bool{}
 			for _, c := range all {
-				r := s.joined(c)
+				r := s.requireJoined(c)
 				ids[r.MemberID] = true
 				require.EqualValues(s, 1, r.Generation)
 			}
-			require.Len(s, ids, 6, "a client id is no member id")
+			require.Len(s, ids, 6, "members with the same client ID must get distinct member IDs")
 		},
-		"requests that no group accepts": func(s *suite) {
-			s.config(func(c *coordinator.Config) { c.MaxProtocols, c.MaxMemberBytes = 2, 40_000 })
+		"invalid JoinGroup requests are rejected": func(s *suite) {
+			s.openWith(func(c *coordinator.Config) { c.MaxProtocols, c.MaxMemberBytes = 2, 40_000 })
 			long := strings.Repeat("x", 32768)
 			for _, c := range []struct {
-				change change
+				change joinOption
 				code   coordinator.Code
 			}{
-				{in(""), coordinator.InvalidGroupID},
-				{in(long), coordinator.InvalidGroupID},
-				{lasting(5999*time.Millisecond, time.Minute), coordinator.InvalidSessionTimeout},
-				{lasting(30*time.Minute+1, time.Minute), coordinator.InvalidSessionTimeout},
-				{as(long), coordinator.InvalidRequest},
-				{static(strings.Repeat("x", 32767-36)), coordinator.InvalidRequest},
-				{listing(coordinator.Protocol{Name: long}), coordinator.InvalidRequest},
-				{listing(coordinator.Protocol{}, coordinator.Protocol{}, coordinator.Protocol{}), coordinator.InvalidRequest},
-				{listing(coordinator.Protocol{Name: "p", Metadata: make([]byte, 40_000)}), coordinator.InvalidRequest},
+				{inGroup(""), coordinator.InvalidGroupID},
+				{inGroup(long), coordinator.InvalidGroupID},
+				{withTimeouts(5999*time.Millisecond, time.Minute), coordinator.InvalidSessionTimeout},
+				{withTimeouts(30*time.Minute+1, time.Minute), coordinator.InvalidSessionTimeout},
+				{withMemberID(long), coordinator.InvalidRequest},
+				{withInstanceID(strings.Repeat("x", 32767-36)), coordinator.InvalidRequest},
+				{withProtocols(coordinator.Protocol{Name: long}), coordinator.InvalidRequest},
+				{withProtocols(coordinator.Protocol{}, coordinator.Protocol{}, coordinator.Protocol{}), coordinator.InvalidRequest},
+				{withProtocols(coordinator.Protocol{Name: "p", Metadata: make([]byte, 40_000)}), coordinator.InvalidRequest},
 				{func(r *coordinator.JoinRequest) { r.ProtocolType = long }, coordinator.InvalidRequest},
-				{as("nobody"), coordinator.UnknownMemberID},
-				{listing(), coordinator.InconsistentGroupProtocol},
+				{withMemberID("nobody"), coordinator.UnknownMemberID},
+				{withProtocols(), coordinator.InconsistentGroupProtocol},
 				{func(r *coordinator.JoinRequest) { r.ProtocolType = "" }, coordinator.InconsistentGroupProtocol},
 			} {
-				r := request("a", c.change)
-				require.Equal(s, coordinator.JoinResult{Code: c.code, MemberID: r.MemberID}, s.joinAs(r).answer())
+				r := joinRequest("a", c.change)
+				require.Equal(s, coordinator.JoinResult{Code: c.code, MemberID: r.MemberID}, s.sendJoin(r).response())
 			}
-			require.Empty(s, s.List(s.Context(), coordinator.Filter{}), "none of them leaves a group")
+			require.Empty(s, s.List(s.Context(), coordinator.Filter{}), "a rejected request must not create a group")
 		},
-		"a member id fits into any version": func(s *suite) {
-			s.quick()
-			cut := s.joined(s.join(strings.Repeat("é", 20_000)))
+		"a generated member ID fits the protocol's string limit": func(s *suite) {
+			s.openWithoutDelay()
+			cut := s.requireJoined(s.join(strings.Repeat("é", 20_000)))
 			require.Equal(s, strings.Repeat("é", 16365), cut.MemberID[:len(cut.MemberID)-37])
-			whole := s.joined(s.join("", in("h"), static(strings.Repeat("x", 32730))))
+			whole := s.requireJoined(s.join("", inGroup("h"), withInstanceID(strings.Repeat("x", 32730))))
 			require.Len(s, whole.MemberID, 32767)
 		},
-		"the protocol with the most votes, or the leader's": func(s *suite) {
-			s.config(nil)
+		"the protocol with the most votes wins, and the leader breaks a tie": func(s *suite) {
+			s.openWith(nil)
 			a, b := coordinator.Protocol{Name: "a", Metadata: []byte("ma")}, coordinator.Protocol{Name: "b", Metadata: []byte("mb")}
-			x, y, z := s.join("x", listing(a, b)), s.join("y", listing(b, a)), s.join("z", listing(b))
-			require.Equal(s, coordinator.InconsistentGroupProtocol, s.join("w", listing(a)).answer().Code)
-			v, w := s.join("v", in("h"), listing(a, b)), s.join("w", in("h"), listing(b, a))
-			s.until(6 * time.Second)
-			require.Equal(s, "b", s.joined(y).Protocol)
-			require.Equal(s, "b", s.joined(z).Protocol)
-			leader := s.joined(x)
+			x, y, z := s.join("x", withProtocols(a, b)), s.join("y", withProtocols(b, a)), s.join("z", withProtocols(b))
+			require.Equal(s, coordinator.InconsistentGroupProtocol, s.join("w", withProtocols(a)).response().Code)
+			v, w := s.join("v", inGroup("h"), withProtocols(a, b)), s.join("w", inGroup("h"), withProtocols(b, a))
+			s.advanceTo(6 * time.Second)
+			require.Equal(s, "b", s.requireJoined(y).Protocol)
+			require.Equal(s, "b", s.requireJoined(z).Protocol)
+			leader := s.requireJoined(x)
 			require.Equal(s, "b", leader.Protocol)
 			for _, m := range leader.Members {
 				require.Equal(s, "mb", string(m.Metadata))
 			}
-			require.Equal(s, "a", s.joined(v).Protocol, "a tie")
-			require.Equal(s, "a", s.joined(w).Protocol)
+			require.Equal(s, "a", s.requireJoined(v).Protocol, "the leader's preference must break a tie")
+			require.Equal(s, "a", s.requireJoined(w).Protocol)
 		},
 		"a new member starts a rebalance": func(s *suite) {
-			a, b := s.pair()
+			a, b := s.stablePair()
 			c := s.join("c")
-			require.Equal(s, coordinator.RebalanceInProgress, s.beat(a))
-			require.Equal(s, coordinator.RebalanceInProgress, s.beat(b))
-			a2, b2 := s.again(a, "a"), s.again(b, "b")
-			require.Len(s, s.joined(a2).Members, 3)
-			require.EqualValues(s, 2, s.joined(b2).Generation)
-			require.EqualValues(s, 2, s.joined(c).Generation)
-			require.Equal(s, coordinator.IllegalGeneration, s.beat(a))
+			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(a))
+			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(b))
+			a2, b2 := s.rejoin(a, "a"), s.rejoin(b, "b")
+			require.Len(s, s.requireJoined(a2).Members, 3)
+			require.EqualValues(s, 2, s.requireJoined(b2).Generation)
+			require.EqualValues(s, 2, s.requireJoined(c).Generation)
+			require.Equal(s, coordinator.IllegalGeneration, s.heartbeat(a))
 		},
 		"the join phase ends without members that did not rejoin": func(s *suite) {
-			s.config(nil)
-			d := s.join("d", lasting(time.Minute, 20*time.Second))
-			st := s.join("s", static("s"), lasting(time.Minute, 20*time.Second))
-			s.until(6 * time.Second)
-			leader, silent := s.joined(d), s.joined(st)
+			s.openWith(nil)
+			d := s.join("d", withTimeouts(time.Minute, 20*time.Second))
+			st := s.join("s", withInstanceID("s"), withTimeouts(time.Minute, 20*time.Second))
+			s.advanceTo(6 * time.Second)
+			leader, silent := s.requireJoined(d), s.requireJoined(st)
 			follower := s.sync(silent)
-			s.synced(s.sync(leader))
-			s.synced(follower)
-			n := s.join("n", lasting(time.Minute, 10*time.Second))
-			s.until(26*time.Second - 1)
-			n.waits()
-			s.until(26 * time.Second)
-			r := s.joined(n)
+			s.requireSynced(s.sync(leader))
+			s.requireSynced(follower)
+			n := s.join("n", withTimeouts(time.Minute, 10*time.Second))
+			s.advanceTo(26*time.Second - 1)
+			n.requireBlocked()
+			s.advanceTo(26 * time.Second)
+			r := s.requireJoined(n)
 			require.Equal(s, r.MemberID, r.LeaderID)
 			require.Len(s, r.Members, 2)
 			require.Equal(s, silent.MemberID, r.Members[1].MemberID)
-			require.Equal(s, "s", string(r.Members[1].Metadata), "what it sent before")
-			require.Equal(s, coordinator.UnknownMemberID, s.beat(leader))
-			require.Equal(s, coordinator.IllegalGeneration, s.beat(silent))
+			require.Equal(s, "s", string(r.Members[1].Metadata), "an absent static member must keep its metadata")
+			require.Equal(s, coordinator.UnknownMemberID, s.heartbeat(leader))
+			require.Equal(s, coordinator.IllegalGeneration, s.heartbeat(silent))
 		},
 		"a join phase with only absent static members restarts": func(s *suite) {
-			s.quick()
-			long := lasting(5*time.Minute, 20*time.Second)
-			r := s.joined(s.join("r", static("r"), long))
-			st := s.join("s", static("s"), long)
-			s.joined(s.again(r, "r", static("r"), long))
-			s.joined(st)
+			s.openWithoutDelay()
+			long := withTimeouts(5*time.Minute, 20*time.Second)
+			r := s.requireJoined(s.join("r", withInstanceID("r"), long))
+			st := s.join("s", withInstanceID("s"), long)
+			s.requireJoined(s.rejoin(r, "r", withInstanceID("r"), long))
+			s.requireJoined(st)
 			who := []coordinator.Identity{{InstanceID: ptr("r")}}
 			_, codes := s.Leave(s.Context(), "g", who) // s is silent from now on
 			require.Equal(s, []coordinator.Code{coordinator.None}, codes)
-			s.until(20 * time.Second)
+			s.advanceTo(20 * time.Second)
 			require.Equal(s, coordinator.PreparingRebalance, s.describe("g").State)
 			n := s.join("n", long)
-			s.until(40*time.Second - 1)
-			n.waits()
-			s.until(40 * time.Second)
-			require.EqualValues(s, 3, s.joined(n).Generation)
+			s.advanceTo(40*time.Second - 1)
+			n.requireBlocked()
+			s.advanceTo(40 * time.Second)
+			require.EqualValues(s, 3, s.requireJoined(n).Generation)
 		},
-		"joining again unchanged": func(s *suite) {
-			a, b := s.pair()
-			r := s.joined(s.again(b, "b"))
+		"an unchanged rejoin starts a rebalance only for the leader": func(s *suite) {
+			a, b := s.stablePair()
+			r := s.requireJoined(s.rejoin(b, "b"))
 			require.EqualValues(s, 1, r.Generation)
 			require.Equal(s, a.MemberID, r.LeaderID)
 			require.Empty(s, r.Members)
-			require.Equal(s, coordinator.None, s.beat(a))
-			s.again(a, "a").waits() // the leader requests a new assignment
-			require.Equal(s, coordinator.RebalanceInProgress, s.beat(b))
+			require.Equal(s, coordinator.None, s.heartbeat(a))
+			s.rejoin(a, "a").requireBlocked() // the leader requests a new assignment
+			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(b))
 		},
-		"joining again with other bytes": func(s *suite) {
-			a, b := s.pair()
-			changed := s.again(b, "other").waits()
-			require.Equal(s, coordinator.RebalanceInProgress, s.beat(a))
-			leader := s.joined(s.again(a, "a"))
+		"a rejoin with changed metadata starts a rebalance": func(s *suite) {
+			a, b := s.stablePair()
+			changed := s.rejoin(b, "other").requireBlocked()
+			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(a))
+			leader := s.requireJoined(s.rejoin(a, "a"))
 			require.EqualValues(s, 2, leader.Generation)
 			require.Equal(s, "other", string(leader.Members[1].Metadata))
-			require.EqualValues(s, 2, s.joined(changed).Generation)
+			require.EqualValues(s, 2, s.requireJoined(changed).Generation)
 		},
-		"what is kept is copied": func(s *suite) {
-			s.quick()
-			r := request("a")
-			a := s.joined(s.joinAs(r))
+		"metadata and assignments are copied from the request": func(s *suite) {
+			s.openWithoutDelay()
+			r := joinRequest("a")
+			a := s.requireJoined(s.sendJoin(r))
 			copy(r.Protocols[0].Metadata, "X")
 			data := []byte("p")
 			sync := coordinator.SyncRequest{Group: "g", MemberID: a.MemberID, Generation: 1, Assignments: []coordinator.Assignment{{MemberID: a.MemberID, Data: data}}}

@@ -8,67 +8,65 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Each rule is a subtest of Conform, written with the helpers in conform.go. Time is virtual, and
-// s.until(d) advances it to d after the start. s.join sends a JoinGroup for the group "g" in the
-// background, and s.again rejoins with a member ID. On the returned call, waits asserts that there
-// is no response yet, answer returns the response, and cut disconnects. s.pair sets up a stable
-// group of two members, at 6s. s.beat sends a Heartbeat. By default, sessions last 10s and the
-// initial rebalance delay is 3s.
+// Each rule is a subtest of Conform, and uses the helpers in conform.go. Time is virtual:
+// s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
+// in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
+// sessions last 10s and the initial rebalance delay is 3s.
 
 // memberRules covers Heartbeat, LeaveGroup, the check of OffsetCommit, and sessions.
 func memberRules() rules {
 	return rules{
-		"heartbeats of unknown members": func(s *suite) {
-			s.config(nil)
+		"heartbeats from unknown members or generations are rejected": func(s *suite) {
+			s.openWith(nil)
 			require.Equal(s, coordinator.InvalidGroupID, s.Heartbeat(s.Context(), coordinator.HeartbeatRequest{}))
 			require.Equal(s, coordinator.UnknownMemberID, s.Heartbeat(s.Context(), coordinator.HeartbeatRequest{Group: "g"}))
-			a, _ := s.pair()
-			require.Equal(s, coordinator.UnknownMemberID, s.Heartbeat(s.Context(), fenced(a, "i")))
+			a, _ := s.stablePair()
+			require.Equal(s, coordinator.UnknownMemberID, s.Heartbeat(s.Context(), staticRequestFrom(a, "i")))
 			a.Generation++
-			require.Equal(s, coordinator.IllegalGeneration, s.beat(a))
+			require.Equal(s, coordinator.IllegalGeneration, s.heartbeat(a))
 			require.Empty(s, s.describe("other").Members)
-			require.Len(s, s.List(s.Context(), coordinator.Filter{}), 1, "asking creates nothing")
+			require.Len(s, s.List(s.Context(), coordinator.Filter{}), 1, "describing an unknown group must not create it")
 		},
-		"a session ends without heartbeats": func(s *suite) {
-			a, b := s.pair()
-			s.until(16*time.Second - 1)
-			require.Equal(s, coordinator.None, s.beat(a))
-			s.until(16 * time.Second)
-			require.Equal(s, coordinator.UnknownMemberID, s.beat(b))
-			require.Equal(s, coordinator.RebalanceInProgress, s.beat(a))
+		"a session expires without heartbeats": func(s *suite) {
+			a, b := s.stablePair()
+			s.advanceTo(16*time.Second - 1)
+			require.Equal(s, coordinator.None, s.heartbeat(a))
+			s.advanceTo(16 * time.Second)
+			require.Equal(s, coordinator.UnknownMemberID, s.heartbeat(b))
+			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(a))
 		},
-		"commits and syncs keep a session": func(s *suite) {
-			a, b := s.pair()
-			s.until(15 * time.Second)
-			require.Equal(s, coordinator.None, s.CheckCommit(s.Context(), of(a)))
-			s.synced(s.sync(b))
-			s.until(24 * time.Second)
-			require.Equal(s, coordinator.None, s.beat(a))
-			require.Equal(s, coordinator.None, s.beat(b))
+		"OffsetCommit and SyncGroup renew a session": func(s *suite) {
+			a, b := s.stablePair()
+			s.advanceTo(15 * time.Second)
+			require.Equal(s, coordinator.None, s.CheckCommit(s.Context(), requestFrom(a)))
+			s.requireSynced(s.sync(b))
+			s.advanceTo(24 * time.Second)
+			require.Equal(s, coordinator.None, s.heartbeat(a))
+			require.Equal(s, coordinator.None, s.heartbeat(b))
 		},
-		"a waiting member is released on time when another dies": func(s *suite) {
-			_, b := s.pair()
+		"the join phase completes when an absent member's session expires": func(s *suite) {
+			_, b := s.stablePair()
 			c := s.join("c")
-			s.until(14 * time.Second)
-			again := s.again(b, "b").waits()
-			s.until(16*time.Second - 1)
-			c.waits()
-			s.until(16 * time.Second) // the session of the leader
-			require.Equal(s, b.MemberID, s.joined(c).LeaderID)
-			require.Len(s, s.joined(again).Members, 2)
+			s.advanceTo(14 * time.Second)
+			again := s.rejoin(b, "b").requireBlocked()
+			s.advanceTo(16*time.Second - 1)
+			c.requireBlocked()
+			s.advanceTo(16 * time.Second) // the leader's session expires
+			require.Equal(s, b.MemberID, s.requireJoined(c).LeaderID)
+			require.Len(s, s.requireJoined(again).Members, 2)
 		},
-		"a newcomer does not wait for ever": func(s *suite) {
-			s.config(func(c *coordinator.Config) { c.InitialRebalanceDelay, c.NewMemberJoinTimeout = 0, 30*time.Second })
-			a := s.joined(s.join("a", lasting(5*time.Minute, 5*time.Minute)))
+		"a new member's join fails after NewMemberJoinTimeout": func(s *suite) {
+			s.openWith(func(c *coordinator.Config) { c.InitialRebalanceDelay, c.NewMemberJoinTimeout = 0, 30*time.Second })
+			a := s.requireJoined(s.join("a", withTimeouts(5*time.Minute, 5*time.Minute)))
 			b := s.join("b")
-			s.until(30*time.Second - 1)
-			b.waits()
-			s.until(30 * time.Second)
-			require.Equal(s, coordinator.JoinResult{Code: coordinator.UnknownMemberID}, b.answer())
-			require.Equal(s, coordinator.RebalanceInProgress, s.beat(a))
+			s.advanceTo(30*time.Second - 1)
+			b.requireBlocked()
+			s.advanceTo(30 * time.Second)
+			require.Equal(s, coordinator.JoinResult{Code: coordinator.UnknownMemberID}, b.response())
+			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(a))
 		},
-		"leaving": func(s *suite) {
-			a, b := s.pair()
+		"LeaveGroup removes known members and starts one rebalance": func(s *suite) {
+			a, b := s.stablePair()
 			code, codes := s.Leave(s.Context(), "", []coordinator.Identity{{MemberID: a.MemberID}})
 			require.Equal(s, coordinator.InvalidGroupID, code)
 			require.Empty(s, codes)
@@ -78,39 +76,39 @@ func memberRules() rules {
 			code, codes = s.Leave(s.Context(), "g", nil)
 			require.Equal(s, coordinator.None, code)
 			require.Empty(s, codes)
-			require.Equal(s, coordinator.None, s.beat(b), "nobody left")
+			require.Equal(s, coordinator.None, s.heartbeat(b), "an empty LeaveGroup must not start a rebalance")
 			_, codes = s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: a.MemberID}, {MemberID: a.MemberID}, {MemberID: "unknown"}, {}})
 			require.Equal(s, []coordinator.Code{coordinator.None, coordinator.UnknownMemberID, coordinator.UnknownMemberID, coordinator.UnknownMemberID}, codes)
-			require.Equal(s, coordinator.RebalanceInProgress, s.beat(b))
-			r := s.joined(s.again(b, "b"))
-			require.EqualValues(s, 2, r.Generation, "one rebalance")
+			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(b))
+			r := s.requireJoined(s.rejoin(b, "b"))
+			require.EqualValues(s, 2, r.Generation, "LeaveGroup must start exactly one rebalance")
 			require.Equal(s, b.MemberID, r.LeaderID)
 			s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: b.MemberID}})
-			s.requireAlone("g")
+			s.requireNoMembers("g")
 		},
-		"a member that waits is removed": func(s *suite) {
-			a, b := s.pair()
+		"LeaveGroup fails the member's waiting JoinGroup": func(s *suite) {
+			a, b := s.stablePair()
 			s.join("c")
-			waiting := s.again(b, "b").waits()
+			waiting := s.rejoin(b, "b").requireBlocked()
 			s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: b.MemberID}})
-			require.Equal(s, coordinator.JoinResult{Code: coordinator.UnknownMemberID}, waiting.answer())
-			require.Len(s, s.joined(s.again(a, "a")).Members, 2)
+			require.Equal(s, coordinator.JoinResult{Code: coordinator.UnknownMemberID}, waiting.response())
+			require.Len(s, s.requireJoined(s.rejoin(a, "a")).Members, 2)
 		},
-		"a pending id leaves": func(s *suite) {
-			a, b := s.pair()
-			sent := s.join("c", v4).answer()
-			_, codes := s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: sent.MemberID}})
+		"LeaveGroup removes a member ID that was issued but has not joined": func(s *suite) {
+			a, b := s.stablePair()
+			pending := s.join("c", joinV4).response()
+			_, codes := s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: pending.MemberID}})
 			require.Equal(s, []coordinator.Code{coordinator.None}, codes)
-			require.Equal(s, coordinator.None, s.beat(b), "no rebalance")
-			sent = s.join("c", v4).answer()
-			s.again(b, "changed").waits()
-			leader := s.again(a, "a").waits() // for the pending id
-			s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: sent.MemberID}})
-			s.joined(leader)
+			require.Equal(s, coordinator.None, s.heartbeat(b), "removing a pending ID must not start a rebalance")
+			pending = s.join("c", joinV4).response()
+			s.rejoin(b, "changed").requireBlocked()
+			leader := s.rejoin(a, "a").requireBlocked() // the join phase waits for the pending ID
+			s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: pending.MemberID}})
+			s.requireJoined(leader)
 		},
-		"commits by phase": func(s *suite) {
-			s.config(nil)
-			outside := coordinator.HeartbeatRequest{Group: "g", Generation: -1}
+		"OffsetCommit is checked against the group's state and generation": func(s *suite) {
+			s.openWith(nil)
+			nonMember := coordinator.HeartbeatRequest{Group: "g", Generation: -1}
 			check := func(want coordinator.Code, r coordinator.HeartbeatRequest) {
 				s.Helper()
 				require.Equal(s, want, s.CheckCommit(s.Context(), r))
@@ -120,23 +118,23 @@ func memberRules() rules {
 				absent = coordinator.UnknownMemberID
 			}
 			check(absent, coordinator.HeartbeatRequest{Group: "g", Generation: 3})
-			check(coordinator.None, outside)
-			check(coordinator.None, coordinator.HeartbeatRequest{Generation: -1}) // the empty group
+			check(coordinator.None, nonMember)
+			check(coordinator.None, coordinator.HeartbeatRequest{Generation: -1}) // the group ID "" is valid here
 			first := s.join("a")
-			s.until(3 * time.Second)
-			a := s.joined(first)
-			check(coordinator.RebalanceInProgress, of(a))
-			s.synced(s.sync(a))
-			check(coordinator.None, of(a))
-			check(coordinator.UnknownMemberID, outside)
-			check(coordinator.UnknownMemberID, fenced(a, "i"))
+			s.advanceTo(3 * time.Second)
+			a := s.requireJoined(first)
+			check(coordinator.RebalanceInProgress, requestFrom(a))
+			s.requireSynced(s.sync(a))
+			check(coordinator.None, requestFrom(a))
+			check(coordinator.UnknownMemberID, nonMember)
+			check(coordinator.UnknownMemberID, staticRequestFrom(a, "i"))
 			for _, off := range []int32{-2, -1, 1} {
-				wrong := of(a)
+				wrong := requestFrom(a)
 				wrong.Generation += off
 				check(coordinator.IllegalGeneration, wrong)
 			}
 			s.join("b")
-			check(coordinator.None, of(a))
+			check(coordinator.None, requestFrom(a))
 		},
 	}
 }

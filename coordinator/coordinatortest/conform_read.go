@@ -10,29 +10,27 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Each rule is a subtest of Conform, written with the helpers in conform.go. Time is virtual, and
-// s.until(d) advances it to d after the start. s.join sends a JoinGroup for the group "g" in the
-// background, and s.again rejoins with a member ID. On the returned call, waits asserts that there
-// is no response yet, answer returns the response, and cut disconnects. s.pair sets up a stable
-// group of two members, at 6s. s.beat sends a Heartbeat. By default, sessions last 10s and the
-// initial rebalance delay is 3s.
+// Each rule is a subtest of Conform, and uses the helpers in conform.go. Time is virtual:
+// s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
+// in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
+// sessions last 10s and the initial rebalance delay is 3s.
 
 // readRules covers DescribeGroups and ListGroups.
 func readRules() rules {
 	return rules{
-		"a group in every phase": func(s *suite) {
-			s.config(nil)
-			sent := s.join("a", v4, static("i"))
+		"DescribeGroups reports each state of a group": func(s *suite) {
+			s.openWith(nil)
+			sent := s.join("a", joinV4, withInstanceID("i"))
 			require.Equal(s, coordinator.Description{Group: "none", State: coordinator.Dead}, s.describe("none"))
 			d := s.describe("g")
 			id := d.Members[0].MemberID
 			want := coordinator.Description{
 				Group: "g", State: coordinator.PreparingRebalance, ProtocolType: "consumer",
-				Members: []coordinator.MemberDescription{{MemberID: id, InstanceID: ptr("i"), ClientID: s.identity("a")}},
+				Members: []coordinator.MemberDescription{{MemberID: id, InstanceID: ptr("i"), ClientID: s.reportedClientID("a")}},
 			}
 			require.Equal(s, want, d)
-			s.until(3 * time.Second)
-			a := s.joined(sent)
+			s.advanceTo(3 * time.Second)
+			a := s.requireJoined(sent)
 			show := func() { want.Protocol, want.Members[0].Metadata = "range", []byte("a") }
 			hide := func() {
 				if s.traits.StableOnly {
@@ -43,17 +41,17 @@ func readRules() rules {
 			hide()
 			want.State = coordinator.CompletingRebalance
 			require.Equal(s, want, s.describe("g"))
-			s.synced(s.sync(a, a.MemberID, "p"))
+			s.requireSynced(s.sync(a, a.MemberID, "p"))
 			show()
 			want.State, want.Members[0].Assignment = coordinator.Stable, []byte("p")
 			require.Equal(s, want, s.describe("g"))
-			s.again(a, "a").answer() // the leader, alone: a new generation
+			s.rejoin(a, "a").response() // the leader's rejoin starts a new generation
 			hide()
 			want.State, want.Members[0].Assignment = coordinator.CompletingRebalance, nil
 			require.Equal(s, want, s.describe("g"))
 		},
-		"assignments are kept while the next are prepared": func(s *suite) {
-			s.pair()
+		"assignments are still reported during a rebalance": func(s *suite) {
+			s.stablePair()
 			s.join("c")
 			d := s.describe("g")
 			require.Equal(s, coordinator.PreparingRebalance, d.State)
@@ -64,48 +62,48 @@ func readRules() rules {
 			}
 			require.Equal(s, []string{"pa", "pb", ""}, []string{string(d.Members[0].Assignment), string(d.Members[1].Assignment), string(d.Members[2].Assignment)})
 		},
-		"client identities are kept when asked for": func(s *suite) {
-			s.config(func(c *coordinator.Config) { c.RetainClientIdentity = coordinator.On })
+		"client IDs and hosts are reported if RetainClientIdentity is on": func(s *suite) {
+			s.openWith(func(c *coordinator.Config) { c.RetainClientIdentity = coordinator.On })
 			s.join("a", func(r *coordinator.JoinRequest) { r.ClientHost = "/10.0.0.7" })
 			m := s.describe("g").Members[0]
 			require.Equal(s, []string{"a", "/10.0.0.7"}, []string{m.ClientID, m.ClientHost})
 		},
-		"client identities are not kept when that is asked for": func(s *suite) {
-			s.config(func(c *coordinator.Config) { c.RetainClientIdentity = coordinator.Off })
+		"client IDs and hosts are omitted if RetainClientIdentity is off": func(s *suite) {
+			s.openWith(func(c *coordinator.Config) { c.RetainClientIdentity = coordinator.Off })
 			s.join("a", func(r *coordinator.JoinRequest) { r.ClientHost = "/10.0.0.7" })
 			m := s.describe("g").Members[0]
 			require.Equal(s, []string{"", ""}, []string{m.ClientID, m.ClientHost})
 		},
-		"which calls expire sessions": func(s *suite) {
-			s.pair()
-			s.until(16 * time.Second)
+		"sessions expire by timer, or else on Describe but not on List": func(s *suite) {
+			s.stablePair()
+			s.advanceTo(16 * time.Second)
 			if s.traits.OnTime {
 				require.Equal(s, []coordinator.Listing{{Group: "g", ProtocolType: "consumer", State: coordinator.Empty}}, s.List(s.Context(), coordinator.Filter{}))
 				return
 			}
 			// Describe applies timeouts, and List does not.
 			require.Equal(s, []coordinator.Listing{{Group: "g", ProtocolType: "consumer", State: coordinator.Stable}}, s.List(s.Context(), coordinator.Filter{}))
-			d, err := s.Describe(s.Context(), []string{"g", "g", "g"}, generous)
+			d, err := s.Describe(s.Context(), []string{"g", "g", "g"}, unlimitedSize)
 			require.NoError(s, err)
 			require.Equal(s, []coordinator.Description{{Group: "g", State: coordinator.Dead}}, d)
 			require.Empty(s, s.List(s.Context(), coordinator.Filter{}))
 		},
-		"distinct ids in order": func(s *suite) {
-			s.quick()
-			s.join("a", in("b"))
-			d, err := s.Describe(s.Context(), []string{"c", "b", "", "c", "a", "b"}, generous)
+		"each distinct group is described once, in request order": func(s *suite) {
+			s.openWithoutDelay()
+			s.join("a", inGroup("b"))
+			d, err := s.Describe(s.Context(), []string{"c", "b", "", "c", "a", "b"}, unlimitedSize)
 			require.NoError(s, err)
 			var got []string
 			for _, g := range d {
 				got = append(got, g.Group+":"+string(g.State))
 			}
 			require.Equal(s, []string{"c:Dead", "b:CompletingRebalance", ":Dead", "a:Dead"}, got)
-			d, err = s.Describe(s.Context(), nil, generous)
+			d, err = s.Describe(s.Context(), nil, unlimitedSize)
 			require.NoError(s, err)
 			require.Empty(s, d)
 		},
 		"the response size is checked first": func(s *suite) {
-			a, b := s.pair()
+			a, b := s.stablePair()
 			var seen []coordinator.Lengths
 			var reserved []int64
 			bill := coordinator.Bill{
@@ -115,12 +113,12 @@ func readRules() rules {
 			}
 			_, err := s.Describe(s.Context(), []string{"g", "none", "g"}, bill)
 			require.NoError(s, err)
-			require.Equal(s, []int64{20}, reserved, "once, with the sum")
+			require.Equal(s, []int64{20}, reserved, "Reserve must be called once, with the total size")
 			want := coordinator.Lengths{Group: "g", State: coordinator.Stable, ProtocolType: "consumer", Protocol: "range", Members: 2}
 			for _, m := range []coordinator.JoinResult{a, b} {
 				want.MemberIDs.Add(len(m.MemberID), 1)
 				want.InstanceIDs.Add(-1, 1)
-				want.ClientIDs.Add(len(s.identity("a")), 1)
+				want.ClientIDs.Add(len(s.reportedClientID("a")), 1)
 				want.ClientHosts.Add(0, 1)
 				want.Metadata.Add(1, 1)
 				want.Assignments.Add(2, 1)
@@ -131,14 +129,14 @@ func readRules() rules {
 			d, err := s.Describe(s.Context(), []string{"g", "none", "g"}, bill)
 			require.ErrorIs(s, err, coordinator.ErrTooLarge)
 			require.Empty(s, d)
-			require.Len(s, reserved, 1, "nothing is reserved for nothing")
+			require.Len(s, reserved, 1, "Reserve must not be called for a response that is too large")
 			full := errors.New("full")
 			bill.Limit, bill.Reserve = 20, func(context.Context, int64) error { return full }
 			_, err = s.Describe(s.Context(), []string{"g", "none"}, bill)
 			require.Equal(s, full, err)
 		},
-		"a group that grows while it is measured": func(s *suite) {
-			s.config(nil)
+		"the size limit also applies to a group that grows after it is measured": func(s *suite) {
+			s.openWith(nil)
 			first := s.join("a")
 			bill := coordinator.Bill{
 				Limit: 1,
@@ -150,15 +148,15 @@ func readRules() rules {
 			}
 			_, err := s.Describe(s.Context(), []string{"g"}, bill)
 			require.ErrorIs(s, err, coordinator.ErrTooLarge)
-			first.waits()
+			first.requireBlocked()
 		},
 		"lists are sorted and filtered": func(s *suite) {
-			s.config(nil)
-			one := s.join("a", in("b"))
-			s.until(3 * time.Second)
-			s.joined(one)
-			s.join("a", in("c"))
-			s.join("a", in("a"), func(r *coordinator.JoinRequest) { r.ProtocolType = "connect" })
+			s.openWith(nil)
+			one := s.join("a", inGroup("b"))
+			s.advanceTo(3 * time.Second)
+			s.requireJoined(one)
+			s.join("a", inGroup("c"))
+			s.join("a", inGroup("a"), func(r *coordinator.JoinRequest) { r.ProtocolType = "connect" })
 			all := []coordinator.Listing{
 				{Group: "a", ProtocolType: "connect", State: coordinator.PreparingRebalance},
 				{Group: "b", ProtocolType: "consumer", State: coordinator.CompletingRebalance},
@@ -177,7 +175,7 @@ func readRules() rules {
 			} {
 				got := s.List(s.Context(), coordinator.Filter{States: c.states, Types: c.types})
 				require.ElementsMatch(s, c.want, got)
-				require.True(s, len(c.want) == 0 || c.want[0] == got[0], "sorted")
+				require.True(s, len(c.want) == 0 || c.want[0] == got[0], "groups must be sorted by ID")
 			}
 		},
 	}

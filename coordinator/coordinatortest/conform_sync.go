@@ -9,51 +9,49 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Each rule is a subtest of Conform, written with the helpers in conform.go. Time is virtual, and
-// s.until(d) advances it to d after the start. s.join sends a JoinGroup for the group "g" in the
-// background, and s.again rejoins with a member ID. On the returned call, waits asserts that there
-// is no response yet, answer returns the response, and cut disconnects. s.pair sets up a stable
-// group of two members, at 6s. s.beat sends a Heartbeat. By default, sessions last 10s and the
-// initial rebalance delay is 3s.
+// Each rule is a subtest of Conform, and uses the helpers in conform.go. Time is virtual:
+// s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
+// in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
+// sessions last 10s and the initial rebalance delay is 3s.
 
 // syncRules covers SyncGroup and its deadline.
 func syncRules() rules {
 	return rules{
-		"the leader's list reaches everybody": func(s *suite) {
-			a, b := s.pair()
-			require.Equal(s, "pb", s.synced(s.sync(b)), "a repeat")
-			require.Equal(s, "pa", s.synced(s.sync(a, b.MemberID, "stolen")), "a list in Stable is ignored")
+		"every member receives its assignment from the leader": func(s *suite) {
+			a, b := s.stablePair()
+			require.Equal(s, "pb", s.requireSynced(s.sync(b)), "a repeated SyncGroup must return the same assignment")
+			require.Equal(s, "pa", s.requireSynced(s.sync(a, b.MemberID, "stolen")), "a stable group must ignore new assignments")
 		},
 		"a member without an assignment gets empty bytes": func(s *suite) {
-			a, b := s.pair()
-			leader := s.again(a, "a")
-			b = s.joined(s.again(b, "b"))
-			a = s.joined(leader)
-			follower := s.sync(b).waits()
-			require.Equal(s, "last", s.synced(s.sync(a, "nobody", "x", a.MemberID, "first", a.MemberID, "last")))
-			require.Empty(s, s.synced(follower))
-			require.Equal(s, coordinator.None, s.beat(b))
+			a, b := s.stablePair()
+			leader := s.rejoin(a, "a")
+			b = s.requireJoined(s.rejoin(b, "b"))
+			a = s.requireJoined(leader)
+			follower := s.sync(b).requireBlocked()
+			require.Equal(s, "last", s.requireSynced(s.sync(a, "nobody", "x", a.MemberID, "first", a.MemberID, "last")))
+			require.Empty(s, s.requireSynced(follower))
+			require.Equal(s, coordinator.None, s.heartbeat(b))
 		},
-		"a newcomer before the leader has synced": func(s *suite) {
-			a, b := s.pair()
-			leader := s.again(a, "a")
-			b = s.joined(s.again(b, "b"))
-			a = s.joined(leader)
-			waiting := s.sync(b).waits()
+		"a new member restarts the rebalance before the leader has synced": func(s *suite) {
+			a, b := s.stablePair()
+			leader := s.rejoin(a, "a")
+			b = s.requireJoined(s.rejoin(b, "b"))
+			a = s.requireJoined(leader)
+			waiting := s.sync(b).requireBlocked()
 			c := s.join("c")
-			require.Equal(s, coordinator.SyncResult{Code: coordinator.RebalanceInProgress}, waiting.answer())
-			require.Equal(s, coordinator.RebalanceInProgress, s.sync(a, a.MemberID, "void").answer().Code)
-			leader = s.again(a, "a")
-			b2 := s.joined(s.again(b, "b"))
-			a2, c2 := s.joined(leader), s.joined(c)
+			require.Equal(s, coordinator.SyncResult{Code: coordinator.RebalanceInProgress}, waiting.response())
+			require.Equal(s, coordinator.RebalanceInProgress, s.sync(a, a.MemberID, "void").response().Code)
+			leader = s.rejoin(a, "a")
+			b2 := s.requireJoined(s.rejoin(b, "b"))
+			a2, c2 := s.requireJoined(leader), s.requireJoined(c)
 			waitB, waitC := s.sync(b2), s.sync(c2)
-			s.synced(s.sync(a2, a2.MemberID, "1", b2.MemberID, "2", c2.MemberID, "3"))
-			require.Equal(s, "2", s.synced(waitB))
-			require.Equal(s, "3", s.synced(waitC))
+			s.requireSynced(s.sync(a2, a2.MemberID, "1", b2.MemberID, "2", c2.MemberID, "3"))
+			require.Equal(s, "2", s.requireSynced(waitB))
+			require.Equal(s, "3", s.requireSynced(waitC))
 		},
-		"checks come in order": func(s *suite) {
-			s.config(func(c *coordinator.Config) { c.InitialRebalanceDelay, c.MaxMemberBytes = 0, 1000 })
-			a := s.joined(s.join("a"))
+		"SyncGroup is validated in a fixed order": func(s *suite) {
+			s.openWith(func(c *coordinator.Config) { c.InitialRebalanceDelay, c.MaxMemberBytes = 0, 1000 })
+			a := s.requireJoined(s.join("a"))
 			big := []coordinator.Assignment{{MemberID: "nobody", Data: make([]byte, 1001)}}
 			other := "other"
 			for _, c := range []struct {
@@ -77,16 +75,16 @@ func syncRules() rules {
 			})
 			require.Equal(s, coordinator.SyncResult{ProtocolType: "consumer", Protocol: "range"}, r)
 		},
-		"big assignments": func(s *suite) {
-			s.config(nil)
+		"MaxMemberBytes applies to each assignment, not to their total": func(s *suite) {
+			s.openWith(nil)
 			var all []*call[coordinator.JoinResult]
 			for range 2000 {
 				all = append(all, s.join("c"))
 			}
-			s.until(6 * time.Second)
+			s.advanceTo(6 * time.Second)
 			list := coordinator.SyncRequest{Group: "g", Generation: 1}
 			for _, c := range all {
-				if r := s.joined(c); len(r.Members) > 0 {
+				if r := s.requireJoined(c); len(r.Members) > 0 {
 					list.MemberID = r.MemberID
 					for _, m := range r.Members {
 						list.Assignments = append(list.Assignments, coordinator.Assignment{MemberID: m.MemberID, Data: make([]byte, 525)})
@@ -99,68 +97,68 @@ func syncRules() rules {
 			require.Len(s, s.Sync(s.Context(), r).Assignment, 525)
 		},
 		"a member that does not sync is removed": func(s *suite) {
-			s.config(nil)
-			times := lasting(30*time.Second, 20*time.Second)
-			a, b := s.join("a", times), s.join("s", static("s"), times)
-			s.until(6 * time.Second)
-			leader, idle := s.joined(a), s.joined(b)
-			s.synced(s.sync(leader))
-			s.until(16 * time.Second)
-			require.Equal(s, coordinator.None, s.beat(idle))
-			s.until(26*time.Second - 1)
-			require.Equal(s, coordinator.None, s.beat(idle))
-			s.until(26 * time.Second)
-			require.Equal(s, coordinator.UnknownMemberID, s.beat(idle))
-			require.Equal(s, coordinator.RebalanceInProgress, s.beat(leader))
+			s.openWith(nil)
+			times := withTimeouts(30*time.Second, 20*time.Second)
+			a, b := s.join("a", times), s.join("s", withInstanceID("s"), times)
+			s.advanceTo(6 * time.Second)
+			leader, idle := s.requireJoined(a), s.requireJoined(b)
+			s.requireSynced(s.sync(leader))
+			s.advanceTo(16 * time.Second)
+			require.Equal(s, coordinator.None, s.heartbeat(idle))
+			s.advanceTo(26*time.Second - 1)
+			require.Equal(s, coordinator.None, s.heartbeat(idle))
+			s.advanceTo(26 * time.Second)
+			require.Equal(s, coordinator.UnknownMemberID, s.heartbeat(idle))
+			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(leader))
 		},
 		"a leader that does not sync is removed": func(s *suite) {
-			s.config(nil)
-			times := lasting(30*time.Second, 20*time.Second)
+			s.openWith(nil)
+			times := withTimeouts(30*time.Second, 20*time.Second)
 			a, b := s.join("a", times), s.join("b", times)
-			s.until(6 * time.Second)
-			s.joined(a)
-			waiting := s.sync(s.joined(b))
-			s.until(26*time.Second - 1)
-			waiting.waits()
-			s.until(26 * time.Second)
-			require.Equal(s, coordinator.RebalanceInProgress, waiting.answer().Code)
+			s.advanceTo(6 * time.Second)
+			s.requireJoined(a)
+			waiting := s.sync(s.requireJoined(b))
+			s.advanceTo(26*time.Second - 1)
+			waiting.requireBlocked()
+			s.advanceTo(26 * time.Second)
+			require.Equal(s, coordinator.RebalanceInProgress, waiting.response().Code)
 		},
-		"parked calls block nobody": func(s *suite) {
-			a, b := s.pair()
-			c := s.join("c").waits()
-			require.Equal(s, coordinator.RebalanceInProgress, s.beat(a))
-			require.Equal(s, coordinator.None, s.CheckCommit(s.Context(), of(a)))
-			d := s.join("d", in("other")).waits()
-			waits := s.again(b, "b").waits()
-			s.until(9 * time.Second)
-			s.joined(d)
-			c.waits()
-			s.joined(s.again(a, "a"))
-			s.joined(c)
-			s.joined(waits)
+		"a waiting JoinGroup does not block other requests": func(s *suite) {
+			a, b := s.stablePair()
+			c := s.join("c").requireBlocked()
+			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(a))
+			require.Equal(s, coordinator.None, s.CheckCommit(s.Context(), requestFrom(a)))
+			d := s.join("d", inGroup("other")).requireBlocked()
+			waits := s.rejoin(b, "b").requireBlocked()
+			s.advanceTo(9 * time.Second)
+			s.requireJoined(d)
+			c.requireBlocked()
+			s.requireJoined(s.rejoin(a, "a"))
+			s.requireJoined(c)
+			s.requireJoined(waits)
 		},
-		"several calls of one member": func(s *suite) {
-			a, b := s.pair()
-			first, second := s.again(b, "b"), s.again(b, "b") // unchanged: no rebalance
-			require.Equal(s, s.joined(first), s.joined(second))
+		"concurrent requests of one member get the same response": func(s *suite) {
+			a, b := s.stablePair()
+			first, second := s.rejoin(b, "b"), s.rejoin(b, "b") // unchanged: no rebalance
+			require.Equal(s, s.requireJoined(first), s.requireJoined(second))
 			c := s.join("c")
-			first, second = s.again(b, "b").waits(), s.again(b, "b").waits()
-			s.joined(s.again(a, "a"))
-			require.Equal(s, s.joined(first), s.joined(second))
-			s.joined(c)
-			b2 := of(b)
+			first, second = s.rejoin(b, "b").requireBlocked(), s.rejoin(b, "b").requireBlocked()
+			s.requireJoined(s.rejoin(a, "a"))
+			require.Equal(s, s.requireJoined(first), s.requireJoined(second))
+			s.requireJoined(c)
+			b2 := requestFrom(b)
 			b2.Generation = 2
-			one := begin(s, func(ctx context.Context) coordinator.SyncResult { return s.Sync(ctx, syncOf(b2)) })
-			two := begin(s, func(ctx context.Context) coordinator.SyncResult { return s.Sync(ctx, syncOf(b2)) })
+			one := begin(s, func(ctx context.Context) coordinator.SyncResult { return s.Sync(ctx, syncRequestFrom(b2)) })
+			two := begin(s, func(ctx context.Context) coordinator.SyncResult { return s.Sync(ctx, syncRequestFrom(b2)) })
 			a.Generation = 2
-			s.synced(s.sync(a, b.MemberID, "p"))
-			require.Equal(s, "p", s.synced(one))
-			require.Equal(s, "p", s.synced(two))
+			s.requireSynced(s.sync(a, b.MemberID, "p"))
+			require.Equal(s, "p", s.requireSynced(one))
+			require.Equal(s, "p", s.requireSynced(two))
 		},
 	}
 }
 
-// syncOf returns the SyncGroup request of a follower, for the member and generation in r.
-func syncOf(r coordinator.HeartbeatRequest) coordinator.SyncRequest {
+// syncRequestFrom returns the SyncGroup request of a follower, for the member and generation in r.
+func syncRequestFrom(r coordinator.HeartbeatRequest) coordinator.SyncRequest {
 	return coordinator.SyncRequest{Group: r.Group, MemberID: r.MemberID, InstanceID: r.InstanceID, Generation: r.Generation}
 }

@@ -18,7 +18,7 @@ type Ledger struct {
 	mu      sync.Mutex
 	states  map[string][]byte
 	offsets map[string]map[string]time.Time // commit times, by group and topic
-	fault   error
+	err     error
 	hold    chan struct{}
 	saves   int
 }
@@ -29,7 +29,7 @@ var _ coordinator.Ledger = (*Ledger)(nil)
 func (l *Ledger) Fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.fault = err
+	l.err = err
 }
 
 // Hold blocks saves until release is called.
@@ -94,7 +94,7 @@ func (l *Ledger) Saves() int {
 func (l *Ledger) Clone() *Ledger {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	c := &Ledger{states: maps.Clone(l.states), fault: l.fault, offsets: map[string]map[string]time.Time{}}
+	c := &Ledger{states: maps.Clone(l.states), err: l.err, offsets: map[string]map[string]time.Time{}}
 	for group, topics := range l.offsets {
 		c.offsets[group] = maps.Clone(topics)
 	}
@@ -104,11 +104,11 @@ func (l *Ledger) Clone() *Ledger {
 // EachGroup calls each for every group; see [coordinator.Ledger].
 func (l *Ledger) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
 	l.mu.Lock()
-	fault, states := l.fault, maps.Clone(l.states)
+	failure, states := l.err, maps.Clone(l.states)
 	groups := slices.Concat(slices.Collect(maps.Keys(states)), slices.Collect(maps.Keys(l.offsets)))
 	l.mu.Unlock()
-	if fault != nil {
-		return fault
+	if failure != nil {
+		return failure
 	}
 	slices.Sort(groups)
 	for _, group := range slices.Compact(groups) {
@@ -136,8 +136,8 @@ func (l *Ledger) SaveGroup(ctx context.Context, group string, state []byte) erro
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.fault != nil {
-		return l.fault
+	if l.err != nil {
+		return l.err
 	}
 	l.saves++
 	l.store(group, state)
@@ -159,8 +159,8 @@ func (l *Ledger) store(group string, state []byte) {
 func (l *Ledger) ExpireOffsets(_ context.Context, group string, before time.Time, keep func(topic string) bool) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.fault != nil {
-		return 0, l.fault
+	if l.err != nil {
+		return 0, l.err
 	}
 	maps.DeleteFunc(l.offsets[group], func(topic string, at time.Time) bool {
 		return at.Before(before) && (keep == nil || !keep(topic))

@@ -57,7 +57,7 @@ func (c *Coordinator) CheckCommit(ctx context.Context, r coordinator.HeartbeatRe
 // Describe describes groups; see [coordinator.Describer]. It waits until they
 // are loaded.
 func (c *Coordinator) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
-	if err := c.wait(ctx); err != nil {
+	if err := c.awaitLoad(ctx); err != nil {
 		return nil, err
 	}
 	return c.host.Describe(ctx, ids, b)
@@ -66,7 +66,7 @@ func (c *Coordinator) Describe(ctx context.Context, ids []string, b coordinator.
 // List returns the groups that match the filter; see [coordinator.Lister]. It
 // waits until they are loaded, and returns nil if ctx ends first.
 func (c *Coordinator) List(ctx context.Context, f coordinator.Filter) []coordinator.Listing {
-	if c.wait(ctx) != nil {
+	if c.awaitLoad(ctx) != nil {
 		return nil
 	}
 	return c.host.List(ctx, f)
@@ -100,7 +100,7 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, r coordinator.Consu
 // DescribeConsumers implements [coordinator.ConsumerGroups]. It waits until the groups
 // are loaded.
 func (c *Coordinator) DescribeConsumers(ctx context.Context, ids []string, b coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
-	if err := c.wait(ctx); err != nil {
+	if err := c.awaitLoad(ctx); err != nil {
 		return nil, err
 	}
 	return c.host.DescribeConsumers(ctx, ids, b)
@@ -119,7 +119,7 @@ func (c *Coordinator) PersistsGroups() bool { return true }
 
 // SubscribedTopics implements [coordinator.Subscriptions]. It waits until the groups are loaded.
 func (c *Coordinator) SubscribedTopics(ctx context.Context, group string) []string {
-	_ = c.wait(ctx) // without groups, the host knows no topics
+	_ = c.awaitLoad(ctx) // without groups, the host knows no topics
 	return c.host.SubscribedTopics(ctx, group)
 }
 

@@ -35,7 +35,7 @@ import (
 type Coordinator struct {
 	cfg    coordinator.Config
 	host   *host.Host
-	ledger coordinator.Ledger
+	store  coordinator.Ledger
 	log    *zap.Logger
 	clock  host.Clock
 	shares atomic.Pointer[coordinator.SharePartitions] // nil if share groups are off
@@ -68,7 +68,7 @@ var (
 // configuration must be valid.
 func New(cfg coordinator.Config, ledger coordinator.Ledger, log *zap.Logger, opts ...host.Option) *Coordinator {
 	cfg.RetainClientIdentity = cfg.RetainClientIdentity.Or(coordinator.On)
-	c := &Coordinator{cfg: cfg, ledger: ledger, log: log, shutDown: func() {}, loaded: make(chan struct{})}
+	c := &Coordinator{cfg: cfg, store: ledger, log: log, shutDown: func() {}, loaded: make(chan struct{})}
 	c.host = host.New(cfg, append([]host.Option{host.Kept(c.save)}, opts...)...)
 	c.clock = c.host.Clock()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -77,7 +77,7 @@ func New(cfg coordinator.Config, ledger coordinator.Ledger, log *zap.Logger, opt
 
 // save stores a group's state. Only the first of consecutive failures is logged.
 func (c *Coordinator) save(ctx context.Context, group string, state []byte) error {
-	err := c.ledger.SaveGroup(ctx, group, state)
+	err := c.store.SaveGroup(ctx, group, state)
 	if failed := err != nil; c.failed.Swap(failed) != failed {
 		if failed {
 			c.log.Warn("cannot save group state; members get a retriable error",
@@ -126,7 +126,7 @@ func (c *Coordinator) Start(ctx context.Context) error {
 // run loads the groups and then expires offsets until the coordinator stops.
 func (c *Coordinator) run(tried chan<- error) {
 	if c.load(tried) {
-		c.check()
+		c.runExpiry()
 	}
 }
 

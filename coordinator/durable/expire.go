@@ -17,23 +17,23 @@ import (
 // consumerProtocol is the protocol type whose metadata says what a member subscribes to.
 const consumerProtocol = "consumer"
 
-// commitGrace is how long a group is kept after a non-member's commit is accepted:
+// keepAfterCommit is how long a group is kept after a non-member's commit is accepted:
 // the offset may not have reached the metadata store yet.
-const commitGrace = time.Minute
+const keepAfterCommit = time.Minute
 
-// check deletes expired offsets at every check interval.
-func (c *Coordinator) check() {
+// runExpiry deletes expired offsets at every check interval.
+func (c *Coordinator) runExpiry() {
 	for c.sleep(c.cfg.OffsetsCheckInterval) {
-		c.checkAll()
+		c.expireAll()
 	}
 }
 
-// checkAll checks every group once, holding no lock during metadata store calls.
+// expireAll checks every group once, holding no lock during metadata store calls.
 // It stops at the first failure; the next scan retries.
-func (c *Coordinator) checkAll() {
+func (c *Coordinator) expireAll() {
 	hasShareOffsets := c.shareOffsets()
 	for _, id := range c.host.IDs() {
-		if err := c.checkGroup(id, hasShareOffsets); err != nil {
+		if err := c.expireGroup(id, hasShareOffsets); err != nil {
 			if c.ctx.Err() == nil {
 				c.log.Warn("cannot check committed offsets for expiry; will retry in "+c.cfg.OffsetsCheckInterval.String(),
 					zap.String("group", id), zap.Error(err))
@@ -43,24 +43,24 @@ func (c *Coordinator) checkAll() {
 	}
 }
 
-// checkGroup deletes a group's expired offsets, and then the group itself if it has neither members
+// expireGroup deletes a group's expired offsets, and then the group itself if it has neither members
 // nor offsets. The offsets of a share group never expire. An empty share group that has some is
 // kept for the retention time and then deleted, while its offsets remain.
-func (c *Coordinator) checkGroup(id string, hasShareOffsets func(id string) bool) error {
+func (c *Coordinator) expireGroup(id string, hasShareOffsets func(id string) bool) error {
 	now := c.clock.Now()
-	var due due
-	c.host.InspectGroup(id, func(g host.Summary) { due = c.due(g, now) })
+	var due expiry
+	c.host.InspectGroup(id, func(g host.Summary) { due = c.expiryOf(g, now) })
 	if !due.scan || due.share && now.Sub(due.since) < c.cfg.OffsetsRetention && hasShareOffsets(id) {
 		return nil
 	}
-	left, err := c.ledger.ExpireOffsets(c.ctx, id, due.before, due.keep)
+	left, err := c.store.ExpireOffsets(c.ctx, id, due.before, due.keep)
 	if err != nil || left > 0 || !due.idle {
 		return err
 	}
 	// No lock was held during the call above. Keep the group if a member has come and gone, or if a
 	// client has committed recently.
 	code := c.host.RemoveGroup(c.ctx, id, func(g host.Summary) bool {
-		return g.EmptySince().Equal(due.since) && c.clock.Now().Sub(g.LastCommit()) >= commitGrace
+		return g.EmptySince().Equal(due.since) && c.clock.Now().Sub(g.LastCommit()) >= keepAfterCommit
 	})
 	if code == coordinator.None {
 		c.log.Info("deleted a group that has no members and no committed offsets", zap.String("group", id))
@@ -68,8 +68,8 @@ func (c *Coordinator) checkGroup(id string, hasShareOffsets func(id string) bool
 	return nil
 }
 
-// due describes which offsets of a group have expired.
-type due struct {
+// expiry describes which offsets of a group have expired.
+type expiry struct {
 	scan   bool                    // false if the group's offsets need not be examined
 	before time.Time               // offsets committed before this time expire
 	keep   func(topic string) bool // except those of these topics
@@ -78,7 +78,7 @@ type due struct {
 	since  time.Time               // when it became empty
 }
 
-// due decides which of a group's offsets may expire. An offset expires when the retention time has
+// expiryOf decides which of a group's offsets may expire. An offset expires when the retention time has
 // passed since its commit (KIP-211), if the group's state allows it:
 //
 //	empty, with a protocol type      all, once it has been empty for one retention
@@ -92,11 +92,11 @@ type due struct {
 // coordinator. The gateway keeps those.
 //
 // An unreadable subscription is assumed to include every topic.
-func (c *Coordinator) due(g host.Summary, now time.Time) due {
+func (c *Coordinator) expiryOf(g host.Summary, now time.Time) expiry {
 	l := g.List()
 	switch {
 	case l.State == coordinator.Empty && g.Idle():
-		d := due{scan: true, idle: true, share: l.Type == coordinator.TypeShare, since: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
+		d := expiry{scan: true, idle: true, share: l.Type == coordinator.TypeShare, since: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
 		if l.ProtocolType != "" && d.since.After(d.before) {
 			d.before = time.Unix(0, 0) // expire nothing; only count the offsets
 		}
@@ -104,14 +104,14 @@ func (c *Coordinator) due(g host.Summary, now time.Time) due {
 	case l.Type == coordinator.TypeShare: // its members commit nothing
 	case l.GroupType() != coordinator.TypeClassic:
 		topics := g.SubscribedTopics()
-		return due{scan: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool {
+		return expiry{scan: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool {
 			_, found := slices.BinarySearch(topics, topic)
 			return found
 		}}
 	case l.State == coordinator.Stable && l.ProtocolType == consumerProtocol:
 		if topics, ok := subscribed(g.(*consumer.Group).Describe().Members); ok {
-			return due{scan: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool { return topics[topic] }}
+			return expiry{scan: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool { return topics[topic] }}
 		}
 	}
-	return due{}
+	return expiry{}
 }

@@ -62,7 +62,7 @@ func (c *Coordinator) giveUp(err error) {
 // loadOnce makes one load attempt.
 func (c *Coordinator) loadOnce() (n int, err error) {
 	c.host.Reset()
-	err = c.ledger.EachGroup(c.ctx, func(group string, state []byte) error {
+	err = c.store.EachGroup(c.ctx, func(group string, state []byte) error {
 		n++
 		err := c.host.Restore(group, state)
 		if errors.Is(err, format.ErrNewer) {
@@ -80,9 +80,9 @@ func (c *Coordinator) loadOnce() (n int, err error) {
 	return n, nil
 }
 
-// wait waits until the groups are loaded or ctx ends. It fails immediately if another gateway hosts
-// the groups.
-func (c *Coordinator) wait(ctx context.Context) error {
+// awaitLoad waits until the groups are loaded or ctx ends. It fails immediately if another gateway
+// hosts the groups.
+func (c *Coordinator) awaitLoad(ctx context.Context) error {
 	switch {
 	case c.ready.Load():
 		return nil

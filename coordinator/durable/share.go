@@ -40,7 +40,7 @@ func (c *Coordinator) ShareHeartbeat(ctx context.Context, r coordinator.ShareHea
 // DescribeShareGroups implements [coordinator.ShareGroups]. It waits until the groups are
 // loaded.
 func (c *Coordinator) DescribeShareGroups(ctx context.Context, ids []string, b coordinator.Budget) ([]coordinator.ShareDescription, error) {
-	if err := c.wait(ctx); err != nil {
+	if err := c.awaitLoad(ctx); err != nil {
 		return nil, err
 	}
 	return c.host.DescribeShareGroups(ctx, ids, b)

@@ -17,20 +17,20 @@ func (g *Group) issuePendingID(now time.Time, e Join) {
 	expiry := now.Add(e.Request.SessionTimeout)
 	g.pending[e.NewID] = expiry
 	g.bytes += pendingSize(e.NewID)
-	g.watch(expiry)
+	g.lowerDue(expiry)
 	g.respondJoin(e.Call, coordinator.JoinResult{Code: coordinator.MemberIDRequired, MemberID: e.NewID})
 }
 
-// claim admits the client that presents a pending ID. The ID stays valid for the session
+// admitPending admits the client that presents a pending ID. The ID stays valid for the session
 // timeout of the request that created it, even if a join phase ended without it in the
 // meantime.
-func (g *Group) claim(now time.Time, e Join) {
-	g.drop(e.Request.MemberID)
+func (g *Group) admitPending(now time.Time, e Join) {
+	g.dropPending(e.Request.MemberID)
 	g.admit(now, e, e.Request.MemberID)
 }
 
-// drop removes a pending ID.
-func (g *Group) drop(id string) {
+// dropPending removes a pending ID.
+func (g *Group) dropPending(id string) {
 	delete(g.pending, id)
 	g.bytes -= pendingSize(id)
 }
@@ -57,17 +57,17 @@ func (g *Group) admit(now time.Time, e Join, id string) {
 	m.copyFrom(g.cfg, r)
 	if len(g.members) == 0 {
 		g.protocolType = r.ProtocolType
-		g.leader, g.since = m, never
+		g.leader, g.emptySince = m, never
 	}
 	g.insert(m)
-	g.watch(m.joinBy)
+	g.lowerDue(m.joinBy)
 	switch {
 	case g.phase != preparing:
 		g.startRebalance(now, m, memberJoined)
 	case g.initial && g.joinDeadline.IsZero(): // the group's first member
 		g.start, g.joinDeadline, g.reason = now, now.Add(g.cfg.InitialRebalanceDelay), firstMember
 	case g.initial: // the initial delay is extended when it expires
-		g.admitted = true
+		g.joinedDuringDelay = true
 	}
 	g.markJoined(now, e, m)
 }

@@ -9,7 +9,7 @@ func (g *Group) state() coordinator.State {
 	switch {
 	case g.Empty():
 		return coordinator.Dead
-	case g.keep && len(g.members) == 0:
+	case g.persistent && len(g.members) == 0:
 		return coordinator.Empty
 	}
 	return g.phase
@@ -19,7 +19,7 @@ func (g *Group) state() coordinator.State {
 // the members' metadata for it. A persistent group reports them only while Stable, as in
 // Kafka. Other groups report them in every phase.
 func (g *Group) reportedProtocol() (protocol string, ok bool) {
-	if g.keep && g.phase != stable {
+	if g.persistent && g.phase != stable {
 		return "", false
 	}
 	return g.protocol, true

@@ -80,7 +80,7 @@ func (g *Group) Tick(now time.Time) []Effect {
 
 // effects completes a step and returns its responses.
 func (g *Group) effects(now time.Time) []Effect {
-	g.settle(now)
+	g.recordIfEmptied(now)
 	if g.Empty() {
 		g.reset()
 	}

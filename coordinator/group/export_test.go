@@ -83,7 +83,7 @@ func (g *Group) Check() error {
 	fresh := Group{id: g.id, cfg: g.cfg, protocol: g.protocol}
 	joined, parked := 0, 0
 	for _, m := range g.members {
-		fresh.count(m, 1)
+		fresh.addToSums(m, 1)
 		if m.joined {
 			joined++
 		}
@@ -119,10 +119,10 @@ func (g *Group) Check() error {
 		}
 	}
 	switch {
-	case g.summed() != fresh.summed():
-		return fmt.Errorf("sums are %+v, want %+v", g.summed(), fresh.summed())
-	case g.roster != fresh.roster || g.bytes != fresh.bytes:
-		return fmt.Errorf("roster %d, bytes %d, want %d, %d", g.roster, g.bytes, fresh.roster, fresh.bytes)
+	case g.currentSums() != fresh.currentSums():
+		return fmt.Errorf("sums are %+v, want %+v", g.currentSums(), fresh.currentSums())
+	case g.rosterBytes != fresh.rosterBytes || g.bytes != fresh.bytes:
+		return fmt.Errorf("roster %d, bytes %d, want %d, %d", g.rosterBytes, g.bytes, fresh.rosterBytes, fresh.bytes)
 	case !maps.Equal(g.support, fresh.support):
 		return fmt.Errorf("support %v, want %v", g.support, fresh.support)
 	case joined != g.joined || parked != len(g.calls) || statics != len(g.byInstance):
@@ -156,7 +156,7 @@ func (g *Group) Leader() string {
 func (g *Group) State() coordinator.State { return g.state() }
 
 // Kept reports that the group outlives its members.
-func (g *Group) Kept() bool { return g.kept }
+func (g *Group) Kept() bool { return g.retained }
 
 // Selected returns the selected protocol.
 func (g *Group) Selected() string { return g.protocol }

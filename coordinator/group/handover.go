@@ -57,10 +57,10 @@ func (g *Group) Abandon() []Effect {
 // Import fills a new group with the state of a consumer group. If there are members,
 // it starts a rebalance, in which they elect a leader.
 func (g *Group) Import(h Handover, now time.Time) {
-	g.generation, g.protocolType, g.kept = h.Generation, h.ProtocolType, g.keep
+	g.generation, g.protocolType, g.retained = h.Generation, h.ProtocolType, g.persistent
 	g.markUnsaved(Changed)
 	if len(h.Members) == 0 {
-		g.since = at(h.EmptySince)
+		g.emptySince = at(h.EmptySince)
 		return
 	}
 	for _, from := range h.Members {
@@ -69,7 +69,7 @@ func (g *Group) Import(h Handover, now time.Time) {
 			session: from.SessionTimeout, rebalance: from.RebalanceTimeout, protocols: from.Protocols, assignment: from.Assignment,
 		}
 		g.insert(m)
-		g.refresh(m, now)
+		g.restartSession(m, now)
 	}
 	g.selectProtocol(h.Protocol)
 	g.leader, g.initial = g.members[0], false

@@ -23,7 +23,7 @@ func (e Heartbeat) apply(g *Group, now time.Time) {
 	case r.Generation != g.generation:
 		code = coordinator.IllegalGeneration
 	default:
-		g.refresh(m, now)
+		g.restartSession(m, now)
 		if g.phase == preparing {
 			code = coordinator.RebalanceInProgress
 		}
@@ -51,7 +51,7 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 		switch {
 		case r.Generation < 0:
 			return g.commitByNonMember(now)
-		case g.keep && g.Empty():
+		case g.persistent && g.Empty():
 			return coordinator.IllegalGeneration
 		}
 		return coordinator.UnknownMemberID
@@ -68,6 +68,6 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 	case g.phase == completing:
 		return coordinator.RebalanceInProgress
 	}
-	g.refresh(m, now)
+	g.restartSession(m, now)
 	return coordinator.None
 }

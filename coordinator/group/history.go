@@ -56,7 +56,7 @@ var reasons = [...]string{
 // record is a compact form of [coordinator.Rebalance], because every group keeps several.
 type record struct {
 	began      instant
-	took       int32 // ms
+	duration   int32 // ms
 	generation int32
 	members    int32
 	reason     reason
@@ -70,13 +70,13 @@ const emptyHistory = 3
 // recordRebalance adds a completed rebalance to the history.
 func (g *Group) recordRebalance(now time.Time) {
 	g.rebalances++
-	if len(g.past) >= coordinator.HistoryLength {
-		copy(g.past, g.past[1:])
-		g.past = g.past[:coordinator.HistoryLength-1]
+	if len(g.history) >= coordinator.HistoryLength {
+		copy(g.history, g.history[1:])
+		g.history = g.history[:coordinator.HistoryLength-1]
 	}
-	g.past = append(g.past, record{
+	g.history = append(g.history, record{
 		began:      at(g.start),
-		took:       int32(min(now.Sub(g.start).Milliseconds(), math.MaxInt32)),
+		duration:   int32(min(now.Sub(g.start).Milliseconds(), math.MaxInt32)),
 		generation: g.generation,
 		members:    int32(len(g.members)),
 		reason:     g.reason,
@@ -86,18 +86,18 @@ func (g *Group) recordRebalance(now time.Time) {
 
 // trimHistory truncates the history to the length that an empty group keeps.
 func (g *Group) trimHistory() {
-	if len(g.past) > emptyHistory {
-		g.past = append([]record(nil), g.past[len(g.past)-emptyHistory:]...)
+	if len(g.history) > emptyHistory {
+		g.history = append([]record(nil), g.history[len(g.history)-emptyHistory:]...)
 	}
 }
 
 // History returns the last rebalances, oldest first.
 func (g *Group) History() []coordinator.Rebalance {
-	out := make([]coordinator.Rebalance, len(g.past))
-	for i, r := range g.past {
+	out := make([]coordinator.Rebalance, len(g.history))
+	for i, r := range g.history {
 		began := r.began.time()
 		out[i] = coordinator.Rebalance{
-			Began: began, Completed: began.Add(time.Duration(r.took) * time.Millisecond),
+			Began: began, Completed: began.Add(time.Duration(r.duration) * time.Millisecond),
 			Generation: r.generation, Members: int(r.members), Protocol: r.protocol, Reason: reasons[r.reason],
 		}
 	}

@@ -80,7 +80,7 @@ func (e Join) apply(g *Group, now time.Time) {
 	// replaces. It is nil if the client is not a member yet.
 	caller := g.find(r.MemberID)
 	if r.MemberID == "" {
-		caller = g.holder(r.InstanceID)
+		caller = g.memberByInstance(r.InstanceID)
 	}
 	_, claims := g.pending[r.MemberID]
 	if code := g.checkLimits(e, caller, claims); code != coordinator.None {
@@ -93,13 +93,13 @@ func (e Join) apply(g *Group, now time.Time) {
 	}
 	switch {
 	case r.MemberID == "" && caller != nil:
-		g.replace(now, e, caller)
+		g.replaceStatic(now, e, caller)
 	case r.MemberID == "" && r.InstanceID == nil && r.RequireMemberID:
 		g.issuePendingID(now, e)
 	case r.MemberID == "":
 		g.admit(now, e, e.NewID)
 	case claims && r.InstanceID == nil:
-		g.claim(now, e)
+		g.admitPending(now, e)
 	default:
 		m, code := g.member(r.MemberID, r.InstanceID)
 		if code != coordinator.None {
@@ -149,7 +149,7 @@ func (g *Group) checkLimits(e Join, caller *member, claims bool) coordinator.Cod
 	}
 	switch {
 	case isNew && len(g.members)+len(g.pending) >= g.cfg.MaxMembers,
-		roster > 0 && g.roster+roster > g.cfg.MaxRosterBytes,
+		roster > 0 && g.rosterBytes+roster > g.cfg.MaxRosterBytes,
 		grow > 0 && !g.canSave(grow):
 		return coordinator.GroupMaxSizeReached
 	case isNew && e.Room.Members < 1, grow > 0 && grow > e.Room.Bytes:

@@ -20,7 +20,7 @@ import (
 //
 // As with [New], the configuration is shared, and must be valid.
 func NewKept(id string, cfg *coordinator.Config) *Group {
-	g := &Group{id: id, cfg: cfg, keep: true}
+	g := &Group{id: id, cfg: cfg, persistent: true}
 	g.reset()
 	return g
 }
@@ -48,7 +48,7 @@ func (g *Group) Spoiled() bool { return g.unsaved != Saved }
 
 // markUnsaved marks the saved state as outdated. It does nothing unless the group is persistent.
 func (g *Group) markUnsaved(u Unsaved) {
-	if g.keep {
+	if g.persistent {
 		g.unsaved = max(g.unsaved, u)
 	}
 }
@@ -74,7 +74,7 @@ func (e SaveFailed) apply(g *Group, now time.Time) {
 // Forget discards the persistent state of a group, so that [Group.Empty] is true if the group has
 // no members or pending IDs. It is the last step in deleting a group.
 func (g *Group) Forget() {
-	g.kept = false
+	g.retained = false
 	if g.Empty() {
 		g.reset()
 	}
@@ -88,56 +88,56 @@ func (g *Group) Idle() bool { return len(g.members) == 0 && len(g.pending) == 0 
 
 // EmptySince returns when the group lost its last member; zero if it has members
 // or never had any.
-func (g *Group) EmptySince() time.Time { return g.since.time() }
+func (g *Group) EmptySince() time.Time { return g.emptySince.time() }
 
 // LastCommit returns when a commit by a non-member was last accepted, or zero.
-func (g *Group) LastCommit() time.Time { return g.committed.time() }
+func (g *Group) LastCommit() time.Time { return g.lastCommit.time() }
 
 // commitByNonMember accepts a commit by a non-member. That may create the group, which is how
 // consumers that assign partitions themselves get their "simple" groups.
 func (g *Group) commitByNonMember(now time.Time) coordinator.Code {
-	if !g.keep {
+	if !g.persistent {
 		return coordinator.None
 	}
 	if len(g.id) > codec.MaxString {
 		return coordinator.InvalidGroupID
 	}
-	g.kept, g.committed = true, at(now)
+	g.retained, g.lastCommit = true, at(now)
 	return coordinator.None
 }
 
-// settle runs at the end of a step, and records the time if the step removed the last member.
-func (g *Group) settle(now time.Time) {
-	if !g.vacated {
+// recordIfEmptied runs at the end of a step, and records the time if the step removed the last member.
+func (g *Group) recordIfEmptied(now time.Time) {
+	if !g.justEmptied {
 		return
 	}
-	g.vacated = false
-	if len(g.members) == 0 && g.kept {
-		g.since = at(now)
+	g.justEmptied = false
+	if len(g.members) == 0 && g.retained {
+		g.emptySince = at(now)
 		g.markUnsaved(Changed)
 	}
 }
 
-// maxKeptMembers limits the members of a persistent group, in bytes of estimated memory, which
+// maxSavedMemberBytes limits the members of a persistent group, in bytes of estimated memory, which
 // is more than their saved size. The rest of MaxSavedState is left for their assignments.
-const maxKeptMembers = coordinator.MaxSavedState / 4 * 3
+const maxSavedMemberBytes = coordinator.MaxSavedState / 4 * 3
 
 // canSave reports whether the group can still be saved if its members grow by grow bytes.
 func (g *Group) canSave(grow int64) bool {
-	if !g.keep || g.bytes+grow <= maxKeptMembers {
+	if !g.persistent || g.bytes+grow <= maxSavedMemberBytes {
 		return true
 	}
 	bytes := g.bytes + grow
 	for _, m := range g.members { // assignments do not count: the next generation clears them
 		bytes -= int64(len(m.assignment))
 	}
-	return bytes <= maxKeptMembers
+	return bytes <= maxSavedMemberBytes
 }
 
 // canSaveAssignments reports whether the group can be saved with new assignments of the given
 // total size.
 func (g *Group) canSaveAssignments(bytes int64) bool {
-	return !g.keep || g.bytes+bytes <= coordinator.MaxSavedState-stateBytes
+	return !g.persistent || g.bytes+bytes <= coordinator.MaxSavedState-stateBytes
 }
 
 // stateBytes is an upper bound for the part of a saved state that Group.bytes does not cover.

@@ -40,7 +40,7 @@ func (e Leave) apply(g *Group, now time.Time) {
 // Kafka. It may complete a join phase that was waiting for it.
 func (g *Group) leave(who coordinator.Identity) coordinator.Code {
 	if who.MemberID == "" { // an operator removes a static member (KIP-345)
-		m := g.holder(who.InstanceID)
+		m := g.memberByInstance(who.InstanceID)
 		if m == nil {
 			return coordinator.UnknownMemberID
 		}
@@ -48,7 +48,7 @@ func (g *Group) leave(who coordinator.Identity) coordinator.Code {
 		return coordinator.None
 	}
 	if _, ok := g.pending[who.MemberID]; ok {
-		g.drop(who.MemberID)
+		g.dropPending(who.MemberID)
 		return coordinator.None
 	}
 	m, code := g.member(who.MemberID, who.InstanceID)

@@ -31,8 +31,8 @@ type sums struct {
 	memberIDs, instanceIDs, clientIDs, clientHosts, metadata, assignments coordinator.Sum
 }
 
-// summed returns the sums, which are zero for a group without members.
-func (g *Group) summed() sums {
+// currentSums returns the sums, which are zero for a group without members.
+func (g *Group) currentSums() sums {
 	if g.sums == nil {
 		return sums{}
 	}
@@ -42,7 +42,7 @@ func (g *Group) summed() sums {
 // Lengths returns what is needed to compute the encoded size of the group's description.
 func (g *Group) Lengths() coordinator.Lengths {
 	protocol, ok := g.reportedProtocol()
-	s := g.summed()
+	s := g.currentSums()
 	if !ok {
 		s.metadata = coordinator.Sum{}
 		s.metadata.Add(0, len(g.members))
@@ -71,10 +71,10 @@ func (g *Group) Usage() Usage {
 	return Usage{Members: len(g.members) + len(g.pending), Bytes: groupBytes + int64(len(g.id)) + g.bytes}
 }
 
-// count adds a member to all sums (times = 1) or subtracts it (times = −1). Every value
+// addToSums adds a member to all sums (times = 1) or subtracts it (times = −1). Every value
 // derived from the members is updated here; a test compares them with a recount after every
 // step.
-func (g *Group) count(m *member, times int) {
+func (g *Group) addToSums(m *member, times int) {
 	instance := -1
 	if m.instance != nil {
 		instance = len(*m.instance)
@@ -88,16 +88,16 @@ func (g *Group) count(m *member, times int) {
 	g.sums.clientHosts.Add(len(m.clientHost), times)
 	g.sums.metadata.Add(len(m.metadata(g.protocol)), times)
 	g.sums.assignments.Add(len(m.assignment), times)
-	g.roster += int64(times) * rosterSize(m.id, m.instance, m.protocols)
+	g.rosterBytes += int64(times) * rosterSize(m.id, m.instance, m.protocols)
 	g.bytes += int64(times) * m.size()
-	g.vote(m, times)
+	g.countSupport(m, times)
 }
 
-// change calls alter to modify a member, and updates the sums.
-func (g *Group) change(m *member, alter func()) {
-	g.count(m, -1)
+// updateMember calls alter to modify a member, and updates the sums.
+func (g *Group) updateMember(m *member, alter func()) {
+	g.addToSums(m, -1)
 	alter()
-	g.count(m, 1)
+	g.addToSums(m, 1)
 }
 
 // assign replaces a member's assignment.

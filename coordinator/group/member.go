@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// member is one member of a group. Modify it only through [Group.change] or another method of
+// member is one member of a group. Modify it only through [Group.updateMember] or another method of
 // Group, so that the sums stay correct.
 type member struct {
 	id         string
@@ -103,8 +103,8 @@ func (m *member) copyFrom(cfg *coordinator.Config, r coordinator.JoinRequest) {
 	}
 }
 
-// refresh restarts a member's session.
-func (g *Group) refresh(m *member, now time.Time) {
+// restartSession renews a member's session, as a heartbeat does.
+func (g *Group) restartSession(m *member, now time.Time) {
 	m.deadline = now.Add(m.session)
-	g.watch(m.deadline)
+	g.lowerDue(m.deadline)
 }

@@ -21,11 +21,11 @@ func MemberID(r coordinator.JoinRequest, unique uuid.UUID) string {
 	if r.InstanceID != nil {
 		prefix = *r.InstanceID
 	}
-	return cut(prefix, codec.MaxString-suffixLen) + "-" + unique.String()
+	return truncate(prefix, codec.MaxString-suffixLen) + "-" + unique.String()
 }
 
-// cut shortens s to at most n bytes, at a character boundary.
-func cut(s string, n int) string {
+// truncate shortens s to at most n bytes, at a character boundary.
+func truncate(s string, n int) string {
 	if len(s) <= n {
 		return s
 	}

@@ -83,5 +83,5 @@ func (e Disconnect) apply(g *Group, now time.Time) {
 		g.advance(now)
 		return
 	}
-	g.refresh(m, now)
+	g.restartSession(m, now)
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// vote adds (times = 1) or removes (times = −1) a member's support for its protocols. A name
+// countSupport adds (times = 1) or removes (times = −1) a member's support for its protocols. A name
 // listed twice counts once.
-func (g *Group) vote(m *member, times int) {
+func (g *Group) countSupport(m *member, times int) {
 	for i, p := range m.protocols {
 		if m.index(p.Name) != i {
 			continue

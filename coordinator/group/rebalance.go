@@ -25,7 +25,7 @@ func (g *Group) startRebalance(now time.Time, caller *member, why reason) {
 		}
 		g.assign(m, nil)
 		if m.parked() {
-			g.refresh(m, now)
+			g.restartSession(m, now)
 			g.releaseSyncs(m, coordinator.SyncResult{Code: coordinator.RebalanceInProgress})
 		}
 	}
@@ -49,7 +49,7 @@ func (g *Group) advance(now time.Time) {
 			g.endSync(now)
 		}
 	case !g.initial && g.joined == len(g.members) && len(g.pending) == 0:
-		g.complete(now)
+		g.completeJoin(now)
 	case !passed(g.joinDeadline, now):
 	case g.initial:
 		g.endDelay(now)
@@ -63,11 +63,11 @@ func (g *Group) advance(now time.Time) {
 // however late this runs.
 func (g *Group) endDelay(now time.Time) {
 	left := g.start.Add(g.longestRebalanceTimeout()).Sub(g.joinDeadline)
-	if !g.admitted || left <= 0 {
-		g.complete(now)
+	if !g.joinedDuringDelay || left <= 0 {
+		g.completeJoin(now)
 		return
 	}
-	g.admitted = false
+	g.joinedDuringDelay = false
 	g.joinDeadline = g.joinDeadline.Add(min(g.cfg.InitialRebalanceDelay, left))
 	g.advance(now)
 }
@@ -81,7 +81,7 @@ func (g *Group) endJoinPhase(now time.Time) {
 	case g.joined == 0: // only static members that did not rejoin are left, so there can be no leader
 		g.start, g.joinDeadline = now, now.Add(g.longestRebalanceTimeout())
 	default:
-		g.complete(now)
+		g.completeJoin(now)
 	}
 }
 
@@ -96,17 +96,17 @@ func (g *Group) endSync(now time.Time) {
 	}
 }
 
-// complete ends the join phase with a new generation, and responds to all members that joined.
+// completeJoin ends the join phase with a new generation, and responds to all members that joined.
 // Only the leader gets the member list, which it needs to compute the assignment. Every
 // session restarts, including that of a static member that did not rejoin, which stays until
 // that session or the sync deadline expires.
-func (g *Group) complete(now time.Time) {
+func (g *Group) completeJoin(now time.Time) {
 	g.electLeader()
 	g.generation = nextGeneration(g.generation)
 	g.selectProtocol(g.electProtocol())
 	g.recordRebalance(now)
 	g.markUnsaved(Generation)
-	g.phase, g.initial, g.admitted = completing, false, false
+	g.phase, g.initial, g.joinedDuringDelay = completing, false, false
 	g.start, g.joinDeadline = time.Time{}, time.Time{}
 	g.syncDeadline = now.Add(g.longestRebalanceTimeout())
 	for _, m := range g.members {
@@ -115,7 +115,7 @@ func (g *Group) complete(now time.Time) {
 		if m.joined {
 			m.joinBy = time.Time{}
 		}
-		g.refresh(m, now)
+		g.restartSession(m, now)
 		if len(m.joins) > 0 {
 			g.releaseJoins(m, g.joinResult(m))
 		}

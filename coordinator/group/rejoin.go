@@ -14,17 +14,17 @@ func (g *Group) rejoin(now time.Time, e Join, m *member) {
 	same := equalProtocols(m.protocols, e.Request.Protocols)
 	switch {
 	case g.phase == preparing:
-		g.change(m, func() { m.copyFrom(g.cfg, e.Request) })
+		g.updateMember(m, func() { m.copyFrom(g.cfg, e.Request) })
 		g.markJoined(now, e, m)
 	case same && (g.phase == completing || m != g.leader):
-		g.refresh(m, now)
+		g.restartSession(m, now)
 		g.respondJoin(e.Call, g.joinResult(m))
 	default:
 		why := protocolsChanged
 		if same {
 			why = leaderRejoined
 		}
-		g.change(m, func() { m.copyFrom(g.cfg, e.Request) })
+		g.updateMember(m, func() { m.copyFrom(g.cfg, e.Request) })
 		g.startRebalance(now, m, why)
 		g.markJoined(now, e, m)
 	}
@@ -41,14 +41,14 @@ func (g *Group) joinResult(m *member) coordinator.JoinResult {
 		MemberID:     m.id,
 	}
 	if m == g.leader {
-		r.Members = g.list()
+		r.Members = g.memberList()
 	}
 	return r
 }
 
-// list returns the member list for the leader, with each member's metadata for the selected
+// memberList returns the member list for the leader, with each member's metadata for the selected
 // protocol.
-func (g *Group) list() []coordinator.JoinedMember {
+func (g *Group) memberList() []coordinator.JoinedMember {
 	out := make([]coordinator.JoinedMember, len(g.members))
 	for i, m := range g.members {
 		out[i] = coordinator.JoinedMember{MemberID: m.id, InstanceID: m.instance, Metadata: m.metadata(g.protocol)}

@@ -20,8 +20,8 @@ func (g *Group) position(id string) (int, bool) {
 	return slices.BinarySearchFunc(g.members, id, func(m *member, id string) int { return strings.Compare(m.id, id) })
 }
 
-// holder returns the member that holds an instance id, or nil.
-func (g *Group) holder(instance *string) *member {
+// memberByInstance returns the member that holds an instance id, or nil.
+func (g *Group) memberByInstance(instance *string) *member {
 	if instance == nil {
 		return nil
 	}
@@ -33,7 +33,7 @@ func (g *Group) holder(instance *string) *member {
 // must belong to that member: KIP-345 fences a replaced one.
 func (g *Group) member(id string, instance *string) (*member, coordinator.Code) {
 	if instance != nil {
-		switch m := g.holder(instance); {
+		switch m := g.memberByInstance(instance); {
 		case m == nil:
 			return nil, coordinator.UnknownMemberID
 		case m.id != id:
@@ -60,7 +60,7 @@ func (g *Group) insert(m *member) {
 		}
 		g.byInstance[*m.instance] = m
 	}
-	g.count(m, 1)
+	g.addToSums(m, 1)
 }
 
 // rename changes a member's ID, and moves it to its new sorted position.
@@ -97,7 +97,7 @@ func (g *Group) removeWhere(gone func(*member) bool) int {
 // forget cleans up after a member that has been deleted from g.members.
 func (g *Group) forget(m *member) {
 	g.release(m, coordinator.UnknownMemberID)
-	g.count(m, -1)
+	g.addToSums(m, -1)
 	g.setJoined(m, false)
 	if m.instance != nil {
 		delete(g.byInstance, *m.instance)
@@ -112,7 +112,7 @@ func (g *Group) forget(m *member) {
 func (g *Group) afterRemoval() {
 	switch {
 	case len(g.members) == 0:
-		g.vacate()
+		g.becomeEmpty()
 	case g.leader == nil:
 		g.leader = g.members[0]
 	}

@@ -49,7 +49,7 @@ func (g *Group) Snapshot() []byte {
 	b := make([]byte, 0, stateBytes+g.bytes)
 	b = append(b, snapshotVersion, byte(slices.Index(phases[:], phase)))
 	b = codec.AppendNumber(b, g.generation)
-	b = codec.AppendNumber(b, max(0, g.since))
+	b = codec.AppendNumber(b, max(0, g.emptySince))
 	b = codec.AppendString(b, g.protocolType)
 	b = codec.AppendString(b, protocol)
 	b = codec.AppendString(b, leader)
@@ -79,7 +79,7 @@ func (m *member) snapshot(b []byte) []byte {
 // a full session timeout to reconnect. An invalid snapshot is an error.
 func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*Group, error) {
 	g := NewKept(id, cfg)
-	g.kept = true
+	g.retained = true
 	if len(state) == 0 {
 		return g, nil
 	}
@@ -111,8 +111,8 @@ func (g *Group) restore(r *codec.Reader, now time.Time) {
 
 	r.Each(func() {
 		m, n := readMember(r), len(g.members)
-		r.Require((n == 0 || g.members[n-1].id < m.id) && g.holder(m.instance) == nil, "members are out of order or share an instance id")
-		g.refresh(m, now)
+		r.Require((n == 0 || g.members[n-1].id < m.id) && g.memberByInstance(m.instance) == nil, "members are out of order or share an instance id")
+		g.restartSession(m, now)
 		g.insert(m)
 	})
 	if r.Err() != nil {
@@ -123,7 +123,7 @@ func (g *Group) restore(r *codec.Reader, now time.Time) {
 		return
 	}
 	if phase == 0 {
-		g.since = since
+		g.emptySince = since
 		return
 	}
 	g.resume(r, phases[phase], protocol, leader, now)

@@ -30,9 +30,9 @@ type Group struct {
 	pending    map[string]time.Time // IDs given to clients that have not joined with them yet, and when they expire
 	support    map[string]int       // for each protocol name, the number of members that list it
 
-	initial  bool // no join phase has completed since the first member arrived
-	admitted bool // another member arrived during the current initial delay
-	joined   int  // the number of joined members, to detect the last one in O(1)
+	initial           bool // no join phase has completed since the first member arrived
+	joinedDuringDelay bool // another member arrived during the current initial delay
+	joined            int  // the number of joined members, to detect the last one in O(1)
 
 	start        time.Time // when the rebalance began
 	joinDeadline time.Time // set while preparing
@@ -42,24 +42,24 @@ type Group struct {
 	// update, and an earlier tick has nothing to expire.
 	due time.Time
 
-	calls map[Call]*member // the parked calls
-	out   []Effect         // the responses of the current step
+	calls map[Call]*member // the parked calls: JoinGroup and SyncGroup requests that wait for a response
+	out   []Effect         // the responses to the event that is being handled (the current step)
 
 	// The state of a persistent group; see NewKept.
-	keep      bool    // the group follows the rules for persistent groups
-	kept      bool    // the group exists even without members
-	vacated   bool    // the current step removed the last member
-	unsaved   Unsaved // changes since the last call of Unsaved
-	since     instant // when it became empty
-	committed instant // the last commit by a non-member
+	persistent  bool    // the group follows the rules for persistent groups
+	retained    bool    // the group exists even without members
+	justEmptied bool    // the current step removed the last member
+	unsaved     Unsaved // changes since the last call of Unsaved
+	emptySince  instant // when it became empty
+	lastCommit  instant // the last commit by a non-member
 
 	reason     reason   // why the current rebalance started
 	rebalances uint32   // the number of completed rebalances
-	past       []record // the most recent of them, oldest first
+	history    []record // the most recent of them, oldest first
 
-	sums   *sums // nil: no members
-	roster int64 // upper bound for the size of the leader's member list
-	bytes  int64 // memory held by members and pending IDs
+	sums        *sums // nil: no members
+	rosterBytes int64 // upper bound for the size of the leader's member list
+	bytes       int64 // memory held by members and pending IDs
 }
 
 // New returns an empty group. The configuration is shared, not copied, and must be valid.
@@ -75,18 +75,18 @@ func New(id string, cfg *coordinator.Config) *Group {
 func (g *Group) reset() {
 	*g = Group{
 		id: g.id, cfg: g.cfg, out: g.out, phase: preparing, initial: true,
-		keep: g.keep, rebalances: g.rebalances,
+		persistent: g.persistent, rebalances: g.rebalances,
 	}
 }
 
-// vacate clears the group's state after its last member is removed. Pending IDs and the
+// becomeEmpty clears the group's state after its last member is removed. Pending IDs and the
 // generation stay, in case the group continues to exist. A persistent group also keeps its
 // protocol type and, as in Kafka, starts a new generation.
-func (g *Group) vacate() {
-	g.phase, g.initial, g.admitted = preparing, true, false
+func (g *Group) becomeEmpty() {
+	g.phase, g.initial, g.joinedDuringDelay = preparing, true, false
 	g.protocol, g.leader, g.joined = "", nil, 0
-	if g.keep && g.generation > 0 {
-		g.kept, g.vacated = true, true
+	if g.persistent && g.generation > 0 {
+		g.retained, g.justEmptied = true, true
 		g.generation = nextGeneration(g.generation)
 		g.trimHistory()
 		// There may be very many empty groups, so free their memory.
@@ -95,7 +95,7 @@ func (g *Group) vacate() {
 			g.pending, g.due = nil, time.Time{} // so the group needs no timer
 		}
 	}
-	if !g.kept {
+	if !g.retained {
 		g.protocolType = ""
 	}
 	g.start, g.joinDeadline, g.syncDeadline = time.Time{}, time.Time{}, time.Time{}
@@ -103,7 +103,7 @@ func (g *Group) vacate() {
 
 // Empty reports whether the group has no members, no pending IDs and no persistent state, and
 // so may be discarded.
-func (g *Group) Empty() bool { return g.Idle() && !g.kept }
+func (g *Group) Empty() bool { return g.Idle() && !g.retained }
 
 // Parked returns how many calls wait for a response.
 func (g *Group) Parked() int { return len(g.calls) }
@@ -125,8 +125,8 @@ func earliest(a, b time.Time) time.Time {
 // passed reports whether a deadline is set and not after now.
 func passed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 
-// watch lowers g.due to a new deadline, if that is earlier.
-func (g *Group) watch(expiry time.Time) { g.due = earliest(g.due, expiry) }
+// lowerDue lowers g.due to a new deadline, if that is earlier.
+func (g *Group) lowerDue(expiry time.Time) { g.due = earliest(g.due, expiry) }
 
 // longestRebalanceTimeout returns the longest rebalance timeout of the members.
 func (g *Group) longestRebalanceTimeout() time.Duration {

@@ -6,13 +6,13 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// replace handles the Join of a restarted static member, which has an instance ID and no
+// replaceStatic handles the Join of a restarted static member, which has an instance ID and no
 // member ID (KIP-345). The member continues under a new ID, and keeps its assignment and
 // leadership. A client that still uses the old ID is fenced.
-func (g *Group) replace(now time.Time, e Join, m *member) {
+func (g *Group) replaceStatic(now time.Time, e Join, m *member) {
 	before := g.leader.id
 	g.release(m, coordinator.FencedInstanceID)
-	g.change(m, func() {
+	g.updateMember(m, func() {
 		g.rename(m, e.NewID)
 		m.copyFrom(g.cfg, e.Request)
 	})
@@ -21,7 +21,7 @@ func (g *Group) replace(now time.Time, e Join, m *member) {
 		g.markJoined(now, e, m)
 	case g.phase == stable && g.electProtocol() == g.protocol:
 		// A restart within the session timeout needs no rebalance.
-		g.refresh(m, now)
+		g.restartSession(m, now)
 		g.markUnsaved(Changed)
 		g.respondJoin(e.Call, g.replacementResult(m, before, e.Request.CanSkipAssignment))
 	default:

@@ -39,7 +39,7 @@ func (e Sync) apply(g *Group, now time.Time) {
 	case slices.ContainsFunc(r.Assignments, func(a coordinator.Assignment) bool { return len(a.Data) > g.cfg.MaxMemberBytes }):
 		refuse(coordinator.InvalidRequest)
 	case g.phase == preparing:
-		g.refresh(m, now)
+		g.restartSession(m, now)
 		refuse(coordinator.RebalanceInProgress)
 	case g.phase == completing && m == g.leader:
 		g.acceptAssignments(now, e)
@@ -48,7 +48,7 @@ func (e Sync) apply(g *Group, now time.Time) {
 		g.parkSync(m, e.Call)
 	default:
 		m.synced = true
-		g.refresh(m, now)
+		g.restartSession(m, now)
 		g.respondSync(e.Call, g.syncResult(m))
 	}
 }
@@ -82,7 +82,7 @@ func (g *Group) acceptAssignments(now time.Time, e Sync) {
 	g.leader.synced = true
 	for _, m := range g.members {
 		g.assign(m, bytes.Clone(data[m.id]))
-		g.refresh(m, now)
+		g.restartSession(m, now)
 		g.releaseSyncs(m, g.syncResult(m))
 	}
 	g.respondSync(e.Call, g.syncResult(g.leader))

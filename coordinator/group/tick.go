@@ -35,7 +35,7 @@ func (g *Group) AllExpired(now time.Time) bool {
 func (g *Group) expire(now time.Time) {
 	for id, expiry := range g.pending {
 		if passed(expiry, now) {
-			g.drop(id)
+			g.dropPending(id)
 		}
 	}
 	removed := g.removeWhere(func(m *member) bool { return m.expired(now) })
@@ -44,10 +44,10 @@ func (g *Group) expire(now time.Time) {
 	}
 	g.due = time.Time{}
 	for _, expiry := range g.pending {
-		g.watch(expiry)
+		g.lowerDue(expiry)
 	}
 	for _, m := range g.members {
-		g.watch(m.expiry())
+		g.lowerDue(m.expiry())
 	}
 }
 

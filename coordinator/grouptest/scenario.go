@@ -80,7 +80,7 @@ func Run(t *testing.T, d Driver, td *datadriven.TestData) string {
 		}
 	}
 	if td.HasArg("brief") {
-		return brief(answers)
+		return summarize(answers)
 	}
 	var b strings.Builder
 	for _, line := range answers {
@@ -89,8 +89,8 @@ func Run(t *testing.T, d Driver, td *datadriven.TestData) string {
 	return b.String()
 }
 
-// brief counts responses by time and kind.
-func brief(answers []string) string {
+// summarize counts responses by time and kind.
+func summarize(answers []string) string {
 	counts := map[string]int{}
 	for _, line := range answers {
 		f := strings.Fields(line)

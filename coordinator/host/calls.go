@@ -9,7 +9,7 @@ import (
 
 // This file has the host's methods for the classic group protocol. Each one locks the group's
 // entry, reserves the capacity that the request may need, and passes the request to the state
-// machine as an event. The result is a ticket, which holds either the response or a channel on
+// machine as an event. The result is a pendingCall, which holds either the response or a channel on
 // which to wait for it.
 
 // Join admits, renews or refuses a member; see [coordinator.Joiner].
@@ -36,16 +36,16 @@ func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.
 
 // join makes one attempt at a Join. Only a new member may create the group. The result holds either
 // the response or the channel on which it will arrive.
-func (c *Host) join(join group.Join) ticket {
+func (c *Host) join(join group.Join) pendingCall {
 	r := join.Request
 	var e *entry
 	if r.MemberID != "" {
 		if e = c.lookup(r.Group); e == nil {
-			return c.absent(r.Group, join)
+			return c.respondAbsent(r.Group, join)
 		}
 	} else if e = c.create(r.Group); e == nil {
 		refusal := coordinator.JoinResult{Code: coordinator.CoordinatorNotAvailable}
-		return ticket{ready: true, effect: group.Effect{Join: refusal}}
+		return pendingCall{ready: true, effect: group.Effect{Join: refusal}}
 	}
 	if r.MemberID == "" {
 		c.yieldToClassic(e)
@@ -69,11 +69,11 @@ func (c *Host) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.
 }
 
 // sync makes one attempt at a Sync.
-func (c *Host) sync(r coordinator.SyncRequest) ticket {
+func (c *Host) sync(r coordinator.SyncRequest) pendingCall {
 	sync := group.Sync{Request: r}
 	e := c.lookup(r.Group)
 	if e == nil {
-		return c.absent(r.Group, sync)
+		return c.respondAbsent(r.Group, sync)
 	}
 	sync.Room = c.totals.reserve(&c.cfg, sync.Cost())
 	return c.step(e, sync.Room, func(n group.Call) group.Event { sync.Call = n; return sync })
@@ -110,16 +110,16 @@ func (c *Host) commitByNonMember(r coordinator.HeartbeatRequest) coordinator.Cod
 	if e := c.lookup(r.Group); e != nil {
 		return c.step(e, group.Usage{}, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
 	}
-	room := c.totals.reserve(&c.cfg, commit.Cost())
-	if room.Bytes == 0 {
+	reserved := c.totals.reserve(&c.cfg, commit.Cost())
+	if reserved.Bytes == 0 {
 		return coordinator.CoordinatorNotAvailable
 	}
 	e := c.create(r.Group)
 	if e == nil {
-		c.totals.add(group.Usage{Bytes: -room.Bytes})
+		c.totals.add(group.Usage{Bytes: -reserved.Bytes})
 		return coordinator.CoordinatorNotAvailable
 	}
-	return c.step(e, room, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
+	return c.step(e, reserved, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
 }
 
 // applyUnparked applies an event that never waits for other members, such as a heartbeat. event
@@ -132,30 +132,30 @@ func (c *Host) applyUnparked(ctx context.Context, id string, event func(group.Ca
 			return t.effect
 		}
 		select {
-		case eff := <-t.answer:
+		case eff := <-t.response:
 			return eff
 		case <-ctx.Done():
 			return group.Effect{Code: coordinator.NotCoordinator}
 		}
 	}
-	return c.absent(id, event(0)).effect
+	return c.respondAbsent(id, event(0)).effect
 }
 
-// absent responds to an event for a group that does not exist, by applying it to an empty group.
-func (c *Host) absent(id string, event group.Event) ticket {
-	effects := c.machine(id).Step(c.clock.Now(), event)
-	return ticket{ready: true, effect: effects[0]}
+// respondAbsent responds to an event for a group that does not exist, by applying it to an empty group.
+func (c *Host) respondAbsent(id string, event group.Event) pendingCall {
+	effects := c.newMachine(id).Step(c.clock.Now(), event)
+	return pendingCall{ready: true, effect: effects[0]}
 }
 
 // wait returns the response to a call, or false if ctx ends first, in which case the group
 // gets a Disconnect event. A response that races with the cancellation is still returned,
 // because the group has acted on it.
-func (c *Host) wait(ctx context.Context, t ticket) (group.Effect, bool) {
+func (c *Host) wait(ctx context.Context, t pendingCall) (group.Effect, bool) {
 	if t.ready {
 		return t.effect, true
 	}
 	select {
-	case eff := <-t.answer:
+	case eff := <-t.response:
 		return eff, true
 	case <-ctx.Done():
 	}
@@ -163,7 +163,7 @@ func (c *Host) wait(ctx context.Context, t ticket) (group.Effect, bool) {
 	c.acquire(e)
 	if _, waiting := e.waiting[t.call]; !waiting { // the response raced with the cancellation
 		e.mu.Unlock()
-		return <-t.answer, true
+		return <-t.response, true
 	}
 	delete(e.waiting, t.call)
 	before := e.machine.Mark()

@@ -99,7 +99,7 @@ func (c *Host) heartbeat(h *consumer.Heartbeat) (coordinator.ConsumerHeartbeatRe
 	before := e.machine.Mark()
 	response, effects := g.Heartbeat(c.clock.Now(), *h)
 	defer e.mu.Unlock()
-	c.settle(e, before, group.Usage{}, effects)
+	c.afterStep(e, before, group.Usage{}, effects)
 	if !response.Unsaved {
 		return response.ConsumerHeartbeatResult, nil
 	}
@@ -112,7 +112,7 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group,
 	id, joins := h.Request.Group, h.Request.Epoch == coordinator.JoinEpoch
 	e := c.lookup(id)
 	if e == nil && !joins {
-		response, _ := c.machine(id).Heartbeat(c.clock.Now(), *h)
+		response, _ := c.newMachine(id).Heartbeat(c.clock.Now(), *h)
 		return nil, nil, response.ConsumerHeartbeatResult
 	} else if e == nil {
 		if e = c.create(id); e == nil {
@@ -130,7 +130,7 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group,
 
 // DescribeConsumers implements [coordinator.ConsumerGroups].
 func (c *Host) DescribeConsumers(ctx context.Context, ids []string, b coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
-	price := func(e *entry) int64 {
+	sizeOf := func(e *entry) int64 {
 		if g, ok := e.machine.(*consumer.Group); ok {
 			return b.Price(g.ConsumerLengths())
 		}
@@ -142,7 +142,7 @@ func (c *Host) DescribeConsumers(ctx context.Context, ids []string, b coordinato
 		}
 		return coordinator.ConsumerDescription{Group: e.id, Type: typeOf(e.machine), State: coordinator.Dead}
 	}
-	return describe(ctx, c, ids, b.Limit, b.Reserve, lockedFormat[coordinator.ConsumerDescription]{c, price, describeOne})
+	return describe(ctx, c, ids, b.Limit, b.Reserve, lockedLayout[coordinator.ConsumerDescription]{c, sizeOf, describeOne})
 }
 
 // CheckFetch implements [coordinator.ConsumerGroups].

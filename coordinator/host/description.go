@@ -11,14 +11,14 @@ import (
 
 // Describe describes groups; see [coordinator.Describer].
 func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
-	price := func(e *entry) int64 {
+	sizeOf := func(e *entry) int64 {
 		if g, ok := e.machine.(*consumer.Group); ok {
 			return b.Price(g.Lengths())
 		}
 		return b.Price(coordinator.Lengths{Group: e.id, State: coordinator.Dead, Type: typeOf(e.machine)})
 	}
-	return describe(ctx, c, ids, b.Limit, b.Reserve, &cachedFormat{
-		locked: lockedFormat[coordinator.Description]{c, price, describeAndCache}, priceOf: b.Price, now: c.clock.Now(),
+	return describe(ctx, c, ids, b.Limit, b.Reserve, &cachedLayout{
+		locked: lockedLayout[coordinator.Description]{c, sizeOf, describeAndCache}, sizeOf: b.Price, now: c.clock.Now(),
 	})
 }
 
@@ -56,18 +56,17 @@ func describeAndCache(e *entry) coordinator.Description {
 	return cached.clone()
 }
 
-// cachedFormat implements [layout] for DescribeGroups. It uses a group's cachedDescription if that
-// is still valid, and otherwise locks and reads the group. In its methods, price is the size of a
-// description in bytes, and room is the size that the response may still take.
-type cachedFormat struct {
-	locked  lockedFormat[coordinator.Description]
-	priceOf func(coordinator.Lengths) int64
-	now     time.Time // when the call began
+// cachedLayout implements [layout] for DescribeGroups. It uses a group's cachedDescription if that
+// is still valid, and otherwise locks and reads the group. Sizes are in bytes.
+type cachedLayout struct {
+	locked lockedLayout[coordinator.Description]
+	sizeOf func(coordinator.Lengths) int64
+	now    time.Time // when the call began
 }
 
 // current returns the entry's cached description if no timeout can have changed the group since,
 // and otherwise nil. e may be nil.
-func (f *cachedFormat) current(e *entry) *cachedDescription {
+func (f *cachedLayout) current(e *entry) *cachedDescription {
 	if e != nil {
 		if cached := e.cached.Load(); cached != nil && f.now.Before(cached.until) {
 			return cached
@@ -76,20 +75,20 @@ func (f *cachedFormat) current(e *entry) *cachedDescription {
 	return nil
 }
 
-func (f *cachedFormat) price(id string, e *entry) int64 {
+func (f *cachedLayout) size(id string, e *entry) int64 {
 	if cached := f.current(e); cached != nil {
-		return f.priceOf(cached.lengths)
+		return f.sizeOf(cached.lengths)
 	}
-	return f.locked.price(id, e)
+	return f.locked.size(id, e)
 }
 
-func (f *cachedFormat) copyWithin(id string, e *entry, room int64) (d coordinator.Description, price int64) {
+func (f *cachedLayout) copyWithin(id string, e *entry, limit int64) (d coordinator.Description, size int64) {
 	cached := f.current(e)
 	if cached == nil {
-		return f.locked.copyWithin(id, e, room)
+		return f.locked.copyWithin(id, e, limit)
 	}
-	if price = f.priceOf(cached.lengths); price <= room {
+	if size = f.sizeOf(cached.lengths); size <= limit {
 		d = cached.clone()
 	}
-	return d, price
+	return d, size
 }

@@ -9,20 +9,24 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
+// This file manages the entries of groups. A "step" applies one event, such as a request, to a group's
+// state machine, and a "tick" applies the timeouts that have passed. A call is "parked" while it waits
+// for other members, as JoinGroup does during a rebalance.
+
 // entry is one group in the host's map: its state machine, its lock and its waiting calls.
 type entry struct {
 	id     string
 	cached atomic.Pointer[cachedDescription] // may be nil; written under mu
 
-	mu      sync.Mutex
-	gone    bool // deleted from the map; look the group up again
-	stored  bool // the store may hold a state for the group
-	machine machine.Machine
-	last    group.Call                       // the most recently issued call number
-	waiting map[group.Call]chan group.Effect // the calls that wait for a response
-	saves   *saves                           // nil while there is nothing to save
-	timer   func() bool                      // stops the timer; nil if none is running
-	wakeAt  time.Time                        // when the timer fires
+	mu        sync.Mutex
+	removed   bool // deleted from the map; look the group up again
+	stored    bool // the store may hold a state for the group
+	machine   machine.Machine
+	lastCall  group.Call                       // the most recently issued call number
+	waiting   map[group.Call]chan group.Effect // the calls that wait for a response
+	saves     *saveQueue                       // nil while there is nothing to save
+	stopTimer func() bool                      // stops the timer; nil if none is running
+	wakeAt    time.Time                        // when the timer fires
 	// downtime is the value of Host.downtime by which the group's timeouts have already been
 	// postponed.
 	downtime time.Duration
@@ -40,10 +44,10 @@ func (c *Host) lookup(id string) *entry {
 	}
 }
 
-// lock locks an entry, unless it is gone.
+// lock locks an entry, unless it has been removed.
 func (c *Host) lock(e *entry) bool {
 	c.acquire(e)
-	if e.gone {
+	if e.removed {
 		e.mu.Unlock()
 		return false
 	}
@@ -66,14 +70,14 @@ func (c *Host) create(id string) *entry {
 		if e := c.lookup(id); e != nil {
 			return e
 		}
-		e := &entry{id: id, machine: c.machine(id), downtime: c.downtime()}
+		e := &entry{id: id, machine: c.newMachine(id), downtime: c.downtime()}
 		e.mu.Lock() // before it is published, so that no other call sees it empty
 		c.mu.Lock()
 		_, taken := c.groups[id]
 		full := len(c.groups) >= c.cfg.MaxGroups
 		if !taken && !full {
 			c.groups[id] = e
-			c.moved()
+			c.recordMapChange()
 		}
 		c.mu.Unlock()
 		switch {
@@ -87,31 +91,30 @@ func (c *Host) create(id string) *entry {
 	}
 }
 
-// release calls [Host.settle] for a locked entry, and then unlocks it.
+// release calls [Host.afterStep] for a locked entry, and then unlocks it.
 func (c *Host) release(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
 	defer e.mu.Unlock()
-	c.settle(e, before, reserved, effects)
+	c.afterStep(e, before, reserved, effects)
 }
 
-// settle does the host's work after the state machine of a locked entry has handled an event.
+// afterStep does the host's work after the state machine of a locked entry has handled an event.
 // before is the group's summary from before the event, reserved is the capacity that was reserved
 // for it, and effects are its responses.
-//
-// settle updates the totals with the group's actual growth, queues a save if one is needed,
+// It updates the totals with the group's actual growth, queues a save if one is needed,
 // delivers the responses, deletes the group if it is empty, and sets the timer for the next
 // deadline. Each call waits on its own channel, so only the calls that get a response are woken.
-func (c *Host) settle(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
+func (c *Host) afterStep(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
 	c.updateTotals(e, before, reserved)
-	for _, eff := range c.hold(e, effects) {
-		e.answer(eff)
+	for _, eff := range c.queueSaveIfNeeded(e, effects) {
+		e.respond(eff)
 	}
 	if len(e.waiting) == 0 && e.machine.Idle() {
 		e.waiting = nil // free the map, because there may be many empty groups
 	}
-	if e.machine.Empty() && !e.gone && e.saves == nil {
+	if e.machine.Empty() && !e.removed && e.saves == nil {
 		c.drop(e)
 	}
-	c.arm(e)
+	c.setTimer(e)
 }
 
 // updateTotals adds a step of a locked entry to the totals. If a group of any type has become
@@ -119,19 +122,19 @@ func (c *Host) settle(e *entry, before group.Mark, reserved group.Usage, effects
 func (c *Host) updateTotals(e *entry, before group.Mark, reserved group.Usage) {
 	reserved = machine.Plus(reserved, e.machine.Reserved())
 	if e.machine.Empty() && classicOf(e.machine) == nil {
-		before = e.replace(c.machine(e.id), before)
+		before = e.replace(c.newMachine(e.id), before)
 	}
 	if after := e.machine.Mark(); after != before || reserved != (group.Usage{}) {
 		e.cached.Store(nil)
-		c.totals.settle(reserved, before, after)
+		c.totals.commitReservation(reserved, before, after)
 		if after.State != before.State || after.ProtocolType != before.ProtocolType || after.Type != before.Type {
 			c.listings.changed()
 		}
 	}
 }
 
-// answer delivers a response to its call, if that is still waiting.
-func (e *entry) answer(eff group.Effect) {
+// respond delivers a response to its call, if that is still waiting.
+func (e *entry) respond(eff group.Effect) {
 	if ch, ok := e.waiting[eff.Call]; ok {
 		delete(e.waiting, eff.Call)
 		ch <- eff // never blocks: the channel has a buffer of one and gets one value
@@ -140,18 +143,18 @@ func (e *entry) answer(eff group.Effect) {
 
 // drop deletes a locked entry from the map.
 func (c *Host) drop(e *entry) {
-	e.gone = true
+	e.removed = true
 	c.mu.Lock()
 	delete(c.groups, e.id)
-	c.moved()
+	c.recordMapChange()
 	c.mu.Unlock()
 }
 
-// arm sets the timer of a locked entry, unless it is already set for the next deadline. There
+// setTimer sets the timer of a locked entry, unless it is already set for the next deadline. There
 // is one timer per group, not per waiting call, because deadlines belong to the group and one
 // tick responds to every call that they release. Heartbeats do not reset the timer: the
 // machine's next deadline is a lower bound, which is recomputed when it passes.
-func (c *Host) arm(e *entry) {
+func (c *Host) setTimer(e *entry) {
 	var next time.Time
 	if c.needsTimer(e) {
 		next = e.machine.Next()
@@ -159,24 +162,24 @@ func (c *Host) arm(e *entry) {
 	if next.Equal(e.wakeAt) {
 		return
 	}
-	if e.timer != nil {
-		e.timer()
-		e.timer = nil
+	if e.stopTimer != nil {
+		e.stopTimer()
+		e.stopTimer = nil
 	}
 	e.wakeAt = next
 	if !next.IsZero() {
-		e.timer = c.clock.AfterFunc(next.Sub(c.clock.Now()), func() { c.wake(e) })
+		e.stopTimer = c.clock.AfterFunc(next.Sub(c.clock.Now()), func() { c.onTimer(e) })
 	}
 }
 
 // needsTimer reports whether a group needs a timer: it has parked calls, or groups are
 // persistent and so expire without requests, as in Kafka.
 func (c *Host) needsTimer(e *entry) bool {
-	return !e.gone && (e.machine.Parked() > 0 || c.persister.runs())
+	return !e.removed && (e.machine.Parked() > 0 || c.persister.timersRunning())
 }
 
-// wake ticks a group whose deadline has come.
-func (c *Host) wake(e *entry) {
+// onTimer ticks a group whose deadline has come.
+func (c *Host) onTimer(e *entry) {
 	c.acquire(e)
 	if !c.needsTimer(e) {
 		e.mu.Unlock()
@@ -192,24 +195,24 @@ func (c *Host) tick(e *entry) {
 	c.release(e, before, group.Usage{}, e.machine.Tick(c.clock.Now()))
 }
 
-// ticket is the handle for a call. It holds either the response, or the channel on which that
+// pendingCall is the handle for a call. It holds either the response, or the channel on which that
 // will arrive.
-type ticket struct {
+type pendingCall struct {
 	ready  bool
 	effect group.Effect
 
-	entry  *entry
-	call   group.Call
-	answer <-chan group.Effect
+	entry    *entry
+	call     group.Call
+	response <-chan group.Effect
 }
 
-// step applies an event with a new call number to a locked entry, and unlocks it. The ticket
-// has the response if that is ready. Otherwise the response arrives once the group has
-// produced it and the state that it reveals is saved.
-func (c *Host) step(e *entry, reserved group.Usage, event func(group.Call) group.Event) ticket {
+// step applies an event with a new call number to a locked entry, and unlocks it. The result has
+// the response if that is ready. Otherwise the response arrives once the group has produced it and
+// the state that it reveals is saved.
+func (c *Host) step(e *entry, reserved group.Usage, event func(group.Call) group.Event) pendingCall {
 	c.expire(e)
-	e.last++
-	t := ticket{entry: e, call: e.last}
+	e.lastCall++
+	t := pendingCall{entry: e, call: e.lastCall}
 	before := e.machine.Mark()
 	effects := e.machine.Step(c.clock.Now(), event(t.call))
 	for _, eff := range effects {
@@ -222,7 +225,7 @@ func (c *Host) step(e *entry, reserved group.Usage, event func(group.Call) group
 		if e.waiting == nil {
 			e.waiting = make(map[group.Call]chan group.Effect)
 		}
-		e.waiting[t.call], t.answer = ch, ch
+		e.waiting[t.call], t.response = ch, ch
 	}
 	c.release(e, before, reserved, effects)
 	return t

@@ -51,10 +51,10 @@ type Host struct {
 
 	listings listings
 
-	mu     sync.RWMutex
-	groups map[string]*entry
-	moves  uint64   // counts insertions into groups and deletions from it
-	order  []*entry // by id, or nil; see [Host.sorted]
+	mu         sync.RWMutex
+	groups     map[string]*entry
+	mapChanges uint64   // counts insertions into groups and deletions from it
+	order      []*entry // by id, or nil; see [Host.sorted]
 }
 
 var _ coordinator.Coordinator = (*Host)(nil)
@@ -95,5 +95,5 @@ func New(cfg coordinator.Config, opts ...Option) *Host {
 	return c
 }
 
-// machine returns an empty group with this host's settings.
-func (c *Host) machine(id string) *consumer.Group { return consumer.New(id, &c.env) }
+// newMachine returns an empty group with this host's settings.
+func (c *Host) newMachine(id string) *consumer.Group { return consumer.New(id, &c.env) }

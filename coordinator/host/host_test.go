@@ -82,11 +82,11 @@ func TestCutCallsOfALivingGroupAreForgotten(t *testing.T) {
 			done.Go(func() { c.Join(ctx, newcomer("g", "b")) })
 			synctest.Wait()
 			require.Len(t, c.groups["g"].waiting, 1)
-			require.NotNil(t, c.groups["g"].timer)
+			require.NotNil(t, c.groups["g"].stopTimer)
 			cancel()
 			done.Wait()
 			require.Empty(t, c.groups["g"].waiting)
-			require.Nil(t, c.groups["g"].timer, "nobody waits")
+			require.Nil(t, c.groups["g"].stopTimer, "nobody waits")
 		}
 		c.Leave(t.Context(), "g", []coordinator.Identity{{MemberID: a.MemberID}})
 		requireClean(t, c)
@@ -117,7 +117,7 @@ func TestDrain(t *testing.T) {
 			require.Equal(t, coordinator.NotCoordinator, <-codes)
 		}
 		for _, e := range c.groups {
-			require.Nil(t, e.timer)
+			require.Nil(t, e.stopTimer)
 		}
 	})
 }

@@ -18,14 +18,13 @@ type Save func(ctx context.Context, group string, state []byte) error
 // [group.NewKept], and their state is saved. From [Host.Run] on, each has a timer that applies
 // its timeouts. Client identities are retained as the configuration says; package durable
 // turns that on by default.
-//
 // # Saves
 //
-// A goroutine saves the changes of a step. The step's responses wait for the save, and so do
-// those of later steps that reveal a generation. Heartbeats and commits do not wait. No client
-// therefore acts on a generation that is not stored, and a generation number is never reused
-// for other members after a crash. (Kafka stores a generation when its leader has synced. The
-// host also stores it when it begins.)
+// A goroutine saves the changes of a step, which is the handling of one request or timeout. The
+// step's responses wait for the save, and so do those of later steps that reveal a generation.
+// Heartbeats and commits do not wait. No client therefore acts on a generation that is not stored,
+// and a generation number is never reused for other members after a crash. (Kafka stores a
+// generation when its leader has synced. The host also stores it when it begins.)
 //
 // A group's saves run one at a time. While one is in flight, later changes replace the queued
 // one. If a save fails, the waiting responses become COORDINATOR_NOT_AVAILABLE and, as in
@@ -55,10 +54,10 @@ type persister struct {
 	savers  sync.WaitGroup
 }
 
-// runs reports whether timers apply the groups' timeouts. k may be nil.
-func (k *persister) runs() bool { return k != nil && k.running.Load() }
+// timersRunning reports whether timers apply the groups' timeouts. k may be nil.
+func (k *persister) timersRunning() bool { return k != nil && k.running.Load() }
 
-// start runs a saver, unless the host is closed.
+// start runs a goroutine that saves one group, unless the host is closed.
 func (k *persister) start(saver func()) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -78,11 +77,11 @@ func (c *Host) Restore(id string, state []byte) error {
 		g, _ = c.restore(id, nil)
 	}
 	before := group.Mark{State: coordinator.Dead, Rebalances: g.Mark().Rebalances}
-	c.totals.settle(group.Usage{}, before, g.Mark())
+	c.totals.commitReservation(group.Usage{}, before, g.Mark())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.groups[id] = &entry{id: id, machine: g, stored: len(state) > 0, downtime: c.downtime()}
-	c.moved()
+	c.recordMapChange()
 	c.listings.changed()
 	return err
 }
@@ -93,10 +92,10 @@ func (c *Host) Reset() {
 	defer c.mu.Unlock()
 	for _, e := range c.groups {
 		dead := group.Mark{State: coordinator.Dead, Rebalances: e.machine.Mark().Rebalances}
-		c.totals.settle(group.Usage{}, e.machine.Mark(), dead)
+		c.totals.commitReservation(group.Usage{}, e.machine.Mark(), dead)
 	}
 	clear(c.groups)
-	c.moved()
+	c.recordMapChange()
 	c.listings.changed()
 }
 
@@ -108,7 +107,7 @@ func (c *Host) setRunning(running bool) {
 	c.persister.running.Store(running)
 	for _, e := range c.entries() {
 		c.acquire(e)
-		c.arm(e)
+		c.setTimer(e)
 		e.mu.Unlock()
 	}
 }
@@ -133,33 +132,33 @@ func (c *Host) Close(ctx context.Context) {
 // saveRetries paces the attempts to save a group.
 var saveRetries = backoff.Policy{First: time.Second, Max: time.Minute}
 
-// pause waits before a failed save is retried. It ends early if there is more to save or the
+// pauseBeforeRetry waits before a failed save is retried. It ends early if there is more to save or the
 // host is closed.
-func (c *Host) pause(s *saves) { c.sleep(saveRetries.Delay(s.failed), s.more) }
+func (c *Host) pauseBeforeRetry(s *saveQueue) { c.sleep(saveRetries.Delay(s.failures), s.newWork) }
 
 // When many members change a group at once, the host pauses between its saves, in proportion to
 // their size. That limits the group's writes to about 4 MB a second, however many heartbeats
 // arrive.
 const (
 	pausePerByte = 250 * time.Nanosecond
-	longestPace  = 500 * time.Millisecond
-	shortestPace = time.Millisecond
+	maxSavePause = 500 * time.Millisecond
+	minSavePause = time.Millisecond
 )
 
-// pace pauses after a save of the given size, so that the next save covers more changes.
-func (c *Host) pace(bytes int) {
-	if d := time.Duration(bytes) * pausePerByte; d >= shortestPace {
-		c.sleep(min(d, longestPace), nil)
+// pauseAfterSave pauses after a save of the given size, so that the next save covers more changes.
+func (c *Host) pauseAfterSave(bytes int) {
+	if d := time.Duration(bytes) * pausePerByte; d >= minSavePause {
+		c.sleep(min(d, maxSavePause), nil)
 	}
 }
 
 // sleep waits for a time, for a value from interrupt, or until the host is closed.
 func (c *Host) sleep(d time.Duration, interrupt <-chan struct{}) {
-	over := make(chan struct{})
-	stop := c.clock.AfterFunc(d, func() { close(over) })
+	elapsed := make(chan struct{})
+	stop := c.clock.AfterFunc(d, func() { close(elapsed) })
 	defer stop()
 	select {
-	case <-over:
+	case <-elapsed:
 	case <-interrupt:
 	case <-c.persister.closing:
 	}

@@ -167,7 +167,7 @@ func TestClose(t *testing.T) {
 		synctest.Wait()
 		c.Close(context.Background())
 		require.Equal(t, 3, saved)
-		require.Nil(t, c.groups["g"].timer)
+		require.Nil(t, c.groups["g"].stopTimer)
 		require.Equal(t, coordinator.CoordinatorNotAvailable, c.Join(t.Context(), newcomer("g", "late")).Code, "nothing is saved any more")
 
 		c = New(quick(), Kept(func(ctx context.Context, _ string, state []byte) error { <-ctx.Done(); return ctx.Err() }))

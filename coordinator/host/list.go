@@ -13,11 +13,11 @@ import (
 // tools that poll groups that have not changed.
 type listings struct {
 	changes atomic.Uint64 // counts the changes that affect a listing
-	last    atomic.Pointer[listed]
+	last    atomic.Pointer[cachedListing]
 }
 
-// listed is the listing of all groups as of one value of listings.changes.
-type listed struct {
+// cachedListing is the listing of all groups as of one value of listings.changes.
+type cachedListing struct {
 	changes uint64
 	all     []coordinator.Listing
 }
@@ -41,7 +41,7 @@ func (l *listings) get() ([]coordinator.Listing, bool) {
 
 // put caches a listing, unless a group has changed since the counter had the value changes.
 func (l *listings) put(changes uint64, all []coordinator.Listing) {
-	l.last.Store(&listed{changes, all})
+	l.last.Store(&cachedListing{changes, all})
 	if l.changes.Load() != changes {
 		l.last.Store(nil)
 	}
@@ -85,7 +85,7 @@ func (c *Host) list() []coordinator.Listing {
 	all := make([]coordinator.Listing, 0, len(entries))
 	for _, e := range entries {
 		c.acquire(e)
-		listing, gone := e.machine.List(), e.gone
+		listing, gone := e.machine.List(), e.removed
 		e.mu.Unlock()
 		if !gone && listing.State != coordinator.Dead {
 			all = append(all, listing)
@@ -99,24 +99,24 @@ func (c *Host) list() []coordinator.Listing {
 // order is cached until an entry is added or deleted.
 func (c *Host) sorted() []*entry {
 	c.mu.RLock()
-	order, moves := c.order, c.moves
+	order, changes := c.order, c.mapChanges
 	c.mu.RUnlock()
 	if order != nil {
 		return order
 	}
 
-	order = c.entries() // not cached below if the map has changed since moves was read
+	order = c.entries() // not cached below if the map has changed since the counter was read
 	slices.SortFunc(order, func(a, b *entry) int { return cmp.Compare(a.id, b.id) })
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.moves == moves {
+	if c.mapChanges == changes {
 		c.order = order
 	}
 	return order
 }
 
-// moved records that an entry was added to the map or deleted. The caller holds c.mu.
-func (c *Host) moved() {
-	c.moves++
+// recordMapChange records that an entry was added to the map or deleted. The caller holds c.mu.
+func (c *Host) recordMapChange() {
+	c.mapChanges++
 	c.order = nil
 }

@@ -13,13 +13,13 @@ import (
 )
 
 // A layout measures and copies groups for one of the describe APIs. D is that API's description of
-// a group. Throughout this file, "price" is the size of a description in bytes.
+// a group. Sizes are in bytes.
 type layout[D any] interface {
-	// price applies the group's timeouts and returns the size of its description. e is its
+	// size applies the group's timeouts and returns the size of its description. e is its
 	// entry, unlocked, or nil.
-	price(id string, e *entry) int64
-	// copyWithin measures the group again, and copies it unless its size exceeds room.
-	copyWithin(id string, e *entry, room int64) (D, int64)
+	size(id string, e *entry) int64
+	// copyWithin measures the group again, and copies it unless its size exceeds limit.
+	copyWithin(id string, e *entry, limit int64) (D, int64)
 }
 
 // describe copies the descriptions of groups if their total size is within a limit. Each
@@ -31,10 +31,10 @@ func describe[D any](
 ) ([]D, error) {
 	ids = lists.Distinct(ids)
 	var sum int64
-	prices, entries := make([]int64, len(ids)), c.find(ids)
+	sizes, entries := make([]int64, len(ids)), c.find(ids)
 	for i, id := range ids {
-		prices[i] = f.price(id, entries[i])
-		if sum += prices[i]; sum > limit {
+		sizes[i] = f.size(id, entries[i])
+		if sum += sizes[i]; sum > limit {
 			return nil, coordinator.ErrTooLarge
 		}
 	}
@@ -45,52 +45,52 @@ func describe[D any](
 	}
 	out := make([]D, len(ids))
 	for i, id := range ids {
-		sum -= prices[i]
-		out[i], prices[i] = f.copyWithin(id, entries[i], limit-sum)
-		if sum += prices[i]; sum > limit {
+		sum -= sizes[i]
+		out[i], sizes[i] = f.copyWithin(id, entries[i], limit-sum)
+		if sum += sizes[i]; sum > limit {
 			return nil, coordinator.ErrTooLarge
 		}
 	}
 	return out, nil
 }
 
-// lockedFormat implements [layout] by locking each group while it calls priceOf or copyOf. A group
+// lockedLayout implements [layout] by locking each group while it calls sizeOf or copyOf. A group
 // that does not exist is represented by a temporary empty one.
-type lockedFormat[D any] struct {
-	host    *Host
-	priceOf func(*entry) int64
-	copyOf  func(*entry) D
+type lockedLayout[D any] struct {
+	host   *Host
+	sizeOf func(*entry) int64
+	copyOf func(*entry) D
 }
 
-func (f lockedFormat[D]) price(id string, e *entry) int64 {
+func (f lockedLayout[D]) size(id string, e *entry) int64 {
 	if e = f.host.relock(id, e); e == nil {
-		return f.priceOf(&entry{id: id, machine: f.host.machine(id)})
+		return f.sizeOf(&entry{id: id, machine: f.host.newMachine(id)})
 	}
 	before := e.machine.Mark()
 	defer f.host.release(e, before, group.Usage{}, e.machine.Tick(f.host.clock.Now()))
-	return f.priceOf(e)
+	return f.sizeOf(e)
 }
 
-func (f lockedFormat[D]) copyWithin(id string, e *entry, room int64) (d D, price int64) {
+func (f lockedLayout[D]) copyWithin(id string, e *entry, limit int64) (d D, size int64) {
 	if e = f.host.relock(id, e); e == nil {
-		e = &entry{id: id, machine: f.host.machine(id)}
+		e = &entry{id: id, machine: f.host.newMachine(id)}
 	} else {
 		defer e.mu.Unlock()
 	}
-	if price = f.priceOf(e); price <= room {
+	if size = f.sizeOf(e); size <= limit {
 		d = f.copyOf(e)
 	}
-	return d, price
+	return d, size
 }
 
-// findAtOnce is how many ids find looks up under one lock.
-const findAtOnce = 256
+// lookupsPerLock is how many ids find looks up under one lock.
+const lookupsPerLock = 256
 
 // find returns the unlocked entry for each ID, or nil if that group does not exist. It does many
 // lookups under one lock, which lets the CPU overlap their cache misses.
 func (c *Host) find(ids []string) []*entry {
 	entries := make([]*entry, 0, len(ids))
-	for some := range slices.Chunk(ids, findAtOnce) {
+	for some := range slices.Chunk(ids, lookupsPerLock) {
 		c.mu.RLock()
 		for _, id := range some {
 			entries = append(entries, c.groups[id])
@@ -167,7 +167,7 @@ func (c *Host) FindAbandoned() map[string]coordinator.Abandoned {
 	found, now := map[string]coordinator.Abandoned{}, c.clock.Now()
 	for _, e := range c.entries() {
 		c.acquire(e)
-		if !e.gone && !e.machine.Idle() && e.machine.AllExpired(now) {
+		if !e.removed && !e.machine.Idle() && e.machine.AllExpired(now) {
 			mark := e.machine.Mark()
 			found[e.id] = coordinator.Abandoned{State: mark.State, Members: mark.Usage.Members}
 		}
@@ -183,21 +183,21 @@ func (c *Host) IDs() []string {
 	return slices.AppendSeq(make([]string, 0, len(c.groups)), maps.Keys(c.groups))
 }
 
-// Look calls with under the group's lock, if the group exists and is a classic group. with must not
+// Look calls fn under the group's lock, if the group exists and is a classic group. fn must not
 // change the group.
-func (c *Host) Look(id string, with func(*group.Group)) {
+func (c *Host) Look(id string, fn func(*group.Group)) {
 	c.Inspect(id, func(g *consumer.Group) {
 		if classic := g.Classic(); classic != nil {
-			with(classic)
+			fn(classic)
 		}
 	})
 }
 
-// Inspect is like [Host.InspectGroup], but calls with only for a classic or consumer group.
-func (c *Host) Inspect(id string, with func(*consumer.Group)) {
+// Inspect is like [Host.InspectGroup], but calls fn only for a classic or consumer group.
+func (c *Host) Inspect(id string, fn func(*consumer.Group)) {
 	c.InspectGroup(id, func(s Summary) {
 		if g, ok := s.(*consumer.Group); ok {
-			with(g)
+			fn(g)
 		}
 	})
 }
@@ -212,11 +212,11 @@ type Summary interface {
 	SubscribedTopics() []string
 }
 
-// InspectGroup calls with for a group, under its lock, if it exists. with must not
+// InspectGroup calls fn for a group, under its lock, if it exists. fn must not
 // change the group.
-func (c *Host) InspectGroup(id string, with func(Summary)) {
+func (c *Host) InspectGroup(id string, fn func(Summary)) {
 	if e := c.lookup(id); e != nil {
 		defer e.mu.Unlock()
-		with(e.machine)
+		fn(e.machine)
 	}
 }

@@ -12,14 +12,15 @@ import (
 
 // This file saves persistent groups. A group with unsaved changes has one goroutine, which writes
 // one state at a time. A response that depends on a change is held until that write has finished.
-// See [Kept] for the guarantees.
+// A "step" is the handling of one request or timeout by the group's state machine. See [Kept] for
+// the guarantees.
 
-// saves is the save queue of one entry. The entry's lock guards it.
-type saves struct {
-	now    *save         // in flight
-	next   *save         // queued; later changes replace its state
-	failed int           // the number of consecutive failures
-	more   chan struct{} // ends the pause after a failed save when there is new work
+// saveQueue is the save queue of one entry. The entry's lock guards it.
+type saveQueue struct {
+	inFlight *save         // being written
+	next     *save         // queued; later changes replace its state
+	failures int           // the number of consecutive failures
+	newWork  chan struct{} // ends the pause after a failed save when there is new work
 }
 
 // save is one state to save, and the calls that wait for it.
@@ -33,13 +34,13 @@ type save struct {
 	// deferred means that the snapshot is taken when the save begins, not when it is queued. Groups
 	// other than classic ones change too often to be encoded after every change.
 	deferred   bool
-	of         machine.Machine // the machine that revision belongs to
+	machine    machine.Machine // the machine that revision belongs to
 	revision   uint64
 	heartbeats []chan<- bool // heartbeats that wait to learn whether the save succeeded
 }
 
 // await returns a channel that reports whether the newest save succeeded.
-func (s *saves) await() <-chan bool {
+func (s *saveQueue) await() <-chan bool {
 	done := make(chan bool, 1)
 	last := s.last()
 	if last == nil { // the host is closed
@@ -54,19 +55,19 @@ func (s *saves) await() <-chan bool {
 }
 
 // wake ends the pause after a failed save.
-func (s *saves) wake() {
+func (s *saveQueue) wake() {
 	select {
-	case s.more <- struct{}{}:
+	case s.newWork <- struct{}{}:
 	default:
 	}
 }
 
 // last returns the newest save that is not done, or nil.
-func (s *saves) last() *save {
+func (s *saveQueue) last() *save {
 	if s == nil {
 		return nil
 	}
-	return cmp.Or(s.next, s.now)
+	return cmp.Or(s.next, s.inFlight)
 }
 
 // revealsGeneration reports whether a response reveals a generation, and so must not be sent
@@ -85,9 +86,9 @@ func (c *Host) mustAwaitSave(e *entry, eff group.Effect) bool {
 	return dirty && len(eff.Codes) > 0 || (dirty || e.saves.last() != nil) && revealsGeneration(eff)
 }
 
-// hold queues a save for a step of a locked entry, if one is needed. It returns the responses
-// that may be sent now, and attaches the others to the newest save.
-func (c *Host) hold(e *entry, effects []group.Effect) []group.Effect {
+// queueSaveIfNeeded queues a save for a step of a locked entry, if one is needed. It returns the
+// responses that may be sent now, and attaches the others to the newest save.
+func (c *Host) queueSaveIfNeeded(e *entry, effects []group.Effect) []group.Effect {
 	if c.persister == nil {
 		return effects
 	}
@@ -106,7 +107,7 @@ func (c *Host) hold(e *entry, effects []group.Effect) []group.Effect {
 		s.held = append(s.held, held...)
 		return now
 	}
-	return append(now, refusals(held)...) // the host is closed, so there will be no save
+	return append(now, failResponses(held)...) // the host is closed, so there will be no save
 }
 
 // enqueueState queues a save of a locked entry's current state.
@@ -123,10 +124,10 @@ func (c *Host) enqueueState(e *entry, unsaved group.Unsaved) {
 func (c *Host) enqueue(e *entry, state []byte, unsaved group.Unsaved) *save {
 	fresh := e.saves == nil
 	if fresh {
-		if !c.persister.start(func() { c.saver(e) }) {
+		if !c.persister.start(func() { c.runSaves(e) }) {
 			return nil
 		}
-		e.saves = &saves{more: make(chan struct{}, 1)}
+		e.saves = &saveQueue{newWork: make(chan struct{}, 1)}
 	}
 	if e.saves.next == nil {
 		e.saves.next = &save{}
@@ -138,8 +139,8 @@ func (c *Host) enqueue(e *entry, state []byte, unsaved group.Unsaved) *save {
 	return s
 }
 
-// saver runs an entry's saves until its queue is empty.
-func (c *Host) saver(e *entry) {
+// runSaves runs an entry's saves until its queue is empty.
+func (c *Host) runSaves(e *entry) {
 	for {
 		c.acquire(e)
 		s := e.saves.next
@@ -148,44 +149,44 @@ func (c *Host) saver(e *entry) {
 			c.release(e, e.machine.Mark(), group.Usage{}, nil)
 			return
 		}
-		e.saves.now, e.saves.next = s, nil
+		e.saves.inFlight, e.saves.next = s, nil
 		if s.deferred {
-			s.state, s.of, s.revision = e.machine.Snapshot(), e.machine, e.machine.Revision()
+			s.state, s.machine, s.revision = e.machine.Snapshot(), e.machine, e.machine.Revision()
 		}
 		e.stored = true // even a failed save may reach the store
 		e.mu.Unlock()
 		err := c.persister.save(c.persister.ctx, e.id, s.state)
 		c.acquire(e)
-		e.saves.now = nil
+		e.saves.inFlight = nil
 		for _, done := range s.heartbeats {
 			done <- err == nil
 		}
 		if err == nil {
-			e.saves.failed = 0
+			e.saves.failures = 0
 			// Pause only if several members are changing the group. A pause lets one save cover
 			// many changes, but would only delay a single client.
 			busy := s.deferred && (len(s.heartbeats) > 1 || e.saves.next != nil)
-			c.saved(e, s)
+			c.onSaved(e, s)
 			if busy {
-				c.pace(len(s.state))
+				c.pauseAfterSave(len(s.state))
 			}
 			continue
 		}
-		e.saves.failed++
-		again := c.unsaved(e, s)
-		if again != nil {
-			c.pause(again)
+		e.saves.failures++
+		retry := c.onSaveFailed(e, s)
+		if retry != nil {
+			c.pauseBeforeRetry(retry)
 		}
 	}
 }
 
-// saved handles a successful save. It sends the responses that waited for it and, if the save was a
-// deletion, removes the group. The entry must be locked, and saved unlocks it.
-func (c *Host) saved(e *entry, s *save) {
+// onSaved handles a successful save. It sends the responses that waited for it and, if the save was a
+// deletion, removes the group. The entry must be locked, and onSaved unlocks it.
+func (c *Host) onSaved(e *entry, s *save) {
 	before := e.machine.Mark()
 	code := coordinator.NonEmptyGroup
-	if s.of != nil {
-		s.of.MarkSaved(s.revision)
+	if s.machine != nil {
+		s.machine.MarkSaved(s.revision)
 	}
 	if s.state == nil {
 		e.stored = false
@@ -199,7 +200,7 @@ func (c *Host) saved(e *entry, s *save) {
 		}
 	}
 	for _, eff := range s.held {
-		e.answer(eff)
+		e.respond(eff)
 	}
 	c.release(e, before, group.Usage{}, nil)
 	// Respond only after the release, so that a caller that lists groups next does not see this one.
@@ -208,14 +209,14 @@ func (c *Host) saved(e *entry, s *save) {
 	}
 }
 
-// unsaved handles a failed save. It fails the calls that waited for it, and returns the entry's
-// queue if a retry has been queued. The entry must be locked, and unsaved unlocks it.
-func (c *Host) unsaved(e *entry, s *save) (again *saves) {
+// onSaveFailed handles a failed save. It fails the calls that waited for it, and returns the entry's
+// queue if a retry has been queued. The entry must be locked, and onSaveFailed unlocks it.
+func (c *Host) onSaveFailed(e *entry, s *save) (retry *saveQueue) {
 	for _, ch := range s.removals {
 		ch <- coordinator.CoordinatorNotAvailable
 	}
-	for _, eff := range refusals(s.held) {
-		e.answer(eff)
+	for _, eff := range failResponses(s.held) {
+		e.respond(eff)
 	}
 	before := e.machine.Mark()
 	var effects []group.Effect
@@ -227,20 +228,20 @@ func (c *Host) unsaved(e *entry, s *save) (again *saves) {
 	// succeeds, the last members are restored and then expire. A failed deletion is followed
 	// by a save too, because it may have replaced a queued change.
 	switch {
-	case e.saves.next != nil || !c.open():
+	case e.saves.next != nil || !c.isOpen():
 	case classicOf(e.machine) == nil:
 		e.saves.next = &save{deferred: true, unsaved: group.Changed}
-		again = e.saves
+		retry = e.saves
 	case e.machine.Idle() && !e.machine.Empty():
 		e.saves.next = &save{state: e.machine.Snapshot(), unsaved: group.Changed, generation: e.machine.Generation()}
-		again = e.saves
+		retry = e.saves
 	}
 	c.release(e, before, group.Usage{}, effects)
-	return again
+	return retry
 }
 
-// open reports whether the host is still open.
-func (c *Host) open() bool {
+// isOpen reports whether [Host.Close] has not been called yet.
+func (c *Host) isOpen() bool {
 	select {
 	case <-c.persister.closing:
 		return false
@@ -249,9 +250,9 @@ func (c *Host) open() bool {
 	}
 }
 
-// refusals replaces the responses whose state could not be saved with a retriable error. A
+// failResponses replaces the responses whose state could not be saved with a retriable error. A
 // Leave keeps its response, because the member has left anyway.
-func refusals(held []group.Effect) []group.Effect {
+func failResponses(held []group.Effect) []group.Effect {
 	out := make([]group.Effect, len(held))
 	for i, eff := range held {
 		switch {
@@ -274,21 +275,21 @@ func (c *Host) Remove(ctx context.Context, id string) coordinator.Code {
 }
 
 // RemoveIf is like [Host.RemoveGroup], but removes only a classic group.
-func (c *Host) RemoveIf(ctx context.Context, id string, yes func(*group.Group) bool) coordinator.Code {
-	return c.RemoveWhen(ctx, id, func(g *consumer.Group) bool { return g.Classic() != nil && yes(g.Classic()) })
+func (c *Host) RemoveIf(ctx context.Context, id string, shouldRemove func(*group.Group) bool) coordinator.Code {
+	return c.RemoveWhen(ctx, id, func(g *consumer.Group) bool { return g.Classic() != nil && shouldRemove(g.Classic()) })
 }
 
 // RemoveWhen is like [Host.RemoveGroup], but removes only a classic or consumer group.
-func (c *Host) RemoveWhen(ctx context.Context, id string, yes func(*consumer.Group) bool) coordinator.Code {
+func (c *Host) RemoveWhen(ctx context.Context, id string, shouldRemove func(*consumer.Group) bool) coordinator.Code {
 	return c.RemoveGroup(ctx, id, func(s Summary) bool {
 		g, ok := s.(*consumer.Group)
-		return ok && yes(g)
+		return ok && shouldRemove(g)
 	})
 }
 
-// RemoveGroup is a conditional [Host.Remove]. It calls the predicate yes under the group's lock,
+// RemoveGroup is a conditional [Host.Remove]. It calls shouldRemove under the group's lock,
 // and returns NonEmptyGroup without removing the group if the result is false.
-func (c *Host) RemoveGroup(ctx context.Context, id string, yes func(Summary) bool) coordinator.Code {
+func (c *Host) RemoveGroup(ctx context.Context, id string, shouldRemove func(Summary) bool) coordinator.Code {
 	e := c.lookup(id)
 	if e == nil {
 		return coordinator.GroupIDNotFound
@@ -301,7 +302,7 @@ func (c *Host) RemoveGroup(ctx context.Context, id string, yes func(Summary) boo
 	case e.machine.Empty(): // the group is already being deleted
 		e.mu.Unlock()
 		return coordinator.GroupIDNotFound
-	case !e.machine.Idle() || !yes(e.machine):
+	case !e.machine.Idle() || !shouldRemove(e.machine):
 		e.mu.Unlock()
 		return coordinator.NonEmptyGroup
 	case !e.stored && e.saves == nil:

@@ -26,18 +26,18 @@ var states = [...]coordinator.State{
 // available, and zero otherwise. A request that does not grow the group can still succeed with
 // zero.
 func (t *totals) reserve(cfg *coordinator.Config, u group.Usage) group.Usage {
-	if !take(&t.members, int64(u.Members), int64(cfg.MaxTotalMembers)) {
+	if !addWithinLimit(&t.members, int64(u.Members), int64(cfg.MaxTotalMembers)) {
 		return group.Usage{}
 	}
-	if !take(&t.bytes, u.Bytes, cfg.MemoryBudget) {
+	if !addWithinLimit(&t.bytes, u.Bytes, cfg.MemoryBudget) {
 		t.members.Add(-int64(u.Members))
 		return group.Usage{}
 	}
 	return u
 }
 
-// take adds n to a counter unless that would exceed the limit.
-func take(counter *atomic.Int64, n, limit int64) bool {
+// addWithinLimit adds n to a counter unless that would exceed the limit.
+func addWithinLimit(counter *atomic.Int64, n, limit int64) bool {
 	for {
 		old := counter.Load()
 		if n > 0 && old+n > limit {
@@ -49,17 +49,17 @@ func take(counter *atomic.Int64, n, limit int64) bool {
 	}
 }
 
-// settle replaces a step's reservation with the group's actual growth, and updates the counts
-// by state.
-func (t *totals) settle(reserved group.Usage, before, after group.Mark) {
+// commitReservation replaces a step's reservation with the group's actual growth, and updates the
+// counts by state.
+func (t *totals) commitReservation(reserved group.Usage, before, after group.Mark) {
 	t.add(group.Usage{
 		Members: after.Usage.Members - before.Usage.Members - reserved.Members,
 		Bytes:   after.Usage.Bytes - before.Usage.Bytes - reserved.Bytes,
 	})
 	t.rebalances.Add(uint64(after.Rebalances - before.Rebalances))
 	if before.State != after.State {
-		t.in(before.State, -1)
-		t.in(after.State, 1)
+		t.addInState(before.State, -1)
+		t.addInState(after.State, 1)
 	}
 }
 
@@ -68,8 +68,8 @@ func (t *totals) add(u group.Usage) {
 	t.bytes.Add(u.Bytes)
 }
 
-// in adds n to the number of groups in a state. Dead groups are not counted.
-func (t *totals) in(s coordinator.State, n int64) {
+// addInState adds n to the number of groups in a state. Dead groups are not counted.
+func (t *totals) addInState(s coordinator.State, n int64) {
 	if i := slices.Index(states[:], s); i >= 0 {
 		t.groups[i].Add(n)
 	}

@@ -88,7 +88,7 @@ func (e *entry) replace(next machine.Machine, before group.Mark) group.Mark {
 func (c *Host) yieldToClassic(e *entry) {
 	c.expire(e)
 	if groupTypes[e.machine.List().Type].commitsOffsets && e.machine.Idle() {
-		next := c.machine(e.id)
+		next := c.newMachine(e.id)
 		next.Classic().Import(group.Handover{ProtocolType: coordinator.TypeConsumer, EmptySince: e.machine.EmptySince()}, c.clock.Now())
 		c.updateTotals(e, e.replace(next, e.machine.Mark()), group.Usage{})
 	}
@@ -98,7 +98,7 @@ func (c *Host) yieldToClassic(e *entry) {
 // It is called before a request is applied: if all members have expired and the group is not
 // persistent, the group ceases to exist, and its ID is free for another type.
 func (c *Host) expire(e *entry) {
-	if _, either := e.machine.(*consumer.Group); !either {
+	if _, classicOrConsumer := e.machine.(*consumer.Group); !classicOrConsumer {
 		before := e.machine.Mark()
 		e.machine.Tick(c.clock.Now()) // these types park no calls
 		c.updateTotals(e, before, group.Usage{})
@@ -159,7 +159,7 @@ func attemptAs[M machine.Machine](
 	joins := epoch == coordinator.JoinEpoch
 	e := c.lookup(id)
 	if e == nil && !joins {
-		return c.missing(t, id, epoch), nil
+		return c.respondUnknownGroup(t, id, epoch), nil
 	} else if e == nil {
 		if e = c.create(id); e == nil {
 			return machine.Refuse(coordinator.CoordinatorNotAvailable, tooManyGroups), nil
@@ -176,7 +176,7 @@ func attemptAs[M machine.Machine](
 	case same && !g.Empty():
 		outcome = step(g, now)
 	case !joins && e.machine.Empty():
-		outcome = c.missing(t, id, epoch)
+		outcome = c.respondUnknownGroup(t, id, epoch)
 	case !joins && convertible: // only the group's offsets have survived a restart
 		outcome = noMembers(id)
 	case e.machine.Empty(), convertible:
@@ -189,17 +189,17 @@ func attemptAs[M machine.Machine](
 	default:
 		outcome = machine.WrongType(id, t.name)
 	}
-	c.settle(e, before, unused, effects)
+	c.afterStep(e, before, unused, effects)
 	if outcome.Code == coordinator.None && outcome.Unsaved {
 		saved = e.saves.await()
 	}
 	return outcome, saved
 }
 
-// missing responds to a member of a group that does not exist. Clients treat Kafka's
+// respondUnknownGroup responds to a member of a group that does not exist. Clients treat Kafka's
 // GROUP_ID_NOT_FOUND as fatal, so it is returned only for a persistent group that was deleted.
 // Any other group may have been lost in a restart, and its members must rejoin.
-func (c *Host) missing(t groupType, id string, epoch int32) machine.Outcome {
+func (c *Host) respondUnknownGroup(t groupType, id string, epoch int32) machine.Outcome {
 	switch {
 	case c.persister == nil:
 		return noMembers(id)
@@ -225,7 +225,7 @@ func describeAs[M machine.Machine, D any](
 	ctx context.Context, c *Host, ids []string, b coordinator.Budget,
 	size func(M) int64, describeOne func(M) D, other func(id, groupType string) D,
 ) ([]D, error) {
-	price := func(e *entry) int64 {
+	sizeOf := func(e *entry) int64 {
 		if g, ok := e.machine.(M); ok && !g.Empty() {
 			return size(g)
 		}
@@ -237,5 +237,5 @@ func describeAs[M machine.Machine, D any](
 		}
 		return other(e.id, typeOf(e.machine))
 	}
-	return describe(ctx, c, ids, b.Limit, b.Reserve, lockedFormat[D]{c, price, copyOf})
+	return describe(ctx, c, ids, b.Limit, b.Reserve, lockedLayout[D]{c, sizeOf, copyOf})
 }

@@ -32,9 +32,9 @@ func newAdvertised(t *Table) *advertised {
 	return a
 }
 
-// now returns the current list, which the caller must not modify. It rebuilds the list only if the
+// current returns the current list, which the caller must not modify. It rebuilds the list only if the
 // result of a ShownWhile function has changed.
-func (a *advertised) now() []handler.Range {
+func (a *advertised) current() []handler.Range {
 	list := a.latest.Load()
 	for i, spec := range a.conditional {
 		if a.specs[spec].ShownWhile() != list.shown[i] {

@@ -12,30 +12,31 @@ import (
 
 // This file encodes responses without copying their large byte fields, such as the records of a
 // Fetch. Those fields are called parts. kmsg can only encode a whole response into one buffer. So
-// each part is temporarily replaced with a short random mark, the response is encoded, and the
-// result is cut at the marks. The server then sends the encoded slices and the parts in turn.
+// each part is temporarily replaced with a short random placeholder, the response is encoded, and
+// the result is cut at the placeholders. The server then sends the encoded slices and the parts in
+// turn.
 
 const (
 	// A part is sent without copying only if it has at least minPartSize bytes,
 	// and such parts total at least minPartsTotal. Below that, copying is cheaper.
 	minPartSize   = 4 << 10
 	minPartsTotal = 16 << 10
-	// keptParts is the largest capacity of a part list that is reused between
+	// maxReusedParts is the largest capacity of a part list that is reused between
 	// requests.
-	keptParts = 64
+	maxReusedParts = 64
 )
 
 // Answer is an encoded response as it is sent on the wire, including the length prefix. Large
 // fields that the handler declares as parts ([handler.Spec.Parts]) are not copied into it, but sent
 // from their own buffers. Each Caller has one Answer, which it reuses for every response.
 type Answer struct {
-	pool   *wire.Pool
-	memory *memory
-	text   *wire.Buffer // the encoded response, without the parts
-	sent   [][]byte     // slices of text, interleaved with the parts
-	size   int
-	parts  [][]byte // removed from the response while it is encoded
-	last   bool
+	pool    *wire.Pool
+	memory  *memory
+	encoded *wire.Buffer // the encoded response, without the parts
+	pieces  [][]byte     // slices of encoded, interleaved with the parts
+	size    int
+	parts   [][]byte // removed from the response while it is encoded
+	last    bool
 }
 
 // Last reports whether the connection has to close after this response.
@@ -47,11 +48,11 @@ func (a *Answer) Size() int { return a.size }
 // Memory returns how many bytes the response keeps in use until Release. Of the buffers from
 // handler.ElasticMemory, it counts only the bytes that are sent, and not their capacity.
 func (a *Answer) Memory() int64 {
-	n := cap(a.text.B)
+	n := cap(a.encoded.B)
 	for _, part := range a.parts {
 		n += a.memory.sizeOf(part)
 	}
-	for _, b := range a.memory.lent {
+	for _, b := range a.memory.borrowed {
 		n += cap(b.B)
 	}
 	return int64(n)
@@ -60,22 +61,22 @@ func (a *Answer) Memory() int64 {
 // Pieces returns the byte slices to send, in order. There is only one unless
 // the response has large parts, such as records. The caller owns them until
 // Release, and may modify them.
-func (a *Answer) Pieces() [][]byte { return a.sent }
+func (a *Answer) Pieces() [][]byte { return a.pieces }
 
 // Release returns the response's buffers, and those that the handler borrowed,
 // to the pool. None of them may be used afterwards.
 func (a *Answer) Release() {
-	a.pool.Put(a.text)
+	a.pool.Put(a.encoded)
 	a.memory.releaseBuffers()
-	a.text, a.size = nil, 0
-	a.sent, a.parts = emptied(a.sent), emptied(a.parts)
+	a.encoded, a.size = nil, 0
+	a.pieces, a.parts = resetList(a.pieces), resetList(a.parts)
 }
 
-// emptied clears a list for reuse. It returns nil if the list has grown too
+// resetList clears a list for reuse. It returns nil if the list has grown too
 // large to keep.
-func emptied(list [][]byte) [][]byte {
+func resetList(list [][]byte) [][]byte {
 	clear(list[:cap(list)])
-	if cap(list) > keptParts {
+	if cap(list) > maxReusedParts {
 		return nil
 	}
 	return list[:0]
@@ -84,60 +85,60 @@ func emptied(list [][]byte) [][]byte {
 // newAnswer resets and returns the caller's Answer for a new response.
 func (c *Caller) newAnswer(pool *wire.Pool) *Answer {
 	a := &c.answer
-	a.pool, a.memory, a.text, a.last = pool, &c.memory, nil, false
+	a.pool, a.memory, a.encoded, a.last = pool, &c.memory, nil, false
 	return a
 }
 
-// token encodes a response that is a bare SASL token.
-func (a *Answer) token(token []byte) {
-	a.text = a.pool.Get(wire.PrefixSize + len(token))
-	a.text.B = append(a.text.B, 0, 0, 0, 0) // the length, which finish writes
-	a.text.B = append(a.text.B, token...)
-	a.sent = append(a.sent[:0], a.text.B)
+// writeToken encodes a response that is a bare SASL token.
+func (a *Answer) writeToken(token []byte) {
+	a.encoded = a.pool.Get(wire.PrefixSize + len(token))
+	a.encoded.B = append(a.encoded.B, 0, 0, 0, 0) // the length, which finish writes
+	a.encoded.B = append(a.encoded.B, token...)
+	a.pieces = append(a.pieces[:0], a.encoded.B)
 	a.finish()
 }
 
 // finish writes the length prefix.
 func (a *Answer) finish() {
 	a.size = 0
-	for _, piece := range a.sent {
+	for _, piece := range a.pieces {
 		a.size += a.memory.sizeOf(piece)
 	}
-	wire.Finish(a.text.B, a.size)
+	wire.Finish(a.encoded.B, a.size)
 }
 
 // payload returns the length in bytes without the prefix.
 func (a *Answer) payload() int { return a.size - wire.PrefixSize }
 
-// mark is the placeholder for a part while the response around it is encoded.
+// partPlaceholder stands in for a part while the response around it is encoded.
 // Its bytes are random, so that client data cannot imitate it.
-type mark [16]byte
+type partPlaceholder [16]byte
 
-func newMark() (m mark) {
+func newPartPlaceholder() (m partPlaceholder) {
 	_, _ = rand.Read(m[:]) // never fails
 	return m
 }
 
 // write encodes a response, replacing any earlier content. It reports false if
 // a field is too long for the response's version.
-func (a *Answer) write(r *route, m *mark, head wire.Header, resp kmsg.Response) bool {
-	a.takeOut(r, m, resp)
-	if a.text == nil {
+func (a *Answer) write(r *route, m *partPlaceholder, head wire.Header, resp kmsg.Response) bool {
+	a.extractParts(r, m, resp)
+	if a.encoded == nil {
 		size := 0
 		if r.spec.EncodedSize != nil {
 			size = r.spec.EncodedSize(resp)
 		}
-		a.text = a.pool.Get(size)
+		a.encoded = a.pool.Get(size)
 	}
-	b := wire.AppendResponseHeader(a.text.B[:0], head.Key, resp.IsFlexible(), head.CorrelationID)
+	b := wire.AppendResponseHeader(a.encoded.B[:0], head.Key, resp.IsFlexible(), head.CorrelationID)
 	b = resp.AppendTo(b)
-	a.putBack(r, m, resp)
+	a.restoreParts(r, m, resp)
 	if b == nil {
 		return false
 	}
-	a.text.B = b
+	a.encoded.B = b
 
-	a.sent = a.sent[:0]
+	a.pieces = a.pieces[:0]
 	from := 0
 	for _, part := range a.parts {
 		at := bytes.Index(b[from:], m[:])
@@ -146,27 +147,27 @@ func (a *Answer) write(r *route, m *mark, head wire.Header, resp kmsg.Response) 
 		}
 		at += from
 		end := at // end of the bytes that precede the part, including its length
-		// The encoder wrote the mark's length before the mark. Replace it with the part's length.
+		// The encoder wrote the placeholder's length before it. Replace it with the part's length.
 		if resp.IsFlexible() {
-			// The real length fits: it overwrites the mark, which is longer than
+			// The real length fits: it overwrites the placeholder, which is longer than
 			// any varint.
 			end = len(binary.AppendUvarint(b[:at-1], uint64(a.memory.sizeOf(part))+1)) // #nosec G115 -- a length
 		} else {
 			binary.BigEndian.PutUint32(b[at-4:], uint32(a.memory.sizeOf(part))) // #nosec G115 -- what is longer is above every max_frame_size
 		}
-		a.sent = append(a.sent, b[from:end:end], part)
+		a.pieces = append(a.pieces, b[from:end:end], part)
 		from = at + len(m)
 	}
 	if from < len(b) {
-		a.sent = append(a.sent, b[from:])
+		a.pieces = append(a.pieces, b[from:])
 	}
 	a.finish()
 	return true
 }
 
-// takeOut replaces the large parts of a response with marks, unless copying
+// extractParts replaces the large parts of a response with placeholders, unless copying
 // them is cheaper.
-func (a *Answer) takeOut(r *route, m *mark, resp kmsg.Response) {
+func (a *Answer) extractParts(r *route, m *partPlaceholder, resp kmsg.Response) {
 	a.parts = a.parts[:0]
 	if r.spec.Parts == nil {
 		return
@@ -188,8 +189,8 @@ func (a *Answer) takeOut(r *route, m *mark, resp kmsg.Response) {
 	})
 }
 
-// putBack restores the parts that takeOut replaced.
-func (a *Answer) putBack(r *route, m *mark, resp kmsg.Response) {
+// restoreParts puts back the parts that extractParts replaced.
+func (a *Answer) restoreParts(r *route, m *partPlaceholder, resp kmsg.Response) {
 	if len(a.parts) == 0 {
 		return
 	}

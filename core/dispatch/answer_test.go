@@ -61,7 +61,7 @@ func TestPieces(t *testing.T) {
 	t.Parallel()
 	var from Caller
 	var pool wire.Pool
-	m, r := newMark(), fetchRoute()
+	m, r := newPartPlaceholder(), fetchRoute()
 	rapid.Check(t, func(t *rapid.T) {
 		head := wire.Header{Key: 1, CorrelationID: rapid.Int32().Draw(t, "correlation id")}
 		a := from.newAnswer(&pool)
@@ -86,7 +86,7 @@ func TestPartsAreNotCopied(t *testing.T) {
 	t.Parallel()
 	var from Caller
 	var pool wire.Pool
-	m, r := newMark(), fetchRoute()
+	m, r := newPartPlaceholder(), fetchRoute()
 	for version := range int16(19) {
 		resp := kmsg.NewPtrFetchResponse()
 		resp.SetVersion(version)
@@ -102,9 +102,9 @@ func TestPartsAreNotCopied(t *testing.T) {
 		for i, p := range topic.Partitions {
 			require.Same(t, &p.RecordBatches[0], &a.Pieces()[2*i+1][0])
 		}
-		require.Less(t, len(a.text.B), 300)
+		require.Less(t, len(a.encoded.B), 300)
 		a.Release()
-		require.Empty(t, a.sent[:cap(a.sent)][0], "nothing keeps the records alive")
+		require.Empty(t, a.pieces[:cap(a.pieces)][0], "nothing keeps the records alive")
 
 		few := [][]int{{minPartsTotal/3 - 1, minPartsTotal/3 - 1, minPartsTotal/3 - 1}, {minPartsTotal / 2, minPartSize - 1, minPartsTotal/2 - 1}}
 		for _, sizes := range few {
@@ -130,7 +130,7 @@ func TestManyParts(t *testing.T) {
 	t.Parallel()
 	var from Caller
 	var pool wire.Pool
-	m, r := newMark(), fetchRoute()
+	m, r := newPartPlaceholder(), fetchRoute()
 	resp := kmsg.NewPtrFetchResponse()
 	resp.SetVersion(12)
 	topic := kmsg.NewFetchResponseTopic()
@@ -145,7 +145,7 @@ func TestManyParts(t *testing.T) {
 	require.Len(t, a.Pieces(), 2001)
 	require.True(t, bytes.Equal(encoded(wire.Header{Key: 1}, resp), bytes.Join(a.Pieces(), nil)))
 	a.Release()
-	require.Nil(t, from.answer.sent)
+	require.Nil(t, from.answer.pieces)
 	require.Nil(t, from.answer.parts)
 }
 
@@ -155,7 +155,7 @@ func TestPartsThatAreNotEncoded(t *testing.T) {
 	t.Parallel()
 	var from Caller
 	var pool wire.Pool
-	m := newMark()
+	m := newPartPlaceholder()
 	absent := make([]byte, minPartsTotal)
 	r := &route{entry: entry{spec: handler.Spec{Parts: func(_ kmsg.Response, each func(*[]byte)) { each(&absent) }}}}
 	for _, version := range []int16{4, 12} {

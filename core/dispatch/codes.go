@@ -15,8 +15,8 @@ import (
 // APIs. The type is inspected once; each response is then walked only along the
 // fields that lead to codes.
 type codes struct {
-	of    reflect.Type
-	steps []step
+	responseType reflect.Type
+	steps        []step
 }
 
 // step is a struct field that is an error code or contains some.
@@ -32,7 +32,7 @@ func codesOf(resp kmsg.Response) codes {
 	if t == nil || t.Kind() != reflect.Pointer || t.Elem().Kind() != reflect.Struct {
 		return codes{}
 	}
-	return codes{of: t, steps: stepsOf(t.Elem(), maxDepth)}
+	return codes{responseType: t, steps: stepsOf(t.Elem(), maxDepth)}
 }
 
 // maxDepth exceeds the nesting depth of any response in the protocol.
@@ -61,16 +61,16 @@ func stepsOf(t reflect.Type, depth int) []step {
 	return steps
 }
 
-// tally counts the error codes in a response. Consecutive equal codes, which
+// codeCounter counts the error codes in a response. Consecutive equal codes, which
 // are common in responses about many partitions, update the metric once.
-type tally struct {
-	route *route
-	code  int16
-	run   int
-	first int16 // the first non-zero code
+type codeCounter struct {
+	route   *route
+	code    int16
+	repeats int
+	first   int16 // the first non-zero code
 }
 
-func (t *tally) add(code int16) {
+func (t *codeCounter) add(code int16) {
 	if code == 0 {
 		return
 	}
@@ -81,29 +81,29 @@ func (t *tally) add(code int16) {
 		t.flush()
 		t.code = code
 	}
-	t.run++
+	t.repeats++
 }
 
-func (t *tally) flush() {
-	if t.run > 0 {
-		t.route.failed(t.code, t.run)
-		t.run = 0
+func (t *codeCounter) flush() {
+	if t.repeats > 0 {
+		t.route.countErrors(t.code, t.repeats)
+		t.repeats = 0
 	}
 }
 
-// find adds every error code of a response to the tally. It ignores a response
+// find adds every error code of a response to the counter. It ignores a response
 // of another type.
-func (c codes) find(resp kmsg.Response, t *tally) {
+func (c codes) find(resp kmsg.Response, t *codeCounter) {
 	if len(c.steps) == 0 {
 		return
 	}
-	if v := reflect.ValueOf(resp); v.Type() == c.of && !v.IsNil() {
+	if v := reflect.ValueOf(resp); v.Type() == c.responseType && !v.IsNil() {
 		walk(v.Elem(), c.steps, t)
 	}
 	t.flush()
 }
 
-func walk(v reflect.Value, steps []step, t *tally) {
+func walk(v reflect.Value, steps []step, t *codeCounter) {
 	for i := range steps {
 		s := &steps[i]
 		f := v.Field(s.field)

@@ -34,12 +34,12 @@ var started = time.Now()
 // Dispatcher routes requests to the handlers of a [Table]. It is safe for
 // concurrent use.
 type Dispatcher struct {
-	routes  map[int16]*route
-	apis    *advertised
-	limits  Limits
-	metrics *metrics
-	tracer  *tracing.Tracer
-	mark    mark
+	routes      map[int16]*route
+	apis        *advertised
+	limits      Limits
+	metrics     *metrics
+	tracer      *tracing.Tracer
+	placeholder partPlaceholder
 
 	authorizer security.Authorizer
 	audit      security.Audit
@@ -76,7 +76,7 @@ func New(t *Table, l Limits, reg prometheus.Registerer, opts ...Option) (*Dispat
 	if err != nil {
 		return nil, fmt.Errorf("register dispatcher metrics: %w", err)
 	}
-	d := &Dispatcher{routes: make(map[int16]*route, len(t.entries)), apis: newAdvertised(t), limits: l, metrics: m, mark: newMark()}
+	d := &Dispatcher{routes: make(map[int16]*route, len(t.entries)), apis: newAdvertised(t), limits: l, metrics: m, placeholder: newPartPlaceholder()}
 	for key, e := range t.entries {
 		d.routes[key] = m.route(e)
 		d.routes[key].audited = t.Audits(key)
@@ -122,7 +122,7 @@ type Caller struct {
 type request struct {
 	received int           // bytes, including the length prefix
 	waited   time.Duration // time spent in handler.Call.Park
-	codes    tally
+	codes    codeCounter
 }
 
 func (c *Caller) setClientID(id []byte) {
@@ -145,7 +145,7 @@ func (d *Dispatcher) Dispatch(
 ) (*Answer, error) {
 	from.account.throttle = 0
 	if from.Session != nil && from.Session.Bare() {
-		return d.token(ctx, from, payload, pool)
+		return d.handleBareToken(ctx, from, payload, pool)
 	}
 	head, err := wire.ParseHeader(payload)
 	if err != nil {
@@ -160,7 +160,7 @@ func (d *Dispatcher) Dispatch(
 		return nil, &Error{Reason: BadHeader, Err: err}
 	}
 	from.setClientID(id)
-	from.request = request{received: wire.PrefixSize + len(payload), codes: tally{route: r}}
+	from.request = request{received: wire.PrefixSize + len(payload), codes: codeCounter{route: r}}
 	if known && from.Session != nil {
 		if err := from.Session.Admit(r.spec, head.Version, from.clientID); err != nil {
 			return nil, from.fail(head, LoginRefused, fmt.Errorf("%w: %w", ErrLogin, err))
@@ -198,21 +198,21 @@ func (d *Dispatcher) answer(
 	began := time.Since(started)
 	d.metrics.inFlight.Inc()
 	from.memory.lease, from.memory.pool = lease, pool
-	ctx, span := d.begin(ctx, r, from, head)
+	ctx, span := d.startSpan(ctx, r, from, head)
 	defer func() {
 		d.metrics.inFlight.Dec()
 		if p := recover(); p != nil {
-			answer, err = nil, d.panicked(from, head, p)
+			answer, err = nil, d.recordPanic(from, head, p)
 		}
 		if answer == nil {
 			from.memory.releaseBuffers()
 		}
-		r.answered(head.Version, time.Since(started)-began, from.request, answer)
+		r.recordRequest(head.Version, time.Since(started)-began, from.request, answer)
 		if span != nil {
-			end(span, from.request, answer, err)
+			endSpan(span, from.request, answer, err)
 		}
 	}()
-	d.open(from, r)
+	d.openAccount(from, r)
 	req := r.NewRequest()
 	req.SetVersion(head.Version)
 	resp, err := d.respond(ctx, r, from, req, body)
@@ -253,13 +253,13 @@ func (d *Dispatcher) decode(
 ) (refusal kmsg.Response, err error) {
 	found, err := r.spec.Shape.Check(req.GetVersion(), body, d.limits.RequestMemory)
 	if err != nil {
-		return r.refuse(req, err)
+		return r.rejectMalformed(req, err)
 	}
 	if err := from.memory.Reserve(ctx, found.Cost); err != nil {
 		return nil, err
 	}
 	if err := req.ReadFrom(body); err != nil {
-		return r.refuse(req, err)
+		return r.rejectMalformed(req, err)
 	}
 	return nil, nil
 }
@@ -295,8 +295,8 @@ func (r *route) serve(ctx context.Context, from *Caller, call handler.Call, req 
 // connection.
 var errBadRequest = errors.New("bad request")
 
-// refuse applies the API's BadRequest policy to a malformed body.
-func (r *route) refuse(req kmsg.Request, cause error) (kmsg.Response, error) {
+// rejectMalformed applies the API's BadRequest policy to a malformed body.
+func (r *route) rejectMalformed(req kmsg.Request, cause error) (kmsg.Response, error) {
 	r.badRequest.Inc()
 	if resp := r.spec.BadRequest.Answer(req); resp != nil {
 		return resp, nil
@@ -314,9 +314,9 @@ func (d *Dispatcher) call(from *Caller, key int16) handler.Call {
 		Access:    d.accessOf(from, key),
 		Audit:     d.changes,
 		Account:   from.account.forHandlers(),
-		Login:     from.login(),
+		Login:     from.handlerSession(),
 		MaxFrame:  d.limits.MaxFrame,
-		APIs:      d.apis.now(),
+		APIs:      d.apis.current(),
 		Peer:      from.Peer,
 		Memory:    &from.memory,
 		Drain:     from.Drain,
@@ -333,7 +333,7 @@ func (d *Dispatcher) encode(
 	}
 	r.codes.find(resp, &from.request.codes)
 	answer := from.newAnswer(pool)
-	if !answer.write(r, &d.mark, head, resp) {
+	if !answer.write(r, &d.placeholder, head, resp) {
 		answer.Release()
 		return nil, from.fail(head, AnswerTooLarge, errFieldTooLong)
 	}
@@ -350,10 +350,10 @@ func (c *Caller) fail(head wire.Header, why Reason, err error) *Error {
 	return &Error{Reason: why, Key: head.Key, Version: head.Version, ClientID: c.clientID, Err: err}
 }
 
-// panicked counts the panic of a handler, and returns the error of its request.
-func (d *Dispatcher) panicked(from *Caller, head wire.Header, with any) *Error {
+// recordPanic counts the panic of a handler, and returns the error of its request.
+func (d *Dispatcher) recordPanic(from *Caller, head wire.Header, value any) *Error {
 	d.metrics.panics.Inc()
-	err := from.fail(head, Panicked, fmt.Errorf("%w: %v", ErrPanic, with))
+	err := from.fail(head, Panicked, fmt.Errorf("%w: %v", ErrPanic, value))
 	err.Stack = debug.Stack()
 	return err
 }

@@ -424,18 +424,18 @@ func TestBuffers(t *testing.T) {
 			answer, err := b.Dispatch(t.Context(), &b.from, payload(kmsg.NewPtrFetchRequest(), 4), &b.lease, &b.pool)
 			require.NoError(t, err)
 			require.EqualValues(t, 2*size, b.lease.Held())
-			require.Len(t, b.from.memory.lent, 1)
+			require.Len(t, b.from.memory.borrowed, 1)
 			require.Contains(t, string(whole(t, answer)), "records")
-			require.Empty(t, b.from.memory.lent)
+			require.Empty(t, b.from.memory.borrowed)
 			b.lease.Release()
 		}
 		fault = errors.New("failed with a buffer in hand")
 		_, err := b.ask(payload(kmsg.NewPtrFetchRequest(), 4))
 		require.ErrorIs(t, err, fault)
-		require.Empty(t, b.from.memory.lent)
+		require.Empty(t, b.from.memory.borrowed)
 		fault = nil
 	}
 	small := open(t, Limits{MaxFrame: size, RequestMemory: 1 << 20}, fetch)
 	small.fails(payload(kmsg.NewPtrFetchRequest(), 4), AnswerTooLarge, ErrAnswerTooLarge)
-	require.Empty(t, small.from.memory.lent)
+	require.Empty(t, small.from.memory.borrowed)
 }

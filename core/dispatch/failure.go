@@ -24,13 +24,13 @@ var identifiers = []string{"Topic", "TopicID", "Partition", "Group", "GroupID", 
 // response gets one entry with the error for each entry of the request.
 func fail(ctx context.Context, call handler.Call, req kmsg.Request, f handler.Failure) (kmsg.Response, error) {
 	resp := req.ResponseKind()
-	m := mirror{Failure: f, reserve: func(bytes int64) error { return call.Reserve(ctx, bytes) }}
+	m := responseBuilder{Failure: f, reserve: func(bytes int64) error { return call.Reserve(ctx, bytes) }}
 	to := reflect.ValueOf(resp).Elem()
 	if m.setError(to) && encodesCode(req) {
 		assign(reflect.ValueOf(int16(-1)), to.FieldByName("ProducerEpoch"))
 		return resp, nil
 	}
-	if err := m.lists(reflect.ValueOf(req).Elem(), to); err != nil {
+	if err := m.fillLists(reflect.ValueOf(req).Elem(), to); err != nil {
 		return nil, err
 	}
 	return resp, nil
@@ -45,15 +45,15 @@ func encodesCode(req kmsg.Request) bool {
 	return !bytes.Equal(without, probe.AppendTo(nil))
 }
 
-// mirror copies the structure of a request to its response.
-type mirror struct {
+// responseBuilder copies the structure of a request to its response.
+type responseBuilder struct {
 	handler.Failure
 	reserve func(bytes int64) error
 }
 
 // setError sets the error in a struct, and reports whether the struct has a
 // field for it.
-func (m mirror) setError(to reflect.Value) bool {
+func (m responseBuilder) setError(to reflect.Value) bool {
 	code := to.FieldByName("ErrorCode")
 	if !code.IsValid() {
 		return false
@@ -67,9 +67,9 @@ func (m mirror) setError(to reflect.Value) bool {
 	return true
 }
 
-// lists fills the slice fields of a response struct. Each mirrors the request's
+// fillLists fills the slice fields of a response struct. Each mirrors the request's
 // slice of the same name, and any request slice whose name the response lacks.
-func (m mirror) lists(from, to reflect.Value) error {
+func (m responseBuilder) fillLists(from, to reflect.Value) error {
 	for target, list := range to.Fields() {
 		if list.Kind() != reflect.Slice || target.Type.Elem().Kind() != reflect.Struct {
 			continue
@@ -88,7 +88,7 @@ func (m mirror) lists(from, to reflect.Value) error {
 // appendEntries appends one entry to the response slice to for each entry of the request slice
 // from, after reserving memory for them. If an entry has no error code field, the error goes into
 // its nested lists.
-func (m mirror) appendEntries(from, to reflect.Value) error {
+func (m responseBuilder) appendEntries(from, to reflect.Value) error {
 	size := 2 * int64(to.Type().Elem().Size()) // #nosec G115 -- the size of a struct
 	if m.Message != nil {
 		size += int64(len(*m.Message))
@@ -103,7 +103,7 @@ func (m mirror) appendEntries(from, to reflect.Value) error {
 		entry.Addr().Interface().(interface{ Default() }).Default()
 		identify(from.Index(i), entry)
 		if !m.setError(entry) && from.Index(i).Kind() == reflect.Struct {
-			if err := m.lists(from.Index(i), entry); err != nil {
+			if err := m.fillLists(from.Index(i), entry); err != nil {
 				return err
 			}
 		}

@@ -84,7 +84,7 @@ func (d *Dispatcher) DispatchForwarded(ctx context.Context, f Forwarded, account
 	}
 	defer func() {
 		if p := recover(); p != nil {
-			body, err = nil, d.panicked(from, head, p)
+			body, err = nil, d.recordPanic(from, head, p)
 		}
 		from.memory.releaseBuffers()
 	}()

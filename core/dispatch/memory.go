@@ -20,11 +20,11 @@ const bufferCharge = 2
 // memory tracks the memory of one call, and implements handler.Memory. Each
 // Caller reuses one.
 type memory struct {
-	lease   *guard.Lease
-	pool    *wire.Pool
-	lent    pooledBuffers
-	elastic pooledBuffers // buffers from handler.ElasticMemory
-	ranges  []attached
+	lease    *guard.Lease
+	pool     *wire.Pool
+	borrowed pooledBuffers
+	elastic  pooledBuffers // buffers from handler.ElasticMemory
+	ranges   []attachedRange
 }
 
 var _ handler.ElasticMemory = (*memory)(nil)
@@ -35,7 +35,7 @@ func (m *memory) Buffer(ctx context.Context, n int) ([]byte, error) {
 	if err := m.lease.Reserve(ctx, bufferCharge*int64(n)); err != nil {
 		return nil, err
 	}
-	return m.lent.get(m.pool, n), nil
+	return m.borrowed.get(m.pool, n), nil
 }
 
 func (m *memory) BufferUpTo(_ context.Context, n int) ([]byte, error) {
@@ -59,7 +59,7 @@ func (m *memory) AwaitBuffer(ctx context.Context, n int) ([]byte, error) {
 // The lease is released by the code that writes the response.
 func (m *memory) releaseBuffers() {
 	m.closeRanges()
-	m.lent.putAll(m.pool)
+	m.borrowed.putAll(m.pool)
 	m.elastic.putAll(m.pool)
 }
 

@@ -29,8 +29,8 @@ type metrics struct {
 // Latency buckets, in seconds. Waiting can take seconds, whereas processing
 // takes milliseconds.
 var (
-	waiting = []float64{.0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5, 30}
-	working = []float64{.00005, .0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5}
+	durationBuckets   = []float64{.0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5, 30}
+	processingBuckets = []float64{.00005, .0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5}
 )
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
@@ -38,9 +38,9 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	m := &metrics{
 		requests: set.Counters("requests_total", "Completed requests with a supported version, by API and version.", "api", "version"),
 		duration: set.Histograms("request_duration_seconds",
-			"Time from receiving a complete request to encoding its response, by API. Includes the time that Fetch waits for records and that JoinGroup and SyncGroup wait for other members.", waiting, "api"),
+			"Time from receiving a complete request to encoding its response, by API. Includes the time that Fetch waits for records and that JoinGroup and SyncGroup wait for other members.", durationBuckets, "api"),
 		processing: set.Histograms("request_processing_seconds",
-			"Time from receiving a complete request to encoding its response, by API. Excludes time spent waiting for records, for other group members or for earlier requests on the connection.", working, "api"),
+			"Time from receiving a complete request to encoding its response, by API. Excludes time spent waiting for records, for other group members or for earlier requests on the connection.", processingBuckets, "api"),
 		received: set.Counters("request_bytes_total", "Bytes of requests with a supported version, by API.", "api"),
 		sent:     set.Counters("response_bytes_total", "Bytes of responses, by API.", "api"),
 		codes: set.Counters("response_errors_total",
@@ -88,16 +88,16 @@ func (m *metrics) route(e entry) *route {
 	}
 }
 
-// answered records the metrics of a completed request. answer is nil if there
+// recordRequest records the metrics of a completed request. answer is nil if there
 // is no response.
-func (r *route) answered(version int16, took time.Duration, q request, answer *Answer) {
+func (r *route) recordRequest(version int16, took time.Duration, q request, answer *Answer) {
 	r.used.Do(func() {
 		r.duration = r.metrics.duration.WithLabelValues(r.name)
 		r.processing = r.metrics.processing.WithLabelValues(r.name)
 		r.received = r.metrics.received.WithLabelValues(r.name)
 		r.sent = r.metrics.sent.WithLabelValues(r.name)
 	})
-	r.ofVersion(version).Inc()
+	r.versionCounter(version).Inc()
 	r.duration.Observe(took.Seconds())
 	r.processing.Observe((took - q.waited).Seconds())
 	r.received.Add(float64(q.received))
@@ -106,8 +106,8 @@ func (r *route) answered(version int16, took time.Duration, q request, answer *A
 	}
 }
 
-// ofVersion returns the request counter of a supported version.
-func (r *route) ofVersion(version int16) prometheus.Counter {
+// versionCounter returns the request counter of a supported version.
+func (r *route) versionCounter(version int16) prometheus.Counter {
 	known := &r.versions[version-r.spec.Min]
 	if c := known.Load(); c != nil {
 		return *c
@@ -117,7 +117,7 @@ func (r *route) ofVersion(version int16) prometheus.Counter {
 	return c
 }
 
-// failed counts n occurrences of an error code in a response.
-func (r *route) failed(code int16, n int) {
+// countErrors counts n occurrences of an error code in a response.
+func (r *route) countErrors(code int16, n int) {
 	r.metrics.codes.WithLabelValues(r.name, codeName(code)).Add(float64(n))
 }

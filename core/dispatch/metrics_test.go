@@ -57,7 +57,7 @@ func TestEveryLayoutsCodesAreFound(t *testing.T) {
 		v := reflect.ValueOf(resp).Elem()
 		want := plant(v, maxDepth)
 		r := &route{metrics: mustMetrics(t), name: "x"}
-		counted := tally{route: r}
+		counted := codeCounter{route: r}
 		codesOf(resp).find(resp, &counted)
 		require.Equal(t, float64(want), testutil.ToFloat64(r.metrics.codes.WithLabelValues("x", "NOT_CONTROLLER")), kmsg.NameForKey(key))
 	}
@@ -177,7 +177,7 @@ func BenchmarkErrorCodes(b *testing.B) {
 	resp.Topics = make([]kmsg.ListOffsetsResponseTopic, 1)
 	resp.Topics[0].Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, 1000)
 	c := codesOf(resp)
-	counted := tally{route: &route{metrics: mustMetrics(b)}}
+	counted := codeCounter{route: &route{metrics: mustMetrics(b)}}
 	for b.Loop() {
 		c.find(resp, &counted)
 	}

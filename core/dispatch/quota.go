@@ -24,9 +24,9 @@ func WithQuotas(q security.Quotas) Option { return func(d *Dispatcher) { d.quota
 type account struct {
 	quotas security.Quotas // nil: nothing is charged
 	who    security.Requester
-	// throttle is the longest delay that any quota requires, and by is that quota.
-	throttle time.Duration
-	by       security.QuotaKind
+	// throttle is the longest delay that any quota requires, and throttledBy is that quota.
+	throttle    time.Duration
+	throttledBy security.QuotaKind
 }
 
 // Throttled returns how long the server must stop reading from the connection
@@ -34,10 +34,10 @@ type account struct {
 // not throttled.
 func (c *Caller) Throttled() time.Duration { return c.account.throttle }
 
-// open prepares the caller's account for a request. Requests up to and
+// openAccount prepares the caller's account for a request. Requests up to and
 // including authentication are not charged, because the principal is not known
 // yet.
-func (d *Dispatcher) open(from *Caller, r *route) {
+func (d *Dispatcher) openAccount(from *Caller, r *route) {
 	if d.quotas == nil {
 		return
 	}
@@ -63,34 +63,34 @@ func (a *account) Change(partitions int, strict bool) bool {
 		return true
 	}
 	wait := a.quotas.TryUse(a.who, security.PartitionChanges, float64(partitions))
-	a.wait(security.PartitionChanges, wait)
+	a.raiseThrottle(security.PartitionChanges, wait)
 	return wait == 0
 }
 
 // MaxBytes implements handler.Account.
 func (a *account) MaxBytes() int {
-	if most := a.quotas.Most(a.who, security.FetchedBytes); most < math.MaxInt32 {
-		return int(most)
+	if burst := a.quotas.Most(a.who, security.FetchedBytes); burst < math.MaxInt32 {
+		return int(burst)
 	}
 	return math.MaxInt
 }
 
 func (a *account) use(kind security.QuotaKind, amount float64) {
-	a.wait(kind, a.quotas.Use(a.who, kind, amount))
+	a.raiseThrottle(kind, a.quotas.Use(a.who, kind, amount))
 }
 
-func (a *account) wait(kind security.QuotaKind, d time.Duration) {
+func (a *account) raiseThrottle(kind security.QuotaKind, d time.Duration) {
 	if d > a.throttle {
-		a.throttle, a.by = d, kind
+		a.throttle, a.throttledBy = d, kind
 	}
 }
 
 // charge charges a request to the client's quotas, and sets the throttle time
-// in the response. worked is its processing time. answer is nil for a Produce
+// in the response. processing is its processing time. answer is nil for a Produce
 // with acks=0. As in Kafka, that producer is still throttled, but is not
 // charged for time.
 func (d *Dispatcher) charge(
-	r *route, from *Caller, head wire.Header, resp kmsg.Response, answer *Answer, worked time.Duration,
+	r *route, from *Caller, head wire.Header, resp kmsg.Response, answer *Answer, processing time.Duration,
 ) {
 	a := &from.account
 	if a.quotas == nil {
@@ -106,13 +106,13 @@ func (d *Dispatcher) charge(
 		a.use(security.FetchedBytes, bytes)
 	}
 	if answer != nil {
-		a.use(security.RequestTime, worked.Seconds())
+		a.use(security.RequestTime, processing.Seconds())
 	}
 	if a.throttle == 0 {
 		return
 	}
-	d.metrics.throttled.WithLabelValues(a.by.String()).Inc()
-	d.metrics.throttledFor.WithLabelValues(a.by.String()).Add(a.throttle.Seconds())
+	d.metrics.throttled.WithLabelValues(a.throttledBy.String()).Inc()
+	d.metrics.throttledFor.WithLabelValues(a.throttledBy.String()).Add(a.throttle.Seconds())
 	if answer == nil {
 		return
 	}
@@ -130,5 +130,5 @@ func (d *Dispatcher) charge(
 	}
 	// Encode again. The throttle time has a fixed size, so it cannot make the
 	// response too large.
-	answer.write(r, &d.mark, head, resp)
+	answer.write(r, &d.placeholder, head, resp)
 }

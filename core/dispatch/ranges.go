@@ -31,8 +31,8 @@ func (r *route) handlerFor(from *Caller) handler.Handler {
 	return r.Handler
 }
 
-// attached is a range and its placeholder, which holds its index in memory.ranges.
-type attached struct {
+// attachedRange is a range and its placeholder, which holds its index in memory.ranges.
+type attachedRange struct {
 	*filerange.Range
 	placeholder []byte
 }
@@ -43,7 +43,7 @@ var _ filerange.Sink = (*memory)(nil)
 
 func (m *memory) Attach(r *filerange.Range) []byte {
 	placeholder := binary.BigEndian.AppendUint64(nil, uint64(len(m.ranges)))
-	m.ranges = append(m.ranges, attached{r, placeholder})
+	m.ranges = append(m.ranges, attachedRange{r, placeholder})
 	return placeholder
 }
 

@@ -71,23 +71,23 @@ func (c *Caller) principal() security.Principal {
 	return c.Principal
 }
 
-// login returns the session for handlers, or nil if there is none.
-func (c *Caller) login() handler.Login {
+// handlerSession returns the session for handlers, or nil if there is none.
+func (c *Caller) handlerSession() handler.Login {
 	if c.Session == nil {
 		return nil
 	}
 	return c.Session
 }
 
-// token handles a frame that is a bare SASL token. The response is a bare token
+// handleBareToken handles a frame that is a bare SASL token. The response is a bare token
 // too.
-func (d *Dispatcher) token(
+func (d *Dispatcher) handleBareToken(
 	ctx context.Context, from *Caller, token []byte, pool *wire.Pool,
 ) (answer *Answer, err error) {
 	head := wire.Header{Key: int16(kmsg.SASLHandshake)} // errors name the handshake that preceded the token
 	defer func() {
 		if p := recover(); p != nil {
-			answer, err = nil, d.panicked(from, head, p)
+			answer, err = nil, d.recordPanic(from, head, p)
 		}
 	}()
 	ctx, end := d.call(from, head.Key).Park(ctx)
@@ -100,7 +100,7 @@ func (d *Dispatcher) token(
 		return nil, from.fail(head, LoginRefused, fmt.Errorf("%w: %s", ErrLogin, done.Message))
 	}
 	answer = from.newAnswer(pool)
-	answer.token(done.Token)
+	answer.writeToken(done.Token)
 	return answer, nil
 }
 
@@ -116,12 +116,12 @@ type access struct {
 // recheckTimeout bounds the second attempt of an authorization check.
 const recheckTimeout = 5 * time.Second
 
-// ask runs an authorization check. Authorizers deny once ctx is done, so a
-// denial after a timeout or disconnect proves nothing, and ask repeats the
+// check runs an authorization check. Authorizers deny once ctx is done, so a
+// denial after a timeout or disconnect proves nothing, and check repeats the
 // check with a fresh context. Otherwise a client with a short timeout would get
 // an authorization error, which clients treat as fatal, and the audit log would
 // record a false denial.
-func (a *access) ask(ctx context.Context, allowed func(context.Context) bool) bool {
+func (a *access) check(ctx context.Context, allowed func(context.Context) bool) bool {
 	if allowed(ctx) {
 		return true
 	}
@@ -135,7 +135,7 @@ func (a *access) ask(ctx context.Context, allowed func(context.Context) bool) bo
 
 // Authorize implements handler.Access.
 func (a *access) Authorize(ctx context.Context, op kmsg.ACLOperation, on security.Resource, quiet bool) bool {
-	ok := a.ask(ctx, func(ctx context.Context) bool { return a.authorizer.Authorize(ctx, a.who, op, on) })
+	ok := a.check(ctx, func(ctx context.Context) bool { return a.authorizer.Authorize(ctx, a.who, op, on) })
 	if !ok && !quiet && a.audit != nil {
 		a.audit.Denied(a.who, a.key, op, on)
 	}
@@ -144,7 +144,7 @@ func (a *access) Authorize(ctx context.Context, op kmsg.ACLOperation, on securit
 
 // AuthorizeAny implements handler.Access.
 func (a *access) AuthorizeAny(ctx context.Context, op kmsg.ACLOperation, on kmsg.ACLResourceType) bool {
-	ok := a.ask(ctx, func(ctx context.Context) bool { return a.authorizer.AuthorizeAny(ctx, a.who, op, on) })
+	ok := a.check(ctx, func(ctx context.Context) bool { return a.authorizer.AuthorizeAny(ctx, a.who, op, on) })
 	if !ok && a.audit != nil {
 		a.audit.Denied(a.who, a.key, op, security.Resource{Type: on, Name: "*"})
 	}

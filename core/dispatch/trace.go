@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
-// begin starts the span of a request. The span is nil if tracing is disabled.
-func (d *Dispatcher) begin(ctx context.Context, r *route, from *Caller, head wire.Header) (context.Context, trace.Span) {
+// startSpan starts the span of a request. The span is nil if tracing is disabled.
+func (d *Dispatcher) startSpan(ctx context.Context, r *route, from *Caller, head wire.Header) (context.Context, trace.Span) {
 	if d.tracer == nil {
 		return ctx, nil
 	}
@@ -31,10 +31,10 @@ func (d *Dispatcher) begin(ctx context.Context, r *route, from *Caller, head wir
 	return ctx, span
 }
 
-// end ends the span of a request. An error code in the response is recorded
+// endSpan ends the span of a request. An error code in the response is recorded
 // only as an attribute. An error that closes the connection marks the span as
 // failed.
-func end(span trace.Span, q request, answer *Answer, err error) {
+func endSpan(span trace.Span, q request, answer *Answer, err error) {
 	defer span.End()
 	if !span.IsRecording() {
 		return

@@ -56,13 +56,13 @@ const (
 	// minTokenSize fits a password of the usual length.
 	minTokenSize = 512
 	maxTokenSize = 1 << 20
-	// longestDelay is below the time that clients wait for a response.
-	longestDelay = 30 * time.Second
-	// longestReauth can be added to a time without overflowing int64 nanoseconds.
-	longestReauth = 365 * 24 * time.Hour
-	// shortestReauth is Kafka's minimum interval between re-authentications on a
+	// maxFailureDelay is below the time that clients wait for a response.
+	maxFailureDelay = 30 * time.Second
+	// maxReauthPeriod can be added to a time without overflowing int64 nanoseconds.
+	maxReauthPeriod = 365 * 24 * time.Hour
+	// minReauthPeriod is Kafka's minimum interval between re-authentications on a
 	// connection.
-	shortestReauth = time.Second
+	minReauthPeriod = time.Second
 )
 
 // Validate reports every invalid value, one per line.
@@ -78,8 +78,8 @@ func (c Config) Validate() error {
 		}
 		seen[name] = true
 	}
-	if c.MaxReauth != 0 && (c.MaxReauth < shortestReauth || c.MaxReauth > longestReauth) {
-		invalid("max_reauth", "%s is neither 0s nor between %s and %s", c.MaxReauth, shortestReauth, longestReauth)
+	if c.MaxReauth != 0 && (c.MaxReauth < minReauthPeriod || c.MaxReauth > maxReauthPeriod) {
+		invalid("max_reauth", "%s is neither 0s nor between %s and %s", c.MaxReauth, minReauthPeriod, maxReauthPeriod)
 	}
 	if c.MaxTokenSize < minTokenSize || c.MaxTokenSize > maxTokenSize {
 		invalid("max_token_size", "%d is out of range; set %d to %d", c.MaxTokenSize, minTokenSize, maxTokenSize)
@@ -90,11 +90,11 @@ func (c Config) Validate() error {
 	if c.MaxLoginsPerAddress < 1 {
 		invalid("max_logins_per_address", "%d would block all authentication; set 1 or more", c.MaxLoginsPerAddress)
 	}
-	if c.FailureDelay < 0 || c.FailureDelay > longestDelay {
-		invalid("failure_delay", "%s is out of range; set 0s to %s", c.FailureDelay, longestDelay)
+	if c.FailureDelay < 0 || c.FailureDelay > maxFailureDelay {
+		invalid("failure_delay", "%s is out of range; set 0s to %s", c.FailureDelay, maxFailureDelay)
 	}
-	if c.MaxFailureDelay < c.FailureDelay || c.MaxFailureDelay > longestDelay {
-		invalid("max_failure_delay", "%s is out of range; set it to between sasl.failure_delay, %s, and %s", c.MaxFailureDelay, c.FailureDelay, longestDelay)
+	if c.MaxFailureDelay < c.FailureDelay || c.MaxFailureDelay > maxFailureDelay {
+		invalid("max_failure_delay", "%s is out of range; set it to between sasl.failure_delay, %s, and %s", c.MaxFailureDelay, c.FailureDelay, maxFailureDelay)
 	}
 	return errors.Join(errs...)
 }

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// rememberedSources and rememberedAccounts bound the history. The least recently used
+	// maxTrackedAddresses and maxTrackedAccounts bound the history. The least recently used
 	// entries are evicted.
-	rememberedSources  = 4096
-	rememberedAccounts = 16 << 10
-	// forgetFailures is how long an address is remembered after its last failure.
-	forgetFailures = time.Minute
+	maxTrackedAddresses = 4096
+	maxTrackedAccounts  = 16 << 10
+	// failureExpiry is how long an address is remembered after its last failure.
+	failureExpiry = time.Minute
 	// maxFailureCount caps an address's failure count. The failure delay doubles with each failure,
-	// and by this count even a 1 ms delay has grown beyond longestDelay.
+	// and by this count even a 1 ms delay has grown beyond maxFailureDelay.
 	maxFailureCount = 17
 )
 
@@ -41,8 +41,8 @@ type failures struct {
 
 func newHistory() *history {
 	// NewLRU fails only for sizes below 1.
-	failed, _ := simplelru.NewLRU[netip.Addr, failures](rememberedSources, nil)
-	known, _ := simplelru.NewLRU[account, struct{}](rememberedAccounts, nil)
+	failed, _ := simplelru.NewLRU[netip.Addr, failures](maxTrackedAddresses, nil)
+	known, _ := simplelru.NewLRU[account, struct{}](maxTrackedAccounts, nil)
 	return &history{failures: failed, known: known}
 }
 
@@ -66,7 +66,7 @@ func (h *history) failed(source netip.Addr) {
 }
 
 // recentFailures returns the number of recent failures from an address. The count restarts after
-// forgetFailures without a failure.
+// failureExpiry without a failure.
 func (h *history) recentFailures(source netip.Addr) int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -74,7 +74,7 @@ func (h *history) recentFailures(source netip.Addr) int {
 }
 
 func (h *history) countLocked(source netip.Addr) int {
-	if f, ok := h.failures.Peek(source); ok && time.Since(f.last) < forgetFailures {
+	if f, ok := h.failures.Peek(source); ok && time.Since(f.last) < failureExpiry {
 		return f.count
 	}
 	return 0

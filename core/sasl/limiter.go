@@ -19,9 +19,9 @@ const (
 	slotsPerAccount = 32
 	slotsPerAddress = 64
 	sharedSlots     = 256
-	// sharedAfter is the number of recent failures after which an address needs
+	// sharedSlotThreshold is the number of recent failures after which an address needs
 	// the shared slots.
-	sharedAfter = 3
+	sharedSlotThreshold = 3
 )
 
 // limiter bounds how many tokens are checked at once, and how often checks may fail.
@@ -29,7 +29,7 @@ const (
 // A token needs failure slots before it is checked. A failure keeps them for maxDelay, even
 // if its client disconnects; any other outcome releases them at once. So the slots bound
 // the rate of guesses, and nobody waits for them until failures have used them up. A client
-// that waits for its delayed refusal holds only about one slot per connection. The time does
+// that waits for its delayed error response holds only about one slot per connection. The time does
 // not depend on how long the check took, which would penalize clients of a busy gateway.
 //
 // The slots are taken in this order:
@@ -42,7 +42,7 @@ type limiter struct {
 	delay, maxDelay time.Duration
 	seed            maphash.Seed
 	history         *history
-	suspects        *security.Suspects // addresses whose TLS handshakes are throttled; may be nil
+	throttled       *security.Suspects // addresses whose TLS handshakes are throttled; may be nil
 
 	accounts  *slots[account]
 	addresses *slots[addressKey]
@@ -64,7 +64,7 @@ type addressKey struct {
 func newLimiter(c Config, suspects *security.Suspects) *limiter {
 	return &limiter{
 		delay: c.FailureDelay, maxDelay: c.MaxFailureDelay,
-		seed: maphash.MakeSeed(), history: newHistory(), suspects: suspects,
+		seed: maphash.MakeSeed(), history: newHistory(), throttled: suspects,
 		accounts:         newSlots[account](slotsPerAccount),
 		addresses:        newSlots[addressKey](slotsPerAddress),
 		shared:           newSlots[struct{}](sharedSlots),
@@ -78,23 +78,24 @@ func (l *limiter) account(host, user string) account {
 	return account{security.Source(host), maphash.String(l.seed, user)}
 }
 
-// outcome is the result of checking a token.
+// outcome is the result of checking a token. It is undecided if the exchange continues, or if the
+// credentials could not be checked.
 type outcome uint8
 
 const (
-	undecided outcome = iota
-	right             // the client has authenticated
-	wrong             // a failed guess
+	undecided     outcome = iota
+	authenticated         // the credentials were valid
+	badGuess              // the attempt counts as a failure
 )
 
 // check is the permission to check one token.
 type check struct {
 	limiter *limiter
 	account account
-	// moderate is true if the check holds failure slots, and the demand for its address's slots was
+	// lowDemand is true if the check holds failure slots, and the demand for its address's slots was
 	// at most slotsPerAccount. Such an address is probably a misconfigured client, not an attacker,
 	// and gets priority for the shared slots.
-	moderate              bool
+	lowDemand             bool
 	failureSlots, running heldSlots
 }
 
@@ -117,11 +118,11 @@ func (c *check) acquire(ctx context.Context, priority bool) error {
 	l := c.limiter
 	known := l.history.isKnown(c.account)
 	if l.delay > 0 {
-		if err := c.takeFailureSlots(ctx, known, rank(priority)); err != nil {
+		if err := c.takeFailureSlots(ctx, known, priorityOf(priority)); err != nil {
 			return err
 		}
 	}
-	if _, err := l.checksPerAddress.take(ctx, c.account.source, rank(priority || known), &c.running); err != nil {
+	if _, err := l.checksPerAddress.take(ctx, c.account.source, priorityOf(priority || known), &c.running); err != nil {
 		return err
 	}
 	return l.checks.Take(ctx)
@@ -137,15 +138,15 @@ func (c *check) takeFailureSlots(ctx context.Context, known bool, order security
 	if err != nil {
 		return err
 	}
-	c.moderate = max(ofAccount, ofAddress) <= slotsPerAccount
+	c.lowDemand = max(ofAccount, ofAddress) <= slotsPerAccount
 	if !known && l.keepsFailing(source) {
-		_, err = l.shared.take(ctx, struct{}{}, rank(c.moderate), &c.failureSlots)
+		_, err = l.shared.take(ctx, struct{}{}, priorityOf(c.lowDemand), &c.failureSlots)
 	}
 	return err
 }
 
-// rank returns the queue priority for a check: security.Begun is served ahead of security.Before.
-func rank(priority bool) security.Rank {
+// priorityOf returns the queue priority for a check: security.Begun is served ahead of security.Before.
+func priorityOf(priority bool) security.Rank {
 	if priority {
 		return security.Begun
 	}
@@ -159,11 +160,11 @@ func (c *check) end(how outcome) {
 	l.checks.Give()
 	c.running.release()
 	switch how {
-	case wrong:
+	case badGuess:
 		l.history.failed(c.account.source)
 		time.AfterFunc(l.maxDelay, c.failureSlots.release)
 		return
-	case right:
+	case authenticated:
 		l.history.succeeded(c.account)
 	}
 	c.failureSlots.release()
@@ -172,11 +173,11 @@ func (c *check) end(how outcome) {
 // keepsFailing reports whether an address has repeatedly failed to authenticate, or to
 // complete its handshakes.
 func (l *limiter) keepsFailing(source netip.Addr) bool {
-	return l.history.recentFailures(source) >= sharedAfter || l.suspects != nil && l.suspects.Has(source)
+	return l.history.recentFailures(source) >= sharedSlotThreshold || l.throttled != nil && l.throttled.Has(source)
 }
 
-// refusalDelay returns how long the response to a failure from host is delayed.
-func (l *limiter) refusalDelay(host string) time.Duration {
+// failureDelay returns how long the response to a failure from host is delayed.
+func (l *limiter) failureDelay(host string) time.Duration {
 	earlier := max(0, l.history.recentFailures(security.Source(host))-1)
 	return min(l.delay<<earlier, l.maxDelay)
 }

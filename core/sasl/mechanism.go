@@ -74,13 +74,13 @@ type Unavailable struct {
 }
 
 // Error returns the text for the audit log.
-func (u *Unavailable) Error() string { return unchecked(u.Cause).Error() }
+func (u *Unavailable) Error() string { return asUnavailable(u.Cause).Error() }
 
 // Unwrap returns ErrUnavailable with the cause.
-func (u *Unavailable) Unwrap() error { return unchecked(u.Cause) }
+func (u *Unavailable) Unwrap() error { return asUnavailable(u.Cause) }
 
-// unchecked wraps an error in ErrUnavailable, unless it already matches it.
-func unchecked(err error) error {
+// asUnavailable wraps an error in ErrUnavailable, unless it already matches it.
+func asUnavailable(err error) error {
 	if errors.Is(err, ErrUnavailable) {
 		return err
 	}
@@ -123,8 +123,8 @@ func (r *Refused) Error() string {
 // Unwrap returns the cause.
 func (r *Refused) Unwrap() error { return r.Cause }
 
-// cut truncates a string to at most n bytes, and removes invalid UTF-8.
-func cut(s string, n int) string {
+// truncate shortens a string to at most n bytes, and removes invalid UTF-8.
+func truncate(s string, n int) string {
 	if len(s) > n {
 		s = s[:n]
 	}

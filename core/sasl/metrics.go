@@ -12,10 +12,10 @@ import (
 type result string
 
 const (
-	succeeded   result = "success"
-	refused     result = "refused"
-	unavailable result = "unavailable" // the credentials could not be checked
-	left        result = "left"        // the client disconnected
+	succeeded    result = "success"
+	refused      result = "refused"
+	unavailable  result = "unavailable" // the credentials could not be checked
+	disconnected result = "left"        // the client disconnected
 )
 
 // unknownMechanism is the label for every mechanism name that is not offered.
@@ -23,9 +23,9 @@ const unknownMechanism = "unknown"
 
 // metrics are the authentication metrics.
 type metrics struct {
-	logins, renewals *prometheus.CounterVec
-	duration         *prometheus.HistogramVec
-	expired          prometheus.Counter
+	logins, reauthentications *prometheus.CounterVec
+	duration                  *prometheus.HistogramVec
+	expired                   prometheus.Counter
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
@@ -34,7 +34,7 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 		logins: set.Counters("logins_total",
 			"Initial SASL authentications, by mechanism and result: success, refused, left (the client disconnected) or unavailable (the credentials could not be checked).",
 			"mechanism", "result"),
-		renewals: set.Counters("reauthentications_total", "SASL re-authentications (KIP-368), by mechanism and result.", "mechanism", "result"),
+		reauthentications: set.Counters("reauthentications_total", "SASL re-authentications (KIP-368), by mechanism and result.", "mechanism", "result"),
 		duration: set.Histograms("login_duration_seconds",
 			"Time to verify an authentication attempt, by SASL mechanism. Includes time in the queue and excludes the delay after a failure.",
 			[]float64{.0005, .001, .005, .01, .05, .1, .5, 1, 5}, "mechanism"),
@@ -43,12 +43,11 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	return m, set.Register(reg)
 }
 
-// ended records a finished authentication. again is true for a
-// re-authentication.
-func (m *metrics) ended(mechanism string, again bool, how result, took time.Duration) {
+// recordResult records a finished authentication.
+func (m *metrics) recordResult(mechanism string, reauthentication bool, how result, took time.Duration) {
 	counter := m.logins
-	if again {
-		counter = m.renewals
+	if reauthentication {
+		counter = m.reauthentications
 	}
 	counter.WithLabelValues(mechanism, string(how)).Inc()
 	if mechanism != unknownMechanism {

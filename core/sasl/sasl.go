@@ -18,7 +18,7 @@ import (
 type Sasl struct {
 	cfg        Config
 	mechanisms []Mechanism // the enabled ones, in configuration order
-	suspects   *security.Suspects
+	throttled  *security.Suspects
 	limits     *limiter
 	metrics    *metrics
 	audit      security.Audit
@@ -29,7 +29,9 @@ type Option func(*Sasl)
 
 // WithSuspects treats the addresses whose handshakes are throttled like those that
 // repeatedly fail to authenticate.
-func WithSuspects(those *security.Suspects) Option { return func(s *Sasl) { s.suspects = those } }
+func WithSuspects(throttled *security.Suspects) Option {
+	return func(s *Sasl) { s.throttled = throttled }
+}
 
 // New returns a Sasl with the mechanisms that cfg.Mechanisms selects from all.
 // It fails if cfg is invalid, a name is unknown or ambiguous, or a selected
@@ -51,7 +53,7 @@ func New(cfg Config, all []Mechanism, audit security.Audit, reg prometheus.Regis
 	for _, opt := range opts {
 		opt(s)
 	}
-	s.limits = newLimiter(cfg, s.suspects)
+	s.limits = newLimiter(cfg, s.throttled)
 	return s, nil
 }
 

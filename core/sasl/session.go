@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// versionsRequests is how many ApiVersions requests a client may send before
+	// maxVersionsRequests is how many ApiVersions requests a client may send before
 	// it authenticates: one that fails, and one that succeeds.
-	versionsRequests = 2
-	// tokens is the maximum number of tokens in one exchange.
-	tokens = 8
+	maxVersionsRequests = 2
+	// maxTokensPerExchange is the maximum number of tokens in one exchange.
+	maxTokensPerExchange = 8
 	// stepTimeout bounds the processing of one token, including the wait for a
 	// slot.
 	stepTimeout = 10 * time.Second
@@ -42,17 +42,17 @@ const (
 
 // Errors that close the connection.
 var (
-	errBeforeLogin    = errors.New("only ApiVersions and SaslHandshake are allowed before authentication")
-	errDuringLogin    = errors.New("only SaslAuthenticate is allowed during authentication")
-	errManyVersions   = errors.New("too many ApiVersions requests before authentication")
-	errNoHandshake    = errors.New("SASL token received before SaslHandshake")
-	errExpired        = errors.New("SASL session has expired")
-	errOver           = errors.New("authentication has already failed on this connection")
-	errTokenSize      = errors.New("SASL token exceeds sasl.max_token_size")
-	errManyTokens     = errors.New("too many SASL tokens in one authentication exchange")
-	errNoMechanism    = errors.New("the listener does not offer the mechanism")
-	errOtherMechanism = errors.New("re-authentication must use the same SASL mechanism")
-	errIllegalState   = errors.New("unexpected SaslHandshake during authentication")
+	errBeforeAuth      = errors.New("only ApiVersions and SaslHandshake are allowed before authentication")
+	errDuringAuth      = errors.New("only SaslAuthenticate is allowed during authentication")
+	errTooManyVersions = errors.New("too many ApiVersions requests before authentication")
+	errNoHandshake     = errors.New("SASL token received before SaslHandshake")
+	errExpired         = errors.New("SASL session has expired")
+	errAuthFailed      = errors.New("authentication has already failed on this connection")
+	errTokenSize       = errors.New("SASL token exceeds sasl.max_token_size")
+	errTooManyTokens   = errors.New("too many SASL tokens in one authentication exchange")
+	errNoMechanism     = errors.New("the listener does not offer the mechanism")
+	errOtherMechanism  = errors.New("re-authentication must use the same SASL mechanism")
+	errIllegalState    = errors.New("unexpected SaslHandshake during authentication")
 )
 
 // stage is the state of a session.
@@ -63,7 +63,7 @@ const (
 	beforeToken           // a handshake has chosen a mechanism
 	wrongMechanism        // re-authentication with another mechanism; as in Kafka, the next frame fails
 	loggedIn
-	over // authentication has failed: any request closes the connection
+	authFailed // authentication has failed: any request closes the connection
 )
 
 // session is the SASL state of one connection. It follows the state machine of
@@ -77,23 +77,25 @@ type session struct {
 	// other fields.
 	principal atomic.Pointer[security.Principal]
 
-	stage     stage
-	versions  int       // number of ApiVersions requests so far
-	versioned bool      // an ApiVersions request has succeeded
-	renewal   bool      // the client is re-authenticating, or has done so
-	begun     time.Time // start of the last re-authentication
-	expires   time.Time // when the session expires; zero means never
-	used      Mechanism // mechanism of the last successful authentication
+	stage             stage
+	versions          int       // number of ApiVersions requests so far
+	versionsSucceeded bool      // an ApiVersions request has succeeded
+	reauthenticating  bool      // the client is re-authenticating, or has done so
+	lastReauth        time.Time // start of the last re-authentication
+	expires           time.Time // when the session expires; zero means never
+	lastMechanism     Mechanism // mechanism of the last successful authentication
 
 	// The exchange in progress.
-	bare      bool
-	mechanism Mechanism
-	exchange  Exchange
-	account   account // as claimed in the first token
-	tokens    int
-	took      time.Duration
-	refused   *Refused // a failure that is reported after the client replies to its challenge
+	bareTokens     bool // tokens have no Kafka header, as after SaslHandshake v0
+	mechanism      Mechanism
+	exchange       Exchange
+	account        account // as claimed in the first token
+	tokens         int
+	elapsed        time.Duration
+	pendingFailure *Refused // a failure that is reported after the client replies to its challenge
 
+	// failedWithinLimit is set if the failure came from an address with few attempts in progress;
+	// see check.lowDemand.
 	failedWithinLimit bool
 }
 
@@ -101,11 +103,11 @@ var _ dispatch.LimitedSession = (*session)(nil)
 
 // Bare implements dispatch.Session.
 func (s *session) Bare() bool {
-	return s.bare && (s.stage == beforeToken || s.stage == wrongMechanism)
+	return s.bareTokens && (s.stage == beforeToken || s.stage == wrongMechanism)
 }
 
 // Failed implements dispatch.Session.
-func (s *session) Failed() bool { return s.stage == over }
+func (s *session) Failed() bool { return s.stage == authFailed }
 
 // FailedWithinLimit implements dispatch.LimitedSession.
 func (s *session) FailedWithinLimit() bool { return s.failedWithinLimit }
@@ -126,23 +128,23 @@ func (s *session) Admit(spec handler.Spec, _ int16, clientID string) error {
 	s.who.ClientID = clientID
 	switch s.stage {
 	case beforeHandshake:
-		return s.notLoggedIn(s.admitFirst(spec))
+		return s.auditRejection(s.admitBeforeHandshake(spec))
 	case beforeToken:
 		if spec.Key != keyHandshake && spec.Key != keyAuthenticate {
-			return s.notLoggedIn(errDuringLogin)
+			return s.auditRejection(errDuringAuth)
 		}
 		return nil
 	case wrongMechanism:
-		s.end(s.mechanism.Name(), "", errOtherMechanism, refused)
+		s.recordFailure(s.mechanism.Name(), "", errOtherMechanism, refused)
 		return errOtherMechanism
 	case loggedIn:
-		if now := time.Now(); s.expired(now) && (spec.Key != keyHandshake || !s.renewable(now)) {
+		if now := time.Now(); s.expired(now) && (spec.Key != keyHandshake || !s.canReauthenticate(now)) {
 			s.sasl.metrics.expired.Inc()
 			return errExpired
 		}
 		return nil
 	}
-	return errOver
+	return errAuthFailed
 }
 
 const (
@@ -151,40 +153,40 @@ const (
 	keyVersions     = int16(kmsg.ApiVersions)
 )
 
-// notLoggedIn returns its argument. If that is an error and the client has never authenticated, it
+// auditRejection returns its argument. If that is an error and the client has never authenticated, it
 // also records the rejected connection in the audit log. The usual cause is a client that is not
 // configured for SASL.
-func (s *session) notLoggedIn(why error) error {
+func (s *session) auditRejection(why error) error {
 	if why != nil && s.sasl.audit != nil && !s.LoggedIn() {
 		s.sasl.audit.ConnectionRefused(s.who, why)
 	}
 	return why
 }
 
-// admitFirst checks a request that precedes the handshake.
-func (s *session) admitFirst(spec handler.Spec) error {
+// admitBeforeHandshake checks a request that precedes the handshake.
+func (s *session) admitBeforeHandshake(spec handler.Spec) error {
 	switch {
 	case !spec.BeforeLogin, spec.Key == keyAuthenticate:
-		return errBeforeLogin
+		return errBeforeAuth
 	case spec.Key != keyVersions:
 		return nil
 	}
-	if s.versions++; s.versioned || s.versions > versionsRequests {
-		return errManyVersions
+	if s.versions++; s.versionsSucceeded || s.versions > maxVersionsRequests {
+		return errTooManyVersions
 	}
 	return nil
 }
 
 // Versions implements handler.Login.
-func (s *session) Versions() { s.versioned = true }
+func (s *session) Versions() { s.versionsSucceeded = true }
 
 func (s *session) expired(now time.Time) bool { return !s.expires.IsZero() && !now.Before(s.expires) }
 
-// renewable reports whether a handshake may start a re-authentication
+// canReauthenticate reports whether a handshake may start a re-authentication
 // (KIP-368). That requires a session that expires, and is allowed at most once
 // a second.
-func (s *session) renewable(now time.Time) bool {
-	return !s.expires.IsZero() && (s.begun.IsZero() || now.Sub(s.begun) >= minReauthInterval)
+func (s *session) canReauthenticate(now time.Time) bool {
+	return !s.expires.IsZero() && (s.lastReauth.IsZero() || now.Sub(s.lastReauth) >= minReauthInterval)
 }
 
 // Handshake implements handler.Login.
@@ -192,22 +194,22 @@ func (s *session) Handshake(version int16, mechanism string) (mechanisms []strin
 	switch s.stage {
 	case loggedIn:
 		now := time.Now()
-		if !s.renewable(now) {
+		if !s.canReauthenticate(now) {
 			return nil, kerr.IllegalSaslState.Code // the session stays valid
 		}
-		s.renewal, s.begun = true, now
+		s.reauthenticating, s.lastReauth = true, now
 	case beforeHandshake:
 	default:
-		s.end(nameOf(s.mechanism), "", errIllegalState, refused)
+		s.recordFailure(nameOf(s.mechanism), "", errIllegalState, refused)
 		return nil, kerr.IllegalSaslState.Code
 	}
-	s.bare, s.tokens, s.took, s.refused = version == 0, 0, 0, nil
+	s.bareTokens, s.tokens, s.elapsed, s.pendingFailure = version == 0, 0, 0, nil
 	if s.mechanism = s.find(mechanism); s.mechanism == nil {
-		s.end(unknownMechanism, "", fmt.Errorf("%w %q", errNoMechanism, cut(mechanism, maxMechanism)), refused)
+		s.recordFailure(unknownMechanism, "", fmt.Errorf("%w %q", errNoMechanism, truncate(mechanism, maxMechanism)), refused)
 		return namesOf(s.offered), kerr.UnsupportedSaslMechanism.Code
 	}
 	s.stage = beforeToken
-	if s.renewal && s.mechanism.Name() != s.used.Name() {
+	if s.reauthenticating && s.mechanism.Name() != s.lastMechanism.Name() {
 		s.stage = wrongMechanism
 	} else {
 		s.exchange = s.mechanism.Begin(s.who)
@@ -238,45 +240,45 @@ func (s *session) Authenticate(ctx context.Context, token []byte) handler.Authen
 		return handler.Authenticated{Code: kerr.IllegalSaslState.Code, Message: alreadyLoggedIn}
 	case beforeToken:
 	case wrongMechanism:
-		s.end(s.mechanism.Name(), "", errOtherMechanism, refused)
-		return closed(errOtherMechanism)
-	case over:
-		return closed(errOver)
+		s.recordFailure(s.mechanism.Name(), "", errOtherMechanism, refused)
+		return closeConnection(errOtherMechanism)
+	case authFailed:
+		return closeConnection(errAuthFailed)
 	default:
-		return closed(errNoHandshake)
+		return closeConnection(errNoHandshake)
 	}
-	if s.tokens++; s.tokens > tokens {
-		return s.broken("", errManyTokens, refused)
+	if s.tokens++; s.tokens > maxTokensPerExchange {
+		return s.failAndClose("", errTooManyTokens, refused)
 	}
 	if len(token) > s.sasl.cfg.MaxTokenSize {
-		return s.broken("", errTokenSize, refused)
+		return s.failAndClose("", errTokenSize, refused)
 	}
 	// The previous response was an error challenge. Whatever the client replied, report the
 	// failure.
-	if s.refused != nil {
-		return s.refuse(ctx, s.refused)
+	if s.pendingFailure != nil {
+		return s.failWithResponse(ctx, s.pendingFailure)
 	}
-	answer, done, err := s.next(ctx, token)
+	challenge, done, err := s.next(ctx, token)
 	switch {
 	case err != nil:
-		return s.fails(ctx, err)
+		return s.handleError(ctx, err)
 	case done != nil:
-		return s.complete(ctx, answer, *done)
+		return s.complete(ctx, challenge, *done)
 	}
-	return handler.Authenticated{Token: notNil(answer)}
+	return handler.Authenticated{Token: notNil(challenge)}
 }
 
 // next waits for the limiter's slots, and then passes a token to the mechanism.
-func (s *session) next(ctx context.Context, token []byte) (answer []byte, done *Login, err error) {
+func (s *session) next(ctx context.Context, token []byte) (challenge []byte, done *Login, err error) {
 	began := time.Now()
-	defer func() { s.took += time.Since(began) }()
+	defer func() { s.elapsed += time.Since(began) }()
 	client := ctx
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if s.tokens == 1 {
 		s.account = s.sasl.limits.account(s.who.Host, claimedUser(s.mechanism, token))
 	}
-	check, err := s.sasl.limits.begin(ctx, s.account, s.renewal || s.tokens > 1)
+	check, err := s.sasl.limits.begin(ctx, s.account, s.reauthenticating || s.tokens > 1)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: waiting for an authentication slot: %w", ErrUnavailable, err)
 	}
@@ -285,9 +287,9 @@ func (s *session) next(ctx context.Context, token []byte) (answer []byte, done *
 		switch {
 		// A client that disconnects during the check has still made a guess.
 		case err != nil && (client.Err() != nil || !couldNotCheck(err) || errors.Is(err, ErrCacheMismatch)):
-			how, s.failedWithinLimit = wrong, check.moderate
+			how, s.failedWithinLimit = badGuess, check.lowDemand
 		case err == nil && done != nil:
-			how = right
+			how = authenticated
 		}
 		check.end(how)
 	}()
@@ -300,8 +302,8 @@ func couldNotCheck(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// fails handles an error from the mechanism.
-func (s *session) fails(ctx context.Context, err error) handler.Authenticated {
+// handleError handles an error from the mechanism.
+func (s *session) handleError(ctx context.Context, err error) handler.Authenticated {
 	var why *Refused
 	var unknown *Unavailable
 	switch {
@@ -311,66 +313,66 @@ func (s *session) fails(ctx context.Context, err error) handler.Authenticated {
 		if errors.As(err, &unknown) {
 			user = unknown.User
 		}
-		return s.broken(user, unchecked(err), unavailable)
+		return s.failAndClose(user, asUnavailable(err), unavailable)
 	default:
 		why = &Refused{Cause: err}
 	}
 	if why.Answer != nil {
-		s.refused = why
+		s.pendingFailure = why
 		return handler.Authenticated{Token: why.Answer}
 	}
-	return s.refuse(ctx, why)
+	return s.failWithResponse(ctx, why)
 }
 
-// refuse records a failed authentication, and returns the error response after
+// failWithResponse records a failed authentication, and returns the error response after
 // the failure delay.
-func (s *session) refuse(ctx context.Context, why *Refused) handler.Authenticated {
-	s.end(s.mechanism.Name(), why.User, why, refused)
-	if err := wait(ctx, s.sasl.limits.refusalDelay(s.who.Host)); err != nil {
-		return closed(err)
+func (s *session) failWithResponse(ctx context.Context, why *Refused) handler.Authenticated {
+	s.recordFailure(s.mechanism.Name(), why.User, why, refused)
+	if err := wait(ctx, s.sasl.limits.failureDelay(s.who.Host)); err != nil {
+		return closeConnection(err)
 	}
 	message := why.Message
 	if message == "" {
 		during := "authentication"
-		if s.renewal {
+		if s.reauthenticating {
 			during = "re-authentication"
 		}
 		message = fmt.Sprintf(badCredentials, during, s.mechanism.Name())
 	}
-	return handler.Authenticated{Code: kerr.SaslAuthenticationFailed.Code, Message: cut(message, maxMessage)}
+	return handler.Authenticated{Code: kerr.SaslAuthenticationFailed.Code, Message: truncate(message, maxMessage)}
 }
 
-// broken records a failed authentication, and closes the connection without a
+// failAndClose records a failed authentication, and closes the connection without a
 // response.
-func (s *session) broken(user string, why error, how result) handler.Authenticated {
-	s.end(s.mechanism.Name(), user, why, how)
-	return closed(why)
+func (s *session) failAndClose(user string, why error, how result) handler.Authenticated {
+	s.recordFailure(s.mechanism.Name(), user, why, how)
+	return closeConnection(why)
 }
 
-// closed returns the result that closes the connection without a response.
-func closed(why error) handler.Authenticated {
+// closeConnection returns the result that closes the connection without a response.
+func closeConnection(why error) handler.Authenticated {
 	return handler.Authenticated{Err: fmt.Errorf("%w: %w", dispatch.ErrLogin, why)}
 }
 
-// end records a failed authentication in the metrics and the audit log. The
+// recordFailure records a failed authentication in the metrics and the audit log. The
 // connection closes next.
-func (s *session) end(mechanism, user string, why error, how result) {
-	s.stage, s.exchange, s.refused = over, nil, nil
-	away := errors.Is(why, context.Canceled)
-	if away {
-		how = left
+func (s *session) recordFailure(mechanism, user string, why error, how result) {
+	s.stage, s.exchange, s.pendingFailure = authFailed, nil, nil
+	clientLeft := errors.Is(why, context.Canceled)
+	if clientLeft {
+		how = disconnected
 	}
-	s.sasl.metrics.ended(mechanism, s.renewal, how, s.took)
-	if s.sasl.audit != nil && !away {
+	s.sasl.metrics.recordResult(mechanism, s.reauthenticating, how, s.elapsed)
+	if s.sasl.audit != nil && !clientLeft {
 		s.sasl.audit.LoginRefused(s.who, mechanism, user, why)
 	}
 }
 
 // complete finishes a successful exchange and sets the session's lifetime. It
 // still fails if the principal has changed or the credential has expired.
-func (s *session) complete(ctx context.Context, answer []byte, done Login) handler.Authenticated {
+func (s *session) complete(ctx context.Context, challenge []byte, done Login) handler.Authenticated {
 	if before := s.principal.Load(); before != nil && *before != done.Principal {
-		return s.refuse(ctx, &Refused{User: done.Principal.Name, Message: fmt.Sprintf(otherPrincipal,
+		return s.failWithResponse(ctx, &Refused{User: done.Principal.Name, Message: fmt.Sprintf(otherPrincipal,
 			before.Type, before.Name, done.Principal.Type, done.Principal.Name)})
 	}
 	now := time.Now()
@@ -381,7 +383,7 @@ func (s *session) complete(ctx context.Context, answer []byte, done Login) handl
 			lifetime = left
 		}
 		if lifetime = lifetime.Truncate(time.Millisecond); lifetime <= 0 { // 0 would mean no expiry
-			return s.refuse(ctx, &Refused{User: done.Principal.Name, Cause: errExpired})
+			return s.failWithResponse(ctx, &Refused{User: done.Principal.Name, Cause: errExpired})
 		}
 	}
 	s.expires = time.Time{}
@@ -389,9 +391,9 @@ func (s *session) complete(ctx context.Context, answer []byte, done Login) handl
 		s.expires = now.Add(lifetime)
 	}
 	s.principal.Store(&done.Principal)
-	s.stage, s.used, s.exchange = loggedIn, s.mechanism, nil
-	s.sasl.metrics.ended(s.mechanism.Name(), s.renewal, succeeded, s.took)
-	return handler.Authenticated{Token: notNil(answer), Lifetime: lifetime.Milliseconds()}
+	s.stage, s.lastMechanism, s.exchange = loggedIn, s.mechanism, nil
+	s.sasl.metrics.recordResult(s.mechanism.Name(), s.reauthenticating, succeeded, s.elapsed)
+	return handler.Authenticated{Token: notNil(challenge), Lifetime: lifetime.Milliseconds()}
 }
 
 func notNil(b []byte) []byte {

@@ -77,7 +77,7 @@ func (a adder) handle(ctx context.Context, call handler.Call, req *kmsg.AddParti
 
 // add handles one transaction. If any of its partitions fails, none is added.
 func (a adder) add(ctx context.Context, call handler.Call, version int16, topics *topicadmin.Finder, r request) result {
-	res, codes := outline(r)
+	res, codes := emptyResult(r)
 	if version >= fromBrokers {
 		call.Access = nil // the cluster permission replaces the other checks
 	}
@@ -125,9 +125,9 @@ func (a adder) add(ctx context.Context, call handler.Call, version int16, topics
 	return res
 }
 
-// outline returns a result that lists every partition of a request. It also returns pointers to the
+// emptyResult returns a result that lists every partition of a request. It also returns pointers to the
 // partitions' error codes, in request order, for the caller to fill in.
-func outline(r request) (res result, codes []*int16) {
+func emptyResult(r request) (res result, codes []*int16) {
 	res.TransactionalID = r.TransactionalID
 	res.Topics = make([]kmsg.AddPartitionsToTxnResponseTransactionTopic, len(r.Topics))
 	for i, t := range r.Topics {
@@ -180,7 +180,7 @@ func fail(ctx context.Context, call handler.Call, req *kmsg.AddPartitionsToTxnRe
 		return nil, err
 	}
 	failed := func(r request) result {
-		res, codes := outline(r)
+		res, codes := emptyResult(r)
 		for _, code := range codes {
 			*code = f.Code
 		}

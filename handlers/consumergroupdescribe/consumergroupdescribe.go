@@ -83,7 +83,7 @@ func (d describer) find(ctx context.Context, call handler.Call, ids []string, si
 	case len(ids) == 0:
 		return nil, nil
 	}
-	return d.groups.DescribeConsumers(ctx, ids, size.bill(call))
+	return d.groups.DescribeConsumers(ctx, ids, size.budget(call))
 }
 
 func refuse(id string, code *kerr.Error, message *string) kmsg.ConsumerGroupDescribeResponseGroup {

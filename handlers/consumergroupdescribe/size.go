@@ -42,13 +42,13 @@ func newSize(version int16, refused []kmsg.ConsumerGroupDescribeResponseGroup, m
 	return s
 }
 
-// bill returns the size limit and the callbacks that the coordinator uses while it describes
+// budget returns the size limit and the callbacks that the coordinator uses while it describes
 // groups. The coordinator calls Price for each group to get its encoded size, and fails if the sum
 // exceeds Limit. It then calls Reserve with the sum, and only after that copies the groups.
-func (s *size) bill(call handler.Call) coordinator.ConsumerBill {
-	frame := s.wire
+func (s *size) budget(call handler.Call) coordinator.ConsumerBill {
+	base := s.wire
 	return coordinator.ConsumerBill{
-		Limit: int64(call.MaxFrame) - frame,
+		Limit: int64(call.MaxFrame) - base,
 		Price: func(l coordinator.ConsumerLengths) int64 {
 			var message *string
 			if l.State == coordinator.Dead {
@@ -60,8 +60,8 @@ func (s *size) bill(call handler.Call) coordinator.ConsumerBill {
 			return n
 		},
 		Reserve: func(ctx context.Context, sum int64) error {
-			s.wire = frame // the coordinator measures the groups again while it copies them
-			return call.Reserve(ctx, frame+sum+s.memory)
+			s.wire = base // the coordinator measures the groups again while it copies them
+			return call.Reserve(ctx, base+sum+s.memory)
 		},
 	}
 }

@@ -27,7 +27,7 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node, cfg settings.Topics) handler.Handler {
-	return handler.New(0, 3, guard.Of(new(kmsg.CreatePartitionsRequest)), handler.CloseConnection, grower{topics, node, cfg}.grow,
+	return handler.New(0, 3, guard.Of(new(kmsg.CreatePartitionsRequest)), handler.CloseConnection, creator{topics, node, cfg}.create,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(check))
 }
@@ -36,7 +36,7 @@ func New(topics backend.Topics, node *settings.Node, cfg settings.Topics) handle
 var check = handler.Check{Operation: kmsg.ACLOperationAlter, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
 	Code: kerr.TopicAuthorizationFailed.Code, When: "the topic is not a duplicate in the request"}
 
-type grower struct {
+type creator struct {
 	topics backend.Topics
 	node   *settings.Node
 	cfg    settings.Topics
@@ -53,7 +53,7 @@ type lookupResult struct {
 	err     error
 }
 
-func (g grower) grow(ctx context.Context, call handler.Call, req *kmsg.CreatePartitionsRequest) (*kmsg.CreatePartitionsResponse, error) {
+func (g creator) create(ctx context.Context, call handler.Call, req *kmsg.CreatePartitionsRequest) (*kmsg.CreatePartitionsResponse, error) {
 	if err := call.Reserve(ctx, topicadmin.Cost(names(req))); err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func (g grower) grow(ctx context.Context, call handler.Call, req *kmsg.CreatePar
 		t := &req.Topics[i]
 		switch {
 		case topics[i].allowed:
-			resp.Topics = append(resp.Topics, topicResult(t.Topic, g.growTopic(ctx, call, t, topics[i], req)))
+			resp.Topics = append(resp.Topics, topicResult(t.Topic, g.addPartitions(ctx, call, t, topics[i], req)))
 		case !repeated[t.Topic]:
 			resp.Topics = append(resp.Topics, topicResult(t.Topic, topicadmin.Fault{Code: kerr.TopicAuthorizationFailed.Code}))
 		case !reported[t.Topic]:
@@ -93,7 +93,7 @@ func (g grower) grow(ctx context.Context, call handler.Call, req *kmsg.CreatePar
 
 // lookUpTopics looks up the topics that may be altered, and returns how many partitions the
 // request would add to them.
-func (g grower) lookUpTopics(ctx context.Context, req *kmsg.CreatePartitionsRequest, topics []lookupResult) (added int64) {
+func (g creator) lookUpTopics(ctx context.Context, req *kmsg.CreatePartitionsRequest, topics []lookupResult) (added int64) {
 	for i := range topics {
 		f := &topics[i]
 		if !f.allowed {
@@ -110,8 +110,8 @@ func names(req *kmsg.CreatePartitionsRequest) iter.Seq[string] {
 	return lists.Seq(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 }
 
-// growTopic validates one topic and, unless validate_only is set, adds its partitions.
-func (g grower) growTopic(ctx context.Context, call handler.Call, t *kmsg.CreatePartitionsRequestTopic, f lookupResult, req *kmsg.CreatePartitionsRequest) topicadmin.Fault {
+// addPartitions validates one topic and, unless validate_only is set, adds its partitions.
+func (g creator) addPartitions(ctx context.Context, call handler.Call, t *kmsg.CreatePartitionsRequestTopic, f lookupResult, req *kmsg.CreatePartitionsRequest) topicadmin.Fault {
 	if f.err != nil {
 		return topicadmin.Failed(f.err)
 	}
@@ -150,7 +150,7 @@ func (g grower) growTopic(ctx context.Context, call handler.Call, t *kmsg.Create
 
 // check validates the requested count and assignment against the current partition count. A
 // null assignment lets the broker choose; an empty one is validated like any other.
-func (g grower) check(t *kmsg.CreatePartitionsRequestTopic, present int32) topicadmin.Fault {
+func (g creator) check(t *kmsg.CreatePartitionsRequestTopic, present int32) topicadmin.Fault {
 	switch {
 	case t.Count == present:
 		return topicadmin.Refuse(kerr.InvalidPartitions, "Topic already has %d partition(s).", present)

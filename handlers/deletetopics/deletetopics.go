@@ -59,8 +59,8 @@ func (d deleter) keptID(it item) (uuid.UUID, bool) {
 type item struct {
 	name *string
 	id   uuid.UUID
-	// fault is the error code and message for the response. The zero value means success.
-	fault topicadmin.Fault
+	// failure is the error code and message for the response. The zero value means success.
+	failure topicadmin.Fault
 	// partitions is the topic's partition count, set once the topic is found.
 	partitions int32
 }
@@ -94,20 +94,20 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 	for i := range items {
 		it := &items[i]
 		if id, ok := d.keptID(*it); ok {
-			if it.fault.OK() {
-				it.fault = failed(d.kept.DiscardTopic(ctx, id, call.Principal.String()), false)
+			if it.failure.OK() {
+				it.failure = failed(d.kept.DiscardTopic(ctx, id, call.Principal.String()), false)
 			}
 			continue
 		}
-		if it.fault.OK() {
-			it.fault = topicadmin.Expired(ctx)
+		if it.failure.OK() {
+			it.failure = topicadmin.Expired(ctx)
 		}
 		// Charge the topic's partitions to the client's quota of partition changes.
-		if it.fault.OK() && !call.Change(int(it.partitions), req.Version >= strictSince) {
-			it.fault = topicadmin.OverQuota
+		if it.failure.OK() && !call.Change(int(it.partitions), req.Version >= strictSince) {
+			it.failure = topicadmin.OverQuota
 		}
-		if it.fault.OK() {
-			it.fault = failed(d.topics.DeleteTopic(ctx, it.id), false)
+		if it.failure.OK() {
+			it.failure = failed(d.topics.DeleteTopic(ctx, it.id), false)
 		}
 	}
 	return buildResponse(items), nil
@@ -136,7 +136,7 @@ func (it item) topic() string {
 
 func failAll(items []item, fault topicadmin.Fault) []item {
 	for i := range items {
-		items[i].fault = fault
+		items[i].failure = fault
 	}
 	return items
 }
@@ -176,15 +176,15 @@ func deduplicate(items []item) []item {
 		who, ok := it.identity()
 		switch {
 		case !ok && it.name == nil:
-			it.fault = topicadmin.Refuse(kerr.InvalidRequest, "Neither topic name nor id were specified.")
+			it.failure = topicadmin.Refuse(kerr.InvalidRequest, "Neither topic name nor id were specified.")
 		case !ok:
-			it.fault = topicadmin.Refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
+			it.failure = topicadmin.Refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
 		case reported[who]:
 			continue
 		case repeated[who]:
-			it.fault = topicadmin.DuplicateName
+			it.failure = topicadmin.DuplicateName
 			if who.byID {
-				it.fault = topicadmin.Refuse(kerr.InvalidRequest, "Duplicate topic id.")
+				it.failure = topicadmin.Refuse(kerr.InvalidRequest, "Duplicate topic id.")
 			}
 			reported[who] = true
 		}
@@ -209,7 +209,7 @@ func buildResponse(items []item) *kmsg.DeleteTopicsResponse {
 	resp := kmsg.NewPtrDeleteTopicsResponse()
 	for _, it := range items {
 		t := kmsg.NewDeleteTopicsResponseTopic()
-		t.Topic, t.TopicID, t.ErrorCode, t.ErrorMessage = it.name, it.id, it.fault.Code, it.fault.Message
+		t.Topic, t.TopicID, t.ErrorCode, t.ErrorMessage = it.name, it.id, it.failure.Code, it.failure.Message
 		resp.Topics = append(resp.Topics, t)
 	}
 	return resp

@@ -39,10 +39,10 @@ type permissions struct {
 	clusterChecked, clusterAllowed bool
 }
 
-// overAll reports whether the caller has DELETE on the cluster, which allows it to delete every
+// onCluster reports whether the caller has DELETE on the cluster, which allows it to delete every
 // topic. A denial is not written to the audit log, because the topic's own ACLs may still allow the
 // deletion.
-func (r *permissions) overAll(ctx context.Context) bool {
+func (r *permissions) onCluster(ctx context.Context) bool {
 	if !r.clusterChecked {
 		r.clusterChecked, r.clusterAllowed = true, r.call.ShownCluster(ctx, kmsg.ACLOperationDelete)
 	}
@@ -52,16 +52,16 @@ func (r *permissions) overAll(ctx context.Context) bool {
 // of reports whether the caller may describe and delete the named topic. If quiet is set, denials
 // are not written to the audit log; it is set for an entry that already has another error.
 func (r *permissions) of(ctx context.Context, name string, quiet bool) (describe, remove bool) {
-	if r.overAll(ctx) {
+	if r.onCluster(ctx) {
 		return true, true
 	}
 	// Allowed and Shown make the same check, but only Allowed audits a denial.
-	ask := r.call.Allowed
+	allowed := r.call.Allowed
 	if quiet {
-		ask = r.call.Shown
+		allowed = r.call.Shown
 	}
-	describe = ask(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, name)
-	return describe, ask(ctx, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, name)
+	describe = allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, name)
+	return describe, allowed(ctx, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, name)
 }
 
 // resolve looks up and authorizes the topics, and fills in the name and ID of each topic that may
@@ -81,8 +81,8 @@ func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []
 		// This entry discards the leftover state of a topic that has disappeared. There is no topic
 		// name for an ACL to match, so it requires DELETE on the cluster.
 		if _, ok := d.keptID(it); ok {
-			if it.fault.OK() && !may.overAll(ctx) {
-				it.fault = topicadmin.TopicDenied
+			if it.failure.OK() && !may.onCluster(ctx) {
+				it.failure = topicadmin.TopicDenied
 			}
 			kept = append(kept, it)
 			continue
@@ -90,16 +90,16 @@ func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []
 		topic, fault := d.find(ctx, may, &it)
 		switch first, again := at[topic.ID]; {
 		case !fault.OK():
-			if it.fault.OK() {
-				it.fault = fault
+			if it.failure.OK() {
+				it.failure = fault
 			}
 		case again:
-			kept[first] = item{name: &topic.Name, id: topic.ID, fault: topicadmin.Refuse(kerr.InvalidRequest,
+			kept[first] = item{name: &topic.Name, id: topic.ID, failure: topicadmin.Refuse(kerr.InvalidRequest,
 				"The provided topic name maps to an ID that was already supplied.")}
 			continue
 		default:
 			at[topic.ID] = len(kept)
-			if it.fault.OK() {
+			if it.failure.OK() {
 				it.name, it.id, it.partitions = &topic.Name, topic.ID, topic.Partitions
 			}
 		}
@@ -112,7 +112,7 @@ func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []
 // the same error whether or not a named topic exists. If deletion by ID is denied, the topic's
 // name is returned only to a caller that may describe it.
 func (d deleter) find(ctx context.Context, may *permissions, it *item) (backend.Topic, topicadmin.Fault) {
-	quiet := !it.fault.OK()
+	quiet := !it.failure.OK()
 	if it.name != nil {
 		describe, remove := may.of(ctx, *it.name, quiet)
 		if !describe {

@@ -55,14 +55,14 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	if err := call.Reserve(ctx, int64(len(req.Groups))*groupMemory); err != nil {
 		return nil, err
 	}
-	ids, denied := visible(ctx, call, lists.Distinct(req.Groups))
+	ids, denied := splitByPermission(ctx, call, lists.Distinct(req.Groups))
 	sizer := newSizer(req.Version, len(ids)+len(denied), call)
-	if err := sizer.refuse(denied); err != nil {
+	if err := sizer.addDenied(denied); err != nil {
 		return nil, err
 	}
-	found, err := d.groups.Describe(ctx, ids, sizer.bill())
+	found, err := d.groups.Describe(ctx, ids, sizer.budget())
 	if errors.Is(err, coordinator.ErrTooLarge) {
-		return nil, fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d: %w", sizer.tooLarge(), call.MaxFrame, err)
+		return nil, fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d: %w", sizer.rejectedSize(), call.MaxFrame, err)
 	}
 	if err != nil {
 		return nil, err
@@ -82,8 +82,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	return resp, nil
 }
 
-// visible splits ids into those of groups that the caller may describe, and others.
-func visible(ctx context.Context, call handler.Call, ids []string) (shown, denied []string) {
+// splitByPermission splits ids into those of groups that the caller may describe, and others.
+func splitByPermission(ctx context.Context, call handler.Call, ids []string) (shown, denied []string) {
 	if call.Access == nil {
 		return ids, nil
 	}

@@ -26,7 +26,7 @@ const (
 type sizer struct {
 	version int16
 	call    handler.Call
-	frame   int64 // size of the response without the groups that the coordinator describes
+	base    int64 // size of the response without the groups that the coordinator describes
 	sum     int64 // size of the groups measured so far in the current pass
 	members int64
 }
@@ -38,28 +38,28 @@ func newSizer(version int16, groups int, call handler.Call) *sizer {
 	if version >= 1 {
 		frame += 4 // throttle
 	}
-	return &sizer{version: version, call: call, frame: frame}
+	return &sizer{version: version, call: call, base: frame}
 }
 
-// refuse adds the entries of groups that the caller may not describe. It fails if those alone
+// addDenied adds the entries of groups that the caller may not describe. It fails if those alone
 // exceed the frame limit, because the coordinator checks the limit only for the other groups,
 // and there may be none.
-func (t *sizer) refuse(ids []string) error {
+func (t *sizer) addDenied(ids []string) error {
 	for _, id := range ids {
-		t.frame += groupSize(t.version, &coordinator.Lengths{Group: id})
+		t.base += groupSize(t.version, &coordinator.Lengths{Group: id})
 	}
-	if limit := int64(t.call.MaxFrame); len(ids) > 0 && t.frame > limit {
-		return fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d", t.frame, limit)
+	if limit := int64(t.call.MaxFrame); len(ids) > 0 && t.base > limit {
+		return fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d", t.base, limit)
 	}
 	return nil
 }
 
-// bill returns the size limit and the callbacks for the coordinator. It calls Price to get each
+// budget returns the size limit and the callbacks for the coordinator. It calls Price to get each
 // group's encoded size, and Reserve with their sum. The coordinator counts only groups, so Limit
 // excludes the rest of the response.
-func (t *sizer) bill() coordinator.Bill {
+func (t *sizer) budget() coordinator.Bill {
 	return coordinator.Bill{
-		Limit: int64(t.call.MaxFrame) - t.frame,
+		Limit: int64(t.call.MaxFrame) - t.base,
 		Price: func(l coordinator.Lengths) int64 {
 			wireSize := groupSize(t.version, &l)
 			t.sum += wireSize
@@ -70,15 +70,15 @@ func (t *sizer) bill() coordinator.Bill {
 		// pass that copies them.
 		Reserve: func(ctx context.Context, sum int64) error {
 			t.sum = 0
-			return t.call.Reserve(ctx, t.frame+sum+t.members*memberMemory)
+			return t.call.Reserve(ctx, t.base+sum+t.members*memberMemory)
 		},
 	}
 }
 
-// tooLarge returns a lower bound for the size of a response that the coordinator rejected. The
+// rejectedSize returns a lower bound for the size of a response that the coordinator rejected. The
 // coordinator stops measuring at the group that crosses the limit.
-func (t *sizer) tooLarge() int64 {
-	return max(t.frame+t.sum, int64(t.call.MaxFrame)+1)
+func (t *sizer) rejectedSize() int64 {
+	return max(t.base+t.sum, int64(t.call.MaxFrame)+1)
 }
 
 // groupSize returns the encoded size of one group.

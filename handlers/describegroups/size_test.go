@@ -73,7 +73,7 @@ func lengthsOf(d coordinator.Description) coordinator.Lengths {
 
 // priced returns the response size that the handler computes.
 func priced(version int16, found []coordinator.Description) int64 {
-	sum := newSizer(version, len(found), handler.Call{}).frame
+	sum := newSizer(version, len(found), handler.Call{}).base
 	for _, d := range found {
 		l := lengthsOf(d)
 		sum += groupSize(version, &l)
@@ -137,7 +137,7 @@ func TestLengthsFollowChanges(t *testing.T) {
 			l.InstanceIDs.Add(-1, -1)
 		}
 		for v := int16(0); v <= 6; v++ {
-			frame := newSizer(v, 1, handler.Call{}).frame
+			frame := newSizer(v, 1, handler.Call{}).base
 			if want, got := encodedSize(v, []coordinator.Description{d}), frame+groupSize(v, &l); want != got {
 				t.Fatalf("v%d: encoded to %d bytes, priced at %d", v, want, got)
 			}
@@ -156,9 +156,9 @@ func TestPriceOfRefusedGroups(t *testing.T) {
 		}
 		size := handlertest.Size(resp, v)
 		fits := newSizer(v, len(ids), handler.Call{MaxFrame: size})
-		require.NoError(t, fits.refuse(ids), "v%d", v)
-		require.EqualValues(t, size, fits.frame, "v%d", v)
-		require.Error(t, newSizer(v, len(ids), handler.Call{MaxFrame: size - 1}).refuse(ids), "v%d", v)
+		require.NoError(t, fits.addDenied(ids), "v%d", v)
+		require.EqualValues(t, size, fits.base, "v%d", v)
+		require.Error(t, newSizer(v, len(ids), handler.Call{MaxFrame: size - 1}).addDenied(ids), "v%d", v)
 	}
 }
 
@@ -166,9 +166,9 @@ func TestPriceOfRefusedGroups(t *testing.T) {
 func TestTooLargeNamesTheSizeThatWasFound(t *testing.T) {
 	t.Parallel()
 	sizer := newSizer(0, 1, handler.Call{MaxFrame: 100})
-	bill := sizer.bill()
+	bill := sizer.budget()
 	wireSize := bill.Price(coordinator.Lengths{Group: strings.Repeat("g", 200)})
-	require.Equal(t, sizer.frame+wireSize, sizer.tooLarge())
+	require.Equal(t, sizer.base+wireSize, sizer.rejectedSize())
 	require.NoError(t, bill.Reserve(context.Background(), wireSize))
-	require.Equal(t, int64(101), sizer.tooLarge(), "nothing priced yet: only that it is above the limit is known")
+	require.Equal(t, int64(101), sizer.rejectedSize(), "nothing priced yet: only that it is above the limit is known")
 }

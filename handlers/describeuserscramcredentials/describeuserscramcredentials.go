@@ -53,7 +53,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *request
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationDescribe) {
 		return d.denied(resp, req), nil
 	}
-	users, err := d.chosen(ctx, req)
+	users, err := d.requestedUsers(ctx, req)
 	if err != nil {
 		resp.ErrorCode = kerr.UnknownServerError.Code
 		return resp, nil
@@ -76,9 +76,9 @@ func (d describer) denied(resp *response, req *request) *response {
 	return resp
 }
 
-// chosen returns one result for each distinct requested user, or for all users if the request
+// requestedUsers returns one result for each distinct requested user, or for all users if the request
 // names none.
-func (d describer) chosen(ctx context.Context, req *request) ([]result, error) {
+func (d describer) requestedUsers(ctx context.Context, req *request) ([]result, error) {
 	if len(req.Users) == 0 {
 		return d.all(ctx)
 	}

@@ -93,10 +93,10 @@ func (w *fetchState) backOff(ctx context.Context, wait time.Duration) {
 // poll counts the readable bytes, and reports whether the response is due.
 func (w *fetchState) poll(ctx context.Context) bool {
 	if w.session != nil {
-		w.admitPending(ctx)
+		w.addPending(ctx)
 	}
 	w.countAll(ctx)
-	live, total := w.idle(), int64(0)
+	live, total := w.idlePartitions(), int64(0)
 	for i := range w.entries {
 		e := &w.entries[i]
 		if !e.live() {
@@ -105,7 +105,7 @@ func (w *fetchState) poll(ctx context.Context) bool {
 		err := e.countErr
 		// A session's partition has nothing to read, so ask the store to report its next change.
 		// Then count again, to catch an append that came just before the watch began.
-		if err == nil && e.available == 0 && e.cached != nil && w.session.watch(e.cached, e.partition, w.store, w.callbacks) {
+		if err == nil && e.available == 0 && e.inSession != nil && w.session.watch(e.inSession, e.partition, w.store, w.callbacks) {
 			err = w.count(ctx, e)
 		}
 		if err != nil {
@@ -148,7 +148,7 @@ func (w *fetchState) count(ctx context.Context, e *entry) (err error) {
 		return err
 	}
 	// One batch is returned even if the limits are 0, so always count at least one byte.
-	e.available, e.bounds, err = w.store.Available(ctx, e.partition, e.ask.FetchOffset, int64(max(1, e.limit())))
+	e.available, e.bounds, err = w.store.Available(ctx, e.partition, e.requested.FetchOffset, int64(max(1, e.limit())))
 	if err == nil && w.committed {
 		err = w.countCommitted(ctx, e)
 	}

@@ -211,11 +211,11 @@ func (c *cache) checkIn(s *slot, keep bool) {
 	}
 }
 
-// withhold is called when quota throttling replaces a session's latest response with an empty one.
-// It makes the session report the same partitions again, and returns the session ID for the empty
-// response. If that was the session's first response, it closes the session and returns 0, because
-// an empty response cannot start a session.
-func (c *cache) withhold(id int32) int32 {
+// retractResponse is called when quota throttling replaces a session's latest response with an
+// empty one. It makes the session report the same partitions again, and returns the session ID for
+// the empty response. If that was the session's first response, it closes the session and returns
+// 0, because an empty response cannot start a session.
+func (c *cache) retractResponse(id int32) int32 {
 	c.mu.Lock()
 	defer c.unlock()
 	switch s := c.slots[id]; {

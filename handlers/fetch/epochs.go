@@ -59,9 +59,9 @@ func (w *fetchState) checkEpochs(ctx context.Context, e *entry) {
 		w.fail(e, err)
 		return
 	}
-	last := e.ask.LastFetchedEpoch
+	last := e.requested.LastFetchedEpoch
 	e.epoch = current
-	e.code = errcode.LeaderEpoch(max(e.ask.CurrentLeaderEpoch, -1), current)
+	e.code = errcode.LeaderEpoch(max(e.requested.CurrentLeaderEpoch, -1), current)
 	switch {
 	case e.code != 0:
 	case last > current:
@@ -81,14 +81,14 @@ func (w *fetchState) checkEpochs(ctx context.Context, e *entry) {
 // findDivergence sets e.diverging if the client's position is not in the log's
 // history (KIP-595).
 func (w *fetchState) findDivergence(ctx context.Context, e *entry) error {
-	end, err := w.epochs.EpochEnd(ctx, e.partition, e.ask.LastFetchedEpoch)
-	if err != nil || end.Epoch == e.ask.LastFetchedEpoch && end.Offset >= e.ask.FetchOffset {
+	end, err := w.epochs.EpochEnd(ctx, e.partition, e.requested.LastFetchedEpoch)
+	if err != nil || end.Epoch == e.requested.LastFetchedEpoch && end.Offset >= e.requested.FetchOffset {
 		return err
 	}
 	if e.bounds, err = w.store.Bounds(ctx, e.partition); err != nil {
 		return err
 	}
-	if e.ask.FetchOffset < e.bounds.Start {
+	if e.requested.FetchOffset < e.bounds.Start {
 		return backend.ErrOffsetOutOfRange
 	}
 	e.diverging = &end
@@ -135,7 +135,7 @@ func (e *entry) fromLog() bool { return e.code == 0 || e.code == kerr.OffsetOutO
 
 // fence sets FENCED_LEADER_EPOCH, unless the client sent no leader epoch.
 func (e *entry) fence() {
-	if e.ask.CurrentLeaderEpoch >= 0 {
+	if e.requested.CurrentLeaderEpoch >= 0 {
 		e.code = kerr.FencedLeaderEpoch.Code
 	}
 }

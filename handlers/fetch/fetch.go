@@ -75,7 +75,7 @@ func (h *fetchHandler) is(other handler.Handler) bool {
 func (f fetcher) handler() handler.Handler {
 	return handler.New(4, 18, guard.Of(new(kmsg.FetchRequest)), handler.CloseConnection, f.fetch,
 		handler.Sized(size), handler.Parts(records), handler.Uses(security.FetchedBytes),
-		handler.WhenReceived(noteFingerprint), handler.WhenThrottled(f.throttled), handler.Authorizes(
+		handler.WhenReceived(saveFingerprint), handler.WhenThrottled(f.throttled), handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationClusterAction, Resource: kmsg.ACLResourceTypeCluster,
 				Code: kerr.TopicAuthorizationFailed.Code, When: "the request is from a broker (it has a replica id)",
@@ -115,7 +115,7 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 		// from the session's pending list without putting them back, so they would be missed.
 		defer func() { f.sessions.checkIn(slot, resp != nil && resp.ErrorCode == 0) }()
 		w.session = slot.session
-		w.admitPending(ctx)
+		w.addPending(ctx)
 	case code != 0 || isIncremental(req): // with code 0, the client has removed all partitions from its session
 		resp = kmsg.NewPtrFetchResponse()
 		resp.ErrorCode = code
@@ -162,7 +162,7 @@ func (w *fetchState) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	w.findLastStable(ctx)
 	w.recheckEpochs()
 	if w.session != nil {
-		w.settle(isIncremental(w.req))
+		w.updateSession(isIncremental(w.req))
 	}
 	w.respond(resp)
 	return resp, nil
@@ -182,7 +182,7 @@ func (w *fetchState) sizeLimit() int {
 // topics: the records wait until the client may have them.
 func (f fetcher) throttled(withheld *kmsg.FetchResponse) *kmsg.FetchResponse {
 	resp := kmsg.NewPtrFetchResponse()
-	resp.ErrorCode, resp.SessionID = withheld.ErrorCode, f.sessions.withhold(withheld.SessionID)
+	resp.ErrorCode, resp.SessionID = withheld.ErrorCode, f.sessions.retractResponse(withheld.SessionID)
 	return resp
 }
 
@@ -195,7 +195,7 @@ func records(resp *kmsg.FetchResponse, each func(*[]byte)) {
 	}
 }
 
-// size is about the length of an encoded response: 50 bytes for each partition, and
+// size estimates the length of an encoded response: 50 bytes for each partition, and
 // what it holds of records and aborted transactions.
 func size(resp *kmsg.FetchResponse) int {
 	n := 1 << 10
@@ -203,7 +203,7 @@ func size(resp *kmsg.FetchResponse) int {
 		n += 16 + len(resp.Brokers[i].Host)
 	}
 	for _, t := range resp.Topics {
-		n += perTopic + len(t.Topic)
+		n += topicOverhead + len(t.Topic)
 		for i := range t.Partitions {
 			n += 50 + len(t.Partitions[i].RecordBatches) + abortedSize*len(t.Partitions[i].AbortedTransactions)
 		}

@@ -8,52 +8,52 @@ import (
 
 // This file connects one Fetch request to its fetch session (KIP-227). A session's partition is
 // "pending" if it may have something new for the client, and "idle" otherwise. A request creates
-// entries only for the pending partitions (admitPending), serves them like any others, and then
-// writes the outcome back to the session (settle).
+// entries only for the pending partitions (addPending), serves them like any others, and then
+// writes the outcome back to the session (updateSession).
 
-// admitPending adds the session's pending partitions to the request's entries.
-func (w *fetchState) admitPending(ctx context.Context) {
+// addPending adds the session's pending partitions to the request's entries.
+func (w *fetchState) addPending(ctx context.Context) {
 	pending, closed := w.session.takePending()
 	w.failed = w.failed || closed
 	resolved := len(w.entries)
 	w.entries = slices.Grow(w.entries, len(pending))
 	for _, p := range pending {
-		w.admit(p)
+		w.addEntry(p)
 	}
 	w.resolve(ctx, resolved)
 }
 
-// admit adds an entry for a partition of the session, unless it has one.
-func (w *fetchState) admit(p *sessionPartition) {
+// addEntry adds an entry for a partition of the session, unless it has one.
+func (w *fetchState) addEntry(p *sessionPartition) {
 	t, fetch := p.topic, w.session.fetches
 	if t == nil || p.fetch == fetch {
 		return
 	}
 	if t.fetch != fetch {
 		t.fetch, t.index = fetch, len(w.topics)
-		w.topics = append(w.topics, topic{key: t.key, cached: t})
+		w.topics = append(w.topics, topic{key: t.key, inSession: t})
 	}
 	p.fetch = fetch
-	w.entries = append(w.entries, entry{topic: t.index, ask: p.ask, cached: p})
+	w.entries = append(w.entries, entry{topic: t.index, requested: p.requested, inSession: p})
 }
 
-// admitIfChanged adds entries for all of the session's partitions of a topic, if the topic's lookup
-// failed, or the topic was recreated or has a new leader epoch. The client must hear of that for
+// addTopicIfChanged adds entries for all of the session's partitions of a topic, if the topic's lookup
+// failed, or the topic was recreated or has a new leader epoch. The client must be told for
 // idle partitions too.
-func (w *fetchState) admitIfChanged(t topic) {
-	if t.err == nil && t.leader == t.cached.leader {
+func (w *fetchState) addTopicIfChanged(t topic) {
+	if t.err == nil && t.leader == t.inSession.leader {
 		return
 	}
-	t.cached.leader = t.leader
-	for p := range t.cached.partitions.values {
+	t.inSession.leader = t.leader
+	for p := range t.inSession.partitions.values {
 		p.unwatch()
-		w.admit(p)
+		w.addEntry(p)
 	}
 }
 
-// idle returns how many partitions of the session have no entry in this request. Those have no
-// error, so the request may wait for records in them.
-func (w *fetchState) idle() int {
+// idlePartitions returns how many partitions of the session have no entry in this request. Those
+// have no error, so the request may wait for records in them.
+func (w *fetchState) idlePartitions() int {
 	if w.session == nil {
 		return 0
 	}
@@ -62,7 +62,7 @@ func (w *fetchState) idle() int {
 
 // sortByRank puts the entries into the session's order.
 func (w *fetchState) sortByRank() {
-	slices.SortFunc(w.entries, func(a, b entry) int { return cmp.Compare(a.cached.rank, b.cached.rank) })
+	slices.SortFunc(w.entries, func(a, b entry) int { return cmp.Compare(a.inSession.rank, b.inSession.rank) })
 }
 
 // reserveResponse charges the memory budget for the partitions of an incremental response. A
@@ -77,14 +77,14 @@ func (w *fetchState) reserveResponse(ctx context.Context) error {
 	return w.call.Reserve(ctx, int64(perStruct*len(w.entries)+2*w.overhead()))
 }
 
-// settle stores the outcome of the request in the session. For an incremental response, it
+// updateSession stores the outcome of the request in the session. For an incremental response, it
 // drops the entries that would tell the client nothing new.
-func (w *fetchState) settle(incremental bool) {
+func (w *fetchState) updateSession(incremental bool) {
 	s, kept := w.session, w.entries[:0]
 	s.reported = nil
 	for i := range w.entries {
 		e := &w.entries[i]
-		p, now := e.cached, w.offsets(e)
+		p, now := e.inSession, w.offsets(e)
 		if e.code != 0 {
 			p.unwatch()
 		}
@@ -108,5 +108,5 @@ func (w *fetchState) caughtUp(e *entry) bool {
 	if w.committed {
 		end = w.lastStable(e)
 	}
-	return e.diverging == nil && e.available == 0 && e.ask.FetchOffset >= end
+	return e.diverging == nil && e.available == 0 && e.requested.FetchOffset >= end
 }

@@ -40,7 +40,7 @@ func (w *fetchState) countCommitted(ctx context.Context, e *entry) (err error) {
 		return err
 	}
 	e.bounds = e.stable.Bounds
-	if e.ask.FetchOffset >= e.stable.LastStable {
+	if e.requested.FetchOffset >= e.stable.LastStable {
 		e.available = 0
 	}
 	if e.available == 0 || e.stable.LastStable == e.stable.End {
@@ -51,7 +51,7 @@ func (w *fetchState) countCommitted(ctx context.Context, e *entry) (err error) {
 	if err != nil {
 		return err
 	}
-	all, _, err := w.store.Available(ctx, e.partition, e.ask.FetchOffset, undecided+limit)
+	all, _, err := w.store.Available(ctx, e.partition, e.requested.FetchOffset, undecided+limit)
 	e.available = max(all-undecided, 1)
 	return err
 }

@@ -40,8 +40,8 @@ type topicKey struct {
 
 // topic is one topic of a request and the outcome of its lookup.
 type topic struct {
-	key    topicKey
-	cached *sessionTopic // nil without a session
+	key       topicKey
+	inSession *sessionTopic // nil without a session
 
 	lookedUp   bool
 	leader     leader
@@ -52,8 +52,8 @@ type topic struct {
 // entry is one partition of a request and its outcome.
 type entry struct {
 	topic     int // index in fetchState.topics
-	ask       position
-	cached    *sessionPartition // nil without a session
+	requested position
+	inSession *sessionPartition // nil without a session
 	partition backend.Partition
 	epoch     int32 // its leader epoch when the entry was resolved
 
@@ -72,13 +72,13 @@ type entry struct {
 }
 
 // limit is how many bytes the client takes from the partition.
-func (e *entry) limit() int { return max(0, int(e.ask.PartitionMaxBytes)) }
+func (e *entry) limit() int { return max(0, int(e.requested.PartitionMaxBytes)) }
 
 // live reports whether the partition is to be read.
 func (e *entry) live() bool { return e.code == 0 && e.diverging == nil }
 
 // watched reports whether the backend reports the partition's changes to the session.
-func (e *entry) watched() bool { return e.cached != nil && e.cached.stopWatch != nil }
+func (e *entry) watched() bool { return e.inSession != nil && e.inSession.stopWatch != nil }
 
 // fetchState is the state of one in-flight request. It holds each partition once, in order of
 // first appearance; if the request repeats a partition, the last entry wins. With a session,
@@ -126,9 +126,9 @@ func (w *fetchState) plan() {
 		for j := range t.Partitions {
 			p := positionOf(&t.Partitions[j])
 			if n, first := once.Partition(at, p.Partition); first {
-				w.entries = append(w.entries, entry{topic: at, ask: p})
+				w.entries = append(w.entries, entry{topic: at, requested: p})
 			} else {
-				w.entries[n].ask = p
+				w.entries[n].requested = p
 			}
 		}
 	}
@@ -147,7 +147,7 @@ func (w *fetchState) resolve(ctx context.Context, from int) {
 	}
 	broker := fromBroker(w.req)
 	denied := broker && !w.call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction)
-	for i := from; i < len(w.entries); i++ { // admitIfChanged appends entries
+	for i := from; i < len(w.entries); i++ { // addTopicIfChanged appends entries
 		t := &w.topics[w.entries[i].topic]
 		if !t.lookedUp {
 			t.lookedUp, t.err = true, errDenied
@@ -156,18 +156,18 @@ func (w *fetchState) resolve(ctx context.Context, from int) {
 				found, t.err = w.lookUp(ctx, t.key, !broker)
 				t.leader, t.partitions = leader{found.ID, w.epochs.LeaderEpoch(found.ID)}, found.Partitions
 			}
-			if t.cached != nil {
-				w.admitIfChanged(*t)
+			if t.inSession != nil {
+				w.addTopicIfChanged(*t)
 			}
 		}
 		e := &w.entries[i]
-		e.partition = backend.Partition{Topic: t.leader.topic, Index: e.ask.Partition}
+		e.partition = backend.Partition{Topic: t.leader.topic, Index: e.requested.Partition}
 		switch {
 		case errors.Is(t.err, errDenied):
 			e.code = kerr.TopicAuthorizationFailed.Code
 		case t.err != nil:
 			w.fail(e, t.err)
-		case e.ask.Partition < 0 || e.ask.Partition >= t.partitions:
+		case e.requested.Partition < 0 || e.requested.Partition >= t.partitions:
 			w.fail(e, backend.ErrUnknownPartition)
 		case broker: // no gateway has followers
 			e.code, w.failed = kerr.NotLeaderForPartition.Code, true
@@ -216,14 +216,14 @@ func (w *fetchState) fail(e *entry, err error) {
 }
 
 // Upper bounds for the encoded parts of a response in bytes, excluding records and names.
-const perResponse, perTopic, perPartition = 32, 32, 64
+const responseOverhead, topicOverhead, partitionOverhead = 32, 32, 64
 
 // overhead returns an upper bound for the response size, excluding records and aborted transactions.
 func (w *fetchState) overhead() int {
-	n := perResponse + len(w.entries)*perPartition + w.leaders.HintsSize(w.call.Listener.Name)
+	n := responseOverhead + len(w.entries)*partitionOverhead + w.leaders.HintsSize(w.call.Listener.Name)
 	for i := range w.entries {
 		if w.startsTopic(i) {
-			n += perTopic + len(w.topics[w.entries[i].topic].key.name)
+			n += topicOverhead + len(w.topics[w.entries[i].topic].key.name)
 		}
 	}
 	return n
@@ -259,7 +259,7 @@ func (w *fetchState) respond(resp *kmsg.FetchResponse) {
 			out = append(out, t)
 		}
 		p := kmsg.NewFetchResponseTopicPartition()
-		p.Partition, p.ErrorCode = e.ask.Partition, e.code
+		p.Partition, p.ErrorCode = e.requested.Partition, e.code
 		o := w.offsets(e)
 		p.HighWatermark, p.LastStableOffset, p.LogStartOffset = o.end, o.lastStable, o.start
 		p.RecordBatches = []byte{} // null would be legal, but Kafka never sends it

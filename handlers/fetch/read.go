@@ -27,7 +27,7 @@ import (
 // the connection.
 func (w *fetchState) read(ctx context.Context) error {
 	memory := w.call.ElasticMemory()
-	buf, err := memory.BufferUpTo(ctx, w.counted())
+	buf, err := memory.BufferUpTo(ctx, w.bufferSize())
 	if err != nil {
 		return err
 	}
@@ -62,17 +62,17 @@ func (s *space) next(e *entry) (backend.Read, bool) {
 	if s.first {
 		n = max(n, s.firstBatch)
 	}
-	r := backend.Read{Partition: e.partition, Offset: e.ask.FetchOffset, MaxBytes: n, AtLeastOne: s.first, Buf: s.buf[:n:n]}
+	r := backend.Read{Partition: e.partition, Offset: e.requested.FetchOffset, MaxBytes: n, AtLeastOne: s.first, Buf: s.buf[:n:n]}
 	return r, e.code == 0 && e.available > 0 && (n > 0 || s.first)
 }
 
 // take records that n bytes of records were added to the response.
 func (s *space) take(n int) { s.left, s.first = max(0, s.left-n), s.first && n == 0 }
 
-// reading is one read of a partition, with its result.
-type reading struct {
+// partitionRead is one read of a partition, with its result.
+type partitionRead struct {
 	entry   *entry
-	ask     backend.Read
+	request backend.Read
 	records []byte
 	bounds  backend.Bounds
 	err     error
@@ -82,13 +82,13 @@ type reading struct {
 }
 
 // run reads the records from the store, unless a file range already provides them.
-func (r *reading) run(ctx context.Context, logs backend.Logs) {
+func (r *partitionRead) run(ctx context.Context, logs backend.Logs) {
 	if r.rangeSize == 0 {
-		r.records, r.bounds, r.err = logs.Read(ctx, r.ask)
+		r.records, r.bounds, r.err = logs.Read(ctx, r.request)
 	}
 }
 
-func (r *reading) size() int { return cmp.Or(r.rangeSize, len(r.records)) }
+func (r *partitionRead) size() int { return cmp.Or(r.rangeSize, len(r.records)) }
 
 // fill reads the entries, up to the size limits of the request and of each partition. If there is
 // not enough memory for the first batch, it keeps no records and returns that batch's size as
@@ -98,17 +98,17 @@ func (w *fetchState) fill(ctx context.Context, s space) (needed int, err error) 
 	// Read concurrently if the store supports it. Continue one by one with the remaining entries
 	// only if the concurrent reads found no records.
 	if w.readers > 1 && len(entries) > 1 {
-		if entries, needed, err = w.fillAtOnce(ctx, &s); needed > 0 || err != nil || !s.first {
+		if entries, needed, err = w.fillConcurrently(ctx, &s); needed > 0 || err != nil || !s.first {
 			return needed, err
 		}
 	}
 	for i := range entries {
 		e := &entries[i]
-		ask, ok := s.next(e)
+		request, ok := s.next(e)
 		if !ok {
 			continue
 		}
-		r := reading{entry: e, ask: ask}
+		r := partitionRead{entry: e, request: request}
 		w.readRange(ctx, &r)
 		r.run(ctx, w.store)
 		if needed, err = w.accept(ctx, &s, &r); needed > 0 || err != nil {
@@ -119,32 +119,32 @@ func (w *fetchState) fill(ctx context.Context, s space) (needed int, err error) 
 		if r.rangeSize > 0 {
 			s.buf = s.buf[:len(s.buf)-r.rangeSize]
 		} else {
-			s.buf = s.buf[min(len(e.records), ask.MaxBytes):]
+			s.buf = s.buf[min(len(e.records), request.MaxBytes):]
 		}
 	}
 	return 0, nil
 }
 
-// fillAtOnce gives each entry a slice of the buffer, in request order, and then reads the entries
+// fillConcurrently gives each entry a slice of the buffer, in request order, and then reads the entries
 // concurrently. rest holds the entries for which no room was left. needed and err are as for fill.
-func (w *fetchState) fillAtOnce(ctx context.Context, s *space) (rest []entry, needed int, err error) {
-	var readings []reading
+func (w *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []entry, needed int, err error) {
+	var reads []partitionRead
 	rest = w.entries
 	for undivided := *s; len(rest) > 0 && (undivided.first || min(undivided.left, len(undivided.buf)) > 0); rest = rest[1:] {
-		if ask, ok := undivided.next(&rest[0]); ok {
-			readings = append(readings, reading{entry: &rest[0], ask: ask})
-			w.readRange(ctx, &readings[len(readings)-1])
-			undivided.buf, undivided.left, undivided.first = undivided.buf[ask.MaxBytes:], undivided.left-ask.MaxBytes, false
+		if request, ok := undivided.next(&rest[0]); ok {
+			reads = append(reads, partitionRead{entry: &rest[0], request: request})
+			w.readRange(ctx, &reads[len(reads)-1])
+			undivided.buf, undivided.left, undivided.first = undivided.buf[request.MaxBytes:], undivided.left-request.MaxBytes, false
 		}
 	}
 	logs := w.store
-	fanout.Each(ctx, w.readers, readings, func(ctx context.Context, r *reading) { r.run(ctx, logs) })
-	for i := range readings {
-		r := &readings[i]
-		if s.first && !r.ask.AtLeastOne && len(r.records) == 0 && r.err == nil {
+	fanout.Each(ctx, w.readers, reads, func(ctx context.Context, r *partitionRead) { r.run(ctx, logs) })
+	for i := range reads {
+		r := &reads[i]
+		if s.first && !r.request.AtLeastOne && len(r.records) == 0 && r.err == nil {
 			// The earlier partitions returned nothing, so this one has the response's first batch.
 			// That batch did not fit its slice, so read again without the limit.
-			r.ask.AtLeastOne = true
+			r.request.AtLeastOne = true
 			r.run(ctx, logs)
 		}
 		if !s.first && r.size() > s.left {
@@ -161,7 +161,7 @@ func (w *fetchState) fillAtOnce(ctx context.Context, s *space) (rest []entry, ne
 // accept stores the result of a read in its entry, and subtracts the records from s. For
 // read_committed, it first drops the records from the last stable offset on. needed and err are as
 // for fill.
-func (w *fetchState) accept(ctx context.Context, s *space, r *reading) (needed int, err error) {
+func (w *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (needed int, err error) {
 	e, records := r.entry, r.records
 	if r.rangeSize > 0 {
 		e.records, e.bounds = records, r.bounds
@@ -183,7 +183,7 @@ func (w *fetchState) accept(ctx context.Context, s *space, r *reading) (needed i
 	records = w.markGap(ctx, s, e, records)
 	// The first batch may be larger than its slice of the buffer. Charge the excess to the memory
 	// budget, at twice its size like any buffer.
-	if more := len(records) - r.ask.MaxBytes; more > 0 {
+	if more := len(records) - r.request.MaxBytes; more > 0 {
 		switch reserved, err := s.memory.TryReserve(ctx, 2*int64(more)); {
 		case err != nil:
 			return 0, err
@@ -194,7 +194,7 @@ func (w *fetchState) accept(ctx context.Context, s *space, r *reading) (needed i
 		// an empty one on every retry. So return only a part of the batch.
 		if burst := w.call.MaxBytes(); len(records) > burst {
 			// In a compacted batch, that part may have no records, so check for a gap again.
-			records = w.markGap(ctx, s, e, split(ctx, s.memory, records, e.ask.FetchOffset, burst/2))
+			records = w.markGap(ctx, s, e, split(ctx, s.memory, records, e.requested.FetchOffset, burst/2))
 		}
 	}
 	w.epochs.hideEpochs(records)
@@ -208,7 +208,7 @@ func (w *fetchState) accept(ctx context.Context, s *space, r *reading) (needed i
 // replaces them with a synthetic transaction marker, which all clients skip; see package gapmarker.
 // Otherwise it only removes the empty batches.
 func (w *fetchState) markGap(ctx context.Context, s *space, e *entry, records []byte) []byte {
-	if gap := gapmarker.For(ctx, w.req.Version, records, e.ask.FetchOffset); gap != nil {
+	if gap := gapmarker.For(ctx, w.req.Version, records, e.requested.FetchOffset); gap != nil {
 		if records, e.aborted = gap, nil; !s.first && len(gap) > min(e.limit(), s.left) {
 			records = nil
 		}
@@ -216,10 +216,10 @@ func (w *fetchState) markGap(ctx context.Context, s *space, e *entry, records []
 	return gapmarker.RemoveEmpty(records)
 }
 
-// counted returns the buffer size that the response needs: the bytes last counted as available,
+// bufferSize returns the buffer size that the response needs: the bytes last counted as available,
 // capped by the limits of each partition and of the request. It does not include the excess of an
 // oversized first batch.
-func (w *fetchState) counted() int {
+func (w *fetchState) bufferSize() int {
 	sum := int64(0)
 	for i := range w.entries {
 		if e := &w.entries[i]; e.code == 0 {

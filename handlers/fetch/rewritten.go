@@ -30,8 +30,8 @@ type fingerprintKey struct{}
 
 var fingerprintSeed = maphash.MakeSeed()
 
-// noteFingerprint records what the client sent, before any middleware runs.
-func noteFingerprint(ctx context.Context, req *kmsg.FetchRequest) context.Context {
+// saveFingerprint records what the client sent, before any middleware runs.
+func saveFingerprint(ctx context.Context, req *kmsg.FetchRequest) context.Context {
 	if req.SessionEpoch == finalEpoch {
 		return ctx
 	}

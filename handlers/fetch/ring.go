@@ -5,9 +5,9 @@ import "slices"
 // ring is a map whose values can also be visited round-robin, with next. A fetch session uses it to
 // recheck a few of its topics and partitions on each request. The zero value is empty.
 type ring[K comparable, V any] struct {
-	index map[K]int
-	items []ringItem[K, V]
-	turn  int
+	index  map[K]int
+	items  []ringItem[K, V]
+	cursor int
 }
 
 type ringItem[K comparable, V any] struct {
@@ -57,8 +57,8 @@ func (r *ring[K, V]) shrink() {
 
 // next returns the value whose turn it is. The ring must not be empty.
 func (r *ring[K, V]) next() V {
-	r.turn = (r.turn + 1) % len(r.items)
-	return r.items[r.turn].value
+	r.cursor = (r.cursor + 1) % len(r.items)
+	return r.items[r.cursor].value
 }
 
 func (r *ring[K, V]) values(yield func(V) bool) {

@@ -20,7 +20,7 @@ const recheckedTopics = 16
 // A partition is either pending or idle. A fetch checks only the pending ones. A partition
 // becomes idle when the client's offset is at the end of what it may read, and the backend
 // has agreed to report the next change. Sending records never makes a partition idle, so a
-// response that is lost, emptied or cut loses nothing.
+// response that is lost, emptied or truncated loses nothing.
 //
 // The cache lends a session to one request at a time. Only the fields below mu are shared.
 type session struct {
@@ -51,16 +51,16 @@ type sessionTopic struct {
 }
 
 type sessionPartition struct {
-	topic *sessionTopic // nil once the client has forgotten the partition
-	ask   position
-	rank  uint64  // read order: the lowest rank is read first
-	known offsets // what the client was last told
-	fetch uint64  // the last fetch that checked it
+	topic     *sessionTopic // nil once the client has forgotten the partition
+	requested position
+	rank      uint64  // read order: the lowest rank is read first
+	known     offsets // what the client was last told
+	fetch     uint64  // the last fetch that checked it
 
-	stopWatch func()      // nil unless the backend reports changes
-	refused   bool        // the backend has declined to report them
-	fired     atomic.Bool // the watch has reported a change
-	isPending bool        // guarded by session.mu
+	stopWatch     func()      // nil unless the backend reports changes
+	watchDeclined bool        // the backend has declined to report them
+	fired         atomic.Bool // the watch has reported a change
+	isPending     bool        // guarded by session.mu
 }
 
 // offsets are the offsets that a response reports for a partition.
@@ -93,26 +93,26 @@ func (s *session) update(req *kmsg.FetchRequest) {
 	}
 }
 
-func (s *session) put(key topicKey, ask position) {
+func (s *session) put(key topicKey, requested position) {
 	t, ok := s.topics.get(key)
 	if !ok {
 		t = &sessionTopic{key: key}
 		s.topics.add(key, t)
 		s.size.addTopics(1, key.name)
 	}
-	p, ok := t.partitions.get(ask.Partition)
+	p, ok := t.partitions.get(requested.Partition)
 	if !ok {
 		p = &sessionPartition{topic: t, known: unknownOffsets}
-		t.partitions.add(ask.Partition, p)
+		t.partitions.add(requested.Partition, p)
 		s.size.addPartitions(1)
 	}
 	// Move a partition to the end of the read order when its fetch offset changes, so that all
 	// partitions get a turn. If a plugin's filter cut a partition from the last response, its
 	// offset is unchanged, and it is now read before those that the client did receive.
-	if !ok || ask.FetchOffset != p.ask.FetchOffset {
+	if !ok || requested.FetchOffset != p.requested.FetchOffset {
 		s.moveToEnd(p)
 	}
-	p.ask = ask
+	p.requested = requested
 	s.markPending(p)
 }
 
@@ -199,7 +199,7 @@ func (s *session) release() { s.eachPartition((*sessionPartition).unwatch) }
 // started a new watch. A watch that has fired is replaced with a new one, because the backend may
 // have reloaded the partition, in which case the old watch never fires again.
 func (s *session) watch(p *sessionPartition, id backend.Partition, logs backend.Logs, callbacks backend.WatchCallbacks) bool {
-	if fired := p.fired.Swap(false); callbacks == nil || p.refused || p.stopWatch != nil && !fired {
+	if fired := p.fired.Swap(false); callbacks == nil || p.watchDeclined || p.stopWatch != nil && !fired {
 		return false
 	}
 	grown, stop := logs.Watch([]backend.Partition{id})
@@ -212,7 +212,7 @@ func (s *session) watch(p *sessionPartition, id backend.Partition, logs backend.
 	}
 	if !callbacks.OnChange(id, grown, changed) {
 		stop()
-		p.refused = true
+		p.watchDeclined = true
 		return false
 	}
 	p.stopWatch = stop
@@ -223,5 +223,5 @@ func (p *sessionPartition) unwatch() {
 	if p.stopWatch != nil {
 		p.stopWatch()
 	}
-	p.stopWatch, p.refused = nil, false
+	p.stopWatch, p.watchDeclined = nil, false
 }

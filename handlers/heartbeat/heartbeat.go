@@ -22,13 +22,13 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.HeartbeatResponse, code int
 
 // New returns the handler for the given coordinator.
 func New(groups coordinator.Heartbeater) handler.Handler {
-	return handler.New(0, 4, guard.Of(new(kmsg.HeartbeatRequest)), badRequest, beater{groups}.beat,
+	return handler.New(0, 4, guard.Of(new(kmsg.HeartbeatRequest)), badRequest, heartbeater{groups}.heartbeat,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 
-type beater struct{ groups coordinator.Heartbeater }
+type heartbeater struct{ groups coordinator.Heartbeater }
 
-func (b beater) beat(ctx context.Context, call handler.Call, req *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
+func (b heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
 	resp := kmsg.NewPtrHeartbeatResponse()
 	if !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code

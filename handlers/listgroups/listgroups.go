@@ -58,7 +58,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroup
 		return resp, nil
 	}
 	if !call.ShownCluster(ctx, kmsg.ACLOperationDescribe) {
-		found = shown(ctx, call, found)
+		found = visibleGroups(ctx, call, found)
 	}
 	if err := budget.Reserve(ctx, call, "ListGroups", responseSize(req.Version, found), int64(len(found))*groupMemory); err != nil {
 		return nil, err
@@ -66,9 +66,9 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroup
 	return buildResponse(found), nil
 }
 
-// shown returns the groups that the caller may describe. It returns a copy, because the input
+// visibleGroups returns the groups that the caller may describe. It returns a copy, because the input
 // slice is shared.
-func shown(ctx context.Context, call handler.Call, all []coordinator.Listing) []coordinator.Listing {
+func visibleGroups(ctx context.Context, call handler.Call, all []coordinator.Listing) []coordinator.Listing {
 	kept := make([]coordinator.Listing, 0, len(all))
 	for i := range all {
 		if call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, all[i].Group) {

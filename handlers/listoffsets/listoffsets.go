@@ -116,7 +116,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 		}
 	}
 	fanout.Each(ctx, l.readers, searches, func(ctx context.Context, s *search) {
-		resp.Topics[s.topic].Partitions[s.partition] = l.searchPartition(ctx, s.id, req.IsolationLevel, s.ask)
+		resp.Topics[s.topic].Partitions[s.partition] = l.searchPartition(ctx, s.id, req.IsolationLevel, s.requested)
 	})
 	return resp, ctx.Err()
 }
@@ -125,7 +125,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 // result in the response.
 type search struct {
 	id               backend.Partition
-	ask              *kmsg.ListOffsetsRequestTopicPartition
+	requested        *kmsg.ListOffsetsRequestTopicPartition
 	topic, partition int
 }
 

@@ -97,14 +97,14 @@ type leadership struct {
 	replicas int
 }
 
-// shown reports whether the entry names a topic that the caller may describe, whether or not
+// visible reports whether the entry names a topic that the caller may describe, whether or not
 // it exists.
-func (e *entry) shown() bool {
+func (e *entry) visible() bool {
 	return e.name != nil && e.code != kerr.InvalidRequest.Code && e.code != kerr.TopicAuthorizationFailed.Code
 }
 
 func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
-	p := plan{version: req.Version, several: s.gateways != nil}
+	p := plan{version: req.Version, multiGateway: s.gateways != nil}
 	if id, err := s.cluster.ID(ctx); err == nil {
 		p.clusterID = &id // the field is nullable, so it is omitted after an error
 	}
@@ -165,7 +165,7 @@ func (s server) build(ctx context.Context, call handler.Call, req *kmsg.Metadata
 	}
 
 	var partitionsOf func(*entry) []partition
-	if p.several {
+	if p.multiGateway {
 		partitionsOf = spreadPartitions(&p, s.gateways)
 	} else {
 		partitionsOf = ownPartitions(&p, s.cluster.Node.ID)
@@ -176,7 +176,7 @@ func (s server) build(ctx context.Context, call handler.Call, req *kmsg.Metadata
 		t.Default()
 		t.ErrorCode, t.Topic, t.TopicID, t.IsInternal = e.code, e.name, e.id, e.internal
 		t.Partitions = partitionsOf(e)
-		if req.IncludeTopicAuthorizedOperations && e.shown() {
+		if req.IncludeTopicAuthorizedOperations && e.visible() {
 			t.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeTopic, *e.name)
 		}
 	}

@@ -20,8 +20,8 @@ import (
 
 var noID [16]byte
 
-// wanted identifies what an entry of a request asks for.
-type wanted struct {
+// topicKey identifies what an entry of a request asks for.
+type topicKey struct {
 	name string
 	id   [16]byte
 }
@@ -37,13 +37,13 @@ func (s server) named(ctx context.Context, call handler.Call, req *kmsg.Metadata
 		call:       call,
 	}
 	entries := make([]entry, 0, len(req.Topics))
-	var seen map[wanted]bool
+	var seen map[topicKey]bool
 	if len(req.Topics) > 1 {
-		seen = make(map[wanted]bool, len(req.Topics))
+		seen = make(map[topicKey]bool, len(req.Topics))
 	}
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		w := wanted{id: t.TopicID}
+		w := topicKey{id: t.TopicID}
 		if w.id == noID {
 			w.name = *t.Topic
 		}

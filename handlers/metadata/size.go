@@ -14,11 +14,11 @@ import (
 
 // plan is the content of a response before it is built.
 type plan struct {
-	version   int16
-	cluster   topology.Cluster
-	several   bool // several gateways are active
-	clusterID *string
-	topics    []entry
+	version      int16
+	cluster      topology.Cluster
+	multiGateway bool // several gateways are active
+	clusterID    *string
+	topics       []entry
 }
 
 // encodedSize returns the encoded size of the response, including the header but not the
@@ -71,7 +71,7 @@ func (p *plan) topicsSize(l encoded.Layout) int64 {
 			sum += l.NullableString(t.name)
 		}
 		sum += l.Array(int(t.partitions)) + int64(t.partitions)*partitionSize(p.version, l, t.replicas)
-		if p.several {
+		if p.multiGateway {
 			sum += 4 * int64(t.partitions) // an offline replica
 		}
 	}
@@ -94,7 +94,7 @@ func partitionSize(version int16, l encoded.Layout, replicas int) int64 {
 func (p *plan) memory() int64 {
 	const perPartition = int64(unsafe.Sizeof(partition{}))
 	sum := int64(len(p.topics)) * int64(unsafe.Sizeof(entry{})+unsafe.Sizeof(kmsg.MetadataResponseTopic{}))
-	if !p.several {
+	if !p.multiGateway {
 		for _, n := range p.longest() {
 			sum += int64(n) * perPartition
 		}

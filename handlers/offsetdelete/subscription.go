@@ -28,15 +28,15 @@ const memberMemory = int64(unsafe.Sizeof(coordinator.MemberDescription{}))
 // that the group subscribes to nothing.
 type topics func(name string) bool
 
-// marks records, for each topic of a request, whether a member subscribes to it. The values
+// subscribedTopics records, for each topic of a request, whether a member subscribes to it. The values
 // are pointers because assigning to a map entry would replace its key with a string that
 // aliases the member's metadata.
-type marks map[string]*bool
+type subscribedTopics map[string]*bool
 
 // subscriptions returns which topics of a request the group's members subscribe to. If that is
 // unknown, for example before a protocol is chosen, every topic counts as subscribed.
 func subscriptions(group *coordinator.Description, req *kmsg.OffsetDeleteRequest) topics {
-	subscribed := make(marks, len(req.Topics))
+	subscribed := make(subscribedTopics, len(req.Topics))
 	for i := range req.Topics {
 		subscribed[req.Topics[i].Topic] = new(bool)
 	}
@@ -53,7 +53,7 @@ func subscriptions(group *coordinator.Description, req *kmsg.OffsetDeleteRequest
 //
 // The layout is a version, which is ignored, the topics and the user data. The fields that
 // later versions add concern assignments.
-func (t marks) mark(metadata []byte) bool {
+func (t subscribedTopics) mark(metadata []byte) bool {
 	r := kbin.Reader{Src: metadata}
 	r.Int16()
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
@@ -86,7 +86,7 @@ func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, r
 	if found[0].Type == coordinator.TypeClassic { // the group has just changed its type; the client retries
 		return nil, kerr.CoordinatorLoadInProgress.Code, nil
 	}
-	return among(found[0].Topics), 0, nil
+	return containedIn(found[0].Topics), 0, nil
 }
 
 // streamsSubscriptions returns the topics that a streams group reads. Its results are those of
@@ -97,11 +97,11 @@ func (d deleter) streamsSubscriptions(ctx context.Context, req *kmsg.OffsetDelet
 	if !ok {
 		return nil, kerr.NonEmptyGroup.Code, nil
 	}
-	return among(groups.SubscribedTopics(ctx, req.Group)), 0, nil
+	return containedIn(groups.SubscribedTopics(ctx, req.Group)), 0, nil
 }
 
-// among returns a function that reports whether a topic is in a sorted list.
-func among(names []string) topics {
+// containedIn returns a function that reports whether a topic is in a sorted list.
+func containedIn(names []string) topics {
 	return func(name string) bool {
 		_, found := slices.BinarySearch(names, name)
 		return found

@@ -137,7 +137,7 @@ func fillSingle(resp *kmsg.OffsetFetchResponse, req *kmsg.OffsetFetchRequest, gr
 			return
 		}
 		requested := onlyGroup(req)
-		topics = blank(requested.Topics, group.ErrorCode)
+		topics = uncommitted(requested.Topics, group.ErrorCode)
 	}
 	resp.Topics = make([]kmsg.OffsetFetchResponseTopic, len(topics))
 	for i := range topics {

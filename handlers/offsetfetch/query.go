@@ -22,19 +22,19 @@ import (
 
 // The cost of one partition of the response in bytes, excluding its metadata. partitionMemory
 // covers the requested partition, the backend's map entry and the response struct.
-// partitionWire is the minimum encoded size in any version.
+// partitionSize is the minimum encoded size in any version.
 const (
 	partitionMemory = 256
-	partitionWire   = 16
+	partitionSize   = 16
 )
 
 // query builds the results for the groups of one request.
 type query struct {
-	store   Store
-	call    handler.Call
-	version int16
-	names   map[uuid.UUID]string // cache of topic names; "" if unknown or denied
-	wire    int64                // lower bound for the response size so far
+	store       Store
+	call        handler.Call
+	version     int16
+	names       map[uuid.UUID]string // cache of topic names; "" if unknown or denied
+	encodedSize int64                // lower bound for the response size so far
 
 	groups       coordinator.ConsumerGroups     // may be nil
 	transactions transaction.PendingOffsets     // nil unless offsets must be stable
@@ -53,7 +53,7 @@ func (q *query) group(ctx context.Context, requested *kmsg.OffsetFetchRequestGro
 		result.ErrorCode = kerr.GroupAuthorizationFailed.Code
 		return result, nil
 	}
-	if result.ErrorCode = q.consult(ctx, requested); result.ErrorCode != 0 {
+	if result.ErrorCode = q.checkCoordinators(ctx, requested); result.ErrorCode != 0 {
 		return result, nil
 	}
 	fetchTopics := q.named
@@ -73,11 +73,11 @@ func (q *query) group(ctx context.Context, requested *kmsg.OffsetFetchRequestGro
 	return result, nil
 }
 
-// consult checks the member's epoch with the group coordinator and, for require_stable, asks the
-// transaction coordinator which partitions have pending offsets. It returns an error code, or 0. It
-// must run before the offsets are read. Otherwise a transaction could commit in between, and the
-// old offset would be returned as stable.
-func (q *query) consult(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup) int16 {
+// checkCoordinators checks the member's epoch with the group coordinator and, for require_stable,
+// asks the transaction coordinator which partitions have pending offsets. It returns an error code,
+// or 0. It must run before the offsets are read. Otherwise a transaction could commit in between,
+// and the old offset would be returned as stable.
+func (q *query) checkCoordinators(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup) int16 {
 	member := ""
 	if requested.MemberID != nil {
 		member = *requested.MemberID
@@ -104,15 +104,15 @@ func (e *backendError) Unwrap() error { return e.cause }
 // reserve reserves memory for partitions and the bytes of their strings. It fails if the
 // response exceeds the frame limit.
 func (q *query) reserve(ctx context.Context, partitions int, strings int64) error {
-	q.wire += int64(partitions)*partitionWire + strings
-	if limit := int64(q.call.MaxFrame); q.wire > limit {
-		return fmt.Errorf("OffsetFetch response of at least %d bytes exceeds max_frame_size %d", q.wire, limit)
+	q.encodedSize += int64(partitions)*partitionSize + strings
+	if limit := int64(q.call.MaxFrame); q.encodedSize > limit {
+		return fmt.Errorf("OffsetFetch response of at least %d bytes exceeds max_frame_size %d", q.encodedSize, limit)
 	}
 	return q.call.Reserve(ctx, int64(partitions)*partitionMemory+strings)
 }
 
-// blank returns results for the topics with nothing committed: every offset is −1.
-func blank(requested []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetFetchResponseGroupTopic {
+// uncommitted returns results for the topics with nothing committed: every offset is −1.
+func uncommitted(requested []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetFetchResponseGroupTopic {
 	none := "" // shared, because responses are not modified
 	topics := make([]kmsg.OffsetFetchResponseGroupTopic, len(requested))
 	for i := range requested {
@@ -146,7 +146,7 @@ func (q *query) named(ctx context.Context, requested *kmsg.OffsetFetchRequestGro
 	if err := q.reserve(ctx, count, 0); err != nil {
 		return nil, err
 	}
-	topics := blank(requested.Topics, 0)
+	topics := uncommitted(requested.Topics, 0)
 	wanted := make([]backend.Partition, 0, count)
 	ids := make([]uuid.UUID, len(topics))
 	refused := make([]bool, len(topics))
@@ -173,7 +173,7 @@ func (q *query) named(ctx context.Context, requested *kmsg.OffsetFetchRequestGro
 		}
 	}
 	if len(wanted) == 0 { // FetchOffsets could take an empty list to mean all partitions
-		return refusedLast(topics, refused), nil
+		return moveFailedLast(topics, refused), nil
 	}
 	found, err := q.store.FetchOffsets(ctx, requested.Group, wanted)
 	if err != nil {
@@ -190,12 +190,12 @@ func (q *query) named(ctx context.Context, requested *kmsg.OffsetFetchRequestGro
 			}
 		}
 	}
-	return refusedLast(topics, refused), q.reserve(ctx, 0, strings)
+	return moveFailedLast(topics, refused), q.reserve(ctx, 0, strings)
 }
 
-// refusedLast moves topics that were denied or have an unknown ID to the end, as
+// moveFailedLast moves topics that were denied or have an unknown ID to the end, as
 // Kafka does.
-func refusedLast(topics []kmsg.OffsetFetchResponseGroupTopic, refused []bool) []kmsg.OffsetFetchResponseGroupTopic {
+func moveFailedLast(topics []kmsg.OffsetFetchResponseGroupTopic, refused []bool) []kmsg.OffsetFetchResponseGroupTopic {
 	var last []kmsg.OffsetFetchResponseGroupTopic
 	first := topics[:0]
 	for i, topic := range topics {

@@ -20,31 +20,31 @@ import (
 // This file validates each partition of a Produce request before its batch is appended: the topic,
 // the client's permission, the leadership, the batch header and finally the records.
 
-// maxRejected limits the invalid records listed in one response. Each takes about 200 bytes,
+// maxRecordErrors limits the invalid records listed in one response. Each takes about 200 bytes,
 // and a batch can hold millions.
-const maxRejected = 1000
+const maxRecordErrors = 1000
 
 // zstdVersion is the first Produce version that allows zstd compression.
 const zstdVersion = 7
 
 // checker checks the partitions of one request.
 type checker struct {
-	store   Store
-	leaders topology.Leaders
-	call    handler.Call
-	req     *kmsg.ProduceRequest
-	now     int64 // current time in Unix milliseconds
-	listed  int   // how many more invalid records the response may list
-	held    int64 // decoder memory that the request has reserved
+	store      Store
+	leaders    topology.Leaders
+	call       handler.Call
+	req        *kmsg.ProduceRequest
+	now        int64 // current time in Unix milliseconds
+	errorsLeft int   // how many more invalid records the response may list
+	reserved   int64 // decoder memory that the request has reserved
 
-	// refusal, unless empty, is why the request may not use a transaction. It applies to
+	// txnDenial, unless empty, is why the request may not use a transaction. It applies to
 	// every partition.
-	refusal string
+	txnDenial string
 
 	// The last topic looked up. It is cached because a topic's partitions are usually adjacent.
-	of    *kmsg.ProduceRequestTopic
-	topic backend.Topic
-	err   error
+	requested *kmsg.ProduceRequestTopic
+	topic     backend.Topic
+	err       error
 	// denied is set if the caller may not write to the topic.
 	denied bool
 }
@@ -52,15 +52,15 @@ type checker struct {
 // check validates an entry, in Kafka's order of checks, and sets its error code. If the code
 // is 0, the batch is to be appended. A returned error closes the connection.
 func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
-	if c.refusal != "" {
-		e.fail(kerr.TransactionalIDAuthorizationFailed, "%s", c.refusal)
+	if c.txnDenial != "" {
+		e.fail(kerr.TransactionalIDAuthorizationFailed, "%s", c.txnDenial)
 		return record.Batch{}, nil
 	}
 	config, ok := c.find(ctx, e)
 	if !ok {
 		return record.Batch{}, nil
 	}
-	batch, corrupt := c.header(e, config)
+	batch, corrupt := c.checkHeader(e, config)
 	if e.code != 0 {
 		return batch, nil
 	}
@@ -69,15 +69,15 @@ func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
 		return batch, nil
 	}
 	// Batches are decompressed one at a time, so reserve only the largest decoder's memory.
-	if need := batch.DecoderMemory(); need > c.held {
-		if err := c.call.Reserve(ctx, need-c.held); err != nil {
+	if need := batch.DecoderMemory(); need > c.reserved {
+		if err := c.call.Reserve(ctx, need-c.reserved); err != nil {
 			return batch, err
 		}
-		c.held = need
+		c.reserved = need
 	}
 	latest, err := record.Check(ctx, batch, c.rules(config))
 	if err != nil {
-		c.refuse(e, err)
+		c.failValidation(e, err)
 		return batch, nil
 	}
 	if !config.LogAppendTime && (latest != batch.MaxTimestamp || batch.LogAppendTime()) {
@@ -88,8 +88,8 @@ func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
 
 // find looks the topic up, and checks that this gateway leads the partition.
 func (c *checker) find(ctx context.Context, e *entry) (topicconfig.Config, bool) {
-	if c.of != e.topic {
-		c.of = e.topic
+	if c.requested != e.topic {
+		c.requested = e.topic
 		c.lookUp(ctx, e.topic)
 	}
 	e.id = c.topic.ID
@@ -103,7 +103,7 @@ func (c *checker) find(ctx context.Context, e *entry) (topicconfig.Config, bool)
 	case c.leaders.Several():
 		epoch, err := c.leaders.Epoch(e.partition())
 		if e.code, e.appended.Err = errcode.Log(err), err; err == nil {
-			e.tenure = tenureOf(epoch)
+			e.term = leaderTermOf(epoch)
 		}
 	}
 	return c.topic.Config, e.code == 0
@@ -126,9 +126,9 @@ func (c *checker) lookUp(ctx context.Context, t *kmsg.ProduceRequestTopic) {
 	}
 }
 
-// header runs the checks that need only the batch header. It returns a corrupt header as an
+// checkHeader runs the checks that need only the batch header. It returns a corrupt header as an
 // error instead of setting the code, because some request-level checks take precedence.
-func (c *checker) header(e *entry, config topicconfig.Config) (batch record.Batch, corrupt error) {
+func (c *checker) checkHeader(e *entry, config topicconfig.Config) (batch record.Batch, corrupt error) {
 	batch, rest, err := record.Parse(e.records)
 	if errors.Is(err, record.ErrCorrupt) {
 		corrupt = err
@@ -167,7 +167,7 @@ func (c *checker) rules(config topicconfig.Config) record.Rules {
 		LogAppendTime:  config.LogAppendTime,
 		Earliest:       c.now - config.TimestampBeforeMaxMs,
 		Latest:         math.MaxInt64,
-		MaxRejected:    c.listed,
+		MaxRejected:    c.errorsLeft,
 	}
 	if config.TimestampAfterMaxMs < math.MaxInt64-c.now {
 		rules.Latest = c.now + config.TimestampAfterMaxMs
@@ -175,8 +175,8 @@ func (c *checker) rules(config topicconfig.Config) record.Rules {
 	return rules
 }
 
-// refuse sets the entry's error from a record validation error, and lists the invalid records.
-func (c *checker) refuse(e *entry, err error) {
+// failValidation sets the entry's error from a record validation error, and lists the invalid records.
+func (c *checker) failValidation(e *entry, err error) {
 	var rejected *record.Rejected
 	switch {
 	case errors.Is(err, record.ErrCorrupt):
@@ -189,11 +189,11 @@ func (c *checker) refuse(e *entry, err error) {
 		e.code = errcode.Log(err)
 	}
 	if errors.As(err, &rejected) {
-		c.listed -= len(rejected.Records)
+		c.errorsLeft -= len(rejected.Records)
 		for _, r := range rejected.Records {
 			x := kmsg.NewProduceResponseTopicPartitionErrorRecord()
 			x.RelativeOffset, x.ErrorMessage = r.Index, kmsg.StringPtr(r.Reason)
-			e.rejected = append(e.rejected, x)
+			e.recordErrors = append(e.recordErrors, x)
 		}
 	}
 }

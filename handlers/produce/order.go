@@ -21,13 +21,13 @@ import (
 // Producer ordering
 //
 // An idempotent producer numbers its records for each partition, and keeps several batches in
-// flight. The store rejects a batch that does not continue the producer's sequence, but only
+// flight. The store checks that a batch continues the producer's sequence, but only
 // once it knows the producer: from an unknown producer it accepts any first sequence. Suppose
-// that a new producer sends batches A and B. A gets a retriable error (it is "refused"), and B
-// is stored. The retry of A is now out of order forever, and librdkafka reports it as
-// delivered. The records are silently lost.
-//
-// The code in this file, refusals.go and overlap.go maintains these invariants:
+// that a new producer sends batches A and B. A gets a retriable error, and B is stored. The retry
+// of A is now out of order forever, and librdkafka reports it as delivered. The records are
+// silently lost. Here, "refused" always means that a batch got a retriable error, so that its
+// producer will send it again. The code in this file, refusals.go and overlap.go maintains these
+// invariants:
 //
 //  1. No batch overtakes a refused batch of the same producer, epoch and partition, whether
 //     the store, the handler or middleware refused it.
@@ -38,14 +38,14 @@ import (
 //  3. A batch that will not be sent again does not block the producer. When a transactional
 //     batch gets a non-retriable error, librdkafka and Sarama abort the transaction and
 //     continue with the next sequence, so the partition must accept that gap. A producer that
-//     repeats a postponed batch without retrying the earlier one has also given up, and gets
-//     the real error.
+//     repeats a later batch without retrying the refused one has also given up, and gets the real
+//     error.
 //
 // The state is the refusals table. For each principal, topic, partition and producer with a
-// failed batch, it holds the lowest batch that must be retried and the latest run of rejected
-// transactional batches. A producer without errors has no entry. The principal is part of the
-// key because a batch can be refused before it is authorized, and one client must not be able
-// to block another's producer.
+// failed batch, it holds the lowest batch that must be retried and the sequences of the latest
+// transactional batches that failed permanently. A producer without errors has no entry. The
+// principal is part of the key because a batch can be refused before it is authorized, and one
+// client must not be able to block another's producer.
 //
 // A request takes these steps:
 //
@@ -57,21 +57,21 @@ import (
 //     store which gap a new transaction may skip.
 //  3. The store appends the batches. Once it has queued them, the connection's next request
 //     may start, before the results are known. The table cannot yet protect that request's
-//     batches, so they are marked as backend.Append.Follows, and the store rejects them if it
+//     batches, so they are marked as backend.Append.Follows, and the store fails them if it
 //     still does not know the producer; see overlap.go.
-//  4. In request order, order.note records the results in the table, and replaces the error of
+//  4. In request order, order.recordResults records the results in the table, and replaces the error of
 //     each batch that must wait. It runs in the handler, and again in observe on the response
 //     that the client will get.
 //
 // The table is in memory and local to one gateway. If the partition moves, another gateway may
-// store the retry without this one seeing it; unstored.retriedElsewhere detects that. The
+// store the retry without this one seeing it; failedBatches.retriedElsewhere detects that. The
 // table is also bounded. If a refusal does not fit, the connection is closed, which drops the
 // requests in flight and makes the producer send them again in order.
 //
 // The rejected alternative is to require that an unknown producer starts at sequence 0, which
 // needs no table. But a partition also forgets producers, for example after
 // producer.id_expiration, and such a producer correctly continues with a later sequence.
-// Rejecting it would cause the duplicates that invariant 2 prevents. Closing the connection
+// Failing its batch would cause the duplicates that invariant 2 prevents. Closing the connection
 // after every retriable error would keep the order too, but it hides the error code and fails
 // the requests for all other partitions, so it is only the fallback for a full table.
 
@@ -79,9 +79,9 @@ import (
 // flight are dropped and the producer sends them again.
 var errTooManyRefusals = errors.New("too many producers have refused batches to retry")
 
-// sent describes one batch of an idempotent producer in a request: its topic, its producer and
+// sentBatch describes one batch of an idempotent producer in a request: its topic, its producer and
 // partition (key), and its sequence numbers (span).
-type sent struct {
+type sentBatch struct {
 	topic   string
 	topicID [16]byte
 	key     sequenceKey
@@ -109,28 +109,28 @@ func (o order) scope(principal security.Principal, topic string, topicID [16]byt
 }
 
 // batches lists the batches of idempotent producers in a request.
-func (o order) batches(principal security.Principal, req *kmsg.ProduceRequest) []sent {
-	var all []sent
+func (o order) batches(principal security.Principal, req *kmsg.ProduceRequest) []sentBatch {
+	var all []sentBatch
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		scope := o.scope(principal, t.Topic, t.TopicID)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			if b, _, err := record.Parse(p.Records); err == nil && b.ProducerID >= 0 && b.BaseSequence >= 0 {
-				all = append(all, sent{t.Topic, t.TopicID, sequenceKey{scope, p.Partition, b.ProducerID}, spanOf(b), b.Transactional()})
+				all = append(all, sentBatch{t.Topic, t.TopicID, sequenceKey{scope, p.Partition, b.ProducerID}, spanOf(b), b.Transactional()})
 			}
 		}
 	}
 	return all
 }
 
-// asSentKey is the context key for the batches as the client sent them.
-type asSentKey struct{}
+// originalBatchesKey is the context key for the batches as the client sent them.
+type originalBatchesKey struct{}
 
-// asSent returns the batches as the client sent them, which observe has saved in the context. It
-// returns nil if there is no middleware.
-func asSent(ctx context.Context) []sent {
-	batches, _ := ctx.Value(asSentKey{}).([]sent)
+// originalBatches returns the batches as the client sent them, which observe has saved in the
+// context. It returns nil if there is no middleware.
+func originalBatches(ctx context.Context) []sentBatch {
+	batches, _ := ctx.Value(originalBatchesKey{}).([]sentBatch)
 	return batches
 }
 
@@ -142,46 +142,46 @@ func (o order) observe(
 ) (kmsg.Response, error) {
 	batches := o.batches(call.Principal, req) // before middleware changes the request
 	// Even a successful response matters if the producer has an entry, because it may clear it.
-	concerned := func() bool {
-		return slices.ContainsFunc(batches, func(b sent) bool { return o.refusals.has(b.key.producerID) })
+	hasRefusals := func() bool {
+		return slices.ContainsFunc(batches, func(b sentBatch) bool { return o.refusals.has(b.key.producerID) })
 	}
 	if len(batches) > 0 {
-		ctx = context.WithValue(ctx, asSentKey{}, batches)
+		ctx = context.WithValue(ctx, originalBatchesKey{}, batches)
 	}
 	resp, err := next.Handle(ctx, call, req)
 	call.AwaitTurn()
-	if produced, ok := resp.(*kmsg.ProduceResponse); ok && produced != nil && err == nil && (hasErrors(produced) || concerned()) {
-		err = o.note(batches, produced)
+	if produced, ok := resp.(*kmsg.ProduceResponse); ok && produced != nil && err == nil && (hasErrors(produced) || hasRefusals()) {
+		err = o.recordResults(batches, produced)
 	}
 	return resp, err
 }
 
-// note records the result of each batch in the refusals table. If a batch is out of order only
-// because an earlier one must be retried, note changes its error in resp to the retriable
+// recordResults records the result of each batch in the refusals table. If a batch is out of order only
+// because an earlier one must be retried, it changes its error in resp to the retriable
 // NOT_ENOUGH_REPLICAS. It returns an error, which closes the connection, if the table is full.
-func (o order) note(batches []sent, resp *kmsg.ProduceResponse) error {
+func (o order) recordResults(batches []sentBatch, resp *kmsg.ProduceResponse) error {
 	type partition struct {
 		topic   string
 		topicID [16]byte
 		index   int32
 	}
-	byPartition := make(map[partition]*sent, len(batches)) // the last entry for a partition counts
+	batchOf := make(map[partition]*sentBatch, len(batches)) // the last entry for a partition counts
 	for i := range batches {
 		b := &batches[i]
-		byPartition[partition{b.topic, b.topicID, b.key.partition}] = b
+		batchOf[partition{b.topic, b.topicID, b.key.partition}] = b
 	}
 	var err error
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			b := byPartition[partition{t.Topic, t.TopicID, p.Partition}]
+			b := batchOf[partition{t.Topic, t.TopicID, p.Partition}]
 			if b == nil {
 				continue
 			}
 			if p.ErrorCode == kerr.OutOfOrderSequenceNumber.Code && o.postpone(b) {
 				p.ErrorCode, p.ErrorMessage = kerr.NotEnoughReplicas.Code, kmsg.StringPtr("An earlier batch was not stored, and must be sent again first.")
 			}
-			if !o.noteResult(b, p.ErrorCode) {
+			if !o.recordResult(b, p.ErrorCode) {
 				err = &handler.Refusal{Err: errTooManyRefusals}
 			}
 		}
@@ -189,14 +189,15 @@ func (o order) note(batches []sent, resp *kmsg.ProduceResponse) error {
 	return err
 }
 
-// noteTenures runs after note. It records the leadership term in which each batch was refused.
-func (o order) noteTenures(principal security.Principal, entries []entry) {
+// recordLeaderTerms runs after recordResults. It records the partition's leader epoch under which
+// each batch was refused.
+func (o order) recordLeaderTerms(principal security.Principal, entries []entry) {
 	for i := range entries {
-		if e := &entries[i]; e.tenure != 0 && e.batch.ProducerID >= 0 && retriable(e.code) {
+		if e := &entries[i]; e.term != 0 && e.batch.ProducerID >= 0 && retriable(e.code) {
 			key := sequenceKey{o.scope(principal, e.topic.Topic, e.topic.TopicID), e.index, e.batch.ProducerID}
-			o.refusals.update(key, func(u *unstored) {
+			o.refusals.update(key, func(u *failedBatches) {
 				if u.retry.span == spanOf(e.batch) {
-					u.tenure = e.tenure
+					u.term = e.term
 				}
 			})
 		}
@@ -204,28 +205,28 @@ func (o order) noteTenures(principal security.Principal, entries []entry) {
 }
 
 // postpone reports whether an out-of-order batch should get a retriable error, and updates the
-// producer's entry in the table; see [unstored.postpone].
-func (o order) postpone(b *sent) (postponed bool) {
-	o.refusals.update(b.key, func(u *unstored) { postponed = u.postpone(b.span) })
+// producer's entry in the table; see [failedBatches.postpone].
+func (o order) postpone(b *sentBatch) (postponed bool) {
+	o.refusals.update(b.key, func(u *failedBatches) { postponed = u.postpone(b.span) })
 	return postponed
 }
 
-// noteResult records a batch's error code in the table. It returns false if the batch must be
+// recordResult records a batch's error code in the table. It returns false if the batch must be
 // retried and the table has no space to remember that.
-func (o order) noteResult(b *sent, code int16) bool {
-	noted := o.refusals.update(b.key, func(u *unstored) {
+func (o order) recordResult(b *sentBatch, code int16) bool {
+	recorded := o.refusals.update(b.key, func(u *failedBatches) {
 		switch {
 		case code == 0:
-			u.stored(b.span)
+			u.markStored(b.span)
 		case retriable(code):
 			u.mustRetry(b.span, time.Now())
 		default:
-			if u.abandoned(b.span); b.transactional && !slices.Contains(producerErrors, code) {
-				u.rejectedInTransaction(b.span, time.Now())
+			if u.abandon(b.span); b.transactional && !slices.Contains(producerErrors, code) {
+				u.markSkippable(b.span, time.Now())
 			}
 		}
 	})
-	return noted || !retriable(code)
+	return recorded || !retriable(code)
 }
 
 // producerErrors are the error codes that concern a producer's state, and not the contents of its
@@ -251,9 +252,9 @@ func retriable(code int16) bool {
 	return kerr.IsRetriable(kerr.ErrorForCode(code)) || code == kerr.ConcurrentTransactions.Code
 }
 
-// concerns reports whether any valid batch of the request comes from a producer that is in the
+// hasRefusals reports whether any valid batch of the request comes from a producer that is in the
 // refusals table.
-func (o order) concerns(entries []entry) bool {
+func (o order) hasRefusals(entries []entry) bool {
 	for i := range entries {
 		if e := &entries[i]; e.code == 0 && o.refusals.has(e.batch.ProducerID) {
 			return true
@@ -264,14 +265,14 @@ func (o order) concerns(entries []entry) bool {
 
 // enforce is step 2 of the outline. It fails each valid batch that would overtake a refused one. It
 // also sets entry.follows if the producer's previous batch is still in progress, and entry.skipped
-// if the batch may skip the sequences of rejected ones. txns may be nil, because all transactional
-// batches have then already failed validation.
+// if the batch may skip the sequences of batches that failed permanently. txns may be nil, because
+// all transactional batches have then already failed validation.
 func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, txns transaction.Describer, entries []entry) {
-	refused := o.concerns(entries)
+	refused := o.hasRefusals(entries)
 	if !refused && call.Overlap == nil {
 		return
 	}
-	renamed := o.renamed(ctx, call.Principal, req)
+	renamed := o.originalScopes(ctx, call.Principal, req)
 	for i := range entries {
 		e := &entries[i]
 		if e.code != 0 || e.batch.ProducerID < 0 {
@@ -279,7 +280,7 @@ func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.Produce
 		}
 		keyIn := func(scope uint64) sequenceKey { return sequenceKey{scope, e.index, e.batch.ProducerID} }
 		scopes := append([]uint64{o.scope(call.Principal, e.topic.Topic, e.topic.TopicID)},
-			renamed[unscoped{e.index, e.batch.ProducerID, spanOf(e.batch)}]...)
+			renamed[renamedBatchID{e.index, e.batch.ProducerID, spanOf(e.batch)}]...)
 		e.follows = call.Overlap != nil && slices.ContainsFunc(scopes, func(scope uint64) bool {
 			return call.Overlap.Claimed(o.claim(keyIn(scope), e.batch.ProducerEpoch, e.batch.BaseSequence))
 		})
@@ -293,16 +294,17 @@ func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.Produce
 	}
 }
 
-// unscoped is what identifies a batch after middleware has changed its topic or principal.
-type unscoped struct {
+// renamedBatchID is what identifies a batch after middleware has changed its topic or principal.
+type renamedBatchID struct {
 	partition  int32
 	producerID int64
 	span
 }
 
-// renamed returns the scopes under which the client sent the batches that middleware has renamed.
-func (o order) renamed(ctx context.Context, principal security.Principal, req *kmsg.ProduceRequest) map[unscoped][]uint64 {
-	batches := asSent(ctx)
+// originalScopes returns the scopes under which the client sent the batches that middleware has
+// renamed.
+func (o order) originalScopes(ctx context.Context, principal security.Principal, req *kmsg.ProduceRequest) map[renamedBatchID][]uint64 {
+	batches := originalBatches(ctx)
 	if len(batches) == 0 {
 		return nil
 	}
@@ -310,48 +312,48 @@ func (o order) renamed(ctx context.Context, principal security.Principal, req *k
 	for i := range req.Topics {
 		present[o.scope(principal, req.Topics[i].Topic, req.Topics[i].TopicID)] = true
 	}
-	scopes := map[unscoped][]uint64{}
+	scopes := map[renamedBatchID][]uint64{}
 	for _, b := range batches {
 		// Limit the list, to bound the work for one request. A producer's batches for different
 		// topics rarely have the same partition and sequences.
-		if id := (unscoped{b.key.partition, b.key.producerID, b.span}); !present[b.key.scope] && len(scopes[id]) < maxLookalikes {
+		if id := (renamedBatchID{b.key.partition, b.key.producerID, b.span}); !present[b.key.scope] && len(scopes[id]) < maxOriginalScopes {
 			scopes[id] = append(scopes[id], b.key.scope)
 		}
 	}
 	return scopes
 }
 
-// maxLookalikes limits how many original topics are considered for one renamed batch.
-const maxLookalikes = 64
+// maxOriginalScopes limits how many original topics are considered for one renamed batch.
+const maxOriginalScopes = 64
 
 // enforceKey checks one batch against the table's entry for key. It either fails the batch, lets it
-// skip the sequences that were rejected in an earlier transaction, or leaves it unchanged.
+// skip the sequences that failed in an earlier transaction, or leaves it unchanged.
 func (o order) enforceKey(ctx context.Context, req *kmsg.ProduceRequest, txns transaction.Describer, key sequenceKey, e *entry) {
 	u, batch := o.refusals.get(key), spanOf(e.batch)
 	ofEarlierTransaction := func(r refusal) bool { return e.batch.Transactional() && beganAfter(ctx, req, txns, r.at) }
-	if u.retry.exists() && batch.after(u.retry.span) && !u.retriedElsewhere(batch, e.tenure) {
+	if u.retry.exists() && batch.after(u.retry.span) && !u.retriedElsewhere(batch, e.term) {
 		if !ofEarlierTransaction(u.retry) {
-			o.refuseIfUnknown(ctx, req.Version, e, u.retry)
+			o.refuseIfProducerUnknown(ctx, req.Version, e, u.retry)
 			return
 		}
 		// The refused batch belongs to an earlier transaction, so the producer will never retry it.
-		// Treat it as rejected, which allows the new batch to skip its sequences.
-		given := u.retry
-		o.refusals.update(key, func(current *unstored) {
-			current.abandoned(given.span)
-			current.rejectedInTransaction(given.span, given.at)
+		// Treat it as a permanent failure, which allows the new batch to skip its sequences.
+		abandoned := u.retry
+		o.refusals.update(key, func(current *failedBatches) {
+			current.abandon(abandoned.span)
+			current.markSkippable(abandoned.span, abandoned.at)
 			u = *current
 		})
 	}
-	if u.rejected.exists() && batch.follows(u.rejected.span) && ofEarlierTransaction(u.rejected) {
-		e.skipped = u.rejected.count()
+	if u.skippable.exists() && batch.follows(u.skippable.span) && ofEarlierTransaction(u.skippable) {
+		e.skipped = u.skippable.count()
 	}
 }
 
-// refuseIfUnknown fails a batch if the partition does not know its producer. Otherwise the
+// refuseIfProducerUnknown fails a batch if the partition does not know its producer. Otherwise the
 // partition's own sequence check decides, because the refused batch may have been stored after
 // all, or may have been a late duplicate of a stored one.
-func (o order) refuseIfUnknown(ctx context.Context, version int16, e *entry, refused refusal) {
+func (o order) refuseIfProducerUnknown(ctx context.Context, version int16, e *entry, refused refusal) {
 	known, err := o.logs.DescribeProducers(ctx, e.partition())
 	if err != nil {
 		e.code = topicCode(version, err, errcode.Log(err))
@@ -365,7 +367,7 @@ func (o order) refuseIfUnknown(ctx context.Context, version int16, e *entry, ref
 // always returns false from Produce version 12 on, where each transaction has a new producer epoch
 // and restarts its sequences.
 func beganAfter(ctx context.Context, req *kmsg.ProduceRequest, txns transaction.Describer, at time.Time) bool {
-	if req.Version >= addsVersion {
+	if req.Version >= implicitAddVersion {
 		return false
 	}
 	current, code := txns.Describe(ctx, *req.TransactionID)

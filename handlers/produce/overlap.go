@@ -43,15 +43,15 @@ func (o order) claim(key sequenceKey, epoch int16, sequence int32) uint64 {
 	return maphash.Comparable(o.refusals.seed, claim{key, epoch, sequence})
 }
 
-// yielding returns the context to pass to the store's Append. The context carries a callback, which
+// withYield returns the context to pass to the store's Append. The context carries a callback, which
 // the store calls once it has queued the batches. The callback publishes the request's claims and
 // lets the connection's next request start.
-func (o order) yielding(ctx context.Context, call *handler.Call, req *kmsg.ProduceRequest) context.Context {
+func (o order) withYield(ctx context.Context, call *handler.Call, req *kmsg.ProduceRequest) context.Context {
 	overlap, principal := call.Overlap, call.Principal
 	return backend.WithQueued(ctx, func() {
 		// Middleware may have removed batches or renamed their topics. So claim both the batches
 		// that reached the handler and those that the client originally sent.
-		batches := append(o.batches(principal, req), asSent(ctx)...)
+		batches := append(o.batches(principal, req), originalBatches(ctx)...)
 		claims := make([]uint64, len(batches))
 		for i, b := range batches {
 			// The mask makes the sequence wrap around from 2^31-1 to 0, as in Kafka.

@@ -122,8 +122,8 @@ type producer struct {
 // It returns no response for acks=0.
 func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
 	limit := maxAppendTimeout
-	if ask := time.Duration(req.TimeoutMillis) * time.Millisecond; 0 < ask && ask < maxAppendTimeout {
-		limit = ask
+	if requested := time.Duration(req.TimeoutMillis) * time.Millisecond; 0 < requested && requested < maxAppendTimeout {
+		limit = requested
 	}
 	// As in Kafka, a request that has arrived is written even if the producer has
 	// disconnected. With acks=0, a producer may close its connection right after its last
@@ -135,8 +135,8 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 		p.txns.coordinator = p.fallback(ctx).Coordinator
 	}
 	r := plan(req)
-	c := checker{store: p.store, leaders: p.leaders, call: call, req: req, now: time.Now().UnixMilli(), listed: maxRejected}
-	c.refusal = p.txns.refusal(ctx, call, req, &r)
+	c := checker{store: p.store, leaders: p.leaders, call: call, req: req, now: time.Now().UnixMilli(), errorsLeft: maxRecordErrors}
+	c.txnDenial = p.txns.denial(ctx, call, req, &r)
 	for i := range r.entries {
 		var err error
 		if r.entries[i].batch, err = c.check(ctx, &r.entries[i]); err != nil {
@@ -146,10 +146,10 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 	p.order.enforce(ctx, call, req, p.txns.coordinator, r.entries)
 	p.txns.admit(ctx, req, r.entries)
 	if call.Overlap != nil {
-		ctx = p.order.yielding(ctx, &call, req)
+		ctx = p.order.withYield(ctx, &call, req)
 	}
 	p.append(ctx, req.Version, r.entries)
-	call.AwaitTurn() // results are noted in the order of the requests
+	call.AwaitTurn() // results are recorded in the order of the requests
 	if req.Acks == 0 {
 		return nil, r.firstFailure()
 	}
@@ -158,11 +158,11 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 		hints = p.leaders.Hints(call.Listener.Name)
 	}
 	resp := r.response(hints)
-	if hasErrors(resp) || p.order.concerns(r.entries) {
-		if err := p.order.note(p.order.batches(call.Principal, req), resp); err != nil {
+	if hasErrors(resp) || p.order.hasRefusals(r.entries) {
+		if err := p.order.recordResults(p.order.batches(call.Principal, req), resp); err != nil {
 			return nil, err
 		}
-		p.order.noteTenures(call.Principal, r.entries)
+		p.order.recordLeaderTerms(call.Principal, r.entries)
 	}
 	return resp, nil
 }
@@ -185,7 +185,7 @@ func (p producer) append(ctx context.Context, version int16, entries []entry) {
 			// The store forgets its permission for a transactional append (backend.Guard) when the
 			// partition moves or is reloaded. That is not the producer's mistake, so return a
 			// retriable error instead of the fatal INVALID_TXN_STATE.
-			if err := e.appended.Err; errors.Is(err, backend.ErrInvalidTxnState) && (errors.Is(err, backend.ErrUnavailable) || p.moved(e)) {
+			if err := e.appended.Err; errors.Is(err, backend.ErrInvalidTxnState) && (errors.Is(err, backend.ErrUnavailable) || p.leaderChanged(e)) {
 				e.appended.Err = backend.ErrNotLeader
 			}
 			e.code = topicCode(version, e.appended.Err, errcode.Log(e.appended.Err))
@@ -196,13 +196,13 @@ func (p producer) append(ctx context.Context, version int16, entries []entry) {
 	}
 }
 
-// moved reports whether an entry's partition has had a change of leader since it was checked.
-func (p producer) moved(e *entry) bool {
+// leaderChanged reports whether an entry's partition has had a change of leader since it was checked.
+func (p producer) leaderChanged(e *entry) bool {
 	if !p.leaders.Several() {
 		return false
 	}
 	epoch, err := p.leaders.Epoch(e.partition())
-	return err != nil || tenureOf(epoch) != e.tenure
+	return err != nil || leaderTermOf(epoch) != e.term
 }
 
 // topicCode returns code, except that an unknown topic becomes UNKNOWN_TOPIC_ID in versions
@@ -217,20 +217,20 @@ func topicCode(version int16, err error, code int16) int16 {
 // entry is one partition of a request and its outcome.
 type entry struct {
 	topic   *kmsg.ProduceRequestTopic
-	topicAt int // index in work.topics
+	topicAt int // index in partitionSet.topics
 	index   int32
 	records []byte
-	id      uuid.UUID // the topic's ID, once the topic is found
-	tenure  tenure    // leadership term; set only if several gateways are active
+	id      uuid.UUID  // the topic's ID, once the topic is found
+	term    leaderTerm // leadership term; set only if several gateways are active
 	batch   record.Batch
 	guard   backend.Guard // the store's permission to append a transactional batch
 	skipped int32         // see backend.Guard.Skipped
 	follows bool          // see backend.Append.Follows
 
-	code     int16
-	message  string
-	rejected []kmsg.ProduceResponseTopicPartitionErrorRecord
-	appended backend.Appended
+	code         int16
+	message      string
+	recordErrors []kmsg.ProduceResponseTopicPartitionErrorRecord
+	appended     backend.Appended
 }
 
 func (e *entry) partition() backend.Partition { return backend.Partition{Topic: e.id, Index: e.index} }
@@ -239,20 +239,20 @@ func (e *entry) fail(code *kerr.Error, format string, args ...any) {
 	e.code, e.message = code.Code, fmt.Sprintf(format, args...)
 }
 
-// work holds the partitions of a request, each once. If the request repeats a partition, the
+// partitionSet holds the partitions of a request, each once. If the request repeats a partition, the
 // last entry wins. Topics and partitions are in order of first appearance.
-type work struct {
+type partitionSet struct {
 	entries []entry
 	topics  []kmsg.ProduceResponseTopic
 }
 
 // plan creates one entry for each distinct partition of a request.
-func plan(req *kmsg.ProduceRequest) work {
+func plan(req *kmsg.ProduceRequest) partitionSet {
 	total := 0
 	for i := range req.Topics {
 		total += len(req.Topics[i].Partitions)
 	}
-	w := work{entries: make([]entry, 0, total)}
+	w := partitionSet{entries: make([]entry, 0, total)}
 	once := distinct.New(len(req.Topics), total)
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -278,11 +278,11 @@ func plan(req *kmsg.ProduceRequest) work {
 }
 
 // response builds the response. It must be called only once.
-func (w *work) response(hints topology.Hints) *kmsg.ProduceResponse {
+func (w *partitionSet) response(hints topology.Hints) *kmsg.ProduceResponse {
 	for i := range w.entries {
 		e := &w.entries[i]
 		p := kmsg.NewProduceResponseTopicPartition()
-		p.Partition, p.ErrorCode, p.ErrorRecords = e.index, e.code, e.rejected
+		p.Partition, p.ErrorCode, p.ErrorRecords = e.index, e.code, e.recordErrors
 		p.BaseOffset, p.LogAppendTime, p.LogStartOffset = -1, -1, -1
 		if e.code == 0 {
 			p.BaseOffset, p.LogAppendTime, p.LogStartOffset = e.appended.BaseOffset, e.appended.AppendTime, e.appended.LogStart
@@ -312,7 +312,7 @@ var serverErrors = []int16{
 // firstFailure returns the error that closes the connection of an acks=0 producer, which reads
 // no responses and has no other way to notice a failure. A server error takes precedence. An
 // error that a client can cause at will is returned as a handler.Refusal.
-func (w *work) firstFailure() error {
+func (w *partitionSet) firstFailure() error {
 	var refusal error
 	for i := range w.entries {
 		switch e := &w.entries[i]; {

@@ -14,10 +14,10 @@ import (
 const (
 	// maxRefusals bounds the table, at about 200 bytes for each entry.
 	maxRefusals = 100_000
-	// settledAfter is the age at which an entry may be evicted from a full table. By then the
+	// evictableAfter is the age at which an entry may be evicted from a full table. By then the
 	// producer's in-flight requests have long completed, because an append takes at most
 	// [maxAppendTimeout].
-	settledAfter = 10 * maxAppendTimeout
+	evictableAfter = 10 * maxAppendTimeout
 	// sweepInterval is the minimum time between two scans for entries to evict.
 	sweepInterval = time.Second
 )
@@ -30,7 +30,7 @@ type sequenceKey struct {
 	producerID int64
 }
 
-// span is a run of a producer's sequence numbers. They wrap around: 0 follows 2^31−1.
+// span is a range of a producer's sequence numbers. They wrap around: 0 follows 2^31−1.
 type span struct {
 	epoch       int16
 	first, last int32
@@ -59,44 +59,45 @@ type refusal struct {
 
 func (r refusal) exists() bool { return !r.at.IsZero() }
 
-// tenure identifies one leadership term of a partition when several gateways are active. The
-// zero value means none.
-type tenure int64
+// leaderTerm is a partition's leader epoch plus one, so that the zero value means none. It is set
+// only when several gateways are active.
+type leaderTerm int64
 
-func tenureOf(leaderEpoch int32) tenure { return tenure(leaderEpoch) + 1 }
+func leaderTermOf(leaderEpoch int32) leaderTerm { return leaderTerm(leaderEpoch) + 1 }
 
-// unstored tracks one producer's batches that a partition has not stored.
-type unstored struct {
-	// tenure, if set, is the leadership term in which the batch in retry was refused. While that
+// failedBatches tracks one producer's batches that a partition has not stored.
+type failedBatches struct {
+	// term, if set, is the leadership term in which the batch in retry was refused. While that
 	// term lasts, no other gateway can have stored the batch.
-	tenure tenure
+	term leaderTerm
 	// retry is the lowest batch that got a retriable error.
 	retry refusal
 	// postponed is the highest batch that got a retriable error because it must wait for retry. It
 	// moves back when an earlier batch fails again.
 	postponed span
-	// rejected is the latest run of transactional batches that got an error that is not retriable.
-	rejected refusal
+	// skippable covers the latest consecutive transactional batches that got a non-retriable error.
+	// The producer's next transaction may skip their sequences.
+	skippable refusal
 }
 
-func (u *unstored) olderThan(age time.Duration, now time.Time) bool {
-	return now.Sub(u.retry.at) > age && now.Sub(u.rejected.at) > age
+func (u *failedBatches) olderThan(age time.Duration, now time.Time) bool {
+	return now.Sub(u.retry.at) > age && now.Sub(u.skippable.at) > age
 }
 
-// stored records that the batch s was stored, and clears the refusals that this makes obsolete. The
+// markStored records that the batch s was stored, and clears the refusals that this makes obsolete. The
 // partition now knows the producer, and checks its sequences itself.
-func (u *unstored) stored(s span) {
+func (u *failedBatches) markStored(s span) {
 	if s.epoch >= u.retry.epoch {
 		u.retry = refusal{}
 	}
-	if s.epoch >= u.rejected.epoch && !u.rejected.after(s) {
-		u.rejected = refusal{}
+	if s.epoch >= u.skippable.epoch && !u.skippable.after(s) {
+		u.skippable = refusal{}
 	}
 }
 
 // mustRetry records that the batch s got a retriable error. It becomes u.retry unless an earlier
 // batch, or one of a later epoch, is already waiting for its retry.
-func (u *unstored) mustRetry(s span, now time.Time) {
+func (u *failedBatches) mustRetry(s span, now time.Time) {
 	if !u.retry.exists() || s.epoch >= u.retry.epoch && !s.after(u.retry.span) {
 		u.retry, u.postponed = refusal{s, now}, s
 	} else if u.postponed.after(s) { // another gateway may have stored the lowest meanwhile
@@ -107,7 +108,7 @@ func (u *unstored) mustRetry(s span, now time.Time) {
 // postpone reports whether the out-of-order batch s should wait for the retry of an earlier batch.
 // It returns true only once for each batch. If the producer sends s again without retrying the
 // earlier batch, it has given up on that one, and must get the real error.
-func (u *unstored) postpone(s span) bool {
+func (u *failedBatches) postpone(s span) bool {
 	if !u.retry.exists() || !s.after(u.postponed) {
 		return false
 	}
@@ -119,27 +120,27 @@ func (u *unstored) postpone(s span) bool {
 // if the leadership has changed since the refusal, and s is a batch that was postponed before. A
 // producer always retries its lowest batch first, so if it starts with s, the refused batch has
 // been acknowledged.
-func (u *unstored) retriedElsewhere(s span, current tenure) bool {
-	return current != 0 && current != u.tenure && !s.after(u.postponed)
+func (u *failedBatches) retriedElsewhere(s span, current leaderTerm) bool {
+	return current != 0 && current != u.term && !s.after(u.postponed)
 }
 
-// abandoned notes that a batch will not be sent again.
-func (u *unstored) abandoned(s span) {
+// abandon notes that a batch will not be sent again.
+func (u *failedBatches) abandon(s span) {
 	if s.epoch == u.retry.epoch && s.first == u.retry.first {
 		u.retry = refusal{}
 	}
 }
 
-// rejectedInTransaction records that a transactional batch got a non-retriable error. If the batch
-// continues the run of rejected batches, or is already its last one, the run keeps its start.
-func (u *unstored) rejectedInTransaction(s span, now time.Time) {
-	if old := u.rejected; old.exists() && (s.follows(old.span) || s.after(old.span) && s.last == old.last) { // one result may be recorded twice
-		s.first = u.rejected.first
+// markSkippable records that a transactional batch got a non-retriable error. If the batch
+// directly follows u.skippable, or is already its last batch, that range keeps its start.
+func (u *failedBatches) markSkippable(s span, now time.Time) {
+	if old := u.skippable; old.exists() && (s.follows(old.span) || s.after(old.span) && s.last == old.last) { // one result may be recorded twice
+		s.first = u.skippable.first
 	}
-	u.rejected = refusal{s, now}
+	u.skippable = refusal{s, now}
 }
 
-// refusals remembers each producer's unstored batches, until the producer expires. It is safe
+// refusals remembers each producer's failed batches, until the producer expires. It is safe
 // for concurrent use.
 type refusals struct {
 	seed       maphash.Seed
@@ -147,7 +148,7 @@ type refusals struct {
 	capacity   int
 
 	mu      sync.RWMutex
-	entries map[sequenceKey]unstored
+	entries map[sequenceKey]failedBatches
 	counts  map[int64]int // number of entries for each producer ID
 	sweptAt time.Time
 }
@@ -155,7 +156,7 @@ type refusals struct {
 func newRefusals(expiration time.Duration) *refusals {
 	return &refusals{
 		seed: maphash.MakeSeed(), expiration: expiration, capacity: maxRefusals,
-		entries: map[sequenceKey]unstored{}, counts: map[int64]int{},
+		entries: map[sequenceKey]failedBatches{}, counts: map[int64]int{},
 	}
 }
 
@@ -166,7 +167,7 @@ func (r *refusals) has(producerID int64) bool {
 	return r.counts[producerID] > 0
 }
 
-func (r *refusals) get(key sequenceKey) unstored {
+func (r *refusals) get(key sequenceKey) failedBatches {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.current(key)
@@ -174,27 +175,27 @@ func (r *refusals) get(key sequenceKey) unstored {
 
 // current returns the entry for key, or the zero value if it is missing or has expired. The caller
 // holds mu.
-func (r *refusals) current(key sequenceKey) unstored {
+func (r *refusals) current(key sequenceKey) failedBatches {
 	if u, found := r.entries[key]; found && !u.olderThan(r.expiration, time.Now()) {
 		return u
 	}
-	return unstored{}
+	return failedBatches{}
 }
 
 // update changes an entry. It reports false if the entry is new and the table is full.
-func (r *refusals) update(key sequenceKey, change func(*unstored)) bool {
+func (r *refusals) update(key sequenceKey, change func(*failedBatches)) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	u := r.current(key)
 	change(&u)
 	r.remove(key)
-	if !u.retry.exists() && !u.rejected.exists() {
+	if !u.retry.exists() && !u.skippable.exists() {
 		return true
 	}
 	if now := time.Now(); len(r.entries) >= r.capacity && now.Sub(r.sweptAt) >= sweepInterval {
 		r.sweptAt = now
 		for key, u := range r.entries {
-			if u.olderThan(min(settledAfter, r.expiration), now) {
+			if u.olderThan(min(evictableAfter, r.expiration), now) {
 				r.remove(key)
 			}
 		}

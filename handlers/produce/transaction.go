@@ -22,8 +22,8 @@ import (
 // The first Produce versions with each part of KIP-890: the error TRANSACTION_ABORTABLE, and adding
 // a partition to the transaction implicitly.
 const (
-	abortableVersion = 11
-	addsVersion      = 12
+	abortableVersion   = 11
+	implicitAddVersion = 12
 )
 
 // transactions admits transactional batches. The zero value refuses them all.
@@ -32,10 +32,10 @@ type transactions struct {
 	logs        backend.Transactions
 }
 
-// refusal returns an error message if the request may not use transactions, or else "". The message
+// denial returns an error message if the request may not use transactions, or else "". The message
 // applies to all partitions. The caller sends it with TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the
 // only code that makes every client fail at once.
-func (t transactions) refusal(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, w *work) string {
+func (t transactions) denial(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, w *partitionSet) string {
 	named := req.TransactionID != nil && *req.TransactionID != ""
 	batch := slices.ContainsFunc(w.entries, func(e entry) bool { return record.InTransaction(e.records) })
 	allowed := named && batch && txnapi.Allowed(ctx, call, t.coordinator, *req.TransactionID)
@@ -87,7 +87,7 @@ func (t transactions) guard(ctx context.Context, version int16, e *entry) {
 	var err error
 	e.guard, err = t.logs.GuardAppend(ctx, backend.TransactionalWrite{
 		Partition: e.partition(), ProducerID: e.batch.ProducerID, ProducerEpoch: e.batch.ProducerEpoch,
-		BaseSequence: e.batch.BaseSequence, EpochPerTransaction: version >= addsVersion,
+		BaseSequence: e.batch.BaseSequence, EpochPerTransaction: version >= implicitAddVersion,
 	})
 	e.code, e.guard.Skipped = topicCode(version, err, errcode.Log(err)), e.skipped
 }
@@ -99,26 +99,26 @@ func (t transactions) verify(ctx context.Context, req *kmsg.ProduceRequest, prod
 	for i, e := range entries {
 		partitions[i] = transaction.Partition(e.partition())
 	}
-	if req.Version < addsVersion {
+	if req.Version < implicitAddVersion {
 		for i, code := range t.coordinator.Verify(ctx, *req.TransactionID, producer, partitions) {
-			entries[i].refuse(req.Version, code)
+			entries[i].setTxnResult(req.Version, code)
 		}
 		return
 	}
 	code := t.coordinator.Add(ctx, transaction.AddRequest{ID: *req.TransactionID, Producer: producer, Partitions: partitions})
 	for _, e := range entries {
-		e.refuse(req.Version, code)
+		e.setTxnResult(req.Version, code)
 	}
 }
 
-// refuse converts the coordinator's result, which may be success, to the entry's error code.
+// setTxnResult converts the coordinator's result, which may be success, to the entry's error code.
 // Producers do not expect coordinator errors from Produce, so the retriable ones become
 // NOT_ENOUGH_REPLICAS.
-func (e *entry) refuse(version int16, code transaction.Code) {
+func (e *entry) setTxnResult(version int16, code transaction.Code) {
 	e.code = txnapi.Errors{TransactionAbortable: version >= abortableVersion}.Code(code)
 	switch {
 	case code == transaction.CoordinatorLoadInProgress, code == transaction.CoordinatorNotAvailable, code == transaction.NotCoordinator,
-		code == transaction.ConcurrentTransactions && version < addsVersion:
+		code == transaction.ConcurrentTransactions && version < implicitAddVersion:
 		e.fail(kerr.NotEnoughReplicas, "Cannot verify that the partition is part of the transaction: %v.", code)
 	case code == transaction.TransactionAbortable:
 		e.message = "Partition was not added to the transaction"

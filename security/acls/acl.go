@@ -19,9 +19,9 @@ const maxACLSize = 4096
 // 4.4. The codec has no constant for it.
 const lastOperation = kmsg.ACLOperation(15)
 
-// within returns v if it is in [0, last], and otherwise 0, which is Kafka's
+// knownOrZero returns v if it is in [0, last], and otherwise 0, which is Kafka's
 // UNKNOWN.
-func within[T ~int8](v, last T) T {
+func knownOrZero[T ~int8](v, last T) T {
 	if v < 0 || v > last {
 		return 0
 	}
@@ -39,7 +39,7 @@ func principalOf(acl security.ACL) security.Principal {
 func check(acl security.ACL) error {
 	invalid := func(format string, args ...any) error { return security.Refuse(kerr.InvalidRequest, format, args...) }
 	isCluster := acl.Type == kmsg.ACLResourceTypeCluster
-	switch t := within(acl.Type, kmsg.ACLResourceTypeUser); {
+	switch t := knownOrZero(acl.Type, kmsg.ACLResourceTypeUser); {
 	case isCluster && acl.Name != security.ClusterName:
 		return invalid("The only valid name for the CLUSTER resource is %s", security.ClusterName)
 	case acl.Name == "":
@@ -47,13 +47,13 @@ func check(acl security.ACL) error {
 	case t <= kmsg.ACLResourceTypeAny:
 		return invalid("Invalid resourceType %s", t)
 	}
-	if p := within(acl.Pattern, kmsg.ACLResourcePatternTypePrefixed); p < kmsg.ACLResourcePatternTypeLiteral {
+	if p := knownOrZero(acl.Pattern, kmsg.ACLResourcePatternTypePrefixed); p < kmsg.ACLResourcePatternTypeLiteral {
 		return invalid("Invalid patternType %s", p)
 	}
-	if op := within(acl.Operation, lastOperation); op <= kmsg.ACLOperationAny {
+	if op := knownOrZero(acl.Operation, lastOperation); op <= kmsg.ACLOperationAny {
 		return invalid("Invalid operation %s", op)
 	}
-	if p := within(acl.Permission, kmsg.ACLPermissionTypeAllow); p <= kmsg.ACLPermissionTypeAny {
+	if p := knownOrZero(acl.Permission, kmsg.ACLPermissionTypeAllow); p <= kmsg.ACLPermissionTypeAny {
 		return invalid("Invalid permissionType %s", p)
 	}
 	return checkTexts(acl, invalid)

@@ -57,8 +57,8 @@ func decode(name string, value []byte) (security.ACL, error) {
 	if err := check(acl); err != nil {
 		return security.ACL{}, fmt.Errorf("the stored ACL %s is invalid: %w", name, err)
 	}
-	if made, _ := encode(acl); made != name {
-		return security.ACL{}, fmt.Errorf("the stored ACL %s does not match its content, which belongs to %s", name, made)
+	if expected, _ := encode(acl); expected != name {
+		return security.ACL{}, fmt.Errorf("the stored ACL %s does not match its content, which belongs to %s", name, expected)
 	}
 	return acl, nil
 }

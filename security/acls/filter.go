@@ -12,14 +12,14 @@ import (
 // This file matches ACLs against the filters of DescribeAcls and DeleteAcls requests.
 
 // checkFilter returns an error if a DeleteAcls filter has an unknown resource type, pattern type,
-// operation or permission type. Each call of within passes the highest valid value of an enum, and
+// operation or permission type. Each call of knownOrZero passes the highest valid value of an enum, and
 // returns 0, which is Kafka's UNKNOWN, for anything out of range. Filters for DescribeAcls are not
 // validated: unknown values simply match nothing.
 func checkFilter(f security.ACLFilter) error {
 	switch {
-	case within(f.Type, kmsg.ACLResourceTypeUser) == 0, within(f.Pattern, kmsg.ACLResourcePatternTypePrefixed) == 0:
+	case knownOrZero(f.Type, kmsg.ACLResourceTypeUser) == 0, knownOrZero(f.Pattern, kmsg.ACLResourcePatternTypePrefixed) == 0:
 		return security.Refuse(kerr.InvalidRequest, "Unknown patternFilter.")
-	case within(f.Operation, lastOperation) == 0, within(f.Permission, kmsg.ACLPermissionTypeAllow) == 0:
+	case knownOrZero(f.Operation, lastOperation) == 0, knownOrZero(f.Permission, kmsg.ACLPermissionTypeAllow) == 0:
 		return security.Refuse(kerr.InvalidRequest, "Unknown entryFilter.")
 	}
 	return nil
@@ -29,14 +29,14 @@ func checkFilter(f security.ACLFilter) error {
 // field of the filter must match. A field that is nil or ANY matches every value.
 func Chooses(f security.ACLFilter, acl security.ACL) bool {
 	return (f.Type == kmsg.ACLResourceTypeAny || f.Type == acl.Type) &&
-		choosesPattern(f, acl) &&
+		matchesPattern(f, acl) &&
 		(f.Principal == nil || *f.Principal == acl.Principal) &&
 		(f.Host == nil || *f.Host == acl.Host) &&
 		(f.Operation == kmsg.ACLOperationAny || f.Operation == acl.Operation) &&
 		(f.Permission == kmsg.ACLPermissionTypeAny || f.Permission == acl.Permission)
 }
 
-// choosesPattern reports whether the filter's pattern type and resource name match those of an ACL.
+// matchesPattern reports whether the filter's pattern type and resource name match those of an ACL.
 // The filter's pattern type decides how names are compared:
 //
 //   - LITERAL and PREFIXED match ACLs of that pattern type that have exactly the filter's name.
@@ -45,7 +45,7 @@ func Chooses(f security.ACLFilter, acl security.ACL) bool {
 //     name, a prefixed one whose name is a prefix of it, or a literal one with the wildcard "*".
 //
 // A filter without a name matches all names.
-func choosesPattern(f security.ACLFilter, acl security.ACL) bool {
+func matchesPattern(f security.ACLFilter, acl security.ACL) bool {
 	// concerns is true if the filter asks for all ACLs that apply to the named resource.
 	concerns := f.Pattern == kmsg.ACLResourcePatternTypeMatch
 	switch {

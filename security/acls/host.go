@@ -45,11 +45,11 @@ func parseNetwork(text string) (network netip.Prefix, problem string) {
 	}
 	var ip [4]byte
 	numbers := strings.Split(address, ".")
-	if len(numbers) != len(ip) || !digits(bits, 2) {
+	if len(numbers) != len(ip) || !isDigits(bits, 2) {
 		return netip.Prefix{}, fmt.Sprintf("Could not parse [%s]", text)
 	}
 	for i, number := range numbers {
-		if !digits(number, 3) {
+		if !isDigits(number, 3) {
 			return netip.Prefix{}, fmt.Sprintf("Could not parse [%s]", text)
 		}
 		n, _ := strconv.Atoi(number)
@@ -83,7 +83,7 @@ func parseNetwork6(text, address, bits string) (network netip.Prefix, problem st
 	return netip.PrefixFrom(ip, n), ""
 }
 
-// digits reports whether s consists of 1 to most decimal digits.
-func digits(s string, most int) bool {
-	return s != "" && len(s) <= most && strings.Trim(s, "0123456789") == ""
+// isDigits reports whether s consists of 1 to maxLen decimal digits.
+func isDigits(s string, maxLen int) bool {
+	return s != "" && len(s) <= maxLen && strings.Trim(s, "0123456789") == ""
 }

@@ -21,8 +21,8 @@ const (
 	anyHost = "*"
 )
 
-// everybody is the wildcard principal.
-var everybody = security.User("*")
+// anyPrincipal is the wildcard principal.
+var anyPrincipal = security.User("*")
 
 // pattern holds the ACLs of one resource pattern.
 type pattern struct {
@@ -34,18 +34,18 @@ type pattern struct {
 	shorter *pattern
 }
 
-// of returns the operations that the pattern's ACLs allow and deny for a
+// operationsFor returns the operations that the pattern's ACLs allow and deny for a
 // client.
-func (p *pattern) of(c *client) sets {
-	return p.rules[c.principal].of(c).and(p.rules[everybody].of(c))
+func (p *pattern) operationsFor(c *client) sets {
+	return p.rules[c.principal].operationsFor(c).union(p.rules[anyPrincipal].operationsFor(c))
 }
 
 // resources holds the patterns of one resource type.
 type resources struct {
 	literal  map[string]*pattern
 	prefixed []*pattern // sorted by name
-	// about lists, for each principal, the patterns that have ACLs for it.
-	about map[security.Principal][]*pattern
+	// byPrincipal lists, for each principal, the patterns that have ACLs for it.
+	byPrincipal map[security.Principal][]*pattern
 }
 
 // index is an immutable lookup structure for a list of ACLs.
@@ -59,7 +59,7 @@ func newIndex(acls []security.ACL) *index {
 	var prefixes [len(ix.types)]map[string]*pattern
 	for i := range ix.types {
 		prefixes[i] = map[string]*pattern{}
-		ix.types[i] = resources{literal: map[string]*pattern{}, about: map[security.Principal][]*pattern{}}
+		ix.types[i] = resources{literal: map[string]*pattern{}, byPrincipal: map[security.Principal][]*pattern{}}
 	}
 	for _, acl := range acls {
 		r := &ix.types[acl.Type]
@@ -76,7 +76,7 @@ func newIndex(acls []security.ACL) *index {
 		who := principalOf(acl)
 		if p.rules[who] == nil {
 			p.rules[who] = &rules{}
-			r.about[who] = append(r.about[who], p)
+			r.byPrincipal[who] = append(r.byPrincipal[who], p)
 		}
 		p.rules[who].add(acl)
 	}
@@ -132,23 +132,23 @@ func (ix *index) authorize(c *client, op kmsg.ACLOperation, on security.Resource
 	var ops sets
 	matched := false
 	if p := r.literal[on.Name]; p != nil {
-		ops, matched = ops.and(p.of(c)), true
+		ops, matched = ops.union(p.operationsFor(c)), true
 	}
 	if p := r.literal[anyName]; p != nil {
-		ops, matched = ops.and(p.of(c)), true
+		ops, matched = ops.union(p.operationsFor(c)), true
 	}
 	for p := r.prefix(on.Name); p != nil; p = p.shorter {
-		ops, matched = ops.and(p.of(c)), true
+		ops, matched = ops.union(p.operationsFor(c)), true
 	}
 	if !matched {
 		return ifNone
 	}
-	asked := only(op)
-	return ops.denied&asked == 0 && ops.allowed&asked != 0
+	wanted := setOf(op)
+	return ops.denied&wanted == 0 && ops.allowed&wanted != 0
 }
 
-// probe is an arbitrary resource name that authorizeAny checks first. Kafka uses the same one.
-const probe = "hardcode"
+// probeName is an arbitrary resource name that authorizeAny checks first. Kafka uses the same one.
+const probeName = "hardcode"
 
 // authorizeAny reports whether the operation is allowed on at least one resource of a type, like
 // Kafka's Authorizer.authorizeByResourceType. It first checks the probe name, which stands for the
@@ -156,35 +156,35 @@ const probe = "hardcode"
 // not overridden by a denial. As in Kafka, that search ignores implied operations, such as DESCRIBE
 // for an ACL that allows READ.
 func (ix *index) authorizeAny(c *client, op kmsg.ACLOperation, on kmsg.ACLResourceType, ifNone bool) bool {
-	if ix.authorize(c, op, security.Resource{Type: on, Name: probe}, ifNone) {
+	if ix.authorize(c, op, security.Resource{Type: on, Name: probeName}, ifNone) {
 		return true
 	}
 	if on < 0 || int(on) >= len(ix.types) {
 		return false
 	}
-	r, asked := &ix.types[on], only(op)
+	r, wanted := &ix.types[on], setOf(op)
 	if p := r.literal[anyName]; p != nil {
-		switch ops := p.of(c); {
-		case ops.denied&asked != 0:
+		switch ops := p.operationsFor(c); {
+		case ops.denied&wanted != 0:
 			return false
-		case ops.named&asked != 0:
+		case ops.explicit&wanted != 0:
 			return true
 		}
 	}
-	open := func(p *pattern) bool {
-		return p.of(c).named&asked != 0 && !r.dominated(c, asked, p)
+	grants := func(p *pattern) bool {
+		return p.operationsFor(c).explicit&wanted != 0 && !r.fullyDenied(c, wanted, p)
 	}
-	return slices.ContainsFunc(r.about[c.principal], open) || slices.ContainsFunc(r.about[everybody], open)
+	return slices.ContainsFunc(r.byPrincipal[c.principal], grants) || slices.ContainsFunc(r.byPrincipal[anyPrincipal], grants)
 }
 
-// dominated reports whether an equal or wider pattern denies the operation on
+// fullyDenied reports whether an equal or wider pattern denies the operation on
 // everything that p matches.
-func (r *resources) dominated(c *client, asked set, p *pattern) bool {
-	if !p.prefixed && p.of(c).denied&asked != 0 {
+func (r *resources) fullyDenied(c *client, wanted operationSet, p *pattern) bool {
+	if !p.prefixed && p.operationsFor(c).denied&wanted != 0 {
 		return true
 	}
 	for wider := r.prefix(p.name); wider != nil; wider = wider.shorter {
-		if wider.of(c).denied&asked != 0 {
+		if wider.operationsFor(c).denied&wanted != 0 {
 			return true
 		}
 	}

@@ -124,11 +124,11 @@ func (l *List) DescribeACLs(ctx context.Context, filter security.ACLFilter) ([]s
 	if err := l.reloader.Await(ctx); err != nil {
 		return nil, err
 	}
-	return l.chosen(filter), ctx.Err()
+	return l.matching(filter), ctx.Err()
 }
 
-// chosen returns the ACLs that match a filter, sorted.
-func (l *List) chosen(filter security.ACLFilter) []security.ACL {
+// matching returns the ACLs that match a filter, sorted.
+func (l *List) matching(filter security.ACLFilter) []security.ACL {
 	var chosen []security.ACL
 	l.mu.RLock()
 	for acl := range l.acls {
@@ -189,7 +189,7 @@ func (l *List) DeleteACLs(ctx context.Context, filters []security.ACLFilter) []s
 		if results[i].Err = cmp.Or(checkFilter(filter), ctx.Err()); results[i].Err != nil {
 			continue
 		}
-		results[i].ACLs = l.chosen(filter)
+		results[i].ACLs = l.matching(filter)
 		for _, acl := range results[i].ACLs {
 			removed[acl] = struct{}{}
 		}

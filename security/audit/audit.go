@@ -126,14 +126,16 @@ func (a *Audit) Changed(who security.Requester, key kmsg.Key, c security.Change)
 		zap.String("listener", who.Listener), text("host", who.Host), text("client_id", who.ClientID))...)
 }
 
-// Imported records that a client imports records into a mirror. Such lines are not rate limited,
-// because only a client that may alter the cluster can cause them.
+// Imported records that a client imports records into a mirror, a read-only copy of another
+// cluster's topic. Such lines are not rate limited, because only a client that may alter the
+// cluster can cause them.
 func (a *Audit) Imported(who security.Requester, topic, source string) {
 	a.log.Info("records are being imported",
 		text("principal", who.Principal.String()), text("topic", topic), text("source", source),
 		zap.String("listener", who.Listener), text("host", who.Host), text("client_id", who.ClientID))
 }
 
+// because returns the log field "reason", or no field if why is nil.
 func because(why error) zap.Field {
 	if why == nil {
 		return zap.Skip()

@@ -20,8 +20,8 @@ const maxSources = 4096
 
 // kind rate limits the lines of one event type.
 type kind struct {
-	counted   prometheus.Counter
-	perSource int
+	counted   prometheus.Counter // counts the suppressed lines
+	perSource int                // lines per minute from one IP address
 
 	mu      sync.Mutex
 	all     *rate.Limiter

@@ -44,36 +44,36 @@ func DefaultConfig() Config {
 // Validate reports every invalid value with its key, one per line.
 func (c Config) Validate() error {
 	_, err := c.superUsers()
-	faults := []error{err}
-	if c.CacheTime < shortestCache || c.CacheTime > longestCache {
-		faults = append(faults, fmt.Errorf("authorization.cache_time: %s is out of range; set %s to %s", c.CacheTime, shortestCache, longestCache))
+	errs := []error{err}
+	if c.CacheTime < minCacheTime || c.CacheTime > maxCacheTime {
+		errs = append(errs, fmt.Errorf("authorization.cache_time: %s is out of range; set %s to %s", c.CacheTime, minCacheTime, maxCacheTime))
 	}
-	if c.StaleTime < c.CacheTime || c.StaleTime > longestStale {
-		faults = append(faults, fmt.Errorf("authorization.stale_time: %s is out of range; set it to between authorization.cache_time, %s, and %s", c.StaleTime, c.CacheTime, longestStale))
+	if c.StaleTime < c.CacheTime || c.StaleTime > maxStaleTime {
+		errs = append(errs, fmt.Errorf("authorization.stale_time: %s is out of range; set it to between authorization.cache_time, %s, and %s", c.StaleTime, c.CacheTime, maxStaleTime))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // Limits on the configurable values.
 const (
-	shortestCache = time.Second
-	longestCache  = time.Hour
-	longestStale  = 24 * time.Hour
+	minCacheTime = time.Second
+	maxCacheTime = time.Hour
+	maxStaleTime = 24 * time.Hour
 )
 
 // superUsers returns the principals of SuperUsers.
 func (c Config) superUsers() (map[security.Principal]bool, error) {
 	users := make(map[security.Principal]bool, len(c.SuperUsers))
-	var faults []error
+	var errs []error
 	for _, text := range c.SuperUsers {
 		p, err := security.ParsePrincipal(text)
 		if err != nil {
-			faults = append(faults, fmt.Errorf("authorization.super_users: %w", err))
+			errs = append(errs, fmt.Errorf("authorization.super_users: %w", err))
 		}
 		if strings.Contains(p.Name, ";"+p.Type+":") { // the syntax of Kafka's super.users
-			faults = append(faults, fmt.Errorf("authorization.super_users: %q contains several principals: write a list such as [\"User:a\", \"User:b\"], or separate them with commas", text))
+			errs = append(errs, fmt.Errorf("authorization.super_users: %q contains several principals: write a list such as [\"User:a\", \"User:b\"], or separate them with commas", text))
 		}
 		users[p] = true
 	}
-	return users, errors.Join(faults...)
+	return users, errors.Join(errs...)
 }

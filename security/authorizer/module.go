@@ -16,7 +16,7 @@ type Out struct {
 // Module provides the selected security.Authorizer and its security.ACLs;
 // either is nil if there is none. It requires a [Config]. An unknown or
 // ambiguous name fails the startup.
-var Module = fx.Module("authorizer", fx.Provide(provide, words))
+var Module = fx.Module("authorizer", fx.Provide(provide, validValues))
 
 type params struct {
 	fx.In
@@ -30,8 +30,8 @@ type results struct {
 	ACLs       security.ACLs
 }
 
-// words tells the configuration check which values authorization.authorizer accepts.
-func words(p params) choice.Out { return key.Tell(p.Candidates) }
+// validValues tells the configuration check which values authorization.authorizer accepts.
+func validValues(p params) choice.Out { return key.Tell(p.Candidates) }
 
 // provide creates the selected authorizer, and wraps it so that super users are allowed everything.
 func provide(p params) (results, error) {
@@ -39,10 +39,10 @@ func provide(p params) (results, error) {
 	if err != nil {
 		return results{}, err
 	}
-	made, err := choice.Make(key, p.Config.Authorizer, p.Candidates, "authorizer", func(c Candidate) (security.Authorizer, error) { return c.Make() })
-	if made == nil {
+	selected, err := choice.Make(key, p.Config.Authorizer, p.Candidates, "authorizer", func(c Candidate) (security.Authorizer, error) { return c.Make() })
+	if selected == nil {
 		return results{}, err
 	}
-	acls, _ := made.(security.ACLs)
-	return results{Authorizer: withSuperUsers{users, made}, ACLs: acls}, nil
+	acls, _ := selected.(security.ACLs)
+	return results{Authorizer: withSuperUsers{users, selected}, ACLs: acls}, nil
 }

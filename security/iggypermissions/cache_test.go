@@ -147,7 +147,7 @@ func TestOutage(t *testing.T) {
 		synctest.Wait()
 		require.False(t, a.reads(t, "alice"))
 		s.set(func(s *slow) { s.err = nil })
-		time.Sleep(retry)
+		time.Sleep(retryInterval)
 		require.True(t, a.reads(t, "alice"))
 		require.Zero(t, logs.Len(), "others tell that the server is away")
 	})
@@ -197,7 +197,7 @@ func TestRefusal(t *testing.T) {
 		require.Equal(t, 1, logs.FilterMessageSnippet("read_users").Len())
 		require.ErrorContains(t, a.Check(t.Context()), "read_users")
 		s.set(func(s *slow) { s.err = nil })
-		time.Sleep(retry)
+		time.Sleep(retryInterval)
 		require.True(t, a.reads(t, "alice"))
 	})
 }
@@ -224,7 +224,7 @@ func TestForgetsTheOldest(t *testing.T) {
 	t.Parallel()
 	_, a, _ := openSlow(t)
 	for i := range maxUsers {
-		a.users.Add(fmt.Sprint("user", i), entry{grants: nothing, read: time.Now()})
+		a.users.Add(fmt.Sprint("user", i), entry{grants: noGrants, fetchedAt: time.Now()})
 	}
 	require.True(t, a.reads(t, "alice"))
 	require.Equal(t, maxUsers, a.users.Len())

@@ -40,14 +40,14 @@ const (
 	// maxUsers bounds the number of cached users. The least recently used one is
 	// evicted, and is looked up again when it returns.
 	maxUsers = 10_000
-	// retry is the pause after a failed lookup of a user.
-	retry = time.Second
+	// retryInterval is the pause after a failed lookup of a user.
+	retryInterval = time.Second
 	// lookupTimeout bounds one lookup, independently of the requests that wait for
 	// it.
 	lookupTimeout = 10 * time.Second
-	// placesFresh is how long the "places" are cached: the mapping from Iggy's numeric stream and
-	// topic IDs, which permissions refer to, to names.
-	placesFresh = time.Second
+	// streamMapTTL is how long the names of Iggy's streams and topics (iggy.Places) are cached.
+	// Permissions refer to them only by numeric ID.
+	streamMapTTL = time.Second
 	// logInterval is the minimum time between two log lines about rejected
 	// lookups.
 	logInterval = time.Minute
@@ -86,35 +86,36 @@ type Authorizer struct {
 	mu    sync.Mutex
 	users *simplelru.LRU[string, entry]
 
-	places recent[iggy.Places] // locations of topics
-	list   recent[[]security.ACL]
+	streamMap cachedValue[iggy.Places] // locations of topics
+	list      cachedValue[[]security.ACL]
 }
 
 // entry is the cached state of a user.
 type entry struct {
-	grants *grants   // nil if not known
-	read   time.Time // when the lookup of grants began
-	failed time.Time // when the last lookup failed; zero if it succeeded
+	grants    *grants   // nil if not known
+	fetchedAt time.Time // when the lookup of grants began
+	failedAt  time.Time // when the last lookup failed; zero if it succeeded
 }
 
-// recent briefly caches one response of the server.
-type recent[T any] struct{ last atomic.Pointer[reading[T]] }
+// cachedValue briefly caches one response of the server.
+type cachedValue[T any] struct {
+	last atomic.Pointer[fetchedValue[T]]
+}
 
-type reading[T any] struct {
+type fetchedValue[T any] struct {
 	value T
-	asked time.Time
+	at    time.Time
 }
 
-// get returns the cached value if it is younger than fresh, and otherwise calls
-// ask.
-func (r *recent[T]) get(ctx context.Context, fresh time.Duration, ask func(context.Context) (T, error)) (T, error) {
+// get returns the cached value if it is younger than ttl, and otherwise calls fetch.
+func (r *cachedValue[T]) get(ctx context.Context, ttl time.Duration, fetch func(context.Context) (T, error)) (T, error) {
 	now := time.Now()
-	if last := r.last.Load(); last != nil && now.Sub(last.asked) < fresh {
+	if last := r.last.Load(); last != nil && now.Sub(last.at) < ttl {
 		return last.value, nil
 	}
-	value, err := ask(ctx)
+	value, err := fetch(ctx)
 	if err == nil {
-		r.last.Store(&reading[T]{value, now})
+		r.last.Store(&fetchedValue[T]{value, now})
 	}
 	return value, err
 }
@@ -147,24 +148,24 @@ func (a *Authorizer) Authorize(ctx context.Context, who security.Requester, op k
 	g := a.grantsOf(ctx, who.Principal)
 	switch on.Type {
 	case kmsg.ACLResourceTypeTopic:
-		return g.topic(op, a.server.StreamOf(on.Name), on.Name)
+		return g.allowsOnTopic(op, a.server.StreamOf(on.Name), on.Name)
 	case kmsg.ACLResourceTypeCluster:
-		return on.Name == security.ClusterName && g.other(op, on.Type)
+		return on.Name == security.ClusterName && g.allowsOnOther(op, on.Type)
 	}
-	return g.other(op, on.Type)
+	return g.allowsOnOther(op, on.Type)
 }
 
 // AuthorizeAny implements security.Authorizer.
 func (a *Authorizer) AuthorizeAny(ctx context.Context, who security.Requester, op kmsg.ACLOperation, on kmsg.ACLResourceType) bool {
 	g := a.grantsOf(ctx, who.Principal)
 	if on == kmsg.ACLResourceTypeTopic {
-		return g.anyTopic(op)
+		return g.allowsOnAnyTopic(op)
 	}
-	return g.other(op, on)
+	return g.allowsOnOther(op, on)
 }
 
-// nothing is the empty set of permissions.
-var nothing = &grants{}
+// noGrants is the empty set of permissions.
+var noGrants = &grants{}
 
 // grantsOf returns a principal's permissions. An unauthenticated client has none, even if an Iggy
 // user is named ANONYMOUS.
@@ -174,53 +175,53 @@ var nothing = &grants{}
 // lookup.
 func (a *Authorizer) grantsOf(ctx context.Context, p security.Principal) *grants {
 	if p.Type != security.UserType || p.Name == "" || p == security.Anonymous || ctx.Err() != nil {
-		return nothing
+		return noGrants
 	}
-	e, now := a.known(p.Name), time.Now()
+	e, now := a.cached(p.Name), time.Now()
 	switch {
-	case e.failed.IsZero() && now.Sub(e.read) < a.cfg.CacheTime/2:
+	case e.failedAt.IsZero() && now.Sub(e.fetchedAt) < a.cfg.CacheTime/2:
 		return e.grants
-	case !e.failed.IsZero() && now.Sub(e.failed) < retry:
-		return a.held(e, now)
+	case !e.failedAt.IsZero() && now.Sub(e.failedAt) < retryInterval:
+		return a.validGrants(e, now)
 	}
-	asked := a.flights.DoChan(p.Name, func() (any, error) {
+	refreshed := a.flights.DoChan(p.Name, func() (any, error) {
 		return nil, a.work.Do(func(shared context.Context) error { a.refresh(shared, p.Name); return nil })
 	})
-	if a.holds(e, now) {
+	if a.isValid(e, now) {
 		return e.grants // the refresh continues in the background
 	}
 	select {
-	case <-asked:
+	case <-refreshed:
 	case <-ctx.Done():
-		return nothing
+		return noGrants
 	}
-	if e = a.known(p.Name); e.failed.IsZero() && e.grants != nil {
+	if e = a.cached(p.Name); e.failedAt.IsZero() && e.grants != nil {
 		return e.grants
 	}
-	return a.held(e, time.Now())
+	return a.validGrants(e, time.Now())
 }
 
-// holds reports whether a cached entry is still valid.
-func (a *Authorizer) holds(e entry, now time.Time) bool {
+// isValid reports whether a cached entry is still valid.
+func (a *Authorizer) isValid(e entry, now time.Time) bool {
 	limit := a.cfg.CacheTime
 	// Only a recent failure shows that the server is still unreachable. An active
 	// user's next lookup begins within CacheTime, and ends within lookupTimeout.
-	if !e.failed.IsZero() && now.Sub(e.failed) < a.cfg.CacheTime+lookupTimeout {
+	if !e.failedAt.IsZero() && now.Sub(e.failedAt) < a.cfg.CacheTime+lookupTimeout {
 		limit = a.cfg.StaleTime
 	}
-	return e.grants != nil && now.Sub(e.read) < limit
+	return e.grants != nil && now.Sub(e.fetchedAt) < limit
 }
 
-// held returns an entry's permissions if it is still valid, and otherwise none.
-func (a *Authorizer) held(e entry, now time.Time) *grants {
-	if !a.holds(e, now) {
-		return nothing
+// validGrants returns an entry's permissions if it is still valid, and otherwise none.
+func (a *Authorizer) validGrants(e entry, now time.Time) *grants {
+	if !a.isValid(e, now) {
+		return noGrants
 	}
 	return e.grants
 }
 
-// known returns a user's cache entry, or the zero entry.
-func (a *Authorizer) known(user string) entry {
+// cached returns a user's cache entry, or the zero entry.
+func (a *Authorizer) cached(user string) entry {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	e, _ := a.users.Get(user)
@@ -232,7 +233,7 @@ func (a *Authorizer) refresh(ctx context.Context, user string) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	began := time.Now()
-	g, err := a.ask(ctx, user)
+	g, err := a.fetchGrants(ctx, user)
 	if err != nil {
 		a.logRejection(err)
 	}
@@ -240,45 +241,45 @@ func (a *Authorizer) refresh(ctx context.Context, user string) {
 	defer a.mu.Unlock()
 	switch e, _ := a.users.Peek(user); {
 	case err == nil:
-		a.users.Add(user, entry{grants: g, read: began})
-	case answered(err): // the server rejected the lookup: drop the cached permissions
-		a.users.Add(user, entry{failed: time.Now()})
+		a.users.Add(user, entry{grants: g, fetchedAt: began})
+	case isRejection(err): // the server rejected the lookup: drop the cached permissions
+		a.users.Add(user, entry{failedAt: time.Now()})
 	default:
-		e.failed = time.Now()
+		e.failedAt = time.Now()
 		a.users.Add(user, e)
 	}
 }
 
-// ask fetches a user's permissions from the server.
-func (a *Authorizer) ask(ctx context.Context, name string) (*grants, error) {
+// fetchGrants fetches a user's permissions from the server.
+func (a *Authorizer) fetchGrants(ctx context.Context, name string) (*grants, error) {
 	user, err := a.server.User(ctx, name)
 	switch {
 	case errors.Is(err, client.ErrNoUser):
-		return nothing, nil
+		return noGrants, nil
 	case err != nil:
 		return nil, err
 	case user.Username != name:
-		return nothing, nil
+		return noGrants, nil
 	}
-	var at iggy.Places
+	var places iggy.Places
 	if user.Permissions != nil && len(user.Permissions.Streams) > 0 {
-		if at, err = a.places.get(ctx, placesFresh, a.server.Places); err != nil {
+		if places, err = a.streamMap.get(ctx, streamMapTTL, a.server.Places); err != nil {
 			return nil, err
 		}
 	}
-	return newGrants(user, at), nil
+	return newGrants(user, places), nil
 }
 
-// answered reports whether an error is a rejection by the server, as opposed to
+// isRejection reports whether an error is a rejection by the server, as opposed to
 // an outage.
-func answered(err error) bool {
+func isRejection(err error) bool {
 	return client.Code(err) != 0 && !errors.Is(err, backend.ErrUnavailable)
 }
 
 // logRejection logs a lookup that the server rejected, at most once per
 // logInterval.
 func (a *Authorizer) logRejection(err error) {
-	if !answered(err) {
+	if !isRejection(err) {
 		return // outages are logged elsewhere
 	}
 	now, last := time.Now().UnixNano(), a.loggedAt.Load()

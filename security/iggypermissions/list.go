@@ -18,9 +18,9 @@ import (
 
 // This file presents Iggy's permissions as read-only Kafka ACLs, so that kafka-acls can list them.
 
-// listFresh is how long the listing of all permissions is cached. A DeleteAcls
+// listTTL is how long the listing of all permissions is cached. A DeleteAcls
 // request reads it once per filter.
-const listFresh = time.Second
+const listTTL = time.Second
 
 // errReadOnly is returned for every attempt to change permissions.
 var errReadOnly = security.Refuse(kerr.InvalidRequest,
@@ -40,7 +40,7 @@ func (a *Authorizer) DeleteACLs(_ context.Context, filters []security.ACLFilter)
 // users as equivalent ACLs. A stream permission is shown for each existing
 // topic of the stream, or as a wildcard if all topics are in that stream.
 func (a *Authorizer) DescribeACLs(ctx context.Context, filter security.ACLFilter) ([]security.ACL, error) {
-	all, err := a.list.get(ctx, listFresh, a.listAll)
+	all, err := a.list.get(ctx, listTTL, a.listAll)
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
@@ -56,13 +56,13 @@ func (a *Authorizer) DescribeACLs(ctx context.Context, filter security.ACLFilter
 // listAll fetches all users and converts their permissions. It fails once there
 // are more than MaxACLs.
 func (a *Authorizer) listAll(ctx context.Context) ([]security.ACL, error) {
-	at, err := a.places.get(ctx, placesFresh, a.server.Places)
+	places, err := a.streamMap.get(ctx, streamMapTTL, a.server.Places)
 	if err != nil {
 		return nil, err
 	}
 	names, err := a.server.UserNames(ctx)
 	if err != nil {
-		return nil, a.unlisted(err)
+		return nil, a.listingError(err)
 	}
 	var all []security.ACL
 	for _, name := range names {
@@ -71,9 +71,9 @@ func (a *Authorizer) listAll(ctx context.Context) ([]security.ACL, error) {
 		case errors.Is(err, client.ErrNoUser):
 			continue // it was deleted meanwhile
 		case err != nil:
-			return nil, a.unlisted(err)
+			return nil, a.listingError(err)
 		}
-		all = append(all, a.aclsOf(security.User(name), newGrants(user, at), at)...)
+		all = append(all, a.aclsOf(security.User(name), newGrants(user, places), places)...)
 		if len(all) > a.cfg.MaxACLs {
 			return nil, security.Refuse(kerr.PolicyViolation, "The Iggy permissions map to more than %d ACLs (authorization.max_acls).", a.cfg.MaxACLs)
 		}
@@ -82,19 +82,19 @@ func (a *Authorizer) listAll(ctx context.Context) ([]security.ACL, error) {
 	return all, nil
 }
 
-// unlisted converts the error of a failed lookup into the error of a listing.
-func (a *Authorizer) unlisted(err error) error {
+// listingError converts the error of a failed lookup into the error of a listing.
+func (a *Authorizer) listingError(err error) error {
 	a.logRejection(err)
-	if !answered(err) {
+	if !isRejection(err) {
 		return err
 	}
 	return security.Refuse(kerr.UnknownServerError, "The Iggy server rejected the gateway's request for user permissions.")
 }
 
 // aclsOf returns the ACLs that are equivalent to a user's permissions. Rights on all topics become
-// wildcard ACLs, and a single topic gets ACLs only for what it allows beyond those. at has the
+// wildcard ACLs, and a single topic gets ACLs only for what it allows beyond those. places has the
 // names of the existing streams and topics.
-func (a *Authorizer) aclsOf(who security.Principal, g *grants, at iggy.Places) []security.ACL {
+func (a *Authorizer) aclsOf(who security.Principal, g *grants, places iggy.Places) []security.ACL {
 	if who == security.Anonymous {
 		return nil // grantsOf denies this name everything
 	}
@@ -114,7 +114,7 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, at iggy.Places) [
 		}
 	}
 	operations(everywhere, 0, func(op kmsg.ACLOperation) { allow(kmsg.ACLResourceTypeTopic, "*", op) })
-	for _, topic := range at.Topics {
+	for _, topic := range places.Topics {
 		here := g.streams[a.server.StreamOf(topic)] | g.topics[topic]
 		operations(here, everywhere, func(op kmsg.ACLOperation) { allow(kmsg.ACLResourceTypeTopic, topic, op) })
 	}
@@ -124,7 +124,7 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, at iggy.Places) [
 			name = security.ClusterName
 		}
 		for _, rule := range rules {
-			if rule.may(g) {
+			if rule.allowed(g) {
 				allow(kind, name, rule.operation)
 			}
 		}
@@ -136,7 +136,7 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, at iggy.Places) [
 // others do not.
 func operations(r, others rights, each func(kmsg.ACLOperation)) {
 	for _, rule := range topicRules {
-		if holds(r, rule.operation) && !holds(others, rule.operation) {
+		if allowsTopic(r, rule.operation) && !allowsTopic(others, rule.operation) {
 			each(rule.operation)
 		}
 	}

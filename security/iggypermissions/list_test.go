@@ -196,7 +196,7 @@ func TestTableInTheDocs(t *testing.T) {
 func table() string {
 	words := map[rights]string{
 		poll: "Poll the topic", send: "Send to the topic", create: "Create topics in the topic's stream",
-		manage: "Manage the topic", show: "Read the topic", show | poll | send: "Read, poll or send to the topic",
+		manage: "Manage the topic", view: "Read the topic", view | poll | send: "Read, poll or send to the topic",
 	}
 	var b strings.Builder
 	b.WriteString("| Resource | Kafka operation | Required Iggy permission |\n| --- | --- | --- |\n")
@@ -208,7 +208,7 @@ func table() string {
 	}
 	for _, kind := range slices.Sorted(maps.Keys(otherRules)) {
 		for _, rule := range otherRules[kind] {
-			row(kind, rule.operation, rule.takes)
+			row(kind, rule.operation, rule.requirement)
 		}
 	}
 	return b.String()

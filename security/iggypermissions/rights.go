@@ -18,11 +18,11 @@ type rights uint8
 const (
 	poll   rights = 1 << iota // read its messages
 	send                      // write messages to it
-	show                      // read its settings
+	view                      // read its settings
 	manage                    // change and delete it
 	create                    // create it
 
-	all = poll | send | show | manage | create
+	all = poll | send | view | manage | create
 )
 
 // rule lists the rights that allow an operation on a topic. Any one of them is
@@ -40,8 +40,8 @@ var topicRules = []rule{
 	{kmsg.ACLOperationCreate, create},
 	{kmsg.ACLOperationDelete, manage},
 	{kmsg.ACLOperationAlter, manage},
-	{kmsg.ACLOperationDescribe, show | poll | send},
-	{kmsg.ACLOperationDescribeConfigs, show},
+	{kmsg.ACLOperationDescribe, view | poll | send},
+	{kmsg.ACLOperationDescribeConfigs, view},
 	{kmsg.ACLOperationAlterConfigs, manage},
 }
 
@@ -58,10 +58,10 @@ type grants struct {
 	readServers, manageServers, manageUsers bool
 }
 
-// newGrants converts an Iggy user's permissions. at translates the numeric stream and topic IDs in
+// newGrants converts an Iggy user's permissions. places translates the numeric stream and topic IDs in
 // them to names. Permissions for streams and topics that the gateway does not expose to Kafka
 // clients are ignored.
-func newGrants(user iggcon.UserInfoDetails, at iggy.Places) *grants {
+func newGrants(user iggcon.UserInfoDetails, places iggy.Places) *grants {
 	g := &grants{}
 	p := user.Permissions
 	if p == nil || user.Status != iggcon.Active {
@@ -70,15 +70,15 @@ func newGrants(user iggcon.UserInfoDetails, at iggy.Places) *grants {
 	g.global = globalRights(p.Global)
 	g.readServers, g.manageServers = p.Global.ReadServers || p.Global.ManageServers, p.Global.ManageServers
 	g.manageUsers = p.Global.ManageUsers
-	g.addStreams(p.Streams, at)
+	g.addStreams(p.Streams, places)
 	g.everywhere, g.somewhere = g.global, g.global
 	// A right that the user has on every stream of the gateway applies to all topics, provided that
 	// all of those streams exist.
-	if in := all; len(at.Streams) > 0 && !at.Missing {
-		for _, name := range at.Streams {
-			in &= g.streams[name]
+	if common := all; len(places.Streams) > 0 && !places.Missing {
+		for _, name := range places.Streams {
+			common &= g.streams[name]
 		}
-		g.everywhere |= in
+		g.everywhere |= common
 	}
 	for _, r := range g.streams {
 		g.somewhere |= r
@@ -89,16 +89,16 @@ func newGrants(user iggcon.UserInfoDetails, at iggy.Places) *grants {
 	return g
 }
 
-func (g *grants) addStreams(streams map[int]*iggcon.StreamPermissions, at iggy.Places) {
+func (g *grants) addStreams(streams map[int]*iggcon.StreamPermissions, places iggy.Places) {
 	g.streams, g.topics = map[string]rights{}, map[string]rights{}
 	for id, stream := range streams {
-		name, known := at.Streams[uint32(id)] // #nosec G115 -- the server has ids of 32 bits
+		name, known := places.Streams[uint32(id)] // #nosec G115 -- the server has ids of 32 bits
 		if !known || stream == nil {
 			continue
 		}
 		g.streams[name] = streamRights(*stream)
 		for topic, p := range stream.Topics {
-			if name, known := at.Topics[iggy.Place{Stream: uint32(id), Topic: uint32(topic)}]; known && p != nil { // #nosec G115 -- the server has ids of 32 bits
+			if name, known := places.Topics[iggy.Place{Stream: uint32(id), Topic: uint32(topic)}]; known && p != nil { // #nosec G115 -- the server has ids of 32 bits
 				g.topics[name] = topicRights(*p)
 			}
 		}
@@ -127,7 +127,7 @@ func rightsOf(managed, read, polls, sends bool) (r rights) {
 		r |= all
 	}
 	if read {
-		r |= show | poll
+		r |= view | poll
 	}
 	if polls {
 		r |= poll
@@ -142,9 +142,9 @@ func rightsOf(managed, read, polls, sends bool) (r rights) {
 // that allows it.
 type otherRule struct {
 	operation kmsg.ACLOperation
-	may       func(*grants) bool
-	// takes describes the required permission, for the table in docs/iggy.md.
-	takes string
+	allowed   func(*grants) bool
+	// requirement describes the required permission, for the table in docs/iggy.md.
+	requirement string
 }
 
 func pollsSomewhere(g *grants) bool    { return g.somewhere&poll != 0 }
@@ -184,18 +184,18 @@ var otherRules = map[kmsg.ACLResourceType][]otherRule{
 	},
 }
 
-// topic reports whether the user may perform an operation on a topic of a
+// allowsOnTopic reports whether the user may perform an operation on a topic of a
 // stream.
-func (g *grants) topic(op kmsg.ACLOperation, stream, name string) bool {
-	return holds(g.global|g.streams[stream]|g.topics[name], op)
+func (g *grants) allowsOnTopic(op kmsg.ACLOperation, stream, name string) bool {
+	return allowsTopic(g.global|g.streams[stream]|g.topics[name], op)
 }
 
-// anyTopic reports whether the user may perform an operation on at least one
+// allowsOnAnyTopic reports whether the user may perform an operation on at least one
 // existing or future topic.
-func (g *grants) anyTopic(op kmsg.ACLOperation) bool { return holds(g.somewhere, op) }
+func (g *grants) allowsOnAnyTopic(op kmsg.ACLOperation) bool { return allowsTopic(g.somewhere, op) }
 
-// holds reports whether the rights r allow an operation on a topic.
-func holds(r rights, op kmsg.ACLOperation) bool {
+// allowsTopic reports whether the rights r allow an operation on a topic.
+func allowsTopic(r rights, op kmsg.ACLOperation) bool {
 	for _, rule := range topicRules {
 		if rule.operation == op {
 			return r&rule.anyOf != 0
@@ -204,12 +204,12 @@ func holds(r rights, op kmsg.ACLOperation) bool {
 	return false
 }
 
-// other reports whether the user may perform an operation on a resource that is
+// allowsOnOther reports whether the user may perform an operation on a resource that is
 // not a topic.
-func (g *grants) other(op kmsg.ACLOperation, kind kmsg.ACLResourceType) bool {
+func (g *grants) allowsOnOther(op kmsg.ACLOperation, kind kmsg.ACLResourceType) bool {
 	for _, rule := range otherRules[kind] {
 		if rule.operation == op {
-			return rule.may(g)
+			return rule.allowed(g)
 		}
 	}
 	return false

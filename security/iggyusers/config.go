@@ -35,10 +35,10 @@ func DefaultConfig() Config {
 
 // Limits on the configurable values.
 const (
-	longestCache = time.Hour
-	// longestTimeout is within the time that core/sasl allows for one token.
-	longestTimeout = 10 * time.Second
-	mostLogins     = 1000
+	maxCacheTime = time.Hour
+	// maxTimeout is within the time that core/sasl allows for one token.
+	maxTimeout = 10 * time.Second
+	maxLogins  = 1000
 )
 
 // Validate reports every invalid value, one per line.
@@ -49,9 +49,9 @@ func (c Config) Validate() error {
 			errs = append(errs, fmt.Errorf("sasl.iggy.%s: %s", key, fmt.Sprintf(format, args...)))
 		}
 	}
-	check(c.CacheTime < 0 || c.CacheTime > longestCache, "cache_time", "%s is out of range; set 0s to %s", c.CacheTime, longestCache)
-	check(c.MaxLogins < 1 || c.MaxLogins > mostLogins, "max_logins", "%d is out of range; set 1 to %d", c.MaxLogins, mostLogins)
-	check(c.LoginRate < 1 || c.LoginRate > mostLogins, "login_rate", "%d is out of range; set 1 to %d", c.LoginRate, mostLogins)
-	check(c.Timeout <= 0 || c.Timeout > longestTimeout, "timeout", "%s is out of range; set above 0s, to %s", c.Timeout, longestTimeout)
+	check(c.CacheTime < 0 || c.CacheTime > maxCacheTime, "cache_time", "%s is out of range; set 0s to %s", c.CacheTime, maxCacheTime)
+	check(c.MaxLogins < 1 || c.MaxLogins > maxLogins, "max_logins", "%d is out of range; set 1 to %d", c.MaxLogins, maxLogins)
+	check(c.LoginRate < 1 || c.LoginRate > maxLogins, "login_rate", "%d is out of range; set 1 to %d", c.LoginRate, maxLogins)
+	check(c.Timeout <= 0 || c.Timeout > maxTimeout, "timeout", "%s is out of range; set above 0s, to %s", c.Timeout, maxTimeout)
 	return errors.Join(errs...)
 }

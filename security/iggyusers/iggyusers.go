@@ -39,19 +39,19 @@ import (
 )
 
 const (
-	// maxRemembered bounds the number of cached passwords, at about 200 bytes each
+	// maxCached bounds the number of cached passwords, at about 200 bytes each
 	// plus the user name. The least recently used one is evicted, and is checked
 	// again when it returns.
-	maxRemembered = 10_000
+	maxCached = 10_000
 	// maxWaiting bounds the checks that are queued for the server. Further ones fail at once. The
 	// gateway runs at most sasl.max_logins authentications at a time, and a long queue would leave
 	// no slot for clients whose passwords are cached.
 	maxWaiting = 8
-	// minRefusalTime is the minimum duration of a failed check. The server responds faster for an
+	// minRejectionTime is the minimum duration of a failed check. The server responds faster for an
 	// unknown user, which would reveal which users exist. The attempt keeps its sasl.max_logins
 	// slot during the delay. Otherwise an attacker could learn the same from how long the next
 	// attempt waits for a slot.
-	minRefusalTime = 250 * time.Millisecond
+	minRejectionTime = 250 * time.Millisecond
 )
 
 // Server checks passwords; *iggy.Store implements it. CheckPassword fails with
@@ -69,24 +69,24 @@ var errBusy = errors.New("too many password checks are waiting for the Iggy serv
 type Passwords struct {
 	server Server
 	cfg    Config
-	known  *passwordcache.Passwords[time.Time] // the value is the expiry time
+	cache  *passwordcache.Passwords[time.Time] // the value is the expiry time
 
 	flights singleflight.Group
 	waiting chan struct{} // semaphore for queued and running checks
-	// asking is the semaphore for running checks.
-	asking chan struct{}
-	rate   *rate.Limiter
-	least  time.Duration // minRefusalTime
-	work   *tasks.Group
+	// inFlight is the semaphore for running checks.
+	inFlight     chan struct{}
+	rate         *rate.Limiter
+	minRejection time.Duration // minRejectionTime
+	work         *tasks.Group
 }
 
 // New returns a password source for a server. It must be closed.
 func New(server Server, cfg Config) *Passwords {
 	return &Passwords{
-		server: server, cfg: cfg, known: passwordcache.New[time.Time](maxRemembered),
-		waiting: make(chan struct{}, maxWaiting+cfg.MaxLogins), asking: make(chan struct{}, cfg.MaxLogins),
-		rate:  rate.NewLimiter(rate.Limit(cfg.LoginRate), max(1, cfg.LoginRate)),
-		least: minRefusalTime, work: tasks.New(),
+		server: server, cfg: cfg, cache: passwordcache.New[time.Time](maxCached),
+		waiting: make(chan struct{}, maxWaiting+cfg.MaxLogins), inFlight: make(chan struct{}, cfg.MaxLogins),
+		rate:         rate.NewLimiter(rate.Limit(cfg.LoginRate), max(1, cfg.LoginRate)),
+		minRejection: minRejectionTime, work: tasks.New(),
 	}
 }
 
@@ -96,13 +96,13 @@ func (p *Passwords) Close() { p.work.Stop() }
 // Verify implements plain.Passwords.
 func (p *Passwords) Verify(ctx context.Context, _ security.Requester, user, password string) error {
 	began := time.Now()
-	// The mark is a keyed hash that stands for the password in the cache.
-	mark := p.known.Mark(user, password)
-	if p.remembers(user, mark) {
+	// The cache holds a keyed hash instead of the password.
+	hash := p.cache.Mark(user, password)
+	if p.isCached(user, hash) {
 		return nil
 	}
-	until, cached := p.known.Peek(user)
-	err := p.check(ctx, began, user, password, mark)
+	until, cached := p.cache.Peek(user)
+	err := p.check(ctx, began, user, password, hash)
 	// The server could not check the password, but the client has learned that it is not the cached
 	// one. ErrCacheMismatch makes the attempt count toward the limit on failures.
 	if err != nil && !errors.Is(err, plain.ErrWrong) && cached && began.Before(until) {
@@ -112,19 +112,19 @@ func (p *Passwords) Verify(ctx context.Context, _ security.Requester, user, pass
 }
 
 // check has the server check a password. Concurrent checks of one password share a call.
-func (p *Passwords) check(ctx context.Context, began time.Time, user, password string, mark passwordcache.Mark) error {
-	ask := func(shared context.Context) error { return p.ask(shared, user, password, mark) }
+func (p *Passwords) check(ctx context.Context, began time.Time, user, password string, hash passwordcache.Mark) error {
+	call := func(shared context.Context) error { return p.checkWithServer(shared, user, password, hash) }
 	select {
-	case done := <-p.flights.DoChan(string(mark[:]), func() (any, error) { return nil, p.work.Do(ask) }):
-		return p.refusal(ctx, began, done.Err)
+	case done := <-p.flights.DoChan(string(hash[:]), func() (any, error) { return nil, p.work.Do(call) }):
+		return p.verifyError(ctx, began, done.Err)
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-// refusal converts the server's result into that of Verify. It delays a
-// rejection until minRefusalTime after began.
-func (p *Passwords) refusal(ctx context.Context, began time.Time, err error) error {
+// verifyError converts the server's result into that of Verify. It delays a
+// rejection until minRejectionTime after began.
+func (p *Passwords) verifyError(ctx context.Context, began time.Time, err error) error {
 	switch {
 	case errors.Is(err, client.ErrWrongPassword):
 		// Name the password source for the audit log: a password that was set for
@@ -135,22 +135,22 @@ func (p *Passwords) refusal(ctx context.Context, began time.Time, err error) err
 	default:
 		return err
 	}
-	return cmp.Or(backoff.Sleep(ctx, time.Until(began.Add(p.least))), err)
+	return cmp.Or(backoff.Sleep(ctx, time.Until(began.Add(p.minRejection))), err)
 }
 
-// remembers reports whether the password is cached and has not expired.
-func (p *Passwords) remembers(user string, mark passwordcache.Mark) bool {
-	until, ok := p.known.Right(user, mark)
+// isCached reports whether the password is cached and has not expired.
+func (p *Passwords) isCached(user string, hash passwordcache.Mark) bool {
+	until, ok := p.cache.Right(user, hash)
 	if ok && !time.Now().Before(until) {
-		p.known.Forget(user, mark)
+		p.cache.Forget(user, hash)
 		return false
 	}
 	return ok
 }
 
-// ask checks a password with the server, within the queue, concurrency and rate
+// checkWithServer checks a password with the server, within the queue, concurrency and rate
 // limits, and updates the cache.
-func (p *Passwords) ask(ctx context.Context, user, password string, mark passwordcache.Mark) error {
+func (p *Passwords) checkWithServer(ctx context.Context, user, password string, hash passwordcache.Mark) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timeout)
 	defer cancel()
 	select {
@@ -160,8 +160,8 @@ func (p *Passwords) ask(ctx context.Context, user, password string, mark passwor
 		return errBusy
 	}
 	select {
-	case p.asking <- struct{}{}:
-		defer func() { <-p.asking }()
+	case p.inFlight <- struct{}{}:
+		defer func() { <-p.inFlight }()
 	case <-ctx.Done():
 		return fmt.Errorf("%w: %w", errBusy, ctx.Err())
 	}
@@ -170,20 +170,20 @@ func (p *Passwords) ask(ctx context.Context, user, password string, mark passwor
 	}
 	began := time.Now()
 	err := p.server.CheckPassword(ctx, user, password)
-	p.learn(user, mark, began, err)
+	p.updateCache(user, hash, began, err)
 	return err
 }
 
-// learn updates the cache with the result of a check. A correct password
+// updateCache updates the cache with the result of a check. A correct password
 // expires CacheTime after the check began. A wrong one, or that of an inactive
 // user, is evicted.
-func (p *Passwords) learn(user string, mark passwordcache.Mark, began time.Time, err error) {
+func (p *Passwords) updateCache(user string, hash passwordcache.Mark, began time.Time, err error) {
 	switch {
 	case err == nil && p.cfg.CacheTime > 0:
-		p.known.Remember(user, mark, began.Add(p.cfg.CacheTime))
+		p.cache.Remember(user, hash, began.Add(p.cfg.CacheTime))
 	case errors.Is(err, client.ErrInactive):
-		p.known.ForgetUser(user)
+		p.cache.ForgetUser(user)
 	case errors.Is(err, client.ErrWrongPassword):
-		p.known.Forget(user, mark)
+		p.cache.Forget(user, hash)
 	}
 }

@@ -170,7 +170,7 @@ func TestRefusalsTakeTheSameTime(t *testing.T) {
 			f.set(func() { f.takes = takes })
 			began := time.Now()
 			require.ErrorIs(t, p.try(t, "nobody", "secret"), plain.ErrWrong)
-			require.Equal(t, minRefusalTime, time.Since(began))
+			require.Equal(t, minRejectionTime, time.Since(began))
 		}
 	})
 }
@@ -290,8 +290,8 @@ func TestValidate(t *testing.T) {
 // PLAIN with an Iggy server passes the mechanism conformance suite.
 func TestConform(t *testing.T) {
 	securitytest.Mechanisms(t, func(t *testing.T) securitytest.Mechanism {
-		f, p := open(t, func(c *Config) { c.LoginRate, c.MaxLogins = mostLogins, mostLogins })
-		p.least = 0
+		f, p := open(t, func(c *Config) { c.LoginRate, c.MaxLogins = maxLogins, maxLogins })
+		p.minRejection = 0
 		f.passwords["bob"] = "bob's"
 		token := func(text string) func() (securitytest.Login, error) {
 			return func() (securitytest.Login, error) { return securitytest.Token([]byte(text)), nil }

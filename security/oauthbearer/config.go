@@ -85,64 +85,64 @@ var algorithms = []string{
 
 // Limits on the configurable values.
 const (
-	leastRefresh  = 10 * time.Second
-	longestSkew   = 10 * time.Minute
-	longestPeriod = 365 * 24 * time.Hour
+	minRefresh = 10 * time.Second
+	maxSkew    = 10 * time.Minute
+	maxPeriod  = 365 * 24 * time.Hour
 )
 
 // Validate reports every invalid value, one per line.
 func (c Config) Validate() error {
-	var faults []error
-	fault := func(key, format string, args ...any) {
-		faults = append(faults, fmt.Errorf("sasl.oauthbearer.%s: %s", key, fmt.Sprintf(format, args...)))
+	var errs []error
+	invalid := func(key, format string, args ...any) {
+		errs = append(errs, fmt.Errorf("sasl.oauthbearer.%s: %s", key, fmt.Sprintf(format, args...)))
 	}
 	if u, isURL := c.url(); isURL {
 		if err := checkURL(u); err != nil {
-			fault("jwks", "%v", err)
+			invalid("jwks", "%v", err)
 		}
 	} else if strings.Contains(c.JWKS, "://") { // not quoted, because it may contain a password
-		fault("jwks", "is not a valid URL; set it to a URL such as https://HOST/PATH, or to a file path")
+		invalid("jwks", "is not a valid URL; set it to a URL such as https://HOST/PATH, or to a file path")
 	}
 	if u, isURL := c.url(); c.JWKSCA != "" && (!isURL || u.Scheme != "https") {
-		fault("jwks_ca", "needs an https URL in sasl.oauthbearer.jwks")
+		invalid("jwks_ca", "needs an https URL in sasl.oauthbearer.jwks")
 	} else if c.JWKSTokenFile != "" && !isURL {
-		fault("jwks_token_file", "needs a URL in sasl.oauthbearer.jwks")
+		invalid("jwks_token_file", "needs a URL in sasl.oauthbearer.jwks")
 	}
 	if c.JWKS != "" {
-		c.checkExpected(fault)
+		c.checkExpected(invalid)
 	}
-	if c.JWKSRefresh < leastRefresh || c.JWKSRefresh > longestPeriod {
-		fault("jwks_refresh", "%s is out of range; set %s to %s", c.JWKSRefresh, leastRefresh, longestPeriod)
+	if c.JWKSRefresh < minRefresh || c.JWKSRefresh > maxPeriod {
+		invalid("jwks_refresh", "%s is out of range; set %s to %s", c.JWKSRefresh, minRefresh, maxPeriod)
 	}
-	if c.ClockSkew < 0 || c.ClockSkew > longestSkew {
-		fault("clock_skew", "%s is out of range; set 0s to %s", c.ClockSkew, longestSkew)
+	if c.ClockSkew < 0 || c.ClockSkew > maxSkew {
+		invalid("clock_skew", "%s is out of range; set 0s to %s", c.ClockSkew, maxSkew)
 	}
 	if len(c.Algorithms) == 0 {
-		fault("algorithms", "no signature algorithm is allowed; list one or more of %s", strings.Join(algorithms, ", "))
+		invalid("algorithms", "no signature algorithm is allowed; list one or more of %s", strings.Join(algorithms, ", "))
 	}
 	for _, name := range c.Algorithms {
 		if !slices.Contains(algorithms, name) {
-			fault("algorithms", "%q is none of %s", name, strings.Join(algorithms, ", "))
+			invalid("algorithms", "%q is none of %s", name, strings.Join(algorithms, ", "))
 		}
 	}
 	if c.PrincipalClaim == "" {
-		fault("principal_claim", "is empty; set it to the claim that holds the user name, usually sub")
+		invalid("principal_claim", "is empty; set it to the claim that holds the user name, usually sub")
 	}
 	if c.ScopeClaim == "" {
-		fault("scope_claim", "is empty; set it to the claim that holds the scopes, usually scope")
+		invalid("scope_claim", "is empty; set it to the claim that holds the scopes, usually scope")
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // checkExpected requires an expected issuer and audience, or an explicit
 // opt-out, as Kafka 4.4 does. Without them, tokens meant for other applications
 // would be accepted.
-func (c Config) checkExpected(fault func(key, format string, args ...any)) {
+func (c Config) checkExpected(invalid func(key, format string, args ...any)) {
 	if c.Issuer == "" && !c.AllowUnverifiedIssuer {
-		fault("expected_issuer", "is not set, so tokens from any issuer would be accepted; set it, or set sasl.oauthbearer.allow_unverified_issuer")
+		invalid("expected_issuer", "is not set, so tokens from any issuer would be accepted; set it, or set sasl.oauthbearer.allow_unverified_issuer")
 	}
 	if len(c.Audience) == 0 && !c.AllowUnverifiedAudience {
-		fault("expected_audience", "is not set, so tokens for other applications would be accepted; set it, or set sasl.oauthbearer.allow_unverified_audience")
+		invalid("expected_audience", "is not set, so tokens for other applications would be accepted; set it, or set sasl.oauthbearer.allow_unverified_audience")
 	}
 }
 

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// maxSet is the maximum size of a key set, in bytes.
-	maxSet = 1 << 20
+	// maxKeySetSize is the maximum size of a key set, in bytes.
+	maxKeySetSize = 1 << 20
 	// maxKeys is the maximum number of keys in a set. A token without a key ID is
 	// tried with each.
 	maxKeys = 100
@@ -38,14 +38,14 @@ var errKey = fmt.Errorf("%w: the token's signing key is not in the JWKS", jwkset
 // concurrent use, and implements jwkset.Storage for readers.
 type Keys struct {
 	jwkset.Storage
-	source  source
-	place   string // the file or redacted URL, for messages
-	refresh time.Duration
-	log     *zap.Logger
+	source   source
+	location string // the file or redacted URL, for messages
+	refresh  time.Duration
+	log      *zap.Logger
 
-	reading  *semaphore.Weighted // held during a load; guards loadedAt and broken
+	loading  *semaphore.Weighted // held during a load; guards loadedAt and invalid
 	loadedAt time.Time           // when the last load ended
-	broken   error               // why the last content was not a valid key set
+	invalid  error               // why the last content was not a valid key set
 	failed   atomic.Bool         // the last load failed
 	loads    atomic.Uint64       // how often the keys were replaced
 	watcher  *tasks.Group
@@ -55,20 +55,20 @@ type Keys struct {
 type source interface {
 	// read returns the set if it may have changed, nil if it has not.
 	read(ctx context.Context) ([]byte, error)
-	// every returns the longest interval between two polls.
-	every() time.Duration
+	// refreshInterval returns the longest interval between two polls.
+	refreshInterval() time.Duration
 }
 
 // NewKeys returns the key set that a configuration names. Start loads it.
 func NewKeys(c Config, log *zap.Logger) *Keys {
 	k := &Keys{
-		Storage: jwkset.NewMemoryStorage(), reading: semaphore.NewWeighted(1),
+		Storage: jwkset.NewMemoryStorage(), loading: semaphore.NewWeighted(1),
 		refresh: c.JWKSRefresh, log: log.Named("oauthbearer"), watcher: tasks.New(),
 	}
 	if u, isURL := c.url(); isURL {
-		k.source, k.place = &remote{u, c.JWKSCA, c.JWKSTokenFile}, u.Redacted()
+		k.source, k.location = &remote{u, c.JWKSCA, c.JWKSTokenFile}, u.Redacted()
 	} else {
-		k.source, k.place = &file{path: c.JWKS}, c.JWKS
+		k.source, k.location = &file{path: c.JWKS}, c.JWKS
 	}
 	return k
 }
@@ -80,8 +80,8 @@ func (k *Keys) Start(ctx context.Context) error {
 		return err
 	}
 	if err := k.load(ctx); err != nil {
-		if k.inFile() {
-			return unusable(err)
+		if k.isFile() {
+			return fileError(err)
 		}
 		k.log.Warn("cannot load the JWKS; OAUTHBEARER authentication is unavailable until a retry succeeds",
 			zap.Duration("every", minReloadInterval), zap.Error(err))
@@ -99,8 +99,8 @@ func (k *Keys) checkRemote() (err error) {
 	return err
 }
 
-// inFile reports whether the set is in a file.
-func (k *Keys) inFile() bool {
+// isFile reports whether the set is in a file.
+func (k *Keys) isFile() bool {
 	_, is := k.source.(*file)
 	return is
 }
@@ -109,17 +109,17 @@ func (k *Keys) inFile() bool {
 // because the gateway starts even if that is unreachable.
 func (c Config) Check() error {
 	k := NewKeys(c, zap.NewNop())
-	if c.JWKS == "" || !k.inFile() {
+	if c.JWKS == "" || !k.isFile() {
 		return k.checkRemote()
 	}
 	if err := k.load(context.Background()); err != nil {
-		return unusable(err)
+		return fileError(err)
 	}
 	return nil
 }
 
-// unusable prefixes an error of the JWKS file with its configuration key.
-func unusable(err error) error { return fmt.Errorf("sasl.oauthbearer.jwks: %w", err) }
+// fileError prefixes an error of the JWKS file with its configuration key.
+func fileError(err error) error { return fmt.Errorf("sasl.oauthbearer.jwks: %w", err) }
 
 // Stop stops the background reloads.
 func (k *Keys) Stop() { k.watcher.Stop() }
@@ -128,7 +128,7 @@ func (k *Keys) Stop() { k.watcher.Stop() }
 func (k *Keys) watch(ctx context.Context) {
 	failing := k.failed.Load()
 	for {
-		pause := min(k.refresh, k.source.every())
+		pause := min(k.refresh, k.source.refreshInterval())
 		if failing || k.empty() {
 			pause = minReloadInterval
 		}
@@ -167,15 +167,15 @@ func (k *Keys) KeyRead(ctx context.Context, id string) (jwkset.JWK, error) {
 // reloadIfDue reloads the set, unless that was done within minReloadInterval.
 // If a reload is in flight, it waits for that instead, or until ctx is done.
 func (k *Keys) reloadIfDue(ctx context.Context) {
-	if !k.reading.TryAcquire(1) {
+	if !k.loading.TryAcquire(1) {
 		// Another reload is in flight. Do not wait for it if the last one failed: each waiting
 		// authentication occupies one of the sasl.max_logins slots, and would block the clients
 		// whose keys are already loaded.
-		if k.failed.Load() || k.reading.Acquire(ctx, 1) != nil {
+		if k.failed.Load() || k.loading.Acquire(ctx, 1) != nil {
 			return
 		}
 	}
-	defer k.reading.Release(1)
+	defer k.loading.Release(1)
 	if time.Since(k.loadedAt) >= minReloadInterval {
 		// Other logins wait for the result, so this client's disconnect must not cancel
 		// the refresh. A failure is recorded in k.failed.
@@ -184,19 +184,19 @@ func (k *Keys) reloadIfDue(ctx context.Context) {
 }
 
 func (k *Keys) load(ctx context.Context) error {
-	if err := k.reading.Acquire(ctx, 1); err != nil {
+	if err := k.loading.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer k.reading.Release(1)
+	defer k.loading.Release(1)
 	return k.loadLocked(ctx)
 }
 
-// unsure reports whether an unknown key could still be valid, because the set
+// mayBeStale reports whether an unknown key could still be valid, because the set
 // could not be loaded.
-func (k *Keys) unsure() bool { return k.failed.Load() || k.empty() }
+func (k *Keys) mayBeStale() bool { return k.failed.Load() || k.empty() }
 
 // loadLocked reads the key set and replaces the keys. After an error, the previous keys stay in
-// use. The caller holds k.reading.
+// use. The caller holds k.loading.
 func (k *Keys) loadLocked(ctx context.Context) (err error) {
 	defer func() {
 		k.loadedAt = time.Now()
@@ -209,12 +209,12 @@ func (k *Keys) loadLocked(ctx context.Context) (err error) {
 	case err != nil:
 		return err
 	case raw == nil: // unchanged, so an invalid set is still invalid
-		return k.broken
+		return k.invalid
 	}
 	keys, err := parseSet(raw)
-	if k.broken = nil; err != nil {
-		k.broken = fmt.Errorf("%s %w", k.place, err)
-		return k.broken
+	if k.invalid = nil; err != nil {
+		k.invalid = fmt.Errorf("%s %w", k.location, err)
+		return k.invalid
 	}
 	defer k.loads.Add(1)
 	return k.KeyReplaceAll(ctx, keys)

@@ -63,7 +63,7 @@ func script(a answer) *scripted {
 	return s
 }
 
-func (*scripted) every() time.Duration { return longestPeriod }
+func (*scripted) refreshInterval() time.Duration { return maxPeriod }
 
 func (s *scripted) read(ctx context.Context) ([]byte, error) {
 	s.reads.Add(1)
@@ -217,7 +217,7 @@ func TestFile(t *testing.T) {
 		`{"keys":[]}`:                none,
 		`{"keys":[{"kty":"oct","k":"c2VjcmV0","kid":"one"}]}`:          none,
 		`{"issuer":"https://issuer","jwks_uri":"https://issuer/keys"}`: "is an OpenID Connect discovery document; set sasl.oauthbearer.jwks to its jwks_uri",
-		strings.Repeat(" ", maxSet+1):                                  "is larger than 1048576 bytes" + takes,
+		strings.Repeat(" ", maxKeySetSize+1):                           "is larger than 1048576 bytes" + takes,
 	} {
 		require.NoError(t, os.WriteFile(path, []byte(bad), 0o600))
 		require.EqualError(t, NewKeys(c, zap.NewNop()).Start(t.Context()), "sasl.oauthbearer.jwks: "+path+" "+want)
@@ -259,12 +259,12 @@ func TestFileStaysBroken(t *testing.T) {
 	require.NoError(t, os.WriteFile(c.JWKS, set[:len(set)/2], 0o600))
 	for range 3 {
 		require.EqualError(t, k.load(t.Context()), c.JWKS+" does not contain a JSON Web Key Set (RFC 7517)")
-		require.True(t, k.unsure())
+		require.True(t, k.mayBeStale())
 	}
 	require.NoError(t, os.WriteFile(c.JWKS, set, 0o600))
 	for range 2 {
 		require.NoError(t, k.load(t.Context()))
-		require.False(t, k.unsure())
+		require.False(t, k.mayBeStale())
 	}
 }
 
@@ -316,7 +316,7 @@ func TestRemote(t *testing.T) {
 	set := setOf(t, "one")
 	mux := http.NewServeMux()
 	mux.HandleFunc("/keys", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(set) })
-	mux.HandleFunc("/large", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, maxSet+1)) })
+	mux.HandleFunc("/large", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, maxKeySetSize+1)) })
 	mux.HandleFunc("/moved", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/keys", http.StatusFound) })
 	mux.HandleFunc("/round", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/round", http.StatusFound) })
 	mux.HandleFunc("/away", func(w http.ResponseWriter, r *http.Request) {

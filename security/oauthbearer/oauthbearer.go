@@ -28,8 +28,8 @@ const (
 	otherUser    = "Authentication failed: Client requested an authorization id (%s) that is different from the token's principal name (%s)"
 )
 
-// errOff is returned by Ready if the mechanism is disabled.
-var errOff = errors.New("no JWKS is configured; set sasl.oauthbearer.jwks")
+// errDisabled is returned by Ready if the mechanism is disabled.
+var errDisabled = errors.New("no JWKS is configured; set sasl.oauthbearer.jwks")
 
 // Mechanism is OAUTHBEARER. It implements sasl.Mechanism.
 type Mechanism struct{ tokens *Tokens }
@@ -43,7 +43,7 @@ func (*Mechanism) Name() string { return Name }
 // Ready implements sasl.Conditional.
 func (m *Mechanism) Ready() error {
 	if m.tokens == nil {
-		return errOff
+		return errDisabled
 	}
 	return nil
 }
@@ -53,18 +53,18 @@ func (m *Mechanism) Begin(security.Requester) sasl.Exchange { return &exchange{t
 
 // exchange is one authentication, which has a single message.
 type exchange struct {
-	tokens *Tokens
-	over   bool
+	tokens   *Tokens
+	finished bool
 }
 
-var errOver = errors.New("unexpected OAUTHBEARER message after the exchange ended")
+var errFinished = errors.New("unexpected OAUTHBEARER message after the exchange ended")
 
 // Next implements sasl.Exchange.
 func (e *exchange) Next(ctx context.Context, message []byte) ([]byte, *sasl.Login, error) {
-	if e.over {
-		return nil, nil, &sasl.Refused{Cause: errOver}
+	if e.finished {
+		return nil, nil, &sasl.Refused{Cause: errFinished}
 	}
-	e.over = true
+	e.finished = true
 	as, token, err := parse(string(message))
 	if err != nil {
 		return nil, nil, &sasl.Refused{Cause: err}
@@ -76,16 +76,16 @@ func (e *exchange) Next(ctx context.Context, message []byte) ([]byte, *sasl.Logi
 	case errors.Is(err, sasl.ErrUnavailable):
 		return nil, nil, err
 	case errors.Is(err, errScope):
-		return nil, nil, e.refused(claims.user, e.tokens.lacksScope, err)
+		return nil, nil, e.failure(claims.user, e.tokens.lacksScope, err)
 	case err != nil:
-		return nil, nil, e.refused("", invalidToken, err)
+		return nil, nil, e.failure("", invalidToken, err)
 	case as != "" && as != claims.user:
 		return nil, nil, &sasl.Refused{User: claims.user, Message: fmt.Sprintf(otherUser, as, claims.user)}
 	}
-	return []byte{}, &sasl.Login{Principal: security.User(claims.user), Until: claims.until}, nil
+	return []byte{}, &sasl.Login{Principal: security.User(claims.user), Until: claims.expiry}, nil
 }
 
-// refused returns a two-step failure, with answer as its error challenge.
-func (e *exchange) refused(user, answer string, why error) error {
+// failure returns a two-step failure, with answer as its error challenge.
+func (e *exchange) failure(user, answer string, why error) error {
 	return &sasl.Refused{User: user, Message: answer, Answer: []byte(answer), Cause: why}
 }

@@ -79,7 +79,7 @@ func TestWaitersDoNotRepeatARefreshThatTimedOut(t *testing.T) {
 		for range 10 {
 			require.ErrorIs(t, <-results, errKey)
 		}
-		require.True(t, k.unsure())
+		require.True(t, k.mayBeStale())
 		require.EqualValues(t, 2, s.reads.Load())
 	})
 }
@@ -94,6 +94,6 @@ func TestLoginsDoNotWaitForAFailingIssuer(t *testing.T) {
 		s.now.Store(&answer{wait: make(chan struct{})})
 		time.Sleep(minReloadInterval + time.Second) // the retry hangs
 		require.Len(t, readKey(t.Context(), k, "new", 10), 10)
-		require.True(t, k.unsure())
+		require.True(t, k.mayBeStale())
 	})
 }

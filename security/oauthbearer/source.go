@@ -28,14 +28,14 @@ type file struct {
 	modified time.Time
 }
 
-func (*file) every() time.Duration { return minReloadInterval }
+func (*file) refreshInterval() time.Duration { return minReloadInterval }
 
 func (f *file) read(context.Context) ([]byte, error) {
 	info, err := os.Stat(f.path)
 	if err == nil && info.Size() == f.size && info.ModTime().Equal(f.modified) {
 		return nil, nil
 	}
-	raw, err := smallfile.Read(f.path, maxSet)
+	raw, err := smallfile.Read(f.path, maxKeySetSize)
 	if err != nil {
 		return nil, fmt.Errorf("%s %w; expected an https:// URL or a file with a JSON Web Key Set", f.path, err)
 	}
@@ -60,7 +60,7 @@ func (r *remote) prepare() (*http.Client, http.Header, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.DisableKeepAlives = true // requests are rare
 	if r.ca != "" {
-		pem, err := smallfile.Read(r.ca, maxSet)
+		pem, err := smallfile.Read(r.ca, maxKeySetSize)
 		roots := x509.NewCertPool()
 		if !roots.AppendCertsFromPEM(smallfile.PEM(pem)) {
 			return nil, nil, fmt.Errorf("sasl.oauthbearer.jwks_ca: %s %w", r.ca, cmp.Or(err, errors.New("contains no PEM certificate")))
@@ -69,7 +69,7 @@ func (r *remote) prepare() (*http.Client, http.Header, error) {
 	}
 	header := http.Header{"Accept": {"application/jwk-set+json, application/json"}}
 	if r.tokenFile != "" {
-		content, err := smallfile.Read(r.tokenFile, maxSet)
+		content, err := smallfile.Read(r.tokenFile, maxKeySetSize)
 		words := strings.Fields(string(smallfile.Text(content)))
 		if len(words) != 1 {
 			return nil, nil, fmt.Errorf("sasl.oauthbearer.jwks_token_file: %s %w", r.tokenFile, cmp.Or(err, errors.New("must contain only the token")))
@@ -95,10 +95,10 @@ func redirect(to *http.Request, via []*http.Request) error {
 	return checkURL(to.URL)
 }
 
-func (*remote) every() time.Duration { return longestPeriod }
+func (*remote) refreshInterval() time.Duration { return maxPeriod }
 
 func (r *remote) read(ctx context.Context) ([]byte, error) {
-	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, r.url.String(), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.url.String(), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -106,9 +106,9 @@ func (r *remote) read(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	ask.Header = header
-	answer, err := client.Do(ask)
-	if stranger := (x509.UnknownAuthorityError{}); errors.As(err, &stranger) {
+	req.Header = header
+	answer, err := client.Do(req)
+	if unknownCA := (x509.UnknownAuthorityError{}); errors.As(err, &unknownCA) {
 		err = fmt.Errorf("%w; set sasl.oauthbearer.jwks_ca to the JWKS endpoint's CA certificate", err)
 	}
 	if err != nil {
@@ -118,9 +118,9 @@ func (r *remote) read(ctx context.Context) ([]byte, error) {
 	if answer.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s returned %s", r.url.Redacted(), answer.Status)
 	}
-	raw, err := io.ReadAll(io.LimitReader(answer.Body, maxSet+1))
-	if err == nil && len(raw) > maxSet {
-		return nil, fmt.Errorf("%s returned more than %d bytes", r.url.Redacted(), maxSet)
+	raw, err := io.ReadAll(io.LimitReader(answer.Body, maxKeySetSize+1))
+	if err == nil && len(raw) > maxKeySetSize {
+		return nil, fmt.Errorf("%s returned more than %d bytes", r.url.Redacted(), maxKeySetSize)
 	}
 	return raw, err
 }

@@ -18,10 +18,10 @@ import (
 
 // Token errors, in addition to those of the jwt library.
 var (
-	errUser   = errors.New("the token's principal claim is missing or invalid")
-	errScope  = errors.New("the token lacks a required scope")
-	errToken  = errors.New("invalid token")
-	errUnsure = errors.New("the JWKS could not be loaded and the token's signing key is unknown")
+	errUser            = errors.New("the token's principal claim is missing or invalid")
+	errScope           = errors.New("the token lacks a required scope")
+	errToken           = errors.New("invalid token")
+	errKeysUnavailable = errors.New("the JWKS could not be loaded and the token's signing key is unknown")
 	// A critical header that is not understood makes a token invalid (RFC 7515,
 	// 4.1.11).
 	errCritical = errors.New("the token has an unsupported critical (crit) header")
@@ -42,8 +42,8 @@ type Tokens struct {
 
 // claims holds the user and expiry time of a verified token.
 type claims struct {
-	user  string
-	until time.Time
+	user   string
+	expiry time.Time
 }
 
 // NewTokens returns a verifier for tokens that are signed with keys.
@@ -90,9 +90,9 @@ func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 	if err != nil || expires == nil {
 		return claims{}, errToken
 	}
-	c := claims{user: user, until: expires.Time}
-	if !time.Now().Before(c.until) { // expired, but within the allowed clock skew
-		c.until = c.until.Add(t.cfg.ClockSkew)
+	c := claims{user: user, expiry: expires.Time}
+	if !time.Now().Before(c.expiry) { // expired, but within the allowed clock skew
+		c.expiry = c.expiry.Add(t.cfg.ClockSkew)
 	}
 	has := scopes(read[t.cfg.ScopeClaim])
 	for _, wanted := range t.cfg.Scope {
@@ -127,10 +127,10 @@ func (t *Tokens) parse(ctx context.Context, token string, read jwt.MapClaims) (*
 		}
 	}
 	switch {
-	case keyUnknown(err) && (t.keys.unsure() || ctx.Err() != nil): // ctx may have ended the wait for a refresh
-		return nil, fmt.Errorf("%w: %w", sasl.ErrUnavailable, errUnsure)
+	case keyUnknown(err) && (t.keys.mayBeStale() || ctx.Err() != nil): // ctx may have ended the wait for a refresh
+		return nil, fmt.Errorf("%w: %w", sasl.ErrUnavailable, errKeysUnavailable)
 	case err != nil:
-		return nil, fmt.Errorf("%w: %w", errToken, reason(err))
+		return nil, fmt.Errorf("%w: %w", errToken, safeError(err))
 	}
 	return parsed, nil
 }
@@ -156,17 +156,17 @@ func (t *Tokens) keysFor(ctx context.Context, token *jwt.Token) (set jwt.Verific
 	return set, err
 }
 
-// reasons are the library's errors that are safe to log, because they contain
+// safeErrors are the library's errors that are safe to log, because they contain
 // nothing from the token.
-var reasons = []error{
+var safeErrors = []error{
 	jwt.ErrTokenExpired, jwt.ErrTokenNotValidYet, jwt.ErrTokenInvalidIssuer, jwt.ErrTokenInvalidAudience,
 	jwt.ErrTokenRequiredClaimMissing, jwt.ErrTokenSignatureInvalid, errKey, jwt.ErrTokenUnverifiable,
 	jwt.ErrTokenMalformed, jwt.ErrTokenInvalidClaims,
 }
 
-// reason replaces an error of the jwt library with one that is safe to log.
-func reason(err error) error {
-	for _, known := range reasons {
+// safeError replaces an error of the jwt library with one that is safe to log.
+func safeError(err error) error {
+	for _, known := range safeErrors {
 		if errors.Is(err, known) {
 			return known
 		}

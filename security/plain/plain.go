@@ -44,11 +44,11 @@ var ErrWrong = errors.New("wrong user name or password")
 
 // Error messages, worded as in Kafka.
 const (
-	badToken   = "Invalid SASL/PLAIN response: expected 3 tokens, got %d" // #nosec G101 -- a text for clients
-	noUser     = "Authentication failed: username not specified"
-	noPassword = "Authentication failed: password not specified"
-	wrong      = "Authentication failed: Invalid username or password"
-	otherUser  = "Authentication failed: Client requested an authorization id that is different from username"
+	badToken         = "Invalid SASL/PLAIN response: expected 3 tokens, got %d" // #nosec G101 -- a text for clients
+	noUser           = "Authentication failed: username not specified"
+	noPassword       = "Authentication failed: password not specified"
+	wrongCredentials = "Authentication failed: Invalid username or password"
+	otherUser        = "Authentication failed: Client requested an authorization id that is different from username"
 )
 
 // Mechanism is PLAIN. It implements sasl.Mechanism.
@@ -82,24 +82,24 @@ func (*Mechanism) User(token []byte) string {
 type exchange struct {
 	passwords Passwords
 	who       security.Requester
-	over      bool
+	finished  bool
 }
 
-var errOver = errors.New("unexpected PLAIN message after the exchange ended")
+var errFinished = errors.New("unexpected PLAIN message after the exchange ended")
 
 // Next implements sasl.Exchange.
 func (e *exchange) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login, error) {
-	if e.over {
-		return nil, nil, &sasl.Refused{Cause: errOver}
+	if e.finished {
+		return nil, nil, &sasl.Refused{Cause: errFinished}
 	}
-	e.over = true
+	e.finished = true
 	as, user, password, err := parse(string(token))
 	if err != nil {
 		return nil, nil, err
 	}
 	switch err := e.passwords.Verify(ctx, e.who, user, password); {
 	case errors.Is(err, ErrWrong):
-		return nil, nil, &sasl.Refused{User: user, Message: wrong, Cause: err}
+		return nil, nil, &sasl.Refused{User: user, Message: wrongCredentials, Cause: err}
 	case err != nil:
 		return nil, nil, &sasl.Unavailable{User: user, Cause: err}
 	case as != "" && as != user:
@@ -122,7 +122,7 @@ func parse(token string) (as, user, password string, err error) {
 	case password == "":
 		return "", "", "", &sasl.Refused{User: user, Message: noPassword}
 	case len(user) > MaxName || len(password) > MaxName || !utf8.ValidString(user) || !utf8.ValidString(password):
-		return "", "", "", &sasl.Refused{Message: wrong} // no user can have such credentials
+		return "", "", "", &sasl.Refused{Message: wrongCredentials} // no user can have such credentials
 	}
 	return as, user, password, nil
 }

@@ -17,21 +17,21 @@ import (
 const (
 	// shards is the number of independently locked maps of accounts.
 	shards = 32
-	// longestName is the length, in bytes, above which a name is stored as its
+	// maxNameLength is the length, in bytes, above which a name is stored as its
 	// hash, so that a client ID of 32 KiB costs no more than a short one.
-	longestName = 128
-	// overflow reserves 1/overflow of each shard's capacity for per-user overflow
+	maxNameLength = 128
+	// overflowDivisor reserves 1/overflowDivisor of each shard's capacity for per-user overflow
 	// accounts.
-	overflow = 8
+	overflowDivisor = 8
 )
 
 // accounts tracks the usage of clients. It is safe for concurrent use.
 type accounts struct {
-	windows windows
-	most    int // maximum size of a shard's byKey
-	users   int // maximum size of a shard's byUser
-	seed    maphash.Seed
-	shards  [shards]shard
+	windows          windows
+	capacity         int // maximum size of a shard's byKey
+	overflowCapacity int // maximum size of a shard's byUser
+	seed             maphash.Seed
+	shards           [shards]shard
 }
 
 type shard struct {
@@ -62,10 +62,10 @@ type account struct {
 	bucket bucket  // for PartitionChanges
 }
 
-func newAccounts(w windows, most int) *accounts {
-	each := most / shards
-	users := max(1, each/overflow)
-	a := &accounts{windows: w, most: max(1, each-users), users: users, seed: maphash.MakeSeed()}
+func newAccounts(w windows, limit int) *accounts {
+	each := limit / shards
+	users := max(1, each/overflowDivisor)
+	a := &accounts{windows: w, capacity: max(1, each-users), overflowCapacity: users, seed: maphash.MakeSeed()}
 	for i := range a.shards {
 		a.shards[i].byKey, a.shards[i].byUser = map[key]*account{}, map[key]*account{}
 	}
@@ -76,7 +76,7 @@ func newAccounts(w windows, most int) *accounts {
 // returns the overflow account of user, or else the shared one. now is the time since the quota
 // manager was created.
 func (a *accounts) of(k key, user string, now time.Duration) *account {
-	k.user, k.client = short(k.user), short(k.client)
+	k.user, k.client = hashIfLong(k.user), hashIfLong(k.client)
 	s := &a.shards[(maphash.String(a.seed, k.client)^maphash.String(a.seed, k.user)*3)%shards]
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,10 +89,10 @@ func (a *accounts) of(k key, user string, now time.Duration) *account {
 		sweep(s.byKey, now, a.windows)
 		sweep(s.byUser, now, a.windows)
 	}
-	if found := getOrAdd(s.byKey, k, a.most); found != nil {
+	if found := getOrAdd(s.byKey, k, a.capacity); found != nil {
 		return found
 	}
-	if found := getOrAdd(s.byUser, key{kind: k.kind, user: short(user)}, a.users); found != nil {
+	if found := getOrAdd(s.byUser, key{kind: k.kind, user: hashIfLong(user)}, a.overflowCapacity); found != nil {
 		return found
 	}
 	return &s.shared[k.kind]
@@ -108,14 +108,14 @@ func sweep(all map[key]*account, now time.Duration, w windows) {
 }
 
 // getOrAdd returns the account for a key, and creates it if necessary. It
-// returns nil if that would exceed most accounts.
-func getOrAdd(all map[key]*account, k key, most int) *account {
-	if found := all[k]; found != nil || len(all) >= most {
+// returns nil if that would exceed limit accounts.
+func getOrAdd(all map[key]*account, k key, limit int) *account {
+	if found := all[k]; found != nil || len(all) >= limit {
 		return found
 	}
-	made := &account{}
-	all[k] = made
-	return made
+	created := &account{}
+	all[k] = created
+	return created
 }
 
 // len returns how many accounts there are.
@@ -129,9 +129,9 @@ func (a *accounts) len() int {
 	return n
 }
 
-// short returns a name, or the hash of a long one.
-func short(name string) string {
-	if len(name) <= longestName {
+// hashIfLong returns a name, or the hash of a long one.
+func hashIfLong(name string) string {
+	if len(name) <= maxNameLength {
 		return name
 	}
 	hash := sha256.Sum256([]byte(name))
@@ -146,16 +146,16 @@ func (c *account) use(now time.Duration, w windows, kind security.QuotaKind, quo
 	if kind == security.PartitionChanges {
 		c.bucket.fill(now, w, quota)
 		c.bucket.add(w, quota, amount)
-		return c.bucket.over(quota)
+		return c.bucket.throttleTime(quota)
 	}
 	c.rate.add(now, w, amount)
-	over := c.rate.over(now, w, quota)
+	throttle := c.rate.throttleTime(now, w, quota)
 	if kind == security.RequestTime {
 		// Cap the delay at one window, so that a client with slow requests still
 		// makes progress.
-		over = min(over, w.size)
+		throttle = min(throttle, w.size)
 	}
-	return over
+	return throttle
 }
 
 // tryUse records usage only if the client is within its quota. Otherwise it
@@ -166,14 +166,14 @@ func (c *account) tryUse(now time.Duration, w windows, kind security.QuotaKind, 
 	c.quota = quota
 	if kind == security.PartitionChanges {
 		c.bucket.fill(now, w, quota)
-		if over := c.bucket.over(quota); over > 0 {
-			return over
+		if throttle := c.bucket.throttleTime(quota); throttle > 0 {
+			return throttle
 		}
 		c.bucket.add(w, quota, amount)
 		return 0
 	}
-	if over := c.rate.over(now, w, quota); over > 0 {
-		return over
+	if throttle := c.rate.throttleTime(now, w, quota); throttle > 0 {
+		return throttle
 	}
 	c.rate.add(now, w, amount)
 	return 0

@@ -14,7 +14,7 @@ import (
 // ranges describes the values that are valid for one quota key. All must be positive. If most is
 // set, they must also be integers that do not exceed it.
 type ranges struct {
-	most  float64 // 0: unbounded, and fractions are allowed
+	max   float64 // 0: unbounded, and fractions are allowed
 	named string  // the Kafka type whose maximum that is, for messages
 }
 
@@ -56,9 +56,9 @@ func invalid(format string, args ...any) error {
 	return security.Refuse(kerr.InvalidRequest, format, args...)
 }
 
-// longestEntity is the maximum length of an entity's user, client ID or
+// maxEntityLength is the maximum length of an entity's user, client ID or
 // address, in bytes.
-const longestEntity = 4096
+const maxEntityLength = 4096
 
 // checkEntity validates an entity, which says whom a quota applies to: a user, a client ID, both,
 // or an IP address. It returns the quota keys that are valid for the entity.
@@ -77,8 +77,8 @@ func checkEntity(e security.QuotaEntity) (map[string]ranges, error) {
 		case name == nil: // the default
 		case *name == "":
 			return nil, invalid("Empty %s not supported", kind)
-		case len(*name) > longestEntity:
-			return nil, invalid("A %s of %d bytes is not supported, limit %d", kind, len(*name), longestEntity)
+		case len(*name) > maxEntityLength:
+			return nil, invalid("A %s of %d bytes is not supported, limit %d", kind, len(*name), maxEntityLength)
 		}
 	}
 	ip, isIP := e[ipType]
@@ -96,8 +96,8 @@ func checkEntity(e security.QuotaEntity) (map[string]ranges, error) {
 	return addressQuotas, nil
 }
 
-// nearlyWhole is the tolerance for a value that must be an integer.
-const nearlyWhole = 1e-6
+// integerTolerance is the tolerance for a value that must be an integer.
+const integerTolerance = 1e-6
 
 func checkValue(quotas map[string]ranges, key string, v float64) error {
 	r, ok := quotas[key]
@@ -108,11 +108,11 @@ func checkValue(quotas map[string]ranges, key string, v float64) error {
 		return invalid("Quota %s must be a finite number", key)
 	case v <= 0:
 		return invalid("Quota %s must be greater than 0", key)
-	case r.most == 0:
+	case r.max == 0:
 		return nil
-	case v > r.most:
+	case v > r.max:
 		return invalid("Proposed value for %s is too large for %s.", key, r.named)
-	case math.Abs(math.Trunc(v)-v) > nearlyWhole:
+	case math.Abs(math.Trunc(v)-v) > integerTolerance:
 		return invalid("%s cannot be a fractional value.", key)
 	}
 	return nil

@@ -60,15 +60,15 @@ func DefaultConfig() Config {
 
 // Limits on the configurable values.
 const (
-	mostWindows = 1000
-	longest     = time.Hour // maximum window size
+	maxWindows    = 1000
+	maxWindowSize = time.Hour // maximum window size
 )
 
 // Validate reports every invalid value with its key, one per line.
 func (c Config) Validate() error {
-	var faults []error
-	fault := func(key, format string, args ...any) {
-		faults = append(faults, fmt.Errorf("quotas.%s: %s", key, fmt.Sprintf(format, args...)))
+	var errs []error
+	invalid := func(key, format string, args ...any) {
+		errs = append(errs, fmt.Errorf("quotas.%s: %s", key, fmt.Sprintf(format, args...)))
 	}
 	for _, rate := range []struct {
 		key   string
@@ -81,22 +81,22 @@ func (c Config) Validate() error {
 		{"connection_creation_rate", c.ConnectionCreationRate},
 	} {
 		if !(rate.value >= 0) || math.IsInf(rate.value, 1) {
-			fault(rate.key, "%v is not a valid rate; set a positive number, or 0 for unlimited", rate.value)
+			invalid(rate.key, "%v is not a valid rate; set a positive number, or 0 for unlimited", rate.value)
 		}
 	}
-	if c.Windows < 2 || c.Windows > mostWindows {
-		fault("windows", "%d is out of range; set 2 to %d", c.Windows, mostWindows)
+	if c.Windows < 2 || c.Windows > maxWindows {
+		invalid("windows", "%d is out of range; set 2 to %d", c.Windows, maxWindows)
 	}
-	if c.WindowSize < time.Millisecond || c.WindowSize > longest {
-		fault("window_size", "%s is out of range; set 1ms to %s", c.WindowSize, longest)
+	if c.WindowSize < time.Millisecond || c.WindowSize > maxWindowSize {
+		invalid("window_size", "%s is out of range; set 1ms to %s", c.WindowSize, maxWindowSize)
 	}
 	if c.MaxAccounts < 1 {
-		fault("max_accounts", "%d is out of range; set 1 or more", c.MaxAccounts)
+		invalid("max_accounts", "%d is out of range; set 1 or more", c.MaxAccounts)
 	}
 	if c.MaxQuotas < 0 {
-		fault("max_quotas", "%d is out of range; set a positive number, or 0 for unlimited", c.MaxQuotas)
+		invalid("max_quotas", "%d is out of range; set a positive number, or 0 for unlimited", c.MaxQuotas)
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // of returns the configured rate for a quota kind, or 0 if it is unlimited.

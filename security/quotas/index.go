@@ -16,9 +16,9 @@ const (
 // index finds the quota of a client. It is immutable. Quotas are positive, so 0
 // means none.
 type index struct {
-	kinds     [security.PartitionChanges + 1]levels
-	addresses map[netip.Addr]float64
-	anyone    float64 // the quota of all other addresses
+	kinds       [security.PartitionChanges + 1]levels
+	addresses   map[netip.Addr]float64
+	defaultRate float64 // the quota of all other addresses
 }
 
 // levels are the quotas of one kind, such as produced bytes, in Kafka's order of precedence (see
@@ -26,7 +26,7 @@ type index struct {
 // has the quotas for a named user with the default client ID. configured is the fallback from the
 // gateway's configuration.
 type levels struct {
-	some bool // at least one quota is set
+	hasAny bool // at least one quota is set
 
 	pairs            map[pair]float64
 	userAnyClient    map[string]float64
@@ -41,64 +41,64 @@ type levels struct {
 
 type pair struct{ user, client string }
 
-// found is the quota that applies to a client. byUser and byClient say how usage is counted against
-// it: separately for each user, for each client ID, or for each pair of both.
-type found struct {
+// appliedQuota is the quota that applies to a client. byUser and byClient say how usage is counted
+// against it: separately for each user, for each client ID, or for each pair of both.
+type appliedQuota struct {
 	quota            float64 // 0: none
 	byUser, byClient bool
 }
 
 // find returns the quota of a client. An empty user name or client ID matches
 // no quota of that type, not even the default.
-func (l *levels) find(user, client string) found {
+func (l *levels) find(user, client string) appliedQuota {
 	if user != "" {
 		if client != "" {
 			if q := l.pairs[pair{user, client}]; q > 0 {
-				return found{q, true, true}
+				return appliedQuota{q, true, true}
 			}
 			if q := l.userAnyClient[user]; q > 0 {
-				return found{q, true, true}
+				return appliedQuota{q, true, true}
 			}
 		}
 		if q := l.users[user]; q > 0 {
-			return found{q, true, false}
+			return appliedQuota{q, true, false}
 		}
 		if client != "" {
 			if q := l.anyUserClient[client]; q > 0 {
-				return found{q, true, true}
+				return appliedQuota{q, true, true}
 			}
 			if l.anyUserAnyClient > 0 {
-				return found{l.anyUserAnyClient, true, true}
+				return appliedQuota{l.anyUserAnyClient, true, true}
 			}
 		}
 		if l.anyUser > 0 {
-			return found{l.anyUser, true, false}
+			return appliedQuota{l.anyUser, true, false}
 		}
 	}
 	if client != "" {
 		if q := l.clients[client]; q > 0 {
-			return found{q, false, true}
+			return appliedQuota{q, false, true}
 		}
 		if l.anyClient > 0 {
-			return found{l.anyClient, false, true}
+			return appliedQuota{l.anyClient, false, true}
 		}
 	}
-	return found{l.configured, true, true}
+	return appliedQuota{l.configured, true, true}
 }
 
 // newIndex indexes the stored entries and the configured defaults.
 func newIndex(entries map[string]security.QuotaEntry, c Config) *index {
-	ix := &index{addresses: map[netip.Addr]float64{}, anyone: c.ConnectionCreationRate}
+	ix := &index{addresses: map[netip.Addr]float64{}, defaultRate: c.ConnectionCreationRate}
 	for _, kind := range security.QuotaKinds {
 		l := &ix.kinds[kind]
 		*l = levels{
 			pairs: map[pair]float64{}, userAnyClient: map[string]float64{}, users: map[string]float64{},
 			anyUserClient: map[string]float64{}, clients: map[string]float64{}, configured: c.of(kind),
 		}
-		l.some = l.configured > 0
+		l.hasAny = l.configured > 0
 		for _, e := range entries {
 			if q := e.Values[kind.String()]; q > 0 {
-				l.some = true
+				l.hasAny = true
 				l.add(e.Entity, q)
 			}
 		}
@@ -109,7 +109,7 @@ func newIndex(entries map[string]security.QuotaEntry, c Config) *index {
 		switch {
 		case !has || !isIP:
 		case ip == nil:
-			ix.anyone = q
+			ix.defaultRate = q
 		default:
 			if addr, err := netip.ParseAddr(*ip); err == nil {
 				ix.addresses[addr.Unmap()] = q
@@ -143,8 +143,8 @@ func (l *levels) add(e security.QuotaEntity, quota float64) {
 	}
 }
 
-// of returns the quota of an address, 0 for none.
-func (ix *index) of(host string) float64 {
+// connectionRate returns the quota of an address, 0 for none.
+func (ix *index) connectionRate(host string) float64 {
 	if len(ix.addresses) > 0 {
 		if addr, err := netip.ParseAddr(host); err == nil {
 			if q, ok := ix.addresses[addr.Unmap()]; ok {
@@ -152,5 +152,5 @@ func (ix *index) of(host string) float64 {
 			}
 		}
 	}
-	return ix.anyone
+	return ix.defaultRate
 }

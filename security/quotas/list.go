@@ -92,7 +92,7 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 		}
 		name := nameOf(c.Entity)
 		before := list[name]
-		after := changed(before, c)
+		after := withChange(before, c)
 		switch {
 		case maps.Equal(before.Values, after.Values):
 		case len(after.Values) == 0:
@@ -121,8 +121,8 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 	return errs
 }
 
-// changed returns a copy of an entry with a change applied.
-func changed(e security.QuotaEntry, c security.QuotaChange) security.QuotaEntry {
+// withChange returns a copy of an entry with a change applied.
+func withChange(e security.QuotaEntry, c security.QuotaChange) security.QuotaEntry {
 	after := security.QuotaEntry{Entity: maps.Clone(c.Entity), Values: security.QuotaValues{}}
 	maps.Copy(after.Values, e.Values)
 	for key, value := range c.Values {

@@ -31,7 +31,7 @@ type Out struct {
 // Module provides the selected security.Quotas and its security.QuotaList;
 // either is nil if there is none. The [Config] is optional. An unknown or
 // ambiguous name fails the startup.
-var Module = fx.Module("quotas", fx.Provide(provide, words))
+var Module = fx.Module("quotas", fx.Provide(provide, validValues))
 
 // StoredCandidate registers the quota manager "stored", which keeps quotas in
 // the backend.
@@ -88,18 +88,18 @@ var managers = choice.Key[Candidate]{
 	Name: "quotas.keeper", Kind: "keepers", NameOf: func(c Candidate) string { return c.Name }, Words: []string{None},
 }
 
-// words tells the configuration check which values quotas.keeper accepts.
-func words(p params) choice.Out { return managers.Tell(p.Candidates) }
+// validValues tells the configuration check which values quotas.keeper accepts.
+func validValues(p params) choice.Out { return managers.Tell(p.Candidates) }
 
 func provide(p params) (results, error) {
 	c := orDefault(p.Config)
 	if err := c.Validate(); err != nil {
 		return results{}, err
 	}
-	made, err := choice.Make(managers, c.Keeper, p.Candidates, "quota manager", func(c Candidate) (security.Quotas, error) { return c.Make() })
-	if made == nil {
+	selected, err := choice.Make(managers, c.Keeper, p.Candidates, "quota manager", func(c Candidate) (security.Quotas, error) { return c.Make() })
+	if selected == nil {
 		return results{}, err
 	}
-	list, _ := made.(security.QuotaList)
-	return results{Quotas: made, List: list}, nil
+	list, _ := selected.(security.QuotaList)
+	return results{Quotas: selected, List: list}, nil
 }

@@ -110,18 +110,18 @@ func (q *Quotas) Most(who security.Requester, kind security.QuotaKind) float64 {
 }
 
 // ConnectionRate implements security.Quotas.
-func (q *Quotas) ConnectionRate(host string) float64 { return q.index.Load().of(host) }
+func (q *Quotas) ConnectionRate(host string) float64 { return q.index.Load().connectionRate(host) }
 
-func (q *Quotas) find(who security.Requester, kind security.QuotaKind) found {
+func (q *Quotas) find(who security.Requester, kind security.QuotaKind) appliedQuota {
 	l := &q.index.Load().kinds[kind]
-	if !l.some {
-		return found{}
+	if !l.hasAny {
+		return appliedQuota{}
 	}
 	return l.find(who.Principal.Name, who.ClientID)
 }
 
 // account returns the account that tracks a client's usage of a quota, and the time since q.epoch.
-func (q *Quotas) account(f found, who security.Requester, kind security.QuotaKind) (*account, time.Duration) {
+func (q *Quotas) account(f appliedQuota, who security.Requester, kind security.QuotaKind) (*account, time.Duration) {
 	k := key{kind: kind}
 	if f.byUser {
 		k.user = who.Principal.Name

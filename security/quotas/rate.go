@@ -11,8 +11,8 @@ type windows struct {
 	size  time.Duration
 }
 
-// all returns the total length of the windows.
-func (w windows) all() time.Duration { return time.Duration(w.count) * w.size }
+// total returns the total length of the windows.
+func (w windows) total() time.Duration { return time.Duration(w.count) * w.size }
 
 // rate sums usage over windows, like Kafka's SampledStat and Rate. A window
 // begins with the first use after the previous one has ended. Times are
@@ -60,7 +60,7 @@ func (r *rate) measure(now time.Duration, w windows) (sum float64, span time.Dur
 	oldest := now
 	for i := range r.samples {
 		s := &r.samples[i]
-		if now-s.last >= w.all() {
+		if now-s.last >= w.total() {
 			*s = sample{start: now, last: now}
 		}
 		sum += s.sum
@@ -73,9 +73,9 @@ func (r *rate) measure(now time.Duration, w windows) (sum float64, span time.Dur
 	return sum, max(span, time.Millisecond)
 }
 
-// over returns how long it takes, without further use, for the rate to fall to
+// throttleTime returns how long it takes, without further use, for the rate to fall to
 // the quota, which is per second. It is zero if the rate is within the quota.
-func (r *rate) over(now time.Duration, w windows, quota float64) time.Duration {
+func (r *rate) throttleTime(now time.Duration, w windows, quota float64) time.Duration {
 	sum, span := r.measure(now, w)
 	if sum/span.Seconds() <= quota {
 		return 0
@@ -86,7 +86,7 @@ func (r *rate) over(now time.Duration, w windows, quota float64) time.Duration {
 // idle reports whether all usage has left the windows.
 func (r *rate) idle(now time.Duration, w windows) bool {
 	for i := range r.samples {
-		if now-r.samples[i].last < w.all() {
+		if now-r.samples[i].last < w.total() {
 			return false
 		}
 	}
@@ -96,29 +96,29 @@ func (r *rate) idle(now time.Duration, w windows) bool {
 // bucket is a token bucket like Kafka's TokenBucket. It refills at the rate of
 // the quota, and usage may take it below zero.
 type bucket struct {
-	tokens float64
-	filled time.Duration
-	begun  bool
+	tokens  float64
+	filled  time.Duration
+	started bool
 }
 
 // fill adds the tokens that have accrued since the last call. A new bucket
 // starts full.
 func (b *bucket) fill(now time.Duration, w windows, quota float64) {
-	most := quota * w.all().Seconds()
-	if !b.begun {
-		b.begun, b.tokens = true, most
+	capacity := quota * w.total().Seconds()
+	if !b.started {
+		b.started, b.tokens = true, capacity
 	}
-	b.tokens = min(most, b.tokens+quota*(now-b.filled).Seconds())
+	b.tokens = min(capacity, b.tokens+quota*(now-b.filled).Seconds())
 	b.filled = now
 }
 
 // add takes tokens for usage. The caller has just called fill.
 func (b *bucket) add(w windows, quota, amount float64) {
-	b.tokens = min(quota*w.all().Seconds(), b.tokens-amount)
+	b.tokens = min(quota*w.total().Seconds(), b.tokens-amount)
 }
 
-// over returns how long it takes until the bucket is back at zero.
-func (b *bucket) over(quota float64) time.Duration {
+// throttleTime returns how long it takes until the bucket is back at zero.
+func (b *bucket) throttleTime(quota float64) time.Duration {
 	if b.tokens >= 0 {
 		return 0
 	}
@@ -128,7 +128,7 @@ func (b *bucket) over(quota float64) time.Duration {
 // idle reports whether the bucket has had time to refill completely, even from
 // below zero.
 func (b *bucket) idle(now time.Duration, w windows, quota float64) bool {
-	return !b.begun || b.tokens+quota*(now-b.filled).Seconds() >= quota*w.all().Seconds()
+	return !b.started || b.tokens+quota*(now-b.filled).Seconds() >= quota*w.total().Seconds()
 }
 
 // maxThrottle is the largest throttle time that a response can carry.

@@ -30,15 +30,15 @@ const maxToken = 8 << 10
 // Errors for the audit log. They never quote a message, because even a
 // truncated client-final message allows offline password guessing.
 var (
-	errFirst     = errors.New("malformed SCRAM client-first message")
-	errBinding   = errors.New("the client requested channel binding, which is not supported")
-	errToken     = errors.New("the client requested delegation token authentication, which is not supported")
-	errName      = errors.New("the user name is not valid under SASLprep")
-	errFinal     = errors.New("invalid SCRAM client-final message")
-	errDoubled   = errors.New("the SCRAM client-final message repeats the client nonce, which violates RFC 5802; librdkafka before 2.6.1 does this, so upgrade the client")
-	errUnknown   = errors.New("the user has no credential for this mechanism")
-	errWrong     = errors.New("the password is wrong")
-	errCompleted = errors.New("unexpected SCRAM message after the exchange ended")
+	errFirst          = errors.New("malformed SCRAM client-first message")
+	errBinding        = errors.New("the client requested channel binding, which is not supported")
+	errToken          = errors.New("the client requested delegation token authentication, which is not supported")
+	errName           = errors.New("the user name is not valid under SASLprep")
+	errFinal          = errors.New("invalid SCRAM client-final message")
+	errDuplicateNonce = errors.New("the SCRAM client-final message repeats the client nonce, which violates RFC 5802; librdkafka before 2.6.1 does this, so upgrade the client")
+	errUnknownUser    = errors.New("the user has no credential for this mechanism")
+	errWrongPassword  = errors.New("the password is wrong")
+	errCompleted      = errors.New("unexpected SCRAM message after the exchange ended")
 )
 
 // otherUser is Kafka's message for a client that tries to act as another user.
@@ -49,26 +49,26 @@ func (e *exchange) Next(_ context.Context, token []byte) ([]byte, *sasl.Login, e
 	e.step++
 	switch e.step {
 	case 1:
-		answer, err := e.first(token)
+		answer, err := e.clientFirst(token)
 		return answer, nil, err
 	case 2:
-		return e.last(token)
+		return e.clientFinal(token)
 	}
-	return nil, nil, e.refused(errCompleted)
+	return nil, nil, e.failure(errCompleted)
 }
 
-// first handles the client-first message, which names the user.
-func (e *exchange) first(token []byte) ([]byte, error) {
+// clientFirst handles the client-first message, which names the user.
+func (e *exchange) clientFirst(token []byte) ([]byte, error) {
 	message := string(token)
 	if err := checkFirst(message); err != nil {
-		return nil, e.refused(err)
+		return nil, e.failure(err)
 	}
 	answer, err := e.conversation.Step(message)
 	switch {
 	case errors.Is(err, errName):
-		return nil, e.refused(errName)
+		return nil, e.failure(errName)
 	case err != nil:
-		return nil, e.refused(errFirst)
+		return nil, e.failure(errFirst)
 	}
 	if as := e.conversation.AuthzID(); as != "" && as != e.conversation.Username() {
 		return nil, &sasl.Refused{User: e.user, Message: otherUser}
@@ -96,35 +96,35 @@ func (e *exchange) lookup(name string) (scram.StoredCredentials, error) {
 	}, nil
 }
 
-// last handles the client-final message, which proves that the client has the
+// clientFinal handles the client-final message, which proves that the client has the
 // password.
-func (e *exchange) last(token []byte) ([]byte, *sasl.Login, error) {
+func (e *exchange) clientFinal(token []byte) ([]byte, *sasl.Login, error) {
 	if len(token) > maxToken {
-		return nil, nil, e.refused(errFinal)
+		return nil, nil, e.failure(errFinal)
 	}
 	answer, err := e.conversation.Step(string(token))
 	switch {
-	case err != nil && e.doubled(string(token)):
-		return nil, nil, e.refused(errDoubled)
+	case err != nil && e.hasDuplicateNonce(string(token)):
+		return nil, nil, e.failure(errDuplicateNonce)
 	case err != nil && answer != scram.ErrInvalidProof:
-		return nil, nil, e.refused(errFinal)
+		return nil, nil, e.failure(errFinal)
 	case !e.known:
-		return nil, nil, e.refused(errUnknown)
+		return nil, nil, e.failure(errUnknownUser)
 	case err != nil || !e.conversation.Valid():
-		return nil, nil, e.refused(errWrong)
+		return nil, nil, e.failure(errWrongPassword)
 	}
 	return []byte(answer), &sasl.Login{Principal: security.User(e.user)}, nil
 }
 
-// doubled reports whether a client-final message has the client's nonce twice.
+// hasDuplicateNonce reports whether a client-final message has the client's nonce twice.
 // Kafka accepts that up to 3.7.1 (CVE-2024-56128), and rejects it in 4.4.
-func (e *exchange) doubled(message string) bool {
+func (e *exchange) hasDuplicateNonce(message string) bool {
 	_, rest, _ := strings.Cut(message, ",r=")
 	nonce, _, _ := strings.Cut(rest, ",")
 	return nonce != "" && nonce == e.clientNonce+e.nonce
 }
 
-func (e *exchange) refused(why error) error { return &sasl.Refused{User: e.user, Cause: why} }
+func (e *exchange) failure(why error) error { return &sasl.Refused{User: e.user, Cause: why} }
 
 // checkFirst applies Kafka's rules for a client-first message that the library
 // does not enforce. The syntax is n,[a=authzid],n=name,r=nonce[,extensions].

@@ -33,9 +33,9 @@ func (f fakes) secret() []byte {
 	return f.own
 }
 
-// shapeOf returns the typical iteration count and salt format of the real
+// typicalParameters returns the typical iteration count and salt format of the real
 // credentials, or Kafka's defaults if the store cannot report them.
-func shapeOf(users security.ScramCredentials, mechanism int8) security.ScramShape {
+func typicalParameters(users security.ScramCredentials, mechanism int8) security.ScramShape {
 	if s, ok := users.(security.ScramShapes); ok {
 		return s.TypicalScramShape(mechanism)
 	}

@@ -18,12 +18,12 @@ import (
 // credential is unchanged, so returning clients cost almost nothing.
 type Passwords struct {
 	mechanisms []*Mechanism
-	turns      *security.Turns
-	known      *passwordcache.Passwords[verified]
+	slots      *security.Turns
+	cache      *passwordcache.Passwords[verified]
 }
 
-// maxRemembered bounds the number of cached passwords, at about 300 bytes each.
-const maxRemembered = 10_000
+// maxCached bounds the number of cached passwords, at about 300 bytes each.
+const maxCached = 10_000
 
 // verified identifies the credential that a cached password matched.
 type verified struct {
@@ -38,7 +38,7 @@ func NewPasswords(users security.ScramCredentials, turns *security.Turns) *Passw
 	if turns == nil {
 		turns = security.NewTurns()
 	}
-	p := &Passwords{turns: turns, known: passwordcache.New[verified](maxRemembered)}
+	p := &Passwords{slots: turns, cache: passwordcache.New[verified](maxCached)}
 	for _, number := range security.ScramMechanisms {
 		p.mechanisms = append(p.mechanisms, New(number, users))
 	}
@@ -54,49 +54,49 @@ func (p *Passwords) Check(ctx context.Context, user, password string) (bool, err
 		return false, err
 	}
 	// The mark is a keyed hash that stands for the password in the cache.
-	mark := p.known.Mark(user, password)
-	if p.remembers(user, mark) {
+	mark := p.cache.Mark(user, password)
+	if p.isCached(user, mark) {
 		return true, nil
 	}
-	if err := p.turns.Take(ctx); err != nil {
+	if err := p.slots.Take(ctx); err != nil {
 		return false, err
 	}
-	defer p.turns.Give()
+	defer p.slots.Give()
 	// Check every mechanism, with a fake credential where the user has none, so that the duration
 	// does not reveal which credentials exist.
 	is := false
 	for _, m := range p.mechanisms {
 		c, known := m.credential(user)
-		if equal := m.proves(password, c, p.turns.Yield); equal && known {
+		if equal := m.matches(password, c, p.slots.Yield); equal && known {
 			is = true
-			p.known.Remember(user, mark, verified{m, c.StoredKey})
+			p.cache.Remember(user, mark, verified{m, c.StoredKey})
 		}
 	}
 	return is, nil
 }
 
-// remembers reports whether a password is cached and its credential is
+// isCached reports whether a password is cached and its credential is
 // unchanged.
-func (p *Passwords) remembers(user string, mark passwordcache.Mark) bool {
-	was, ok := p.known.Right(user, mark)
+func (p *Passwords) isCached(user string, mark passwordcache.Mark) bool {
+	was, ok := p.cache.Right(user, mark)
 	if !ok {
 		return false
 	}
 	c, known := was.mechanism.credential(user)
 	if !known || subtle.ConstantTimeCompare(c.StoredKey, was.storedKey) == 0 {
-		p.known.Forget(user, mark)
+		p.cache.Forget(user, mark)
 		return false
 	}
 	return true
 }
 
-// proves reports whether a password matches a credential. It calls yield
+// matches reports whether a password matches a credential. It calls yield
 // periodically during the computation.
-func (m *Mechanism) proves(password string, c security.ScramCredential, yield func()) bool {
+func (m *Mechanism) matches(password string, c security.ScramCredential, yield func()) bool {
 	salted, err := pbkdf2.Key(yielding(m.hash, yield), password, c.Salt, int(c.Iterations), m.hash().Size())
 	if err != nil {
 		return false
 	}
-	made := security.NewScramCredential(m.number, salted, c.Salt, c.Iterations)
-	return subtle.ConstantTimeCompare(made.StoredKey, c.StoredKey) == 1
+	derived := security.NewScramCredential(m.number, salted, c.Salt, c.Iterations)
+	return subtle.ConstantTimeCompare(derived.StoredKey, c.StoredKey) == 1
 }

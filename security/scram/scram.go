@@ -78,7 +78,7 @@ var unescapeName = strings.NewReplacer("=2C", ",", "=3D", "=")
 // gets a fake one that no password matches.
 func (m *Mechanism) credential(user string) (c security.ScramCredential, known bool) {
 	// Derive the fake for known users too, so that both cases take the same time.
-	fake := m.fakes.credential(m.number, user, shapeOf(m.users, m.number))
+	fake := m.fakes.credential(m.number, user, typicalParameters(m.users, m.number))
 	c, known = m.users.ScramCredential(user, m.number)
 	if !known {
 		return fake, false

@@ -20,7 +20,7 @@ func TestACheckYields(t *testing.T) {
 		c := security.NewScramCredential(number, salted, []byte("salt"), 4096)
 		for _, password := range []string{"right", "wrong"} {
 			yields := 0
-			require.Equal(t, password == "right", m.proves(password, c, func() { yields++ }))
+			require.Equal(t, password == "right", m.matches(password, c, func() { yields++ }))
 			require.Equal(t, 16, yields)
 		}
 	}

@@ -43,11 +43,11 @@ func (q Question) String() string {
 	return fmt.Sprintf("%s from %s: %s %s %s", q.Who.Principal, q.Who.Host, q.Operation, q.On.Type, q.On.Name)
 }
 
-func (q Question) ask(ctx context.Context, a security.Authorizer) bool {
+func (q Question) allowedBy(ctx context.Context, a security.Authorizer) bool {
 	return a.Authorize(ctx, q.Who, q.Operation, q.On)
 }
 
-func (q Question) askAny(ctx context.Context, a security.Authorizer) bool {
+func (q Question) anyAllowedBy(ctx context.Context, a security.Authorizer) bool {
 	return a.AuthorizeAny(ctx, q.Who, q.Operation, q.On.Type)
 }
 
@@ -60,36 +60,36 @@ func Authorizers(t *testing.T, open func(t *testing.T) Authorizing) {
 		name string
 		run  func(*testing.T, Authorizing)
 	}{
-		{"answers", asked},
-		{"strangers", askedByStrangers},
-		{"odd questions", oddQuestions},
-		{"a context that has ended", endedContext},
-		{"many at once", manyAtOnce},
-		{"failure", failedToFindOut},
-		{"ACLs are in force at once", managed},
-		{"ACLs for one thing are for nothing else", narrow},
-		{"ACLs change while they are asked", changing},
+		{"allows and denies the listed requests", testDecisions},
+		{"denies unknown principals", testUnknownPrincipals},
+		{"denies invalid operations and resource types", testInvalidChecks},
+		{"denies requests with a canceled context", testAuthorizeCanceled},
+		{"decides concurrent requests correctly", testConcurrentChecks},
+		{"grants nothing extra when its source of permissions fails", testPermissionSourceFails},
+		{"ACL changes take effect immediately", testACLChanges},
+		{"an ACL grants only what it names", testACLScope},
+		{"ACLs can change during checks", testConcurrentACLChanges},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, open(t)) })
 	}
 }
 
-// asked checks the decisions for the requests in May, MayAny and MayNot.
-func asked(t *testing.T, a Authorizing) {
+// testDecisions checks the decisions for the requests in May, MayAny and MayNot.
+func testDecisions(t *testing.T, a Authorizing) {
 	require.NotEmpty(t, a.May)
 	for _, q := range a.May {
-		require.True(t, q.ask(t.Context(), a.Authorizer), q)
+		require.True(t, q.allowedBy(t.Context(), a.Authorizer), q)
 	}
 	for _, q := range a.MayAny {
-		require.True(t, q.askAny(t.Context(), a.Authorizer), "any: %s", q)
+		require.True(t, q.anyAllowedBy(t.Context(), a.Authorizer), "AuthorizeAny: %s", q)
 	}
 	for _, q := range a.MayNot {
-		require.False(t, q.ask(t.Context(), a.Authorizer), q)
+		require.False(t, q.allowedBy(t.Context(), a.Authorizer), q)
 	}
 }
 
-// everything returns a check for each operation on each resource type.
-func everything(who security.Requester, name string) (all []Question) {
+// allChecks returns a check for each operation on each resource type.
+func allChecks(who security.Requester, name string) (all []Question) {
 	for kind := kmsg.ACLResourceTypeTopic; kind <= kmsg.ACLResourceTypeUser; kind++ {
 		for op := kmsg.ACLOperationRead; op <= kmsg.ACLOperationDescribeTokens; op++ {
 			all = append(all, Question{who, op, security.Resource{Type: kind, Name: name}})
@@ -98,63 +98,63 @@ func everything(who security.Requester, name string) (all []Question) {
 	return all
 }
 
-// askedByStrangers checks that unknown and malformed principals are denied everything.
-func askedByStrangers(t *testing.T, a Authorizing) {
+// testUnknownPrincipals checks that unknown and malformed principals are denied everything.
+func testUnknownPrincipals(t *testing.T, a Authorizing) {
 	for _, p := range []security.Principal{security.User("securitytest-nobody"), {Type: "Securitytest", Name: "nobody"}, security.User(""), {}} {
 		for _, name := range []string{a.May[0].On.Name, "", "*", security.ClusterName} {
-			for _, q := range everything(security.Requester{Principal: p, Host: "127.0.0.1"}, name) {
-				require.False(t, q.ask(t.Context(), a.Authorizer), q)
-				require.False(t, q.askAny(t.Context(), a.Authorizer), "any: %s", q)
+			for _, q := range allChecks(security.Requester{Principal: p, Host: "127.0.0.1"}, name) {
+				require.False(t, q.allowedBy(t.Context(), a.Authorizer), q)
+				require.False(t, q.anyAllowedBy(t.Context(), a.Authorizer), "AuthorizeAny: %s", q)
 			}
 		}
 	}
 }
 
-// oddQuestions checks that invalid operations and resource types are denied
+// testInvalidChecks checks that invalid operations and resource types are denied
 // without a panic.
-func oddQuestions(t *testing.T, a Authorizing) {
+func testInvalidChecks(t *testing.T, a Authorizing) {
 	for _, q := range a.May {
 		for _, n := range []int8{-128, -1, 0, 1, 32, 33, 100, 127} {
-			odd := q
-			odd.Operation = kmsg.ACLOperation(n)
-			require.False(t, odd.ask(t.Context(), a.Authorizer), odd)
-			require.False(t, odd.askAny(t.Context(), a.Authorizer), odd)
-			odd = q
-			odd.On.Type = kmsg.ACLResourceType(n)
-			require.False(t, odd.ask(t.Context(), a.Authorizer), odd)
-			require.False(t, odd.askAny(t.Context(), a.Authorizer), odd)
+			invalid := q
+			invalid.Operation = kmsg.ACLOperation(n)
+			require.False(t, invalid.allowedBy(t.Context(), a.Authorizer), invalid)
+			require.False(t, invalid.anyAllowedBy(t.Context(), a.Authorizer), invalid)
+			invalid = q
+			invalid.On.Type = kmsg.ACLResourceType(n)
+			require.False(t, invalid.allowedBy(t.Context(), a.Authorizer), invalid)
+			require.False(t, invalid.anyAllowedBy(t.Context(), a.Authorizer), invalid)
 		}
 	}
 }
 
-// endedContext checks that every request is denied once its context is canceled.
-func endedContext(t *testing.T, a Authorizing) {
+// testAuthorizeCanceled checks that every request is denied once its context is canceled.
+func testAuthorizeCanceled(t *testing.T, a Authorizing) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, q := range slices.Concat(a.May, a.MayAny, a.MayNot) {
-		require.False(t, q.ask(ctx, a.Authorizer), q)
-		require.False(t, q.askAny(ctx, a.Authorizer), q)
+		require.False(t, q.allowedBy(ctx, a.Authorizer), q)
+		require.False(t, q.anyAllowedBy(ctx, a.Authorizer), q)
 	}
 }
 
-// manyAtOnce checks that concurrent requests get the right decisions.
-func manyAtOnce(t *testing.T, a Authorizing) {
+// testConcurrentChecks checks that concurrent requests get the right decisions.
+func testConcurrentChecks(t *testing.T, a Authorizing) {
 	var group sync.WaitGroup
 	for range 16 {
 		group.Go(func() {
 			for range 200 {
 				for _, q := range a.May {
-					if !q.ask(t.Context(), a.Authorizer) {
+					if !q.allowedBy(t.Context(), a.Authorizer) {
 						t.Errorf("denied: %s", q)
 					}
 				}
 				for _, q := range a.MayAny {
-					if !q.askAny(t.Context(), a.Authorizer) {
-						t.Errorf("denied any: %s", q)
+					if !q.anyAllowedBy(t.Context(), a.Authorizer) {
+						t.Errorf("denied by AuthorizeAny: %s", q)
 					}
 				}
 				for _, q := range a.MayNot {
-					if q.ask(t.Context(), a.Authorizer) {
+					if q.allowedBy(t.Context(), a.Authorizer) {
 						t.Errorf("allowed: %s", q)
 					}
 				}
@@ -164,23 +164,23 @@ func manyAtOnce(t *testing.T, a Authorizing) {
 	group.Wait()
 }
 
-// failedToFindOut checks that a failing source of permissions grants no extra
+// testPermissionSourceFails checks that a failing source of permissions grants no extra
 // access.
-func failedToFindOut(t *testing.T, a Authorizing) {
+func testPermissionSourceFails(t *testing.T, a Authorizing) {
 	if a.Fail == nil {
-		t.Skip("it has nothing to find out")
+		t.Skip("the authorizer has no source of permissions that can fail")
 	}
 	a.Fail()
 	for _, q := range a.MayNot {
-		require.False(t, q.ask(t.Context(), a.Authorizer), q)
+		require.False(t, q.allowedBy(t.Context(), a.Authorizer), q)
 	}
-	askedByStrangers(t, a)
+	testUnknownPrincipals(t, a)
 }
 
 const prefix = "securitytest-"
 
-// grant returns an ACL that allows a user to read a topic.
-func grant(user, topic string) security.ACL {
+// readACL returns an ACL that allows a user to read a topic.
+func readACL(user, topic string) security.ACL {
 	return security.ACL{
 		Type: kmsg.ACLResourceTypeTopic, Pattern: kmsg.ACLResourcePatternTypeLiteral, Name: topic,
 		Principal: security.User(user).String(), Host: "*",
@@ -188,90 +188,90 @@ func grant(user, topic string) security.ACL {
 	}
 }
 
-func reads(user, topic string) Question {
+func readCheck(user, topic string) Question {
 	return Question{
 		security.Requester{Principal: security.User(user), Host: "127.0.0.1"},
 		kmsg.ACLOperationRead, security.Resource{Type: kmsg.ACLResourceTypeTopic, Name: topic},
 	}
 }
 
-// filter returns a filter that matches exactly one ACL.
-func filter(acl security.ACL) security.ACLFilter {
+// exactFilter returns a filter that matches exactly one ACL.
+func exactFilter(acl security.ACL) security.ACLFilter {
 	return security.ACLFilter{
 		Type: acl.Type, Pattern: acl.Pattern, Name: &acl.Name, Principal: &acl.Principal, Host: &acl.Host,
 		Operation: acl.Operation, Permission: acl.Permission,
 	}
 }
 
-// lists returns the ACLs of a managed authorizer, and otherwise skips the test.
-func lists(t *testing.T, a Authorizing) security.ACLs {
+// managedACLs returns the ACLs of a managed authorizer, and otherwise skips the test.
+func managedACLs(t *testing.T, a Authorizing) security.ACLs {
 	t.Helper()
 	if !a.Managed {
 		t.Skip("no ACLs can be created")
 	}
 	acls, ok := a.Authorizer.(security.ACLs)
-	require.True(t, ok, "%T is no security.ACLs", a.Authorizer)
+	require.True(t, ok, "%T does not implement security.ACLs", a.Authorizer)
 	return acls
 }
 
-func create(t *testing.T, acls security.ACLs, list ...security.ACL) {
+func createACLs(t *testing.T, acls security.ACLs, list ...security.ACL) {
 	t.Helper()
 	for _, err := range acls.CreateACLs(t.Context(), list) {
 		require.NoError(t, err)
 	}
 }
 
-// managed checks that creating and deleting ACLs takes effect at once, and that a denial overrides
-// an ACL that allows.
-func managed(t *testing.T, a Authorizing) {
-	acls := lists(t, a)
-	allowed, denied := grant("securitytest-a", prefix+"t"), grant("securitytest-a", prefix+"t")
+// testACLChanges checks that creating and deleting ACLs takes effect at once, and that a denial
+// overrides an ACL that allows.
+func testACLChanges(t *testing.T, a Authorizing) {
+	acls := managedACLs(t, a)
+	allowed, denied := readACL("securitytest-a", prefix+"t"), readACL("securitytest-a", prefix+"t")
 	denied.Permission = kmsg.ACLPermissionTypeDeny
-	question := reads("securitytest-a", prefix+"t")
+	question := readCheck("securitytest-a", prefix+"t")
 
-	require.False(t, question.ask(t.Context(), a.Authorizer))
-	create(t, acls, allowed, allowed)
-	create(t, acls, allowed)
-	require.True(t, question.ask(t.Context(), a.Authorizer))
-	require.True(t, question.askAny(t.Context(), a.Authorizer))
-	create(t, acls, denied)
-	require.False(t, question.ask(t.Context(), a.Authorizer), "a denial wins")
+	require.False(t, question.allowedBy(t.Context(), a.Authorizer))
+	createACLs(t, acls, allowed, allowed)
+	createACLs(t, acls, allowed)
+	require.True(t, question.allowedBy(t.Context(), a.Authorizer))
+	require.True(t, question.anyAllowedBy(t.Context(), a.Authorizer))
+	createACLs(t, acls, denied)
+	require.False(t, question.allowedBy(t.Context(), a.Authorizer), "a deny ACL must override an allow ACL")
 
-	chosen := filter(allowed)
-	chosen.Permission = kmsg.ACLPermissionTypeAny
-	found, err := acls.DescribeACLs(t.Context(), chosen)
+	anyPermission := exactFilter(allowed)
+	anyPermission.Permission = kmsg.ACLPermissionTypeAny
+	found, err := acls.DescribeACLs(t.Context(), anyPermission)
 	require.NoError(t, err)
 	require.ElementsMatch(t, []security.ACL{allowed, denied}, found)
 
-	deleted := acls.DeleteACLs(t.Context(), []security.ACLFilter{filter(denied), filter(denied), filter(grant("securitytest-b", prefix+"t"))})
+	deleted := acls.DeleteACLs(t.Context(), []security.ACLFilter{exactFilter(denied), exactFilter(denied), exactFilter(readACL("securitytest-b", prefix+"t"))})
 	require.Equal(t, []security.DeletedACLs{{ACLs: []security.ACL{denied}}, {ACLs: []security.ACL{denied}}, {}}, deleted)
-	require.True(t, question.ask(t.Context(), a.Authorizer))
-	acls.DeleteACLs(t.Context(), []security.ACLFilter{chosen})
-	require.False(t, question.ask(t.Context(), a.Authorizer))
+	require.True(t, question.allowedBy(t.Context(), a.Authorizer))
+	acls.DeleteACLs(t.Context(), []security.ACLFilter{anyPermission})
+	require.False(t, question.allowedBy(t.Context(), a.Authorizer))
 }
 
-// narrow checks that an ACL grants nothing beyond its principal, resource and operation, except the
-// implied DESCRIBE.
-func narrow(t *testing.T, a Authorizing) {
-	acls := lists(t, a)
-	create(t, acls, grant("securitytest-a", prefix+"t"))
-	implied := reads("securitytest-a", prefix+"t")
+// testACLScope checks that an ACL grants nothing beyond its principal, resource and operation,
+// except the implied DESCRIBE.
+func testACLScope(t *testing.T, a Authorizing) {
+	acls := managedACLs(t, a)
+	createACLs(t, acls, readACL("securitytest-a", prefix+"t"))
+	implied := readCheck("securitytest-a", prefix+"t")
 	implied.Operation = kmsg.ACLOperationDescribe
-	allowed := []Question{reads("securitytest-a", prefix+"t"), implied}
+	allowed := []Question{readCheck("securitytest-a", prefix+"t"), implied}
 	for _, user := range []string{"securitytest-a", "securitytest-b", "Securitytest-a", "*"} {
 		for _, topic := range []string{prefix + "t", prefix + "t2", prefix, "*"} {
-			for _, q := range everything(reads(user, topic).Who, topic) {
-				require.Equal(t, slices.Contains(allowed, q), q.ask(t.Context(), a.Authorizer), q)
+			for _, q := range allChecks(readCheck(user, topic).Who, topic) {
+				require.Equal(t, slices.Contains(allowed, q), q.allowedBy(t.Context(), a.Authorizer), q)
 			}
 		}
 	}
 }
 
-// changing checks that a change is in effect when it returns, and does not
+// testConcurrentACLChanges checks that a change is in effect when it returns, and does not
 // disturb concurrent checks of other ACLs.
-func changing(t *testing.T, a Authorizing) {
-	acls := lists(t, a)
-	create(t, acls, grant("securitytest-a", prefix+"stays"))
+func testConcurrentACLChanges(t *testing.T, a Authorizing) {
+	acls := managedACLs(t, a)
+	createACLs(t, acls, readACL("securitytest-a", prefix+"stays"))
 	done := make(chan struct{})
 	var group sync.WaitGroup
 	for range 4 {
@@ -282,11 +282,11 @@ func changing(t *testing.T, a Authorizing) {
 					return
 				default:
 				}
-				if !reads("securitytest-a", prefix+"stays").ask(t.Context(), a.Authorizer) {
-					t.Error("an ACL is not in force while others change")
+				if !readCheck("securitytest-a", prefix+"stays").allowedBy(t.Context(), a.Authorizer) {
+					t.Error("an ACL stopped applying while other ACLs changed")
 				}
-				if reads("securitytest-b", prefix+"stays").ask(t.Context(), a.Authorizer) {
-					t.Error("a stranger is allowed while ACLs change")
+				if readCheck("securitytest-b", prefix+"stays").allowedBy(t.Context(), a.Authorizer) {
+					t.Error("a user without an ACL was allowed while ACLs changed")
 				}
 			}
 		})
@@ -294,15 +294,15 @@ func changing(t *testing.T, a Authorizing) {
 	var changes sync.WaitGroup
 	for i := range 4 {
 		changes.Go(func() {
-			mine := grant("securitytest-a", fmt.Sprint(prefix, i))
+			mine := readACL("securitytest-a", fmt.Sprint(prefix, i))
 			for range 20 {
-				create(t, acls, mine)
-				if !reads("securitytest-a", mine.Name).ask(t.Context(), a.Authorizer) {
-					t.Error("an ACL is not in force when its creation returns")
+				createACLs(t, acls, mine)
+				if !readCheck("securitytest-a", mine.Name).allowedBy(t.Context(), a.Authorizer) {
+					t.Error("an ACL did not apply after CreateACLs returned")
 				}
-				acls.DeleteACLs(t.Context(), []security.ACLFilter{filter(mine)})
-				if reads("securitytest-a", mine.Name).ask(t.Context(), a.Authorizer) {
-					t.Error("an ACL is in force when its deletion returns")
+				acls.DeleteACLs(t.Context(), []security.ACLFilter{exactFilter(mine)})
+				if readCheck("securitytest-a", mine.Name).allowedBy(t.Context(), a.Authorizer) {
+					t.Error("an ACL still applied after DeleteACLs returned")
 				}
 			}
 		})

@@ -21,11 +21,11 @@ import (
 // must not start a goroutine that outlives the test.
 func Bounds(t *testing.T, open func(t *testing.T) security.Quotas) {
 	for name, test := range map[string]func(*testing.T, security.Quotas){
-		"Answers":    boundsAnswers,
-		"Most":       boundsMost,
-		"TryUse":     boundsTryUse,
-		"GivenBack":  boundsGivenBack,
-		"ManyAtOnce": boundsManyAtOnce,
+		"ValidThrottleTimes": testValidThrottleTimes,
+		"BurstAllowance":     testBurstAllowance,
+		"TryUse":             testTryUse,
+		"Refund":             testRefund,
+		"Concurrent":         testConcurrentUsage,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -34,8 +34,8 @@ func Bounds(t *testing.T, open func(t *testing.T) security.Quotas) {
 	}
 }
 
-// bounded returns a variety of clients.
-func bounded() []security.Requester {
+// sampleClients returns a variety of clients.
+func sampleClients() []security.Requester {
 	long := strings.Repeat("ü", 1000)
 	return []security.Requester{
 		{}, {Principal: security.Anonymous, Host: "::1"}, Requester("alice", "app"), Requester("alice", ""), Requester(long, long),
@@ -51,18 +51,18 @@ func requireThrottle(t *testing.T, d time.Duration) {
 
 // Every call returns a valid throttle time without blocking, and a client
 // without a quota is never throttled.
-func boundsAnswers(t *testing.T, q security.Quotas) {
+func testValidThrottleTimes(t *testing.T, q security.Quotas) {
 	began := time.Now()
-	for _, who := range bounded() {
+	for _, who := range sampleClients() {
 		for _, kind := range security.QuotaKinds {
-			most := q.Most(who, kind)
-			require.False(t, math.IsNaN(most) || most < 0, "%v may use %v of %v", who, most, kind)
+			burst := q.Most(who, kind)
+			require.False(t, math.IsNaN(burst) || burst < 0, "%v may use %v of %v", who, burst, kind)
 			for _, amount := range []float64{0, 1e-9, 1, 1e15, -1e15} {
 				requireThrottle(t, q.TryUse(who, kind, amount))
 				throttle := q.Use(who, kind, amount)
 				requireThrottle(t, throttle)
-				if math.IsInf(most, 1) {
-					require.Zero(t, throttle, "%v is not bounded in %v", who, kind)
+				if math.IsInf(burst, 1) {
+					require.Zero(t, throttle, "%v was throttled without a quota for %v", who, kind)
 				}
 			}
 		}
@@ -73,60 +73,60 @@ func boundsAnswers(t *testing.T, q security.Quotas) {
 		rate := q.ConnectionRate(host)
 		require.False(t, math.IsNaN(rate) || math.IsInf(rate, 0) || rate < 0, "%v connections a second", rate)
 	}
-	require.Equal(t, began, time.Now(), "it blocks")
+	require.Equal(t, began, time.Now(), "the quota manager must not block")
 }
 
-// eachBound calls test for each quota kind that limits a sample client. most is the amount that the
-// client may use in one burst.
-func eachBound(q security.Quotas, test func(who security.Requester, kind security.QuotaKind, most float64)) {
+// eachLimitedKind calls test for each quota kind that limits a sample client. burst is the amount
+// that the client may use in one burst.
+func eachLimitedKind(q security.Quotas, test func(who security.Requester, kind security.QuotaKind, burst float64)) {
 	for _, kind := range security.QuotaKinds {
 		// Use only one client, because others may share its account.
 		who := Requester("alice", "app")
-		if most := q.Most(who, kind); !math.IsInf(most, 1) {
-			test(who, kind, most)
+		if burst := q.Most(who, kind); !math.IsInf(burst, 1) {
+			test(who, kind, burst)
 		}
 	}
 }
 
 // A client may use the amount that Most returns in a burst, but not much more.
-func boundsMost(t *testing.T, q security.Quotas) {
-	eachBound(q, func(who security.Requester, kind security.QuotaKind, most float64) {
-		require.Zero(t, q.Use(who, kind, most), "%v", kind)
-		require.NotZero(t, q.Use(who, kind, 2*most+1), "%v", kind)
+func testBurstAllowance(t *testing.T, q security.Quotas) {
+	eachLimitedKind(q, func(who security.Requester, kind security.QuotaKind, burst float64) {
+		require.Zero(t, q.Use(who, kind, burst), "%v", kind)
+		require.NotZero(t, q.Use(who, kind, 2*burst+1), "%v", kind)
 	})
 }
 
 // Rejected usage is not charged, and a client that waits is admitted again.
-func boundsTryUse(t *testing.T, q security.Quotas) {
-	eachBound(q, func(who security.Requester, kind security.QuotaKind, most float64) {
-		require.NotZero(t, q.Use(who, kind, 3*most+1), "%v", kind)
+func testTryUse(t *testing.T, q security.Quotas) {
+	eachLimitedKind(q, func(who security.Requester, kind security.QuotaKind, burst float64) {
+		require.NotZero(t, q.Use(who, kind, 3*burst+1), "%v", kind)
 		first := q.TryUse(who, kind, 1)
 		require.NotZero(t, first, "%v", kind)
 		for range 100 {
-			require.Equal(t, first, q.TryUse(who, kind, 3*most+1), "%v: what is refused is charged", kind)
+			require.Equal(t, first, q.TryUse(who, kind, 3*burst+1), "%v: rejected usage must not be charged", kind)
 		}
 		time.Sleep(time.Hour)
-		require.Zero(t, q.TryUse(who, kind, most/2), "%v", kind)
+		require.Zero(t, q.TryUse(who, kind, burst/2), "%v", kind)
 	})
 }
 
 // A negative amount refunds earlier usage.
-func boundsGivenBack(t *testing.T, q security.Quotas) {
-	eachBound(q, func(who security.Requester, kind security.QuotaKind, most float64) {
-		require.NotZero(t, q.Use(who, kind, 3*most+1), "%v", kind)
-		q.Use(who, kind, -3*most-1)
-		require.Zero(t, q.Use(who, kind, most/2), "%v", kind)
+func testRefund(t *testing.T, q security.Quotas) {
+	eachLimitedKind(q, func(who security.Requester, kind security.QuotaKind, burst float64) {
+		require.NotZero(t, q.Use(who, kind, 3*burst+1), "%v", kind)
+		q.Use(who, kind, -3*burst-1)
+		require.Zero(t, q.Use(who, kind, burst/2), "%v", kind)
 	})
 }
 
 // Concurrent calls lose no usage.
-func boundsManyAtOnce(t *testing.T, q security.Quotas) {
-	eachBound(q, func(who security.Requester, kind security.QuotaKind, most float64) {
+func testConcurrentUsage(t *testing.T, q security.Quotas) {
+	eachLimitedKind(q, func(who security.Requester, kind security.QuotaKind, burst float64) {
 		var all sync.WaitGroup
 		for range 50 {
 			all.Go(func() {
-				q.TryUse(who, kind, most/10)
-				q.Use(who, kind, most/10)
+				q.TryUse(who, kind, burst/10)
+				q.Use(who, kind, burst/10)
 				q.Most(who, kind)
 				q.ConnectionRate(who.Host)
 			})

@@ -44,12 +44,12 @@ type Mechanism struct {
 	Replays bool
 }
 
-// mostTokens is the maximum number of tokens in one exchange.
-const mostTokens = 8
+// maxTokens is the maximum number of tokens in one exchange.
+const maxTokens = 8
 
-// wrongTokens is how many corrupted variants of each token are tried. It is
+// corruptVariants is how many corrupted variants of each token are tried. It is
 // small because the clients of some mechanisms take milliseconds per token.
-const wrongTokens = 40
+const corruptVariants = 40
 
 // mechanismName is the syntax of a mechanism's name (RFC 4422
 // 3.1).
@@ -57,44 +57,44 @@ var mechanismName = regexp.MustCompile(`^[A-Z0-9_-]{1,20}$`)
 
 // attempt records one authentication.
 type attempt struct {
-	tokens [][]byte // sent by the client
-	said   [][]byte // sent by the server
-	done   *sasl.Login
-	err    error
+	tokens     [][]byte // sent by the client
+	challenges [][]byte // sent by the server
+	done       *sasl.Login
+	err        error
 }
 
 // Mechanisms is the conformance suite for sasl.Mechanism. It checks for
 // goroutine leaks, so the calling test must not be parallel.
 func Mechanisms(t *testing.T, open func(t *testing.T) Mechanism) {
 	t.Helper()
-	alone(t)
+	forbidParallel(t)
 	for name, test := range map[string]func(*testing.T, Mechanism){
-		"right":            testRight,
-		"wrong":            testWrong,
-		"garbage":          testGarbage,
-		"truncated":        testTruncated,
-		"huge":             testHuge,
-		"replay":           testReplay,
-		"twice":            testTwice,
-		"context ended":    testContextEnded,
-		"many at once":     testManyAtOnce,
-		"tokens are lent":  testTokensAreLent,
-		"nothing is owned": testNothingIsOwned,
+		"valid credentials":               testValidCredentials,
+		"invalid credentials":             testInvalidCredentials,
+		"corrupt tokens":                  testGarbage,
+		"truncated tokens":                testTruncated,
+		"oversized tokens":                testOversized,
+		"replayed tokens":                 testReplay,
+		"tokens after the end":            testTokenAfterEnd,
+		"canceled context":                testCanceledContext,
+		"concurrent exchanges":            testConcurrentExchanges,
+		"tokens are not retained":         testTokensNotRetained,
+		"abandoned exchanges do not leak": testAbandonedExchanges,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, open(t)) })
 	}
 }
 
-// run performs an authentication. change, if not nil, may alter each token,
+// authenticate performs an authentication. change, if not nil, may alter each token,
 // given its index.
-func (m Mechanism) run(ctx context.Context, begin func() (Login, error), change func(int, []byte) []byte) (a attempt) {
+func (m Mechanism) authenticate(ctx context.Context, begin func() (Login, error), change func(int, []byte) []byte) (a attempt) {
 	client, err := begin()
 	if err != nil {
 		return attempt{err: fmt.Errorf("the test's client cannot begin: %w", err)}
 	}
 	exchange := m.Mechanism.Begin(security.Requester{Principal: security.Anonymous, Host: "10.0.0.7"})
 	var challenge []byte
-	for i := range mostTokens {
+	for i := range maxTokens {
 		token, err := client(challenge)
 		if err != nil {
 			a.err = err
@@ -105,7 +105,7 @@ func (m Mechanism) run(ctx context.Context, begin func() (Login, error), change 
 		}
 		a.tokens = append(a.tokens, token)
 		challenge, a.done, a.err = exchange.Next(ctx, bytes.Clone(token))
-		a.said = append(a.said, challenge)
+		a.challenges = append(a.challenges, challenge)
 		if a.done != nil || a.err != nil {
 			return a
 		}
@@ -114,70 +114,70 @@ func (m Mechanism) run(ctx context.Context, begin func() (Login, error), change 
 	return a
 }
 
-// right performs an authentication with valid credentials, and requires it to succeed.
-func (m Mechanism) right(t *testing.T) attempt {
+// requireSuccess performs an authentication with valid credentials, and requires it to succeed.
+func (m Mechanism) requireSuccess(t *testing.T) attempt {
 	t.Helper()
-	a := m.run(t.Context(), m.Right, nil)
+	a := m.authenticate(t.Context(), m.Right, nil)
 	require.NoError(t, a.err)
 	require.NotNil(t, a.done)
 	return a
 }
 
-// refused checks that an authentication failed without revealing a secret.
-func (m Mechanism) refused(t *testing.T, a attempt) {
+// requireFailure checks that an authentication failed without revealing a secret.
+func (m Mechanism) requireFailure(t *testing.T, a attempt) {
 	t.Helper()
 	require.Error(t, a.err)
 	require.Nil(t, a.done)
-	said := a.err.Error() + "\n" + string(bytes.Join(a.said, []byte("\n")))
+	output := a.err.Error() + "\n" + string(bytes.Join(a.challenges, []byte("\n")))
 	var why *sasl.Refused
 	if errors.As(a.err, &why) {
-		said += fmt.Sprintf("\n%+v", *why)
+		output += fmt.Sprintf("\n%+v", *why)
 	}
 	for _, secret := range m.Secrets {
-		require.NotContains(t, said, secret)
+		require.NotContains(t, output, secret)
 	}
 	// Tokens must not be echoed either, because part of one may be secret.
 	for _, token := range a.tokens {
 		if len(token) > 32 {
-			require.NotContains(t, said, string(token))
+			require.NotContains(t, output, string(token))
 		}
 	}
 }
 
-func testRight(t *testing.T, m Mechanism) {
+func testValidCredentials(t *testing.T, m Mechanism) {
 	require.Regexp(t, mechanismName, m.Mechanism.Name())
 	for range 3 {
-		a := m.right(t)
+		a := m.requireSuccess(t)
 		require.Equal(t, security.User(m.User), a.done.Principal)
 		if !a.done.Until.IsZero() {
-			require.True(t, a.done.Until.After(time.Now()), "it has expired already")
+			require.True(t, a.done.Until.After(time.Now()), "a new session must not be expired")
 		}
 	}
 }
 
-func testWrong(t *testing.T, m Mechanism) {
+func testInvalidCredentials(t *testing.T, m Mechanism) {
 	require.NotEmpty(t, m.Wrong)
 	for name, begin := range m.Wrong {
 		t.Run(name, func(t *testing.T) {
-			a := m.run(t.Context(), begin, nil)
-			m.refused(t, a)
-			require.NotErrorIs(t, a.err, sasl.ErrUnavailable, "it is known to be wrong")
+			a := m.authenticate(t.Context(), begin, nil)
+			m.requireFailure(t, a)
+			require.NotErrorIs(t, a.err, sasl.ErrUnavailable, "invalid credentials must not be reported as an outage")
 		})
 	}
-	m.right(t)
+	m.requireSuccess(t)
 }
 
 // testGarbage replaces each token in turn with random bytes, or flips one of its bits.
 func testGarbage(t *testing.T, m Mechanism) {
 	random := rand.New(rand.NewPCG(1, 2))
-	for at := range len(m.right(t).tokens) {
-		for round := range wrongTokens {
-			a := m.run(t.Context(), m.Right, func(i int, token []byte) []byte {
+	for at := range len(m.requireSuccess(t).tokens) {
+		for round := range corruptVariants {
+			a := m.authenticate(t.Context(), m.Right, func(i int, token []byte) []byte {
 				if i != at {
 					return token
 				}
 				if round%2 == 0 {
-					return noise(random, random.IntN(64))
+					return randomBytes(random, random.IntN(64))
 				}
 				// Flip one bit of the valid token.
 				changed := bytes.Clone(token)
@@ -189,12 +189,12 @@ func testGarbage(t *testing.T, m Mechanism) {
 				require.NotEmpty(t, a.done.Principal.Name)
 				continue
 			}
-			m.refused(t, a)
+			m.requireFailure(t, a)
 		}
 	}
 }
 
-func noise(random *rand.Rand, n int) []byte {
+func randomBytes(random *rand.Rand, n int) []byte {
 	b := make([]byte, n)
 	for i := range b {
 		b[i] = byte(random.Uint32())
@@ -204,33 +204,33 @@ func noise(random *rand.Rand, n int) []byte {
 
 // testTruncated cuts each token short. A truncated last token must be rejected.
 func testTruncated(t *testing.T, m Mechanism) {
-	whole := m.right(t).tokens
+	whole := m.requireSuccess(t).tokens
 	for at := range whole {
-		for n := 0; n < len(whole[at]); n += 1 + len(whole[at])/wrongTokens {
-			a := m.run(t.Context(), m.Right, func(i int, token []byte) []byte {
+		for n := 0; n < len(whole[at]); n += 1 + len(whole[at])/corruptVariants {
+			a := m.authenticate(t.Context(), m.Right, func(i int, token []byte) []byte {
 				if i == at {
 					return token[:min(n, len(token))]
 				}
 				return token
 			})
 			if at == len(whole)-1 {
-				m.refused(t, a)
+				m.requireFailure(t, a)
 			}
 		}
 	}
 }
 
-// testHuge checks that an oversized token is rejected with a short error.
-func testHuge(t *testing.T, m Mechanism) {
-	for at := range len(m.right(t).tokens) {
+// testOversized checks that an oversized token is rejected with a short error.
+func testOversized(t *testing.T, m Mechanism) {
+	for at := range len(m.requireSuccess(t).tokens) {
 		for _, fill := range []string{"\x00", "a", ",", "=", "\x01", "."} {
-			a := m.run(t.Context(), m.Right, func(i int, token []byte) []byte {
+			a := m.authenticate(t.Context(), m.Right, func(i int, token []byte) []byte {
 				if i == at {
 					return append(bytes.Clone(token), strings.Repeat(fill, 1<<20)...)
 				}
 				return token
 			})
-			m.refused(t, a)
+			m.requireFailure(t, a)
 			require.Less(t, len(a.err.Error()), 2<<10)
 		}
 	}
@@ -238,8 +238,8 @@ func testHuge(t *testing.T, m Mechanism) {
 
 // testReplay sends the tokens of an earlier authentication again.
 func testReplay(t *testing.T, m Mechanism) {
-	seen := m.right(t).tokens
-	a := m.run(t.Context(), m.Right, func(i int, token []byte) []byte {
+	seen := m.requireSuccess(t).tokens
+	a := m.authenticate(t.Context(), m.Right, func(i int, token []byte) []byte {
 		if i < len(seen) {
 			return seen[i]
 		}
@@ -249,12 +249,12 @@ func testReplay(t *testing.T, m Mechanism) {
 		require.NoError(t, a.err)
 		return
 	}
-	m.refused(t, a)
+	m.requireFailure(t, a)
 }
 
-// testTwice checks that an exchange accepts no more tokens once it has failed or succeeded.
-func testTwice(t *testing.T, m Mechanism) {
-	a := m.right(t)
+// testTokenAfterEnd checks that an exchange accepts no more tokens once it has failed or succeeded.
+func testTokenAfterEnd(t *testing.T, m Mechanism) {
+	a := m.requireSuccess(t)
 	for _, first := range []func(sasl.Exchange){
 		func(e sasl.Exchange) { // fails on garbage
 			_, _, err := e.Next(t.Context(), []byte("garbage"))
@@ -269,7 +269,7 @@ func testTwice(t *testing.T, m Mechanism) {
 		first(e)
 		for _, token := range a.tokens {
 			_, done, err := e.Next(t.Context(), bytes.Clone(token))
-			require.Error(t, err, "an exchange goes on after its end")
+			require.Error(t, err, "a failed exchange accepted another token")
 			require.Nil(t, done)
 		}
 	}
@@ -280,58 +280,58 @@ func testTwice(t *testing.T, m Mechanism) {
 			require.True(t, done == nil || err == nil)
 		}
 		_, done, err := e.Next(t.Context(), bytes.Clone(a.tokens[0]))
-		require.Error(t, err, "a login goes on after its end")
+		require.Error(t, err, "a successful exchange accepted another token")
 		require.Nil(t, done)
 	}
 }
 
-// testContextEnded checks that a canceled context is not reported as wrong credentials.
-func testContextEnded(t *testing.T, m Mechanism) {
+// testCanceledContext checks that a canceled context is not reported as wrong credentials.
+func testCanceledContext(t *testing.T, m Mechanism) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if a := m.run(ctx, m.Right, nil); a.err != nil {
+	if a := m.authenticate(ctx, m.Right, nil); a.err != nil {
 		require.ErrorIs(t, a.err, context.Canceled)
 		var why *sasl.Refused
-		require.False(t, errors.As(a.err, &why), "nobody was refused")
+		require.False(t, errors.As(a.err, &why), "cancellation must not be reported as invalid credentials")
 	}
 }
 
-func testManyAtOnce(t *testing.T, m Mechanism) {
+func testConcurrentExchanges(t *testing.T, m Mechanism) {
 	results := make(chan attempt, 32)
 	for i := range cap(results) {
 		go func() {
 			if i%2 == 0 {
-				results <- m.run(t.Context(), m.Right, nil)
+				results <- m.authenticate(t.Context(), m.Right, nil)
 				return
 			}
-			results <- m.run(t.Context(), m.Right, func(int, []byte) []byte { return []byte("garbage") })
+			results <- m.authenticate(t.Context(), m.Right, func(int, []byte) []byte { return []byte("garbage") })
 		}()
 	}
-	in := 0
+	succeeded := 0
 	for range cap(results) {
 		if a := <-results; a.done != nil {
-			in++
+			succeeded++
 			require.Equal(t, security.User(m.User), a.done.Principal)
 		}
 	}
-	require.Equal(t, cap(results)/2, in)
+	require.Equal(t, cap(results)/2, succeeded)
 }
 
-// testTokensAreLent overwrites each token after Next returns, to check that the
+// testTokensNotRetained overwrites each token after Next returns, to check that the
 // mechanism does not retain it.
-func testTokensAreLent(t *testing.T, m Mechanism) {
+func testTokensNotRetained(t *testing.T, m Mechanism) {
 	client, err := m.Right()
 	require.NoError(t, err)
 	e := m.Mechanism.Begin(security.Requester{})
 	var challenge []byte
-	for range mostTokens {
+	for range maxTokens {
 		token, err := client(challenge)
 		require.NoError(t, err)
-		lent := bytes.Clone(token)
-		answer, done, err := e.Next(t.Context(), lent)
+		buffer := bytes.Clone(token)
+		answer, done, err := e.Next(t.Context(), buffer)
 		require.NoError(t, err)
-		for i := range lent {
-			lent[i] = '!'
+		for i := range buffer {
+			buffer[i] = '!'
 		}
 		if done != nil {
 			require.Equal(t, security.User(m.User), done.Principal)
@@ -339,12 +339,12 @@ func testTokensAreLent(t *testing.T, m Mechanism) {
 		}
 		challenge = answer
 	}
-	t.Fatal("the login does not end")
+	t.Fatal("the exchange did not finish")
 }
 
-// testNothingIsOwned abandons exchanges and checks for leaks, because an
+// testAbandonedExchanges abandons exchanges and checks for leaks, because an
 // Exchange is never closed.
-func testNothingIsOwned(t *testing.T, m Mechanism) {
+func testAbandonedExchanges(t *testing.T, m Mechanism) {
 	running := goleak.IgnoreCurrent()
 	for range 1000 {
 		e := m.Mechanism.Begin(security.Requester{})

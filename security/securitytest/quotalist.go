@@ -18,8 +18,8 @@ import (
 // This file has the tests of the [Quotas] suite that list and change quotas. Each calls open to get
 // the quota manager under test.
 
-// shownQuotas formats entries as text, in order.
-func shownQuotas(entries []security.QuotaEntry) []string {
+// formatQuotas formats entries as text, in order.
+func formatQuotas(entries []security.QuotaEntry) []string {
 	var lines []string
 	for _, e := range entries {
 		var parts []string
@@ -60,12 +60,12 @@ func quotaDescribe(t *testing.T, open func() QuotaKeeper) {
 		{"all", false, nil, "client-id=app, client-id+user, client-id=app+user=alice, ip=10.0.0.1, user, user=<default>, user=alice, user=bob"},
 		{"all, strictly", true, nil, ""},
 		{"users", true, []security.QuotaFilter{any("user")}, "user, user=<default>, user=alice, user=bob"},
-		{"users and more", false, []security.QuotaFilter{any("user")}, "client-id+user, client-id=app+user=alice, user, user=<default>, user=alice, user=bob"},
+		{"users, not strict", false, []security.QuotaFilter{any("user")}, "client-id+user, client-id=app+user=alice, user, user=<default>, user=alice, user=bob"},
 		{"one user", true, []security.QuotaFilter{named("user", "alice")}, "user=alice"},
-		{"one user and more", false, []security.QuotaFilter{named("user", "alice")}, "client-id=app+user=alice, user=alice"},
+		{"one user, not strict", false, []security.QuotaFilter{named("user", "alice")}, "client-id=app+user=alice, user=alice"},
 		{"the default", true, []security.QuotaFilter{named("user", "*")}, "user"},
-		{"the default and more", false, []security.QuotaFilter{named("user", "*")}, "client-id+user, user"},
-		{"one that is called so", true, []security.QuotaFilter{named("user", "<default>")}, "user=<default>"},
+		{"the default, not strict", false, []security.QuotaFilter{named("user", "*")}, "client-id+user, user"},
+		{"a user named <default>", true, []security.QuotaFilter{named("user", "<default>")}, "user=<default>"},
 		{"pairs", true, []security.QuotaFilter{any("client-id"), any("user")}, "client-id+user, client-id=app+user=alice"},
 		{"addresses", true, []security.QuotaFilter{any("ip")}, "ip=10.0.0.1"},
 		{"nobody", true, []security.QuotaFilter{named("user", "nobody")}, ""},
@@ -73,7 +73,7 @@ func quotaDescribe(t *testing.T, open func() QuotaKeeper) {
 		found, err := q.DescribeQuotas(t.Context(), c.filters, c.strict)
 		require.NoError(t, err, c.name)
 		var names []string
-		for _, line := range shownQuotas(found) {
+		for _, line := range formatQuotas(found) {
 			names = append(names, line[:strings.Index(line, " map[")])
 		}
 		require.Equal(t, c.want, strings.Join(names, ", "), c.name)
@@ -88,7 +88,7 @@ func quotaAlter(t *testing.T, open func() QuotaKeeper) {
 	all := func() []string {
 		found, err := q.DescribeQuotas(t.Context(), nil, false)
 		require.NoError(t, err)
-		return shownQuotas(found)
+		return formatQuotas(found)
 	}
 	SetQuota(t, q, alice, byteRate, 5)
 	SetQuota(t, q, alice, "consumer_byte_rate", 6)
@@ -106,14 +106,14 @@ func quotaAlter(t *testing.T, open func() QuotaKeeper) {
 		require.NoError(t, errs[2])
 	}
 	check(q.AlterQuotas(t.Context(), changes, true))
-	require.Equal(t, []string{"user=alice map[consumer_byte_rate:6]"}, all(), "it was only looked at")
+	require.Equal(t, []string{"user=alice map[consumer_byte_rate:6]"}, all(), "a validate-only request must change nothing")
 	check(q.AlterQuotas(t.Context(), changes, false))
-	require.Equal(t, []string{"user=alice map[consumer_byte_rate:6 producer_byte_rate:7]", "user=bob map[producer_byte_rate:8]"}, all(), "a fault is its own")
+	require.Equal(t, []string{"user=alice map[consumer_byte_rate:6 producer_byte_rate:7]", "user=bob map[producer_byte_rate:8]"}, all(), "an invalid change must not affect the others")
 }
 
-// quotaRefusals checks that invalid changes fail with the messages of a Kafka
+// quotaInvalidChanges checks that invalid changes fail with the messages of a Kafka
 // 4.4 broker.
-func quotaRefusals(t *testing.T, open func() QuotaKeeper) {
+func quotaInvalidChanges(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	for _, c := range []struct {
 		entity security.QuotaEntity

@@ -29,20 +29,20 @@ type QuotaKeeper interface {
 // the test. The manager must use eleven windows of one second.
 func Quotas(t *testing.T, open func(t *testing.T, entries backend.Entries) QuotaKeeper) {
 	for name, test := range map[string]func(t *testing.T, open func() QuotaKeeper){
-		"Nothing":          quotaNothing,
-		"Precedence":       quotaPrecedence,
-		"Rates":            quotaRates,
-		"Partitions":       quotaPartitions,
-		"GivenBack":        quotaGivenBack,
-		"Most":             quotaMost,
-		"Addresses":        quotaAddresses,
-		"Describe":         quotaDescribe,
-		"Alter":            quotaAlter,
-		"Refusals":         quotaRefusals,
-		"Restart":          quotaRestart,
-		"Store":            func(t *testing.T, _ func() QuotaKeeper) { quotaStoreFails(t, open) },
-		"ManyAtOnce":       quotaManyAtOnce,
-		"OthersAreNotHurt": quotaOthers,
+		"NoQuotaSet":         quotaUnset,
+		"Precedence":         quotaPrecedence,
+		"Rates":              quotaRates,
+		"Partitions":         quotaPartitions,
+		"Refund":             quotaRefund,
+		"BurstAllowance":     quotaBurst,
+		"Addresses":          quotaAddresses,
+		"Describe":           quotaDescribe,
+		"Alter":              quotaAlter,
+		"InvalidChanges":     quotaInvalidChanges,
+		"Restart":            quotaRestart,
+		"StoreFails":         func(t *testing.T, _ func() QuotaKeeper) { quotaStoreFails(t, open) },
+		"Concurrent":         quotaConcurrent,
+		"ClientsAreIsolated": quotaIsolation,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -52,11 +52,13 @@ func Quotas(t *testing.T, open func(t *testing.T, entries backend.Entries) Quota
 			})
 		})
 	}
-	t.Run("Bounds", func(t *testing.T) { Bounds(t, func(t *testing.T) security.Quotas { return everybody(t, open) }) })
+	t.Run("Bounds", func(t *testing.T) {
+		Bounds(t, func(t *testing.T) security.Quotas { return openWithDefaultQuotas(t, open) })
+	})
 }
 
-// everybody returns a manager with a default quota of every kind.
-func everybody(t *testing.T, open func(t *testing.T, entries backend.Entries) QuotaKeeper) security.Quotas {
+// openWithDefaultQuotas returns a manager with a default quota of every kind.
+func openWithDefaultQuotas(t *testing.T, open func(t *testing.T, entries backend.Entries) QuotaKeeper) security.Quotas {
 	q := open(t, &Entries{})
 	for _, kind := range security.QuotaKinds {
 		SetQuota(t, q, Entity("user", "*"), kind.String(), 10)
@@ -101,8 +103,8 @@ func Requester(user, id string) security.Requester {
 
 const byteRate = "producer_byte_rate"
 
-// quotaNothing checks that nothing is limited while no quota is set.
-func quotaNothing(t *testing.T, open func() QuotaKeeper) {
+// quotaUnset checks that nothing is limited while no quota is set.
+func quotaUnset(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	for _, kind := range security.QuotaKinds {
 		require.Zero(t, q.Use(Requester("alice", "app"), kind, 1e15))
@@ -144,19 +146,19 @@ func quotaRates(t *testing.T, open func() QuotaKeeper) {
 		return q.Use(Requester(user, id), security.ProducedBytes, n)
 	}
 	require.Zero(t, use("alice", "a", 10_000))
-	require.Equal(t, 5*time.Second, use("alice", "b", 5000), "all clients of the user")
+	require.Equal(t, 5*time.Second, use("alice", "b", 5000), "all clients of a user must share its quota")
 	time.Sleep(5 * time.Second)
 	// A rate is measured over at least ten seconds, so the sleep has not lowered
 	// it.
 	require.Equal(t, 6*time.Second, use("alice", "a", 1000))
 	time.Sleep(6 * time.Second)
-	require.Zero(t, use("alice", "a", 1000), "what is older than all windows is forgotten")
+	require.Zero(t, use("alice", "a", 1000), "usage older than all windows must not count")
 	require.Zero(t, use("bob", "a", 1e9))
 
 	require.Zero(t, q.Use(Requester("bob", ""), security.RequestTime, 0.1))
 	require.Equal(t, 500*time.Millisecond, q.Use(Requester("bob", ""), security.RequestTime, 0.005))
-	require.Equal(t, time.Second, q.Use(Requester("bob", ""), security.RequestTime, 60), "a window at most")
-	require.Zero(t, q.Use(Requester("carl", ""), security.RequestTime, 0.1), "an account of his own")
+	require.Equal(t, time.Second, q.Use(Requester("bob", ""), security.RequestTime, 60), "the throttle for request time must not exceed one window")
+	require.Zero(t, q.Use(Requester("carl", ""), security.RequestTime, 0.1), "a default quota must apply to each user separately")
 }
 
 // quotaPartitions checks the token bucket of controller_mutation_rate.
@@ -171,8 +173,8 @@ func quotaPartitions(t *testing.T, open func() QuotaKeeper) {
 	require.Zero(t, q.TryUse(who, security.PartitionChanges, 1))
 }
 
-// quotaGivenBack checks that a negative amount refunds earlier usage.
-func quotaGivenBack(t *testing.T, open func() QuotaKeeper) {
+// quotaRefund checks that a negative amount refunds earlier usage.
+func quotaRefund(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("client-id", "app"), "consumer_byte_rate", 100)
 	who := Requester("alice", "app")
@@ -181,8 +183,8 @@ func quotaGivenBack(t *testing.T, open func() QuotaKeeper) {
 	require.Zero(t, q.Use(who, security.FetchedBytes, 1000))
 }
 
-// quotaMost checks that Most returns exactly the largest burst that is not throttled.
-func quotaMost(t *testing.T, open func() QuotaKeeper) {
+// quotaBurst checks that Most returns exactly the largest burst that is not throttled.
+func quotaBurst(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("client-id", "app"), "consumer_byte_rate", 100)
 	who := Requester("alice", "app")
@@ -220,8 +222,8 @@ func quotaRestart(t *testing.T, open func() QuotaKeeper) {
 	require.NotZero(t, again.Use(Requester("bob", ""), security.RequestTime, 1))
 }
 
-// quotaManyAtOnce checks that concurrent calls neither exceed a quota nor lose a change.
-func quotaManyAtOnce(t *testing.T, open func() QuotaKeeper) {
+// quotaConcurrent checks that concurrent calls neither exceed a quota nor lose a change.
+func quotaConcurrent(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("client-id", "app"), "controller_mutation_rate", 1)
 	var all sync.WaitGroup
@@ -245,14 +247,14 @@ func quotaManyAtOnce(t *testing.T, open func() QuotaKeeper) {
 		})
 	}
 	all.Wait()
-	require.Equal(t, 1, granted, "one takes what is there")
+	require.Equal(t, 1, granted, "exactly one call must get the available quota")
 	found, err := q.DescribeQuotas(t.Context(), nil, false)
 	require.NoError(t, err)
 	require.Len(t, found, 51, "no change is lost")
 }
 
-// quotaOthers checks that a client above its quota does not get other clients throttled.
-func quotaOthers(t *testing.T, open func() QuotaKeeper) {
+// quotaIsolation checks that a client above its quota does not get other clients throttled.
+func quotaIsolation(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("client-id", "greedy"), byteRate, 10)
 	SetQuota(t, q, Entity("client-id", "*"), byteRate, 1e6)

@@ -115,12 +115,12 @@ func ScramCredentials(t *testing.T, open OpenScram) {
 		name string
 		run  func(*scramHarness)
 	}{
-		{"nobody", scramNobody},
-		{"set, replace and delete", scramLife},
-		{"names", scramNames},
-		{"many in one step", scramMany},
-		{"what is given stays the caller's", scramOwned},
-		{"at the same time", scramConcurrent},
+		{"empty store", scramEmptyStore},
+		{"set, replace and delete", scramLifecycle},
+		{"unusual user names", scramNames},
+		{"many credentials in one call", scramMany},
+		{"arguments are copied", scramCopiesArguments},
+		{"concurrent changes", scramConcurrent},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -141,30 +141,30 @@ func (h *scramHarness) set(user string, mechanism int8, c *security.ScramCredent
 	require.NoError(h, h.AlterScramCredentials(h.Context(), []security.ScramChange{{User: user, Mechanism: mechanism, Credential: c}}))
 }
 
-// holds checks that the store has exactly these users. If the store is persistent, it reopens the
-// store and checks again.
-func (h *scramHarness) holds(want ...security.ScramUser) {
+// requireUsers checks that the store has exactly these users. If the store is persistent, it
+// reopens the store and checks again.
+func (h *scramHarness) requireUsers(want ...security.ScramUser) {
 	h.Helper()
-	look := func(c security.ScramCredentials) {
+	check := func(c security.ScramCredentials) {
 		users, err := c.ScramUsers(h.Context())
 		require.NoError(h, err)
 		require.Equal(h, want, users)
 	}
-	look(h.ScramCredentials)
+	check(h.ScramCredentials)
 	if h.reopen != nil {
 		h.ScramCredentials = h.reopen()
-		look(h.ScramCredentials)
+		check(h.ScramCredentials)
 	}
 }
 
-// has checks one credential.
-func (h *scramHarness) has(user string, mechanism int8, want security.ScramCredential) {
+// requireCredential checks one credential.
+func (h *scramHarness) requireCredential(user string, mechanism int8, want security.ScramCredential) {
 	h.Helper()
 	c, ok := h.ScramCredential(user, mechanism)
 	require.True(h, ok)
 	// Not require.Equal, which would print the keys on a failure.
 	require.True(h, c.Iterations == want.Iterations && bytes.Equal(c.Salt, want.Salt) &&
-		bytes.Equal(c.StoredKey, want.StoredKey) && bytes.Equal(c.ServerKey, want.ServerKey), "another credential")
+		bytes.Equal(c.StoredKey, want.StoredKey) && bytes.Equal(c.ServerKey, want.ServerKey), "the stored credential differs from the expected one")
 }
 
 func scramUser(name string, sha256, sha512 int32) security.ScramUser {
@@ -178,8 +178,8 @@ func scramUser(name string, sha256, sha512 int32) security.ScramUser {
 	return u
 }
 
-// scramNobody checks an empty store, in which deleting a credential is not an error.
-func scramNobody(h *scramHarness) {
+// scramEmptyStore checks an empty store, in which deleting a credential is not an error.
+func scramEmptyStore(h *scramHarness) {
 	users, err := h.ScramUsers(h.Context())
 	require.NoError(h, err)
 	require.Empty(h, users)
@@ -191,26 +191,26 @@ func scramNobody(h *scramHarness) {
 	require.False(h, ok)
 }
 
-// scramLife sets, replaces and deletes credentials.
-func scramLife(h *scramHarness) {
+// scramLifecycle sets, replaces and deletes credentials.
+func scramLifecycle(h *scramHarness) {
 	first, second := Credential(security.ScramSHA256, "first", 4096), Credential(security.ScramSHA512, "second", 16384)
 	h.set("bob", security.ScramSHA256, &first)
 	h.set("alice", security.ScramSHA512, &second)
-	h.holds(scramUser("alice", 0, 16384), scramUser("bob", 4096, 0))
-	h.has("bob", security.ScramSHA256, first)
-	h.has("alice", security.ScramSHA512, second)
+	h.requireUsers(scramUser("alice", 0, 16384), scramUser("bob", 4096, 0))
+	h.requireCredential("bob", security.ScramSHA256, first)
+	h.requireCredential("alice", security.ScramSHA512, second)
 	_, ok := h.ScramCredential("bob", security.ScramSHA512)
 	require.False(h, ok)
 
 	other := Credential(security.ScramSHA256, "other", 8192)
 	h.set("bob", security.ScramSHA256, &other)
 	h.set("bob", security.ScramSHA512, &second)
-	h.holds(scramUser("alice", 0, 16384), scramUser("bob", 8192, 16384))
-	h.has("bob", security.ScramSHA256, other)
+	h.requireUsers(scramUser("alice", 0, 16384), scramUser("bob", 8192, 16384))
+	h.requireCredential("bob", security.ScramSHA256, other)
 
 	h.set("bob", security.ScramSHA256, nil)
 	h.set("alice", security.ScramSHA512, nil)
-	h.holds(scramUser("bob", 0, 16384))
+	h.requireUsers(scramUser("bob", 0, 16384))
 	_, ok = h.ScramCredential("alice", security.ScramSHA512)
 	require.False(h, ok)
 }
@@ -224,9 +224,9 @@ func scramNames(h *scramHarness) {
 		h.set(name, security.ScramSHA512, &c)
 		want = append(want, scramUser(name, 0, 4096))
 	}
-	h.holds(want...)
+	h.requireUsers(want...)
 	for _, name := range names {
-		h.has(name, security.ScramSHA512, Credential(security.ScramSHA512, name, 4096))
+		h.requireCredential(name, security.ScramSHA512, Credential(security.ScramSHA512, name, 4096))
 	}
 }
 
@@ -241,18 +241,18 @@ func scramMany(h *scramHarness) {
 		want = append(want, scramUser(name, 4096, 0))
 	}
 	require.NoError(h, h.AlterScramCredentials(h.Context(), changes))
-	h.holds(want...)
+	h.requireUsers(want...)
 }
 
 // The store must copy its arguments, which may point into a reused request
 // buffer.
-func scramOwned(h *scramHarness) {
+func scramCopiesArguments(h *scramHarness) {
 	c, want := Credential(security.ScramSHA256, "x", 4096), Credential(security.ScramSHA256, "x", 4096)
 	h.set("x", security.ScramSHA256, &c)
 	clear(c.Salt)
 	clear(c.StoredKey)
 	clear(c.ServerKey)
-	h.has("x", security.ScramSHA256, want)
+	h.requireCredential("x", security.ScramSHA256, want)
 }
 
 func scramConcurrent(h *scramHarness) {
@@ -274,5 +274,5 @@ func scramConcurrent(h *scramHarness) {
 		})
 	}
 	all.Wait()
-	h.holds(want...)
+	h.requireUsers(want...)
 }

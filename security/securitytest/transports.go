@@ -42,11 +42,11 @@ type TransportClient struct {
 // waitTimeout bounds every wait for something that must happen.
 const waitTimeout = 30 * time.Second
 
-// returns runs a call that must not block on the peer. below is the underlying TCP connection. If
-// the call blocks, returns closes that connection to release it, and fails the test.
-func returns(t *testing.T, below net.Conn, name string, call func()) {
+// requireReturns runs a call that must not block on the peer. tcp is the underlying connection. If
+// the call blocks, requireReturns closes that connection to release it, and fails the test.
+func requireReturns(t *testing.T, tcp net.Conn, name string, call func()) {
 	t.Helper()
-	release := time.AfterFunc(2*waitTimeout, func() { below.Close() })
+	release := time.AfterFunc(2*waitTimeout, func() { tcp.Close() })
 	call()
 	require.Truef(t, release.Stop(), "%s blocked until the connection was closed", name)
 }
@@ -55,23 +55,23 @@ func returns(t *testing.T, below net.Conn, name string, call func()) {
 // transport for each test, and the suite closes it. It checks for goroutine
 // leaks, so the calling test must not be parallel.
 func Transports(t *testing.T, open func(t *testing.T) Transported) {
-	alone(t)
+	forbidParallel(t)
 	before := goleak.IgnoreCurrent()
 	for _, test := range []struct {
 		name string
 		run  func(*testing.T, Transported)
 	}{
-		{"principals", principals},
-		{"strangers are refused", strangers},
-		{"garbage is refused", garbage},
-		{"a client that says nothing is given up", silent},
-		{"large and small writes, both ways at once", bothWays},
-		{"the client ends its half", halfClosed},
-		{"the client is gone", gone},
-		{"a read goes on after a deadline", readDeadline},
-		{"a close ends a read", closeEndsRead},
-		{"a close does not wait for a client that does not read", closeWhileFull},
-		{"connections outlive the transport", outlive},
+		{"principals", testPrincipals},
+		{"clients without valid credentials are rejected", testInvalidClients},
+		{"an invalid handshake is rejected", testInvalidHandshake},
+		{"a stalled handshake times out", testStalledHandshake},
+		{"large and small writes, both ways at once", testFullDuplex},
+		{"the server can write after the client's CloseWrite", testHalfClose},
+		{"a read fails after a connection reset", testConnectionReset},
+		{"reads work again after a timeout", testReadDeadline},
+		{"Close unblocks a read", testCloseUnblocksRead},
+		{"Close does not wait for a client that does not read", testCloseWithFullBuffer},
+		{"connections outlive the transport", testConnectionsOutliveTransport},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			on := open(t)
@@ -84,15 +84,15 @@ func Transports(t *testing.T, open func(t *testing.T) Transported) {
 	}
 }
 
-// alone makes a parallel test panic, because the goroutines of other tests
+// forbidParallel makes a parallel test panic, because the goroutines of other tests
 // would be reported as leaks.
-func alone(t *testing.T) {
+func forbidParallel(t *testing.T) {
 	t.Helper()
 	t.Setenv("SECURITYTEST_ALONE", "true") // Setenv panics in a parallel test
 }
 
-// pair returns the two ends of a TCP connection.
-func pair(t *testing.T) (server, client net.Conn) {
+// tcpPair returns the two ends of a TCP connection.
+func tcpPair(t *testing.T) (server, client net.Conn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -107,16 +107,16 @@ func pair(t *testing.T) (server, client net.Conn) {
 
 // secured holds both ends of a secured connection, and the server's underlying
 // connection.
-type secured struct{ server, client, below net.Conn }
+type secured struct{ server, client, tcp net.Conn }
 
 // secure connects a client.
 func secure(t *testing.T, on Transported, c TransportClient) (secured, security.Principal) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	below, raw := pair(t)
+	tcp, raw := tcpPair(t)
 	connected := make(chan error, 1)
-	s := secured{below: below}
+	s := secured{tcp: tcp}
 	go func() {
 		var err error
 		s.client, err = c.Connect(ctx, raw)
@@ -124,35 +124,35 @@ func secure(t *testing.T, on Transported, c TransportClient) (secured, security.
 	}()
 	var who security.Principal
 	var err error
-	s.server, who, err = on.Transport.Secure(ctx, below)
+	s.server, who, err = on.Transport.Secure(ctx, tcp)
 	require.NoError(t, err)
 	require.NoError(t, <-connected)
 	t.Cleanup(func() { s.server.Close(); s.client.Close() })
 	return s, who
 }
 
-// principals checks each valid client's principal, and that Close also closes the TCP connection.
-func principals(t *testing.T, on Transported) {
+// testPrincipals checks each valid client's principal, and that Close also closes the TCP connection.
+func testPrincipals(t *testing.T, on Transported) {
 	for _, c := range on.Clients {
 		s, who := secure(t, on, c)
 		require.Equal(t, c.Principal, who, c.Name)
 		require.NoError(t, s.server.Close())
-		_, err := s.below.Write([]byte{0})
-		require.ErrorIs(t, err, net.ErrClosed, "what is below is closed, too")
+		_, err := s.tcp.Write([]byte{0})
+		require.ErrorIs(t, err, net.ErrClosed, "Close must also close the TCP connection")
 		require.NoError(t, s.client.SetReadDeadline(time.Now().Add(waitTimeout)))
 		_, err = io.ReadAll(s.client)
-		require.NoError(t, err, "the client is told of the end")
+		require.NoError(t, err, "the client must see a clean EOF")
 		s.client.Close()
 	}
 }
 
-// refused runs a client that must be rejected, and returns the transport's
+// requireRejected runs a client that must be rejected, and returns the transport's
 // error.
-func refused(t *testing.T, on Transported, within time.Duration, client func(ctx context.Context, raw net.Conn)) error {
+func requireRejected(t *testing.T, on Transported, within time.Duration, client func(ctx context.Context, raw net.Conn)) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
-	below, raw := pair(t)
+	tcp, raw := tcpPair(t)
 	var clients sync.WaitGroup
 	clients.Go(func() { client(ctx, raw) })
 	var (
@@ -160,20 +160,20 @@ func refused(t *testing.T, on Transported, within time.Duration, client func(ctx
 		who     security.Principal
 		err     error
 	)
-	returns(t, below, "Secure", func() { secured, who, err = on.Transport.Secure(ctx, below) })
+	requireReturns(t, tcp, "Secure", func() { secured, who, err = on.Transport.Secure(ctx, tcp) })
 	require.Error(t, err)
 	require.Nil(t, secured)
 	require.Equal(t, security.Anonymous, who)
-	below.Close()
+	tcp.Close()
 	raw.Close()
 	clients.Wait()
 	return err
 }
 
-// strangers checks that clients without valid credentials are rejected before the timeout.
-func strangers(t *testing.T, on Transported) {
+// testInvalidClients checks that clients without valid credentials are rejected before the timeout.
+func testInvalidClients(t *testing.T, on Transported) {
 	for _, c := range on.Strangers {
-		err := refused(t, on, waitTimeout, func(ctx context.Context, raw net.Conn) {
+		err := requireRejected(t, on, waitTimeout, func(ctx context.Context, raw net.Conn) {
 			nc, err := c.Connect(ctx, raw)
 			if err != nil {
 				raw.Close()
@@ -185,8 +185,8 @@ func strangers(t *testing.T, on Transported) {
 	}
 }
 
-// garbage checks that bytes which are not a valid handshake are rejected.
-func garbage(t *testing.T, on Transported) {
+// testInvalidHandshake checks that bytes which are not a valid handshake are rejected.
+func testInvalidHandshake(t *testing.T, on Transported) {
 	if !on.Listens {
 		return
 	}
@@ -197,7 +197,7 @@ func garbage(t *testing.T, on Transported) {
 		"\x16\x03\x01\xff\xff",
 		"\x15\x03\x01\x00\x02\x02\x28",
 	} {
-		refused(t, on, waitTimeout, func(_ context.Context, raw net.Conn) {
+		requireRejected(t, on, waitTimeout, func(_ context.Context, raw net.Conn) {
 			_, _ = raw.Write([]byte(bytes))
 			_ = raw.(*net.TCPConn).CloseWrite()
 			_, _ = io.Copy(io.Discard, raw)
@@ -205,26 +205,27 @@ func garbage(t *testing.T, on Transported) {
 	}
 }
 
-// silent checks that a stalled handshake ends with its context, and that an aborted one fails.
-func silent(t *testing.T, on Transported) {
+// testStalledHandshake checks that a stalled handshake ends with its context, and that an aborted
+// one fails.
+func testStalledHandshake(t *testing.T, on Transported) {
 	if !on.Listens {
 		return
 	}
 	for _, begin := range []string{"", "\x16\x03\x01\x02\x00\x01\x00"} {
-		err := refused(t, on, 100*time.Millisecond, func(_ context.Context, raw net.Conn) {
+		err := requireRejected(t, on, 100*time.Millisecond, func(_ context.Context, raw net.Conn) {
 			_, _ = raw.Write([]byte(begin))
 			_, _ = io.Copy(io.Discard, raw)
 		})
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 	}
-	refused(t, on, waitTimeout, func(_ context.Context, raw net.Conn) { raw.Close() })
+	requireRejected(t, on, waitTimeout, func(_ context.Context, raw net.Conn) { raw.Close() })
 }
 
-// bothWays sends data of many sizes in both directions at once.
-func bothWays(t *testing.T, on Transported) {
+// testFullDuplex sends data of many sizes in both directions at once.
+func testFullDuplex(t *testing.T, on Transported) {
 	s, _ := secure(t, on, on.Clients[0])
 	deadline := time.Now().Add(waitTimeout)
-	require.NoError(t, s.below.SetDeadline(deadline))
+	require.NoError(t, s.tcp.SetDeadline(deadline))
 	require.NoError(t, s.client.SetDeadline(deadline))
 	sizes := []int{1, 5, 100, 16 << 10, 16<<10 + 1, 3, 1 << 20, 40_000, 1, 5 << 20, 17}
 	var all []byte
@@ -251,7 +252,7 @@ func bothWays(t *testing.T, on Transported) {
 			return err
 		}
 		if !bytes.Equal(all, got) {
-			return errors.New("other bytes arrived")
+			return errors.New("the received bytes differ from those sent")
 		}
 		return nil
 	}
@@ -267,15 +268,15 @@ func bothWays(t *testing.T, on Transported) {
 	}
 }
 
-// halfClosed checks that the server can still respond after the client has closed its write side.
-func halfClosed(t *testing.T, on Transported) {
+// testHalfClose checks that the server can still respond after the client has closed its write side.
+func testHalfClose(t *testing.T, on Transported) {
 	s, _ := secure(t, on, on.Clients[0])
 	_, err := s.client.Write([]byte("question"))
 	require.NoError(t, err)
 	half, can := s.client.(interface{ CloseWrite() error })
-	require.True(t, can, "a client of a transport can end its half")
+	require.True(t, can, "the client's connection must support CloseWrite")
 	require.NoError(t, half.CloseWrite())
-	require.NoError(t, s.below.SetReadDeadline(time.Now().Add(waitTimeout)))
+	require.NoError(t, s.tcp.SetReadDeadline(time.Now().Add(waitTimeout)))
 	got, err := io.ReadAll(s.server)
 	require.NoError(t, err)
 	require.Equal(t, "question", string(got))
@@ -288,11 +289,11 @@ func halfClosed(t *testing.T, on Transported) {
 	require.Equal(t, "answer", string(answer))
 }
 
-// gone checks that a read fails when the client resets the connection.
-func gone(t *testing.T, on Transported) {
+// testConnectionReset checks that a read fails when the client resets the connection.
+func testConnectionReset(t *testing.T, on Transported) {
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	below, raw := pair(t)
+	tcp, raw := tcpPair(t)
 	go func() {
 		_, err := on.Clients[0].Connect(ctx, raw)
 		if err == nil {
@@ -300,27 +301,27 @@ func gone(t *testing.T, on Transported) {
 			raw.Close()
 		}
 	}()
-	nc, _, err := on.Transport.Secure(ctx, below)
+	nc, _, err := on.Transport.Secure(ctx, tcp)
 	if err != nil {
 		return // the client disconnected during the handshake
 	}
 	defer nc.Close()
-	require.NoError(t, below.SetReadDeadline(time.Now().Add(waitTimeout)))
+	require.NoError(t, tcp.SetReadDeadline(time.Now().Add(waitTimeout)))
 	_, err = nc.Read(make([]byte, 1))
 	require.Error(t, err)
 	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
 }
 
-// readDeadline checks that a connection stays usable after a read has timed out.
-func readDeadline(t *testing.T, on Transported) {
+// testReadDeadline checks that a connection stays usable after a read has timed out.
+func testReadDeadline(t *testing.T, on Transported) {
 	s, _ := secure(t, on, on.Clients[0])
 	one := make([]byte, 1)
 	for _, want := range []byte("abc") {
-		require.NoError(t, s.below.SetReadDeadline(time.Now().Add(10*time.Millisecond)))
+		require.NoError(t, s.tcp.SetReadDeadline(time.Now().Add(10*time.Millisecond)))
 		n, err := s.server.Read(one)
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 		require.Zero(t, n)
-		require.NoError(t, s.below.SetReadDeadline(time.Now().Add(waitTimeout)))
+		require.NoError(t, s.tcp.SetReadDeadline(time.Now().Add(waitTimeout)))
 		_, err = s.client.Write([]byte{want})
 		require.NoError(t, err)
 		_, err = io.ReadFull(s.server, one)
@@ -329,8 +330,8 @@ func readDeadline(t *testing.T, on Transported) {
 	}
 }
 
-// closeEndsRead checks that Close unblocks a read.
-func closeEndsRead(t *testing.T, on Transported) {
+// testCloseUnblocksRead checks that Close unblocks a read.
+func testCloseUnblocksRead(t *testing.T, on Transported) {
 	s, _ := secure(t, on, on.Clients[0])
 	ended := make(chan error, 1)
 	go func() {
@@ -344,17 +345,17 @@ func closeEndsRead(t *testing.T, on Transported) {
 	case err := <-ended:
 		require.Error(t, err)
 	case <-time.After(waitTimeout):
-		require.Fail(t, "the read goes on")
+		require.Fail(t, "Close did not unblock the read")
 	}
 }
 
-// closeWhileFull closes a connection whose send buffer is full, with and
+// testCloseWithFullBuffer closes a connection whose send buffer is full, with and
 // without a write in flight.
-func closeWhileFull(t *testing.T, on Transported) {
+func testCloseWithFullBuffer(t *testing.T, on Transported) {
 	for _, writing := range []bool{true, false} {
 		s, _ := secure(t, on, on.Clients[0])
 		if !writing {
-			require.NoError(t, s.below.SetWriteDeadline(time.Now().Add(200*time.Millisecond)))
+			require.NoError(t, s.tcp.SetWriteDeadline(time.Now().Add(200*time.Millisecond)))
 		}
 		ended := make(chan error, 1)
 		go func() {
@@ -366,20 +367,20 @@ func closeWhileFull(t *testing.T, on Transported) {
 			}
 		}()
 		if writing {
-			require.Eventually(t, func() bool { return full(s.below) }, waitTimeout, 10*time.Millisecond)
+			require.Eventually(t, func() bool { return sendBufferFull(s.tcp) }, waitTimeout, 10*time.Millisecond)
 		} else {
 			require.ErrorIs(t, <-ended, os.ErrDeadlineExceeded)
-			require.NoError(t, s.below.SetWriteDeadline(time.Time{}))
+			require.NoError(t, s.tcp.SetWriteDeadline(time.Time{}))
 		}
-		returns(t, s.below, "Close", func() { s.server.Close() })
+		requireReturns(t, s.tcp, "Close", func() { s.server.Close() })
 		if writing {
 			require.Error(t, <-ended)
 		}
 	}
 }
 
-// full reports whether a connection's send buffer is full.
-func full(nc net.Conn) bool {
+// sendBufferFull reports whether a connection's send buffer is full.
+func sendBufferFull(nc net.Conn) bool {
 	raw, err := nc.(*net.TCPConn).SyscallConn()
 	if err != nil {
 		return false
@@ -387,8 +388,9 @@ func full(nc net.Conn) bool {
 	return !writable(raw)
 }
 
-// outlive checks that open connections keep working after the transport is closed.
-func outlive(t *testing.T, on Transported) {
+// testConnectionsOutliveTransport checks that open connections keep working after the transport is
+// closed.
+func testConnectionsOutliveTransport(t *testing.T, on Transported) {
 	s, _ := secure(t, on, on.Clients[0])
 	require.NoError(t, on.Transport.Close())
 	_, err := s.server.Write([]byte("still here"))

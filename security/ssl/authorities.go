@@ -14,20 +14,20 @@ type Authority struct {
 	Ends    time.Time
 }
 
-// readAuthorities parses the client CA certificates.
-func (m *material) readAuthorities(c choice, content []byte, now time.Time) error {
+// readClientCAs parses the client CA certificates.
+func (m *material) readClientCAs(c setting, content []byte, now time.Time) error {
 	all, err := certificates(c, content)
 	if err != nil {
 		return err
 	}
-	m.clients = x509.NewCertPool()
+	m.clientPool = x509.NewCertPool()
 	for _, one := range all {
-		m.clients.AddCert(one)
+		m.clientPool.AddCert(one)
 		if !slices.ContainsFunc(all, func(other *x509.Certificate) bool { return renews(other, one, now) }) {
-			m.authorities = append(m.authorities, Authority{one.Subject.String(), one.NotAfter})
+			m.clientCAs = append(m.clientCAs, Authority{one.Subject.String(), one.NotAfter})
 		}
 	}
-	slices.SortStableFunc(m.authorities, func(a, b Authority) int { return a.Ends.Compare(b.Ends) })
+	slices.SortStableFunc(m.clientCAs, func(a, b Authority) int { return a.Ends.Compare(b.Ends) })
 	return nil
 }
 
@@ -40,18 +40,18 @@ func renews(next, old *x509.Certificate, now time.Time) bool {
 		bytes.Equal(next.RawSubjectPublicKeyInfo, old.RawSubjectPublicKeyInfo)
 }
 
-// expired returns the number of expired client CAs. They are first in
-// m.authorities.
-func (m *material) expired(now time.Time) int {
-	n := slices.IndexFunc(m.authorities, func(a Authority) bool { return !now.After(a.Ends) })
+// countExpired returns the number of expired client CAs. They are first in
+// m.clientCAs.
+func (m *material) countExpired(now time.Time) int {
+	n := slices.IndexFunc(m.clientCAs, func(a Authority) bool { return !now.After(a.Ends) })
 	if n < 0 {
-		return len(m.authorities)
+		return len(m.clientCAs)
 	}
 	return n
 }
 
-// nextToEnd returns the next client CA to expire, or the last one if all have
+// nextToExpire returns the next client CA to expire, or the last one if all have
 // expired. There must be at least one.
-func (m *material) nextToEnd(now time.Time) Authority {
-	return m.authorities[min(m.expired(now), len(m.authorities)-1)]
+func (m *material) nextToExpire(now time.Time) Authority {
+	return m.clientCAs[min(m.countExpired(now), len(m.clientCAs)-1)]
 }

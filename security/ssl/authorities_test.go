@@ -36,8 +36,8 @@ func TestAuthorityThatEnds(t *testing.T) {
 
 	m, err := newMetrics(nil)
 	require.NoError(t, err)
-	src := &source{files: files{clientCA: choice{"tls.client_ca", s.cfg.ClientCA}}, served: s.cfg.Certificate, log: log, metrics: m,
-		warning: 14 * day, watch: &filewatch.Watch{}}
+	src := &source{files: files{clientCA: setting{"tls.client_ca", s.cfg.ClientCA}}, certFile: s.cfg.Certificate, log: log, metrics: m,
+		warnBefore: 14 * day, watch: &filewatch.Watch{}}
 	soon := func(name string, days time.Duration) string {
 		return fmt.Sprint("a client CA certificate expires soon, after which client certificates that it issued are rejected; add the renewed CA certificate to the file CN=", name, " ", until(days))
 	}
@@ -71,11 +71,11 @@ func TestAuthorityThatEnds(t *testing.T) {
 		}
 		require.Equal(t, at.told, told, "after %s", at.after)
 		if at.next < 365 {
-			require.InDelta(t, float64(until(at.next).Unix()), testutil.ToFloat64(m.authorities.WithLabelValues(s.cfg.ClientCA)), 0)
+			require.InDelta(t, float64(until(at.next).Unix()), testutil.ToFloat64(m.caExpiry.WithLabelValues(s.cfg.ClientCA)), 0)
 		}
 	}
 	src.metrics.forget(src)
-	require.Zero(t, testutil.CollectAndCount(m.authorities))
+	require.Zero(t, testutil.CollectAndCount(m.caExpiry))
 
 	ends, err := s.cfg.Ends(server.NamedListener{})
 	require.NoError(t, err)
@@ -95,7 +95,7 @@ func TestAuthoritiesThatHaveEnded(t *testing.T) {
 		s.ca.Issue(t, ssltest.Client("a"), ssltest.Until(ended)).Certificate,
 		s.ca.Issue(t, ssltest.Client("b"), ssltest.Until(ended.Add(-day))).Certificate...), 0o600))
 	p, _ := s.open(t, zap.NewNop())
-	require.InDelta(t, float64(ended.Unix()), testutil.ToFloat64(p.metrics.authorities.WithLabelValues(s.cfg.ClientCA)), 0)
+	require.InDelta(t, float64(ended.Unix()), testutil.ToFloat64(p.metrics.caExpiry.WithLabelValues(s.cfg.ClientCA)), 0)
 }
 
 // Certificates from a renewed CA are accepted, with or without its old

@@ -35,9 +35,9 @@ func TestHandshakesWhileFilesChange(t *testing.T) {
 		})
 	}
 	for range 3 {
-		before := on.own.current.Load()
+		before := on.cert.current.Load()
 		s.renew(t)
-		require.Eventually(t, func() bool { return on.own.current.Load() != before }, waitTimeout, 10*time.Millisecond)
+		require.Eventually(t, func() bool { return on.cert.current.Load() != before }, waitTimeout, 10*time.Millisecond)
 	}
 	close(stop)
 	all.Wait()

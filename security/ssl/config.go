@@ -82,20 +82,20 @@ func oneOf[V any](key, word string, words map[string]V) error {
 	return fmt.Errorf("%s: %q is none of %s", key, word, strings.Join(slices.Sorted(maps.Keys(words)), ", "))
 }
 
-// choice is a configuration value and the key that set it, for error messages.
-type choice struct{ key, value string }
+// setting is a configuration value and the key that set it, for error messages.
+type setting struct{ key, value string }
 
 // prefer returns the listener's own value if it is set, and otherwise that of
 // the section tls. at is the key prefix of the listener's section.
-func prefer(at, name, own, section string) choice {
+func prefer(at, name, own, section string) setting {
 	if own != "" {
-		return choice{at + name, own}
+		return setting{at + name, own}
 	}
-	return choice{"tls." + name, section}
+	return setting{"tls." + name, section}
 }
 
 // clientAuth resolves and validates a listener's client_auth.
-func clientAuth(at, own, section string) (tls.ClientAuthType, choice, error) {
+func clientAuth(at, own, section string) (tls.ClientAuthType, setting, error) {
 	c := prefer(at, "client_auth", own, cmp.Or(section, "none"))
 	return clientAuths[c.value], c, oneOf(c.key, c.value, clientAuths)
 }
@@ -107,13 +107,13 @@ func (c Config) of(l server.NamedListener) (f files, auth tls.ClientAuthType, er
 	auth, chosen, err := clientAuth(at, l.ClientAuth, c.ClientAuth)
 	f = files{certificate: prefer(at, "certificate", l.Certificate, c.Certificate), clientCA: prefer(at, "client_ca", l.ClientCA, c.ClientCA)}
 	if l.Certificate != "" {
-		f.key = choice{at + "key", l.Key} // tls.key belongs to tls.certificate, so it is no fallback
+		f.key = setting{at + "key", l.Key} // tls.key belongs to tls.certificate, so it is no fallback
 	} else {
 		f.key = prefer(at, "key", l.Key, c.Key)
 	}
 	switch {
 	case err == nil && auth == tls.NoClientCert:
-		f.clientCA = choice{} // client certificates are not requested
+		f.clientCA = setting{} // client certificates are not requested
 	case f.clientCA.value == "" && err == nil:
 		err = fmt.Errorf("%s: %s needs CA certificates to verify clients; set tls.client_ca to a PEM file that contains them", chosen.key, chosen.value)
 	}
@@ -146,6 +146,6 @@ func (c Config) Ends(l server.NamedListener) (Ends, error) {
 	if err != nil {
 		return ends, err
 	}
-	ends.Expires, ends.Authorities, ends.ExpiredIssuer = m.ends, m.authorities, m.expiredIssuer
+	ends.Expires, ends.Authorities, ends.ExpiredIssuer = m.expiry, m.clientCAs, m.expiredIssuer
 	return ends, nil
 }

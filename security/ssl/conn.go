@@ -9,7 +9,7 @@ import (
 // conn is a TLS connection and its underlying connection.
 type conn struct {
 	*tls.Conn
-	below net.Conn
+	tcp net.Conn
 }
 
 // closeNotifyTimeout is how long Close waits to send the close_notify alert.
@@ -18,7 +18,7 @@ const closeNotifyTimeout = 10 * time.Millisecond
 // Close sends close_notify if it can do so without waiting for the client, and closes
 // the connection. A write in flight fails.
 func (c *conn) Close() error {
-	timeout := time.AfterFunc(closeNotifyTimeout, func() { c.below.Close() })
+	timeout := time.AfterFunc(closeNotifyTimeout, func() { c.tcp.Close() })
 	err := c.Conn.Close()
 	if !timeout.Stop() {
 		// The timeout closed the connection first, which is not an error.

@@ -91,10 +91,10 @@ func TestExpired(t *testing.T) {
 	ca := ssltest.NewAuthority(t)
 	good := ca.Issue(t, ssltest.Server())
 	old := ca.Issue(t, ssltest.Server(), ssltest.Until(time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)))
-	f := files{certificate: choice{"tls.certificate", "cert"}, key: choice{"tls.key", "key"}}
+	f := files{certificate: setting{"tls.certificate", "cert"}, key: setting{"tls.key", "key"}}
 	now := time.Now().Truncate(time.Second)
 	clock := "; renew it, or correct this machine's clock, which shows " + now.UTC().Format(time.RFC3339)
-	_, err := f.parse(raw{certificate: old.Certificate, key: old.Key}, now)
+	_, err := f.parse(rawFiles{certificate: old.Certificate, key: old.Key}, now)
 	require.EqualError(t, err, "tls.certificate: cert has expired at 2020-01-02T03:04:05Z"+clock)
 
 	ended := ssltest.Until(time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC))
@@ -105,7 +105,7 @@ func TestExpired(t *testing.T) {
 			require.NoError(t, err)
 			chain = append(chain, pem...)
 		}
-		return f.parse(raw{certificate: chain, key: good.Key}, now)
+		return f.parse(rawFiles{certificate: chain, key: good.Key}, now)
 	}
 	intermediate := ca.Renew(t, ended, func(c *x509.Certificate) { c.MaxPathLenZero = true })
 	_, err = parse(intermediate)
@@ -116,5 +116,5 @@ func TestExpired(t *testing.T) {
 	m, err = parse(ca.Renew(t, ended))
 	require.NoError(t, err, "it may be a cross-signature of the clients' root")
 	require.Contains(t, m.warnings[0], "(number 2) that has expired")
-	require.True(t, m.ends.After(now))
+	require.True(t, m.expiry.After(now))
 }

@@ -17,12 +17,12 @@ import (
 // CAs.
 const maxFile = 1 << 20
 
-// files are the files of a listener, each with the key that names it.
-type files struct{ certificate, key, clientCA choice }
+// files are the files of a listener, each with the configuration key that names it.
+type files struct{ certificate, key, clientCA setting }
 
 // parts splits the files into the groups that are reloaded together: the
 // certificate with its key, and the client CAs.
-func (f files) parts() (own, clients files) {
+func (f files) parts() (cert, clientCAs files) {
 	return files{certificate: f.certificate, key: f.key}, files{clientCA: f.clientCA}
 }
 
@@ -30,40 +30,40 @@ func (f files) parts() (own, clients files) {
 type material struct {
 	certificate tls.Certificate
 	chain       []*x509.Certificate // of certificate, leaf first
-	ends        time.Time           // the earliest expiry in the chain; zero without a certificate
-	clients     *x509.CertPool      // nil without client_ca
-	authorities []Authority         // the client CAs without those that were renewed, by expiry
+	expiry      time.Time           // the earliest expiry in the chain; zero without a certificate
+	clientPool  *x509.CertPool      // nil without client_ca
+	clientCAs   []Authority         // the client CAs without those that were renewed, by expiry
 	warnings    []string
 	// expiredIssuer is the warning about an expired certificate that does not
-	// count for ends.
+	// count for expiry.
 	expiredIssuer string
 	sum           [sha256.Size]byte
 }
 
 // errorf returns an error about a file, prefixed with its configuration key and
 // path.
-func (c choice) errorf(format string, args ...any) error {
+func (c setting) errorf(format string, args ...any) error {
 	return fmt.Errorf("%s: %s %w", c.key, c.value, fmt.Errorf(format, args...))
 }
 
-// raw is the unparsed content of TLS files.
-type raw struct{ certificate, key, clientCA []byte }
+// rawFiles is the unparsed content of TLS files.
+type rawFiles struct{ certificate, key, clientCA []byte }
 
-func (f files) read() (r raw, err error) {
-	var faults [3]error
+func (f files) read() (r rawFiles, err error) {
+	var errs [3]error
 	if f.certificate.value != "" {
-		r.certificate, faults[0] = f.certificate.read()
+		r.certificate, errs[0] = f.certificate.read()
 	}
 	if r.key = r.certificate; f.key.value != "" {
-		r.key, faults[1] = f.key.read()
+		r.key, errs[1] = f.key.read()
 	}
 	if f.clientCA.value != "" {
-		r.clientCA, faults[2] = f.clientCA.read()
+		r.clientCA, errs[2] = f.clientCA.read()
 	}
-	return r, errors.Join(faults[:]...)
+	return r, errors.Join(errs[:]...)
 }
 
-func (c choice) read() ([]byte, error) {
+func (c setting) read() ([]byte, error) {
 	content, err := smallfile.Read(c.value, maxFile)
 	if err != nil {
 		return nil, c.errorf("%w; set %s to a PEM file", err, c.key)
@@ -71,7 +71,7 @@ func (c choice) read() ([]byte, error) {
 	return smallfile.PEM(content), nil
 }
 
-func (r raw) sum() [sha256.Size]byte {
+func (r rawFiles) sum() [sha256.Size]byte {
 	h := sha256.New()
 	for _, content := range [][]byte{r.certificate, r.key, r.clientCA} {
 		fmt.Fprintf(h, "%d:", len(content))
@@ -92,31 +92,31 @@ func (f files) check() error {
 
 // parse parses the content of the files, and checks that it is valid at the
 // time now.
-func (f files) parse(r raw, now time.Time) (*material, error) {
+func (f files) parse(r rawFiles, now time.Time) (*material, error) {
 	m := &material{sum: r.sum()}
-	var own, clients error
+	var certErr, caErr error
 	if f.certificate.value != "" {
-		own = m.readCertificate(f, r, now)
+		certErr = m.readCertificate(f, r, now)
 	}
 	if f.clientCA.value != "" {
-		clients = m.readAuthorities(f.clientCA, r.clientCA, now)
+		caErr = m.readClientCAs(f.clientCA, r.clientCA, now)
 	}
-	if err := errors.Join(own, clients); err != nil {
+	if err := errors.Join(certErr, caErr); err != nil {
 		return nil, err
 	}
-	m.warnOfOthers(f.keyFile(), f.clientCA)
+	m.warnAboutPermissions(f.keyFile(), f.clientCA)
 	return m, nil
 }
 
 // keyFile is the file with the private key.
-func (f files) keyFile() choice {
+func (f files) keyFile() setting {
 	if f.key.value == "" {
 		return f.certificate
 	}
 	return f.key
 }
 
-func (m *material) readCertificate(f files, r raw, now time.Time) error {
+func (m *material) readCertificate(f files, r rawFiles, now time.Time) error {
 	chain, err := f.chain(r)
 	if err != nil {
 		return err
@@ -135,26 +135,29 @@ func (m *material) readCertificate(f files, r raw, now time.Time) error {
 	if len(leaf.DNSNames)+len(leaf.IPAddresses) == 0 {
 		m.warn("%s has no subjectAltName; clients that verify host names reject it", f.certificate.value)
 	}
-	if !serves(leaf) {
+	if !allowsServerAuth(leaf) {
 		m.warn("%s is not a server certificate (extendedKeyUsage); clients reject it", f.certificate.value)
 	}
 	return nil
 }
 
-// checkExpiry sets m.ends. Whether clients need an expired CA certificate depends on what they trust:
-// a root's cross-signature looks like an intermediate. So it is an error only for the last issuer
-// of a chain (path length 0), which no client has as a root.
-func (m *material) checkExpiry(file choice, chain []*x509.Certificate, now time.Time) error {
-	m.ends = chain[0].NotAfter
+// checkExpiry sets m.expiry, and returns an error if the leaf certificate has expired.
+//
+// An expired CA certificate in the chain is usually only a warning. It may be a cross-signed root,
+// which looks like an intermediate but is not needed by clients that trust that root directly. It is
+// an error only if it issued the leaf and has a path length of 0, because no client has such a
+// certificate as a root.
+func (m *material) checkExpiry(file setting, chain []*x509.Certificate, now time.Time) error {
+	m.expiry = chain[0].NotAfter
 	for i, c := range chain {
 		switch {
 		case i > 0 && slices.ContainsFunc(chain, func(next *x509.Certificate) bool { return renews(next, c, now) }):
 		case !now.After(c.NotAfter):
-			if c.NotAfter.Before(m.ends) {
-				m.ends = c.NotAfter
+			if c.NotAfter.Before(m.expiry) {
+				m.expiry = c.NotAfter
 			}
 		case i == 0, c.MaxPathLenZero && chain[0].CheckSignatureFrom(c) == nil:
-			return file.expired(i, c.NotAfter, now)
+			return file.expiredError(i, c.NotAfter, now)
 		default:
 			m.expiredIssuer = fmt.Sprintf("%s contains a certificate (number %d) that has expired at %s; clients that need it to reach their root reject the chain",
 				file.value, i+1, c.NotAfter.UTC().Format(time.RFC3339))
@@ -164,11 +167,12 @@ func (m *material) checkExpiry(file choice, chain []*x509.Certificate, now time.
 	return nil
 }
 
-// checkReplacement returns an error if next has an expired CA certificate that clients probably
-// need, while m still works. That is a certificate that m lacks and that has either issued next's
-// leaf, or is an older version of one in m. Any other may be a cross-signature.
-func (m *material) checkReplacement(file choice, next *material, now time.Time) error {
-	if now.After(m.ends) {
+// checkReplacement keeps a reload from replacing the working chain in m with a broken one. It returns
+// an error if next adds an expired CA certificate that clients probably need: one that issued next's
+// leaf, or an older version of one in m. Any other expired certificate may be a cross-signed root,
+// and is tolerated.
+func (m *material) checkReplacement(file setting, next *material, now time.Time) error {
+	if now.After(m.expiry) {
 		return nil
 	}
 	for i, c := range next.chain {
@@ -177,24 +181,24 @@ func (m *material) checkReplacement(file choice, next *material, now time.Time) 
 			continue
 		}
 		if next.chain[0].CheckSignatureFrom(c) == nil || slices.ContainsFunc(m.chain, renewal) {
-			return file.expired(i, c.NotAfter, now)
+			return file.expiredError(i, c.NotAfter, now)
 		}
 	}
 	return nil
 }
 
-// expired returns the error for an expired certificate. number is its index in
+// expiredError returns the error for an expired certificate. number is its index in
 // the chain: above 0, it is an intermediate CA.
-func (c choice) expired(number int, ends, now time.Time) error {
+func (c setting) expiredError(number int, expiry, now time.Time) error {
 	which := "has expired"
 	if number > 0 {
 		which = fmt.Sprintf("contains a certificate (number %d) that has expired", number+1)
 	}
 	return c.errorf("%s at %s; renew it, or correct this machine's clock, which shows %s",
-		which, ends.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+		which, expiry.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 }
 
-func serves(c *x509.Certificate) bool {
+func allowsServerAuth(c *x509.Certificate) bool {
 	for _, usage := range c.ExtKeyUsage {
 		if usage == x509.ExtKeyUsageAny || usage == x509.ExtKeyUsageServerAuth {
 			return true
@@ -207,24 +211,24 @@ func (m *material) warn(format string, args ...any) {
 	m.warnings = append(m.warnings, fmt.Sprintf(format, args...))
 }
 
-// warnOfOthers warns about files that any local user can access. Reading the
+// warnAboutPermissions warns about files that any local user can access. Reading the
 // key allows impersonating the gateway, and changing the client CAs allows
 // authenticating as anyone.
-func (m *material) warnOfOthers(key, clientCA choice) {
-	switch read, change := others(key); {
+func (m *material) warnAboutPermissions(key, clientCA setting) {
+	switch read, change := worldAccess(key); {
 	case change:
 		m.warn("private key file %s is world-writable; remove that permission from the file and its directory (chmod o-w)", key.value)
 	case read:
 		m.warn("private key file %s is world-readable; remove that permission (chmod o-r)", key.value)
 	}
-	if _, change := others(clientCA); change {
+	if _, change := worldAccess(clientCA); change {
 		m.warn("client CA file %s is world-writable; remove that permission from the file and its directory (chmod o-w)", clientCA.value)
 	}
 }
 
-// others reports whether the file is world-readable and world-writable. Both
+// worldAccess reports whether the file is world-readable and world-writable. Both
 // are false if no file is set.
-func others(c choice) (read, change bool) {
+func worldAccess(c setting) (read, change bool) {
 	if c.value == "" {
 		return false, false
 	}

@@ -88,7 +88,7 @@ func parseRule(text string) (r rule, empty bool, err error) {
 	case "U":
 		r.change = upper
 	}
-	if classesOfJava(found[2]) {
+	if hasJavaOnlyClass(found[2]) {
 		return r, false, fmt.Errorf("the pattern of %q uses a nested character class or &&; this Java syntax is not supported", text)
 	}
 	if r.pattern, err = regexp.Compile(found[2]); err != nil {
@@ -102,10 +102,10 @@ func parseRule(text string) (r rule, empty bool, err error) {
 	return r, false, nil
 }
 
-// classesOfJava reports whether a pattern has a character class that Java and
+// hasJavaOnlyClass reports whether a pattern has a character class that Java and
 // RE2 interpret differently: a union such as [a-c[x]], or an intersection such
 // as [a-z&&[^b]].
-func classesOfJava(pattern string) bool {
+func hasJavaOnlyClass(pattern string) bool {
 	within := false
 	for i := 0; i < len(pattern); i++ {
 		rest := pattern[i:]
@@ -194,7 +194,7 @@ func (r rule) expand(b *strings.Builder, text string, match []int) error {
 			b.WriteByte(rest[1])
 			rest = rest[2:]
 		case rest[0] == '\\':
-			return r.wrong("trailing backslash")
+			return r.errorf("trailing backslash")
 		case rest[0] != '$':
 			b.WriteByte(rest[0])
 			rest = rest[1:]
@@ -221,7 +221,7 @@ func (r rule) group(text string) (number, length int, err error) {
 	if strings.HasPrefix(text, "${") {
 		name, _, closed := strings.Cut(text[2:], "}")
 		if number = r.pattern.SubexpIndex(name); !closed || number < 0 {
-			return 0, 0, r.wrong(fmt.Sprintf("there is no group %q", name))
+			return 0, 0, r.errorf(fmt.Sprintf("there is no group %q", name))
 		}
 		return number, len(name) + 3, nil
 	}
@@ -230,7 +230,7 @@ func (r rule) group(text string) (number, length int, err error) {
 		digits++
 	}
 	if digits == 1 {
-		return 0, 0, r.wrong("$ is not followed by a group number")
+		return 0, 0, r.errorf("$ is not followed by a group number")
 	}
 	// Use the most digits that still name an existing group.
 	for length = 2; length <= digits; length++ {
@@ -244,11 +244,11 @@ func (r rule) group(text string) (number, length int, err error) {
 		return number, length, nil
 	}
 	if groups == 0 {
-		return 0, 0, r.wrong("there is no group " + text[1:2])
+		return 0, 0, r.errorf("there is no group " + text[1:2])
 	}
 	return -1, 1, nil
 }
 
-func (r rule) wrong(why string) error {
+func (r rule) errorf(why string) error {
 	return fmt.Errorf("the replacement %q of tls.principal_mapping_rules: %s", r.replacement, why)
 }

@@ -12,23 +12,23 @@ import (
 // metrics cover the TLS files, labeled by certificate file, and the handshakes.
 type metrics struct {
 	expires       *prometheus.GaugeVec
-	authorities   *prometheus.GaugeVec // labeled by CA file
+	caExpiry      *prometheus.GaugeVec // labeled by CA file
 	reloads       *prometheus.CounterVec
 	reloadFailing *prometheus.GaugeVec
 	handshakes    *prometheus.CounterVec
 
-	mu     sync.Mutex
-	broken map[string]map[*source]bool // sources whose files cannot be reloaded, by certificate file
+	mu             sync.Mutex
+	failingSources map[string]map[*source]bool // sources whose files cannot be reloaded, by certificate file
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	const file = "certificate"
 	name := func(n string) string { return "kafka_gateway_tls_" + n }
 	m := &metrics{
-		broken: map[string]map[*source]bool{},
+		failingSources: map[string]map[*source]bool{},
 		expires: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name("certificate_expires_timestamp_seconds"),
 			Help: "Earliest expiry time in the certificate chain in use, as a Unix timestamp."}, []string{file}),
-		authorities: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name("client_ca_expires_timestamp_seconds"),
+		caExpiry: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name("client_ca_expires_timestamp_seconds"),
 			Help: "Expiry time of the next client CA in the file to expire, or of the last one if all have expired, as a Unix timestamp."}, []string{"client_ca"}),
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{Name: name("file_reloads_total"),
 			Help: "Reloads of changed TLS files, by result: ok or failed."}, []string{file, "result"}),
@@ -40,66 +40,66 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	if reg == nil {
 		return m, nil
 	}
-	return m, errors.Join(reg.Register(m.expires), reg.Register(m.authorities), reg.Register(m.reloads), reg.Register(m.reloadFailing), reg.Register(m.handshakes))
+	return m, errors.Join(reg.Register(m.expires), reg.Register(m.caExpiry), reg.Register(m.reloads), reg.Register(m.reloadFailing), reg.Register(m.handshakes))
 }
 
-// inUse records the expiry of a source's current files, and initializes all
+// setExpiry records the expiry of a source's current files, and initializes all
 // series of its certificate.
-func (m *metrics) inUse(s *source, ends time.Time) {
-	if !ends.IsZero() {
-		m.expires.WithLabelValues(s.served).Set(float64(ends.Unix()))
+func (m *metrics) setExpiry(s *source, expiry time.Time) {
+	if !expiry.IsZero() {
+		m.expires.WithLabelValues(s.certFile).Set(float64(expiry.Unix()))
 	}
 	for _, result := range results {
-		m.reloads.WithLabelValues(s.served, result)
+		m.reloads.WithLabelValues(s.certFile, result)
 	}
-	m.failed(s, false)
+	m.setFailing(s, false)
 }
 
-// authority records when the next client CA of a source expires.
-func (m *metrics) authority(s *source, ends time.Time) {
-	m.authorities.WithLabelValues(s.clientCA.value).Set(float64(ends.Unix()))
+// setCAExpiry records when the next client CA of a source expires.
+func (m *metrics) setCAExpiry(s *source, expiry time.Time) {
+	m.caExpiry.WithLabelValues(s.clientCA.value).Set(float64(expiry.Unix()))
 }
 
 // results are the label values for a successful and a failed reload.
 var results = map[bool]string{true: "ok", false: "failed"}
 
-func (m *metrics) reloaded(s *source, ok bool) {
-	m.reloads.WithLabelValues(s.served, results[ok]).Inc()
+func (m *metrics) countReload(s *source, ok bool) {
+	m.reloads.WithLabelValues(s.certFile, results[ok]).Inc()
 }
 
-// failed records whether a source's reload is failing. Several sources can
+// setFailing records whether a source's reload is failing. Several sources can
 // share a certificate's series, which is 1 while any of them fails.
-func (m *metrics) failed(s *source, failing bool) {
+func (m *metrics) setFailing(s *source, failing bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	broken := m.broken[s.served]
-	if broken == nil {
-		broken = map[*source]bool{}
-		m.broken[s.served] = broken
+	sources := m.failingSources[s.certFile]
+	if sources == nil {
+		sources = map[*source]bool{}
+		m.failingSources[s.certFile] = sources
 	}
-	delete(broken, s)
+	delete(sources, s)
 	if failing {
-		broken[s] = true
+		sources[s] = true
 	}
-	m.reloadFailing.WithLabelValues(s.served).Set(float64(min(len(broken), 1)))
+	m.reloadFailing.WithLabelValues(s.certFile).Set(float64(min(len(sources), 1)))
 }
 
-// forget removes the series of a closed source. A certificate's own source is
-// closed after those of its client CAs.
+// forget removes the series of a closed source. A listener closes the source of its client CAs
+// before that of its certificate.
 func (m *metrics) forget(s *source) {
-	m.failed(s, false)
+	m.setFailing(s, false)
 	if s.certificate.value == "" {
-		m.authorities.DeleteLabelValues(s.clientCA.value)
+		m.caExpiry.DeleteLabelValues(s.clientCA.value)
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(m.broken, s.served)
-	m.expires.DeleteLabelValues(s.served)
-	m.reloadFailing.DeleteLabelValues(s.served)
+	delete(m.failingSources, s.certFile)
+	m.expires.DeleteLabelValues(s.certFile)
+	m.reloadFailing.DeleteLabelValues(s.certFile)
 }
 
-func (m *metrics) handshake(state *tls.ConnectionState) {
+func (m *metrics) countHandshake(state *tls.ConnectionState) {
 	switch {
 	case state == nil:
 		m.handshakes.WithLabelValues("", "failed").Inc()

@@ -36,9 +36,9 @@ func isPrivateKey(b *pem.Block) bool {
 	return b.Type == "PRIVATE KEY" || strings.HasSuffix(b.Type, " PRIVATE KEY")
 }
 
-// whatIsIn describes the first block of a file that is one of the commonly
+// describeContent describes the first block of a file that is one of the commonly
 // confused types, or returns "".
-func whatIsIn(content []byte) string {
+func describeContent(content []byte) string {
 	for block := range blocks(content) {
 		switch {
 		case block.Type == "CERTIFICATE":
@@ -54,10 +54,10 @@ func whatIsIn(content []byte) string {
 	return ""
 }
 
-// lacks returns the error for a file without the expected certificate or
+// errMissing returns the error for a file without the expected certificate or
 // private key.
-func (c choice) lacks(thing string, content []byte) error {
-	what := whatIsIn(content)
+func (c setting) errMissing(thing string, content []byte) error {
+	what := describeContent(content)
 	switch {
 	case len(bytes.TrimSpace(content)) == 0:
 		return c.errorf("is empty; set %s to the PEM file with the %s", c.key, thing)
@@ -70,8 +70,8 @@ func (c choice) lacks(thing string, content []byte) error {
 }
 
 // chain returns a listener's certificate chain, leaf first.
-func (f files) chain(r raw) ([]*x509.Certificate, error) {
-	if f.key.value != "" && whatIsIn(r.certificate) == aPrivateKey && whatIsIn(r.key) == aCertificate {
+func (f files) chain(r rawFiles) ([]*x509.Certificate, error) {
+	if f.key.value != "" && describeContent(r.certificate) == aPrivateKey && describeContent(r.key) == aCertificate {
 		return nil, f.certificate.errorf("contains the private key and %s contains the certificate; swap %s and %s", f.key.value, f.certificate.key, f.key.key)
 	}
 	return certificates(f.certificate, r.certificate)
@@ -79,7 +79,7 @@ func (f files) chain(r raw) ([]*x509.Certificate, error) {
 
 // keyPair combines the certificate with its private key, and explains a
 // mismatch.
-func keyPair(f files, r raw, chain []*x509.Certificate) (tls.Certificate, error) {
+func keyPair(f files, r rawFiles, chain []*x509.Certificate) (tls.Certificate, error) {
 	if err := f.checkKey(r.key); err != nil {
 		return tls.Certificate{}, err
 	}
@@ -113,14 +113,14 @@ func (f files) checkKey(content []byte) error {
 	if f.key.value == "" {
 		return f.certificate.errorf("contains a certificate but no private key; set %s to the PEM file with the private key", f.key.key)
 	}
-	return f.key.lacks("private key", content)
+	return f.key.errMissing("private key", content)
 }
 
 // certificateBegins is the first line of a certificate that is not commented out.
 var certificateBegins = regexp.MustCompile(`(?m)^-----BEGIN CERTIFICATE-----`)
 
 // certificates reads all certificates of a PEM file; there is at least one.
-func certificates(c choice, content []byte) (all []*x509.Certificate, err error) {
+func certificates(c setting, content []byte) (all []*x509.Certificate, err error) {
 	for block := range blocks(content) {
 		if block.Type != "CERTIFICATE" {
 			continue
@@ -132,7 +132,7 @@ func certificates(c choice, content []byte) (all []*x509.Certificate, err error)
 		all = append(all, parsed)
 	}
 	if len(all) == 0 {
-		return nil, c.lacks("certificate", content)
+		return nil, c.errMissing("certificate", content)
 	}
 	// encoding/pem silently skips a malformed block, so compare the counts.
 	if begun := len(certificateBegins.FindAllIndex(content, -1)); begun > len(all) {

@@ -199,10 +199,10 @@ func TestPoll(t *testing.T) {
 		log, lines := watched(t)
 		m, err := newMetrics(nil)
 		require.NoError(t, err)
-		f := files{certificate: choice{"tls.certificate", s.cfg.Certificate}, key: choice{"tls.key", s.cfg.Key}}
-		src := &source{files: f, served: s.cfg.Certificate, log: log, metrics: m, warning: 14 * 24 * time.Hour, watch: &filewatch.Watch{}}
+		f := files{certificate: setting{"tls.certificate", s.cfg.Certificate}, key: setting{"tls.key", s.cfg.Key}}
+		src := &source{files: f, certFile: s.cfg.Certificate, log: log, metrics: m, warnBefore: 14 * 24 * time.Hour, watch: &filewatch.Watch{}}
 		require.NoError(t, src.start(time.Now()))
-		src.watch.Start(settle, log, src.poll)
+		src.watch.Start(reloadDelay, log, src.poll)
 		defer src.close()
 		next.Write(t, s.folder)
 		time.Sleep(filewatch.PollEvery - time.Second)
@@ -212,7 +212,7 @@ func TestPoll(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, 1, lines.FilterMessage("TLS files reloaded").Len())
 		soon := *src.current.Load()
-		soon.ends = time.Now().Add(src.warning + 12*time.Hour)
+		soon.expiry = time.Now().Add(src.warnBefore + 12*time.Hour)
 		src.current.Store(&soon)
 		reminders := func() int { return lines.FilterMessage("the TLS certificate expires soon; replace the file").Len() }
 		synctest.Wait()
@@ -224,7 +224,7 @@ func TestPoll(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, 3, reminders())
 		over := soon
-		over.ends = time.Now()
+		over.expiry = time.Now()
 		src.current.Store(&over)
 		time.Sleep(24 * time.Hour)
 		synctest.Wait()

@@ -25,7 +25,7 @@ func TestExpiredIntermediateDoesNotReplaceAWorkingChain(t *testing.T) {
 	log, lines := watched(t)
 	m, err := newMetrics(nil)
 	require.NoError(t, err)
-	src := &source{files: files{certificate: choice{"tls.certificate", paths.Certificate}, key: choice{"tls.key", paths.Key}}, log: log, metrics: m}
+	src := &source{files: files{certificate: setting{"tls.certificate", paths.Certificate}, key: setting{"tls.key", paths.Key}}, log: log, metrics: m}
 	require.NoError(t, src.start(now))
 	replaced := func(at time.Time) bool {
 		before := src.current.Load()

@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// settle is how long the files must be unchanged before they are reloaded,
+	// reloadDelay is how long the files must be unchanged before they are reloaded,
 	// because a certificate and its key are replaced one after the other.
-	settle = 250 * time.Millisecond
-	// remindEvery is the interval between warnings about a certificate that is
+	reloadDelay = 250 * time.Millisecond
+	// expiryWarningInterval is the interval between warnings about a certificate that is
 	// about to expire.
-	remindEvery = 24 * time.Hour
+	expiryWarningInterval = 24 * time.Hour
 )
 
 // source watches files and holds their current content: either a certificate
@@ -24,36 +24,36 @@ const (
 // that a change is logged once.
 type source struct {
 	files
-	served  string // the listeners' certificate file, which labels the metrics
-	current atomic.Pointer[material]
+	certFile string // the listeners' certificate file, which labels the metrics
+	current  atomic.Pointer[material]
 
-	log     *zap.Logger
-	metrics *metrics
-	warning time.Duration // how long before an expiry the warnings begin
+	log        *zap.Logger
+	metrics    *metrics
+	warnBefore time.Duration // how long before an expiry the warnings begin
 
-	users int // number of listeners; guarded by Protocols.mu
-	watch *filewatch.Watch
+	listeners int // number of listeners; guarded by Protocols.mu
+	watch     *filewatch.Watch
 
-	failing  bool     // the files on disk are unusable
-	refused  [32]byte // hash of the last content that was logged as invalid
-	broken   string   // the last read error that was logged
-	reminded time.Time
-	over     int // number of client CAs whose expiry has been logged
+	failing       bool     // the files on disk are unusable
+	invalidSum    [32]byte // hash of the last content that was logged as invalid
+	lastReadError string   // the last read error that was logged
+	warnedAt      time.Time
+	expiredCAs    int // number of client CAs whose expiry has been logged
 }
 
 // openSource loads the files and starts watching them.
-func openSource(served string, f files, c Config, log *zap.Logger, m *metrics) (*source, error) {
-	log = log.With(zap.String("certificate", served))
+func openSource(certFile string, f files, c Config, log *zap.Logger, m *metrics) (*source, error) {
+	log = log.With(zap.String("certificate", certFile))
 	if f.clientCA.value != "" {
 		log = log.With(zap.String("client_ca", f.clientCA.value))
 	}
-	s := &source{files: f, served: served, log: log, metrics: m, warning: c.ExpiryWarning,
+	s := &source{files: f, certFile: certFile, log: log, metrics: m, warnBefore: c.ExpiryWarning,
 		watch: filewatch.New(f.certificate.value, f.key.value, f.clientCA.value)}
 	if err := s.start(time.Now()); err != nil {
 		s.watch.Stop()
 		return nil, err
 	}
-	s.watch.Start(settle, s.log, s.poll)
+	s.watch.Start(reloadDelay, s.log, s.poll)
 	return s, nil
 }
 
@@ -68,7 +68,7 @@ func (s *source) start(now time.Time) error {
 		return err
 	}
 	s.use(first)
-	s.remind(now)
+	s.warnAboutExpiry(now)
 	return nil
 }
 
@@ -80,33 +80,34 @@ func (s *source) close() {
 // poll reloads the files if they have changed, and warns about expiry.
 func (s *source) poll(now time.Time) {
 	s.reload(now)
-	s.remind(now)
+	s.warnAboutExpiry(now)
 }
 
 // reload reads the files, and switches to their content if it is new and valid.
 func (s *source) reload(now time.Time) {
 	content, err := s.read()
 	if err != nil {
-		if s.broken != err.Error() {
-			s.broken = err.Error()
-			s.refuse(err)
+		if s.lastReadError != err.Error() {
+			s.lastReadError = err.Error()
+			s.reloadFailed(err)
 		}
 		return
 	}
-	s.broken = ""
+	s.lastReadError = ""
 	sum := content.sum()
 	switch sum {
 	case s.current.Load().sum:
-		s.refused = [32]byte{}
+		s.invalidSum = [32]byte{}
 		if s.failing {
 			s.failing = false
-			s.metrics.failed(s, false)
+			s.metrics.setFailing(s, false)
 			s.log.Info("TLS files are valid again and match those in use")
 		}
 		return
-	case s.refused:
-		// Files that were worse than those in use get another chance once these have expired.
-		if !now.After(s.current.Load().ends) {
+	case s.invalidSum:
+		// Files that were rejected in favor of those in use are tried again once the latter have
+		// expired.
+		if !now.After(s.current.Load().expiry) {
 			return
 		}
 	}
@@ -115,75 +116,75 @@ func (s *source) reload(now time.Time) {
 		err = s.current.Load().checkReplacement(s.certificate, next, now)
 	}
 	if err != nil {
-		if s.refused != sum { // not logged yet
-			s.refused = sum
-			s.refuse(err)
+		if s.invalidSum != sum { // not logged yet
+			s.invalidSum = sum
+			s.reloadFailed(err)
 		}
 		return
 	}
-	s.failing, s.refused, s.reminded, s.over = false, [32]byte{}, time.Time{}, 0
+	s.failing, s.invalidSum, s.warnedAt, s.expiredCAs = false, [32]byte{}, time.Time{}, 0
 	s.use(next)
-	s.metrics.reloaded(s, true)
+	s.metrics.countReload(s, true)
 	expires := zap.Skip()
-	if !next.ends.IsZero() {
-		expires = zap.Time("expires", next.ends)
+	if !next.expiry.IsZero() {
+		expires = zap.Time("expires", next.expiry)
 	}
 	s.log.Info("TLS files reloaded", expires)
 }
 
-func (s *source) refuse(why error) {
+func (s *source) reloadFailed(why error) {
 	s.failing = true
-	s.metrics.failed(s, true)
-	s.metrics.reloaded(s, false)
+	s.metrics.setFailing(s, true)
+	s.metrics.countReload(s, false)
 	s.log.Warn("cannot reload the changed TLS files; the previous ones stay in use", zap.Error(why))
 }
 
 func (s *source) use(m *material) {
 	s.current.Store(m)
-	s.metrics.inUse(s, m.ends)
+	s.metrics.setExpiry(s, m.expiry)
 	for _, warning := range m.warnings {
 		s.log.Warn(warning)
 	}
 }
 
-// remind warns about certificates that have expired or will soon.
-func (s *source) remind(now time.Time) {
-	if m := s.current.Load(); len(m.authorities) > 0 {
-		s.remindOfAuthorities(m, now)
+// warnAboutExpiry warns about certificates that have expired or will soon.
+func (s *source) warnAboutExpiry(now time.Time) {
+	if m := s.current.Load(); len(m.clientCAs) > 0 {
+		s.warnAboutCAExpiry(m, now)
 	}
-	s.remindOfCertificate(s.current.Load().ends, now)
+	s.warnAboutCertificateExpiry(s.current.Load().expiry, now)
 }
 
-// remindOfAuthorities warns about client CAs: once when one has expired, and
+// warnAboutCAExpiry warns about client CAs: once when one has expired, and
 // daily when the next one expires soon.
-func (s *source) remindOfAuthorities(m *material, now time.Time) {
-	next := m.nextToEnd(now)
-	s.metrics.authority(s, next.Ends)
-	over := m.expired(now)
-	if over > s.over {
-		s.over = over
-		first := m.authorities[0]
+func (s *source) warnAboutCAExpiry(m *material, now time.Time) {
+	next := m.nextToExpire(now)
+	s.metrics.setCAExpiry(s, next.Ends)
+	expired := m.countExpired(now)
+	if expired > s.expiredCAs {
+		s.expiredCAs = expired
+		first := m.clientCAs[0]
 		s.log.Warn(fmt.Sprintf("%s: %d of %d client CA certificates have expired (first: %s, at %s); client certificates that they issued are rejected",
-			s.clientCA.value, over, len(m.authorities), first.Subject, first.Ends.UTC().Format(time.RFC3339)))
+			s.clientCA.value, expired, len(m.clientCAs), first.Subject, first.Ends.UTC().Format(time.RFC3339)))
 	}
-	if over == len(m.authorities) || next.Ends.Sub(now) > s.warning || now.Sub(s.reminded) < remindEvery {
+	if expired == len(m.clientCAs) || next.Ends.Sub(now) > s.warnBefore || now.Sub(s.warnedAt) < expiryWarningInterval {
 		return
 	}
-	s.reminded = now
+	s.warnedAt = now
 	s.log.Warn("a client CA certificate expires soon, after which client certificates that it issued are rejected; add the renewed CA certificate to the file",
 		zap.String("authority", next.Subject), zap.Time("expires", next.Ends))
 }
 
-// remindOfCertificate warns about the listener's certificate. ends is zero if
+// warnAboutCertificateExpiry warns about the listener's certificate. expiry is zero if
 // the source has none.
-func (s *source) remindOfCertificate(ends, now time.Time) {
-	if left := ends.Sub(now); ends.IsZero() || left > s.warning || now.Sub(s.reminded) < remindEvery {
+func (s *source) warnAboutCertificateExpiry(expiry, now time.Time) {
+	if left := expiry.Sub(now); expiry.IsZero() || left > s.warnBefore || now.Sub(s.warnedAt) < expiryWarningInterval {
 		return
 	}
-	s.reminded = now
-	if now.After(ends) {
-		s.log.Warn("the TLS certificate has expired and clients reject it; replace the file", zap.Time("expired", ends))
+	s.warnedAt = now
+	if now.After(expiry) {
+		s.log.Warn("the TLS certificate has expired and clients reject it; replace the file", zap.Time("expired", expiry))
 		return
 	}
-	s.log.Warn("the TLS certificate expires soon; replace the file", zap.Time("expires", ends))
+	s.log.Warn("the TLS certificate expires soon; replace the file", zap.Time("expires", expiry))
 }

@@ -25,7 +25,7 @@ type Protocols struct {
 	metrics *metrics
 
 	mu      sync.Mutex
-	sources map[identity]*source
+	sources map[sourceKey]*source
 }
 
 // New returns the protocols of a configuration. A nil reg registers no metrics.
@@ -41,7 +41,7 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Protocols, er
 	if err != nil {
 		return nil, fmt.Errorf("register TLS metrics: %w", err)
 	}
-	return &Protocols{cfg: cfg, rules: rules, log: log.Named("tls"), metrics: m, sources: map[identity]*source{}}, nil
+	return &Protocols{cfg: cfg, rules: rules, log: log.Named("tls"), metrics: m, sources: map[sourceKey]*source{}}, nil
 }
 
 // SSL returns the protocol with TLS and no SASL.
@@ -56,16 +56,16 @@ func (p *Protocols) SASLSSL() server.Protocol {
 // the section tls. The error has one line for each invalid key.
 func (p *Protocols) Open(l server.NamedListener) (server.Transport, error) {
 	f, auth, err := p.cfg.of(l)
-	own, clients := f.parts()
+	cert, clientCAs := f.parts()
 	if err != nil {
-		return nil, errors.Join(err, own.check(), clients.check())
+		return nil, errors.Join(err, cert.check(), clientCAs.check())
 	}
 	t := &transport{protocols: p, auth: auth}
-	t.own, err = p.source(f.certificate.value, own)
+	t.cert, err = p.source(f.certificate.value, cert)
 	if f.clientCA.value != "" {
-		var more error
-		t.clients, more = p.source(f.certificate.value, clients)
-		err = errors.Join(err, more)
+		var caErr error
+		t.clientCAs, caErr = p.source(f.certificate.value, clientCAs)
+		err = errors.Join(err, caErr)
 	}
 	if err != nil {
 		return nil, errors.Join(err, t.Close())
@@ -84,32 +84,32 @@ func (p *Protocols) ServerConfig(l server.NamedListener) (*tls.Config, io.Closer
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: current}, opened, nil
 }
 
-// identity is the set of paths by which listeners share a source, whichever
+// sourceKey is the set of paths by which listeners share a source, whichever
 // configuration keys set them. Errors name the keys of the first listener.
-type identity struct{ served, key, clientCA string }
+type sourceKey struct{ certFile, key, clientCA string }
 
 // source returns the shared source for files, and opens it on first use.
-func (p *Protocols) source(served string, f files) (*source, error) {
+func (p *Protocols) source(certFile string, f files) (*source, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	id := identity{served, f.key.value, f.clientCA.value}
+	id := sourceKey{certFile, f.key.value, f.clientCA.value}
 	s, open := p.sources[id]
 	if !open {
 		var err error
-		if s, err = openSource(served, f, p.cfg, p.log, p.metrics); err != nil {
+		if s, err = openSource(certFile, f, p.cfg, p.log, p.metrics); err != nil {
 			return nil, err
 		}
 		p.sources[id] = s
 	}
-	s.users++
+	s.listeners++
 	return s, nil
 }
 
 func (p *Protocols) release(s *source) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if s.users--; s.users == 0 {
-		delete(p.sources, identity{s.served, s.key.value, s.clientCA.value})
+	if s.listeners--; s.listeners == 0 {
+		delete(p.sources, sourceKey{s.certFile, s.key.value, s.clientCA.value})
 		s.close()
 	}
 }
@@ -117,10 +117,10 @@ func (p *Protocols) release(s *source) {
 // transport secures the connections of one listener.
 type transport struct {
 	protocols *Protocols
-	own       *source // the certificate
-	clients   *source // the client CAs; nil if client certificates are not requested
+	cert      *source // the certificate
+	clientCAs *source // the client CAs; nil if client certificates are not requested
 	auth      tls.ClientAuthType
-	built     atomic.Pointer[built]
+	cached    atomic.Pointer[cachedConfig]
 	closed    atomic.Bool
 }
 
@@ -128,33 +128,33 @@ type transport struct {
 // certificates.
 var noClientCAs material
 
-// built caches a tls.Config with the material that it was built from.
-type built struct {
-	own, clients *material
-	config       *tls.Config
+// cachedConfig caches a tls.Config with the material that it was built from.
+type cachedConfig struct {
+	cert, clientCAs *material
+	config          *tls.Config
 }
 
 // config returns the tls.Config for the current files. Each Config has its own
 // session ticket keys, so no session is resumed after a change of the files or
 // on another listener.
 func (t *transport) config() *tls.Config {
-	own, clients := t.own.current.Load(), &noClientCAs
-	if t.clients != nil {
-		clients = t.clients.current.Load()
+	cert, clientCAs := t.cert.current.Load(), &noClientCAs
+	if t.clientCAs != nil {
+		clientCAs = t.clientCAs.current.Load()
 	}
-	if b := t.built.Load(); b != nil && b.own == own && b.clients == clients {
+	if b := t.cached.Load(); b != nil && b.cert == cert && b.clientCAs == clientCAs {
 		return b.config
 	}
-	b := &built{own: own, clients: clients, config: &tls.Config{
-		Certificates: []tls.Certificate{own.certificate},
-		ClientCAs:    clients.clients,
+	b := &cachedConfig{cert: cert, clientCAs: clientCAs, config: &tls.Config{
+		Certificates: []tls.Certificate{cert.certificate},
+		ClientCAs:    clientCAs.clientPool,
 		ClientAuth:   t.auth,
 		MinVersion:   versions[t.protocols.cfg.MinVersion],
 		// Small initial records do not help: responses are large, or useless to a
 		// client until they are complete.
 		DynamicRecordSizingDisabled: true,
 	}}
-	t.built.Store(b)
+	t.cached.Store(b)
 	return b.config
 }
 
@@ -162,16 +162,16 @@ func (t *transport) config() *tls.Config {
 func (t *transport) Secure(ctx context.Context, nc net.Conn) (net.Conn, security.Principal, error) {
 	secured := tls.Server(nc, t.config())
 	if err := secured.HandshakeContext(ctx); err != nil {
-		t.protocols.metrics.handshake(nil)
+		t.protocols.metrics.countHandshake(nil)
 		return nil, security.Anonymous, explain(ctx, err)
 	}
 	state := secured.ConnectionState()
-	t.protocols.metrics.handshake(&state)
+	t.protocols.metrics.countHandshake(&state)
 	who, err := t.protocols.principal(state)
 	if err != nil {
 		return nil, security.Anonymous, err
 	}
-	return &conn{Conn: secured, below: nc}, who, nil
+	return &conn{Conn: secured, tcp: nc}, who, nil
 }
 
 // principal derives the client's principal from its certificate.
@@ -181,7 +181,7 @@ func (p *Protocols) principal(state tls.ConnectionState) (security.Principal, er
 	}
 	name, err := distinguishedName(state.PeerCertificates[0].RawSubject)
 	if err == nil {
-		name, err = p.rules.named(name)
+		name, err = p.rules.nameOrExplain(name)
 	}
 	if err != nil {
 		return security.Anonymous, err
@@ -189,8 +189,8 @@ func (p *Protocols) principal(state tls.ConnectionState) (security.Principal, er
 	return security.User(name), nil
 }
 
-// named is like name, but adds the subject to the error.
-func (m mapping) named(distinguished string) (string, error) {
+// nameOrExplain is like name, but adds the subject to the error.
+func (m mapping) nameOrExplain(distinguished string) (string, error) {
 	name, err := m.name(distinguished)
 	if err != nil {
 		return "", fmt.Errorf("client certificate subject %q: %w", distinguished, err)
@@ -198,10 +198,10 @@ func (m mapping) named(distinguished string) (string, error) {
 	return name, nil
 }
 
-// unreadable is the text of the error for a record that cannot be decrypted;
+// undecryptableRecord is the text of the error for a record that cannot be decrypted;
 // crypto/tls does not export its type. OpenSSL clients cause it in TLS 1.3, by
 // rejecting the certificate with an alert that is not yet encrypted.
-const unreadable = "local error: tls: bad record MAC"
+const undecryptableRecord = "local error: tls: bad record MAC"
 
 // explain adds the likely cause to a handshake error.
 func explain(ctx context.Context, err error) error {
@@ -211,7 +211,7 @@ func explain(ctx context.Context, err error) error {
 		return fmt.Errorf("the TLS handshake timed out: %w", ctx.Err())
 	case errors.As(err, &noTLS):
 		return fmt.Errorf("the client does not speak TLS: %w", err)
-	case err.Error() == unreadable:
+	case err.Error() == undecryptableRecord:
 		return fmt.Errorf("the TLS handshake failed: either the client sent a plaintext alert, as OpenSSL clients do when they do not trust the gateway's certificate, or data was corrupted in transit: %w", err)
 	}
 	return fmt.Errorf("the TLS handshake failed: %w", err)
@@ -222,7 +222,7 @@ func (t *transport) Close() error {
 	if t.closed.Swap(true) {
 		return nil
 	}
-	for _, s := range []*source{t.clients, t.own} {
+	for _, s := range []*source{t.clientCAs, t.cert} {
 		if s != nil {
 			t.protocols.release(s)
 		}

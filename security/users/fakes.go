@@ -16,71 +16,71 @@ import (
 // salt does not change, so the fake one must also be the same after a restart and on every gateway.
 // This file therefore keeps the secret in the backend, next to the credentials.
 
-// fakesEntry names the entry with the secret from which the fake salts of
+// fakeSecretEntry names the entry with the secret from which the fake salts of
 // unknown users are derived. It cannot collide with a credential's entry, whose
 // name has a "/".
-const fakesEntry = format.SCRAMSecret
+const fakeSecretEntry = format.SCRAMSecret
 
-// fakesSize is the length of the secret, in bytes.
-const fakesSize = 64
+// fakeSecretSize is the length of the secret, in bytes.
+const fakeSecretSize = 64
 
 // ScramFakeSecret implements security.ScramFakes. It returns nil until a secret has been loaded or
 // created. A single gateway creates one only once it has a users file or a stored credential.
 func (s *Store) ScramFakeSecret() []byte {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.fakes
+	return s.fakeSecret
 }
 
-// takeFakes moves the secret from the loaded entries to s.fakes.
-func (s *Store) takeFakes(stored map[string][]byte) {
-	if secret := stored[fakesEntry]; len(secret) == fakesSize {
-		s.fakes = slices.Clone(secret)
+// extractFakeSecret moves the secret from the loaded entries to s.fakeSecret.
+func (s *Store) extractFakeSecret(stored map[string][]byte) {
+	if secret := stored[fakeSecretEntry]; len(secret) == fakeSecretSize {
+		s.fakeSecret = slices.Clone(secret)
 	}
-	delete(stored, fakesEntry)
+	delete(stored, fakeSecretEntry)
 }
 
-// newFakes returns the secret. If there is none yet, it generates one and adds it to changes, the
-// entries that the caller is about to store. No other change may run concurrently.
-func (s *Store) newFakes(changes map[string][]byte) []byte {
+// ensureFakeSecret returns the secret. If there is none yet, it generates one and adds it to
+// changes, the entries that the caller is about to store. No other change may run concurrently.
+func (s *Store) ensureFakeSecret(changes map[string][]byte) []byte {
 	if secret := s.ScramFakeSecret(); secret != nil {
 		return secret
 	}
-	secret := make([]byte, fakesSize)
+	secret := make([]byte, fakeSecretSize)
 	rand.Read(secret) // it never fails
-	changes[fakesEntry] = secret
+	changes[fakeSecretEntry] = secret
 	return secret
 }
 
-// shareFakes creates the secret in a deployment with several active gateways. It runs only in the
+// shareFakeSecret creates the secret in a deployment with several active gateways. It runs only in the
 // gateway that becomes their controller, so that gateways which start together do not each store
 // their own. It creates the secret even if there are no users, because another gateway may have a
 // users file. After a failure, the next change of a credential stores a secret.
-func (s *Store) shareFakes(ctx context.Context) error {
+func (s *Store) shareFakeSecret(ctx context.Context) error {
 	if s.ScramFakeSecret() != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	// Even an empty change stores the secret; see newFakes.
+	// Even an empty change stores the secret; see ensureFakeSecret.
 	if err := s.AlterScramCredentials(ctx, nil); err != nil {
 		s.log.Warn("cannot store the secret for fake SCRAM challenges; a client that compares the challenges of two gateways can learn which users exist", zap.Error(err))
 	}
 	return nil
 }
 
-// keepFakes creates and stores the secret when a single gateway starts, if there are users but no
+// storeFakeSecret creates and stores the secret when a single gateway starts, if there are users but no
 // secret yet.
-func (s *Store) keepFakes(ctx context.Context) {
-	if s.file == "" && len(s.stored) == 0 || s.fakes != nil {
+func (s *Store) storeFakeSecret(ctx context.Context) {
+	if s.file == "" && len(s.stored) == 0 || s.fakeSecret != nil {
 		return
 	}
 	changes := map[string][]byte{}
-	secret := s.newFakes(changes)
+	secret := s.ensureFakeSecret(changes)
 	if err := s.entries.ChangeEntries(ctx, kind, changes); err != nil {
 		s.log.Warn("cannot store the secret for fake SCRAM challenges; a client that compares challenges across a restart can learn which users exist", zap.Error(err))
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fakes = secret
+	s.fakeSecret = secret
 }

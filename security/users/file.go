@@ -26,24 +26,24 @@ import (
 // 100,000 users.
 const maxFile = 32 << 20
 
-// quiet is how long the file's directory must be unchanged before a reload,
+// reloadDelay is how long the file's directory must be unchanged before a reload,
 // because editors and configuration management change a file in several steps.
-const quiet = 100 * time.Millisecond
+const reloadDelay = 100 * time.Millisecond
 
-// repeat is the minimum time before the same error is logged again for a file that has changed. An
-// operator who saves the file again should see the error again, but a single save that takes
-// several steps should log it only once.
-const repeat = 5 * time.Second
+// errorLogInterval is the minimum time before the same error is logged again for a file that has
+// changed. An operator who saves the file again should see the error again, but a single save that
+// takes several steps should log it only once.
+const errorLogInterval = 5 * time.Second
 
-// follow loads the file, and reloads it whenever it changes.
-func (s *Store) follow(w *filewatch.Watch) error {
-	s.seen, _ = os.Stat(s.file)
+// watchFile loads the file, and reloads it whenever it changes.
+func (s *Store) watchFile(w *filewatch.Watch) error {
+	s.fileInfo, _ = os.Stat(s.file)
 	if err := s.readFile(); err != nil {
 		w.Stop()
 		return err
 	}
 	s.watch = w
-	w.Start(quiet, s.log, s.poll)
+	w.Start(reloadDelay, s.log, s.poll)
 	return nil
 }
 
@@ -52,26 +52,26 @@ func (s *Store) follow(w *filewatch.Watch) error {
 // reload fails, the previous users stay in effect and the error is logged once.
 func (s *Store) poll(at time.Time) {
 	now, _ := os.Stat(s.file)
-	changed := !same(s.seen, now)
-	if !changed && s.fault == "" {
+	changed := !sameFile(s.fileInfo, now)
+	if !changed && s.fileErr == "" {
 		return
 	}
-	s.seen = now
+	s.fileInfo = now
 	if err := s.readFile(); err != nil {
-		if s.fault != err.Error() || changed && at.Sub(s.loggedAt) >= repeat {
+		if s.fileErr != err.Error() || changed && at.Sub(s.loggedAt) >= errorLogInterval {
 			s.loggedAt = at
 			s.log.Error("cannot reload the changed users file; the previous users stay in effect", zap.Error(err))
 		}
-		s.fault = err.Error()
+		s.fileErr = err.Error()
 		return
 	}
-	s.fault = ""
+	s.fileErr = ""
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	s.log.Info("users file reloaded", zap.String("file", s.file), zap.Int("users", len(s.names)))
+	s.log.Info("users file reloaded", zap.String("file", s.file), zap.Int("users", len(s.fileUsers)))
 }
 
-func same(a, b os.FileInfo) bool {
+func sameFile(a, b os.FileInfo) bool {
 	if a == nil || b == nil {
 		return a == nil && b == nil
 	}
@@ -109,19 +109,19 @@ func (s *Store) readFile() error {
 	if err != nil {
 		return err
 	}
-	s.warnOfOthers()
+	s.warnAboutPermissions()
 	seen := shapes{}
 	for key, c := range fixed {
 		seen.add(key.mechanism, c)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fixed, s.names, s.fixedShapes = fixed, names, seen
+	s.fixed, s.fileUsers, s.fixedShapes = fixed, names, seen
 	return nil
 }
 
-// warnOfOthers warns if the file is world-readable or world-writable.
-func (s *Store) warnOfOthers() {
+// warnAboutPermissions warns if the file is world-readable or world-writable.
+func (s *Store) warnAboutPermissions() {
 	switch read, change := permissions.Others(s.file); {
 	case change:
 		s.log.Warn("users file is world-writable, so any local user can authenticate as anyone; remove that permission from the file and its directory (chmod o-w)", zap.String("file", s.file))

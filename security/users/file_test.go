@@ -33,7 +33,7 @@ func TestPoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		core, lines := observer.New(zapcore.InfoLevel)
 		s := New(Config{UsersFile: path}, nil, zap.New(core))
-		require.NoError(t, s.follow(&filewatch.Watch{}))
+		require.NoError(t, s.watchFile(&filewatch.Watch{}))
 		defer s.Stop()
 		told := func() (all []string) {
 			time.Sleep(3 * filewatch.PollEvery)
@@ -75,7 +75,7 @@ func TestOneFaultOfAChange(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
 	core, lines := observer.New(zapcore.ErrorLevel)
 	s := New(Config{UsersFile: path}, nil, zap.New(core))
-	require.NoError(t, s.follow(&filewatch.Watch{}))
+	require.NoError(t, s.watchFile(&filewatch.Watch{}))
 	defer s.Stop()
 	now := time.Now()
 	for i, half := range []string{"bro", "broken", "broken\n"} {
@@ -84,7 +84,7 @@ func TestOneFaultOfAChange(t *testing.T) {
 	}
 	require.Len(t, lines.TakeAll(), 1)
 	require.NoError(t, os.WriteFile(path, []byte("broken again"), 0o600))
-	s.poll(now.Add(repeat))
+	s.poll(now.Add(errorLogInterval))
 	require.Len(t, lines.TakeAll(), 1, "saved again")
 }
 
@@ -98,7 +98,7 @@ func TestReadAfterAFault(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
 	core, lines := observer.New(zapcore.InfoLevel)
 	s := New(Config{UsersFile: path}, nil, zap.New(core))
-	require.NoError(t, s.follow(&filewatch.Watch{}))
+	require.NoError(t, s.watchFile(&filewatch.Watch{}))
 	defer s.Stop()
 	require.NoError(t, os.WriteFile(path, []byte("# nobody\n"), 0o600))
 	require.NoError(t, os.Chmod(path, 0))

@@ -6,7 +6,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// checkLimit rejects changes that would raise the number of stored credentials above s.most
+// checkLimit rejects changes that would raise the number of stored credentials above s.maxCredentials
 // (sasl.max_credentials). If the limit is already exceeded, changes that do not raise the number
 // are still accepted. The caller holds the lock of s.reloader, which serializes changes, and passes
 // at most one change for each credential.
@@ -24,8 +24,8 @@ func (s *Store) checkLimit(changes []security.ScramChange) error {
 			after++
 		}
 	}
-	if s.most == 0 || after <= max(s.most, before) {
+	if s.maxCredentials == 0 || after <= max(s.maxCredentials, before) {
 		return nil
 	}
-	return security.Refuse(kerr.PolicyViolation, "The request would raise the number of credentials to %d; sasl.max_credentials is %d.", after, s.most)
+	return security.Refuse(kerr.PolicyViolation, "The request would raise the number of credentials to %d; sasl.max_credentials is %d.", after, s.maxCredentials)
 }

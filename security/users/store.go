@@ -27,14 +27,14 @@ const kind = format.KindSCRAM
 // Store keeps credentials in memory and in a backend. It implements
 // security.ScramCredentials.
 type Store struct {
-	entries backend.Entries
-	file    string
-	most    int // maximum number of stored credentials; 0: unlimited
-	log     *zap.Logger
+	entries        backend.Entries
+	file           string
+	maxCredentials int // maximum number of stored credentials; 0: unlimited
+	log            *zap.Logger
 
 	watch    *filewatch.Watch // watches the file after its first load
-	seen     os.FileInfo      // the file when it was last read; nil for none
-	fault    string           // the error of that read, if any
+	fileInfo os.FileInfo      // the file when it was last read; nil for none
+	fileErr  string           // the error of that read, if any
 	loggedAt time.Time        // when that error was last logged
 
 	// reloader reloads the stored credentials after a change through another gateway, or a write
@@ -42,29 +42,29 @@ type Store struct {
 	reloader *entrysync.Reader
 	shared   bool // several gateways are active
 
-	mu     sync.RWMutex
-	stored map[id]security.ScramCredential // from the backend
-	fixed  map[id]security.ScramCredential // from the file
-	names  map[string]bool                 // the users of the file
-	shapes shapes                          // counts the shapes in stored
-	// fixedShapes counts the shapes in fixed.
+	mu        sync.RWMutex
+	stored    map[id]security.ScramCredential // from the backend
+	fixed     map[id]security.ScramCredential // from the file
+	fileUsers map[string]bool                 // the users of the file
+	shapes    shapes                          // counts the iteration counts and salt formats in stored
+	// fixedShapes does the same for fixed. Fake credentials imitate the most common.
 	fixedShapes shapes
-	// fakes is the secret from which the fake salts of unknown users are derived; see fakes.go.
-	fakes []byte
+	// fakeSecret is the secret from which the fake salts of unknown users are derived; see fakes.go.
+	fakeSecret []byte
 }
 
 // New returns a store that keeps credentials in entries. Start loads them.
 // c.UsersFile may be empty.
 func New(c Config, entries backend.Entries, log *zap.Logger) *Store {
 	s := &Store{
-		entries: entries, file: c.UsersFile, most: c.MaxCredentials, log: log,
+		entries: entries, file: c.UsersFile, maxCredentials: c.MaxCredentials, log: log,
 		stored: map[id]security.ScramCredential{}, shapes: shapes{},
 	}
 	s.reloader = entrysync.New(entries, kind, s.load)
 	s.reloader.Log = log
 	if r, ok := backend.As[roles.Roles](entries); ok {
 		s.shared = true
-		r.OnPromotion(s.shareFakes)
+		r.OnPromotion(s.shareFakeSecret)
 	}
 	return s
 }
@@ -79,12 +79,12 @@ func (s *Store) Start(ctx context.Context) error {
 		return fmt.Errorf("users: reading the stored credentials: %w", err)
 	}
 	if !s.shared {
-		s.keepFakes(ctx)
+		s.storeFakeSecret(ctx)
 	}
 	if s.file == "" {
 		return nil
 	}
-	return s.follow(filewatch.New(s.file))
+	return s.watchFile(filewatch.New(s.file))
 }
 
 // Stop stops watching the file, and stops any background reload.
@@ -109,7 +109,7 @@ func (s *Store) load(ctx context.Context) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.takeFakes(found)
+	s.extractFakeSecret(found)
 	s.stored, s.shapes = map[id]security.ScramCredential{}, shapes{}
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		key, c, err := parseEntry(name, found[name])
@@ -161,7 +161,7 @@ func (s *Store) ScramCredential(user string, mechanism int8) (security.ScramCred
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	key := id{user, mechanism}
-	if s.names[user] {
+	if s.fileUsers[user] {
 		c, ok := s.fixed[key]
 		return c, ok
 	}
@@ -181,7 +181,7 @@ func (s *Store) ScramUsers(ctx context.Context) ([]security.ScramUser, error) {
 	defer s.mu.RUnlock()
 	keys := make([]id, 0, len(s.stored)+len(s.fixed))
 	for key := range s.stored {
-		if !s.names[key.user] {
+		if !s.fileUsers[key.user] {
 			keys = append(keys, key)
 		}
 	}
@@ -225,7 +225,7 @@ func (s *Store) AlterScramCredentials(ctx context.Context, changes []security.Sc
 	if err := s.checkLimit(changes); err != nil {
 		return err
 	}
-	fakes := s.newFakes(values)
+	secret := s.ensureFakeSecret(values)
 	if err := s.entries.ChangeEntries(ctx, kind, values); err != nil {
 		// If the outcome of the write is unknown, this starts a reload.
 		s.reloader.Ended(err)
@@ -233,7 +233,7 @@ func (s *Store) AlterScramCredentials(ctx context.Context, changes []security.Sc
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fakes = fakes
+	s.fakeSecret = secret
 	for _, change := range changes {
 		if change.Credential == nil {
 			s.put(id{change.User, change.Mechanism}, nil)
@@ -250,7 +250,7 @@ func (s *Store) AlterScramCredentials(ctx context.Context, changes []security.Sc
 // parsed once stored.
 func (s *Store) check(change security.ScramChange) error {
 	s.mu.RLock()
-	fixed := s.names[change.User]
+	fixed := s.fileUsers[change.User]
 	s.mu.RUnlock()
 	switch {
 	case change.User == "":

@@ -63,19 +63,19 @@ func prepare(c *cobra.Command, started *bool) (switches []*pflag.Flag) {
 	// the parent too, as hidden placeholders.
 	for _, f := range switches {
 		if c.Flags().Lookup(f.Name) == nil {
-			c.Flags().AddFlag(&pflag.Flag{Name: f.Name, NoOptDefVal: "true", Hidden: true, Value: misplaced{}})
+			c.Flags().AddFlag(&pflag.Flag{Name: f.Name, NoOptDefVal: "true", Hidden: true, Value: misplacedFlag{}})
 		}
 	}
 	return switches
 }
 
-// misplaced is the value of such a placeholder flag. It is set only if the command line names no
+// misplacedFlag is the value of such a placeholder flag. It is set only if the command line names no
 // subcommand that has the flag, which is an error.
-type misplaced struct{}
+type misplacedFlag struct{}
 
-func (misplaced) Set(string) error { return errors.New("the flag belongs to another command") }
-func (misplaced) String() string   { return "" }
-func (misplaced) Type() string     { return "bool" }
+func (misplacedFlag) Set(string) error { return errors.New("the flag belongs to another command") }
+func (misplacedFlag) String() string   { return "" }
+func (misplacedFlag) Type() string     { return "bool" }
 
 // Family returns a command that only holds subcommands.
 func Family(use, short string, members ...*cobra.Command) *cobra.Command {

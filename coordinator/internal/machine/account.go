@@ -18,9 +18,9 @@ type Account struct {
 // Grant sets what the group may use without reserving more.
 func (a *Account) Grant(total group.Usage) { a.granted = total }
 
-// afford reports whether the group may grow to the given total usage. It reserves the part that
+// canGrowTo reports whether the group may grow to the given total usage. It reserves the part that
 // exceeds what has already been granted.
-func (a *Account) afford(env *Env, total group.Usage) bool {
+func (a *Account) canGrowTo(env *Env, total group.Usage) bool {
 	more := group.Usage{Members: max(0, total.Members-a.granted.Members), Bytes: max(0, total.Bytes-a.granted.Bytes)}
 	if more == (group.Usage{}) {
 		return true

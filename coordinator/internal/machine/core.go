@@ -12,9 +12,9 @@ import (
 // groupBytes is the estimated memory of a group without members, including its rebalance history.
 const groupBytes = 3072
 
-// maxKeptBytes limits the estimated memory of a persistent group, so that its snapshot never
+// maxSavedBytes limits the estimated memory of a persistent group, so that its snapshot never
 // exceeds coordinator.MaxSavedState.
-const maxKeptBytes = coordinator.MaxSavedState / 4 * 3
+const maxSavedBytes = coordinator.MaxSavedState / 4 * 3
 
 // Core holds the state that consumer, share and streams groups have in common. In all three, the
 // coordinator computes the assignment. A [Roster] adds the members, and together they implement all
@@ -47,10 +47,10 @@ type Core struct {
 	reconciled     int       // members that have reached the target assignment
 	nextAssignment time.Time // the earliest time at which the assignor may run again
 	due            time.Time // a lower bound for the next timeout of any member
-	since          time.Time // when the last member left
-	forgotten      bool      // the group has been deleted; see Forget
+	emptySince     time.Time // when the last member left
+	deleted        bool      // the group has been deleted; see Forget
 
-	open       *coordinator.Rebalance // the rebalance in progress, or nil
+	inProgress *coordinator.Rebalance // the rebalance in progress, or nil
 	history    []coordinator.Rebalance
 	rebalances uint32
 }
@@ -87,8 +87,8 @@ func (c *Core) Awaits(m *Member) bool { return m.revision > c.saved }
 func (c *Core) Bump(now time.Time, reason string) {
 	c.Epoch = c.Epoch%math.MaxInt32 + 1
 	c.Changed(nil)
-	if c.open == nil {
-		c.open = &coordinator.Rebalance{Began: now, Reason: reason}
+	if c.inProgress == nil {
+		c.inProgress = &coordinator.Rebalance{Began: now, Reason: reason}
 	}
 }
 
@@ -127,20 +127,20 @@ func (c *Core) DelayAssignment(until time.Time) { c.nextAssignment = until }
 func (c *Core) Finish(now time.Time, assignor func() string) (emptied bool) {
 	c.Grant(c.Usage())
 	if c.Idle() {
-		if emptied = c.since.IsZero() || c.AssignmentEpoch != c.Epoch; emptied {
-			c.since, c.AssignmentEpoch, c.open = now, c.Epoch, nil
+		if emptied = c.emptySince.IsZero() || c.AssignmentEpoch != c.Epoch; emptied {
+			c.emptySince, c.AssignmentEpoch, c.inProgress = now, c.Epoch, nil
 			c.due, c.nextAssignment = time.Time{}, time.Time{}
 		}
 		return emptied
 	}
-	c.since = time.Time{}
-	if c.open != nil && c.State() == coordinator.Stable {
-		done := *c.open
+	c.emptySince = time.Time{}
+	if c.inProgress != nil && c.State() == coordinator.Stable {
+		done := *c.inProgress
 		done.Completed, done.Generation, done.Members, done.Protocol = now, c.Epoch, c.Size, assignor()
 		if len(c.history) == coordinator.HistoryLength {
 			c.history = slices.Delete(c.history, 0, 1)
 		}
-		c.history, c.open = append(c.history, done), nil
+		c.history, c.inProgress = append(c.history, done), nil
 		c.rebalances++
 	}
 	return false
@@ -177,9 +177,9 @@ func (c *Core) Fits(growth group.Usage) coordinator.Code {
 	total := Plus(c.Usage(), growth)
 	switch {
 	case growth.Members > 0 && total.Members > c.Env.Config.MaxMembers,
-		growth.Bytes > 0 && c.Env.Keep && total.Bytes > maxKeptBytes:
+		growth.Bytes > 0 && c.Env.Keep && total.Bytes > maxSavedBytes:
 		return coordinator.GroupMaxSizeReached
-	case !c.afford(&c.Env, total):
+	case !c.canGrowTo(&c.Env, total):
 		return coordinator.CoordinatorNotAvailable
 	}
 	return coordinator.None
@@ -205,16 +205,16 @@ func (c *Core) Parked() int { return 0 }
 func (c *Core) Idle() bool { return c.Size == 0 }
 
 // Empty implements [Machine].
-func (c *Core) Empty() bool { return c.Idle() && (c.forgotten || !c.Env.Keep) }
+func (c *Core) Empty() bool { return c.Idle() && (c.deleted || !c.Env.Keep) }
 
 // Forget implements [Machine].
-func (c *Core) Forget() { c.forgotten = c.Idle() }
+func (c *Core) Forget() { c.deleted = c.Idle() }
 
 // Generation implements [Machine].
 func (c *Core) Generation() int32 { return c.Epoch }
 
 // EmptySince implements [Machine].
-func (c *Core) EmptySince() time.Time { return c.since }
+func (c *Core) EmptySince() time.Time { return c.emptySince }
 
 // LastCommit implements [Machine].
 func (c *Core) LastCommit() time.Time { return c.Committed }

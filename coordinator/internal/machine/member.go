@@ -102,23 +102,23 @@ func (c *Core) Move(m *Member, epoch int32, p Progress) {
 // Refresh sets the time at which a member's session expires.
 func (c *Core) Refresh(m *Member, end time.Time) {
 	m.sessionEnd = end
-	c.watch(end)
+	c.lowerDue(end)
 }
 
 // Await starts a member's rebalance timeout, unless it is running.
 func (c *Core) Await(m *Member, end time.Time) {
 	if m.rebalanceEnd.IsZero() {
 		m.rebalanceEnd = end
-		c.watch(end)
+		c.lowerDue(end)
 	}
 }
 
 // Responded stops the member's rebalance timeout.
 func (m *Member) Responded() { m.rebalanceEnd = time.Time{} }
 
-// watch ensures that [Roster.Expire] checks the members no later than deadline. A zero deadline is
+// lowerDue ensures that [Roster.Expire] checks the members no later than deadline. A zero deadline is
 // ignored.
-func (c *Core) watch(deadline time.Time) {
+func (c *Core) lowerDue(deadline time.Time) {
 	if !deadline.IsZero() && (c.due.IsZero() || deadline.Before(c.due)) {
 		c.due = deadline
 	}

@@ -104,8 +104,8 @@ func (r *Roster[M]) Expire(now time.Time, remove func(M)) bool {
 			reason = why
 			remove(entry)
 		} else {
-			r.watch(m.sessionEnd)
-			r.watch(m.rebalanceEnd)
+			r.lowerDue(m.sessionEnd)
+			r.lowerDue(m.rebalanceEnd)
 		}
 	}
 	if reason != "" {

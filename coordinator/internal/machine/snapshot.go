@@ -33,8 +33,8 @@ func (c *Core) AppendHeader(b []byte) []byte {
 // empty.
 func (c *Core) AppendEpochs(b []byte) []byte {
 	var since int64
-	if !c.since.IsZero() {
-		since = max(1, c.since.UnixMilli())
+	if !c.emptySince.IsZero() {
+		since = max(1, c.emptySince.UnixMilli())
 	}
 	return codec.AppendNumber(codec.AppendNumber(codec.AppendNumber(b, c.Epoch), c.AssignmentEpoch), since)
 }
@@ -44,7 +44,7 @@ func (c *Core) ReadEpochs(r *codec.Reader) {
 	c.Epoch, c.AssignmentEpoch = r.Int32(), r.Int32()
 	r.Require(c.Epoch > 0 && c.AssignmentEpoch > 0, "a group epoch is 0")
 	if since := r.Number(math.MaxInt64 / int64(time.Millisecond)); since > 0 {
-		c.since = time.UnixMilli(since)
+		c.emptySince = time.UnixMilli(since)
 	}
 }
 
@@ -52,7 +52,7 @@ func (c *Core) ReadEpochs(r *codec.Reader) {
 // the group has either members or a time at which it became empty. It also records the group's
 // current size as already reserved.
 func (c *Core) Restored(r *codec.Reader) {
-	r.Require(c.Idle() != c.since.IsZero(), "members do not fit the time since the group is empty")
+	r.Require(c.Idle() != c.emptySince.IsZero(), "members do not fit the time since the group is empty")
 	r.End()
 	c.Grant(c.Usage())
 }

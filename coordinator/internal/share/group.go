@@ -98,17 +98,17 @@ func topicsSize(topics []coordinator.Topic) (n int64) {
 
 func (g *Group) add(m *member) {
 	g.Enlist(m)
-	g.count(m, 1)
+	g.addToTotals(m, 1)
 }
 
 func (g *Group) remove(m *member) {
 	g.Unlist(m)
-	g.count(m, -1)
+	g.addToTotals(m, -1)
 	g.Move(&m.Member, coordinator.LeaveEpoch, machine.Settled)
 }
 
-// count adds a member to the group's sums (n = 1) or subtracts it (n = −1).
-func (g *Group) count(m *member, n int) {
+// addToTotals adds a member to the group's sums (n = 1) or subtracts it (n = −1).
+func (g *Group) addToTotals(m *member, n int) {
 	g.Bytes += int64(n) * (m.size() + assignmentsSize(m.assigned, m.target))
 	for _, name := range m.topics {
 		if g.subscribed[name] += n; g.subscribed[name] == 0 {

@@ -81,7 +81,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 	}
 
 	isNew := m == nil
-	m, reason, code := g.put(m, g.profileOf(m, h))
+	m, reason, code := g.putMember(m, g.profileOf(m, h))
 	if code != coordinator.None {
 		return Response{Outcome: g.RefuseGrowth(code)}
 	}
@@ -135,9 +135,9 @@ func (g *Group) profileOf(m *member, h Heartbeat) profile {
 	return p
 }
 
-// put gives m a new profile, or adds a member if m is nil. It returns the member, and why
+// putMember gives m a new profile, or adds a member if m is nil. It returns the member, and why
 // the group needs a new assignment, if it does.
-func (g *Group) put(m *member, p profile) (_ *member, reason string, _ coordinator.Code) {
+func (g *Group) putMember(m *member, p profile) (_ *member, reason string, _ coordinator.Code) {
 	growth := group.Usage{Members: 1, Bytes: p.size()}
 	switch {
 	case m == nil:
@@ -157,9 +157,9 @@ func (g *Group) put(m *member, p profile) (_ *member, reason string, _ coordinat
 		m = &member{profile: p}
 		g.add(m)
 	} else {
-		g.count(m, -1)
+		g.addToTotals(m, -1)
 		m.profile = p
-		g.count(m, 1)
+		g.addToTotals(m, 1)
 	}
 	g.Changed(&m.Member)
 	return m, reason, coordinator.None

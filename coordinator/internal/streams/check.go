@@ -14,7 +14,7 @@ import (
 // is created or locked for an invalid request. The messages are Kafka's.
 func Check(cfg *coordinator.Config, r coordinator.StreamsHeartbeatRequest, s Settings) (Heartbeat, machine.Outcome) {
 	h := Heartbeat{Request: r, Settings: s}
-	if problem := malformed(r); problem != "" {
+	if problem := validateFields(r); problem != "" {
 		return h, machine.Refuse(coordinator.InvalidRequest, "%s", problem)
 	}
 	if len(r.Group) > codec.MaxString {
@@ -36,8 +36,8 @@ func Check(cfg *coordinator.Config, r coordinator.StreamsHeartbeatRequest, s Set
 	return h, machine.Outcome{}
 }
 
-// malformed returns what is wrong with the fields of a request, or "".
-func malformed(r coordinator.StreamsHeartbeatRequest) string {
+// validateFields returns what is wrong with the fields of a request, or "".
+func validateFields(r coordinator.StreamsHeartbeatRequest) string {
 	joins := r.Epoch == coordinator.JoinEpoch
 	switch {
 	case machine.Blank(&r.MemberID):

@@ -46,14 +46,14 @@ func (g *Group) DescriptionSize() int64 {
 	for _, m := range g.Members {
 		n := len(m.held) + len(m.target.Active) + len(m.target.Standby)
 		lists := min(n, 4*len(spec.Subtopologies)) // two roles in two assignments
-		tasks, entries, text = tasks+n, entries+lists+m.pairs(), text+lists*longestID+m.text()
+		tasks, entries, text = tasks+n, entries+lists+m.pairs(), text+lists*longestID+m.textSize()
 	}
 	return int64(describedGroup + len(g.ID) + g.Size*describedMember + entries*describedEntry + tasks*describedTask + text)
 }
 
-// runs splits a sorted list of tasks by subtopology, and yields each subtopology with the partition
-// numbers of its tasks.
-func (p *plan) runs(tasks []task) iter.Seq2[coordinator.Subtopology, []int32] {
+// bySubtopology splits a sorted list of tasks by subtopology, and yields each subtopology with the
+// partition numbers of its tasks.
+func (p *plan) bySubtopology(tasks []task) iter.Seq2[coordinator.Subtopology, []int32] {
 	return func(yield func(coordinator.Subtopology, []int32) bool) {
 		var partitions []int32
 		for i, t := range tasks {
@@ -73,7 +73,7 @@ func (p *plan) runs(tasks []task) iter.Seq2[coordinator.Subtopology, []int32] {
 // responses, which identifies them by ID.
 func (p *plan) export(a sticky.Assignment) coordinator.TaskAssignment {
 	list := func(tasks []task) (out []coordinator.Tasks) {
-		for s, partitions := range p.runs(tasks) {
+		for s, partitions := range p.bySubtopology(tasks) {
 			out = append(out, coordinator.Tasks{Subtopology: s.ID, Partitions: partitions})
 		}
 		return out
@@ -100,7 +100,7 @@ func (g *Group) endpointPartitions() []coordinator.EndpointPartitions {
 // sourcePartitions returns the partitions that sorted tasks read. A source topic may
 // have fewer partitions than its subtopology has tasks.
 func (p *plan) sourcePartitions(tasks []task) (list []coordinator.TopicPartitions) {
-	for s, partitions := range p.runs(tasks) {
+	for s, partitions := range p.bySubtopology(tasks) {
 		for _, name := range topology.Inputs(s) {
 			if n, _ := slices.BinarySearch(partitions, p.topics[name].Partitions); n > 0 {
 				list = append(list, coordinator.TopicPartitions{Name: name, Partitions: partitions[:n:n]})

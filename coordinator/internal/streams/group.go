@@ -89,15 +89,15 @@ func (g *Group) Tick(now time.Time) []group.Effect {
 // tasks of an earlier plan, so only the current plan's memory is counted.
 func (g *Group) finish(now time.Time) {
 	if g.Idle() || g.Core.State() == coordinator.Stable {
-		g.chargePlan(g.plan.bytes)
+		g.setPlanBytes(g.plan.bytes)
 	}
 	if g.Finish(now, func() string { return assignorName }) {
 		g.shutdownBy, g.holders = "", map[task][]*member{}
 	}
 }
 
-// chargePlan sets the memory that is counted for the plan, and adjusts the group's total.
-func (g *Group) chargePlan(bytes int64) {
+// setPlanBytes sets the memory that is counted for the plan, and adjusts the group's total.
+func (g *Group) setPlanBytes(bytes int64) {
 	g.Bytes += bytes - g.planBytes
 	g.planBytes = bytes
 }

@@ -35,7 +35,7 @@ type Heartbeat struct {
 func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.StreamsHeartbeatResult, _ machine.Outcome) {
 	g.Tick(now)
 	r := h.Request
-	m, owned, refusal := g.caller(r)
+	m, owned, refusal := g.sender(r)
 	if refusal.Code != coordinator.None {
 		return result, refusal
 	}
@@ -48,7 +48,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 		return result, refusal
 	}
 	g.Refresh(&m.Member, now.Add(m.Session))
-	g.noteShutdown(r)
+	g.recordShutdownRequest(r)
 	delay := g.assign(now, h.AssignmentInterval)
 
 	// Send the assignment even if it is unchanged when the member may have missed a response: its
@@ -83,20 +83,20 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	return result, machine.Outcome{Unsaved: g.Awaits(&m.Member)}
 }
 
-// caller returns the member that sent a request, or the static member that the sender replaces, and
+// sender returns the member that sent a request, or the static member that the sender replaces, and
 // the tasks that the sender reports. The member is nil if it is new. A member may send its previous
 // epoch, because a response may have been lost, provided that it runs only tasks that are still
 // recorded as its own.
-func (g *Group) caller(r coordinator.StreamsHeartbeatRequest) (*member, claims, machine.Outcome) {
+func (g *Group) sender(r coordinator.StreamsHeartbeatRequest) (*member, ownedTaskSet, machine.Outcome) {
 	if r.Epoch == coordinator.JoinEpoch {
 		m, refusal := g.Joiner(r.MemberID, r.InstanceID, func(m *member) bool { return m.Epoch == coordinator.StaticLeaveEpoch })
-		return m, claims{}, refusal
+		return m, ownedTaskSet{}, refusal
 	}
 	m, refusal := g.Identify(r.MemberID, r.InstanceID)
 	if m == nil {
 		return nil, nil, refusal
 	}
-	owned := g.claimsOf(r.Owned)
+	owned := g.ownedTasksOf(r.Owned)
 	switch {
 	case r.Epoch < 0, r.Epoch == m.Epoch:
 	case r.Epoch > m.Epoch || r.Epoch != m.Previous || !owned.within(m): // otherwise, only a response was lost
@@ -148,8 +148,8 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 		g.endpointsChanged()
 	}
 	g.plan = next
-	g.chargePlan(max(g.planBytes, next.bytes))
-	m, reason := g.put(m, p)
+	g.setPlanBytes(max(g.planBytes, next.bytes))
+	m, reason := g.putMember(m, p)
 	if reason = cmp.Or(reason, planReason); reason != "" {
 		g.Bump(now, reason)
 	}
@@ -192,9 +192,9 @@ func sortedOffsets(offsets []coordinator.TaskOffset) []coordinator.TaskOffset {
 // leave removes a member. A static member that will return keeps its assignment until
 // its session ends.
 func (g *Group) leave(now time.Time, m *member, r coordinator.StreamsHeartbeatRequest) {
-	g.noteShutdown(r)
+	g.recordShutdownRequest(r)
 	if r.Epoch == coordinator.StaticLeaveEpoch {
-		g.restart(m, r.Epoch)
+		g.resetStaticMember(m, r.Epoch)
 	} else {
 		g.remove(m)
 		g.Bump(now, "a member left")
@@ -202,9 +202,9 @@ func (g *Group) leave(now time.Time, m *member, r coordinator.StreamsHeartbeatRe
 	g.finish(now)
 }
 
-// noteShutdown records the first member that asks the whole application to shut down. All members
-// are then told to stop, until the group is empty.
-func (g *Group) noteShutdown(r coordinator.StreamsHeartbeatRequest) {
+// recordShutdownRequest records the first member that asks the whole application to shut down. All
+// members are then told to stop, until the group is empty.
+func (g *Group) recordShutdownRequest(r coordinator.StreamsHeartbeatRequest) {
 	if r.Shutdown && g.shutdownBy == "" {
 		const longest = 256 // the ID becomes part of a status
 		g.shutdownBy = strings.ToValidUTF8(r.MemberID[:min(len(r.MemberID), longest)], "?")

@@ -35,8 +35,8 @@ type member struct {
 	target sticky.Assignment // the tasks that the assignor wants it to have
 }
 
-// text is the length of all strings in a profile.
-func (p *profile) text() int {
+// textSize is the length of all strings in a profile.
+func (p *profile) textSize() int {
 	n := p.TextSize() + len(p.process) + len(p.endpoint.Host)
 	for _, tag := range p.tags {
 		n += len(tag.Key) + len(tag.Value)
@@ -53,7 +53,7 @@ func (p *profile) text() int {
 func (p *profile) pairs() int { return len(p.tags) + len(p.offsets) + len(p.endOffsets) }
 
 // size returns the member's estimated memory in bytes, without its tasks.
-func (p *profile) size() int64 { return int64(memberBytes + p.pairs()*pairBytes + p.text()) }
+func (p *profile) size() int64 { return int64(memberBytes + p.pairs()*pairBytes + p.textSize()) }
 
 // dropOffsets removes the task offsets, and returns the memory that they took.
 func (p *profile) dropOffsets() int64 {
@@ -75,9 +75,9 @@ func (p *profile) tag(key string) (value string, ok bool) {
 	return p.tags[i].Value, true
 }
 
-// put gives m a new profile, or adds a member if m is nil. It returns the member, and
+// putMember gives m a new profile, or adds a member if m is nil. It returns the member, and
 // why the group needs a new assignment, if it does.
-func (g *Group) put(m *member, p profile) (_ *member, reason string) {
+func (g *Group) putMember(m *member, p profile) (_ *member, reason string) {
 	switch {
 	case m == nil:
 		m, reason = &member{held: map[task]holding{}}, "a member joined"
@@ -87,7 +87,7 @@ func (g *Group) put(m *member, p profile) (_ *member, reason string) {
 		return m, ""
 	default:
 		if m.ID != p.ID {
-			g.restart(m, coordinator.JoinEpoch)
+			g.resetStaticMember(m, coordinator.JoinEpoch)
 		}
 		if m.process != p.process || m.Rack != p.Rack || m.topologyEpoch != p.topologyEpoch || !slices.Equal(m.tags, p.tags) {
 			reason = "a member's metadata changed"
@@ -95,11 +95,11 @@ func (g *Group) put(m *member, p profile) (_ *member, reason string) {
 		if m.endpoint != p.endpoint {
 			g.endpointsChanged()
 		}
-		g.unlist(m)
+		g.removeFromRoster(m)
 	}
 	moved := m.process != p.process
 	m.profile = p
-	g.enlist(m)
+	g.addToRoster(m)
 	if moved {
 		g.dropShared(m)
 	}
@@ -109,7 +109,7 @@ func (g *Group) put(m *member, p profile) (_ *member, reason string) {
 
 // remove ends a membership and frees the member's tasks.
 func (g *Group) remove(m *member) {
-	g.unlist(m)
+	g.removeFromRoster(m)
 	g.Move(&m.Member, coordinator.LeaveEpoch, machine.Settled)
 	for t := range m.held {
 		g.hold(m, t, holding{})
@@ -119,19 +119,20 @@ func (g *Group) remove(m *member) {
 	}
 }
 
-// enlist adds a member to the member list and to the group's totals. unlist reverses that.
-func (g *Group) enlist(m *member) {
+// addToRoster adds a member to the member list and to the group's totals. removeFromRoster reverses
+// that.
+func (g *Group) addToRoster(m *member) {
 	g.Enlist(m)
-	g.count(m, 1)
+	g.addToTotals(m, 1)
 }
 
-func (g *Group) unlist(m *member) {
+func (g *Group) removeFromRoster(m *member) {
 	g.Unlist(m)
-	g.count(m, -1)
+	g.addToTotals(m, -1)
 }
 
-// count adds a profile to the group's sums (n = 1) or subtracts it (n = −1).
-func (g *Group) count(m *member, n int) {
+// addToTotals adds a profile to the group's sums (n = 1) or subtracts it (n = −1).
+func (g *Group) addToTotals(m *member, n int) {
 	g.Bytes += int64(n) * m.size()
 	g.roster += int64(n) * m.rosterSize()
 	if m.hasEndpoint() {

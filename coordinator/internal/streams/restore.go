@@ -29,7 +29,7 @@ func Restore(id string, env machine.Env, from *codec.Reader, now time.Time) *Gro
 	g.plan = newPlan(t, topics, int(r.Number(math.MaxUint8)), r.Strings())
 	g.shutdownBy = r.Text()
 	r.Each(func() { g.restoreMember(r, now) })
-	g.chargePlan(max(g.plan.bytes, int64(len(g.holders))*taskBytes))
+	g.setPlanBytes(max(g.plan.bytes, int64(len(g.holders))*taskBytes))
 	// The endpoint epoch is not saved. Derive it from the clock, so that it almost certainly
 	// differs from the value that members have, and they all fetch the endpoints again.
 	g.endpointEpoch = int32(now.UnixMilli() & math.MaxInt32) // #nosec G115 -- masked
@@ -55,7 +55,7 @@ func (g *Group) restoreMember(r reader, now time.Time) {
 		g.hold(m, t, h)
 	}
 	g.Resume(r.Reader, m, now)
-	g.enlist(m)
+	g.addToRoster(m)
 }
 
 // reader adds methods for the types in a streams snapshot to a codec.Reader.

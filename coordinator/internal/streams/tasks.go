@@ -69,10 +69,10 @@ func (g *Group) dropShared(m *member) {
 	}
 }
 
-// restart resets a static member whose client process has stopped or been replaced. The old process
-// can no longer confirm a revocation, so the tasks being revoked are freed. The member keeps the
-// rest of its assignment, and gets the given epoch.
-func (g *Group) restart(m *member, epoch int32) {
+// resetStaticMember resets a static member whose client process has stopped or been replaced. The
+// old process can no longer confirm a revocation, so the tasks being revoked are freed. The member
+// keeps the rest of its assignment, and gets the given epoch.
+func (g *Group) resetStaticMember(m *member, epoch int32) {
 	for t, h := range m.held {
 		g.hold(m, t, holding{assigned: h.assigned, epoch: g.FirstEpoch})
 	}
@@ -105,23 +105,23 @@ func (m *member) assignment() (a sticky.Assignment) {
 	return a
 }
 
-// claim is a task that a member says it runs.
-type claim struct {
+// ownedTask is a task that a member says it runs.
+type ownedTask struct {
 	task
 	role role
 }
 
-// claims is the set of tasks that a heartbeat reports as running. It is nil if the heartbeat did
+// ownedTaskSet is the set of tasks that a heartbeat reports as running. It is nil if the heartbeat did
 // not include them.
-type claims map[claim]bool
+type ownedTaskSet map[ownedTask]bool
 
-// claimsOf looks up the tasks of a request. A warm-up task counts as a standby task, and
+// ownedTasksOf looks up the tasks of a request. A warm-up task counts as a standby task, and
 // an unknown subtopology has the index −1.
-func (g *Group) claimsOf(owned *coordinator.TaskAssignment) claims {
+func (g *Group) ownedTasksOf(owned *coordinator.TaskAssignment) ownedTaskSet {
 	if owned == nil {
 		return nil
 	}
-	c := claims{}
+	c := ownedTaskSet{}
 	add := func(r role, lists []coordinator.Tasks) {
 		for _, list := range lists {
 			i, ok := g.plan.topology.Index(list.Subtopology)
@@ -129,7 +129,7 @@ func (g *Group) claimsOf(owned *coordinator.TaskAssignment) claims {
 				i = -1
 			}
 			for _, partition := range list.Partitions {
-				c[claim{task{Subtopology: i, Partition: partition}, r}] = true
+				c[ownedTask{task{Subtopology: i, Partition: partition}, r}] = true
 			}
 		}
 	}
@@ -141,11 +141,11 @@ func (g *Group) claimsOf(owned *coordinator.TaskAssignment) claims {
 
 // mayInclude reports whether the member may still run t in role r. If it reported no tasks, that
 // must be assumed.
-func (c claims) mayInclude(t task, r role) bool { return c == nil || c[claim{t, r}] }
+func (c ownedTaskSet) mayInclude(t task, r role) bool { return c == nil || c[ownedTask{t, r}] }
 
 // within reports whether m reported its tasks, and holds each of them in the reported role. A task
 // that is reported as standby but has since been made active is also accepted.
-func (c claims) within(m *member) bool {
+func (c ownedTaskSet) within(m *member) bool {
 	for claimed := range c {
 		if h := m.held[claimed.task]; !h.has(claimed.role) && !h.has(active) {
 			return false
@@ -155,14 +155,14 @@ func (c claims) within(m *member) bool {
 }
 
 // differ reports whether m reported its tasks, and they differ from its assignment.
-func (c claims) differ(m *member) bool {
+func (c ownedTaskSet) differ(m *member) bool {
 	if c == nil {
 		return false
 	}
 	n := 0
 	for t, h := range m.held {
 		if h.assigned != none {
-			if n++; !c[claim{t, h.assigned}] {
+			if n++; !c[ownedTask{t, h.assigned}] {
 				return true
 			}
 		}
@@ -174,7 +174,7 @@ func (c claims) differ(m *member) bool {
 type holdings struct {
 	g     *Group
 	m     *member
-	owned claims
+	owned ownedTaskSet
 }
 
 // Confirm frees the tasks that the member was told to revoke, and returns true, once the member no

@@ -28,13 +28,13 @@ func (h *Host) advance(ctx context.Context, e *entry, next *state.State) transac
 	}
 	h.install(e, next)
 	e.saved, e.input, e.limited = saveRequired, e.input.after(next), false
-	return h.settle(ctx, e)
+	return h.finishPending(ctx, e)
 }
 
-// settle finishes an entry's outstanding work. It saves the state if that is required, and then
+// finishPending finishes an entry's outstanding work. It saves the state if that is required, and then
 // tries to complete a decided transaction. It returns an error code only if the save fails; a
 // failed completion is retried in the background.
-func (h *Host) settle(ctx context.Context, e *entry) transaction.Code {
+func (h *Host) finishPending(ctx context.Context, e *entry) transaction.Code {
 	if e.saved == saveRequired {
 		if err := h.save(ctx, e); err != nil {
 			return h.unavailable(ctx, e, err)

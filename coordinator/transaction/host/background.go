@@ -56,7 +56,7 @@ func (h *Host) runTask(id string) {
 // tick finishes a locked entry's outstanding writes, and applies its timeout or expiry. It
 // reports whether all of that succeeded.
 func (h *Host) tick(ctx context.Context, e *entry) bool {
-	if h.settle(ctx, e) != transaction.None {
+	if h.finishPending(ctx, e) != transaction.None {
 		return false
 	}
 	if s := e.state.Load(); s != nil && !s.Prepared() && !time.Now().Before(h.deadline(e, s)) {

@@ -61,12 +61,12 @@ type Host struct {
 	// mayHaveOrphans is set from TakeOver until all partitions have been searched for orphans:
 	// transactions that are open in a partition but unknown to the coordinator. See repair.go.
 	mayHaveOrphans atomic.Bool
-	// expiredEarly counts the IDs that makeRoom has removed.
+	// expiredEarly counts the IDs that evictIdle has removed.
 	expiredEarly atomic.Uint64
 	// started is when the states were loaded. It is set before loaded.
 	started time.Time
-	// unchecked is set while loaded states have not been compared with the partitions' epochs.
-	unchecked bool
+	// epochsUnchecked is set while loaded states have not been compared with the partitions' epochs.
+	epochsUnchecked bool
 
 	tasks   *tasks.Group
 	ctx     context.Context // of the tasks
@@ -146,8 +146,8 @@ func (h *Host) retryRecovery(err error) {
 	}
 }
 
-// recover loads the states, unless that is done, and ends orphaned transactions. A
-// partition that cannot take its marker does not keep the others from being served.
+// recover loads the states, unless that is done, and ends orphaned transactions. A partition whose
+// marker cannot be written does not keep the others from being served.
 func (h *Host) recover(ctx context.Context) error {
 	if !h.loaded.Load() {
 		if err := h.load(ctx); err != nil {
@@ -175,8 +175,9 @@ func (h *Host) load(ctx context.Context) error {
 			states[id] = s
 		}
 	}
-	h.started, h.unchecked = time.Now(), len(states) > 0
-	// The table takes the order of installation as the order of last use.
+	h.started, h.epochsUnchecked = time.Now(), len(states) > 0
+	// Install the states oldest first, because the table evicts idle IDs in the order in which they
+	// were added.
 	byUse := func(a, b string) int { return states[a].Updated.Compare(states[b].Updated) }
 	for _, id := range slices.SortedFunc(maps.Keys(states), byUse) {
 		s := states[id]
@@ -184,7 +185,7 @@ func (h *Host) load(ctx context.Context) error {
 		h.install(e, s)
 		h.resumeTimeout(e, s)
 		h.pending.markLoaded(id, s)
-		e.input = loadedInputAge(s)
+		e.input = loadedInputStatus(s)
 		h.release(e)
 	}
 	return nil

@@ -73,14 +73,14 @@ func lockFirst(ids *list.List, qualifies func(idleSince time.Time) bool) *entry 
 	return nil
 }
 
-// makeRoom expires idle IDs until the new ID of a locked entry is within MaxIDs. Some
+// evictIdle expires idle IDs until the new ID of a locked entry is within MaxIDs. Some
 // applications, such as Flink, take a new ID for each transaction, and would otherwise block all
 // new applications until their IDs expire.
 //
 // A completed ID stays for MaxTimeout, because its producer may still repeat the commit.
-func (h *Host) makeRoom(ctx context.Context, e *entry) transaction.Code {
+func (h *Host) evictIdle(ctx context.Context, e *entry) transaction.Code {
 	for {
-		oldest, full := h.table.lockExpendable(time.Now().Add(-h.cfg.MaxTimeout))
+		oldest, full := h.table.lockEvictable(time.Now().Add(-h.cfg.MaxTimeout))
 		switch {
 		case !full:
 			return transaction.None

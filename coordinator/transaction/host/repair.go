@@ -21,28 +21,28 @@ import (
 // on another server can do so while the host is running.
 func (h *Host) repair() {
 	for h.ctx.Err() == nil {
-		if h.unchecked {
-			err := h.retireOutdated()
-			h.unchecked = err != nil
-			h.warnOfRepair(err)
+		if h.epochsUnchecked {
+			err := h.removeOutdatedIDs()
+			h.epochsUnchecked = err != nil
+			h.logRepairError(err)
 		}
 		if backoff.Sleep(h.ctx, repairInterval) == nil {
-			h.warnOfRepair(h.attemptRecovery())
+			h.logRepairError(h.attemptRecovery())
 		}
 	}
 }
 
-func (h *Host) warnOfRepair(err error) {
+func (h *Host) logRepairError(err error) {
 	if err != nil && h.ctx.Err() == nil {
 		h.log.Warn("cannot compare the partitions with the transaction states; retrying", zap.Error(err))
 	}
 }
 
-// retireOutdated removes the IDs whose producer has a higher epoch in a partition. A state
+// removeOutdatedIDs removes the IDs whose producer has a higher epoch in a partition. A state
 // is saved before its epoch is used, so such a state has lost writes. The partition would
 // fence every new producer of the ID until the epoch had caught up. Once the ID is removed,
 // its next producer gets a new producer ID.
-func (h *Host) retireOutdated() error {
+func (h *Host) removeOutdatedIDs() error {
 	epochs, err := h.store.HighestEpochs(h.ctx)
 	if err != nil {
 		return fmt.Errorf("list producer epochs: %w", err)
@@ -50,15 +50,15 @@ func (h *Host) retireOutdated() error {
 	var errs []error
 	for _, e := range h.table.all() {
 		if s := e.state.Load(); s != nil && s.Producer.Epoch < epochs[s.Producer.ID] {
-			errs = append(errs, h.retire(e.id, s.Producer))
+			errs = append(errs, h.removeID(e.id, s.Producer))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// retire removes a transactional ID, after aborting its open transaction, unless the ID has been
+// removeID removes a transactional ID, after aborting its open transaction, unless the ID has been
 // given another producer ID in the meantime.
-func (h *Host) retire(id string, outdated transaction.Producer) error {
+func (h *Host) removeID(id string, outdated transaction.Producer) error {
 	code := h.serve(h.ctx, id, func(ctx context.Context, e *entry) transaction.Code {
 		for s := e.state.Load(); s != nil && s.Producer.ID == outdated.ID; s = e.state.Load() {
 			if s.Prepared() {

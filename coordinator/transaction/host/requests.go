@@ -23,7 +23,7 @@ func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction
 	producer := transaction.NoProducer()
 	code := h.serve(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
 		if e.state.Load() == nil {
-			if code := h.makeRoom(ctx, e); code != transaction.None {
+			if code := h.evictIdle(ctx, e); code != transaction.None {
 				return code
 			}
 		}
@@ -114,7 +114,7 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 		if e.state.Load() != next {
 			h.pending.replace(e.id, next, s)
 		} else {
-			e.input = inputCurrent
+			e.input = inputAfterRestart
 		}
 		return code
 	})
@@ -237,7 +237,7 @@ func (h *Host) serve(ctx context.Context, id string, request func(context.Contex
 		return transaction.ConcurrentTransactions
 	}
 	defer h.release(e)
-	if code := h.settle(ctx, e); code != transaction.None {
+	if code := h.finishPending(ctx, e); code != transaction.None {
 		return code
 	}
 	return request(ctx, e)

@@ -9,44 +9,56 @@ import (
 )
 
 // This file protects exactly-once processing when the gateway restarts and loses its groups, as it
-// does with the memory group coordinator. Transactions survive the restart, but the partitions of a
-// group may be given to a new consumer while a transactional producer still works on records that
-// the old consumer read (its "input"). If both committed, those records would be processed twice,
-// so offsets for such input are refused.
-
-// inputAge records whether a producer may hold input that was consumed before the host started. The
-// usual membership check cannot detect that: the producer may name no consumer, or one that has
-// since rejoined.
+// does with the memory group coordinator.
 //
-// Offsets that were pending before the restart may commit. They passed the membership check then,
-// and consumers that require stable offsets have been waiting for them since.
-type inputAge int8
+// A consume-transform-produce application reads records (its "input"), writes results in a
+// transaction, and commits the input's offsets in that same transaction. Suppose that:
+//
+//  1. Instance A reads offsets 0 to 9 of a partition, and begins a transaction.
+//  2. The gateway restarts. The transaction survives, but the group does not.
+//  3. Instance B joins the new group, is assigned the partition, and also reads offsets 0 to 9.
+//
+// If both transactions committed, those records would be processed twice. So TxnOffsetCommit is
+// rejected if its producer may have read its input before the restart.
+
+// inputStatus records whether a producer may be working on records that were read before the
+// restart. The usual check of the group's generation cannot detect that: TxnOffsetCommit may name
+// no group member, or one that has since rejoined.
+//
+// Offsets that TxnOffsetCommit added before the restart (which are "pending" until the transaction
+// ends) may still commit. They passed the generation check then, and consumers that require stable
+// offsets (KIP-447) have been waiting for them since.
+type inputStatus int8
 
 const (
-	// inputCurrent means that the producer has been initialized, has aborted or has had offsets
-	// accepted since the start. An application rewinds its consumer after an abort.
-	inputCurrent inputAge = iota
-	// inputUnknown means that the producer is from before the start, but its transaction is not.
-	// Clients begin a transaction without telling the coordinator, so its input may still be old.
+	// inputAfterRestart means that the input is safe. Since the restart, the producer has been
+	// initialized, has had offsets accepted, or has aborted, after which an application rewinds its
+	// consumer and reads again.
+	inputAfterRestart inputStatus = iota
+	// inputUnknown means that the producer was initialized before the restart, but had no open
+	// transaction then. Its input may still predate the restart, because clients begin a
+	// transaction without telling the coordinator.
 	inputUnknown
-	// inputOld means that the ongoing transaction was open at the start.
-	inputOld
+	// inputBeforeRestart means that the ongoing transaction was already open at the restart.
+	inputBeforeRestart
 )
 
-// loadedInputAge returns the age for a state that was loaded from the store.
-func loadedInputAge(s *state.State) inputAge {
+// loadedInputStatus returns the status for a transaction state that was loaded from the store.
+func loadedInputStatus(s *state.State) inputStatus {
 	if s.Phase == transaction.Ongoing {
-		return inputOld
+		return inputBeforeRestart
 	}
 	return inputUnknown
 }
 
-// after returns the age that follows a when the transactional ID moves to the state next.
-func (a inputAge) after(next *state.State) inputAge {
+// after returns the new status when the transactional ID moves to the state next, which is nil if
+// the ID is removed.
+func (a inputStatus) after(next *state.State) inputStatus {
 	switch {
 	case next == nil, next.Phase == transaction.Empty, next.Phase == transaction.PrepareAbort:
-		return inputCurrent
+		return inputAfterRestart
 	case next.Phase == transaction.PrepareCommit:
+		// The old transaction is over, but the application may have buffered more old input.
 		return min(a, inputUnknown)
 	}
 	return a
@@ -57,17 +69,20 @@ func (a inputAge) after(next *state.State) inputAge {
 // partitions. The entry must be locked.
 func (h *Host) checkInput(e *entry, r transaction.OffsetsRequest, committed map[transaction.Partition]state.Committed) error {
 	switch {
-	case !r.VolatileGroup:
+	case !r.VolatileGroup: // the group survives restarts
 		return nil
-	case e.input == inputOld:
+	case e.input == inputBeforeRestart:
 		return errors.New("the transaction was open when the gateway restarted and lost its groups")
 	case e.input == inputUnknown && time.Since(h.started) < h.cfg.MaxTimeout:
 		return errors.New("the producer may have begun the transaction before the gateway restarted and lost its groups")
 	}
-	// Look for evidence of a second consumer. A producer whose input has an unknown age has sent no
-	// offsets since the start, so any pending or newly committed offset is another producer's. A
-	// producer with current input conflicts only with offsets that have been pending since before
-	// the start: its consumer did not wait for them, unless it requires stable offsets.
+	// Reject the offsets if another consumer has evidently read the same partition:
+	//
+	//   - With inputUnknown, this producer has sent no offsets since the restart. So any offset that is
+	//     pending, or was committed since then, is another producer's.
+	//   - With inputAfterRestart, only offsets that have been pending since before the restart
+	//     conflict. This producer's consumer may have read the same records, unless it requires
+	//     stable offsets.
 	unknown := e.input == inputUnknown
 	pending := h.pending.partitions(r.Group, !unknown)
 	for _, o := range r.Offsets {

@@ -41,7 +41,7 @@ type entry struct {
 	lock    chan struct{}
 	saved   saveStatus
 	counted usage // what the entry currently contributes to table.total
-	input   inputAge
+	input   inputStatus
 	// limited is set if a limit has refused a request since the state last changed.
 	limited bool
 	timer   *time.Timer
@@ -189,9 +189,9 @@ func (t *table) count(e *entry, s *state.State) {
 	t.idle.update(e, s)
 }
 
-// lockExpendable reports whether the table has reached transactions.max_ids. If so, it also locks
+// lockEvictable reports whether the table has reached transactions.max_ids. If so, it also locks
 // and returns the idle entry that should expire first, if any; see [idleIDs.lockOldest].
-func (t *table) lockExpendable(usedBefore time.Time) (oldest *entry, full bool) {
+func (t *table) lockEvictable(usedBefore time.Time) (oldest *entry, full bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.total.ids < t.cfg.MaxIDs {

@@ -113,7 +113,7 @@ func (p *partition) store(b *record.Batch, now int64) error {
 	}
 	// With Config.Sync, readers see the batch only after its sync; see runSync.
 	if !p.syncWrites {
-		g.show(g.size, g.maxTime)
+		g.makeVisible(g.size, g.maxTime)
 		p.end = g.next
 		p.watchers.Wake()
 	}
@@ -189,13 +189,13 @@ func (p *partition) roll(now int64) (*segment, error) {
 			return nil, err
 		}
 	}
-	if !p.topic.made.Load() {
+	if !p.topic.dirCreated.Load() {
 		if err := p.topic.makeDir(p.fs, p.syncWrites); err != nil {
 			return nil, err
 		}
 	}
 	g := &segment{
-		base: p.next, next: p.next, created: now, maxTime: -1, shownTime: -1,
+		base: p.next, next: p.next, created: now, maxTime: -1, visibleMaxTime: -1,
 		name: p.fs.PathJoin(p.topic.dir, segmentFile(p.index, p.next, 0)),
 	}
 	// If a step below fails, the new file may remain. The old segment must then get no more
@@ -224,7 +224,7 @@ func (p *partition) roll(now int64) (*segment, error) {
 			p.files.drop(&old.slot)
 			p.segments = slices.Clone(p.segments[:len(p.segments)-1])
 		} else if !p.syncWrites {
-			p.checkpoints.sealed(p, old)
+			p.checkpoints.queueSync(p, old)
 		}
 	}
 	p.segments = append(p.segments, g)

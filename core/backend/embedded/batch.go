@@ -42,11 +42,11 @@ func (b *batch) clear(from, to []byte) {
 	n := 0
 	err := b.meta.scanRange(from, to, func(key, _ []byte) error {
 		if n++; n > clearMax {
-			return errEnough
+			return errStopScan
 		}
 		return b.changes.Delete(key, nil)
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStopScan) {
 		err = b.changes.DeleteRange(from, to, nil)
 	}
 	b.err = cmp.Or(b.err, err)

@@ -64,7 +64,7 @@ func (p *partition) state(synced bool) partitionState {
 	if g := p.last(); g != nil && !g.sealed {
 		v.active, v.size, v.maxTime, v.created = g.base, g.size, g.maxTime, g.created
 		if p.syncWrites {
-			v.next, v.size, v.maxTime = p.end, g.visible, g.shownTime
+			v.next, v.size, v.maxTime = p.end, g.visible, g.visibleMaxTime
 		}
 	}
 	// Recovery, including that of earlier releases, does not reread a sealed segment that begins

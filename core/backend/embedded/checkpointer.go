@@ -39,9 +39,9 @@ type checkpointer struct {
 
 	unsaved atomic.Int64 // bytes appended since the last checkpoint
 
-	mu      sync.Mutex
-	dirty   []*partition // changed since their last checkpoint
-	sealing []fullSegment
+	mu       sync.Mutex
+	dirty    []*partition // changed since their last checkpoint
+	unsynced []fullSegment
 }
 
 // fullSegment is a sealed segment that is waiting to be synced.
@@ -101,10 +101,10 @@ func (c *checkpointer) save(ps []*partition, synced bool) error {
 	return b.commit(how)
 }
 
-// sealed queues a full segment to be synced in the background.
-func (c *checkpointer) sealed(p *partition, g *segment) {
+// queueSync queues a full segment to be synced in the background.
+func (c *checkpointer) queueSync(p *partition, g *segment) {
 	c.mu.Lock()
-	c.sealing = append(c.sealing, fullSegment{p: p, g: g})
+	c.unsynced = append(c.unsynced, fullSegment{p: p, g: g})
 	c.mu.Unlock()
 	c.wake.Wake()
 }
@@ -113,8 +113,8 @@ func (c *checkpointer) sealed(p *partition, g *segment) {
 // rescan them. After any error but a failed fsync, the next call tries again.
 func (c *checkpointer) syncFullSegments() {
 	c.mu.Lock()
-	list := c.sealing
-	c.sealing = nil
+	list := c.unsynced
+	c.unsynced = nil
 	c.mu.Unlock()
 	var again []fullSegment
 	waiting := map[*partition]bool{}
@@ -125,7 +125,7 @@ func (c *checkpointer) syncFullSegments() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.sealing = append(again, c.sealing...)
+	c.unsynced = append(again, c.unsynced...)
 }
 
 // syncFullSegment syncs one segment, and reports whether that has to be
@@ -142,7 +142,7 @@ func (c *checkpointer) syncFullSegment(f *fullSegment) (retry bool) {
 	if f.synced && f.p.durable >= f.g.base {
 		f.p.durable = max(f.p.durable, f.g.next)
 	}
-	obsolete := f.p.gone || f.p.belowStart(f.g) || errors.Is(err, errGone)
+	obsolete := f.p.closed || f.p.belowStart(f.g) || errors.Is(err, errSegmentDeleted)
 	f.p.mu.Unlock()
 	if err == nil || obsolete {
 		return false
@@ -150,7 +150,7 @@ func (c *checkpointer) syncFullSegment(f *fullSegment) (retry bool) {
 	retry = !errors.Is(err, errFsync)
 	if !retry || !f.logged {
 		f.logged = true
-		c.dir.log.Warn("cannot sync a full segment to disk", zap.String("file", f.g.name), zap.Bool("will_retry", retry), cause(err))
+		c.dir.log.Warn("cannot sync a full segment to disk", zap.String("file", f.g.name), zap.Bool("will_retry", retry), errorField(err))
 	}
 	return retry
 }
@@ -164,7 +164,7 @@ func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
 	offline := false
 	for _, t := range topics {
 		for _, p := range *t.partitions.Load() {
-			offline = offline || p.fault != nil
+			offline = offline || p.failure != nil
 			if p.unsynced || p.dirty {
 				ps = append(ps, p)
 				dirs[t.dir] = len(p.segments) > 0 || dirs[t.dir]
@@ -176,14 +176,14 @@ func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
 	for _, p := range ps {
 		for _, g := range p.segments {
 			// With storage.sync, a segment has invisible records if it could not be opened for its sync.
-			if p.fault == nil && (g.next > p.durable && !c.syncWrites || g.visible < g.size) {
+			if p.failure == nil && (g.next > p.durable && !c.syncWrites || g.visible < g.size) {
 				work.Go(func() error { return c.files.sync(g) })
 			}
 		}
 	}
 	dirs[c.dir.fs.PathJoin(c.dir.path, topicsDir)] = true
-	for dir, made := range dirs {
-		if made && !c.syncWrites {
+	for dir, hasFiles := range dirs {
+		if hasFiles && !c.syncWrites {
 			work.Go(func() error { return syncDir(c.dir.fs, dir) })
 		}
 	}
@@ -195,5 +195,5 @@ func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
 	if err := c.save(ps, true); err != nil || offline {
 		return err // the files of an offline partition need recovery
 	}
-	return c.meta.noteRun(run{Boot: bootID(), Clean: true})
+	return c.meta.saveProcess(processRecord{Boot: bootID(), Clean: true})
 }

@@ -17,7 +17,7 @@ import (
 // copying of the metadata and of the files. If the named file is missing, another generation is
 // used as a substitute, even one that is marked for deletion. The oldest is preferred, because it
 // is certain to be complete.
-func (f *found) chooseFiles() {
+func (f *storedPartition) chooseFiles() {
 	slices.SortFunc(f.present, func(a, b segmentID) int {
 		return cmp.Or(cmp.Compare(a.base, b.base), cmp.Compare(a.generation, b.generation))
 	})
@@ -26,7 +26,7 @@ func (f *found) chooseFiles() {
 	for _, id := range f.present {
 		exists[id.base] = exists[id.base] || id.generation == f.compacted[id.base] && !f.obsolete[id]
 	}
-	missing := slices.DeleteFunc(f.named(), func(base int64) bool { return exists[base] })
+	missing := slices.DeleteFunc(f.recordedBases(), func(base int64) bool { return exists[base] })
 	// needed reports whether a file begins within the offsets of a missing segment.
 	needed := func(id segmentID) bool {
 		return slices.ContainsFunc(missing, func(base int64) bool {
@@ -41,15 +41,15 @@ func (f *found) chooseFiles() {
 			exists[id.base], f.substitute[id.base], f.compacted[id.base] = true, true, id.generation
 			delete(f.obsolete, id)
 		case id.generation != f.compacted[id.base]:
-			f.p.dir.stray(f.file(id), "ignoring a segment file whose compaction generation does not match the metadata")
+			f.p.dir.reportStray(f.file(id), "ignoring a segment file whose compaction generation does not match the metadata")
 			continue
 		}
 		f.files = append(f.files, id.base)
 	}
 }
 
-// named returns the base offsets of the segments in the metadata, in order.
-func (f *found) named() []int64 {
+// recordedBases returns the base offsets of the segments in the metadata, in order.
+func (f *storedPartition) recordedBases() []int64 {
 	bases := slices.Collect(maps.Keys(f.sealed))
 	if f.state != nil && f.state.active >= 0 {
 		bases = append(bases, f.state.active)
@@ -58,9 +58,9 @@ func (f *found) named() []int64 {
 	return slices.Compact(bases)
 }
 
-func (f *found) file(id segmentID) string {
+func (f *storedPartition) file(id segmentID) string {
 	return f.p.fs.PathJoin(f.p.topic.dir, segmentFile(f.p.index, id.base, id.generation))
 }
 
 // path returns the file of the segment with a base offset.
-func (f *found) path(base int64) string { return f.file(segmentID{base, f.compacted[base]}) }
+func (f *storedPartition) path(base int64) string { return f.file(segmentID{base, f.compacted[base]}) }

@@ -33,8 +33,8 @@ type Compaction struct {
 }
 
 const (
-	leastCompactionInterval = 100 * time.Millisecond
-	leastCompactionMemory   = 64 << 10
+	minCompactionInterval = 100 * time.Millisecond
+	minCompactionMemory   = 64 << 10
 )
 
 func defaultCompaction() Compaction {
@@ -43,10 +43,10 @@ func defaultCompaction() Compaction {
 
 func (c Compaction) validate() error {
 	var faults []error
-	if c.Interval < leastCompactionInterval {
+	if c.Interval < minCompactionInterval {
 		faults = append(faults, errors.New("storage.compaction.interval: must be at least 100ms"))
 	}
-	if c.Memory < leastCompactionMemory {
+	if c.Memory < minCompactionMemory {
 		faults = append(faults, errors.New("storage.compaction.memory: must be at least 65536"))
 	}
 	if c.Rate < 0 {
@@ -109,13 +109,13 @@ func (c *compactor) round(ctx context.Context) {
 // round, and logged at most once a minute.
 func (c *compactor) handleError(p *partition, err error) {
 	switch {
-	case err == nil, errors.Is(p.checkUsable(), backend.ErrUnknownTopic), errors.Is(err, context.Canceled), errors.Is(err, errGone):
+	case err == nil, errors.Is(p.checkUsable(), backend.ErrUnknownTopic), errors.Is(err, context.Canceled), errors.Is(err, errSegmentDeleted):
 	case invalid(err), errors.Is(err, record.ErrInvalid):
 		p.uncompactable = true
-		p.logger().Error("compaction disabled for partition: corrupt or invalid batch; reads continue", cause(err))
+		p.logger().Error("compaction disabled for partition: corrupt or invalid batch; reads continue", errorField(err))
 	case time.Since(c.loggedAt) >= time.Minute:
 		c.loggedAt = time.Now()
-		p.logger().Warn("compaction failed; will retry", cause(err))
+		p.logger().Warn("compaction failed; will retry", errorField(err))
 	}
 }
 

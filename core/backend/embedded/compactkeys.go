@@ -24,7 +24,7 @@ func (c *rewriter) index(ctx context.Context) error {
 		if g.next <= c.from {
 			continue
 		}
-		err := c.each(ctx, g, func(b record.Batch, _ bool) error { return c.indexBatch(ctx, b) })
+		err := c.eachBatch(ctx, g, func(b record.Batch, _ bool) error { return c.indexBatch(ctx, b) })
 		if errors.Is(err, errPassEnded) {
 			return nil
 		}

@@ -26,7 +26,7 @@ type segmentReplacer struct {
 // base offset of the first one, and the next generation number.
 func (r *segmentReplacer) successor(p *partition, group []*segment) *segment {
 	first, last := group[0], group[len(group)-1]
-	g := &segment{base: first.base, generation: first.generation + 1, next: first.base, maxTime: -1, shownTime: -1, created: last.created}
+	g := &segment{base: first.base, generation: first.generation + 1, next: first.base, maxTime: -1, visibleMaxTime: -1, created: last.created}
 	g.name = r.fs.PathJoin(p.topic.dir, segmentFile(p.index, g.base, g.generation))
 	return g
 }
@@ -68,13 +68,13 @@ func (r *segmentReplacer) write(p *partition, g *segment, fill func(io.Writer) e
 	return errors.Join(w.Flush(), file.Sync(), file.Close(), syncTopicDir(r.fs, p.topic.dir))
 }
 
-// change durably commits what fn adds to a batch. It returns errGone if the
+// change durably commits what fn adds to a batch. It returns errSegmentDeleted if the
 // topic has been deleted.
 func (r *segmentReplacer) change(p *partition, fn func(*batch)) error {
 	r.topics.committing.RLock() // no key may outlive the topic
 	defer r.topics.committing.RUnlock()
 	if _, err := r.topics.get(p.topic.id); err != nil {
-		return errGone
+		return errSegmentDeleted
 	}
 	b := r.meta.batch()
 	fn(b)
@@ -88,12 +88,12 @@ func (r *segmentReplacer) remove(p *partition, old ...*segment) {
 		markers[g.name] = droppedKey(p.topic.id, p.index, g.base, g.generation)
 	}
 	if err := r.remover.removeDropped(markers); err != nil {
-		p.logger().Warn("cannot delete segment files replaced by compaction; will retry at the next start", cause(err))
+		p.logger().Warn("cannot delete segment files replaced by compaction; will retry at the next start", errorField(err))
 	}
 }
 
 // replace swaps a group for g, whose file has been synced. Reads in progress
-// finish on the old files. It returns errGone if the group is no longer part of
+// finish on the old files. It returns errSegmentDeleted if the group is no longer part of
 // the log.
 func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) error {
 	r.checkpoints.saving.Lock() // keeps retention and topic deletion from removing segments
@@ -102,9 +102,9 @@ func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) er
 	at := p.position(group)
 	p.mu.Unlock()
 	if at < 0 {
-		return errGone
+		return errSegmentDeleted
 	}
-	if err := r.change(p, func(b *batch) { r.exchange(p, b, group, g) }); err != nil {
+	if err := r.change(p, func(b *batch) { r.swapMetadata(p, b, group, g) }); err != nil {
 		return err
 	}
 	p.w.Lock() // appends read the segment list too
@@ -130,9 +130,9 @@ func (p *partition) position(group []*segment) int {
 	return at
 }
 
-// exchange adds the metadata of the new segment to a batch, deletes that of the
+// swapMetadata adds the metadata of the new segment to a batch, deletes that of the
 // old segments, and marks their files for deletion.
-func (r *segmentReplacer) exchange(p *partition, b *batch, group []*segment, g *segment) {
+func (r *segmentReplacer) swapMetadata(p *partition, b *batch, group []*segment, g *segment) {
 	id, last := p.topic.id, group[len(group)-1]
 	b.clear(numberKey(keyIndex, id, p.index, g.base), numberKey(keyIndex, id, p.index, last.next))
 	for _, old := range group {
@@ -152,7 +152,7 @@ func (p *partition) swap(at int, group []*segment, g *segment) {
 		return
 	}
 	g.pending, g.sealed, g.stored = nil, true, true
-	g.show(g.size, g.maxTime)
+	g.makeVisible(g.size, g.maxTime)
 	last := group[len(group)-1]
 	// The new segment may be smaller than the group. Keep the byte positions in the log contiguous
 	// by moving the start of this segment and of all earlier ones.

@@ -47,11 +47,11 @@ type rewriter struct {
 // pass starts over.
 func (c *compactor) compact(ctx context.Context, d compactionPlan) error {
 	p := d.p
-	began, all := time.Now(), d.segments[len(d.segments)-1].next
+	began, end := time.Now(), d.segments[len(d.segments)-1].next
 	w := &rewriter{
 		compactionPlan: d, logStorage: c.logStorage, replacer: c.replacer, memory: c.limits.Memory,
 		now:      c.clock.ms(),
-		pass:     compaction.NewPass(d.from, all, c.keyLimit),
+		pass:     compaction.NewPass(d.from, end, c.keyLimit),
 		throttle: compaction.NewThrottle(c.limits.Rate),
 	}
 	var before, after int64
@@ -61,9 +61,9 @@ func (c *compactor) compact(ctx context.Context, d compactionPlan) error {
 	if err := w.index(ctx); err != nil {
 		return err
 	}
-	if w.pass.End() < all {
+	if w.pass.End() < end {
 		p.logger().Info("partition's record keys exceed storage.compaction.memory; compacting in several passes",
-			zap.Int64("from", w.from), zap.Int64("to", w.pass.End()), zap.Int64("of", all))
+			zap.Int64("from", w.from), zap.Int64("to", w.pass.End()), zap.Int64("of", end))
 	}
 	w.findAborted = w.stable.AbortFinder()
 	for rest := w.segments; len(rest) > 0 && rest[0].base < w.pass.End(); {
@@ -114,8 +114,8 @@ func (c *rewriter) prepare() error {
 	defer c.checkpoints.saving.Unlock()
 	p.w.Lock()
 	defer p.w.Unlock()
-	if p.gone {
-		return errGone
+	if p.closed {
+		return errSegmentDeleted
 	}
 	if err := p.loadProducers(); err != nil {
 		return err
@@ -123,7 +123,7 @@ func (c *rewriter) prepare() error {
 	c.producers = p.producers.lastBatches(c.now, c.producerExpiration)
 	b := c.meta.batch()
 	if !p.saveLocked(b, false) {
-		return errGone
+		return errSegmentDeleted
 	}
 	return b.commit(buffered)
 }
@@ -140,16 +140,16 @@ func (c *rewriter) group(rest []*segment) []*segment {
 	return rest
 }
 
-// each calls fn for the batches of a segment in order, after checking their
+// eachBatch calls fn for the batches of a segment in order, after checking their
 // CRCs.
-func (c *rewriter) each(ctx context.Context, g *segment, fn func(b record.Batch, last bool) error) error {
+func (c *rewriter) eachBatch(ctx context.Context, g *segment, fn func(b record.Batch, last bool) error) error {
 	h, err := c.files.acquire(&g.slot, g.name, false)
 	if err != nil {
 		return err
 	}
 	defer h.release()
-	in := &tail{in: h, length: g.size, buf: tailBuffers.Get().(*[]byte)}
-	defer in.done()
+	in := &batchReader{in: h, length: g.size, buf: readBuffers.Get().(*[]byte)}
+	defer in.release()
 	for pos := int64(0); pos < g.size; {
 		b, err := in.batch(pos)
 		if err != nil {
@@ -181,7 +181,7 @@ func (c *rewriter) rewrite(ctx context.Context, group []*segment) (*segment, err
 	return c.out, err
 }
 
-// checkSpace returns an error if the disk has no space for a copy of the group.
+// room returns an error if the disk has no space for a copy of the group.
 func (c *rewriter) checkSpace(group []*segment) error {
 	size := uint64(sizeOf(group))
 	usage, err := c.fs.GetDiskUsage(c.dir.path)
@@ -197,7 +197,7 @@ var errUnchanged = errors.New("compaction has removed nothing from the segment")
 func (c *rewriter) write(ctx context.Context, group []*segment, to io.Writer) error {
 	c.to = to
 	for i, g := range group {
-		err := c.each(ctx, g, func(b record.Batch, last bool) error {
+		err := c.eachBatch(ctx, g, func(b record.Batch, last bool) error {
 			return c.copy(ctx, b, last && i == len(group)-1)
 		})
 		if err != nil {

@@ -146,9 +146,9 @@ func (d *dataDir) report(p Problem) {
 	d.problems.all = append(d.problems.all, p)
 }
 
-// stray logs and reports a file or directory that is not part of the store. It
+// reportStray logs and reports a file or directory that is not part of the store. It
 // is left in place.
-func (d *dataDir) stray(path, message string) {
+func (d *dataDir) reportStray(path, message string) {
 	d.log.Warn(message, zap.String("path", path))
 	d.report(Problem{Path: path, Description: "it is not part of any topic's log", Action: "move it to " + quarantineDir, stray: true})
 }

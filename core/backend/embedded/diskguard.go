@@ -29,21 +29,21 @@ func (g *diskGuard) full() bool { return g.dir.space.full.Load() }
 // the metadata store has failed.
 func (g *diskGuard) room() error {
 	if g.full() {
-		return g.dir.space.below(metadataReserve)
+		return g.dir.space.errBelow(metadataReserve)
 	}
 	return g.meta.failure()
 }
 
-// roomForMetadata returns an error if offset commits, group states and entries such as ACLs must be
+// checkMetadataSpace returns an error if offset commits, group states and entries such as ACLs must be
 // rejected. These are accepted for longer than records, because records must leave metadataReserve
 // bytes free.
-func (g *diskGuard) roomForMetadata() error {
+func (g *diskGuard) checkMetadataSpace() error {
 	return cmp.Or(g.meta.failure(), g.dir.space.forMetadata())
 }
 
-// hurryIfFull wakes the background goroutine (maintainer) if the disk is full, so that it measures
+// wakeIfFull wakes the background goroutine (maintainer) if the disk is full, so that it measures
 // the free space and applies retention at once.
-func (g *diskGuard) hurryIfFull() {
+func (g *diskGuard) wakeIfFull() {
 	if g.full() {
 		g.wake.Wake()
 	}
@@ -65,7 +65,7 @@ func (g *diskGuard) writeError(err error) error {
 	if vfs.IsNoSpaceError(err) {
 		g.dir.space.setFull(true)
 	} else {
-		g.logged.Do(func() { g.dir.log.Error("disk write failed; the operation was rejected", cause(err)) })
+		g.logged.Do(func() { g.dir.log.Error("disk write failed; the operation was rejected", errorField(err)) })
 	}
 	return storageError(err)
 }

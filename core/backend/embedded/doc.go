@@ -38,7 +38,7 @@
 // # Structure
 //
 // Store only manages the life cycle and passes calls on; parts.go builds the rest, and no part
-// refers back to it. Locks are taken in this order: Store.life, topicAdmin.mu,
+// refers back to it. Locks are taken in this order: Store.lifecycle, topicAdmin.mu,
 // checkpointer.saving, topicTable.committing, and then a partition's w and mu.
 //
 //	metadata    meta, metaOpener, topicTable, topicAdmin, offsetStore, groupStore, entryStore

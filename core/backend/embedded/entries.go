@@ -31,7 +31,7 @@ func (e entryStore) change(kind string, changes map[string][]byte) error {
 	b := e.meta.batch()
 	for name, value := range changes {
 		if value != nil {
-			if err := e.disk.roomForMetadata(); err != nil {
+			if err := e.disk.checkMetadataSpace(); err != nil {
 				return err
 			}
 		}

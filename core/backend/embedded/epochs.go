@@ -214,7 +214,7 @@ func (p *partition) batchFrom(offset int64) (header, error) {
 			return header{base: bounds.End, last: bounds.End, epoch: p.topic.epoch.Load()}, err
 		}
 		h, err := p.headerAt(at.segment, at.pos)
-		if !errors.Is(err, errGone) {
+		if !errors.Is(err, errSegmentDeleted) {
 			return h, err
 		}
 	}

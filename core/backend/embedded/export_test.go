@@ -11,7 +11,7 @@ func (s *Store) whileUp(work func() error) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	return work()
 }
 

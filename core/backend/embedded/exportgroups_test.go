@@ -19,7 +19,7 @@ func (s *Store) Starts() (n int) {
 // any commit.
 func (s *Store) LimitOffsets(bytes int64) {
 	s.offsetBudget = newOffsetBudget(bytes)
-	s.offsets.room = s.offsetBudget
+	s.offsets.budget = s.offsetBudget
 }
 
 // OffsetBytes is the size of the committed offsets.

@@ -21,8 +21,8 @@ type failStopFS struct {
 	vfs.FS
 	// onError is called with a write error before Pebble sees the write succeed.
 	onError func(error)
-	// makeRoom tries to free disk space and reports whether it did.
-	makeRoom func() bool
+	// freeSpace tries to free disk space and reports whether it did.
+	freeSpace func() bool
 
 	// listed is the last successful result of List.
 	listed   atomic.Pointer[[]string]
@@ -32,8 +32,8 @@ type failStopFS struct {
 
 var errDetached = errors.New("the metadata store no longer writes to disk")
 
-func newFailStopFS(fs vfs.FS, onError func(error), makeRoom func() bool) *failStopFS {
-	return &failStopFS{FS: fs, onError: onError, makeRoom: makeRoom, memory: vfs.NewMem()}
+func newFailStopFS(fs vfs.FS, onError func(error), freeSpace func() bool) *failStopFS {
+	return &failStopFS{FS: fs, onError: onError, freeSpace: freeSpace, memory: vfs.NewMem()}
 }
 
 // try runs an operation that changes the disk. If the disk is full, it frees
@@ -43,14 +43,14 @@ func (fs *failStopFS) try(op func() error) error {
 		return errDetached
 	}
 	err := op()
-	if err != nil && vfs.IsNoSpaceError(err) && fs.makeRoom() {
+	if err != nil && vfs.IsNoSpaceError(err) && fs.freeSpace() {
 		err = op()
 	}
 	return err
 }
 
-// absorb detaches the file system if there is an error, and returns nil.
-func (fs *failStopFS) absorb(err error) error {
+// detachOnError detaches the file system if there is an error, and returns nil.
+func (fs *failStopFS) detachOnError(err error) error {
 	if err != nil && !errors.Is(err, errDetached) {
 		fs.onError(err)
 		fs.detached.Store(true)
@@ -62,7 +62,7 @@ func (fs *failStopFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, er
 	if strings.HasPrefix(fs.PathBase(name), "marker.") {
 		// Pebble creates a marker file to switch to a new manifest, without having synced the
 		// manifest's directory entry. Sync it now, so that the marker cannot point to a lost file.
-		_ = fs.absorb(fs.try(func() error { return syncDir(fs.FS, fs.PathDir(name)) }))
+		_ = fs.detachOnError(fs.try(func() error { return syncDir(fs.FS, fs.PathDir(name)) }))
 	}
 	return fs.create(name, c, func() (vfs.File, error) { return fs.FS.Create(name, c) })
 }
@@ -72,7 +72,7 @@ func (fs *failStopFS) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (
 }
 
 func (fs *failStopFS) create(name string, c vfs.DiskWriteCategory, onDisk func() (vfs.File, error)) (vfs.File, error) {
-	f := &failStopFile{fs: fs, report: fs.absorb}
+	f := &failStopFile{fs: fs, report: fs.detachOnError}
 	if strings.HasSuffix(name, ".sst") {
 		f.report = func(err error) error { return err }
 	}
@@ -94,7 +94,7 @@ func (fs *failStopFS) OpenDir(name string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &failStopFile{File: dir, fs: fs, report: fs.absorb}, nil
+	return &failStopFile{File: dir, fs: fs, report: fs.detachOnError}, nil
 }
 
 func (fs *failStopFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
@@ -134,7 +134,7 @@ func (fs *failStopFS) Remove(name string) error {
 
 // Rename does nothing once detached: Pebble does not read what it renames.
 func (fs *failStopFS) Rename(old, name string) error {
-	return fs.absorb(fs.try(func() error { return fs.FS.Rename(old, name) }))
+	return fs.detachOnError(fs.try(func() error { return fs.FS.Rename(old, name) }))
 }
 
 // MkdirAll limits the mode, because pebble would let every user read the credentials.

@@ -49,20 +49,20 @@ type handle struct {
 
 // slot is where a segment keeps its handle.
 type slot struct {
-	mu   sync.Mutex
-	h    *handle
-	gone bool // the file has been deleted: close it on the last release
+	mu      sync.Mutex
+	h       *handle
+	deleted bool // the file has been deleted: close it on the last release
 }
 
-var errGone = errors.New("segment has been deleted")
+var errSegmentDeleted = errors.New("segment has been deleted")
 
 // acquire returns the handle in a slot, and opens the file if necessary. The
 // caller must release it.
 func (f *files) acquire(s *slot, name string, write bool) (*handle, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.gone {
-		return nil, errGone
+	if s.deleted {
+		return nil, errSegmentDeleted
 	}
 	if s.h != nil && s.h.refs == 0 && write && !s.h.writable {
 		f.forget(s.h)
@@ -107,13 +107,13 @@ func (f *files) put(s *slot, file vfs.File, writable bool) {
 	if s.h != nil {
 		f.remove(s.h)
 	}
-	f.makeRoom()
+	f.evictUnused()
 	s.h = &handle{File: file, slot: s, writable: writable, at: len(f.open)}
 	f.open = append(f.open, s.h)
 }
 
-// makeRoom closes unused files, and reports whether the limit allows another; f.mu is held.
-func (f *files) makeRoom() bool {
+// evictUnused closes unused files, and reports whether the limit allows another; f.mu is held.
+func (f *files) evictUnused() bool {
 	limit := f.limit - int(f.ranges.open.Load())
 	for tries := 2 * len(f.open); len(f.open) >= limit && tries > 0; tries-- {
 		f.hand %= len(f.open)
@@ -162,7 +162,7 @@ func (h *handle) release() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h.refs--
-	if h.refs == 0 && (s.gone || s.h != h) {
+	if h.refs == 0 && (s.deleted || s.h != h) {
 		h.Close()
 	}
 }
@@ -172,7 +172,7 @@ func (h *handle) release() {
 func (f *files) drop(s *slot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.gone = true
+	s.deleted = true
 	if s.h == nil {
 		return
 	}
@@ -205,8 +205,8 @@ func (f *files) closeAll() error {
 	return errors.Join(errs...)
 }
 
-// remedy returns advice for the operator about a file system error.
-func remedy(err error) string {
+// adviceFor returns advice for the operator about a file system error.
+func adviceFor(err error) string {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return "give the gateway's user read and write permission on the file"

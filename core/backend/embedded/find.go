@@ -47,7 +47,7 @@ func (ts timeSearch) findTime(ctx context.Context, start, ms int64, match func(r
 			return notFound, err
 		}
 		found, ok, err := ts.findInSegment(ctx, g, start, ms, match)
-		if errors.Is(err, errGone) {
+		if errors.Is(err, errSegmentDeleted) {
 			continue // retention or compaction has removed the segment meanwhile
 		}
 		if err != nil || ok {
@@ -73,12 +73,12 @@ func (ts timeSearch) segmentFrom(offset int64) (g *segment, next int64, err erro
 // findInSegment is findTime for one segment. Its boolean result says whether there was a match.
 func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms int64, match func(record.Batch) (backend.Found, bool, error)) (backend.Found, bool, error) {
 	ts.p.mu.Lock()
-	latest, limit, next, pending := g.shownTime, g.visible, g.next, slices.Clone(g.pending)
+	latest, limit, next, pending := g.visibleMaxTime, g.visible, g.next, slices.Clone(g.pending)
 	ts.p.mu.Unlock()
 	if limit == 0 || latest < ms {
 		return notFound, false, nil
 	}
-	from, err := ts.before(g.id(), next, ms, pending)
+	from, err := ts.startPosition(g.id(), next, ms, pending)
 	if err != nil {
 		return notFound, false, err
 	}
@@ -111,26 +111,26 @@ func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms in
 	return notFound, false, nil
 }
 
-// errEnough ends a scan early.
-var errEnough = errors.New("enough")
+// errStopScan ends a scan early.
+var errStopScan = errors.New("enough")
 
-// before returns the byte position in a segment at which the search for the timestamp ms begins.
+// startPosition returns the byte position in a segment at which the search for the timestamp ms begins.
 // That is the position of the last index entry before which all timestamps are smaller than ms.
 // next is the segment's end offset, and pending has its index entries that are only in memory so
 // far.
-func (ts timeSearch) before(of segmentID, next, ms int64, pending []entry) (int64, error) {
+func (ts timeSearch) startPosition(of segmentID, next, ms int64, pending []entry) (int64, error) {
 	var pos int64
 	err := ts.p.meta.scanRange(
 		numberKey(keyIndex, ts.p.topic.id, ts.p.index, of.base), numberKey(keyIndex, ts.p.topic.id, ts.p.index, next),
 		func(key, value []byte) error {
 			found, e, err := decodeIndex(key, value)
 			if err == nil && (e.maxTime >= ms || found != of) {
-				return errEnough
+				return errStopScan
 			}
 			pos = e.pos
 			return err
 		})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStopScan) {
 		return pos, nil
 	}
 	for _, e := range pending {

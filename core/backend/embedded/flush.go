@@ -36,8 +36,8 @@ type flusher struct {
 	requested int64     // records below this offset are synced, or about to be
 	deadline  time.Time // of the flush.ms timer; zero if none runs
 
-	mu    sync.Mutex // held during a sync, so that waiting appends share the next one
-	named *segment   // the last segment whose directory entry is synced
+	mu        sync.Mutex // held during a sync, so that waiting appends share the next one
+	dirSynced *segment   // the last segment whose directory entry is synced
 }
 
 // ensureFlusher returns the partition's flusher, creating it if necessary; w is
@@ -66,7 +66,7 @@ func (p *partition) needsFlush() *pendingSync {
 		f.requested = p.next
 	}
 	if cfg.FlushMs > 0 && p.next > f.requested {
-		f.after(cfg.FlushMs)
+		f.scheduleIn(cfg.FlushMs)
 	}
 	if cfg.FlushMessages == 0 {
 		return nil
@@ -81,8 +81,8 @@ func (p *partition) needsFlush() *pendingSync {
 	return &pendingSync{p: p, offset: f.requested}
 }
 
-// after starts a timer for a flush, unless an earlier one runs; w is held.
-func (f *flusher) after(ms int64) {
+// scheduleIn starts a timer for a flush, unless an earlier one runs; w is held.
+func (f *flusher) scheduleIn(ms int64) {
 	wait := time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 	deadline := time.Now().Add(wait)
 	if !f.deadline.IsZero() && !deadline.Before(f.deadline) {
@@ -115,7 +115,7 @@ func (f *flusher) onTimer(deadline time.Time) {
 	if err == nil {
 		p.checkpoints.markDirty(p, 0) // the next checkpoint records how much is synced
 	} else if p.checkUsable() == nil {
-		f.after(flushRetryMs)
+		f.scheduleIn(flushRetryMs)
 	}
 }
 
@@ -161,37 +161,37 @@ func (f *flusher) flush(offset int64) error {
 		return err
 	}
 	for _, g := range segments {
-		if failed := p.files.sync(g); !errors.Is(failed, errGone) { // else deleted or compacted
+		if failed := p.files.sync(g); !errors.Is(failed, errSegmentDeleted) { // else deleted or compacted
 			err = errors.Join(err, failed)
 		}
 	}
 	last := segments[len(segments)-1]
-	if err == nil && f.named != last {
+	if err == nil && f.dirSynced != last {
 		err = syncTopicDir(p.fs, p.topic.dir)
 	}
 	if err != nil {
-		return f.failed(err)
+		return f.handleError(err)
 	}
-	f.named = last
+	f.dirSynced = last
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.durable = max(p.durable, next)
 	return nil
 }
 
-// failed takes the partition offline after a failed fsync. After any other
+// handleError takes the partition offline after a failed fsync. After any other
 // error, such as a file that cannot be opened, the next flush tries again.
-func (f *flusher) failed(err error) error {
+func (f *flusher) handleError(err error) error {
 	p := f.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.gone {
+	if p.closed {
 		return backend.ErrUnknownTopic
 	}
 	if !errors.Is(err, errFsync) {
 		return p.disk.writeError(fmt.Errorf("flush %s: %w", p.name(), err))
 	}
-	p.logger().Error("cannot flush a partition to disk; the partition is offline until the gateway restarts", cause(err))
+	p.logger().Error("cannot flush a partition to disk; the partition is offline until the gateway restarts", errorField(err))
 	p.fail(err)
 	return p.usable()
 }

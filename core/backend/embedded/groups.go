@@ -36,7 +36,7 @@ func (gs groupStore) save(group string, state []byte) error {
 	if len(state) > backend.MaxGroupState {
 		return fmt.Errorf("%w: the state of group %q has %d bytes", backend.ErrTooLarge, group, len(state))
 	}
-	if err := gs.disk.roomForMetadata(); err != nil {
+	if err := gs.disk.checkMetadataSpace(); err != nil {
 		return err
 	}
 	value := append(make([]byte, 0, 1+len(state)), valueVersion)

@@ -17,10 +17,10 @@ const (
 	keyFormat       = 'f' // → version of this layout
 	keyCluster      = 'c' // → cluster id
 	keyProducers    = 'n' // → first producer id that is not reserved
-	keyRun          = 'm' // → run: the last run's boot ID, and whether it shut down cleanly
+	keyLastProcess  = 'm' // → run: the last run's boot ID, and whether it shut down cleanly
 	keyEpoch        = 'p' // → leader epoch of the last start
 	keyTopic        = 't' // topic → topicValue
-	keyDoomed       = 'x' // topic → "": deleted, but its files may remain
+	keyDeletedTopic = 'x' // topic → "": deleted, but its files may remain
 	keyState        = 's' // topic, partition → partitionState
 	keyDropped      = 'd' // topic, partition, base offset, generation unless 0 → "": deletion marker of a segment file
 	keySegment      = 'g' // topic, partition, base offset → segmentValue

@@ -19,8 +19,9 @@ type loader struct {
 	identity *identity
 	bootID   func() string
 
-	// unrecovered is set if a partition could not be read after a possible power failure. This run
-	// is then recorded without a boot ID, so that the next start checks for lost writes again.
+	// unrecovered is set if a partition could not be read after a possible power failure. This
+	// start is then recorded without a boot ID, so that the next start checks for lost writes
+	// again.
 	unrecovered bool
 }
 
@@ -29,7 +30,7 @@ type loader struct {
 func (l *loader) loadAll(ctx context.Context) error {
 	l.meta.recovering.Store(true)
 	defer l.meta.recovering.Store(false)
-	last, err := l.meta.lastRun()
+	last, err := l.meta.lastProcess()
 	if err != nil {
 		return l.dir.unreadable(err)
 	}
@@ -43,14 +44,14 @@ func (l *loader) loadAll(ctx context.Context) error {
 		return l.dir.unreadable(err)
 	}
 	if l.unrecovered {
-		return l.meta.noteRun(run{})
+		return l.meta.saveProcess(processRecord{})
 	}
-	return l.meta.noteRun(run{Boot: l.bootID()})
+	return l.meta.saveProcess(processRecord{Boot: l.bootID()})
 }
 
-// found collects what the metadata store and the directory listing say about one partition. It is
-// the input of that partition's recovery.
-type found struct {
+// storedPartition collects what the metadata store and the directory listing say about one
+// partition. It is the input of that partition's recovery.
+type storedPartition struct {
 	p      *partition
 	state  *partitionState
 	sealed map[int64]segmentValue // by base offset
@@ -69,7 +70,7 @@ type found struct {
 }
 
 // loadedKeys are the keys of a partition that a start reads, with their lengths, in the order
-// in which found.note needs them.
+// in which storedPartition.decodeKey needs them.
 var loadedKeys = []struct {
 	kind byte
 	size int
@@ -78,8 +79,8 @@ var loadedKeys = []struct {
 	{keyClean, partitionKeySize}, {keyTransactions, partitionKeySize}, {keyAborted, numberKeySize}, {keyDropped, numberKeySize},
 }
 
-// note decodes a key of one of the kinds in loadedKeys, and its value, into f.
-func (f *found) note(key, value []byte) (err error) {
+// decodeKey decodes a key of one of the kinds in loadedKeys, and its value, into f.
+func (f *storedPartition) decodeKey(key, value []byte) (err error) {
 	switch key[0] {
 	case keyState:
 		f.state = new(partitionState)
@@ -112,15 +113,15 @@ func (f *found) note(key, value []byte) (err error) {
 
 // load reads the metadata of all partitions, deletes obsolete files, and
 // recovers each partition.
-func (l *loader) load(ctx context.Context, last run) error {
-	all := map[backend.Partition]*found{}
-	at := func(id backend.Partition) *found {
+func (l *loader) load(ctx context.Context, last processRecord) error {
+	all := map[backend.Partition]*storedPartition{}
+	at := func(id backend.Partition) *storedPartition {
 		p, err := l.topics.partition(id)
 		if err != nil {
 			return nil
 		}
 		if all[id] == nil {
-			all[id] = &found{p: p, sealed: map[int64]segmentValue{}, compacted: map[int64]uint32{},
+			all[id] = &storedPartition{p: p, sealed: map[int64]segmentValue{}, compacted: map[int64]uint32{},
 				obsolete: map[segmentID]bool{}, substitute: map[int64]bool{}}
 		}
 		return all[id]
@@ -132,7 +133,7 @@ func (l *loader) load(ctx context.Context, last run) error {
 			}
 			id, index := splitPartition(key)
 			if f := at(backend.Partition{Topic: id, Index: index}); f != nil {
-				return f.note(key, value)
+				return f.decodeKey(key, value)
 			}
 			return nil
 		})
@@ -144,7 +145,7 @@ func (l *loader) load(ctx context.Context, last run) error {
 		return err
 	}
 	if l.syncWrites && !last.Clean && l.meta.failure() == nil {
-		// The last run may have died between creating a topic's directory and syncing it.
+		// The previous process may have died between creating a topic's directory and syncing it.
 		if err := syncDir(l.fs, l.fs.PathJoin(l.dir.path, topicsDir)); err != nil {
 			return err
 		}
@@ -157,13 +158,13 @@ func (l *loader) load(ctx context.Context, last run) error {
 		}
 	}
 	if err := l.remover.removeDropped(dropped); err != nil {
-		l.log.Warn("cannot delete obsolete segment files; will retry at the next start", cause(err))
+		l.log.Warn("cannot delete obsolete segment files; will retry at the next start", errorField(err))
 	}
 	return l.recoverAll(ctx, all, last)
 }
 
 // listFiles finds the segment files of all topics.
-func (l *loader) listFiles(at func(backend.Partition) *found) error {
+func (l *loader) listFiles(at func(backend.Partition) *storedPartition) error {
 	dirs, err := l.fs.List(l.fs.PathJoin(l.dir.path, topicsDir))
 	if err != nil {
 		return err
@@ -172,12 +173,12 @@ func (l *loader) listFiles(at func(backend.Partition) *found) error {
 		id, err := uuid.Parse(name)
 		t, _ := l.topics.get(id)
 		if err != nil || t == nil {
-			if doomed, _ := l.meta.get(topicKey(keyDoomed, id)); doomed == nil {
-				l.dir.stray(l.fs.PathJoin(l.dir.path, topicsDir, name), "ignoring a directory that belongs to no topic")
+			if deleted, _ := l.meta.get(topicKey(keyDeletedTopic, id)); deleted == nil {
+				l.dir.reportStray(l.fs.PathJoin(l.dir.path, topicsDir, name), "ignoring a directory that belongs to no topic")
 			}
 			continue
 		}
-		t.made.Store(true)
+		t.dirCreated.Store(true)
 		names, err := l.fs.List(t.dir)
 		if err != nil {
 			return err
@@ -190,7 +191,7 @@ func (l *loader) listFiles(at func(backend.Partition) *found) error {
 			if f := at(backend.Partition{Topic: id, Index: index}); f != nil {
 				f.present = append(f.present, segmentID{base, generation})
 			} else {
-				l.dir.stray(l.fs.PathJoin(t.dir, name), "ignoring a segment file that belongs to no partition")
+				l.dir.reportStray(l.fs.PathJoin(t.dir, name), "ignoring a segment file that belongs to no partition")
 			}
 		}
 	}

@@ -20,7 +20,7 @@ func (r *retention) deleteRecords(id backend.Partition, before int64, source str
 		return start, err
 	}
 	if err := r.retain(p, topicconfig.Config{}, r.clock.ms()); err != nil { // an empty config drops only segments below the log start
-		p.logger().Warn("cannot delete the segment files of deleted records; retention will retry", cause(err))
+		p.logger().Warn("cannot delete the segment files of deleted records; retention will retry", errorField(err))
 	}
 	return start, nil
 }
@@ -73,9 +73,9 @@ func (p *partition) belowStart(g *segment) bool { return g.next <= p.start }
 // of its records are visible to readers.
 func (g *segment) droppable() bool { return g.size > 0 && g.visible == g.size }
 
-// cutFront removes the first n segments from the log and returns them. It
+// removeOldest removes the first n segments from the log and returns them. It
 // advances the log start offset past them, if necessary; w and mu are held.
-func (p *partition) cutFront(n int) (old []*segment) {
+func (p *partition) removeOldest(n int) (old []*segment) {
 	if n == 0 {
 		return nil
 	}

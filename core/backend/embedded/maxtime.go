@@ -14,9 +14,9 @@ import (
 // into the middle of a segment or batch, however, and the deleted records must not count. That one
 // segment may therefore have to be read.
 
-// newest returns the first record with the largest timestamp.
-func (ts timeSearch) newest(ctx context.Context) (backend.Found, error) {
-	start, latest, err := ts.latest(ctx)
+// maxTimestampRecord returns the first record with the largest timestamp.
+func (ts timeSearch) maxTimestampRecord(ctx context.Context) (backend.Found, error) {
+	start, latest, err := ts.maxTimestamp(ctx)
 	if err != nil {
 		return notFound, err
 	}
@@ -32,8 +32,8 @@ func (ts timeSearch) newest(ctx context.Context) (backend.Found, error) {
 	})
 }
 
-// latest returns the log start offset and the largest timestamp at or after it.
-func (ts timeSearch) latest(ctx context.Context) (start, latest int64, err error) {
+// maxTimestamp returns the log start offset and the largest timestamp at or after it.
+func (ts timeSearch) maxTimestamp(ctx context.Context) (start, latest int64, err error) {
 	for {
 		var first *segment // the segment that the log start offset splits, if any
 		latest = -1
@@ -45,25 +45,25 @@ func (ts timeSearch) latest(ctx context.Context) (start, latest int64, err error
 			case g.base < start:
 				first = g
 			default:
-				latest = max(latest, g.shownTime)
+				latest = max(latest, g.visibleMaxTime)
 			}
 		}
 		ts.p.mu.Unlock()
 		if err != nil || first == nil {
 			return start, latest, err
 		}
-		at, err := ts.latestIn(ctx, first, start)
-		if errors.Is(err, errGone) {
+		at, err := ts.maxTimestampIn(ctx, first, start)
+		if errors.Is(err, errSegmentDeleted) {
 			continue // retention or compaction has removed the segment meanwhile
 		}
 		return start, max(latest, at), err
 	}
 }
 
-// latestIn returns a segment's largest timestamp at or after the log start
+// maxTimestampIn returns a segment's largest timestamp at or after the log start
 // offset.
-func (ts timeSearch) latestIn(ctx context.Context, g *segment, start int64) (int64, error) {
-	latest, done, err := ts.latestFromIndex(g, start)
+func (ts timeSearch) maxTimestampIn(ctx context.Context, g *segment, start int64) (int64, error) {
+	latest, done, err := ts.maxTimestampFromIndex(g, start)
 	if err != nil || done {
 		return latest, err
 	}
@@ -83,7 +83,7 @@ func (ts timeSearch) latestIn(ctx context.Context, g *segment, start int64) (int
 			continue
 		}
 		if h.base < start {
-			if h.maxTime, err = ts.latestOf(g, h, start); err != nil {
+			if h.maxTime, err = ts.maxTimestampOf(g, h, start); err != nil {
 				return -1, err
 			}
 		}
@@ -92,21 +92,21 @@ func (ts timeSearch) latestIn(ctx context.Context, g *segment, start int64) (int
 	return latest, nil
 }
 
-// latestFromIndex returns a segment's largest timestamp. proven is true if the index shows that a
+// maxTimestampFromIndex returns a segment's largest timestamp. proven is true if the index shows that a
 // record at or after start has that timestamp, so that the segment need not be read. That is the
 // case if the last index entry is at or after start, and all records before that entry have smaller
 // timestamps.
-func (ts timeSearch) latestFromIndex(g *segment, start int64) (latest int64, proven bool, err error) {
+func (ts timeSearch) maxTimestampFromIndex(g *segment, start int64) (latest int64, proven bool, err error) {
 	ts.p.mu.Lock()
-	latest, next := g.shownTime, g.next
+	latest, next := g.visibleMaxTime, g.next
 	ts.p.mu.Unlock()
 	e, err := ts.p.entryAt(g, next)
 	return latest, e.offset >= start && e.maxTime < latest, err
 }
 
-// latestOf returns the largest timestamp at or after the log start offset,
+// maxTimestampOf returns the largest timestamp at or after the log start offset,
 // within the batch that contains that offset.
-func (ts timeSearch) latestOf(g *segment, h placedHeader, start int64) (int64, error) {
+func (ts timeSearch) maxTimestampOf(g *segment, h positionedHeader, start int64) (int64, error) {
 	b, err := ts.p.batchAt(g, h)
 	if err != nil {
 		return -1, err

@@ -41,10 +41,10 @@ type meta struct {
 	// retries a failed flush for ever, so a background error fails the store while
 	// this is above zero.
 	blocked atomic.Int32
-	// synced is the sequence number of the last batch synced to disk. The next batch notes it in
+	// lastSynced is the sequence number of the last batch synced to disk. The next batch notes it in
 	// the write-ahead log and resets it to 0. The note lets the next start distinguish damage from
 	// writes lost in a power failure; see pebblefile.SyncNote.
-	synced atomic.Uint64
+	lastSynced atomic.Uint64
 	// layoutMu serializes changes of the layout version.
 	layoutMu sync.Mutex
 	// stuck is set after a panic in Pebble, which may never release its locks.
@@ -89,12 +89,12 @@ const metaLogs = 4
 const pebbleFormat = pebble.FormatColumnarBlocks
 
 // openMeta opens the Pebble database in dir, and creates it unless the mode is
-// readOnly. makeRoom is called when the disk is full, and reports whether it
+// readOnly. freeSpace is called when the disk is full, and reports whether it
 // freed space.
-func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func() bool) (*meta, error) {
+func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func() bool) (*meta, error) {
 	m := &meta{log: log, sync: how == synced, volatile: how == volatile, readOnly: how == readOnly,
 		cache: pebble.NewCache(memTable + blockCache)}
-	m.disk = newFailStopFS(fs, m.fail, makeRoom)
+	m.disk = newFailStopFS(fs, m.fail, freeSpace)
 	m.fs = &walFS{FS: m.disk}
 	if how == dryRun {
 		m.fail(errDetached)
@@ -122,7 +122,7 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func(
 			}
 			m.fs.failed.Store(time.Now().UnixNano())
 			logged.Do(func() {
-				log.Warn("background work of the metadata store failed; will retry", zap.String("dir", dir), cause(err))
+				log.Warn("background work of the metadata store failed; will retry", zap.String("dir", dir), errorField(err))
 			})
 		},
 		// By default, Pebble treats corruption as fatal. With this callback, only
@@ -130,7 +130,7 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, makeRoom func(
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			m.damaged.Store(true)
 			log.Error("the metadata store is damaged: restore the data directory from a backup, or run kafka-gateway storage repair",
-				zap.String("file", info.Path), cause(info.Details))
+				zap.String("file", info.Path), errorField(info.Details))
 		},
 	}
 	m.blocked.Add(1)
@@ -162,7 +162,7 @@ func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
 	if b.Empty() {
 		return b.Close()
 	}
-	if sequence := m.synced.Swap(0); sequence != 0 {
+	if sequence := m.lastSynced.Swap(0); sequence != 0 {
 		_ = b.LogData(pebblefile.SyncNote(sequence), nil) // never fails
 	}
 	// pebble.Sync alone only hands the batch to the operating system. walFS performs the fsync only
@@ -180,7 +180,7 @@ func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
 		return storageError(err)
 	}
 	if toDisk {
-		m.synced.Store(uint64(b.SeqNum()))
+		m.lastSynced.Store(uint64(b.SeqNum()))
 	}
 	return b.Close()
 }
@@ -241,7 +241,7 @@ func (m *meta) fail(err error) {
 	first := m.failed.CompareAndSwap(nil, &wrapped)
 	m.disk.detached.Store(true)
 	if first {
-		m.log.Error("metadata store failed and rejects all changes; it reopens when the disk accepts writes again", cause(err))
+		m.log.Error("metadata store failed and rejects all changes; it reopens when the disk accepts writes again", errorField(err))
 	}
 }
 

@@ -129,7 +129,7 @@ func (o metaOpener) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, er
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, m.close()) }()
-	last, err := m.lastRun()
+	last, err := m.lastProcess()
 	if err != nil {
 		return nil, err
 	}
@@ -148,8 +148,8 @@ func (o metaOpener) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, er
 
 // closedCleanly reports whether the log records a clean shutdown after a gap.
 func closedCleanly(gap *pebblefile.Gap) bool {
-	var last run
-	return gap.Closed && json.Unmarshal(gap.Value(plainKey(keyRun)), &last) == nil && last.Clean
+	var last processRecord
+	return gap.Closed && json.Unmarshal(gap.Value(plainKey(keyLastProcess)), &last) == nil && last.Clean
 }
 
 // keepTornLog quarantines a write-ahead log with a gap, which Pebble is about

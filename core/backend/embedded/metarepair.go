@@ -120,7 +120,7 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 		case keyState:
 			keepLogStart(values, []byte(key))
 			delete(values, key)
-		case keySegment, keyCompacted, keyDropped, keyIndex, keyClean, keyProducer, keyTransactions, keyAborted, keyRun:
+		case keySegment, keyCompacted, keyDropped, keyIndex, keyClean, keyProducer, keyTransactions, keyAborted, keyLastProcess:
 			delete(values, key)
 		}
 	}
@@ -136,7 +136,7 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 	// Record the last run as one in the current boot of the operating system. Recovery then rules
 	// out a power failure, and treats zeroed sectors in a segment as damage to skip instead of as
 	// the end of the log.
-	values[string(plainKey(keyRun))] = run{Boot: r.bootID()}.encode()
+	values[string(plainKey(keyLastProcess))] = processRecord{Boot: r.bootID()}.encode()
 	if err := r.adoptDirectories(values); err != nil {
 		return nil, err
 	}
@@ -179,7 +179,7 @@ func (r metaRepair) adoptDirectories(values map[string][]byte) error {
 	}
 	for _, name := range dirs {
 		id, err := uuid.Parse(name)
-		if _, deleted := values[string(topicKey(keyDoomed, id))]; err != nil || deleted {
+		if _, deleted := values[string(topicKey(keyDeletedTopic, id))]; err != nil || deleted {
 			continue
 		}
 		dir, key := r.fs.PathJoin(root, name), string(topicKey(keyTopic, id))

@@ -25,15 +25,16 @@ import (
 const maxOffsets = 256 << 20
 
 const (
-	// nearShare sets the threshold offsetBudget.near, which is 1/nearShare below the limit. Below
-	// the threshold, a commit is charged its full size, which needs no lookup. Above it, a commit
-	// is charged only the bytes that it really adds, which requires reading the values that it
-	// replaces. A group can thus update its existing offsets even when the limit is reached.
-	nearShare = 16
-	// countShare is the pause after a recount, as a multiple of the recount's duration. It limits
-	// recounts to about a tenth of a processor. It also determines how soon a store at the limit
-	// notices that offsets were deleted.
-	countShare = 10
+	// nearLimitDivisor sets the threshold offsetBudget.near, which is 1/nearLimitDivisor below the
+	// limit. Below the threshold, a commit is charged its full size, which needs no lookup. Above
+	// it, a commit is charged only the bytes that it really adds, which requires reading the values
+	// that it replaces. A group can thus update its existing offsets even when the limit is
+	// reached.
+	nearLimitDivisor = 16
+	// recountPauseFactor is the pause after a recount, as a multiple of the recount's duration. It
+	// limits recounts to about a tenth of a processor. It also determines how soon a store at the
+	// limit notices that offsets were deleted.
+	recountPauseFactor = 10
 	// countAfterError is the minimum pause after a failed recount.
 	countAfterError = time.Minute
 )
@@ -43,7 +44,7 @@ const (
 type offsetBudget struct {
 	limit int64
 	// near is the value of used above which commits are charged only the bytes that they really
-	// add; see nearShare.
+	// add; see nearLimitDivisor.
 	near int64
 	// used is the estimate. It is at least the real size, except that a recount can miss commits
 	// that are in flight when it begins. The real size is unknown at startup, so used starts at
@@ -62,7 +63,7 @@ type offsetBudget struct {
 }
 
 func newOffsetBudget(limit int64) *offsetBudget {
-	r := &offsetBudget{limit: limit, near: limit - limit/nearShare, counted: -limit}
+	r := &offsetBudget{limit: limit, near: limit - limit/nearLimitDivisor, counted: -limit}
 	r.used.Store(r.near)
 	return r
 }
@@ -98,20 +99,20 @@ func (r *offsetBudget) add(n, limit int64) bool {
 }
 
 // due reports whether a recount is needed. If it returns true, the caller must call recount.
-// refused says that the caller's commit did not fit.
+// rejected says that the caller's commit did not fit.
 //
 // A recount is needed after a rejected commit, or when the estimate has reached near and is more
 // than halfway from the last recount's result to the limit. None is due while another runs, or
 // during the pause after it.
-func (r *offsetBudget) due(refused bool) bool {
+func (r *offsetBudget) due(rejected bool) bool {
 	used := r.used.Load()
-	if !refused && used < r.near {
+	if !rejected && used < r.near {
 		return false
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	half := max(r.counted, r.counted+(r.limit-r.counted)/2)
-	if r.counting || !refused && used <= half || time.Now().Before(r.next) {
+	if r.counting || !rejected && used <= half || time.Now().Before(r.next) {
 		return false
 	}
 	r.counting = true
@@ -122,27 +123,27 @@ func (r *offsetBudget) due(refused bool) bool {
 // continue meanwhile.
 func (r *offsetBudget) recount(count func() (int64, error)) error {
 	before, began := r.used.Load(), time.Now()
-	there, err := count()
-	wait := countShare * time.Since(began)
+	actual, err := count()
+	wait := recountPauseFactor * time.Since(began)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
 		wait = max(wait, countAfterError)
 	} else {
-		r.used.Add(there - before) // keeps the charges made during the count
-		r.counted = there
+		r.used.Add(actual - before) // keeps the charges made during the count
+		r.counted = actual
 	}
 	r.counting, r.next = false, time.Now().Add(wait)
 	return err
 }
 
-// countOffsets returns the size of all committed offsets in bytes, or errEnough
+// countOffsets returns the size of all committed offsets in bytes, or errStopScan
 // if quit is closed first.
 func (o *offsetStore) countOffsets(quit <-chan struct{}) (size int64, err error) {
 	err = o.meta.scan(plainKey(keyOffset), func(key, value []byte) error {
 		select {
 		case <-quit:
-			return errEnough
+			return errStopScan
 		default:
 		}
 		size += int64(len(key) + len(value))
@@ -152,13 +153,13 @@ func (o *offsetStore) countOffsets(quit <-chan struct{}) (size int64, err error)
 }
 
 // recountOffsets starts a recount in a background goroutine, which gives up when the store closes
-// or reopens. The caller holds the lock Store.life, so the store cannot be closing already.
+// or reopens. The caller holds the lock Store.lifecycle, so the store cannot be closing already.
 func (o *offsetStore) recountOffsets() {
-	room := o.room
+	budget := o.budget
 	o.tasks.Go(func() {
-		err := room.recount(func() (int64, error) { return o.counter(o.tasks.ctx.Done()) })
-		if err != nil && !errors.Is(err, errEnough) {
-			o.log.Warn("cannot measure the size of committed offsets; will retry", cause(err))
+		err := budget.recount(func() (int64, error) { return o.counter(o.tasks.ctx.Done()) })
+		if err != nil && !errors.Is(err, errStopScan) {
+			o.log.Warn("cannot measure the size of committed offsets; will retry", errorField(err))
 		}
 	})
 }
@@ -180,20 +181,19 @@ func (o *offsetStore) admit(ctx context.Context, changes []offsetChange) error {
 	if size == 0 {
 		return nil // deletions need no capacity
 	}
-	if err := o.disk.roomForMetadata(); err != nil {
+	if err := o.disk.checkMetadataSpace(); err != nil {
 		return err
 	}
-	// o.room is the offsetBudget, and the result room is true if the commit fits.
-	room, err := o.room.take(ctx, size, func() (int64, error) { return o.growth(changes) })
+	fits, err := o.budget.take(ctx, size, func() (int64, error) { return o.growth(changes) })
 	if err != nil {
 		return err
 	}
-	if o.room.due(!room) {
+	if o.budget.due(!fits) {
 		o.recountOffsets()
 	}
-	if !room {
+	if !fits {
 		return fmt.Errorf("%w: committed offsets have reached the limit of %d bytes, so commits for new groups or partitions "+
-			"or with longer metadata are rejected; delete unused groups", backend.ErrTooLarge, o.room.limit)
+			"or with longer metadata are rejected; delete unused groups", backend.ErrTooLarge, o.budget.limit)
 	}
 	return nil
 }

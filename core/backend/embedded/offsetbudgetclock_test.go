@@ -75,7 +75,7 @@ func TestReplacedOffsetsLeaveRoom(t *testing.T) {
 		require.True(t, r.commit(0))
 
 		// Deletions free capacity at the next recount.
-		time.Sleep((countShare + 1) * timeOfCount)
+		time.Sleep((recountPauseFactor + 1) * timeOfCount)
 		r.there.Store(100 << 20)
 		require.False(t, r.commit(sizeOfOffset))
 		time.Sleep(timeOfCount + time.Millisecond)
@@ -109,6 +109,6 @@ func TestCountsOfAFullStore(t *testing.T) {
 			require.False(t, r.commit(sizeOfOffset))
 			time.Sleep(time.Second)
 		}
-		require.InDelta(t, 600/(timeOfCount+countShare*timeOfCount).Seconds(), r.counts, 2, "a tenth of a processor")
+		require.InDelta(t, 600/(timeOfCount+recountPauseFactor*timeOfCount).Seconds(), r.counts, 2, "a tenth of a processor")
 	})
 }

@@ -21,8 +21,8 @@ type offsetStore struct {
 	// groupLocks keep a group's offsets from expiring while they are committed.
 	// They are taken after topicTable.committing.
 	groupLocks *groupLocks
-	// room limits the total size of the committed offsets.
-	room *offsetBudget
+	// budget limits the total size of the committed offsets.
+	budget *offsetBudget
 	// counter measures the committed offsets, and gives up when quit is closed.
 	counter func(quit <-chan struct{}) (int64, error)
 }

@@ -41,8 +41,8 @@ type partition struct {
 	// torn is true if the last segment's file may end with the remains of a failed write. The next
 	// append then starts a new segment.
 	torn bool
-	// gone is true once the topic has been deleted. Changing it takes both w and mu.
-	gone bool
+	// closed is true once the topic has been deleted. Changing it takes both w and mu.
+	closed bool
 	// txns tracks open and aborted transactions. It is nil until first use. Changing it takes both
 	// w and mu.
 	txns *transactions
@@ -51,22 +51,22 @@ type partition struct {
 	undeleted map[string][]byte
 
 	mu       sync.Mutex
-	fault    error      // why the partition is offline, or nil
+	failure  error      // why the partition is offline, or nil
 	segments []*segment // by base offset; rolls append, retention trims the front, compaction replaces
 	start    int64      // log start offset
 	next     int64      // offset of the next record that is written
 	end      int64      // the high watermark: readers see the offsets below it
 	durable  int64      // records below this offset are on disk
 	// syncing is the fsync in flight, or nil. It is used only with Config.Sync.
-	syncing *syncRun
+	syncing *runningSync
 	// watchers are woken when the log changes, for example to complete a waiting fetch. The list
 	// has its own lock.
 	watchers watch.List
 	cursors  *[cursorCount]cursor // where readers will continue; nil until the first read
 	epochs   *epochCache          // nil until an epoch is looked up
-	// turn is the index of the entry in cursors that is overwritten next.
-	turn  int
-	clean int64 // the log is compacted below this offset; used only by the compactor
+	// nextCursor is the index of the entry in cursors that is overwritten next.
+	nextCursor int
+	clean      int64 // the log is compacted below this offset; used only by the compactor
 	// uncompactable is set if the log has a batch that compaction cannot read.
 	// Only the compactor uses it.
 	uncompactable bool
@@ -95,10 +95,10 @@ func (p *partition) logger() *zap.Logger {
 // usable returns why the partition cannot be used, or nil; mu is held.
 func (p *partition) usable() error {
 	switch {
-	case p.gone:
+	case p.closed:
 		return backend.ErrUnknownTopic
-	case p.fault != nil:
-		return p.fault
+	case p.failure != nil:
+		return p.failure
 	}
 	return nil
 }
@@ -135,8 +135,8 @@ func (p *partition) find(offset int64) int {
 	return max(i-1, 0)
 }
 
-// remember adds a cursor to the cache, where it replaces the oldest one; mu is held.
-func (p *partition) remember(c cursor) {
+// cacheCursor adds a cursor to the cache, where it replaces the oldest one; mu is held.
+func (p *partition) cacheCursor(c cursor) {
 	if p.cursors == nil {
 		p.cursors = new([cursorCount]cursor)
 	}
@@ -145,14 +145,14 @@ func (p *partition) remember(c cursor) {
 			return
 		}
 	}
-	p.cursors[p.turn] = c
-	p.turn = (p.turn + 1) % cursorCount
+	p.cursors[p.nextCursor] = c
+	p.nextCursor = (p.nextCursor + 1) % cursorCount
 }
 
 // fail takes the partition offline, so that all further calls fail; mu is held.
 func (p *partition) fail(err error) {
-	if p.fault == nil {
-		p.fault = fmt.Errorf("%w: topic %s partition %d: %w", backend.ErrStorage, p.topic.name, p.index, err)
+	if p.failure == nil {
+		p.failure = fmt.Errorf("%w: topic %s partition %d: %w", backend.ErrStorage, p.topic.name, p.index, err)
 	}
 	p.watchers.Wake()
 }

@@ -36,9 +36,9 @@ type logStorage struct {
 	producerExpiration int64 // in ms
 }
 
-// parts are the components of an open store. They all depend on the open metadata store, so they
+// components are the parts of an open store. They all depend on the open metadata store, so they
 // are replaced together when the store reopens itself after a disk error (reopen.go).
-type parts struct {
+type components struct {
 	meta        *meta // nil after a failed recovery
 	files       *files
 	disk        *diskGuard
@@ -68,10 +68,10 @@ func (s *Store) load(ctx context.Context, m *meta) error {
 		syncWrites: s.cfg.Sync, producerExpiration: s.opts.ProducerExpiration.Milliseconds(),
 	}
 	topics := newTopicTable(storage, s.configs)
-	s.parts = parts{
+	s.components = components{
 		meta: m, files: files, disk: disk, checkpoints: checkpoints, topics: topics,
 		admin:     &topicAdmin{logStorage: storage, topics: topics, configs: s.configs, identity: &s.identity},
-		offsets:   &offsetStore{meta: m, topics: topics, disk: disk, tasks: tasks, log: s.log, groupLocks: newGroupLocks(), room: s.offsetBudget},
+		offsets:   &offsetStore{meta: m, topics: topics, disk: disk, tasks: tasks, log: s.log, groupLocks: newGroupLocks(), budget: s.offsetBudget},
 		groups:    groupStore{meta: m, disk: disk},
 		entries:   entryStore{meta: m, disk: disk},
 		retention: &retention{logStorage: storage, topics: topics},

@@ -34,6 +34,6 @@ type oneLine struct{ error }
 func (e oneLine) Error() string { return strings.Join(strings.Fields(e.error.Error()), " ") }
 func (e oneLine) Unwrap() error { return e.error }
 
-// cause returns the log field for an error. zap.Error would print the stack
+// errorField returns the log field for an error. zap.Error would print the stack
 // traces that Pebble's errors carry.
-func cause(err error) zap.Field { return zap.String("error", oneLine{err}.Error()) }
+func errorField(err error) zap.Field { return zap.String("error", oneLine{err}.Error()) }

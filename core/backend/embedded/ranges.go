@@ -23,8 +23,8 @@ const (
 	// minRangeBatch is the smallest average batch size for which a range is cheaper, because
 	// checking each batch header takes a system call.
 	minRangeBatch = 12 << 10
-	// rangeShare limits the descriptors of ranges to 1/rangeShare of Config.OpenFiles.
-	rangeShare = 4
+	// rangeLimitDivisor limits the descriptors of ranges to 1/rangeLimitDivisor of Config.OpenFiles.
+	rangeLimitDivisor = 4
 )
 
 // ranges counts the open ranges of a store. It is kept when the store reopens itself, because
@@ -60,7 +60,7 @@ func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batc
 		r.open.Add(-1)
 		return b, false
 	}
-	p.goOn(g, b.LastOffset+1, at.pos+size)
+	p.cacheNextPosition(g, b.LastOffset+1, at.pos+size)
 	b.Bounds = bounds
 	return b, true
 }
@@ -69,7 +69,7 @@ func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batc
 // in maxBytes. It also checks the header that follows them, which would reveal a corrupt length.
 // The size is 0 if a range cannot be used: a header is invalid, the batches are too small, or a
 // batch has no records, which the Fetch handler would have to remove from its response.
-func (at place) checkHeaders(file vfs.File, offset, maxBytes int64) (b rangelog.Batches, size int64) {
+func (at readPosition) checkHeaders(file vfs.File, offset, maxBytes int64) (b rangelog.Batches, size int64) {
 	buf := make([]byte, record.HeaderSize)
 	for batches := int64(1); at.pos+size < at.limit; batches++ {
 		if _, err := file.ReadAt(buf, at.pos+size); err != nil {
@@ -99,7 +99,7 @@ func (at place) checkHeaders(file vfs.File, offset, maxBytes int64) (b rangelog.
 func (f *files) reserveRange() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.ranges.open.Load() >= int64(f.limit/rangeShare) || !f.makeRoom() {
+	if f.ranges.open.Load() >= int64(f.limit/rangeLimitDivisor) || !f.evictUnused() {
 		return false
 	}
 	f.ranges.open.Add(1)
@@ -111,6 +111,6 @@ func (f *files) reserveRange() bool {
 func (r *ranges) closed(g *segment, failure error) {
 	r.open.Add(-1)
 	if failure != nil && r.disabled.CompareAndSwap(false, true) {
-		r.log.Warn("sendfile failed; fetches copy records until the next restart", zap.String("file", g.name), cause(failure))
+		r.log.Warn("sendfile failed; fetches copy records until the next restart", zap.String("file", g.name), errorField(failure))
 	}
 }

@@ -24,7 +24,7 @@ func (p *partition) read(r backend.Read) ([]byte, backend.Bounds, error) {
 			return readGap(r, bounds), bounds, nil
 		}
 		b, err := p.readFrom(at, r)
-		if errors.Is(err, errGone) {
+		if errors.Is(err, errSegmentDeleted) {
 			continue // the segment was removed meanwhile: seek again
 		}
 		return b, bounds, err
@@ -42,9 +42,9 @@ func readGap(r backend.Read, bounds backend.Bounds) []byte {
 }
 
 // readFrom returns whole batches from a position, up to the first damaged one.
-func (p *partition) readFrom(at place, r backend.Read) ([]byte, error) {
+func (p *partition) readFrom(at readPosition, r backend.Read) ([]byte, error) {
 	b, err := p.readBatches(at, r, at.pos < at.segment.inherited)
-	if err == nil || errors.Is(err, errGone) {
+	if err == nil || errors.Is(err, errSegmentDeleted) {
 		return b, err
 	}
 	// A header can look invalid because the preceding batch has a corrupt length.
@@ -61,7 +61,7 @@ func (p *partition) readFrom(at place, r backend.Read) ([]byte, error) {
 // readBatches reads whole batches from a position, up to r.MaxBytes. That takes one read from the
 // file, unless the first batch is larger than r.MaxBytes. After an error, it also returns the valid
 // batches before the one that failed.
-func (p *partition) readBatches(at place, r backend.Read, checkCRC bool) ([]byte, error) {
+func (p *partition) readBatches(at readPosition, r backend.Read, checkCRC bool) ([]byte, error) {
 	g := at.segment
 	h, err := p.files.acquire(&g.slot, g.name, false)
 	if err != nil {
@@ -90,20 +90,20 @@ func (p *partition) readBatches(at place, r backend.Read, checkCRC bool) ([]byte
 	}
 	end, next, invalid := at.wholeBatches(b, first.base, checkCRC)
 	if err = cmp.Or(invalid, err); err == nil {
-		p.goOn(g, next, at.pos+end)
+		p.cacheNextPosition(g, next, at.pos+end)
 	}
 	return b[:end:end], err
 }
 
 // startsWith reports whether a batch can be the first of a read at an offset. It must contain the
 // offset, or else follow a gap: one before the segment, or one that compaction has left in it.
-func (at place) startsWith(h header, offset int64) bool {
+func (at readPosition) startsWith(h header, offset int64) bool {
 	return h.last >= offset && (at.segment.generation > 0 || h.base <= max(offset, at.segment.base))
 }
 
 // wholeBatches returns the length of the whole, valid batches at the start of
 // b, and the offset after them. An error means that an invalid batch follows.
-func (at place) wholeBatches(b []byte, next int64, checkCRC bool) (end, after int64, _ error) {
+func (at readPosition) wholeBatches(b []byte, next int64, checkCRC bool) (end, after int64, _ error) {
 	for end+record.HeaderSize <= int64(len(b)) {
 		h, err := parseHeader(b[end:])
 		if err != nil || !at.follows(h, next) {
@@ -120,16 +120,16 @@ func (at place) wholeBatches(b []byte, next int64, checkCRC bool) (end, after in
 	return end, next, nil
 }
 
-// goOn caches the position at which a reader will continue, so that its next read needs no search.
-// The caller must not hold p.mu.
-func (p *partition) goOn(g *segment, offset, pos int64) {
+// cacheNextPosition caches the position at which a reader will continue, so that its next read
+// needs no search. The caller must not hold p.mu.
+func (p *partition) cacheNextPosition(g *segment, offset, pos int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.remember(cursor{g, offset, pos})
+	p.cacheCursor(cursor{g, offset, pos})
 }
 
-// available returns how many bytes there are to read from an offset on, up to most.
-func (p *partition) available(offset, most int64) (int64, backend.Bounds, error) {
+// available returns how many bytes there are to read from an offset on, up to limit.
+func (p *partition) available(offset, limit int64) (int64, backend.Bounds, error) {
 	at, bounds, err := p.seek(offset)
 	if err != nil {
 		return 0, bounds, err
@@ -137,5 +137,5 @@ func (p *partition) available(offset, most int64) (int64, backend.Bounds, error)
 	if at.segment == nil && offset < bounds.End {
 		at.ahead = record.HeaderSize // see readGap
 	}
-	return min(at.limit-at.pos+at.ahead, max(most, 0)), bounds, nil
+	return min(at.limit-at.pos+at.ahead, max(limit, 0)), bounds, nil
 }

@@ -46,7 +46,7 @@ import (
 //  1. metaOpener inspects Pebble's files before opening them, because Pebble
 //     would silently drop whatever follows a damaged byte in its log.
 //  2. loader reads the topics and checkpoints, lists the segment files, chooses
-//     one generation of each (chooseFiles), and deletes those that are marked.
+//     the current version of each (chooseFiles), and deletes those that are marked.
 //  3. recovery.run decides how much of a partition's checkpoint to trust. After a
 //     clean shutdown, in the same boot of the operating system, or if the log was
 //     synced up to the checkpoint, it trusts all of it and scans only what the
@@ -61,25 +61,25 @@ import (
 //     (txncheckpoint.go), and drops producer state and index entries that refer to
 //     lost records, so that a producer can resend those records.
 //  6. loader checkpoints the partitions that changed, begins a new leader epoch so
-//     that consumers can detect a lost tail (epochs.go), and records the new run.
+//     that consumers can detect a lost tail (epochs.go), and records this start (run.go).
 //
 // # Why not truncate at the first invalid batch?
 //
 // That is simpler, and is what a Kafka broker does. But a broker can fetch the
 // truncated records from a replica, and this store has the only copy. One flipped
 // bit would discard every acknowledged record after it, and their offsets would
-// be given to new records. The price of keeping them is the case analysis in
+// be given to new records. The cost of keeping them is the case analysis in
 // steps 3 and 4, which tells a lost write from damage.
 
 // recoverAll recovers the partitions concurrently, and checkpoints those that
 // changed.
-func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*found, last run) error {
+func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*storedPartition, last processRecord) error {
 	sameBoot := last.inBoot(l.bootID())
 	var work errgroup.Group
 	work.SetLimit(max(2, runtime.NumCPU()))
 	var changed []*partition
 	for _, f := range all {
-		r := &recovery{found: f, clean: last.Clean, sameBoot: sameBoot}
+		r := &recovery{storedPartition: f, clean: last.Clean, sameBoot: sameBoot}
 		work.Go(func() error {
 			if err := ctx.Err(); err != nil {
 				return err
@@ -92,7 +92,7 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*foun
 	}
 	for _, f := range all {
 		// The next start must still check this partition for a power failure.
-		l.unrecovered = l.unrecovered || f.p.fault != nil && !sameBoot
+		l.unrecovered = l.unrecovered || f.p.failure != nil && !sameBoot
 		if f.p.dirty {
 			changed = append(changed, f.p)
 		}
@@ -102,21 +102,21 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*foun
 
 // recovery reconciles one partition's metadata with its segment files.
 type recovery struct {
-	*found
-	// clean is set if the last run shut down cleanly.
+	*storedPartition
+	// clean is set if the previous process shut down cleanly.
 	clean bool
-	// sameBoot is set if the operating system has not rebooted since the last run,
+	// sameBoot is set if the operating system has not rebooted since the previous process ran,
 	// so that every write is still in its file, synced or not.
 	sameBoot bool
 
-	from  int64 // the metadata of sealed segments below this offset is trusted
-	pos   int64 // the checkpointed size of the active segment, if known is set
-	known bool  // the checkpoint of the active segment is trusted
-	read  bool  // the files were rescanned or differ from the metadata
+	trustedBelow  int64 // the metadata of sealed segments below this offset is trusted
+	activeSize    int64 // the checkpointed size of the active segment, if activeTrusted is set
+	activeTrusted bool  // the checkpoint of the active segment is trusted
+	changed       bool  // the files were rescanned or differ from the metadata
 }
 
-// run recovers the partition. A file that cannot be read takes the partition
-// offline and is no error.
+// run recovers the partition. A file that cannot be read takes the partition offline, but is not an
+// error.
 func (r *recovery) run() error {
 	p := r.p
 	if r.state == nil {
@@ -128,24 +128,24 @@ func (r *recovery) run() error {
 			first = r.files[0]
 		}
 		r.state = &partitionState{start: first, next: first, active: -1}
-		r.read = true
+		r.changed = true
 	}
 	st := r.state
 	p.next, p.durable = st.next, st.durable
 	if r.clean || st.synced {
 		p.durable = st.next
 	}
-	r.from = st.durable
+	r.trustedBelow = st.durable
 	if st.active >= 0 {
-		r.from = min(r.from, st.active)
+		r.trustedBelow = min(r.trustedBelow, st.active)
 	}
 	if trusted := r.clean || r.sameBoot || st.synced; trusted {
-		r.from, r.pos, r.known = st.active, st.size, true
+		r.trustedBelow, r.activeSize, r.activeTrusted = st.active, st.size, true
 		if st.active < 0 {
-			r.from = st.next
+			r.trustedBelow = st.next
 		}
 	}
-	err := r.segments()
+	err := r.buildSegments()
 	if err == nil {
 		err = r.finish()
 	}
@@ -158,14 +158,14 @@ func (r *recovery) run() error {
 	if err == nil {
 		return nil
 	}
-	p.logger().Error("partition cannot be read and is offline: "+remedy(err), cause(err))
+	p.logger().Error("partition cannot be read and is offline: "+adviceFor(err), errorField(err))
 	p.fail(err)
 	return nil
 }
 
-// segments builds the partition's segment list from its files, and reports
+// buildSegments builds the partition's segment list from its files, and reports
 // missing files.
-func (r *recovery) segments() error {
+func (r *recovery) buildSegments() error {
 	p := r.p
 	lengths := make([]int64, len(r.files))
 	for i, base := range r.files {
@@ -176,11 +176,11 @@ func (r *recovery) segments() error {
 		lengths[i] = info.Size()
 	}
 	for i, base := range r.files {
-		g := &segment{base: base, generation: r.compacted[base], name: r.path(base), next: base, maxTime: -1, shownTime: -1, created: p.clock.ms()}
+		g := &segment{base: base, generation: r.compacted[base], name: r.path(base), next: base, maxTime: -1, visibleMaxTime: -1, created: p.clock.ms()}
 		prev := p.last()
 		overlaps := prev != nil && base < prev.next
 		if overlaps && prev.generation > 0 {
-			r.p.dir.stray(g.name, "ignoring a segment file that compaction has replaced")
+			r.p.dir.reportStray(g.name, "ignoring a segment file that compaction has replaced")
 			continue
 		}
 		// An empty file does not end the segment before it: a failed roll can have left it.
@@ -188,7 +188,7 @@ func (r *recovery) segments() error {
 		if k := slices.IndexFunc(lengths[i+1:], func(n int64) bool { return n > 0 }); k >= 0 {
 			following = r.files[i+1+k]
 		}
-		if err := r.segment(g, lengths[i], following); err != nil {
+		if err := r.loadSegment(g, lengths[i], following); err != nil {
 			return err
 		}
 		if g.size == 0 && (g.sealed || overlaps || i+1 < len(r.files)) {
@@ -200,39 +200,39 @@ func (r *recovery) segments() error {
 		if prev != nil {
 			g.start, prev.sealed = prev.start+prev.size, true
 			if prev.next < base && !(r.clean && prev.stored) {
-				r.hole(prev.next, base)
+				r.reportGap(prev.next, base)
 			}
 		}
 		p.segments = append(p.segments, g)
 		g.inherited = g.size
-		g.show(g.size, g.maxTime)
+		g.makeVisible(g.size, g.maxTime)
 	}
-	for _, base := range r.named() {
-		if base == r.state.active && !r.known || slices.Contains(r.files, base) {
+	for _, base := range r.recordedBases() {
+		if base == r.state.active && !r.activeTrusted || slices.Contains(r.files, base) {
 			continue
 		}
-		r.read = true
+		r.changed = true
 		if len(p.segments) == 0 || !p.segments[p.find(base)].holds(base) {
-			r.missing(base)
+			r.reportMissing(base)
 		}
 	}
 	return nil
 }
 
-// segment fills in g from the metadata, where that is trusted, and scans the
+// loadSegment fills in g from the metadata, where that is trusted, and scans the
 // rest of the file. following is the base offset of the next segment, or
 // math.MaxInt64.
-func (r *recovery) segment(g *segment, length, following int64) error {
+func (r *recovery) loadSegment(g *segment, length, following int64) error {
 	st := r.state
 	v, sealed := r.sealed[g.base]
-	switch named := !r.substitute[g.base]; {
-	case named && sealed && (g.base < r.from || g.generation > 0): // compaction syncs its output before installing it
+	switch recorded := !r.substitute[g.base]; {
+	case recorded && sealed && (g.base < r.trustedBelow || g.generation > 0): // compaction syncs its output before installing it
 		g.size, g.next, g.maxTime, g.created = v.size, v.next, v.maxTime, v.created
 		g.stored = true
-	case named && r.known && g.base == st.active:
+	case recorded && r.activeTrusted && g.base == st.active:
 		g.size, g.next, g.maxTime, g.created = st.size, st.next, st.maxTime, st.created
 	default:
-		r.read = true
+		r.changed = true
 	}
 	g.indexed, g.sealed = g.size, g.stored || g.generation > 0
 	if length < g.size {
@@ -249,7 +249,7 @@ func (r *recovery) segment(g *segment, length, following int64) error {
 // the same name, so a file that is not empty is renamed and kept.
 func (r *recovery) discard(g *segment, length int64) (err error) {
 	p := r.p
-	r.read = true
+	r.changed = true
 	switch {
 	case p.meta.failure() != nil: // a failed store changes nothing on disk
 		return nil
@@ -261,12 +261,12 @@ func (r *recovery) discard(g *segment, length int64) (err error) {
 	return errors.Join(err, syncDir(p.fs, p.topic.dir))
 }
 
-// sync handles the segments that the last run may not have synced. With
+// sync handles the segments that the previous process may not have synced. With
 // storage.sync, it syncs them now. Otherwise it queues the sealed ones for the
 // checkpointer.
 func (r *recovery) sync() error {
 	p := r.p
-	p.unsynced = r.read || !r.clean && !r.state.synced
+	p.unsynced = r.changed || !r.clean && !r.state.synced
 	if !p.unsynced || len(p.segments) == 0 || p.meta.failure() != nil {
 		return nil
 	}
@@ -276,7 +276,7 @@ func (r *recovery) sync() error {
 	}
 	for _, g := range unsynced {
 		if g.sealed {
-			p.checkpoints.sealed(p, g)
+			p.checkpoints.queueSync(p, g)
 		}
 	}
 	return nil
@@ -289,8 +289,8 @@ func (r *recovery) finish() error {
 	if g := p.last(); g != nil {
 		// If the file with the last records is missing, keep the checkpoint's end offset, so that
 		// their offsets are not reused.
-		gone := r.known && (g.base < r.state.active || r.state.active < 0) && g.size > 0
-		if !gone || g.next > p.next {
+		tailMissing := r.activeTrusted && (g.base < r.state.active || r.state.active < 0) && g.size > 0
+		if !tailMissing || g.next > p.next {
 			p.next = g.next
 		}
 		g.sealed = g.sealed || p.next != g.next
@@ -302,13 +302,13 @@ func (r *recovery) finish() error {
 		p.start = p.segments[0].base
 	}
 	p.start = max(p.start, min(r.start, p.next))
-	replayed, err := r.transactions()
+	replayed, err := r.recoverTransactions()
 	if err != nil {
 		return err
 	}
 	// After a power failure, producers and index entries may be ahead of the state.
-	whole := r.clean || r.sameBoot
-	if whole && !r.read && !replayed && p.next == r.state.next && p.start == r.state.start {
+	noPowerLoss := r.clean || r.sameBoot
+	if noPowerLoss && !r.changed && !replayed && p.next == r.state.next && p.start == r.state.start {
 		return nil
 	}
 	p.dirty = true
@@ -319,20 +319,20 @@ func (r *recovery) finish() error {
 	// Index entries beyond the trusted position may point to lost records.
 	b := p.meta.batch()
 	from := r.state.next
-	if !r.known {
-		from = r.from
+	if !r.activeTrusted {
+		from = r.trustedBelow
 	}
 	b.clear(numberKey(keyIndex, p.topic.id, p.index, min(from, p.next)), prefixEnd(partitionKey(keyIndex, p.topic.id, p.index)))
-	if err := r.describeSegments(b); err != nil {
+	if err := r.correctSegmentMetadata(b); err != nil {
 		return err
 	}
 	p.saveTransactions(b, false)
 	return b.commit(buffered)
 }
 
-// describeSegments adds to a batch the corrections for segments that differ
+// correctSegmentMetadata adds to a batch the corrections for segments that differ
 // from their metadata. The next checkpoint adds their index entries.
-func (r *recovery) describeSegments(b *batch) (err error) {
+func (r *recovery) correctSegmentMetadata(b *batch) (err error) {
 	p := r.p
 	key := func(kind byte, offset int64) []byte { return numberKey(kind, p.topic.id, p.index, offset) }
 	for base := range r.sealed {
@@ -363,7 +363,7 @@ func (r *recovery) skipToStart() error {
 	p := r.p
 	p.next, p.end, p.start = r.start, r.start, r.start
 	p.dirty = true
-	old := p.cutFront(len(p.segments))
+	old := p.removeOldest(len(p.segments))
 	if len(old) == 0 {
 		return nil
 	}
@@ -373,20 +373,20 @@ func (r *recovery) skipToStart() error {
 	return nil // the store has failed; the next recovery drops them
 }
 
-func (r *recovery) missing(base int64) {
+func (r *recovery) reportMissing(base int64) {
 	r.p.dir.report(r.p.problem(r.path(base), "the file is missing", "go on without its records"))
 	r.p.logger().Warn("segment file is missing and its records are unavailable; restore the file and restart the gateway to recover them",
 		zap.String("file", r.path(base)))
 }
 
-func (r *recovery) hole(from, to int64) {
+func (r *recovery) reportGap(from, to int64) {
 	r.p.logger().Warn("records are missing between two segments", zap.Int64("from", from), zap.Int64("to", to))
 }
 
 // reportTruncated reports a file that is shorter than its metadata says, as in
 // a copy taken while it was being written.
 func (r *recovery) reportTruncated(g *segment, length int64) {
-	r.read = true
+	r.changed = true
 	r.p.dir.report(r.p.problem(g.name, fmt.Sprintf("the file has %d bytes instead of %d", length, g.size), "go on with the records that it has"))
 	r.p.logger().Warn("segment file is shorter than recorded: serving the records that it has",
 		zap.String("file", g.name), zap.Int64("bytes", length), zap.Int64("expected_bytes", g.size))

@@ -46,7 +46,7 @@ func (r *fileRemover) removeDropped(markers map[string][]byte) error {
 	// Trigger a new check of the free space only if a file was really removed. Otherwise, on a full
 	// disk, each failed retry would immediately cause the next.
 	if freed {
-		defer r.disk.hurryIfFull()
+		defer r.disk.wakeIfFull()
 	}
 	for dir := range dirs {
 		if err := syncDir(r.fs, dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -67,7 +67,7 @@ func (r *fileRemover) removeTopic(id uuid.UUID) error {
 	if err := r.meta.failure(); err != nil {
 		return err // the deletion may not have reached the disk
 	}
-	defer r.disk.hurryIfFull()
+	defer r.disk.wakeIfFull()
 	dir := r.fs.PathJoin(r.root, topicsDir)
 	if err := r.fs.RemoveAll(r.fs.PathJoin(dir, id.String())); err != nil {
 		return err
@@ -75,5 +75,5 @@ func (r *fileRemover) removeTopic(id uuid.UUID) error {
 	if err := syncDir(r.fs, dir); err != nil {
 		return err
 	}
-	return r.meta.set(topicKey(keyDoomed, id), nil, buffered)
+	return r.meta.set(topicKey(keyDeletedTopic, id), nil, buffered)
 }

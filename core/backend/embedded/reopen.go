@@ -31,10 +31,10 @@ var (
 // Healthy returns an error while the store is closed or its metadata has failed. A
 // full disk alone is no error: clients must be able to read and to free space.
 func (s *Store) Healthy(context.Context) error {
-	if !s.life.TryRLock() { // it is being closed or reopened
+	if !s.lifecycle.TryRLock() { // it is being closed or reopened
 		return backend.ErrUnavailable
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	switch {
 	case s.up && s.meta.damaged.Load():
 		return errMetaDamaged
@@ -63,8 +63,8 @@ func (s *Store) supervise(ctx context.Context) {
 // reopen discards the state in memory and recovers it from the files, as a start
 // after a crash does. Calls wait meanwhile, and the directory stays locked.
 func (s *Store) reopen(ctx context.Context) error {
-	s.life.Lock()
-	defer s.life.Unlock()
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
 	if s.up {
 		s.up = false
 		s.maintainer.stop()
@@ -78,7 +78,7 @@ func (s *Store) reopen(ctx context.Context) error {
 	s.meta = nil
 	if s.reopenErr = s.recoverState(ctx); s.reopenErr != nil {
 		s.closeFiles()
-		s.log.Error("cannot reopen the store; will retry", cause(s.reopenErr))
+		s.log.Error("cannot reopen the store; will retry", errorField(s.reopenErr))
 		return s.reopenErr
 	}
 	s.maintainer.start()

@@ -20,7 +20,7 @@ func (r *retention) apply() {
 		cfg := t.info.Load().Config
 		for _, p := range *t.partitions.Load() {
 			if err := r.retain(p, cfg, now); err != nil {
-				p.logger().Warn("retention failed; will retry", cause(err))
+				p.logger().Warn("retention failed; will retry", errorField(err))
 			}
 		}
 	}
@@ -42,7 +42,7 @@ func (r *retention) retain(p *partition, cfg topicconfig.Config, now int64) erro
 	}
 	p.expireTransactional(now, r.producerExpiration)
 	p.mu.Lock()
-	old := p.cutFront(p.expired(cfg, now))
+	old := p.removeOldest(p.expired(cfg, now))
 	p.mu.Unlock()
 	if len(old) == 0 {
 		return r.remover.removeDropped(p.undeleted)
@@ -71,7 +71,7 @@ func (p *partition) expired(cfg topicconfig.Config, now int64) int {
 	return len(p.segments)
 }
 
-// dropSegments deletes segments that cutFront has removed from the log; w is
+// dropSegments deletes segments that removeOldest has removed from the log; w is
 // held. It first replaces their metadata with deletion markers, so that a crash
 // can leave extra files, which are marked, but never missing ones.
 func (p *partition) dropSegments(old []*segment) error {

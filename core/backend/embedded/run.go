@@ -6,31 +6,33 @@ import (
 	"strings"
 )
 
-// run records the last process that opened the store. It is written at each
+// processRecord records the last process that opened the store. It is written at each
 // start, and again with Clean set at a clean shutdown.
-type run struct {
+type processRecord struct {
 	Boot  string `json:"boot"`  // the operating system's boot ID
 	Clean bool   `json:"clean"` // all data was synced before the store closed
 }
 
-func (m *meta) lastRun() (r run, err error) {
-	v, err := m.get(plainKey(keyRun))
+func (m *meta) lastProcess() (r processRecord, err error) {
+	v, err := m.get(plainKey(keyLastProcess))
 	if err == nil && v != nil {
 		err = json.Unmarshal(v, &r)
 	}
 	return r, err
 }
 
-// inBoot reports whether the run was in the given boot of the operating system.
+// inBoot reports whether the process ran in the given boot of the operating system.
 // If so, every byte that it wrote is still in its file, synced or not.
-func (r run) inBoot(bootID string) bool { return r.Boot != "" && r.Boot == bootID }
+func (r processRecord) inBoot(bootID string) bool { return r.Boot != "" && r.Boot == bootID }
 
-func (r run) encode() []byte {
+func (r processRecord) encode() []byte {
 	b, _ := json.Marshal(r) // a string and a bool cannot fail to encode
 	return b
 }
 
-func (m *meta) noteRun(r run) error { return m.set(plainKey(keyRun), r.encode(), durable) }
+func (m *meta) saveProcess(r processRecord) error {
+	return m.set(plainKey(keyLastProcess), r.encode(), durable)
+}
 
 // bootID returns the operating system's boot ID, or "" if it has none.
 func bootID() string {

@@ -25,7 +25,7 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 	}
 	defer file.Close()
 	in := newScanner(file, g, length, entry{offset: g.next, pos: g.size}, following)
-	defer in.done()
+	defer in.release()
 	for {
 		b, bad, err := in.next()
 		if err != nil {
@@ -40,7 +40,7 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 				return err
 			}
 			if lost || b.Bytes == nil {
-				return r.cut(g, length, bad, lost, b.Bytes != nil)
+				return r.truncateAtDamage(g, length, bad, lost, b.Bytes != nil)
 			}
 			_ = r.p.readError(g, bad.from, bad.cause) // logs it
 			g.size = bad.to
@@ -74,12 +74,12 @@ func (r *recovery) lostPages(in *scanner, g *segment, bad *damage) (bool, error)
 // segment and to the producer and transaction state.
 func (r *recovery) add(g *segment, b *record.Batch) error {
 	g.addBatch(b)
-	g.stored, r.read = false, true
+	g.stored, r.changed = false, true
 	if b.ProducerID < 0 {
 		return nil
 	}
 	if b.Transactional() {
-		r.noteTransactional(b)
+		r.ensureTxnCheckpoint(b)
 	}
 	if err := r.p.loadProducers(); err != nil {
 		return err
@@ -88,17 +88,17 @@ func (r *recovery) add(g *segment, b *record.Batch) error {
 	return nil
 }
 
-// cut ends a segment before invalid bytes. They stay in the file, and later
+// truncateAtDamage ends a segment before invalid bytes. They stay in the file, and later
 // appends go to a new segment. lost means that a power failure explains them,
 // and intactFollows that the file has intact batches after them.
-func (r *recovery) cut(g *segment, length int64, bad *damage, lost, intactFollows bool) error {
+func (r *recovery) truncateAtDamage(g *segment, length int64, bad *damage, lost, intactFollows bool) error {
 	p := r.p
-	r.read = true
+	r.changed = true
 	// The metadata records the size of a sealed segment, so later recoveries do
 	// not read the remaining bytes as records.
 	g.sealed = true
 	fields := []zap.Field{
-		zap.String("file", g.name), zap.Int64("offset", bad.first), zap.Int64("byte", g.size), zap.Int64("bytes", length-g.size), cause(bad.cause),
+		zap.String("file", g.name), zap.Int64("offset", bad.first), zap.Int64("byte", g.size), zap.Int64("bytes", length-g.size), errorField(bad.cause),
 	}
 	if !intactFollows && (lost || errors.Is(bad.cause, errTorn)) {
 		p.logger().Warn("ignoring an incomplete record batch at the end of a segment, left by an interrupted write", fields...)
@@ -108,7 +108,7 @@ func (r *recovery) cut(g *segment, length int64, bad *damage, lost, intactFollow
 	if p.meta.failure() == nil { // a failed store changes nothing on disk; the next recovery repeats this
 		kept, err := p.dir.keepInQuarantine(g.name)
 		fields = append(fields, zap.String("copy", kept), zap.NamedError("copy_error", err))
-		// Once the cut is stored, retention can delete the only copy of the intact batches.
+		// Once the shorter size is stored, retention can delete the only copy of the intact batches.
 		if intactFollows && err != nil {
 			if !vfs.IsNoSpaceError(err) {
 				return err

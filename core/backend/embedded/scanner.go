@@ -13,7 +13,7 @@ import (
 
 // scanner reads the intact batches of a segment file and steps over damage.
 type scanner struct {
-	tail
+	batchReader
 	pos    int64 // of the next batch
 	offset int64 // expected base offset of the next batch
 	end    int64 // all offsets are below it; math.MaxInt64 if unknown
@@ -36,11 +36,11 @@ func (d *damage) String() string {
 	return fmt.Sprintf("bytes %d to %d are damaged (%s)", d.from, d.to-1, offsets)
 }
 
-// newScanner begins at an index entry. The caller calls done.
+// newScanner begins at an index entry. The caller calls release.
 func newScanner(in io.ReaderAt, g *segment, length int64, from entry, end int64) *scanner {
 	return &scanner{
-		tail: tail{in: in, length: length, buf: tailBuffers.Get().(*[]byte)},
-		pos:  from.pos, offset: from.offset, end: end, sparse: g.generation > 0,
+		batchReader: batchReader{in: in, length: length, buf: readBuffers.Get().(*[]byte)},
+		pos:         from.pos, offset: from.offset, end: end, sparse: g.generation > 0,
 	}
 }
 
@@ -164,7 +164,7 @@ var errLost = errors.New("its records are unreadable")
 
 // locate is the slow path for finding the batch for an offset: it checks CRCs
 // and skips damage. With errLost, it returns the position after the damage.
-func (p *partition) locate(at place, offset int64) (int64, error) {
+func (p *partition) locate(at readPosition, offset int64) (int64, error) {
 	g := at.segment
 	from, err := p.entryAt(g, max(offset, g.base))
 	if err != nil {
@@ -176,7 +176,7 @@ func (p *partition) locate(at place, offset int64) (int64, error) {
 	}
 	defer h.release()
 	in := newScanner(h, g, at.limit, from, at.next)
-	defer in.done()
+	defer in.release()
 	for {
 		b, bad, err := in.next()
 		switch {

@@ -15,9 +15,9 @@ import (
 // cursors, which cache where recent reads ended. Otherwise it looks up the nearest entry of the
 // sparse index, and reads batch headers from there. mu is the partition's lock for readers.
 
-// place is the position of a batch, with the limit up to which readers may read
+// readPosition is the position of a batch, with the limit up to which readers may read
 // its segment.
-type place struct {
+type readPosition struct {
 	segment *segment // nil: the end of the log
 	pos     int64
 	limit   int64
@@ -28,7 +28,7 @@ type place struct {
 
 // seek finds the batch that contains the offset, or else the first one after
 // it.
-func (p *partition) seek(offset int64) (place, backend.Bounds, error) {
+func (p *partition) seek(offset int64) (readPosition, backend.Bounds, error) {
 	at, exact, bounds, err := p.floor(offset)
 	if err != nil || exact {
 		return at, bounds, err
@@ -37,14 +37,14 @@ func (p *partition) seek(offset int64) (place, backend.Bounds, error) {
 	if err != nil {
 		return at, bounds, err
 	}
-	if at.pos, err = p.walk(at, from, offset); err != nil && !errors.Is(err, errGone) {
+	if at.pos, err = p.walk(at, from, offset); err != nil && !errors.Is(err, errSegmentDeleted) {
 		at.pos, err = p.locate(at, offset)
 	}
-	if errors.Is(err, errGone) {
+	if errors.Is(err, errSegmentDeleted) {
 		return p.seek(offset)
 	}
 	if err == nil {
-		p.goOn(at.segment, offset, at.pos)
+		p.cacheNextPosition(at.segment, offset, at.pos)
 	}
 	return at, bounds, err
 }
@@ -52,7 +52,7 @@ func (p *partition) seek(offset int64) (place, backend.Bounds, error) {
 // floor finds the segment for an offset, using only the state in memory. exact is true if the
 // result is final: at.pos is the position of the batch, or there is nothing to read. Otherwise the
 // caller must search the segment.
-func (p *partition) floor(offset int64) (at place, exact bool, _ backend.Bounds, _ error) {
+func (p *partition) floor(offset int64) (at readPosition, exact bool, _ backend.Bounds, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := p.usable(); err != nil {
@@ -64,7 +64,7 @@ func (p *partition) floor(offset int64) (at place, exact bool, _ backend.Bounds,
 	}
 	if offset == p.end || len(p.segments) == 0 {
 		if g := p.last(); g != nil && g.next == offset {
-			p.remember(cursor{g, offset, g.size})
+			p.cacheCursor(cursor{g, offset, g.size})
 		}
 		return at, true, bounds, nil
 	}
@@ -76,7 +76,7 @@ func (p *partition) floor(offset int64) (at place, exact bool, _ backend.Bounds,
 		return at, true, bounds, nil
 	}
 	g := p.segments[i]
-	at = place{segment: g, limit: g.visible, next: g.next, ahead: p.readable() - (g.start + g.visible)}
+	at = readPosition{segment: g, limit: g.visible, next: g.next, ahead: p.readable() - (g.start + g.visible)}
 	if c := p.cursor(g, offset); c != nil {
 		at.pos = c.pos
 		return at, true, bounds, nil
@@ -150,7 +150,7 @@ func (p *partition) storedEntry(of segmentID, offset int64) (entry, error) {
 
 // walk reads headers from an index entry, and returns the position of the batch
 // that contains the offset, or else of the first one after it.
-func (p *partition) walk(at place, from entry, offset int64) (int64, error) {
+func (p *partition) walk(at readPosition, from entry, offset int64) (int64, error) {
 	next := from.offset
 	for h, err := range p.headers(at.segment, from.pos, at.limit) {
 		switch {
@@ -168,21 +168,21 @@ func (p *partition) walk(at place, from entry, offset int64) (int64, error) {
 
 // follows reports whether a batch is valid where the offset next is expected.
 // Only compaction leaves gaps.
-func (at place) follows(h header, next int64) bool {
+func (at readPosition) follows(h header, next int64) bool {
 	return h.last < at.next && (h.base == next || h.base > next && at.segment.generation > 0)
 }
 
 func (p *partition) name() string { return fmt.Sprintf("topic %s partition %d", p.topic.name, p.index) }
 
 // readError wraps a failed read in backend.ErrStorage, and logs the first one
-// of each segment. It returns nil and errGone unchanged.
+// of each segment. It returns nil and errSegmentDeleted unchanged.
 func (p *partition) readError(g *segment, pos int64, err error) error {
-	if err == nil || errors.Is(err, errGone) {
+	if err == nil || errors.Is(err, errSegmentDeleted) {
 		return err
 	}
 	if g.logged.CompareAndSwap(false, true) {
 		p.logger().Error("segment file cannot be read: check the disk, then restore the file from a backup or run kafka-gateway storage repair",
-			zap.String("file", g.name), zap.Int64("byte", pos), cause(err))
+			zap.String("file", g.name), zap.Int64("byte", pos), errorField(err))
 	}
 	return fmt.Errorf("%w: %s at byte %d: %w", backend.ErrStorage, g.name, pos, err)
 }

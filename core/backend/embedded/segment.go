@@ -27,9 +27,9 @@ type segment struct {
 	visible int64 // bytes that readers may see
 	next    int64 // offset after the last record
 	maxTime int64 // largest timestamp, ms; −1: none
-	// shownTime is the largest timestamp that readers may see.
-	shownTime int64
-	created   int64 // ms since the epoch
+	// visibleMaxTime is the largest timestamp that readers may see.
+	visibleMaxTime int64
+	created        int64 // ms since the epoch
 
 	// inherited is the number of bytes that were already in the file when the store opened. Reads
 	// check the CRCs of those batches, which may have been damaged since they were written.
@@ -69,9 +69,9 @@ func (g *segment) addBatch(b *record.Batch) {
 	g.add(b.BaseOffset, int64(len(b.Bytes)), b.LastOffset()+1, latest)
 }
 
-// show makes the first size bytes visible to readers.
-func (g *segment) show(size, maxTime int64) {
-	g.visible, g.shownTime = max(g.visible, size), max(g.shownTime, maxTime)
+// makeVisible makes the first size bytes visible to readers.
+func (g *segment) makeVisible(size, maxTime int64) {
+	g.visible, g.visibleMaxTime = max(g.visible, size), max(g.visibleMaxTime, maxTime)
 }
 
 func (g *segment) value() segmentValue {

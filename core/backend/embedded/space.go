@@ -80,8 +80,8 @@ func (s *space) setFull(full bool) {
 	}
 }
 
-// below returns the error for a write that is rejected because less than limit bytes are free.
-func (s *space) below(limit int64) error {
+// errBelow returns the error for a write that is rejected because less than limit bytes are free.
+func (s *space) errBelow(limit int64) error {
 	return fmt.Errorf("%w: less than %d MiB free in %s", backend.ErrStorage, limit>>20, s.dir)
 }
 
@@ -92,7 +92,7 @@ func (s *space) take(size int64) error {
 		return nil
 	}
 	if free := s.measure(); free < metadataReserve || free-size < metadataReserve/2 {
-		return s.below(metadataReserve)
+		return s.errBelow(metadataReserve)
 	}
 	s.allowance.Add(-size - diskBlock)
 	return nil
@@ -108,7 +108,7 @@ func (s *space) forMetadata() error {
 		free, _ = s.free()
 	}
 	if free < deletionReserve {
-		return s.below(deletionReserve)
+		return s.errBelow(deletionReserve)
 	}
 	return nil
 }

@@ -33,13 +33,14 @@ type Store struct {
 	recompressor recompressor
 	keyLimit     int // maximum number of record keys that a compaction pass indexes
 
-	// altering keeps AlterTopic, which may promote, from running during WhileMirror. It is taken before life.
+	// altering keeps AlterTopic, which may promote, from running during WhileMirror. It is taken
+	// before lifecycle.
 	altering iolock.Mutex
 
-	// life guards the fields below. Every call holds the read lock, so that Close and reopen, which
-	// take the write lock, wait for the calls in flight.
-	life sync.RWMutex
-	parts
+	// lifecycle guards the fields below. Every call holds the read lock, so that Close and reopen,
+	// which take the write lock, wait for the calls in flight.
+	lifecycle sync.RWMutex
+	components
 	up bool // true between Start and Close
 	// reopenErr is why the store is not up after a failure.
 	reopenErr error
@@ -76,8 +77,8 @@ func (s *Store) Start(ctx context.Context) error {
 	s.maintainer.start()
 	s.log.Info("store opened", zap.String("dir", s.cfg.Dir), zap.Int("topics", len(s.topics.all())),
 		zap.Duration("took", time.Since(began)))
-	s.life.Lock()
-	defer s.life.Unlock()
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
 	s.up = true
 	ctx, cancel := context.WithCancel(context.Background())
 	var supervisor sync.WaitGroup
@@ -117,15 +118,15 @@ func (s *Store) metaOpener() metaOpener {
 // Close waits for in-flight calls, syncs all data and unlocks the directory.
 // The store cannot be used afterwards.
 func (s *Store) Close() error {
-	s.life.RLock()
+	s.lifecycle.RLock()
 	stop := s.stopSupervisor
-	s.life.RUnlock()
+	s.lifecycle.RUnlock()
 	if stop == nil {
 		return nil
 	}
 	stop()
-	s.life.Lock()
-	defer s.life.Unlock()
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
 	if s.stopSupervisor == nil {
 		return nil
 	}
@@ -164,12 +165,12 @@ func (s *Store) closeFiles() {
 	}
 }
 
-// enter read-locks s.life for one call, or fails if the store is not up. On
-// success the caller must call s.life.RUnlock. Calls must not nest.
+// enter read-locks s.lifecycle for one call, or fails if the store is not up. On
+// success the caller must call s.lifecycle.RUnlock. Calls must not nest.
 func (s *Store) enter() error {
-	s.life.RLock()
+	s.lifecycle.RLock()
 	if !s.up {
-		s.life.RUnlock()
+		s.lifecycle.RUnlock()
 		return backend.ErrUnavailable
 	}
 	return nil
@@ -182,7 +183,7 @@ func (s *Store) enterPartition(id backend.Partition) (*partition, error) {
 	}
 	p, err := s.topics.partition(id)
 	if err != nil {
-		s.life.RUnlock()
+		s.lifecycle.RUnlock()
 	}
 	return p, err
 }
@@ -192,7 +193,7 @@ func (s *Store) do(f func() error) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	return f()
 }
 
@@ -201,7 +202,7 @@ func call[T any](s *Store, f func() (T, error)) (zero T, _ error) {
 	if err := s.enter(); err != nil {
 		return zero, err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	return f()
 }
 
@@ -211,7 +212,7 @@ func onPartition[T any](s *Store, id backend.Partition, f func(*partition) (T, e
 	if err != nil {
 		return zero, err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	return f(p)
 }
 

@@ -64,7 +64,7 @@ func (s *Store) appendAll(ctx context.Context, n int, write func(i int) (backend
 		}
 		return out
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	var syncs []*pendingSync
 	for i := range out {
 		var wait *pendingSync
@@ -86,18 +86,18 @@ func (s *Store) Read(_ context.Context, r backend.Read) ([]byte, backend.Bounds,
 	if err != nil {
 		return nil, backend.Bounds{}, err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	return p.read(r)
 }
 
 // Available implements backend.Logs.
-func (s *Store) Available(_ context.Context, id backend.Partition, offset, most int64) (int64, backend.Bounds, error) {
+func (s *Store) Available(_ context.Context, id backend.Partition, offset, limit int64) (int64, backend.Bounds, error) {
 	p, err := s.enterPartition(id)
 	if err != nil {
 		return 0, backend.Bounds{}, err
 	}
-	defer s.life.RUnlock()
-	return p.available(offset, most)
+	defer s.lifecycle.RUnlock()
+	return p.available(offset, limit)
 }
 
 // RangeReader returns the function with which the Fetch handler sends large reads with sendfile
@@ -117,7 +117,7 @@ func (s *Store) readRange(_ context.Context, id backend.Partition, offset int64,
 	if maxBytes < minRange || s.ranges.disabled.Load() || s.enter() != nil {
 		return b, false
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	p, err := s.topics.partition(id)
 	if err != nil {
 		return b, false
@@ -131,7 +131,7 @@ func (s *Store) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
 	if s.enter() != nil {
 		return w, func() {}
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	var watched []*partition
 	for _, id := range ps {
 		p, err := s.topics.partition(id)
@@ -140,7 +140,7 @@ func (s *Store) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
 		}
 		p.watchers.Add(w)
 		p.mu.Lock()
-		if p.gone {
+		if p.closed {
 			w.Wake()
 		}
 		p.mu.Unlock()
@@ -170,7 +170,7 @@ func (s *Store) FindTime(ctx context.Context, id backend.Partition, ms int64) (b
 	if err != nil {
 		return notFound, err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	return timeSearch{p}.first(ctx, ms)
 }
 
@@ -180,8 +180,8 @@ func (s *Store) FindMaxTime(ctx context.Context, id backend.Partition) (backend.
 	if err != nil {
 		return notFound, err
 	}
-	defer s.life.RUnlock()
-	return timeSearch{p}.newest(ctx)
+	defer s.lifecycle.RUnlock()
+	return timeSearch{p}.maxTimestampRecord(ctx)
 }
 
 // DescribeProducers implements backend.Logs.
@@ -194,7 +194,7 @@ func (s *Store) LeaderEpoch(id uuid.UUID) int32 {
 	if s.enter() != nil {
 		return 0
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	t, err := s.topics.get(id)
 	if err != nil {
 		return 0
@@ -208,7 +208,7 @@ func (s *Store) EpochAt(_ context.Context, id backend.Partition, offset int64) (
 	if err != nil {
 		return -1, err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	return p.epochAt(offset)
 }
 
@@ -218,7 +218,7 @@ func (s *Store) EpochEnd(ctx context.Context, id backend.Partition, epoch int32)
 	if err != nil {
 		return backend.EpochEnd{}, err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	for {
 		end, err := p.epochEnd(ctx, epoch)
 		if !errors.Is(err, backend.ErrOffsetOutOfRange) { // else retention moved the log start
@@ -241,7 +241,7 @@ func (s *Store) WriteMarkers(ctx context.Context, markers []backend.Marker) []er
 			err = ctx.Err()
 		}
 		if err == nil {
-			err = s.disk.roomForMetadata()
+			err = s.disk.checkMetadataSpace()
 		}
 		if err != nil {
 			return refused(err), nil
@@ -268,7 +268,7 @@ func (s *Store) OpenTransactions(context.Context) ([]backend.TransactionalProduc
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	var all []backend.TransactionalProducer
 	for _, t := range s.topics.all() {
 		for _, p := range *t.partitions.Load() {
@@ -289,6 +289,6 @@ func (s *Store) DeleteRecords(_ context.Context, id backend.Partition, before in
 	if err := s.enter(); err != nil {
 		return -1, err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	return s.retention.deleteRecords(id, before, "")
 }

@@ -38,7 +38,7 @@ func (s *Store) Sizes(_ context.Context, id uuid.UUID) ([]int64, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	t, err := s.topics.get(id)
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (s *Store) NewProducerID(context.Context) (int64, error) {
 	if err := s.enter(); err != nil {
 		return -1, err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	return s.ids.take(s.meta)
 }
 
@@ -60,7 +60,7 @@ func (s *Store) Topic(_ context.Context, name string) (backend.Topic, error) {
 	if err := s.enter(); err != nil {
 		return backend.Topic{}, err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	t := s.topics.named(name)
 	if t == nil {
 		return backend.Topic{}, backend.ErrUnknownTopic
@@ -73,7 +73,7 @@ func (s *Store) TopicByID(_ context.Context, id uuid.UUID) (backend.Topic, error
 	if err := s.enter(); err != nil {
 		return backend.Topic{}, err
 	}
-	defer s.life.RUnlock()
+	defer s.lifecycle.RUnlock()
 	t, err := s.topics.get(id)
 	if err != nil {
 		return backend.Topic{}, err
@@ -150,7 +150,7 @@ func (s *Store) ExpireOffsets(ctx context.Context, group string, before time.Tim
 	}
 	expiring := map[uuid.UUID]bool{} // by topic
 	for p, c := range present {
-		if _, asked := expiring[p.Topic]; !asked && expired(c, before) {
+		if _, checked := expiring[p.Topic]; !checked && expired(c, before) {
 			t, err := s.TopicByID(ctx, p.Topic)
 			if err != nil && !errors.Is(err, backend.ErrUnknownTopic) { // a topic that is gone has the name ""
 				return 0, err

@@ -25,8 +25,8 @@ type pendingSync struct {
 	result *backend.Appended
 }
 
-// syncRun is an fsync in flight. done is closed when it ends.
-type syncRun struct {
+// runningSync is an fsync in flight. done is closed when it ends.
+type runningSync struct {
 	done chan struct{}
 	// openErr is why the file could not be opened. It is valid once done is closed.
 	openErr error
@@ -69,11 +69,11 @@ func (p *partition) syncTo(ctx context.Context, g *segment, size int64) error {
 	for {
 		p.mu.Lock()
 		running := p.startSync(g, size)
-		fault := p.fault
+		failure := p.failure
 		p.mu.Unlock()
-		if running == nil && fault != nil {
+		if running == nil && failure != nil {
 			// The batch was written, and may be there after a restart.
-			return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, fault)
+			return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, failure)
 		}
 		if running == nil {
 			return nil
@@ -93,12 +93,12 @@ func (p *partition) syncTo(ctx context.Context, g *segment, size int64) error {
 // startSync returns the running sync, and starts one if there is none. It
 // returns nil if the bytes are already synced or the partition is offline; mu
 // is held.
-func (p *partition) startSync(g *segment, size int64) *syncRun {
-	if g.visible >= size || p.fault != nil {
+func (p *partition) startSync(g *segment, size int64) *runningSync {
+	if g.visible >= size || p.failure != nil {
 		return nil
 	}
 	if p.syncing == nil {
-		run := &syncRun{done: make(chan struct{})}
+		run := &runningSync{done: make(chan struct{})}
 		p.syncing = run
 		// This sync covers only what has been written so far.
 		written := g.value()
@@ -108,14 +108,14 @@ func (p *partition) startSync(g *segment, size int64) *syncRun {
 }
 
 // runSync syncs a segment and makes the synced records visible to readers.
-func (p *partition) runSync(g *segment, written segmentValue, run *syncRun) {
+func (p *partition) runSync(g *segment, written segmentValue, run *runningSync) {
 	err := p.files.sync(g)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	defer close(run.done)
 	p.syncing = nil
-	if p.gone {
-		p.fault = backend.ErrUnknownTopic
+	if p.closed {
+		p.failure = backend.ErrUnknownTopic
 		return
 	}
 	if err != nil && !errors.Is(err, errFsync) {
@@ -125,11 +125,11 @@ func (p *partition) runSync(g *segment, written segmentValue, run *syncRun) {
 	if err != nil {
 		// The file's content on disk is now unknown, and a second sync may falsely
 		// succeed. Recovery rereads the files at the next start.
-		p.logger().Error("cannot sync a segment file to disk; the partition is offline until the gateway restarts", zap.String("file", g.name), cause(err))
+		p.logger().Error("cannot sync a segment file to disk; the partition is offline until the gateway restarts", zap.String("file", g.name), errorField(err))
 		p.fail(err)
 		return
 	}
-	g.show(written.size, written.maxTime)
+	g.makeVisible(written.size, written.maxTime)
 	p.end = max(p.end, written.next)
 	p.watchers.Wake()
 }

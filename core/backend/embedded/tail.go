@@ -14,37 +14,37 @@ import (
 // errTorn means that the file ends within a batch.
 var errTorn = errors.New("the file ends within a record batch")
 
-// tail is a buffered reader of the batches in the first length bytes of a segment file. Despite its
-// name, it can read at any position. buf holds have bytes of the file, beginning at position at.
-type tail struct {
-	in     io.ReaderAt
-	length int64
-	buf    *[]byte
-	at     int64 // position of the first byte in buf
-	have   int64
+// batchReader is a buffered reader of the batches in the first length bytes of a segment file. It
+// can read at any position.
+type batchReader struct {
+	in       io.ReaderAt
+	length   int64
+	buf      *[]byte
+	at       int64 // position of the first byte in buf
+	buffered int64 // number of valid bytes in buf
 }
 
-// tailStep is the size of a pooled buffer, and so the usual size of a read from the file.
-const tailStep = 1 << 20
+// readBufferSize is the size of a pooled buffer, and so the usual size of a read from the file.
+const readBufferSize = 1 << 20
 
-var tailBuffers = sync.Pool{New: func() any {
-	b := make([]byte, tailStep)
+var readBuffers = sync.Pool{New: func() any {
+	b := make([]byte, readBufferSize)
 	return &b
 }}
 
-// done returns the buffer to the pool, unless it was enlarged for a large batch.
-func (t *tail) done() {
-	if len(*t.buf) == tailStep {
-		tailBuffers.Put(t.buf)
+// release returns the buffer to the pool, unless it was enlarged for a large batch.
+func (t *batchReader) release() {
+	if len(*t.buf) == readBufferSize {
+		readBuffers.Put(t.buf)
 	}
 }
 
 // bytes returns n bytes at a position. They are valid until the next call.
-func (t *tail) bytes(pos, n int64) ([]byte, error) {
+func (t *batchReader) bytes(pos, n int64) ([]byte, error) {
 	if pos+n > t.length {
 		return nil, errTorn
 	}
-	if pos < t.at || pos+n > t.at+t.have {
+	if pos < t.at || pos+n > t.at+t.buffered {
 		if n > int64(len(*t.buf)) {
 			grown := make([]byte, n)
 			t.buf = &grown
@@ -52,7 +52,7 @@ func (t *tail) bytes(pos, n int64) ([]byte, error) {
 		// A short read succeeds if the requested bytes precede the unreadable
 		// sector.
 		got, err := t.in.ReadAt((*t.buf)[:min(int64(len(*t.buf)), t.length-pos)], pos)
-		if t.at, t.have = pos, int64(got); t.have < n {
+		if t.at, t.buffered = pos, int64(got); t.buffered < n {
 			return nil, err
 		}
 	}
@@ -60,7 +60,7 @@ func (t *tail) bytes(pos, n int64) ([]byte, error) {
 }
 
 // header returns the header at a position; errTorn or errDamaged if there is none.
-func (t *tail) header(pos int64) (header, error) {
+func (t *batchReader) header(pos int64) (header, error) {
 	head, err := t.bytes(pos, record.HeaderSize)
 	if err != nil {
 		return header{}, err
@@ -74,7 +74,7 @@ const hugeBatch = 16 << 20
 
 // batch returns the batch at a position, checked by its CRC; errTorn or
 // errDamaged if there is none.
-func (t *tail) batch(pos int64) (record.Batch, error) {
+func (t *batchReader) batch(pos int64) (record.Batch, error) {
 	h, err := t.header(pos)
 	if err == nil && h.size > hugeBatch {
 		err = t.checkCRC(pos, pos+h.size)
@@ -106,7 +106,7 @@ const crcAt = 17
 
 // checkCRC checks the CRC of the batch at pos, assuming that the batch ends at position end,
 // whatever its length field says. It returns errCRC for a mismatch.
-func (t *tail) checkCRC(pos, end int64) error {
+func (t *batchReader) checkCRC(pos, end int64) error {
 	if end > t.length {
 		return errTorn
 	}
@@ -115,8 +115,8 @@ func (t *tail) checkCRC(pos, end int64) error {
 		return err
 	}
 	want, sum := binary.BigEndian.Uint32(stored), uint32(0)
-	for pos += crcAt + 4; pos < end; pos += tailStep {
-		b, err := t.bytes(pos, min(tailStep, end-pos))
+	for pos += crcAt + 4; pos < end; pos += readBufferSize {
+		b, err := t.bytes(pos, min(readBufferSize, end-pos))
 		if err != nil {
 			return err
 		}

@@ -29,7 +29,7 @@ type topicAdmin struct {
 // loadTopics reads the topics and removes what is left of deleted ones.
 func (a *topicAdmin) loadTopics() error {
 	var doomed []uuid.UUID
-	err := a.meta.scan(plainKey(keyDoomed), func(key, _ []byte) error {
+	err := a.meta.scan(plainKey(keyDeletedTopic), func(key, _ []byte) error {
 		if len(key) != 17 {
 			return errValue
 		}
@@ -41,7 +41,7 @@ func (a *topicAdmin) loadTopics() error {
 	}
 	for _, id := range doomed {
 		if err := a.remover.removeTopic(id); err != nil {
-			a.log.Warn("files of a deleted topic cannot be removed", zap.Stringer("id", id), cause(err))
+			a.log.Warn("files of a deleted topic cannot be removed", zap.Stringer("id", id), errorField(err))
 		}
 	}
 	return a.meta.scan(plainKey(keyTopic), func(key, value []byte) error {
@@ -64,7 +64,7 @@ func (a *topicAdmin) create(n backend.NewTopic) (backend.Topic, error) {
 	if n.Partitions < 1 {
 		return backend.Topic{}, backend.ErrPartitionCount
 	}
-	if err := a.mayGrow(n.Partitions); err != nil {
+	if err := a.checkPartitionLimit(n.Partitions); err != nil {
 		return backend.Topic{}, err
 	}
 	v := topicValue{Name: n.Name, Partitions: n.Partitions, Overrides: maps.Clone(n.Overrides)}
@@ -86,8 +86,8 @@ func (a *topicAdmin) create(n backend.NewTopic) (backend.Topic, error) {
 	return *t.info.Load(), nil
 }
 
-// mayGrow returns an error if more partitions cannot be added; mu is held.
-func (a *topicAdmin) mayGrow(more int32) error {
+// checkPartitionLimit returns an error if more partitions cannot be added; mu is held.
+func (a *topicAdmin) checkPartitionLimit(more int32) error {
 	if a.partitions+int(more) > partitionsMax {
 		return fmt.Errorf("%w: the limit is %d partitions across all topics", backend.ErrTooManyTopics, partitionsMax)
 	}
@@ -120,7 +120,7 @@ func (a *topicAdmin) addPartitions(id uuid.UUID, total int32) error {
 		if total <= info.Partitions {
 			return backend.ErrPartitionCount
 		}
-		if err := a.mayGrow(total - info.Partitions); err != nil {
+		if err := a.checkPartitionLimit(total - info.Partitions); err != nil {
 			return err
 		}
 		v := topicValue{Name: t.name, Partitions: total, Overrides: info.Overrides}
@@ -150,7 +150,7 @@ func (a *topicAdmin) alter(id uuid.UUID, change func(map[string]string) (map[str
 			return &backend.ConfigError{Name: topicconfig.MirrorSource, Reason: err.Error()}
 		}
 		// It is accepted on a full disk, because it may lower the retention.
-		defer a.disk.hurryIfFull()
+		defer a.disk.wakeIfFull()
 		v := topicValue{Name: t.name, Partitions: info.Partitions, Overrides: maps.Clone(overrides)}
 		// The only change of the source that the check above allows is its removal, which turns a
 		// mirror into an ordinary topic.
@@ -183,7 +183,7 @@ func (a *topicAdmin) alterDefaults(change func(topicconfig.Defaults) (topicconfi
 		return err
 	}
 	// It is accepted on a full disk, because it may lower the retention.
-	defer a.disk.hurryIfFull()
+	defer a.disk.wakeIfFull()
 	if err := a.meta.set(entryKey(topicdefaults.Kind, topicdefaults.Name), value, durable); err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (a *topicAdmin) deleteTopic(t *topic) error {
 	}
 	if err := a.remover.removeTopic(t.id); err != nil {
 		a.log.Warn("cannot delete the files of a deleted topic; will retry at the next start",
-			zap.String("topic", t.name), zap.String("dir", t.dir), cause(err))
+			zap.String("topic", t.name), zap.String("dir", t.dir), errorField(err))
 	}
 	return nil
 }
@@ -227,7 +227,7 @@ func (a *topicAdmin) retireTopic(t *topic) error {
 	for _, p := range *t.partitions.Load() {
 		p.w.Lock() // waits for an in-flight append
 		p.mu.Lock()
-		p.gone = true
+		p.closed = true
 		for _, g := range p.segments {
 			a.files.drop(&g.slot)
 		}
@@ -246,7 +246,7 @@ func (a *topicAdmin) forgetTopic(t *topic) error {
 		return err
 	}
 	b := a.meta.batch()
-	b.set(topicKey(keyDoomed, t.id), nil)
+	b.set(topicKey(keyDeletedTopic, t.id), nil)
 	b.delete(topicKey(keyTopic, t.id))
 	for _, kind := range []byte{keyState, keyStart, keySegment, keyCompacted, keyClean, keyDropped, keyIndex, keyProducer, keyTransactions, keyAborted} {
 		b.clearPrefix(topicKey(kind, t.id))

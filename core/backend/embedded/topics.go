@@ -27,8 +27,8 @@ type topic struct {
 	// epoch is the leader epoch. While the store is open, it changes only when a mirror is promoted
 	// to an ordinary topic (mirror.go).
 	epoch atomic.Int32
-	// made is true once dir exists. The directory is created with the first segment.
-	made       atomic.Bool
+	// dirCreated is true once dir exists. The directory is created with the first segment.
+	dirCreated atomic.Bool
 	info       atomic.Pointer[backend.Topic]
 	partitions atomic.Pointer[[]*partition]
 }
@@ -42,7 +42,7 @@ func (t *topic) makeDir(files vfs.FS, sync bool) error {
 			return err
 		}
 	}
-	t.made.Store(true)
+	t.dirCreated.Store(true)
 	return nil
 }
 
@@ -190,7 +190,7 @@ func (tt *topicTable) scheduleFlushes(t *topic) {
 	for _, p := range *t.partitions.Load() {
 		p.w.Lock()
 		if p.unsynced {
-			p.ensureFlusher().after(ms)
+			p.ensureFlusher().scheduleIn(ms)
 		}
 		p.w.Unlock()
 	}

@@ -91,18 +91,18 @@ func (p *partition) advanceRewind(synced bool) rewindPoint {
 	return t.rewinds[0]
 }
 
-// noteTransactional is called for each transactional batch that recovery scans. If the partition
+// ensureTxnCheckpoint is called for each transactional batch that recovery scans. If the partition
 // has no saved index, this is its first such batch. An empty index that ends just before the batch
-// then stands in, so that recovery.transactions replays the log from there.
-func (r *recovery) noteTransactional(b *record.Batch) {
+// then stands in, so that recovery.recoverTransactions replays the log from there.
+func (r *recovery) ensureTxnCheckpoint(b *record.Batch) {
 	if r.txns == nil {
 		r.txns = &txnCheckpoint{next: b.BaseOffset, rewind: rewindPoint{from: b.BaseOffset}}
 	}
 }
 
-// transactions reconciles the transaction index with the recovered log, and
+// recoverTransactions reconciles the transaction index with the recovered log, and
 // reports whether its checkpoint is out of date.
-func (r *recovery) transactions() (changed bool, _ error) {
+func (r *recovery) recoverTransactions() (changed bool, _ error) {
 	p, saved := r.p, r.txns
 	if saved == nil {
 		return false, nil
@@ -115,18 +115,18 @@ func (r *recovery) transactions() (changed bool, _ error) {
 		return false, err
 	}
 	rewind, now := rewindPoint{saved.rewind.end, min(saved.rewind.from, p.next)}, p.clock.ms()
-	// whole is the third case in the comment at the top of this file.
-	whole := p.next < rewind.end || p.start < saved.trimmed || len(r.substitute) > 0
-	if whole {
+	// replayAll is the third case in the comment at the top of this file.
+	replayAll := p.next < rewind.end || p.start < saved.trimmed || len(r.substitute) > 0
+	if replayAll {
 		rewind = rewindPoint{from: p.start}
 	}
-	if whole || p.next < saved.next {
+	if replayAll || p.next < saved.next {
 		err = index.Rebuild(p.next, now, func(apply func(*record.Batch)) error { return r.replay(rewind.from, apply) })
 	} else {
 		err = r.replay(saved.next, func(b *record.Batch) { index.Apply(b, now) })
 	}
 	p.txns = &transactions{Index: index, trimmed: saved.trimmed, rewinds: []rewindPoint{rewind}}
-	return whole || p.next != saved.next, err
+	return replayAll || p.next != saved.next, err
 }
 
 // replay passes the intact batches that end at or after an offset to apply, in order.

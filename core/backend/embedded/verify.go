@@ -76,8 +76,8 @@ func checkSegments(ctx context.Context, dir *dataDir, topics []*topic, damaged f
 	report := Report{Topics: len(topics)}
 	for _, t := range topics {
 		for _, p := range *t.partitions.Load() {
-			if p.fault != nil {
-				return Report{}, p.fault
+			if p.failure != nil {
+				return Report{}, p.failure
 			}
 			for _, g := range slices.Clone(p.segments) {
 				report.Segments++
@@ -112,7 +112,7 @@ func (p *partition) scanSegment(ctx context.Context, g *segment, from entry, int
 	}
 	defer file.Close()
 	in := newScanner(file, g, g.size, from, g.next)
-	defer in.done()
+	defer in.release()
 	for {
 		b, bad, err := in.next()
 		if err := cmp.Or(err, ctx.Err()); err != nil {

@@ -13,8 +13,8 @@ import (
 
 var walkBuffers = sync.Pool{New: func() any { return new(make([]byte, 64<<10)) }}
 
-// placedHeader is the header of the batch at a position.
-type placedHeader struct {
+// positionedHeader is the header of the batch at a position.
+type positionedHeader struct {
 	header
 	pos int64
 }
@@ -22,22 +22,22 @@ type placedHeader struct {
 // headers yields the batch headers of a segment from pos up to limit, or to the
 // first error. It reads in large blocks, and skips the rest of any batch that
 // extends beyond a block.
-func (p *partition) headers(g *segment, pos, limit int64) iter.Seq2[placedHeader, error] {
-	return func(yield func(placedHeader, error) bool) {
+func (p *partition) headers(g *segment, pos, limit int64) iter.Seq2[positionedHeader, error] {
+	return func(yield func(positionedHeader, error) bool) {
 		file, err := p.files.acquire(&g.slot, g.name, false)
 		if err != nil {
-			yield(placedHeader{}, p.readError(g, pos, err))
+			yield(positionedHeader{}, p.readError(g, pos, err))
 			return
 		}
 		defer file.release()
-		in := tail{in: file, length: limit, buf: walkBuffers.Get().(*[]byte)}
+		in := batchReader{in: file, length: limit, buf: walkBuffers.Get().(*[]byte)}
 		defer walkBuffers.Put(in.buf)
 		for pos < limit {
 			h, err := in.header(pos)
 			if errors.Is(err, errTorn) || err == nil && h.size > limit-pos {
 				err = errDamaged
 			}
-			if !yield(placedHeader{h, pos}, p.readError(g, pos, err)) || err != nil {
+			if !yield(positionedHeader{h, pos}, p.readError(g, pos, err)) || err != nil {
 				return
 			}
 			pos += h.size
@@ -67,7 +67,7 @@ func (p *partition) headerAt(g *segment, pos int64) (h header, err error) {
 }
 
 // batchAt reads the batch of a header.
-func (p *partition) batchAt(g *segment, h placedHeader) (b record.Batch, err error) {
+func (p *partition) batchAt(g *segment, h positionedHeader) (b record.Batch, err error) {
 	whole, err := p.readAt(g, h.pos, h.size)
 	if err == nil {
 		b, _, err = record.Parse(whole)

@@ -41,14 +41,14 @@ func Flow(t *testing.T, addr, steps string) string {
 			continue
 		}
 		require.NoError(t, c.SetDeadline(time.Now().Add(flowTimeout)))
-		said, err := step(c, line)
+		response, err := step(c, line)
 		if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) {
-			said, err = "closed", io.EOF
+			response, err = "closed", io.EOF
 		} else {
 			require.NoError(t, err, line)
 		}
 		word, _, _ := strings.Cut(line, " ")
-		fmt.Fprintf(out, "%s: %s\n", word, said)
+		fmt.Fprintf(out, "%s: %s\n", word, response)
 		if err != nil {
 			break
 		}

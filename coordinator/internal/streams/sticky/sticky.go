@@ -221,16 +221,16 @@ func (a *assignor) leastOverlap(t *placement) int {
 // fewest tasks per member, or nil.
 func leastLoaded(members []*member, suitable func(*member) bool) (best *member) {
 	for _, m := range members {
-		if (best == nil || lighter(m, best)) && suitable(m) {
+		if (best == nil || lessLoaded(m, best)) && suitable(m) {
 			best = m
 		}
 	}
 	return best
 }
 
-// lighter reports whether a's process has fewer tasks per member than b's or, if they are equal,
+// lessLoaded reports whether a's process has fewer tasks per member than b's or, if they are equal,
 // whether a has fewer tasks than b.
-func lighter(a, b *member) bool {
+func lessLoaded(a, b *member) bool {
 	p, q := a.process, b.process
 	return cmp.Or(cmp.Compare(p.tasks*len(q.members), q.tasks*len(p.members)), cmp.Compare(a.tasks(), b.tasks())) < 0
 }
