@@ -164,7 +164,7 @@ func TestResolveFlushAndCompression(t *testing.T) {
 	}
 }
 
-// The docs list every config, in the table or as one without effect, as its definition says.
+// The docs list every config, with the backends on which its definition says that it takes effect.
 func TestDocsListEveryConfig(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/compatibility.md")
@@ -179,9 +179,12 @@ func TestDocsListEveryConfig(t *testing.T) {
 	for _, row := range regexp.MustCompile("(?m)^\\| `(.+?)` \\| (Yes|No) \\| (Yes|Partly|No) \\|").FindAllStringSubmatch(section, -1) {
 		got = append(got, fmt.Sprint(row[1], " ", row[2] != "No", " ", row[3] != "No"))
 	}
-	_, ineffective, _ := strings.Cut(section, "These have no effect:")
-	for _, name := range regexp.MustCompile("`(.+?)`").FindAllStringSubmatch(ineffective, -1) {
-		got = append(got, name[1]+" false false")
+	for title, effect := range map[string]string{"on both backends:": " true true", "These have no effect:": " false false"} {
+		_, list, _ := strings.Cut(section, title)
+		list, _, _ = strings.Cut(list, "\n\n")
+		for _, name := range regexp.MustCompile("`(.+?)`").FindAllStringSubmatch(list, -1) {
+			got = append(got, name[1]+effect)
+		}
 	}
 	require.ElementsMatch(t, want, got)
 }
