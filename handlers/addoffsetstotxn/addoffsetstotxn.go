@@ -19,8 +19,8 @@ import (
 
 // The first versions that know PRODUCER_FENCED and TRANSACTION_ABORTABLE.
 const (
-	producerFenced = 2
-	abortable      = 4
+	producerFencedSince = 2
+	abortableSince      = 4
 )
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.AddOffsetsToTxnResponse, code int16) { r.ErrorCode = code })
@@ -46,7 +46,8 @@ func (a adder) add(ctx context.Context, call handler.Call, req *kmsg.AddOffsetsT
 			Producer: transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 			Groups:   []string{req.Group},
 		})
-		resp.ErrorCode = txnapi.Errors{ProducerFenced: req.Version >= producerFenced, TransactionAbortable: req.Version >= abortable}.AddCode(code)
+		// Replace a code that this version's clients do not know with one that they can handle.
+		resp.ErrorCode = txnapi.Errors{ProducerFenced: req.Version >= producerFencedSince, TransactionAbortable: req.Version >= abortableSince}.AddCode(code)
 	}
 	return resp, nil
 }

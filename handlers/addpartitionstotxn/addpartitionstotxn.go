@@ -24,8 +24,8 @@ import (
 // The first version that knows PRODUCER_FENCED, and the first that is sent by brokers instead of
 // clients.
 const (
-	producerFenced = 2
-	fromBrokers    = 4
+	producerFencedSince = 2
+	fromBrokersSince    = 4
 )
 
 // Memory that a request takes while it is handled, in addition to its decoded form, in bytes.
@@ -63,7 +63,7 @@ func (a adder) handle(ctx context.Context, call handler.Call, req *kmsg.AddParti
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	topics := topicadmin.NewFinder(a.topics)
 	switch {
-	case req.Version < fromBrokers:
+	case req.Version < fromBrokersSince:
 		resp.Topics = clientResult(a.add(ctx, call, req.Version, topics, clientRequest(req)))
 	case !call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction):
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
@@ -78,7 +78,7 @@ func (a adder) handle(ctx context.Context, call handler.Call, req *kmsg.AddParti
 // add handles one transaction. If any of its partitions fails, none is added.
 func (a adder) add(ctx context.Context, call handler.Call, version int16, topics *topicadmin.Finder, r request) result {
 	res, codes := emptyResult(r)
-	if version >= fromBrokers {
+	if version >= fromBrokersSince {
 		call.Access = nil // the cluster permission replaces the other checks
 	}
 	if !txnapi.Allowed(ctx, call, a.txns, r.TransactionalID) {
@@ -103,7 +103,8 @@ func (a adder) add(ctx context.Context, call handler.Call, version int16, topics
 		}
 	}
 
-	known := txnapi.Errors{ProducerFenced: version >= producerFenced, TransactionAbortable: true}
+	// clientErrors replaces a code that this version's clients do not know with one that they do.
+	clientErrors := txnapi.Errors{ProducerFenced: version >= producerFencedSince, TransactionAbortable: true}
 	producer := transaction.Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch}
 	switch {
 	case slices.ContainsFunc(codes, func(code *int16) bool { return *code != 0 }):
@@ -114,12 +115,12 @@ func (a adder) add(ctx context.Context, call handler.Call, version int16, topics
 		}
 	case r.VerifyOnly:
 		for i, verdict := range a.txns.Verify(ctx, r.TransactionalID, producer, partitions) {
-			*codes[i] = known.Code(verdict)
+			*codes[i] = clientErrors.Code(verdict)
 		}
 	default:
 		verdict := a.txns.Add(ctx, transaction.AddRequest{ID: r.TransactionalID, Producer: producer, Partitions: partitions})
 		for _, code := range codes {
-			*code = known.AddCode(verdict)
+			*code = clientErrors.AddCode(verdict)
 		}
 	}
 	return res

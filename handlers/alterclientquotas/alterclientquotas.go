@@ -60,7 +60,7 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 			errs = a.quotas.AlterQuotas(ctx, p.changes, req.ValidateOnly)
 		}
 		for i, err := range errs {
-			p.fail(p.of[i], err)
+			p.fail(p.entryIndex[i], err)
 		}
 	}
 	resp := kmsg.NewPtrAlterClientQuotasResponse()
@@ -70,10 +70,10 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 
 // plan holds the changes that a request makes, and the result for each entity.
 type plan struct {
-	at      map[string]int // index in entries, by entityKey
-	entries []entry
-	changes []security.QuotaChange
-	of      []int // for each change, its index in entries
+	at         map[string]int // index in entries, by entityKey
+	entries    []entry
+	changes    []security.QuotaChange
+	entryIndex []int // for each change, its index in entries
 }
 
 // add plans the change for one request entry. As in Kafka, if an entity appears twice, the
@@ -86,8 +86,8 @@ func (p *plan) add(e *requestEntry, refusal error) {
 	}
 	kinds := slices.Sorted(maps.Keys(change.Entity))
 	name := entityKey(change.Entity, kinds)
-	i, again := p.at[name]
-	if !again {
+	i, duplicate := p.at[name]
+	if !duplicate {
 		i = len(p.entries)
 		p.at[name] = i
 		p.entries = append(p.entries, entryOf(change.Entity, kinds))
@@ -95,7 +95,7 @@ func (p *plan) add(e *requestEntry, refusal error) {
 	for j := range e.Ops {
 		op := &e.Ops[j]
 		if _, twice := change.Values[op.Key]; twice {
-			again = true
+			duplicate = true
 		}
 		change.Values[op.Key] = nil
 		if !op.Remove {
@@ -105,10 +105,10 @@ func (p *plan) add(e *requestEntry, refusal error) {
 	switch {
 	case refusal != nil:
 		p.fail(i, refusal)
-	case again:
+	case duplicate:
 		p.fail(i, security.Refuse(kerr.InvalidRequest, "Ignoring duplicate entity ClientQuotaEntity(entries=%s)", describe(change.Entity, kinds)))
 	default:
-		p.changes, p.of = append(p.changes, change), append(p.of, i)
+		p.changes, p.entryIndex = append(p.changes, change), append(p.entryIndex, i)
 	}
 }
 
@@ -160,8 +160,8 @@ const (
 	partMemory  = 256 // per entity component or quota: in a map, in the response and in the store
 )
 
-// cost returns the memory needed to handle a request. Each name is copied into the response,
-// its error message, the map key and the stored value.
+// cost returns the memory needed to handle a request. The factors 6 and 4 allow for the copies of
+// each name: in the response, its error message, the map key and the stored value.
 func cost(req *request) int64 {
 	size := int64(len(req.Entries)) * entryMemory
 	for i := range req.Entries {

@@ -67,6 +67,7 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterParti
 		return resp, nil
 	}
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
+	// leaders collects the new leader of each partition that is to move.
 	topics, leaders := topicadmin.NewFinder(m.topics), topicadmin.Reassignment{}
 	cancelled := map[backend.Partition]bool{}
 	var ids []backend.Partition // in the order of the request
@@ -134,11 +135,11 @@ func refuse(req *kmsg.AlterPartitionAssignmentsRequest, fault topicadmin.Fault) 
 }
 
 // results returns one result for each partition of the request, in request order.
-func results(req *kmsg.AlterPartitionAssignmentsRequest, of func(topic string, p *partition) topicadmin.Fault) (topics []kmsg.AlterPartitionAssignmentsResponseTopic) {
+func results(req *kmsg.AlterPartitionAssignmentsRequest, resultOf func(topic string, p *partition) topicadmin.Fault) (topics []kmsg.AlterPartitionAssignmentsResponseTopic) {
 	for _, t := range req.Topics {
 		out := kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
-			fault := of(t.Topic, &p)
+			fault := resultOf(t.Topic, &p)
 			out.Partitions = append(out.Partitions, kmsg.AlterPartitionAssignmentsResponseTopicPartition{
 				Partition: p.Partition, ErrorCode: fault.Code, ErrorMessage: fault.Message,
 			})

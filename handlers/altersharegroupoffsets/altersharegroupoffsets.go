@@ -34,6 +34,8 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *kmsg.AlterSh
 		return nil, err
 	}
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
+	// Admit authorizes the caller and checks that the group has no members. With true, a group that
+	// does not exist is created.
 	if err := a.Admit(ctx, call, kmsg.ACLOperationRead, req.GroupID, true); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = shareapi.OffsetsCode(err)
 		return resp, nil
@@ -56,6 +58,8 @@ func (a alterer) alterTopic(ctx context.Context, call handler.Call, group string
 	}
 	var resetErr error
 	if lookupErr == nil && len(starts) > 0 {
+		// The migration tool names a source cluster in a tagged field. Fenced then resets the
+		// offsets only if the topic is still a mirror (a read-only copy) of that cluster's topic.
 		resetErr = mirror.Fenced(ctx, a.Topics, topic, &t.UnknownTags, func() error { return a.Service.Reset(ctx, group, topic, starts) })
 	}
 	result := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: topic.ID}

@@ -42,6 +42,8 @@ type (
 // the derived keys, the stored value and the result.
 const changeMemory = 1024 + int64(unsafe.Sizeof(security.ScramChange{})+unsafe.Sizeof(result{}))
 
+// cost returns the memory needed to handle a request. It allows for three copies of each name and
+// salt.
 func cost(req *request) int64 {
 	size := int64(len(req.Deletions)+len(req.Upsertions)) * changeMemory
 	for i := range req.Deletions {
@@ -69,7 +71,7 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 		if err == nil {
 			err = a.users.AlterScramCredentials(ctx, changes)
 		}
-		p.fail(errcode.Refusal(err))
+		p.setOutcome(errcode.Refusal(err))
 	}
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 	resp.Results = p.results
@@ -182,7 +184,7 @@ func (p *plan) checkUser(name string, mechanism int8) topicadmin.Fault {
 		return noMechanism
 	}
 	for _, m := range security.ScramMechanisms {
-		if c, ok := p.users.ScramCredential(name, m); ok && c.Fixed {
+		if c, ok := p.users.ScramCredential(name, m); ok && c.Fixed { // Fixed: defined in the users file
 			return definedInFile
 		}
 	}
@@ -200,8 +202,8 @@ func (p *plan) changes() []security.ScramChange {
 	return changes
 }
 
-// fail sets the code and message on every user that has no error yet. The code is 0 on success.
-func (p *plan) fail(code int16, message *string) {
+// setOutcome sets the code and message on every user that has no error yet. The code is 0 on success.
+func (p *plan) setOutcome(code int16, message *string) {
 	for i := range p.results {
 		if p.results[i].ErrorCode == 0 {
 			p.results[i].ErrorCode, p.results[i].ErrorMessage = code, message

@@ -77,7 +77,7 @@ func (s server) apiVersions(ctx context.Context, call handler.Call, req *kmsg.Ap
 			call.Peer.SoftwareName, call.Peer.SoftwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
 		}
 		if call.Login != nil {
-			call.Login.Versions()
+			call.Login.Versions() // count the request: only one is allowed before authentication
 		}
 	}
 	return resp, nil
@@ -102,13 +102,13 @@ func (s server) addFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 // maxSoftware bounds the client's name and version that a connection keeps, in bytes.
 const maxSoftware = 512
 
-// software is what the client's name and version must look like (KIP-511).
-var software = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
+// softwarePattern is what the client's name and version must look like (KIP-511).
+var softwarePattern = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
 // check returns the error code for a request. Fields that its version lacks have their default
 // values.
 func (s server) check(ctx context.Context, req *kmsg.ApiVersionsRequest) int16 {
-	if req.Version >= 3 && !(software.MatchString(req.ClientSoftwareName) && software.MatchString(req.ClientSoftwareVersion)) {
+	if req.Version >= 3 && !(softwarePattern.MatchString(req.ClientSoftwareName) && softwarePattern.MatchString(req.ClientSoftwareVersion)) {
 		return kerr.InvalidRequest.Code
 	}
 	if req.Version < 5 || req.ClusterID == nil && req.NodeID == -1 {

@@ -35,6 +35,7 @@ type size struct {
 
 // newSize counts the header and the refused groups. more is the number of groups still to be added.
 func newSize(version int16, refused []kmsg.ConsumerGroupDescribeResponseGroup, more int) *size {
+	// The 4 bytes are the throttle time.
 	s := &size{version: version, wire: layout.Header() + 4 + layout.Array(len(refused)+more) + layout.Tags()}
 	for i := range refused {
 		s.wire += groupSize(version, coordinator.ConsumerLengths{Group: refused[i].Group}, nil)
@@ -66,7 +67,9 @@ func (s *size) budget(call handler.Call) coordinator.ConsumerBill {
 	}
 }
 
-// groupSize is the encoded length of one group.
+// groupSize returns the encoded length of one group. l.Strings and l.Arrays add up the members'
+// strings and the length prefixes of their lists. Each topic has a 16-byte ID, and each partition
+// a 4-byte index.
 func groupSize(version int16, l coordinator.ConsumerLengths, message *string) int64 {
 	member := 4 + 3*layout.Tags() // the epoch; the tags of the member and its two assignments
 	if version >= 1 {

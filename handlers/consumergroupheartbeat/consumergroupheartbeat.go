@@ -47,11 +47,12 @@ func New(groups coordinator.ConsumerGroups, topics Topics) handler.Handler {
 
 type heartbeater struct {
 	groups   coordinator.ConsumerGroups
-	catalogs *topiccatalog.Catalogs
+	catalogs *topiccatalog.Catalogs // provides a snapshot of all topics, for the assignor
 	patterns *patterns
 }
 
 func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
+	// Admit checks that the API is enabled, and authorizes the group and the subscribed topics.
 	if code := groupapi.Admit(ctx, call, h.groups != nil, req.Group, req.SubscribedTopicNames); code != 0 {
 		return refuse(code, ""), nil
 	}

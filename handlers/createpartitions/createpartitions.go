@@ -53,7 +53,7 @@ type lookupResult struct {
 	err     error
 }
 
-func (g creator) create(ctx context.Context, call handler.Call, req *kmsg.CreatePartitionsRequest) (*kmsg.CreatePartitionsResponse, error) {
+func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.CreatePartitionsRequest) (*kmsg.CreatePartitionsResponse, error) {
 	if err := call.Reserve(ctx, topicadmin.Cost(names(req))); err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (g creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
 
-	if g.lookUpTopics(ctx, req, topics) > int64(g.cfg.MaxNewPartitions) {
+	if c.lookUpTopics(ctx, req, topics) > int64(c.cfg.MaxNewPartitions) {
 		return refuseAll(req, topicadmin.Refuse(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")), nil
 	}
 
@@ -80,7 +80,7 @@ func (g creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 		t := &req.Topics[i]
 		switch {
 		case topics[i].allowed:
-			resp.Topics = append(resp.Topics, topicResult(t.Topic, g.addPartitions(ctx, call, t, topics[i], req)))
+			resp.Topics = append(resp.Topics, topicResult(t.Topic, c.addPartitions(ctx, call, t, topics[i], req)))
 		case !repeated[t.Topic]:
 			resp.Topics = append(resp.Topics, topicResult(t.Topic, topicadmin.Fault{Code: kerr.TopicAuthorizationFailed.Code}))
 		case !reported[t.Topic]:
@@ -93,14 +93,14 @@ func (g creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 
 // lookUpTopics looks up the topics that may be altered, and returns how many partitions the
 // request would add to them.
-func (g creator) lookUpTopics(ctx context.Context, req *kmsg.CreatePartitionsRequest, topics []lookupResult) (added int64) {
+func (c creator) lookUpTopics(ctx context.Context, req *kmsg.CreatePartitionsRequest, topics []lookupResult) (added int64) {
 	for i := range topics {
-		f := &topics[i]
-		if !f.allowed {
+		found := &topics[i]
+		if !found.allowed {
 			continue
 		}
-		if f.topic, f.err = g.topics.Topic(ctx, req.Topics[i].Topic); f.err == nil {
-			added += max(0, int64(req.Topics[i].Count)-int64(f.topic.Partitions))
+		if found.topic, found.err = c.topics.Topic(ctx, req.Topics[i].Topic); found.err == nil {
+			added += max(0, int64(req.Topics[i].Count)-int64(found.topic.Partitions))
 		}
 	}
 	return added
@@ -111,28 +111,30 @@ func names(req *kmsg.CreatePartitionsRequest) iter.Seq[string] {
 }
 
 // addPartitions validates one topic and, unless validate_only is set, adds its partitions.
-func (g creator) addPartitions(ctx context.Context, call handler.Call, t *kmsg.CreatePartitionsRequestTopic, f lookupResult, req *kmsg.CreatePartitionsRequest) topicadmin.Fault {
-	if f.err != nil {
-		return topicadmin.Failed(f.err)
+func (c creator) addPartitions(ctx context.Context, call handler.Call, t *kmsg.CreatePartitionsRequestTopic, found lookupResult, req *kmsg.CreatePartitionsRequest) topicadmin.Fault {
+	if found.err != nil {
+		return topicadmin.Failed(found.err)
 	}
-	if f.topic.Internal {
+	if found.topic.Internal {
 		return topicadmin.Failed(backend.ErrInternalTopic)
 	}
 	if fault := topicadmin.Expired(ctx); !fault.OK() {
 		return fault
 	}
-	if fault := g.check(t, f.topic.Partitions); !fault.OK() {
+	if fault := c.check(t, found.topic.Partitions); !fault.OK() {
 		return fault
 	}
 	// Charge the new partitions to the client's quota. As in Kafka, validate_only requests count
 	// too.
-	if !call.Change(int(t.Count-f.topic.Partitions), req.Version >= strictSince) {
+	if !call.Change(int(t.Count-found.topic.Partitions), req.Version >= strictSince) {
 		return topicadmin.OverQuota
 	}
 	if req.ValidateOnly {
 		return topicadmin.Fault{}
 	}
-	err := mirror.Fenced(ctx, g.topics, f.topic, &t.UnknownTags, func() error { return g.topics.GrowTopic(ctx, f.topic.ID, t.Count) })
+	// The migration tool names a source cluster in a tagged field. Fenced then adds the partitions
+	// only if the topic is still a mirror (a read-only copy) of that cluster's topic.
+	err := mirror.Fenced(ctx, c.topics, found.topic, &t.UnknownTags, func() error { return c.topics.GrowTopic(ctx, found.topic.ID, t.Count) })
 	if errors.Is(err, backend.ErrPartitionCount) { // a concurrent request added partitions first
 		return topicadmin.Refuse(kerr.InvalidPartitions, "%v", backend.ErrPartitionCount)
 	}
@@ -140,17 +142,17 @@ func (g creator) addPartitions(ctx context.Context, call handler.Call, t *kmsg.C
 		return topicadmin.Failed(err)
 	}
 	// If the request assigns replicas, move each new partition to the requested leader.
-	leaders, p := topicadmin.Reassignment{}, backend.Partition{Topic: f.topic.ID, Index: f.topic.Partitions}
+	leaders, p := topicadmin.Reassignment{}, backend.Partition{Topic: found.topic.ID, Index: found.topic.Partitions}
 	for _, a := range t.Assignment {
 		leaders.Add(p, a.Replicas)
 		p.Index++
 	}
-	return leaders.Apply(ctx, g.topics)
+	return leaders.Apply(ctx, c.topics)
 }
 
 // check validates the requested count and assignment against the current partition count. A
 // null assignment lets the broker choose; an empty one is validated like any other.
-func (g creator) check(t *kmsg.CreatePartitionsRequestTopic, present int32) topicadmin.Fault {
+func (c creator) check(t *kmsg.CreatePartitionsRequestTopic, present int32) topicadmin.Fault {
 	switch {
 	case t.Count == present:
 		return topicadmin.Refuse(kerr.InvalidPartitions, "Topic already has %d partition(s).", present)
@@ -164,7 +166,7 @@ func (g creator) check(t *kmsg.CreatePartitionsRequestTopic, present int32) topi
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", t.Count-present, len(t.Assignment))
 	}
 	for _, a := range t.Assignment {
-		if fault := topicadmin.CheckAssignment(g.topics, g.node.ID, a.Replicas, g.cfg); !fault.OK() {
+		if fault := topicadmin.CheckAssignment(c.topics, c.node.ID, a.Replicas, c.cfg); !fault.OK() {
 			return fault
 		}
 	}

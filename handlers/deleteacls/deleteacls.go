@@ -90,7 +90,8 @@ const (
 // runs before anything is deleted, because a response that cannot be sent would leave the
 // client unaware of which ACLs are gone.
 func (d deleter) reserveResponse(ctx context.Context, call handler.Call, version int16, filters []security.ACLFilter) error {
-	layout := encoded.At(version, 2)
+	layout := encoded.At(version, 2) // flexible from v2 on
+	// The 4 bytes are the throttle time.
 	size, found := layout.Header()+4+layout.Array(len(filters))+layout.Tags(), 0
 	for _, f := range filters {
 		if err := ctx.Err(); err != nil {
@@ -108,7 +109,8 @@ func (d deleter) reserveResponse(ctx context.Context, call handler.Call, version
 	return call.Reserve(ctx, size+int64(found)*aclMemory)
 }
 
-// resultSize returns the encoded size of one filter's result.
+// resultSize returns the encoded size of one filter's result. An error code takes 2 bytes. An ACL's
+// resource type, pattern type, operation and permission take 1 byte each.
 func resultSize(layout encoded.Layout, acls []security.ACL) int64 {
 	size := 2 + layout.Null() + layout.Array(len(acls)) + layout.Tags()
 	for _, acl := range acls {

@@ -32,8 +32,8 @@ type Params struct {
 	Offsets backend.Offsets
 	// Shares is nil if share groups are off.
 	Shares coordinator.SharePartitions
-	// Transactions holds the pending offsets, which are deleted too. It may be nil only if the
-	// gateway has no transaction coordinator.
+	// Transactions holds the offsets of open transactions ("pending"), which are deleted too. It
+	// may be nil only if the gateway has no transaction coordinator.
 	Transactions transaction.Coordinator
 }
 
@@ -63,8 +63,8 @@ type deleter struct {
 	groups  coordinator.Remover
 	offsets backend.Offsets
 	shares  coordinator.SharePartitions // nil if share groups are off
-	// gateway returns the transaction coordinator to use for a request.
-	gateway txnapi.Fallback
+	// txnsFor returns the transaction coordinator to use for a request.
+	txnsFor txnapi.Fallback
 }
 
 // delete returns one result for each distinct group, in order of first appearance.
@@ -106,7 +106,7 @@ func (d deleter) remove(ctx context.Context, group string) int16 {
 			code = coordinator.None
 		}
 	}
-	hadPending, refusal := d.gateway(ctx).DropPending(ctx, group, nil)
+	hadPending, refusal := d.txnsFor(ctx).DropPending(ctx, group, nil)
 	if refusal != 0 {
 		return refusal
 	}

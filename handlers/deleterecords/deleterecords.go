@@ -36,8 +36,8 @@ func New(store Store) handler.Handler {
 
 // The request offset that means the log end offset, and the low watermark returned with an error.
 const (
-	end  = -1
-	none = -1
+	logEnd   = -1
+	noOffset = -1
 )
 
 type deleter struct {
@@ -64,7 +64,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			if !allowed {
-				p.LowWatermark, p.ErrorCode = none, kerr.TopicAuthorizationFailed.Code
+				p.LowWatermark, p.ErrorCode = noOffset, kerr.TopicAuthorizationFailed.Code
 				continue
 			}
 			p.LowWatermark, p.ErrorCode = d.deleteFromPartition(work, topics, t.Topic, p.Partition, p.LowWatermark)
@@ -99,7 +99,7 @@ func merge(req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 // Kafka's order.
 func (d deleter) deleteFromPartition(ctx context.Context, topics *topicadmin.Finder, topic string, index int32, offset int64) (int64, int16) {
 	if err := ctx.Err(); err != nil {
-		return none, errcode.Log(err)
+		return noOffset, errcode.Log(err)
 	}
 	p, found, err := topics.Partition(ctx, topic, index)
 	if err == nil {
@@ -107,23 +107,23 @@ func (d deleter) deleteFromPartition(ctx context.Context, topics *topicadmin.Fin
 	}
 	switch {
 	case err != nil:
-		return none, errcode.Log(err)
+		return noOffset, errcode.Log(err)
 	// Records cannot be deleted from a topic that is only compacted, or from a mirror, which is a
 	// read-only copy of another cluster's topic.
 	case found.Config.Compact && !found.Config.Delete, found.Config.MirrorSource != "":
-		return none, kerr.PolicyViolation.Code
-	case offset < end:
-		return none, kerr.OffsetOutOfRange.Code
-	case offset == end:
+		return noOffset, kerr.PolicyViolation.Code
+	case offset < logEnd:
+		return noOffset, kerr.OffsetOutOfRange.Code
+	case offset == logEnd:
 		bounds, err := d.store.Bounds(ctx, p)
 		if err != nil {
-			return none, errcode.Log(err)
+			return noOffset, errcode.Log(err)
 		}
 		offset = bounds.End
 	}
 	start, err := d.store.DeleteRecords(ctx, p, offset)
 	if err != nil {
-		return none, errcode.Log(err)
+		return noOffset, errcode.Log(err)
 	}
 	return start, 0
 }

@@ -33,6 +33,8 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		return nil, err
 	}
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
+	// Admit authorizes the caller and checks that the group has no members. With false, the group
+	// must already exist.
 	if err := d.Admit(ctx, call, kmsg.ACLOperationDelete, req.GroupID, false); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = shareapi.OffsetsCode(err)
 		return resp, nil

@@ -170,8 +170,8 @@ func deduplicate(items []item) []item {
 			}
 		}
 	})
-	// Filter in place: kept collects the entries that stay in the response.
-	kept, reported := items[:0], map[identity]bool{}
+	// Filter in place: out collects the entries that stay in the response.
+	out, reported := items[:0], map[identity]bool{}
 	for _, it := range items {
 		who, ok := it.identity()
 		switch {
@@ -188,9 +188,9 @@ func deduplicate(items []item) []item {
 			}
 			reported[who] = true
 		}
-		kept = append(kept, it)
+		out = append(out, it)
 	}
-	return kept
+	return out
 }
 
 // failed converts a backend error, which may be nil, to the result for a topic. byID selects the

@@ -42,23 +42,23 @@ type permissions struct {
 // onCluster reports whether the caller has DELETE on the cluster, which allows it to delete every
 // topic. A denial is not written to the audit log, because the topic's own ACLs may still allow the
 // deletion.
-func (r *permissions) onCluster(ctx context.Context) bool {
-	if !r.clusterChecked {
-		r.clusterChecked, r.clusterAllowed = true, r.call.ShownCluster(ctx, kmsg.ACLOperationDelete)
+func (p *permissions) onCluster(ctx context.Context) bool {
+	if !p.clusterChecked {
+		p.clusterChecked, p.clusterAllowed = true, p.call.ShownCluster(ctx, kmsg.ACLOperationDelete)
 	}
-	return r.clusterAllowed
+	return p.clusterAllowed
 }
 
-// of reports whether the caller may describe and delete the named topic. If quiet is set, denials
-// are not written to the audit log; it is set for an entry that already has another error.
-func (r *permissions) of(ctx context.Context, name string, quiet bool) (describe, remove bool) {
-	if r.onCluster(ctx) {
+// onTopic reports whether the caller may describe and delete the named topic. If quiet is set,
+// denials are not written to the audit log; it is set for an entry that already has another error.
+func (p *permissions) onTopic(ctx context.Context, name string, quiet bool) (describe, remove bool) {
+	if p.onCluster(ctx) {
 		return true, true
 	}
 	// Allowed and Shown make the same check, but only Allowed audits a denial.
-	allowed := r.call.Allowed
+	allowed := p.call.Allowed
 	if quiet {
-		allowed = r.call.Shown
+		allowed = p.call.Shown
 	}
 	describe = allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, name)
 	return describe, allowed(ctx, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, name)
@@ -71,11 +71,11 @@ func (r *permissions) of(ctx context.Context, name string, quiet bool) (describe
 // error. Entries that were already rejected as duplicates are looked up too. Otherwise a topic
 // whose name appears twice could still be deleted through its ID, or the reverse.
 func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []item {
-	// kept collects the entries for the response, and at maps a topic ID to its index in kept.
-	kept, at := items[:0], map[uuid.UUID]int{}
+	// out collects the entries for the response, and at maps a topic ID to its index in out.
+	out, at := items[:0], map[uuid.UUID]int{}
 	for _, it := range items {
 		if _, ok := it.identity(); !ok {
-			kept = append(kept, it)
+			out = append(out, it)
 			continue
 		}
 		// This entry discards the leftover state of a topic that has disappeared. There is no topic
@@ -84,7 +84,7 @@ func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []
 			if it.failure.OK() && !may.onCluster(ctx) {
 				it.failure = topicadmin.TopicDenied
 			}
-			kept = append(kept, it)
+			out = append(out, it)
 			continue
 		}
 		topic, fault := d.find(ctx, may, &it)
@@ -94,18 +94,18 @@ func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []
 				it.failure = fault
 			}
 		case again:
-			kept[first] = item{name: &topic.Name, id: topic.ID, failure: topicadmin.Refuse(kerr.InvalidRequest,
+			out[first] = item{name: &topic.Name, id: topic.ID, failure: topicadmin.Refuse(kerr.InvalidRequest,
 				"The provided topic name maps to an ID that was already supplied.")}
 			continue
 		default:
-			at[topic.ID] = len(kept)
+			at[topic.ID] = len(out)
 			if it.failure.OK() {
 				it.name, it.id, it.partitions = &topic.Name, topic.ID, topic.Partitions
 			}
 		}
-		kept = append(kept, it)
+		out = append(out, it)
 	}
-	return kept
+	return out
 }
 
 // find looks up a topic that the caller may delete. A caller without DESCRIBE permission gets
@@ -114,7 +114,7 @@ func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []
 func (d deleter) find(ctx context.Context, may *permissions, it *item) (backend.Topic, topicadmin.Fault) {
 	quiet := !it.failure.OK()
 	if it.name != nil {
-		describe, remove := may.of(ctx, *it.name, quiet)
+		describe, remove := may.onTopic(ctx, *it.name, quiet)
 		if !describe {
 			return backend.Topic{}, topicadmin.TopicDenied
 		}
@@ -128,7 +128,7 @@ func (d deleter) find(ctx context.Context, may *permissions, it *item) (backend.
 	if err != nil {
 		return topic, failed(err, true)
 	}
-	describe, remove := may.of(ctx, topic.Name, quiet)
+	describe, remove := may.onTopic(ctx, topic.Name, quiet)
 	if remove {
 		return topic, topicadmin.Fault{}
 	}

@@ -92,7 +92,9 @@ func sameResource(a, b security.ACL) bool {
 // responseSize returns the encoded size of the response, including the header but not the
 // frame's length prefix.
 func responseSize(version int16, acls []security.ACL) int64 {
-	layout := encoded.At(version, 2)
+	layout := encoded.At(version, 2) // flexible from v2 on
+	// The throttle time takes 4 bytes and the error code 2. An ACL's operation and permission, and
+	// a resource's type and pattern type, take 1 byte each.
 	size, resources, first := layout.Header()+4+2+layout.String(0)+layout.Tags(), 0, 0
 	for i, acl := range acls {
 		size += layout.String(len(acl.Principal)) + layout.String(len(acl.Host)) + 1 + 1 + layout.Tags()

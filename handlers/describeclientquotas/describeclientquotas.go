@@ -95,6 +95,7 @@ func responseEntry(e security.QuotaEntry) entry {
 // responseSize returns the encoded size of the response, including the header but not the
 // frame's length prefix.
 func responseSize(entries []security.QuotaEntry, layout encoded.Layout) int64 {
+	// The throttle time takes 4 bytes, the error code 2, and each quota's value 8.
 	size := layout.Header() + 4 + 2 + layout.String(0) + layout.Array(len(entries)) + layout.Tags()
 	for _, e := range entries {
 		size += layout.Array(len(e.Entity)) + layout.Array(len(e.Values)) + layout.Tags()

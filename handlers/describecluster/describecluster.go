@@ -71,6 +71,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	for _, b := range c.Brokers {
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
 	}
+	// AdminTarget is the controller or, if that lacks this listener, a broker that forwards to it.
 	resp.ClusterID, resp.ControllerID = id, c.AdminTarget()
 	resp.ClusterAuthorizedOperations = handler.OmittedOperations
 	if req.IncludeClusterAuthorizedOperations {

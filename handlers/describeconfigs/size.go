@@ -16,13 +16,15 @@ type sizer struct {
 
 // newSizer starts with the size of everything except the resources.
 func newSizer(req *kmsg.DescribeConfigsRequest) *sizer {
-	l := encoded.At(req.Version, 4)
+	l := encoded.At(req.Version, 4) // flexible from v4 on
+	// The 4 bytes are the throttle time.
 	return &sizer{version: req.Version, layout: l, sum: l.Header() + 4 + l.Array(len(req.Resources)) + l.Tags()}
 }
 
 // resource returns the encoded size of one resource's result. It does not add it to p.sum.
 func (p *sizer) resource(r *kmsg.DescribeConfigsResponseResource) int64 {
 	l := p.layout
+	// The error code takes 2 bytes, and the resource type 1.
 	sum := 2 + l.NullableString(r.ErrorMessage) + 1 + l.String(len(r.ResourceName)) + l.Array(len(r.Configs)) + l.Tags()
 	for i := range r.Configs {
 		sum += p.config(&r.Configs[i])

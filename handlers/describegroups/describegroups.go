@@ -5,8 +5,9 @@
 // The coordinator decides whether a group without members is Empty or does not exist. A group
 // that does not exist is reported as Dead, with error 0 up to v5 and GROUP_ID_NOT_FOUND from
 // v6 on (KIP-1043). KIP-345 (v4) adds instance ids. Authorized operations (KIP-430, v3) are
-// computed with an authorizer or a [coordinator.Persistent] coordinator; otherwise the field
-// is omitted. A consumer group (KIP-848) is reported like one that does not exist.
+// returned if there is an authorizer, or if the coordinator stores its groups
+// ([coordinator.Persistent]); otherwise the field is omitted. A consumer group (KIP-848) is
+// reported like one that does not exist.
 //
 // # Size
 //
@@ -48,7 +49,7 @@ func New(groups coordinator.Describer) handler.Handler {
 
 type describer struct {
 	groups           coordinator.Describer
-	alwaysOperations bool // report authorized operations without an authorizer too
+	alwaysOperations bool // report authorized operations even if there is no authorizer
 }
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {

@@ -44,12 +44,12 @@ func newSizer(version int16, groups int, call handler.Call) *sizer {
 // addDenied adds the entries of groups that the caller may not describe. It fails if those alone
 // exceed the frame limit, because the coordinator checks the limit only for the other groups,
 // and there may be none.
-func (t *sizer) addDenied(ids []string) error {
+func (s *sizer) addDenied(ids []string) error {
 	for _, id := range ids {
-		t.base += groupSize(t.version, &coordinator.Lengths{Group: id})
+		s.base += groupSize(s.version, &coordinator.Lengths{Group: id})
 	}
-	if limit := int64(t.call.MaxFrame); len(ids) > 0 && t.base > limit {
-		return fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d", t.base, limit)
+	if limit := int64(s.call.MaxFrame); len(ids) > 0 && s.base > limit {
+		return fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d", s.base, limit)
 	}
 	return nil
 }
@@ -57,28 +57,28 @@ func (t *sizer) addDenied(ids []string) error {
 // budget returns the size limit and the callbacks for the coordinator. It calls Price to get each
 // group's encoded size, and Reserve with their sum. The coordinator counts only groups, so Limit
 // excludes the rest of the response.
-func (t *sizer) budget() coordinator.Bill {
+func (s *sizer) budget() coordinator.Bill {
 	return coordinator.Bill{
-		Limit: int64(t.call.MaxFrame) - t.base,
+		Limit: int64(s.call.MaxFrame) - s.base,
 		Price: func(l coordinator.Lengths) int64 {
-			wireSize := groupSize(t.version, &l)
-			t.sum += wireSize
-			t.members += int64(l.Members)
+			wireSize := groupSize(s.version, &l)
+			s.sum += wireSize
+			s.members += int64(l.Members)
 			return wireSize
 		},
 		// Reserve ends the pass that measures all groups. Later calls of Price belong to the
 		// pass that copies them.
 		Reserve: func(ctx context.Context, sum int64) error {
-			t.sum = 0
-			return t.call.Reserve(ctx, t.base+sum+t.members*memberMemory)
+			s.sum = 0
+			return s.call.Reserve(ctx, s.base+sum+s.members*memberMemory)
 		},
 	}
 }
 
 // rejectedSize returns a lower bound for the size of a response that the coordinator rejected. The
 // coordinator stops measuring at the group that crosses the limit.
-func (t *sizer) rejectedSize() int64 {
-	return max(t.base+t.sum, int64(t.call.MaxFrame)+1)
+func (s *sizer) rejectedSize() int64 {
+	return max(s.base+s.sum, int64(s.call.MaxFrame)+1)
 }
 
 // groupSize returns the encoded size of one group.

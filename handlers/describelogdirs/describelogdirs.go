@@ -87,7 +87,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	if err != nil {
 		return buildResponse(ctx, out, err)
 	}
-	if d.leaders.Several() {
+	if d.leaders.Several() { // several gateways are active
 		entries = d.ledLocally(entries)
 	}
 	size := responseSize(req.Version, dir.Path, entries)

@@ -51,6 +51,8 @@ const none = -1
 
 // The encoded size of a producer in the response, and its memory before encoding, in bytes.
 const (
+	// The producer ID, epoch, last sequence, last timestamp, coordinator epoch, transaction start
+	// offset and tags.
 	producerSize   = 8 + 4 + 4 + 8 + 4 + 8 + 1
 	producerMemory = int64(unsafe.Sizeof(backend.ProducerState{}) + unsafe.Sizeof(producer{}))
 )

@@ -26,8 +26,8 @@ import (
 const (
 	// metadataTopic is the name of KRaft's metadata log.
 	metadataTopic = "__cluster_metadata"
-	// withMessages is the first version with messages, directories and nodes.
-	withMessages = 2
+	// messagesSince is the first version with messages, directories and nodes.
+	messagesSince = 2
 )
 
 // badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
@@ -60,7 +60,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		resp.ErrorCode, resp.ErrorMessage = topicadmin.ClusterDenied.Code, topicadmin.ClusterDenied.Message
 		return resp, nil
 	}
-	if req.Version >= withMessages {
+	if req.Version >= messagesSince {
 		resp.ErrorMessage = new(string) // Kafka sends an empty message, not null
 	}
 	if isQuorum(req) {
@@ -133,10 +133,10 @@ const partitionMemory = int64(unsafe.Sizeof(kmsg.DescribeQuorumResponseTopicPart
 // not the frame's length prefix, and its number of partitions.
 func errorResponseSize(req *kmsg.DescribeQuorumRequest) (size, partitions int64) {
 	layout := encoded.Flexible
-	size = layout.Header() + 2 + layout.Array(len(req.Topics)) + layout.Tags()
+	size = layout.Header() + 2 + layout.Array(len(req.Topics)) + layout.Tags() // 2: the error code
 	// Index, code, leader, epoch, high watermark, no voters, no observers.
 	each := 4 + 2 + 4 + 4 + 8 + 2*layout.Array(0) + layout.Tags()
-	if req.Version >= withMessages {
+	if req.Version >= messagesSince {
 		size += layout.String(0) + layout.Array(0) // message, nodes
 		each += layout.String(len(kerr.UnknownTopicOrPartition.Description))
 	}

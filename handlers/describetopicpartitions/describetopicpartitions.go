@@ -49,12 +49,12 @@ func checks() []handler.Check {
 }
 
 type describer struct {
-	topics     backend.Topics
-	gateways   backend.Gateways // nil if this gateway is the only one
-	epochOf    func(topic uuid.UUID) int32
-	replicasOf func(topic uuid.UUID) int
-	node       *settings.Node
-	max        int32
+	topics        backend.Topics
+	gateways      backend.Gateways // nil if this gateway is the only one
+	epochOf       func(topic uuid.UUID) int32
+	replicasOf    func(topic uuid.UUID) int
+	node          *settings.Node
+	maxPartitions int32
 }
 
 // partitionCost is the memory for one partition of the response in bytes, including its
@@ -62,7 +62,7 @@ type describer struct {
 const partitionCost = 256
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeTopicPartitionsRequest) (*kmsg.DescribeTopicPartitionsResponse, error) {
-	p := page{describer: d, call: call, resp: kmsg.NewPtrDescribeTopicPartitionsResponse(), left: min(max(req.ResponsePartitionLimit, 1), d.max)}
+	p := page{describer: d, call: call, resp: kmsg.NewPtrDescribeTopicPartitionsResponse(), left: min(max(req.ResponsePartitionLimit, 1), d.maxPartitions)}
 	if err := call.Reserve(ctx, topicadmin.Cost(names(req))+int64(p.left)*partitionCost); err != nil {
 		return nil, err
 	}
@@ -182,19 +182,19 @@ func (p *page) fill(ctx context.Context, topic backend.Topic) bool {
 	result := p.add(topic.Name, topic, 0)
 	result.AuthorizedOperations = p.operations(ctx, topic.Name)
 	result.Partitions = make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, n)
-	copies, none := p.replicasOf(topic.ID), []int32{}
-	// at holds a partition's leader and replicas. A single gateway leads every partition. With
+	replicas, none := p.replicasOf(topic.ID), []int32{}
+	// placement holds a partition's leader and replicas. A single gateway leads every partition. With
 	// several gateways, the loop looks up each partition's leader.
-	at := p.cluster.Place(backend.Leader{ID: p.node.ID, Epoch: p.epochOf(topic.ID)}, copies)
+	placement := p.cluster.Place(backend.Leader{ID: p.node.ID, Epoch: p.epochOf(topic.ID)}, replicas)
 	for i := range n {
 		if p.gateways != nil {
-			at = p.cluster.Place(p.gateways.Leader(backend.Partition{Topic: topic.ID, Index: first + i}), copies)
+			placement = p.cluster.Place(p.gateways.Leader(backend.Partition{Topic: topic.ID, Index: first + i}), replicas)
 		}
 		to := &result.Partitions[i]
 		to.Default()
 		// Unlike in Metadata, Kafka sets no error code for a partition without a leader.
-		to.Partition, to.LeaderID, to.LeaderEpoch = first+i, at.Leader, at.Epoch
-		to.Replicas, to.ISR, to.OfflineReplicas = at.Replicas, at.Replicas, at.Offline
+		to.Partition, to.LeaderID, to.LeaderEpoch = first+i, placement.Leader, placement.Epoch
+		to.Replicas, to.ISR, to.OfflineReplicas = placement.Replicas, placement.Replicas, placement.Offline
 		to.EligibleLeaderReplicas, to.LastKnownELR = none, none
 	}
 	p.left -= n

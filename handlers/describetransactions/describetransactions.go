@@ -65,14 +65,15 @@ type (
 // before the size of the response is checked.
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
 	if d.txns == nil {
-		gateway := d.fallback(ctx)
-		d.txns, d.topics = gateway.Coordinator, gateway.Topics
+		deps := d.fallback(ctx)
+		d.txns, d.topics = deps.Coordinator, deps.Topics
 	}
 	if err := call.Reserve(ctx, int64(len(req.TransactionalIDs))*stateMemory); err != nil {
 		return nil, err
 	}
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	resp.TransactionStates = make([]state, len(req.TransactionalIDs))
+	// The 4 bytes are the throttle time.
 	size := layout.Header() + 4 + layout.Array(len(req.TransactionalIDs)) + layout.Tags()
 	found := map[string]*state{}
 	for i, id := range req.TransactionalIDs {

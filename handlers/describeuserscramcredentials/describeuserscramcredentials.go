@@ -145,6 +145,8 @@ const userMemory = int64(unsafe.Sizeof(security.ScramUser{})+unsafe.Sizeof(resul
 // frame's length prefix.
 func responseSize(users []result) int64 {
 	layout := encoded.Flexible
+	// The throttle time takes 4 bytes and each error code 2. A credential has a 1-byte mechanism
+	// and a 4-byte iteration count.
 	size := layout.Header() + 4 + 2 + layout.String(0) + layout.Array(len(users)) + layout.Tags()
 	for _, u := range users {
 		size += layout.String(len(u.User)) + 2 + layout.NullableString(u.ErrorMessage) +

@@ -156,7 +156,7 @@ const topicMemory = 64
 // responseSize returns the encoded size of a response that lists topics without partitions,
 // including the header but not the frame's length prefix.
 func responseSize(version int16, topics []backend.Topic) int64 {
-	l := encoded.At(version, 2)
+	l := encoded.At(version, 2)                             // flexible from v2 on
 	sum := l.Header() + 4 + l.Array(len(topics)) + l.Tags() // throttle time
 	if version >= 1 {
 		sum += 2 // error code
@@ -168,12 +168,12 @@ func responseSize(version int16, topics []backend.Topic) int64 {
 }
 
 // buildResponse returns a response with one result for each requested partition, in request order.
-func buildResponse(requested []kmsg.ElectLeadersRequestTopic, of func(topic string, index int32) topicadmin.Fault) *kmsg.ElectLeadersResponse {
+func buildResponse(requested []kmsg.ElectLeadersRequestTopic, resultOf func(topic string, index int32) topicadmin.Fault) *kmsg.ElectLeadersResponse {
 	resp := kmsg.NewPtrElectLeadersResponse()
 	for i := range requested {
 		t := kmsg.ElectLeadersResponseTopic{Topic: requested[i].Topic}
 		for _, index := range requested[i].Partitions {
-			fault := of(t.Topic, index)
+			fault := resultOf(t.Topic, index)
 			t.Partitions = append(t.Partitions, kmsg.ElectLeadersResponseTopicPartition{
 				Partition: index, ErrorCode: fault.Code, ErrorMessage: fault.Message,
 			})

@@ -19,8 +19,8 @@ import (
 
 // The first versions with each behavior.
 const (
-	producerFenced = 2
-	epochBump      = 5
+	producerFencedSince = 2
+	epochBumpSince      = 5
 )
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.EndTxnResponse, code int16) { r.ErrorCode = code })
@@ -43,9 +43,10 @@ func (e ender) end(ctx context.Context, call handler.Call, req *kmsg.EndTxnReque
 		ID:        req.TransactionalID,
 		Producer:  transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 		Commit:    req.Commit,
-		BumpEpoch: req.Version >= epochBump,
+		BumpEpoch: req.Version >= epochBumpSince,
 	})
-	resp.ErrorCode = txnapi.Errors{ProducerFenced: req.Version >= producerFenced}.Code(code)
+	// Replace a code that this version's clients do not know with one that they can handle.
+	resp.ErrorCode = txnapi.Errors{ProducerFenced: req.Version >= producerFencedSince}.Code(code)
 	if code == transaction.None {
 		resp.ProducerID, resp.ProducerEpoch = next.ID, next.Epoch
 	}

@@ -20,28 +20,29 @@ const minPollInterval = 5 * time.Millisecond
 // await blocks until the response is due: min bytes are available, no partition is readable, a
 // partition has failed, the wait has expired, or the gateway shuts down. It reads no records.
 // It returns an error only if ctx ends, as when the client disconnects.
-func (w *fetchState) await(ctx context.Context, wait time.Duration) error {
-	if w.poll(ctx) || wait <= 0 {
+func (fs *fetchState) await(ctx context.Context, wait time.Duration) error {
+	if fs.poll(ctx) || wait <= 0 {
 		return ctx.Err()
 	}
-	parked, stop := w.call.Park(ctx)
+	// parked also ends when the gateway starts to shut down.
+	parked, stop := fs.call.Park(ctx)
 	defer stop()
-	grown, pending, unwatch := w.watchGrowth()
+	grown, sessionWake, unwatch := fs.watchGrowth()
 	defer unwatch()
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	// Check again first: an append before the watch began sends no signal.
-	for !w.poll(ctx) {
+	for !fs.poll(ctx) {
 		select {
 		case <-grown:
-		case <-pending:
+		case <-sessionWake:
 		case <-timer.C:
-			w.poll(ctx)
+			fs.poll(ctx)
 			return ctx.Err()
 		case <-parked.Done():
 			return ctx.Err()
 		}
-		if w.poll(ctx) {
+		if fs.poll(ctx) {
 			break
 		}
 		select {
@@ -61,121 +62,122 @@ const maxBackOff = 500 * time.Millisecond
 
 // stalled reports whether the store counted available bytes, but the reads returned neither records
 // nor an error. If that empty response were sent at once, the client would retry in a busy loop.
-func (w *fetchState) stalled() bool {
+func (fs *fetchState) stalled() bool {
 	counted := false
-	for i := range w.entries {
-		e := &w.entries[i]
+	for i := range fs.entries {
+		e := &fs.entries[i]
 		if len(e.records) > 0 || e.code != 0 || e.diverging != nil {
 			return false
 		}
 		counted = counted || e.available > 0
 	}
-	return counted && w.minBytes > 0
+	return counted && fs.minBytes > 0
 }
 
 // backOff delays a stalled request, until a partition grows or the wait is over.
-func (w *fetchState) backOff(ctx context.Context, wait time.Duration) {
+func (fs *fetchState) backOff(ctx context.Context, wait time.Duration) {
 	if wait <= 0 {
 		return
 	}
-	parked, stop := w.call.Park(ctx)
+	parked, stop := fs.call.Park(ctx)
 	defer stop()
-	grown, pending, unwatch := w.watchGrowth()
+	grown, sessionWake, unwatch := fs.watchGrowth()
 	defer unwatch()
 	select {
 	case <-grown:
-	case <-pending:
+	case <-sessionWake:
 	case <-time.After(min(wait, maxBackOff)):
 	case <-parked.Done():
 	}
 }
 
 // poll counts the readable bytes, and reports whether the response is due.
-func (w *fetchState) poll(ctx context.Context) bool {
-	if w.session != nil {
-		w.addPending(ctx)
+func (fs *fetchState) poll(ctx context.Context) bool {
+	if fs.session != nil {
+		fs.addPending(ctx) // the session's partitions that may have changed
 	}
-	w.countAll(ctx)
-	live, total := w.idlePartitions(), int64(0)
-	for i := range w.entries {
-		e := &w.entries[i]
+	fs.countAll(ctx)
+	// The session's unchanged (idle) partitions have no entry, but count as live.
+	live, total := fs.idlePartitions(), int64(0)
+	for i := range fs.entries {
+		e := &fs.entries[i]
 		if !e.live() {
 			continue
 		}
 		err := e.countErr
 		// A session's partition has nothing to read, so ask the store to report its next change.
 		// Then count again, to catch an append that came just before the watch began.
-		if err == nil && e.available == 0 && e.inSession != nil && w.session.watch(e.inSession, e.partition, w.store, w.callbacks) {
-			err = w.count(ctx, e)
+		if err == nil && e.available == 0 && e.inSession != nil && fs.session.watch(e.inSession, e.partition, fs.store, fs.callbacks) {
+			err = fs.count(ctx, e)
 		}
 		if err != nil {
-			w.fail(e, err)
+			fs.fail(e, err)
 			continue
 		}
 		live++
 		total += e.available
 	}
-	return live == 0 || w.failed || total >= w.minBytes
+	return live == 0 || fs.failed || total >= fs.minBytes
 }
 
 // countAll counts the available bytes of all live entries. It counts concurrently if the store
 // supports concurrent reads.
-func (w *fetchState) countAll(ctx context.Context) {
-	if w.readers > 1 {
-		// Give the goroutines a copy. Passing w itself would move it to the heap for all stores.
-		shared := *w
-		fanout.Each(ctx, w.readers, w.entries, shared.countLive)
+func (fs *fetchState) countAll(ctx context.Context) {
+	if fs.readers > 1 {
+		// Give the goroutines a copy. Passing fs itself would move it to the heap for all stores.
+		shared := *fs
+		fanout.Each(ctx, fs.readers, fs.entries, shared.countLive)
 		return
 	}
-	for i := range w.entries {
-		w.countLive(ctx, &w.entries[i])
+	for i := range fs.entries {
+		fs.countLive(ctx, &fs.entries[i])
 	}
 }
 
 // countLive counts an entry if it is live. It writes only to that entry, so calls for different
 // entries may run concurrently.
-func (w *fetchState) countLive(ctx context.Context, e *entry) {
+func (fs *fetchState) countLive(ctx context.Context, e *entry) {
 	if e.live() {
-		e.countErr = w.count(ctx, e)
+		e.countErr = fs.count(ctx, e)
 	}
 }
 
 // count sets e.available to the number of bytes that the client can read from the partition.
-func (w *fetchState) count(ctx context.Context, e *entry) (err error) {
+func (fs *fetchState) count(ctx context.Context, e *entry) (err error) {
 	// The store also wakes the request when another gateway becomes the partition's leader. This
 	// check then fails, which ends the wait.
-	if err := w.leaders.Check(e.partition); err != nil {
+	if err := fs.leaders.Check(e.partition); err != nil {
 		return err
 	}
 	// One batch is returned even if the limits are 0, so always count at least one byte.
-	e.available, e.bounds, err = w.store.Available(ctx, e.partition, e.requested.FetchOffset, int64(max(1, e.limit())))
-	if err == nil && w.committed {
-		err = w.countCommitted(ctx, e)
+	e.available, e.bounds, err = fs.store.Available(ctx, e.partition, e.requested.FetchOffset, int64(max(1, e.limit())))
+	if err == nil && fs.readCommitted {
+		err = fs.countCommitted(ctx, e)
 	}
 	return err
 }
 
-// watchGrowth returns two channels that signal new records. pending covers the partitions that the
+// watchGrowth returns two channels that signal new records. sessionWake covers the partitions that the
 // fetch session already watches, and grown covers all others. Either may be nil. The caller must
 // call unwatch when it stops waiting.
-func (w *fetchState) watchGrowth() (grown, pending <-chan struct{}, unwatch func()) {
+func (fs *fetchState) watchGrowth() (grown, sessionWake <-chan struct{}, unwatch func()) {
 	unwatch = func() {}
-	if ps := w.unwatched(); len(ps) > 0 {
-		grown, unwatch = w.store.Watch(ps)
+	if ps := fs.unwatched(); len(ps) > 0 {
+		grown, unwatch = fs.store.Watch(ps)
 	}
-	if w.session != nil {
-		pending = w.session.wake
+	if fs.session != nil {
+		sessionWake = fs.session.wake
 	}
-	return grown, pending, unwatch
+	return grown, sessionWake, unwatch
 }
 
 // unwatched returns the partitions that may still grow, and that no session watches.
-func (w *fetchState) unwatched() []backend.Partition {
+func (fs *fetchState) unwatched() []backend.Partition {
 	var ps []backend.Partition
-	for i := range w.entries {
-		if e := &w.entries[i]; e.code == 0 && !e.watched() {
+	for i := range fs.entries {
+		if e := &fs.entries[i]; e.code == 0 && !e.watched() {
 			if ps == nil {
-				ps = make([]backend.Partition, 0, len(w.entries)-i)
+				ps = make([]backend.Partition, 0, len(fs.entries)-i)
 			}
 			ps = append(ps, e.partition)
 		}

@@ -18,7 +18,7 @@ import (
 // epochs are the leader epochs of the store.
 type epochs struct {
 	backend.LeaderEpochs
-	constant bool // true if the store exposes no leader epochs
+	unsupported bool // true if the store exposes no leader epochs
 }
 
 func newEpochs(store Store) epochs {
@@ -26,37 +26,38 @@ func newEpochs(store Store) epochs {
 	return epochs{leaderepoch.Of(store), !capable}
 }
 
-// hideEpochs rewrites the leader epoch of batches to 0 if the store does not expose leader
-// epochs, and so counts as always being in epoch 0. A store wrapper without Unwrap hides the
-// capability but still returns batches of later epochs. A consumer would commit such an epoch,
-// and the partition's next consumer would reset its offset because the epoch is unknown.
+// hideEpochs rewrites the leader epoch of batches to 0 if the store does not expose leader epochs,
+// because clients are then told that the epoch is always 0. The batches can still have later
+// epochs if a plugin wraps the store and does not pass backend.LeaderEpochs through. A consumer
+// would commit such an epoch, and the partition's next consumer would reset its offset because
+// the epoch is unknown.
 func (e epochs) hideEpochs(batches []byte) {
-	if e.constant {
+	if e.unsupported {
 		leaderepoch.Stamp(batches, func(b record.Batch) int32 { return min(b.LeaderEpoch, 0) })
 	}
 }
 
-// leader is a topic and its leader epoch when the request arrived. With several gateways,
+// topicEpoch is a topic and its leader epoch when the request arrived. With several gateways,
 // each partition has an epoch of its own instead.
-type leader struct {
+type topicEpoch struct {
 	topic uuid.UUID
 	epoch int32
 }
 
 // currentEpoch returns the leader epoch of an entry's partition, if this gateway leads it.
-func (w *fetchState) currentEpoch(e *entry) (int32, error) {
-	if w.leaders.Several() {
-		return w.leaders.Epoch(e.partition)
+func (fs *fetchState) currentEpoch(e *entry) (int32, error) {
+	if fs.leaders.Several() {
+		return fs.leaders.Epoch(e.partition)
 	}
-	return w.topics[e.topic].leader.epoch, nil
+	return fs.topics[e.topic].current.epoch, nil
 }
 
 // checkEpochs checks that this gateway is the leader, and compares the epochs that the
 // client sent with the log's. As in Kafka, a negative epoch is not checked.
-func (w *fetchState) checkEpochs(ctx context.Context, e *entry) {
-	current, err := w.currentEpoch(e)
+func (fs *fetchState) checkEpochs(ctx context.Context, e *entry) {
+	current, err := fs.currentEpoch(e)
 	if err != nil {
-		w.fail(e, err)
+		fs.fail(e, err)
 		return
 	}
 	last := e.requested.LastFetchedEpoch
@@ -67,25 +68,25 @@ func (w *fetchState) checkEpochs(ctx context.Context, e *entry) {
 	case last > current:
 		e.code = kerr.OffsetOutOfRange.Code
 	case last >= 0 && last < current:
-		if err := w.findDivergence(ctx, e); err != nil {
-			w.fail(e, err)
+		if err := fs.findDivergence(ctx, e); err != nil {
+			fs.fail(e, err)
 		}
-		w.failed = w.failed || e.diverging != nil
+		fs.failed = fs.failed || e.diverging != nil
 		return
 	default:
 		return
 	}
-	w.failed = true
+	fs.failed = true
 }
 
 // findDivergence sets e.diverging if the client's position is not in the log's
 // history (KIP-595).
-func (w *fetchState) findDivergence(ctx context.Context, e *entry) error {
-	end, err := w.epochs.EpochEnd(ctx, e.partition, e.requested.LastFetchedEpoch)
+func (fs *fetchState) findDivergence(ctx context.Context, e *entry) error {
+	end, err := fs.epochs.EpochEnd(ctx, e.partition, e.requested.LastFetchedEpoch)
 	if err != nil || end.Epoch == e.requested.LastFetchedEpoch && end.Offset >= e.requested.FetchOffset {
 		return err
 	}
-	if e.bounds, err = w.store.Bounds(ctx, e.partition); err != nil {
+	if e.bounds, err = fs.store.Bounds(ctx, e.partition); err != nil {
 		return err
 	}
 	if e.requested.FetchOffset < e.bounds.Start {
@@ -98,17 +99,17 @@ func (w *fetchState) findDivergence(ctx context.Context, e *entry) error {
 // recheckEpochs fails the partitions whose leader epoch increased while the request was being
 // served. A fetch is often what makes a backend notice a truncation. The result then comes from the
 // new log, and the client must validate its position before it uses that result.
-func (w *fetchState) recheckEpochs() {
-	if w.leaders.Several() {
-		w.recheckLeaders()
+func (fs *fetchState) recheckEpochs() {
+	if fs.leaders.Several() {
+		fs.recheckLeaders()
 		return
 	}
-	for topic := range w.topics {
-		if l := w.topics[topic].leader; w.epochs.LeaderEpoch(l.topic) <= l.epoch {
+	for topic := range fs.topics {
+		if l := fs.topics[topic].current; fs.epochs.LeaderEpoch(l.topic) <= l.epoch {
 			continue
 		}
-		for i := range w.entries {
-			if e := &w.entries[i]; e.topic == topic && e.fromLog() {
+		for i := range fs.entries {
+			if e := &fs.entries[i]; e.topic == topic && e.fromLog() {
 				e.fence()
 			}
 		}
@@ -116,14 +117,14 @@ func (w *fetchState) recheckEpochs() {
 }
 
 // recheckLeaders is recheckEpochs for several gateways, where a partition can also move away.
-func (w *fetchState) recheckLeaders() {
-	for i := range w.entries {
-		e := &w.entries[i]
+func (fs *fetchState) recheckLeaders() {
+	for i := range fs.entries {
+		e := &fs.entries[i]
 		if !e.fromLog() {
 			continue
 		}
-		if epoch, err := w.leaders.Epoch(e.partition); err != nil {
-			w.fail(e, err)
+		if epoch, err := fs.leaders.Epoch(e.partition); err != nil {
+			fs.fail(e, err)
 		} else if epoch > e.epoch {
 			e.fence()
 		}

@@ -104,76 +104,78 @@ type fetcher struct {
 // fetch handles one request. It takes the partitions from the client's fetch session if there is
 // one, and otherwise from the request, and then calls serve.
 func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, err error) {
+	// If a wrapper hides the store's transactions, look for them in the request's context.
 	if f.txns == nil {
 		f.txns = txnapi.From(ctx).StableReader(f.store)
 	}
-	w := &fetchState{fetcher: f, call: call, req: req, committed: req.IsolationLevel == readCommitted && f.txns != nil}
+	fs := &fetchState{fetcher: f, call: call, req: req, readCommitted: req.IsolationLevel == readCommitted && f.txns != nil}
+	// Sessions are not allowed if middleware could hide or change partitions; see rewritten.go.
 	slot, code := f.sessions.acquire(call.Principal, req, !f.wrapped(call) && !rewritten(ctx, req))
 	switch {
 	case slot != nil:
 		// Close the session if the request fails or panics. The request has then taken partitions
 		// from the session's pending list without putting them back, so they would be missed.
 		defer func() { f.sessions.checkIn(slot, resp != nil && resp.ErrorCode == 0) }()
-		w.session = slot.session
-		w.addPending(ctx)
+		fs.session = slot.session
+		fs.addPending(ctx)
 	case code != 0 || isIncremental(req): // with code 0, the client has removed all partitions from its session
 		resp = kmsg.NewPtrFetchResponse()
 		resp.ErrorCode = code
 		return resp, nil
 	default:
-		w.plan()
-		w.resolve(ctx, 0)
+		fs.plan()
+		fs.resolve(ctx, 0)
 	}
-	if resp, err = w.serve(ctx); slot != nil && err == nil && resp.ErrorCode == 0 {
+	if resp, err = fs.serve(ctx); slot != nil && err == nil && resp.ErrorCode == 0 {
 		resp.SessionID = slot.id
 	}
 	return resp, err
 }
 
 // serve waits for records, reads them and builds the response.
-func (w *fetchState) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
+func (fs *fetchState) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	resp := kmsg.NewPtrFetchResponse()
-	invalidLevel := w.req.IsolationLevel != readUncommitted && w.req.IsolationLevel != readCommitted
-	if invalidLevel && slices.ContainsFunc(w.entries, func(e entry) bool { return e.code == 0 }) {
+	invalidLevel := fs.req.IsolationLevel != readUncommitted && fs.req.IsolationLevel != readCommitted
+	if invalidLevel && slices.ContainsFunc(fs.entries, func(e entry) bool { return e.code == 0 }) {
 		resp.ErrorCode = kerr.InvalidRequest.Code
-		w.failAll(kerr.InvalidRequest.Code)
-		w.respond(resp)
+		fs.failAll(kerr.InvalidRequest.Code)
+		fs.respond(resp)
 		return resp, nil
 	}
-	w.minBytes = min(int64(w.req.MinBytes), int64(w.sizeLimit()))
-	wait := min(time.Duration(w.req.MaxWaitMillis)*time.Millisecond, w.limits.MaxWait)
+	fs.minBytes = min(int64(fs.req.MinBytes), int64(fs.sizeLimit()))
+	wait := min(time.Duration(fs.req.MaxWaitMillis)*time.Millisecond, fs.limits.MaxWait)
 	deadline := time.Now().Add(wait)
-	if err := w.await(ctx, wait); err != nil {
+	if err := fs.await(ctx, wait); err != nil {
 		return nil, err
 	}
-	if w.session != nil {
-		w.sortByRank()
-		if err := w.reserveResponse(ctx); err != nil {
+	if fs.session != nil {
+		fs.sortByRank() // the session rotates its partitions, so that none starves
+		if err := fs.reserveResponse(ctx); err != nil {
 			return nil, err
 		}
 	}
-	w.maxBytes = w.sizeLimit() // the wait may have added entries
-	if err := w.read(ctx); err != nil {
+	fs.maxBytes = fs.sizeLimit() // the wait may have added entries
+	if err := fs.read(ctx); err != nil {
 		return nil, err
 	}
-	if w.stalled() {
-		w.backOff(ctx, time.Until(deadline))
+	if fs.stalled() {
+		fs.backOff(ctx, time.Until(deadline))
 	}
-	w.findLastStable(ctx)
-	w.recheckEpochs()
-	if w.session != nil {
-		w.updateSession(isIncremental(w.req))
+	fs.findLastStable(ctx)
+	fs.recheckEpochs()
+	if fs.session != nil {
+		fs.updateSession(isIncremental(fs.req))
 	}
-	w.respond(resp)
+	fs.respond(resp)
 	return resp, nil
 }
 
 // sizeLimit returns how many bytes of records the response may hold. A negative limit counts
 // as 0, which still lets one batch pass.
-func (w *fetchState) sizeLimit() int {
-	n := min(max(0, int(min(w.req.MaxBytes, w.limits.MaxBytes))), w.call.MaxBytes())
-	if w.call.MaxFrame > 0 {
-		n = max(0, min(n, w.recordsWithin(w.call.MaxFrame-w.overhead())))
+func (fs *fetchState) sizeLimit() int {
+	n := min(max(0, int(min(fs.req.MaxBytes, fs.limits.MaxBytes))), fs.call.MaxBytes())
+	if fs.call.MaxFrame > 0 {
+		n = max(0, min(n, fs.recordsWithin(fs.call.MaxFrame-fs.overhead())))
 	}
 	return n
 }
@@ -195,8 +197,9 @@ func records(resp *kmsg.FetchResponse, each func(*[]byte)) {
 	}
 }
 
-// size estimates the length of an encoded response: 50 bytes for each partition, and
-// what it holds of records and aborted transactions.
+// size estimates the length of an encoded response, to size its buffer. It allows 1 KiB for the
+// header, 16 bytes for each broker's fixed fields and 50 for each partition's, and adds the names,
+// records and aborted transactions.
 func size(resp *kmsg.FetchResponse) int {
 	n := 1 << 10
 	for i := range resp.Brokers {

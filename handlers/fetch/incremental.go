@@ -12,83 +12,83 @@ import (
 // writes the outcome back to the session (updateSession).
 
 // addPending adds the session's pending partitions to the request's entries.
-func (w *fetchState) addPending(ctx context.Context) {
-	pending, closed := w.session.takePending()
-	w.failed = w.failed || closed
-	resolved := len(w.entries)
-	w.entries = slices.Grow(w.entries, len(pending))
+func (fs *fetchState) addPending(ctx context.Context) {
+	pending, closed := fs.session.takePending()
+	fs.failed = fs.failed || closed
+	resolved := len(fs.entries)
+	fs.entries = slices.Grow(fs.entries, len(pending))
 	for _, p := range pending {
-		w.addEntry(p)
+		fs.addEntry(p)
 	}
-	w.resolve(ctx, resolved)
+	fs.resolve(ctx, resolved)
 }
 
 // addEntry adds an entry for a partition of the session, unless it has one.
-func (w *fetchState) addEntry(p *sessionPartition) {
-	t, fetch := p.topic, w.session.fetches
+func (fs *fetchState) addEntry(p *sessionPartition) {
+	t, fetch := p.topic, fs.session.fetches
 	if t == nil || p.fetch == fetch {
 		return
 	}
 	if t.fetch != fetch {
-		t.fetch, t.index = fetch, len(w.topics)
-		w.topics = append(w.topics, topic{key: t.key, inSession: t})
+		t.fetch, t.index = fetch, len(fs.topics)
+		fs.topics = append(fs.topics, topic{key: t.key, inSession: t})
 	}
 	p.fetch = fetch
-	w.entries = append(w.entries, entry{topic: t.index, requested: p.requested, inSession: p})
+	fs.entries = append(fs.entries, entry{topic: t.index, requested: p.requested, inSession: p})
 }
 
 // addTopicIfChanged adds entries for all of the session's partitions of a topic, if the topic's lookup
 // failed, or the topic was recreated or has a new leader epoch. The client must be told for
 // idle partitions too.
-func (w *fetchState) addTopicIfChanged(t topic) {
-	if t.err == nil && t.leader == t.inSession.leader {
+func (fs *fetchState) addTopicIfChanged(t topic) {
+	if t.err == nil && t.current == t.inSession.lastSeen {
 		return
 	}
-	t.inSession.leader = t.leader
+	t.inSession.lastSeen = t.current
 	for p := range t.inSession.partitions.values {
 		p.unwatch()
-		w.addEntry(p)
+		fs.addEntry(p)
 	}
 }
 
 // idlePartitions returns how many partitions of the session have no entry in this request. Those
 // have no error, so the request may wait for records in them.
-func (w *fetchState) idlePartitions() int {
-	if w.session == nil {
+func (fs *fetchState) idlePartitions() int {
+	if fs.session == nil {
 		return 0
 	}
-	return w.session.size.partitions - len(w.entries)
+	return fs.session.size.partitions - len(fs.entries)
 }
 
 // sortByRank puts the entries into the session's order.
-func (w *fetchState) sortByRank() {
-	slices.SortFunc(w.entries, func(a, b entry) int { return cmp.Compare(a.inSession.rank, b.inSession.rank) })
+func (fs *fetchState) sortByRank() {
+	slices.SortFunc(fs.entries, func(a, b entry) int { return cmp.Compare(a.inSession.rank, b.inSession.rank) })
 }
 
 // reserveResponse charges the memory budget for the partitions of an incremental response. A
 // full request reserved that memory when it was decoded.
-func (w *fetchState) reserveResponse(ctx context.Context) error {
-	if !isIncremental(w.req) {
+func (fs *fetchState) reserveResponse(ctx context.Context) error {
+	if !isIncremental(fs.req) {
 		return nil
 	}
 	// Each partition takes memory twice: as a response struct of at most perStruct bytes, and in
 	// the encoding buffer, which may be twice as large as the encoded data.
 	const perStruct = 256
-	return w.call.Reserve(ctx, int64(perStruct*len(w.entries)+2*w.overhead()))
+	return fs.call.Reserve(ctx, int64(perStruct*len(fs.entries)+2*fs.overhead()))
 }
 
 // updateSession stores the outcome of the request in the session. For an incremental response, it
 // drops the entries that would tell the client nothing new.
-func (w *fetchState) updateSession(incremental bool) {
-	s, kept := w.session, w.entries[:0]
+func (fs *fetchState) updateSession(incremental bool) {
+	s, kept := fs.session, fs.entries[:0]
 	s.reported = nil
-	for i := range w.entries {
-		e := &w.entries[i]
-		p, now := e.inSession, w.offsets(e)
+	for i := range fs.entries {
+		e := &fs.entries[i]
+		p, now := e.inSession, fs.offsets(e)
 		if e.code != 0 {
 			p.unwatch()
 		}
-		if !e.watched() || !w.caughtUp(e) {
+		if !e.watched() || !fs.caughtUp(e) {
 			s.markPending(p)
 		}
 		if len(e.records) > 0 {
@@ -99,14 +99,14 @@ func (w *fetchState) updateSession(incremental bool) {
 			kept = append(kept, *e)
 		}
 	}
-	w.entries = kept
+	fs.entries = kept
 }
 
 // caughtUp reports whether the client has everything that it may read of a partition.
-func (w *fetchState) caughtUp(e *entry) bool {
+func (fs *fetchState) caughtUp(e *entry) bool {
 	end := e.bounds.End
-	if w.committed {
-		end = w.lastStable(e)
+	if fs.readCommitted {
+		end = fs.lastStable(e)
 	}
 	return e.diverging == nil && e.available == 0 && e.requested.FetchOffset >= end
 }

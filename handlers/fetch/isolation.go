@@ -18,14 +18,15 @@ const (
 	readCommitted   = 1
 )
 
-// abortedSize is the length of an aborted transaction in a response, in bytes.
+// abortedSize is the encoded length of an aborted transaction in bytes: its producer ID, first
+// offset and tags.
 const abortedSize = 8 + 8 + 1
 
 // recordsWithin returns how many bytes of records are sure to fit into the given number of response
 // bytes. With read_committed, it allows for the worst case, in which every batch has the minimum
 // size and adds one aborted transaction to the response.
-func (w *fetchState) recordsWithin(bytes int) int {
-	if !w.committed {
+func (fs *fetchState) recordsWithin(bytes int) int {
+	if !fs.readCommitted {
 		return bytes
 	}
 	return bytes / (record.HeaderSize + abortedSize) * record.HeaderSize
@@ -35,8 +36,8 @@ func (w *fetchState) recordsWithin(bytes int) int {
 // last stable offset. It subtracts the bytes above that offset ("undecided") from all bytes after
 // the fetch offset. The store stops counting at a limit, so the result can be too high, which only
 // ends the request's wait early.
-func (w *fetchState) countCommitted(ctx context.Context, e *entry) (err error) {
-	if e.stable, err = w.txns.Stable(ctx, e.partition); err != nil {
+func (fs *fetchState) countCommitted(ctx context.Context, e *entry) (err error) {
+	if e.stable, err = fs.txns.Stable(ctx, e.partition); err != nil {
 		return err
 	}
 	e.bounds = e.stable.Bounds
@@ -47,37 +48,37 @@ func (w *fetchState) countCommitted(ctx context.Context, e *entry) (err error) {
 		return nil
 	}
 	limit := int64(max(1, e.limit()))
-	undecided, _, err := w.store.Available(ctx, e.partition, e.stable.LastStable, limit)
+	undecided, _, err := fs.store.Available(ctx, e.partition, e.stable.LastStable, limit)
 	if err != nil {
 		return err
 	}
-	all, _, err := w.store.Available(ctx, e.partition, e.requested.FetchOffset, undecided+limit)
+	all, _, err := fs.store.Available(ctx, e.partition, e.requested.FetchOffset, undecided+limit)
 	e.available = max(all-undecided, 1)
 	return err
 }
 
 // findLastStable takes a snapshot of the partitions that countCommitted has not seen.
 // Every response has the last stable offset, whatever its isolation level.
-func (w *fetchState) findLastStable(ctx context.Context) {
-	if w.txns == nil {
+func (fs *fetchState) findLastStable(ctx context.Context) {
+	if fs.txns == nil {
 		return
 	}
-	for i := range w.entries {
-		e := &w.entries[i]
-		if e.code != 0 || w.committed && e.diverging == nil {
+	for i := range fs.entries {
+		e := &fs.entries[i]
+		if e.code != 0 || fs.readCommitted && e.diverging == nil {
 			continue
 		}
 		var err error
-		if e.stable, err = w.txns.Stable(ctx, e.partition); err != nil {
-			w.fail(e, err)
+		if e.stable, err = fs.txns.Stable(ctx, e.partition); err != nil {
+			fs.fail(e, err)
 		}
 	}
 }
 
 // lastStable returns the last stable offset for the response. It is clamped to the log's bounds,
 // because those were read at a different time than the snapshot.
-func (w *fetchState) lastStable(e *entry) int64 {
-	if w.txns == nil {
+func (fs *fetchState) lastStable(e *entry) int64 {
+	if fs.txns == nil {
 		return e.bounds.End
 	}
 	return max(min(e.stable.LastStable, e.bounds.End), e.bounds.Start)

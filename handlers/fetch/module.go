@@ -13,7 +13,8 @@ import (
 )
 
 // Module adds the handler to the gateway. It registers the metrics of fetch sessions if a
-// prometheus.Registerer is provided.
+// prometheus.Registerer is provided. Supplying share.BuiltinFetch allows share groups: they
+// are off without this handler, because ShareFetch would bypass the rules of its replacement.
 var Module = fx.Module("fetch", fx.Provide(provide), fx.Supply(share.BuiltinFetch{Present: true}))
 
 type params struct {

@@ -44,7 +44,7 @@ type topic struct {
 	inSession *sessionTopic // nil without a session
 
 	lookedUp   bool
-	leader     leader
+	current    topicEpoch
 	partitions int32
 	err        error
 }
@@ -81,16 +81,16 @@ func (e *entry) live() bool { return e.code == 0 && e.diverging == nil }
 func (e *entry) watched() bool { return e.inSession != nil && e.inSession.stopWatch != nil }
 
 // fetchState is the state of one in-flight request. It holds each partition once, in order of
-// first appearance; if the request repeats a partition, the last entry wins. With a session,
-// it holds the pending partitions.
+// first appearance; if the request repeats a partition, the last entry wins. With a fetch session,
+// it holds only the session's partitions that may have changed.
 type fetchState struct {
 	fetcher
-	call      handler.Call
-	req       *kmsg.FetchRequest
-	session   *session // may be nil
-	maxBytes  int
-	minBytes  int64
-	committed bool // records at or above the last stable offset are withheld
+	call          handler.Call
+	req           *kmsg.FetchRequest
+	session       *session // may be nil
+	maxBytes      int
+	minBytes      int64
+	readCommitted bool // records at or above the last stable offset are withheld
 
 	entries []entry
 	topics  []topic
@@ -107,72 +107,73 @@ func fromBroker(req *kmsg.FetchRequest) bool {
 }
 
 // plan creates the entries of a request without a session.
-func (w *fetchState) plan() {
+func (fs *fetchState) plan() {
 	total := 0
-	for i := range w.req.Topics {
-		total += len(w.req.Topics[i].Partitions)
+	for i := range fs.req.Topics {
+		total += len(fs.req.Topics[i].Partitions)
 	}
-	w.entries = make([]entry, 0, total)
-	once := distinct.New(len(w.req.Topics), total)
-	for i := range w.req.Topics {
-		t := &w.req.Topics[i]
+	fs.entries = make([]entry, 0, total)
+	// indexes numbers the distinct topics and partitions, and reports each one's first appearance.
+	indexes := distinct.New(len(fs.req.Topics), total)
+	for i := range fs.req.Topics {
+		t := &fs.req.Topics[i]
 		if len(t.Partitions) == 0 {
 			continue
 		}
-		at, first := once.Topic(t.Topic, t.TopicID)
+		at, first := indexes.Topic(t.Topic, t.TopicID)
 		if first {
-			w.topics = append(w.topics, topic{key: topicKey{t.Topic, t.TopicID}})
+			fs.topics = append(fs.topics, topic{key: topicKey{t.Topic, t.TopicID}})
 		}
 		for j := range t.Partitions {
 			p := positionOf(&t.Partitions[j])
-			if n, first := once.Partition(at, p.Partition); first {
-				w.entries = append(w.entries, entry{topic: at, requested: p})
+			if n, first := indexes.Partition(at, p.Partition); first {
+				fs.entries = append(fs.entries, entry{topic: at, requested: p})
 			} else {
-				w.entries[n].requested = p
+				fs.entries[n].requested = p
 			}
 		}
 	}
 }
 
-func (w *fetchState) failAll(code int16) {
-	for i := range w.entries {
-		w.entries[i].code = code
+func (fs *fetchState) failAll(code int16) {
+	for i := range fs.entries {
+		fs.entries[i].code = code
 	}
 }
 
-// resolve looks up the topics of w.entries[from:], and runs the checks that do not read records.
-func (w *fetchState) resolve(ctx context.Context, from int) {
-	if from == len(w.entries) {
+// resolve looks up the topics of fs.entries[from:], and runs the checks that do not read records.
+func (fs *fetchState) resolve(ctx context.Context, from int) {
+	if from == len(fs.entries) {
 		return
 	}
-	broker := fromBroker(w.req)
-	denied := broker && !w.call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction)
-	for i := from; i < len(w.entries); i++ { // addTopicIfChanged appends entries
-		t := &w.topics[w.entries[i].topic]
+	broker := fromBroker(fs.req)
+	denied := broker && !fs.call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction)
+	for i := from; i < len(fs.entries); i++ { // addTopicIfChanged appends entries
+		t := &fs.topics[fs.entries[i].topic]
 		if !t.lookedUp {
 			t.lookedUp, t.err = true, errDenied
 			if !denied {
 				var found backend.Topic
-				found, t.err = w.lookUp(ctx, t.key, !broker)
-				t.leader, t.partitions = leader{found.ID, w.epochs.LeaderEpoch(found.ID)}, found.Partitions
+				found, t.err = fs.lookUp(ctx, t.key, !broker)
+				t.current, t.partitions = topicEpoch{found.ID, fs.epochs.LeaderEpoch(found.ID)}, found.Partitions
 			}
 			if t.inSession != nil {
-				w.addTopicIfChanged(*t)
+				fs.addTopicIfChanged(*t)
 			}
 		}
-		e := &w.entries[i]
-		e.partition = backend.Partition{Topic: t.leader.topic, Index: e.requested.Partition}
+		e := &fs.entries[i]
+		e.partition = backend.Partition{Topic: t.current.topic, Index: e.requested.Partition}
 		switch {
 		case errors.Is(t.err, errDenied):
 			e.code = kerr.TopicAuthorizationFailed.Code
 		case t.err != nil:
-			w.fail(e, t.err)
+			fs.fail(e, t.err)
 		case e.requested.Partition < 0 || e.requested.Partition >= t.partitions:
-			w.fail(e, backend.ErrUnknownPartition)
+			fs.fail(e, backend.ErrUnknownPartition)
 		case broker: // no gateway has followers
-			e.code, w.failed = kerr.NotLeaderForPartition.Code, true
+			e.code, fs.failed = kerr.NotLeaderForPartition.Code, true
 		default:
-			w.checkEpochs(ctx, e)
+			fs.checkEpochs(ctx, e)
 		}
 	}
 }
@@ -183,35 +184,35 @@ var errDenied = errors.New("not allowed to read the topic")
 // lookUp finds a topic that the caller may read. A request by name is authorized before the
 // lookup. A request by ID is looked up first, because the authorizer needs the name; topic IDs
 // are not secret.
-func (w *fetchState) lookUp(ctx context.Context, key topicKey, client bool) (topic backend.Topic, err error) {
+func (fs *fetchState) lookUp(ctx context.Context, key topicKey, client bool) (topic backend.Topic, err error) {
 	topic.Name = key.name
-	if usesTopicIDs(w.req) {
+	if usesTopicIDs(fs.req) {
 		if key.id == uuid.Nil {
 			return topic, backend.ErrUnknownTopic
 		}
-		if topic, err = w.store.TopicByID(ctx, key.id); err != nil {
+		if topic, err = fs.store.TopicByID(ctx, key.id); err != nil {
 			return topic, err
 		}
 	}
-	if client && !w.call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic.Name) {
+	if client && !fs.call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic.Name) {
 		return topic, errDenied
 	}
-	if !usesTopicIDs(w.req) {
-		return w.store.Topic(ctx, topic.Name)
+	if !usesTopicIDs(fs.req) {
+		return fs.store.Topic(ctx, topic.Name)
 	}
 	return topic, nil
 }
 
-// fail sets an entry's error code. An unknown topic name or partition, which may just not
+// fail sets an entry's error code. An unknown topic or partition, which may just not
 // exist yet, does not end the wait for the other partitions. Every other error does.
-func (w *fetchState) fail(e *entry, err error) {
+func (fs *fetchState) fail(e *entry, err error) {
 	e.code, e.available = errcode.Fetch(err), 0
 	switch {
-	case errors.Is(err, backend.ErrUnknownTopic) && usesTopicIDs(w.req):
+	case errors.Is(err, backend.ErrUnknownTopic) && usesTopicIDs(fs.req):
 		e.code = kerr.UnknownTopicID.Code
 	case errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnknownPartition):
 	default:
-		w.failed = true
+		fs.failed = true
 	}
 }
 
@@ -219,11 +220,11 @@ func (w *fetchState) fail(e *entry, err error) {
 const responseOverhead, topicOverhead, partitionOverhead = 32, 32, 64
 
 // overhead returns an upper bound for the response size, excluding records and aborted transactions.
-func (w *fetchState) overhead() int {
-	n := responseOverhead + len(w.entries)*partitionOverhead + w.leaders.HintsSize(w.call.Listener.Name)
-	for i := range w.entries {
-		if w.startsTopic(i) {
-			n += topicOverhead + len(w.topics[w.entries[i].topic].key.name)
+func (fs *fetchState) overhead() int {
+	n := responseOverhead + len(fs.entries)*partitionOverhead + fs.leaders.HintsSize(fs.call.Listener.Name)
+	for i := range fs.entries {
+		if fs.startsTopic(i) {
+			n += topicOverhead + len(fs.topics[fs.entries[i].topic].key.name)
 		}
 	}
 	return n
@@ -232,35 +233,35 @@ func (w *fetchState) overhead() int {
 // startsTopic reports whether an entry begins a topic in the response. A topic can
 // appear several times, because the response keeps the order of the request: consumers
 // rotate that order to share the size limit among their partitions (KIP-74).
-func (w *fetchState) startsTopic(i int) bool {
-	return i == 0 || w.entries[i].topic != w.entries[i-1].topic
+func (fs *fetchState) startsTopic(i int) bool {
+	return i == 0 || fs.entries[i].topic != fs.entries[i-1].topic
 }
 
 // offsets returns the offsets that the response reports for an entry.
-func (w *fetchState) offsets(e *entry) offsets {
+func (fs *fetchState) offsets(e *entry) offsets {
 	if e.code != 0 {
 		return unknownOffsets
 	}
-	return offsets{e.bounds.Start, w.lastStable(e), e.bounds.End}
+	return offsets{e.bounds.Start, fs.lastStable(e), e.bounds.End}
 }
 
 // hintsVersion is the first version with node endpoints (KIP-951).
 const hintsVersion = 16
 
 // respond adds the entries to the response.
-func (w *fetchState) respond(resp *kmsg.FetchResponse) {
-	hints := w.leaders.Hints(w.call.Listener.Name)
-	out := make([]kmsg.FetchResponseTopic, 0, len(w.topics))
-	for i := range w.entries {
-		e := &w.entries[i]
-		if w.startsTopic(i) {
+func (fs *fetchState) respond(resp *kmsg.FetchResponse) {
+	hints := fs.leaders.Hints(fs.call.Listener.Name)
+	out := make([]kmsg.FetchResponseTopic, 0, len(fs.topics))
+	for i := range fs.entries {
+		e := &fs.entries[i]
+		if fs.startsTopic(i) {
 			t := kmsg.NewFetchResponseTopic()
-			t.Topic, t.TopicID = w.topics[e.topic].key.name, w.topics[e.topic].key.id
+			t.Topic, t.TopicID = fs.topics[e.topic].key.name, fs.topics[e.topic].key.id
 			out = append(out, t)
 		}
 		p := kmsg.NewFetchResponseTopicPartition()
 		p.Partition, p.ErrorCode = e.requested.Partition, e.code
-		o := w.offsets(e)
+		o := fs.offsets(e)
 		p.HighWatermark, p.LastStableOffset, p.LogStartOffset = o.end, o.lastStable, o.start
 		p.RecordBatches = []byte{} // null would be legal, but Kafka never sends it
 		if e.code == 0 {
@@ -270,7 +271,7 @@ func (w *fetchState) respond(resp *kmsg.FetchResponse) {
 			if d := e.diverging; d != nil {
 				p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = d.Epoch, d.Offset
 			}
-		} else if w.req.Version >= hintsVersion {
+		} else if fs.req.Version >= hintsVersion {
 			if leader, ok := hints.For(e.partition, e.code); ok {
 				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leader.ID, leader.Epoch
 			}
@@ -279,7 +280,7 @@ func (w *fetchState) respond(resp *kmsg.FetchResponse) {
 		// isolation level.
 		unknown := e.code == kerr.UnknownTopicOrPartition.Code || e.code == kerr.UnknownTopicID.Code ||
 			e.code == kerr.TopicAuthorizationFailed.Code
-		if w.req.IsolationLevel != readUncommitted || unknown {
+		if fs.req.IsolationLevel != readUncommitted || unknown {
 			p.AbortedTransactions = e.abortedTransactions()
 		}
 		t := &out[len(out)-1]

@@ -25,17 +25,17 @@ func (h *fetchHandler) WithRanges(self handler.Handler) handler.Handler {
 // readRange tries to satisfy the read r with a range. It leaves r unchanged, so that the caller
 // copies the records instead, if the store has no range ready or if read_committed requires looking
 // at the batches.
-func (w *fetchState) readRange(ctx context.Context, r *partitionRead) {
+func (fs *fetchState) readRange(ctx context.Context, r *partitionRead) {
 	e := r.entry
-	sink, ok := w.call.Memory.(filerange.Sink)
-	if w.ranges == nil || !ok || w.committed && len(e.stable.Aborted) > 0 {
+	sink, ok := fs.call.Memory.(filerange.Sink)
+	if fs.ranges == nil || !ok || fs.readCommitted && len(e.stable.Aborted) > 0 {
 		return
 	}
-	batches, ok := w.ranges(ctx, e.partition, r.request.Offset, r.request.MaxBytes)
+	batches, ok := fs.ranges(ctx, e.partition, r.request.Offset, r.request.MaxBytes)
 	if !ok {
 		return
 	}
-	if w.committed && batches.LastOffset >= e.stable.LastStable {
+	if fs.readCommitted && batches.LastOffset >= e.stable.LastStable {
 		batches.Close()
 		return
 	}

@@ -25,15 +25,15 @@ import (
 // batch fits, read releases its buffer, waits for one of that batch's size, and starts again. If
 // that wait times out, the response has no records and the client fetches again. An error closes
 // the connection.
-func (w *fetchState) read(ctx context.Context) error {
-	memory := w.call.ElasticMemory()
-	buf, err := memory.BufferUpTo(ctx, w.bufferSize())
+func (fs *fetchState) read(ctx context.Context) error {
+	memory := fs.call.ElasticMemory()
+	buf, err := memory.BufferUpTo(ctx, fs.bufferSize())
 	if err != nil {
 		return err
 	}
 	for firstBatch := 0; ; {
-		s := space{memory: memory, buf: buf, left: w.maxBytes, first: true, firstBatch: firstBatch}
-		if firstBatch, err = w.fill(ctx, s); firstBatch == 0 {
+		s := space{memory: memory, buf: buf, left: fs.maxBytes, first: true, firstBatch: firstBatch}
+		if firstBatch, err = fs.fill(ctx, s); firstBatch == 0 {
 			return err
 		}
 		if buf, err = memory.AwaitBuffer(ctx, firstBatch); buf == nil {
@@ -93,12 +93,12 @@ func (r *partitionRead) size() int { return cmp.Or(r.rangeSize, len(r.records)) 
 // fill reads the entries, up to the size limits of the request and of each partition. If there is
 // not enough memory for the first batch, it keeps no records and returns that batch's size as
 // needed. Otherwise needed is 0.
-func (w *fetchState) fill(ctx context.Context, s space) (needed int, err error) {
-	entries := w.entries
+func (fs *fetchState) fill(ctx context.Context, s space) (needed int, err error) {
+	entries := fs.entries
 	// Read concurrently if the store supports it. Continue one by one with the remaining entries
 	// only if the concurrent reads found no records.
-	if w.readers > 1 && len(entries) > 1 {
-		if entries, needed, err = w.fillConcurrently(ctx, &s); needed > 0 || err != nil || !s.first {
+	if fs.readers > 1 && len(entries) > 1 {
+		if entries, needed, err = fs.fillConcurrently(ctx, &s); needed > 0 || err != nil || !s.first {
 			return needed, err
 		}
 	}
@@ -109,9 +109,9 @@ func (w *fetchState) fill(ctx context.Context, s space) (needed int, err error) 
 			continue
 		}
 		r := partitionRead{entry: e, request: request}
-		w.readRange(ctx, &r)
-		r.run(ctx, w.store)
-		if needed, err = w.accept(ctx, &s, &r); needed > 0 || err != nil {
+		fs.readRange(ctx, &r)
+		r.run(ctx, fs.store)
+		if needed, err = fs.accept(ctx, &s, &r); needed > 0 || err != nil {
 			return needed, err
 		}
 		// A file range uses none of the buffer. Shrink the buffer anyway, so that the memory budget
@@ -127,18 +127,18 @@ func (w *fetchState) fill(ctx context.Context, s space) (needed int, err error) 
 
 // fillConcurrently gives each entry a slice of the buffer, in request order, and then reads the entries
 // concurrently. rest holds the entries for which no room was left. needed and err are as for fill.
-func (w *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []entry, needed int, err error) {
+func (fs *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []entry, needed int, err error) {
 	var reads []partitionRead
-	rest = w.entries
+	rest = fs.entries
 	for undivided := *s; len(rest) > 0 && (undivided.first || min(undivided.left, len(undivided.buf)) > 0); rest = rest[1:] {
 		if request, ok := undivided.next(&rest[0]); ok {
 			reads = append(reads, partitionRead{entry: &rest[0], request: request})
-			w.readRange(ctx, &reads[len(reads)-1])
+			fs.readRange(ctx, &reads[len(reads)-1])
 			undivided.buf, undivided.left, undivided.first = undivided.buf[request.MaxBytes:], undivided.left-request.MaxBytes, false
 		}
 	}
-	logs := w.store
-	fanout.Each(ctx, w.readers, reads, func(ctx context.Context, r *partitionRead) { r.run(ctx, logs) })
+	logs := fs.store
+	fanout.Each(ctx, fs.readers, reads, func(ctx context.Context, r *partitionRead) { r.run(ctx, logs) })
 	for i := range reads {
 		r := &reads[i]
 		if s.first && !r.request.AtLeastOne && len(r.records) == 0 && r.err == nil {
@@ -151,7 +151,7 @@ func (w *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []ent
 			// An oversized first batch has used up the room that was planned for this entry.
 			continue
 		}
-		if needed, err = w.accept(ctx, s, r); needed > 0 || err != nil {
+		if needed, err = fs.accept(ctx, s, r); needed > 0 || err != nil {
 			return nil, needed, err
 		}
 	}
@@ -161,7 +161,7 @@ func (w *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []ent
 // accept stores the result of a read in its entry, and subtracts the records from s. For
 // read_committed, it first drops the records from the last stable offset on. needed and err are as
 // for fill.
-func (w *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (needed int, err error) {
+func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (needed int, err error) {
 	e, records := r.entry, r.records
 	if r.rangeSize > 0 {
 		e.records, e.bounds = records, r.bounds
@@ -174,13 +174,13 @@ func (w *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (ne
 		return 0, nil
 	}
 	if r.err != nil {
-		w.fail(e, r.err)
+		fs.fail(e, r.err)
 		return 0, nil
 	}
-	if w.committed {
+	if fs.readCommitted {
 		records, e.aborted = e.stable.Committed(records)
 	}
-	records = w.markGap(ctx, s, e, records)
+	records = fs.markGap(ctx, s, e, records)
 	// The first batch may be larger than its slice of the buffer. Charge the excess to the memory
 	// budget, at twice its size like any buffer.
 	if more := len(records) - r.request.MaxBytes; more > 0 {
@@ -192,12 +192,12 @@ func (w *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (ne
 		}
 		// A response that is larger than the burst size of the client's quota would be throttled to
 		// an empty one on every retry. So return only a part of the batch.
-		if burst := w.call.MaxBytes(); len(records) > burst {
+		if burst := fs.call.MaxBytes(); len(records) > burst {
 			// In a compacted batch, that part may have no records, so check for a gap again.
-			records = w.markGap(ctx, s, e, split(ctx, s.memory, records, e.requested.FetchOffset, burst/2))
+			records = fs.markGap(ctx, s, e, split(ctx, s.memory, records, e.requested.FetchOffset, burst/2))
 		}
 	}
-	w.epochs.hideEpochs(records)
+	fs.epochs.hideEpochs(records)
 	e.records, e.bounds = records, r.bounds
 	s.take(len(records))
 	return 0, nil
@@ -207,8 +207,8 @@ func (w *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (ne
 // past an empty batch. So if the batches have no record at or after the fetch offset, markGap
 // replaces them with a synthetic transaction marker, which all clients skip; see package gapmarker.
 // Otherwise it only removes the empty batches.
-func (w *fetchState) markGap(ctx context.Context, s *space, e *entry, records []byte) []byte {
-	if gap := gapmarker.For(ctx, w.req.Version, records, e.requested.FetchOffset); gap != nil {
+func (fs *fetchState) markGap(ctx context.Context, s *space, e *entry, records []byte) []byte {
+	if gap := gapmarker.For(ctx, fs.req.Version, records, e.requested.FetchOffset); gap != nil {
 		if records, e.aborted = gap, nil; !s.first && len(gap) > min(e.limit(), s.left) {
 			records = nil
 		}
@@ -219,12 +219,12 @@ func (w *fetchState) markGap(ctx context.Context, s *space, e *entry, records []
 // bufferSize returns the buffer size that the response needs: the bytes last counted as available,
 // capped by the limits of each partition and of the request. It does not include the excess of an
 // oversized first batch.
-func (w *fetchState) bufferSize() int {
+func (fs *fetchState) bufferSize() int {
 	sum := int64(0)
-	for i := range w.entries {
-		if e := &w.entries[i]; e.code == 0 {
+	for i := range fs.entries {
+		if e := &fs.entries[i]; e.code == 0 {
 			sum += min(e.available, int64(e.limit()))
 		}
 	}
-	return int(min(sum, int64(w.maxBytes)))
+	return int(min(sum, int64(fs.maxBytes)))
 }

@@ -43,7 +43,7 @@ type session struct {
 type sessionTopic struct {
 	key        topicKey
 	partitions ring[int32, *sessionPartition]
-	leader     leader // as last looked up
+	lastSeen   topicEpoch // the topic's ID and leader epoch at its last lookup
 	// fetch is the number of the last request that used the topic, and index is the topic's
 	// position in fetchState.topics of that request.
 	fetch uint64
@@ -88,6 +88,7 @@ func (s *session) update(req *kmsg.FetchRequest) {
 		s.isolation = req.IsolationLevel
 		s.eachPartition(s.markPending)
 	}
+	// Recheck one partition in each of the next few topics; see recheckedTopics.
 	for range min(recheckedTopics, s.topics.len()) {
 		s.markPending(s.topics.next().partitions.next())
 	}

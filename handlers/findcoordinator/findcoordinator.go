@@ -3,8 +3,8 @@
 // coordinates all of them.
 //
 // KIP-98 (v1) adds the key type and an error message. KIP-699 (v4) allows several keys in one
-// request, each with its own error code. Share partitions (key type 2, KIP-932, v6) have a
-// coordinator only if several gateways are active. Other key types get INVALID_REQUEST.
+// request, each with its own error code. The partitions of share groups (key type 2, KIP-932, v6)
+// have a coordinator only if several gateways are active. Other key types get INVALID_REQUEST.
 package findcoordinator
 
 import (
@@ -27,8 +27,8 @@ import (
 // batchedSince is the first version with a list of keys (KIP-699).
 const batchedSince = 4
 
-// shareGroups is the first version in which Kafka knows share groups (KIP-932).
-const shareGroups = 6
+// shareGroupsSince is the first version in which Kafka knows share groups (KIP-932).
+const shareGroupsSince = 6
 
 // The types of keys.
 const (
@@ -68,24 +68,25 @@ func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 }
 
 type finder struct {
-	node         *settings.Node
-	gateways     backend.Gateways
-	transactions bool
-	fallback     txnapi.Fallback
+	node            *settings.Node
+	gateways        backend.Gateways
+	hasTransactions bool
+	fallback        txnapi.Fallback
 }
 
 func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
-	// A handler from a deprecated constructor finds its dependencies in the request's context.
-	gateway := f.fallback(ctx)
-	f.transactions = f.transactions || gateway.Coordinator != nil
+	// The deprecated New and NewTransactional leave dependencies unset, and f.fallback then finds
+	// them in the request's context. After NewHandler, it returns the zero value.
+	deps := f.fallback(ctx)
+	f.hasTransactions = f.hasTransactions || deps.Coordinator != nil
 	if f.gateways == nil {
-		f.gateways = topology.GatewaysOf(gateway.Topics)
+		f.gateways = topology.GatewaysOf(deps.Topics)
 	}
 	result := f.result(call.Listener, req.Version, req.CoordinatorType)
-	all := denialOfAll(ctx, call, req)
+	deniedAll := denialOfAll(ctx, call, req)
 	if req.Version < batchedSince {
-		if denied := cmp.Or(all, denial(ctx, call, req.CoordinatorType, req.CoordinatorKey)); !denied.OK() {
+		if denied := cmp.Or(deniedAll, denial(ctx, call, req.CoordinatorType, req.CoordinatorKey)); !denied.OK() {
 			result = refusal(denied)
 		} else if result.ErrorCode == 0 {
 			result.ErrorMessage = new("NONE") // Kafka sends this message on success
@@ -103,7 +104,7 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoord
 	for i, key := range req.CoordinatorKeys {
 		entry := &resp.Coordinators[i]
 		*entry = result
-		if denied := cmp.Or(all, denial(ctx, call, req.CoordinatorType, key)); !denied.OK() {
+		if denied := cmp.Or(deniedAll, denial(ctx, call, req.CoordinatorType, key)); !denied.OK() {
 			if req.CoordinatorType != typeShare { // Kafka sends a message only for share partitions
 				denied.Message = new(string)
 			}
@@ -129,7 +130,7 @@ func denial(ctx context.Context, call handler.Call, kind int8, key string) topic
 
 // denialOfAll returns the authorization error that applies to every key of a request, if any.
 func denialOfAll(ctx context.Context, call handler.Call, req *kmsg.FindCoordinatorRequest) topicadmin.Fault {
-	share := req.CoordinatorType == typeShare && req.Version >= shareGroups
+	share := req.CoordinatorType == typeShare && req.Version >= shareGroupsSince
 	if share && !call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction) {
 		return topicadmin.ClusterDenied
 	}
@@ -143,14 +144,16 @@ const entryMemory = 128
 // result returns the response entry for a key type. It is the same for every key of that type.
 func (f finder) result(at handler.Listener, version int16, keyType int8) kmsg.FindCoordinatorResponseCoordinator {
 	switch {
-	case keyType == typeTransaction && !f.transactions:
+	case keyType == typeTransaction && !f.hasTransactions:
 		// This is the only code that makes every stock client fail at once. With other codes,
 		// some clients retry until the caller's timeout.
 		return refusal(topicadmin.Refuse(kerr.TransactionalIDAuthorizationFailed, "Transactions are not supported."))
-	case keyType == typeGroup, keyType == typeTransaction, keyType == typeShare && version >= shareGroups && f.gateways != nil:
+	case keyType == typeGroup, keyType == typeTransaction, keyType == typeShare && version >= shareGroupsSince && f.gateways != nil:
 	default:
 		return refusal(topicadmin.Refuse(kerr.InvalidRequest, "Only consumer groups and transactional IDs (key types 0 and 1) have a coordinator here."))
 	}
+	// The controller is the coordinator. It is unreachable if there is none, or if it lacks the
+	// listener on which the client connected.
 	c := topology.Snapshot(f.gateways, f.node.ID, at)
 	b, reachable := c.Broker(c.Controller)
 	if !reachable {

@@ -64,6 +64,8 @@ func (im importer) importRecords(ctx context.Context, call handler.Call, req *mi
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationAlter) {
 		denied = refusal{kerr.ClusterAuthorizationFailed, "importing needs ALTER on the cluster"}
 	}
+	// A probe names a topic, which need not exist yet, and asks whether imports into it would be
+	// refused. The results of probes follow those of the partitions.
 	for i, topic := range req.Probes {
 		if err := cmp.Or(denied, im.checkGuards(topic)); err != nil {
 			resp.Partitions[len(req.Partitions)+i] = failed(err)
@@ -85,6 +87,7 @@ func (im importer) importRecords(ctx context.Context, call handler.Call, req *mi
 	if len(imports) == 0 {
 		return resp, ctx.Err()
 	}
+	// Do not advance a log start offset past records that an active group has yet to consume.
 	im.readers.limitLogStarts(ctx, imports)
 	for i, imported := range im.mirrors.Import(ctx, imports) {
 		if imported.Err != nil {
@@ -149,8 +152,10 @@ func (im importer) checkGuards(topic string) error {
 		strings.Join(plugins, ", "))}
 }
 
-// raiseEpoch keeps a mirror's leader epoch above its source's. It refuses one from a wrong clock,
-// because the epochs of all topics would stay ahead of the right one.
+// raiseEpoch keeps a mirror's leader epoch above its source's, so that a client which moves to
+// this cluster never sees the epoch go back. The gateway derives new epochs from its clock
+// (leaderepoch.Next), and never lowers them. So it refuses a source epoch that is over an hour
+// ahead of that clock: the later epochs of all topics would have to be higher still.
 func (im importer) raiseEpoch(p *mirror.Import) error {
 	store, ok := backend.As[mirror.Store](im.topics)
 	switch {

@@ -43,6 +43,7 @@ func (s server) alter(ctx context.Context, call handler.Call, req *kmsg.Incremen
 	if err := call.Reserve(ctx, topicadmin.CostOfAlter(resources)); err != nil {
 		return nil, err
 	}
+	// Alter returns one error code and message for each resource. The code is 0 on success.
 	faults := s.alterer.Alter(ctx, call, resources, req.ValidateOnly)
 
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()

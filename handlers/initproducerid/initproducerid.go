@@ -25,8 +25,8 @@ import (
 // none means no producer ID or epoch.
 const none = -1
 
-// producerFenced is the first version that knows PRODUCER_FENCED.
-const producerFenced = 4
+// producerFencedSince is the first version that knows PRODUCER_FENCED.
+const producerFencedSince = 4
 
 // Params are the dependencies of the handler. Later releases may add fields.
 type Params struct {
@@ -70,7 +70,7 @@ type producers struct {
 }
 
 func (p producers) init(ctx context.Context, call handler.Call, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
-	// A handler from a deprecated constructor finds the coordinator in the request's context.
+	// The deprecated New has no coordinator, and p.fallback then finds one in the request's context.
 	p.txns = cmp.Or(p.txns, p.fallback(ctx).Coordinator)
 	resp := kmsg.NewPtrInitProducerIDResponse()
 	producer, code := p.assign(ctx, call, req)
@@ -85,6 +85,7 @@ func (p producers) assign(ctx context.Context, call handler.Call, req *kmsg.Init
 	switch id := req.TransactionalID; {
 	case id != nil && !call.Allowed(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId, *id):
 		return producer, kerr.TransactionalIDAuthorizationFailed.Code
+	// ShownCluster does not audit a denial, because the second check may still pass.
 	case id == nil && !call.ShownCluster(ctx, kmsg.ACLOperationIdempotentWrite) &&
 		!call.AllowedAny(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic): // KIP-679: WRITE on any topic is enough
 		return producer, kerr.ClusterAuthorizationFailed.Code
@@ -99,7 +100,7 @@ func (p producers) assign(ctx context.Context, call handler.Call, req *kmsg.Init
 			Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond,
 			Current: transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 		})
-		return next, txnapi.Errors{ProducerFenced: req.Version >= producerFenced}.Code(refusal)
+		return next, txnapi.Errors{ProducerFenced: req.Version >= producerFencedSince}.Code(refusal)
 	}
 
 	id, err := p.ids.NewProducerID(ctx)

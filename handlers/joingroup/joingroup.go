@@ -28,8 +28,8 @@ import (
 
 // The first versions with each behavior.
 const (
-	idRequired = 4 // KIP-394: MEMBER_ID_REQUIRED and an id to join again with
-	canSkip    = 9 // KIP-814: skip_assignment
+	idRequiredSince     = 4 // KIP-394: MEMBER_ID_REQUIRED and an id to join again with
+	skipAssignmentSince = 9 // KIP-814: skip_assignment
 )
 
 // badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
@@ -50,7 +50,7 @@ func (j joiner) join(ctx context.Context, call handler.Call, req *kmsg.JoinGroup
 	if !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group) {
 		return response(coordinator.JoinResult{Code: coordinator.Code(kerr.GroupAuthorizationFailed.Code)}), nil
 	}
-	wait, stop := call.Park(ctx)
+	wait, stop := call.Park(ctx) // wait also ends when the gateway starts to shut down
 	defer stop()
 	joined := j.groups.Join(wait, coordinator.JoinRequest{
 		Group:             req.Group,
@@ -62,8 +62,8 @@ func (j joiner) join(ctx context.Context, call handler.Call, req *kmsg.JoinGroup
 		RebalanceTimeout:  milliseconds(req.RebalanceTimeoutMillis),
 		ProtocolType:      req.ProtocolType,
 		Protocols:         lists.Map(req.Protocols, protocol),
-		RequireMemberID:   req.Version >= idRequired,
-		CanSkipAssignment: req.Version >= canSkip,
+		RequireMemberID:   req.Version >= idRequiredSince,
+		CanSkipAssignment: req.Version >= skipAssignmentSince,
 	})
 	// The leader's response holds every member's metadata, and can be large. Several requests of
 	// the same member may be waiting for this result, so each reserves memory for its own response.

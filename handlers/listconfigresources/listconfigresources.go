@@ -37,8 +37,8 @@ const (
 	group         = int8(kmsg.ConfigResourceTypeGroupConfig)
 )
 
-// all are the types that Kafka knows. There are no broker loggers here.
-var all = []int8{brokerLogger, broker, topic, clientMetrics, group}
+// allTypes are the types that Kafka knows. There are no broker loggers here.
+var allTypes = []int8{brokerLogger, broker, topic, clientMetrics, group}
 
 // Params are the dependencies of the handler. Later releases may add fields.
 type Params struct {
@@ -68,16 +68,16 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListConfi
 	case req.Version == 0:
 		types = []int8{clientMetrics}
 	case len(types) == 0:
-		types = all
+		types = allTypes
 	}
 	for _, t := range types {
-		if !slices.Contains(all, t) {
+		if !slices.Contains(allTypes, t) {
 			resp.ErrorCode = kerr.UnsupportedVersion.Code
 			return resp, nil
 		}
 	}
 	var found []resource
-	for _, t := range all {
+	for _, t := range allTypes {
 		if !slices.Contains(types, t) {
 			continue
 		}
@@ -125,6 +125,7 @@ const resourceMemory = int64(unsafe.Sizeof(backend.Topic{}) + unsafe.Sizeof("") 
 // frame's length prefix.
 func responseSize(version int16, resources []resource) int64 {
 	layout := encoded.Flexible
+	// The throttle time takes 4 bytes, and the error code 2.
 	size := layout.Header() + 4 + 2 + layout.Array(len(resources)) + layout.Tags()
 	for i := range resources {
 		size += layout.String(len(resources[i].Name)) + layout.Tags()

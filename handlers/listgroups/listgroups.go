@@ -4,8 +4,8 @@
 // KIP-518 (v4) adds the state and a filter over it, KIP-848 (v5) the type, such as "classic"
 // or "share", and a filter over it. A filter that names a value not in use here matches
 // nothing, and is no error. Listing does not expire members, because it names no group. The
-// coordinator decides whether to list a group that has only committed offsets: the durable one
-// lists it as Empty, and the memory one omits it.
+// coordinator decides whether to list a group that has only committed offsets: one that stores its
+// groups lists it as Empty, and the in-memory one omits it.
 //
 // # Size
 //
@@ -57,6 +57,8 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroup
 		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
 		return resp, nil
 	}
+	// Without DESCRIBE on the cluster, each group is authorized separately. ShownCluster and Shown
+	// do not audit a denial.
 	if !call.ShownCluster(ctx, kmsg.ACLOperationDescribe) {
 		found = visibleGroups(ctx, call, found)
 	}

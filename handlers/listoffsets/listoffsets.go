@@ -169,6 +169,7 @@ func (l lister) searchPartition(
 		out.ErrorCode = errcode.Log(err)
 	case found.Offset >= 0:
 		out.Timestamp, out.Offset, out.LeaderEpoch = found.Timestamp, found.Offset, epoch
+		// An existing record may be from an earlier epoch than the current one.
 		if epoch > 0 && p.Timestamp != latest {
 			out.LeaderEpoch = l.epochAt(ctx, id, found.Offset)
 		}

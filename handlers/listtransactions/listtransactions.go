@@ -58,7 +58,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListTrans
 		return resp, nil
 	}
 	resp.UnknownStateFilters = unknownStates(req.StateFilters)
-	// A handler from a deprecated constructor finds the coordinator in the request's context.
+	// The deprecated New has no coordinator, and l.fallback then finds one in the request's context.
 	if l.txns = cmp.Or[transaction.Describer](l.txns, l.fallback(ctx).Coordinator); l.txns == nil {
 		return resp, nil
 	}
@@ -70,9 +70,11 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListTrans
 			return nil, err
 		}
 		d := &all[i]
+		// Shown is an authorization check that does not audit a denial.
 		if !f.matches(d) || !call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTransactionalId, d.ID) {
 			continue
 		}
+		// The 8 bytes are the producer ID.
 		size += encoded.Flexible.String(len(d.ID)) + 8 + encoded.Flexible.String(len(d.State)) + encoded.Flexible.Tags()
 		if size > int64(call.MaxFrame) {
 			return nil, fmt.Errorf("ListTransactions response of more than %d bytes exceeds max_frame_size %d", size, call.MaxFrame)

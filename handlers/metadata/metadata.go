@@ -156,6 +156,7 @@ func (s server) build(ctx context.Context, call handler.Call, req *kmsg.Metadata
 	for _, b := range p.cluster.Brokers {
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
 	}
+	// AdminTarget is the controller or, if that lacks this listener, a broker that forwards to it.
 	resp.ClusterID, resp.ControllerID = p.clusterID, p.cluster.AdminTarget()
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = 0

@@ -43,18 +43,18 @@ func (s server) named(ctx context.Context, call handler.Call, req *kmsg.Metadata
 	}
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		w := topicKey{id: t.TopicID}
-		if w.id == noID {
-			w.name = *t.Topic
+		key := topicKey{id: t.TopicID}
+		if key.id == noID {
+			key.name = *t.Topic
 		}
-		if seen[w] {
+		if seen[key] {
 			continue
 		}
 		if seen != nil {
-			seen[w] = true
+			seen[key] = true
 		}
-		if w.id != noID {
-			entries = append(entries, s.byID(ctx, call, w.id))
+		if key.id != noID {
+			entries = append(entries, s.byID(ctx, call, key.id))
 		} else {
 			entries = append(entries, s.byName(ctx, t.Topic, &c))
 		}
@@ -140,8 +140,8 @@ func (c *creation) mayCreate(ctx context.Context, name string) bool {
 	return c.clusterAllowed || topicadmin.AllowedTopic(ctx, c.call, kmsg.ACLOperationCreate, name)
 }
 
-// create creates a missing topic. A name that only differs from another by dots and
-// underscores is illegal, as in CreateTopics.
+// create creates a missing topic. As in CreateTopics, a name is illegal if it collides with an
+// existing one, that is, differs from it only in dots and underscores.
 func (s server) create(ctx context.Context, name *string, c *creation) entry {
 	refused := func(code int16) entry { return entry{name: name, code: code} }
 	if c.newPartitions += int64(s.cfg.DefaultPartitions); c.newPartitions > int64(s.cfg.MaxNewPartitions) {
@@ -155,6 +155,7 @@ func (s server) create(ctx context.Context, name *string, c *creation) entry {
 		return refused(kerr.InvalidTopicException.Code)
 	}
 
+	// Charge the partitions to the client's quota of partition changes (KIP-599).
 	if !c.call.Change(int(s.cfg.DefaultPartitions), true) {
 		return refused(kerr.UnknownTopicOrPartition.Code) // over the quota; the client retries
 	}

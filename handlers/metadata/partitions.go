@@ -11,14 +11,15 @@ import (
 
 type partition = kmsg.MetadataResponseTopicPartition
 
-// listenerErrors is the first version that knows LISTENER_NOT_FOUND.
-const listenerErrors = 6
+// listenerErrorsSince is the first version that knows LISTENER_NOT_FOUND.
+const listenerErrorsSince = 6
 
 // ownPartitions returns a function that lists a topic's partitions when there is only one gateway,
 // which is the leader and every replica. Topics with the same leader epoch and replica count then
 // have identical partition entries. To save memory, they all use a prefix of one shared slice.
 func ownPartitions(p *plan, node int32) func(*entry) []partition {
 	lists := map[leadership][]partition{}
+	// n is the highest partition count among the topics with leader epoch and replica count l.
 	for l, n := range p.longest() {
 		replicas, list := slices.Repeat([]int32{node}, l.replicas), make([]partition, n)
 		for i := range n {
@@ -38,13 +39,15 @@ func spreadPartitions(p *plan, gateways backend.Gateways) func(*entry) []partiti
 	return func(e *entry) []partition {
 		list := make([]partition, e.partitions)
 		for i := range e.partitions {
-			at := p.cluster.Place(gateways.Leader(backend.Partition{Topic: e.id, Index: i}), e.replicas)
-			if at.Code != 0 && p.version < listenerErrors {
-				at.Code = kerr.LeaderNotAvailable.Code
+			placement := p.cluster.Place(gateways.Leader(backend.Partition{Topic: e.id, Index: i}), e.replicas)
+			// The code is set if the partition has no leader, or the leader lacks the client's
+			// listener.
+			if placement.Code != 0 && p.version < listenerErrorsSince {
+				placement.Code = kerr.LeaderNotAvailable.Code
 			}
 			list[i] = partition{
-				ErrorCode: at.Code, Partition: i, Leader: at.Leader, LeaderEpoch: at.Epoch,
-				Replicas: at.Replicas, ISR: at.Replicas, OfflineReplicas: at.Offline,
+				ErrorCode: placement.Code, Partition: i, Leader: placement.Leader, LeaderEpoch: placement.Epoch,
+				Replicas: placement.Replicas, ISR: placement.Replicas, OfflineReplicas: placement.Offline,
 			}
 		}
 		return list

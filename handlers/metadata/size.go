@@ -24,10 +24,10 @@ type plan struct {
 // encodedSize returns the encoded size of the response, including the header but not the
 // frame's length prefix. With several gateways it is an upper bound, because leaders change.
 func (p *plan) encodedSize() int64 {
-	v, l := p.version, encoded.At(p.version, 9)
+	v, l := p.version, encoded.At(p.version, 9) // flexible from v9 on
 	sum := l.Header() + l.Array(len(p.cluster.Brokers))
 	for _, b := range p.cluster.Brokers {
-		sum += 4 + l.String(len(b.Host)) + 4 + l.Tags()
+		sum += 4 + l.String(len(b.Host)) + 4 + l.Tags() // node ID, host, port
 		if v >= 1 {
 			sum += l.Null() // its rack
 		}
@@ -80,9 +80,10 @@ func (p *plan) topicsSize(l encoded.Layout) int64 {
 
 // partitionSize returns the length of a partition whose replicas are all in the ISR.
 func partitionSize(version int16, l encoded.Layout, replicas int) int64 {
+	// The error code, index, leader, and the lists of replicas and in-sync replicas.
 	sum := 2 + 4 + 4 + 2*(l.Array(replicas)+4*int64(replicas)) + l.Tags()
 	if version >= 5 {
-		sum += l.Array(0)
+		sum += l.Array(0) // offline replicas
 	}
 	if version >= 7 {
 		sum += 4 // leader epoch

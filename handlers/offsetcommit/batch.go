@@ -22,8 +22,8 @@ import (
 
 // The first versions with these parts of KIP-848: member epochs, and topics identified by ID.
 const (
-	memberEpochs = 9
-	topicIDs     = 10
+	memberEpochsSince = 9
+	topicIDsSince     = 10
 )
 
 // batch holds the partitions that have passed every check so far: the commits to store, and a
@@ -89,7 +89,7 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 		to.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(from.Partitions))
 		topic, err := backend.Topic{}, refusal
 		if err == nil {
-			topic, err = lookup.Topic(ctx, call, c.store, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDs)
+			topic, err = lookup.Topic(ctx, call, c.store, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDsSince)
 		}
 		// source is set only if the migration tool is copying offsets from another cluster.
 		code, source := lookup.Code(err, errcode.Offsets), mirror.Marked(&from.UnknownTags)

@@ -71,12 +71,14 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.Offs
 	if len(b.commits) == 0 {
 		return resp, nil // as in Kafka, the group's membership is then not checked
 	}
+	// The coordinator checks the member as for a heartbeat. Before v9, a request cannot come from a
+	// member of a consumer group (KIP-848), hence ClassicOnly.
 	if code := c.groups.CheckCommit(ctx, coordinator.HeartbeatRequest{
 		Group:      req.Group,
 		MemberID:   req.MemberID,
 		InstanceID: req.InstanceID,
 		Generation: req.Generation,
-		Commit:     &coordinator.Commit{Partitions: b.partitions(), ClassicOnly: req.Version < memberEpochs},
+		Commit:     &coordinator.Commit{Partitions: b.partitions(), ClassicOnly: req.Version < memberEpochsSince},
 	}); code != coordinator.None {
 		b.refuse(int16(code))
 		return resp, nil

@@ -52,8 +52,8 @@ type Store interface {
 type Params struct {
 	Groups coordinator.Describer
 	Store  Store
-	// Transactions holds the pending offsets, which are deleted too. It may be nil only if the
-	// gateway has no transaction coordinator.
+	// Transactions holds the offsets of open transactions ("pending"), which are deleted too. It
+	// may be nil only if the gateway has no transaction coordinator.
 	Transactions transaction.Coordinator
 }
 
@@ -82,8 +82,8 @@ var checks = []handler.Check{
 type deleter struct {
 	groups coordinator.Describer
 	store  Store
-	// gateway returns the transaction coordinator to use for a request.
-	gateway txnapi.Fallback
+	// txnsFor returns the transaction coordinator to use for a request.
+	txnsFor txnapi.Fallback
 }
 
 // delete checks the group first. A response with a top-level error lists no topics.
@@ -116,7 +116,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Offset
 // remove deletes the partitions' pending offsets in transactions, and then their committed ones.
 func (d deleter) remove(ctx context.Context, group string, commits []backend.Commit) int16 {
 	partitions := lists.Map(commits, func(c backend.Commit) transaction.Partition { return transaction.Partition(c.Partition) })
-	if _, code := d.gateway(ctx).DropPending(ctx, group, partitions); code != 0 {
+	if _, code := d.txnsFor(ctx).DropPending(ctx, group, partitions); code != 0 {
 		return code
 	}
 	return errcode.Offsets(d.store.CommitOffsets(ctx, group, commits))
@@ -124,7 +124,7 @@ func (d deleter) remove(ctx context.Context, group string, commits []backend.Com
 
 // checkGroup returns which of the request's topics the group's members subscribe to, or the
 // code that refuses the request. An error closes the connection.
-func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (subscribed topics, code int16, err error) {
+func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (subscribed subscribedFunc, code int16, err error) {
 	switch {
 	case !call.Allowed(ctx, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeGroup, req.Group):
 		return nil, kerr.GroupAuthorizationFailed.Code, nil
@@ -132,7 +132,8 @@ func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.Of
 		return nil, kerr.InvalidGroupID.Code, nil
 	}
 	// Describe the group, with no size limit. The description shares the members' metadata with the
-	// coordinator, so only the member structs need memory.
+	// coordinator, so only the member structs need memory. Price returns that memory for a group,
+	// and the coordinator passes it to Reserve.
 	found, err := d.groups.Describe(ctx, []string{req.Group}, coordinator.Bill{
 		Limit:   math.MaxInt64,
 		Price:   func(l coordinator.Lengths) int64 { return int64(l.Members) * memberMemory },
@@ -151,7 +152,7 @@ func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.Of
 	// The coordinator does not know the group. It still exists if it has pending or committed
 	// offsets.
 	case group.State == coordinator.Dead:
-		if found, code := d.gateway(ctx).HasPending(req.Group); found || code != 0 {
+		if found, code := d.txnsFor(ctx).HasPending(req.Group); found || code != 0 {
 			return nil, code, nil
 		}
 		committed, err := d.store.FetchOffsets(ctx, req.Group, nil)
@@ -172,7 +173,7 @@ func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.Of
 
 // resolve returns a result for every partition in request order, and the commits that delete
 // the offsets of those that passed the checks. Each topic is looked up once.
-func (d deleter) resolve(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest, subscribed topics) (*kmsg.OffsetDeleteResponse, []backend.Commit) {
+func (d deleter) resolve(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest, subscribed subscribedFunc) (*kmsg.OffsetDeleteResponse, []backend.Commit) {
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	resp.Topics = make([]kmsg.OffsetDeleteResponseTopic, len(req.Topics))
 	var commits []backend.Commit

@@ -24,9 +24,9 @@ const consumerProtocol = "consumer"
 // memberMemory is the memory for one described member, in bytes.
 const memberMemory = int64(unsafe.Sizeof(coordinator.MemberDescription{}))
 
-// topics reports whether a group subscribes to the named topic of the request. A nil function means
-// that the group subscribes to nothing.
-type topics func(name string) bool
+// subscribedFunc reports whether a group subscribes to the named topic of the request. A nil
+// function means that the group subscribes to nothing.
+type subscribedFunc func(name string) bool
 
 // subscribedTopics records, for each topic of a request, whether a member subscribes to it. The values
 // are pointers because assigning to a map entry would replace its key with a string that
@@ -35,7 +35,7 @@ type subscribedTopics map[string]*bool
 
 // subscriptions returns which topics of a request the group's members subscribe to. If that is
 // unknown, for example before a protocol is chosen, every topic counts as subscribed.
-func subscriptions(group *coordinator.Description, req *kmsg.OffsetDeleteRequest) topics {
+func subscriptions(group *coordinator.Description, req *kmsg.OffsetDeleteRequest) subscribedFunc {
 	subscribed := make(subscribedTopics, len(req.Topics))
 	for i := range req.Topics {
 		subscribed[req.Topics[i].Topic] = new(bool)
@@ -67,12 +67,14 @@ func (t subscribedTopics) mark(metadata []byte) bool {
 
 // consumerSubscriptions returns the subscribed topics of a consumer group (KIP-848), which the
 // coordinator knows. Its results are those of deleter.checkGroup.
-func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (topics, int16, error) {
+func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (subscribedFunc, int16, error) {
 	groups, ok := coordinator.As[coordinator.ConsumerGroups](d.groups)
 	// A plugin has wrapped the coordinator and hides the subscriptions, so refuse to be safe.
 	if !ok {
 		return nil, kerr.NonEmptyGroup.Code, nil
 	}
+	// Describe the group, with no size limit. Price estimates the description's memory, with 4
+	// bytes for each partition index, and the coordinator passes the result to Reserve.
 	found, err := groups.DescribeConsumers(ctx, []string{req.Group}, coordinator.ConsumerBill{
 		Limit: math.MaxInt64,
 		Price: func(l coordinator.ConsumerLengths) int64 {
@@ -91,7 +93,7 @@ func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, r
 
 // streamsSubscriptions returns the topics that a streams group reads. Its results are those of
 // deleter.checkGroup.
-func (d deleter) streamsSubscriptions(ctx context.Context, req *kmsg.OffsetDeleteRequest) (topics, int16, error) {
+func (d deleter) streamsSubscriptions(ctx context.Context, req *kmsg.OffsetDeleteRequest) (subscribedFunc, int16, error) {
 	groups, ok := coordinator.As[coordinator.Subscriptions](d.groups)
 	// A plugin has wrapped the coordinator and hides the subscriptions, so refuse to be safe.
 	if !ok {
@@ -101,7 +103,7 @@ func (d deleter) streamsSubscriptions(ctx context.Context, req *kmsg.OffsetDelet
 }
 
 // containedIn returns a function that reports whether a topic is in a sorted list.
-func containedIn(names []string) topics {
+func containedIn(names []string) subscribedFunc {
 	return func(name string) bool {
 		_, found := slices.BinarySearch(names, name)
 		return found

@@ -9,7 +9,7 @@
 // # Errors
 //
 // An offset of −1 means "nothing committed" and makes a consumer start from its reset policy.
-// So a backend failure never looks like it: it fails the whole group, in whichever error field
+// So a backend failure is never reported as −1. It fails the whole group, in whichever error field
 // the version has.
 //
 // # Size
@@ -33,12 +33,12 @@ import (
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
-// The versions that change the layout.
+// The first versions with each change of the layout.
 const (
-	topLevelCode = 2 // the response has an error code for the whole group
-	manyGroups   = 8
-	memberEpochs = 9
-	topicIDs     = 10
+	topLevelCodeSince = 2 // the response has an error code for the whole group
+	manyGroupsSince   = 8
+	memberEpochsSince = 9
+	topicIDsSince     = 10
 )
 
 // Store is the part of a backend that the handler needs.
@@ -86,14 +86,15 @@ type fetcher struct {
 }
 
 func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchResponse, error) {
-	// A handler from a deprecated constructor finds its coordinators in the request's context.
-	gateway := f.fallback(ctx)
-	q := query{store: f.Store, call: call, version: req.Version, groups: cmp.Or(f.Groups, gateway.Groups)}
+	// The deprecated New has no coordinators, and f.fallback then finds them in the request's
+	// context. After NewHandler, it returns the zero value.
+	deps := f.fallback(ctx)
+	q := query{store: f.Store, call: call, version: req.Version, groups: cmp.Or(f.Groups, deps.Groups)}
 	if req.RequireStable {
-		q.transactions = cmp.Or[transaction.PendingOffsets](f.Transactions, gateway.Coordinator)
+		q.transactions = cmp.Or[transaction.PendingOffsets](f.Transactions, deps.Coordinator)
 	}
 	resp := kmsg.NewPtrOffsetFetchResponse()
-	if req.Version < manyGroups {
+	if req.Version < manyGroupsSince {
 		requested := onlyGroup(req)
 		group, err := q.group(ctx, &requested)
 		if err != nil {
@@ -133,7 +134,7 @@ func fillSingle(resp *kmsg.OffsetFetchResponse, req *kmsg.OffsetFetchRequest, gr
 	topics := group.Topics
 	if group.ErrorCode != 0 {
 		resp.ErrorCode = group.ErrorCode
-		if req.Version >= topLevelCode {
+		if req.Version >= topLevelCodeSince {
 			return
 		}
 		requested := onlyGroup(req)

@@ -38,7 +38,7 @@ type query struct {
 
 	groups       coordinator.ConsumerGroups     // may be nil
 	transactions transaction.PendingOffsets     // nil unless offsets must be stable
-	unstable     map[transaction.Partition]bool // the current group's partitions with pending offsets
+	unstable     map[transaction.Partition]bool // the current group's partitions with offsets in an open transaction
 }
 
 // group returns the result for one group. A returned error closes the connection; a backend
@@ -82,7 +82,7 @@ func (q *query) checkCoordinators(ctx context.Context, requested *kmsg.OffsetFet
 	if requested.MemberID != nil {
 		member = *requested.MemberID
 	}
-	if q.groups != nil && q.version >= memberEpochs && (member != "" || requested.MemberEpoch >= 0) {
+	if q.groups != nil && q.version >= memberEpochsSince && (member != "" || requested.MemberEpoch >= 0) {
 		if code := q.groups.CheckFetch(ctx, requested.Group, member, requested.MemberEpoch); code != coordinator.None {
 			return int16(code)
 		}
@@ -152,7 +152,7 @@ func (q *query) named(ctx context.Context, requested *kmsg.OffsetFetchRequestGro
 	refused := make([]bool, len(topics))
 	for i := range topics {
 		t := &topics[i]
-		topic, err := lookup.Topic(ctx, q.call, q.store, kmsg.ACLOperationDescribe, t.Topic, t.TopicID, q.version >= topicIDs)
+		topic, err := lookup.Topic(ctx, q.call, q.store, kmsg.ACLOperationDescribe, t.Topic, t.TopicID, q.version >= topicIDsSince)
 		switch refusal, ok := errors.AsType[*kerr.Error](err); {
 		case ok:
 			for j := range t.Partitions {

@@ -55,6 +55,8 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.OffsetFor
 		return nil, err
 	}
 	topics := topicadmin.NewFinder(f.store)
+	// ShownCluster does not audit a denial, because each topic's own ACLs may still allow the
+	// request.
 	all := call.ShownCluster(ctx, kmsg.ACLOperationClusterAction)
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	for i := range req.Topics {

@@ -80,6 +80,8 @@ func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
 		c.failValidation(e, err)
 		return batch, nil
 	}
+	// latest is the largest record timestamp. Correct the header if it disagrees, or if it wrongly
+	// claims LogAppendTime.
 	if !config.LogAppendTime && (latest != batch.MaxTimestamp || batch.LogAppendTime()) {
 		batch.SetCreateTime(latest)
 	}
@@ -100,7 +102,7 @@ func (c *checker) find(ctx context.Context, e *entry) (topicconfig.Config, bool)
 		e.code = topicCode(c.req.Version, c.err, errcode.Log(c.err))
 	case e.index < 0 || e.index >= c.topic.Partitions:
 		e.code = kerr.UnknownTopicOrPartition.Code
-	case c.leaders.Several():
+	case c.leaders.Several(): // with several active gateways, another one may be the leader
 		epoch, err := c.leaders.Epoch(e.partition())
 		if e.code, e.appended.Err = errcode.Log(err), err; err == nil {
 			e.term = leaderTermOf(epoch)

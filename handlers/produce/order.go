@@ -195,9 +195,9 @@ func (o order) recordLeaderTerms(principal security.Principal, entries []entry) 
 	for i := range entries {
 		if e := &entries[i]; e.term != 0 && e.batch.ProducerID >= 0 && retriable(e.code) {
 			key := sequenceKey{o.scope(principal, e.topic.Topic, e.topic.TopicID), e.index, e.batch.ProducerID}
-			o.refusals.update(key, func(u *failedBatches) {
-				if u.retry.span == spanOf(e.batch) {
-					u.term = e.term
+			o.refusals.update(key, func(f *failedBatches) {
+				if f.firstRefused.span == spanOf(e.batch) {
+					f.term = e.term
 				}
 			})
 		}
@@ -207,22 +207,22 @@ func (o order) recordLeaderTerms(principal security.Principal, entries []entry) 
 // postpone reports whether an out-of-order batch should get a retriable error, and updates the
 // producer's entry in the table; see [failedBatches.postpone].
 func (o order) postpone(b *sentBatch) (postponed bool) {
-	o.refusals.update(b.key, func(u *failedBatches) { postponed = u.postpone(b.span) })
+	o.refusals.update(b.key, func(f *failedBatches) { postponed = f.postpone(b.span) })
 	return postponed
 }
 
 // recordResult records a batch's error code in the table. It returns false if the batch must be
 // retried and the table has no space to remember that.
 func (o order) recordResult(b *sentBatch, code int16) bool {
-	recorded := o.refusals.update(b.key, func(u *failedBatches) {
+	recorded := o.refusals.update(b.key, func(f *failedBatches) {
 		switch {
 		case code == 0:
-			u.markStored(b.span)
+			f.markStored(b.span)
 		case retriable(code):
-			u.mustRetry(b.span, time.Now())
+			f.mustRetry(b.span, time.Now())
 		default:
-			if u.abandon(b.span); b.transactional && !slices.Contains(producerErrors, code) {
-				u.markSkippable(b.span, time.Now())
+			if f.abandon(b.span); b.transactional && !slices.Contains(producerErrors, code) {
+				f.markSkippable(b.span, time.Now())
 			}
 		}
 	})
@@ -329,24 +329,24 @@ const maxOriginalScopes = 64
 // enforceKey checks one batch against the table's entry for key. It either fails the batch, lets it
 // skip the sequences that failed in an earlier transaction, or leaves it unchanged.
 func (o order) enforceKey(ctx context.Context, req *kmsg.ProduceRequest, txns transaction.Describer, key sequenceKey, e *entry) {
-	u, batch := o.refusals.get(key), spanOf(e.batch)
+	f, batch := o.refusals.get(key), spanOf(e.batch)
 	ofEarlierTransaction := func(r refusal) bool { return e.batch.Transactional() && beganAfter(ctx, req, txns, r.at) }
-	if u.retry.exists() && batch.after(u.retry.span) && !u.retriedElsewhere(batch, e.term) {
-		if !ofEarlierTransaction(u.retry) {
-			o.refuseIfProducerUnknown(ctx, req.Version, e, u.retry)
+	if f.firstRefused.exists() && batch.after(f.firstRefused.span) && !f.retriedElsewhere(batch, e.term) {
+		if !ofEarlierTransaction(f.firstRefused) {
+			o.refuseIfProducerUnknown(ctx, req.Version, e, f.firstRefused)
 			return
 		}
 		// The refused batch belongs to an earlier transaction, so the producer will never retry it.
 		// Treat it as a permanent failure, which allows the new batch to skip its sequences.
-		abandoned := u.retry
+		abandoned := f.firstRefused
 		o.refusals.update(key, func(current *failedBatches) {
 			current.abandon(abandoned.span)
 			current.markSkippable(abandoned.span, abandoned.at)
-			u = *current
+			f = *current
 		})
 	}
-	if u.skippable.exists() && batch.follows(u.skippable.span) && ofEarlierTransaction(u.skippable) {
-		e.skipped = u.skippable.count()
+	if f.skippable.exists() && batch.follows(f.skippable.span) && ofEarlierTransaction(f.skippable) {
+		e.skipped = f.skippable.count()
 	}
 }
 

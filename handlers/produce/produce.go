@@ -11,7 +11,8 @@
 // transaction coordinator; from v12 on, it adds the partition to the transaction (KIP-890).
 // From v10 on, a gateway that does not lead a partition names the one that does (KIP-951).
 //
-// Requests of one connection overlap while they wait for a store that has opted in.
+// If the store supports it, a connection's next request starts while the previous one still waits
+// for its append; see overlap.go.
 package produce
 
 import (
@@ -72,10 +73,12 @@ func NewHandler(p Params) handler.Handler {
 // one on each request; only the deprecated constructors rely on that.
 func newHandler(params Params, fallback txnapi.Fallback, refused *refusals) handler.Handler {
 	store := params.Store
-	p := producer{store: store, leaders: topology.LeadersOf(store), fallback: fallback, order: order{refusals: refused, logs: store}}
+	p := server{store: store, leaders: topology.LeadersOf(store), fallback: fallback, order: order{refusals: refused, logs: store}}
 	if logs, ok := backend.As[backend.Transactions](store); ok {
 		p.txns = transactions{params.Transactions, logs}
 	}
+	// outermost runs outside all middleware, so that order also sees the batches which middleware
+	// refuses. self is the handler that this function returns.
 	var self handler.Handler
 	outermost := func(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler) (kmsg.Response, error) {
 		if next == self { // there is no middleware
@@ -108,8 +111,8 @@ var checks = []handler.Check{
 	},
 }
 
-// producer holds the dependencies of the Produce handler. It does not represent a client.
-type producer struct {
+// server holds the dependencies of the Produce handler.
+type server struct {
 	leaders  topology.Leaders
 	store    Store
 	txns     transactions
@@ -120,7 +123,7 @@ type producer struct {
 // produce handles one request. It validates each partition's batch, enforces producer ordering
 // (order.go), verifies transactions (transaction.go), appends the batches and builds the response.
 // It returns no response for acks=0.
-func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
+func (p server) produce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
 	limit := maxAppendTimeout
 	if requested := time.Duration(req.TimeoutMillis) * time.Millisecond; 0 < requested && requested < maxAppendTimeout {
 		limit = requested
@@ -134,41 +137,41 @@ func (p producer) produce(ctx context.Context, call handler.Call, req *kmsg.Prod
 	if p.txns.coordinator == nil && p.txns.logs != nil {
 		p.txns.coordinator = p.fallback(ctx).Coordinator
 	}
-	r := plan(req)
+	set := plan(req)
 	c := checker{store: p.store, leaders: p.leaders, call: call, req: req, now: time.Now().UnixMilli(), errorsLeft: maxRecordErrors}
-	c.txnDenial = p.txns.denial(ctx, call, req, &r)
-	for i := range r.entries {
+	c.txnDenial = p.txns.denial(ctx, call, req, &set)
+	for i := range set.entries {
 		var err error
-		if r.entries[i].batch, err = c.check(ctx, &r.entries[i]); err != nil {
+		if set.entries[i].batch, err = c.check(ctx, &set.entries[i]); err != nil {
 			return nil, err
 		}
 	}
-	p.order.enforce(ctx, call, req, p.txns.coordinator, r.entries)
-	p.txns.admit(ctx, req, r.entries)
+	p.order.enforce(ctx, call, req, p.txns.coordinator, set.entries)
+	p.txns.admit(ctx, req, set.entries)
 	if call.Overlap != nil {
 		ctx = p.order.withYield(ctx, &call, req)
 	}
-	p.append(ctx, req.Version, r.entries)
+	p.append(ctx, req.Version, set.entries)
 	call.AwaitTurn() // results are recorded in the order of the requests
 	if req.Acks == 0 {
-		return nil, r.firstFailure()
+		return nil, set.firstFailure()
 	}
 	var hints topology.Hints
 	if req.Version >= hintsVersion {
 		hints = p.leaders.Hints(call.Listener.Name)
 	}
-	resp := r.response(hints)
-	if hasErrors(resp) || p.order.hasRefusals(r.entries) {
+	resp := set.response(hints)
+	if hasErrors(resp) || p.order.hasRefusals(set.entries) {
 		if err := p.order.recordResults(p.order.batches(call.Principal, req), resp); err != nil {
 			return nil, err
 		}
-		p.order.recordLeaderTerms(call.Principal, r.entries)
+		p.order.recordLeaderTerms(call.Principal, set.entries)
 	}
 	return resp, nil
 }
 
 // append stores the batches of the entries that have no error, and sets their results.
-func (p producer) append(ctx context.Context, version int16, entries []entry) {
+func (p server) append(ctx context.Context, version int16, entries []entry) {
 	appends := make([]backend.Append, 0, len(entries))
 	for i := range entries {
 		if e := &entries[i]; e.code == 0 {
@@ -189,6 +192,8 @@ func (p producer) append(ctx context.Context, version int16, entries []entry) {
 				e.appended.Err = backend.ErrNotLeader
 			}
 			e.code = topicCode(version, e.appended.Err, errcode.Log(e.appended.Err))
+			// A mirror is a read-only copy of another cluster's topic. Promotion makes it an
+			// ordinary topic.
 			if errors.Is(e.appended.Err, backend.ErrMirror) {
 				e.message = "The topic is a mirror, and is read-only until it is promoted."
 			}
@@ -197,7 +202,7 @@ func (p producer) append(ctx context.Context, version int16, entries []entry) {
 }
 
 // leaderChanged reports whether an entry's partition has had a change of leader since it was checked.
-func (p producer) leaderChanged(e *entry) bool {
+func (p server) leaderChanged(e *entry) bool {
 	if !p.leaders.Several() {
 		return false
 	}
@@ -221,11 +226,11 @@ type entry struct {
 	index   int32
 	records []byte
 	id      uuid.UUID  // the topic's ID, once the topic is found
-	term    leaderTerm // leadership term; set only if several gateways are active
+	term    leaderTerm // the leader epoch when it was checked; set only if several gateways are active
 	batch   record.Batch
 	guard   backend.Guard // the store's permission to append a transactional batch
-	skipped int32         // see backend.Guard.Skipped
-	follows bool          // see backend.Append.Follows
+	skipped int32         // how many sequences of failed batches the batch may skip; see order.go
+	follows bool          // the producer's previous batch is still in progress; see overlap.go
 
 	code         int16
 	message      string
@@ -252,35 +257,36 @@ func plan(req *kmsg.ProduceRequest) partitionSet {
 	for i := range req.Topics {
 		total += len(req.Topics[i].Partitions)
 	}
-	w := partitionSet{entries: make([]entry, 0, total)}
-	once := distinct.New(len(req.Topics), total)
+	set := partitionSet{entries: make([]entry, 0, total)}
+	// indexes numbers the distinct topics and partitions, and reports each one's first appearance.
+	indexes := distinct.New(len(req.Topics), total)
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if len(t.Partitions) == 0 {
 			continue
 		}
-		at, first := once.Topic(t.Topic, t.TopicID)
+		at, first := indexes.Topic(t.Topic, t.TopicID)
 		if first {
 			topic := kmsg.NewProduceResponseTopic()
 			topic.Topic, topic.TopicID = t.Topic, t.TopicID
 			topic.Partitions = make([]kmsg.ProduceResponseTopicPartition, 0, len(t.Partitions))
-			w.topics = append(w.topics, topic)
+			set.topics = append(set.topics, topic)
 		}
 		for _, p := range t.Partitions {
-			if n, first := once.Partition(at, p.Partition); first {
-				w.entries = append(w.entries, entry{topic: t, topicAt: at, index: p.Partition, records: p.Records})
+			if n, first := indexes.Partition(at, p.Partition); first {
+				set.entries = append(set.entries, entry{topic: t, topicAt: at, index: p.Partition, records: p.Records})
 			} else {
-				w.entries[n].records = p.Records
+				set.entries[n].records = p.Records
 			}
 		}
 	}
-	return w
+	return set
 }
 
 // response builds the response. It must be called only once.
-func (w *partitionSet) response(hints topology.Hints) *kmsg.ProduceResponse {
-	for i := range w.entries {
-		e := &w.entries[i]
+func (set *partitionSet) response(hints topology.Hints) *kmsg.ProduceResponse {
+	for i := range set.entries {
+		e := &set.entries[i]
 		p := kmsg.NewProduceResponseTopicPartition()
 		p.Partition, p.ErrorCode, p.ErrorRecords = e.index, e.code, e.recordErrors
 		p.BaseOffset, p.LogAppendTime, p.LogStartOffset = -1, -1, -1
@@ -292,11 +298,11 @@ func (w *partitionSet) response(hints topology.Hints) *kmsg.ProduceResponse {
 		if e.message != "" {
 			p.ErrorMessage = kmsg.StringPtr(e.message)
 		}
-		t := &w.topics[e.topicAt]
+		t := &set.topics[e.topicAt]
 		t.Partitions = append(t.Partitions, p)
 	}
 	resp := kmsg.NewPtrProduceResponse()
-	resp.Topics = w.topics
+	resp.Topics = set.topics
 	for _, b := range hints.Brokers {
 		resp.Brokers = append(resp.Brokers, kmsg.ProduceResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
 	}
@@ -310,12 +316,13 @@ var serverErrors = []int16{
 }
 
 // firstFailure returns the error that closes the connection of an acks=0 producer, which reads
-// no responses and has no other way to notice a failure. A server error takes precedence. An
-// error that a client can cause at will is returned as a handler.Refusal.
-func (w *partitionSet) firstFailure() error {
+// no responses and has no other way to notice a failure. A server error takes precedence. An error
+// that a client can cause at will is returned as a handler.Refusal, which is logged only at debug
+// level.
+func (set *partitionSet) firstFailure() error {
 	var refusal error
-	for i := range w.entries {
-		switch e := &w.entries[i]; {
+	for i := range set.entries {
+		switch e := &set.entries[i]; {
 		case e.code == 0:
 		case slices.Contains(serverErrors, e.code) && !errors.Is(e.appended.Err, backend.ErrNotLeader) && !errors.Is(e.appended.Err, backend.ErrMirror):
 			return e.failure()

@@ -50,8 +50,8 @@ func (s span) follows(other span) bool {
 	return s.epoch == other.epoch && s.first == (other.last+1)&math.MaxInt32
 }
 
-// refusal is a span that was not stored, and the time at which it failed. The zero value means that
-// there is no refusal.
+// refusal is a batch's range of sequences that was not stored, and the time at which it failed. The
+// zero value means that there is no refusal.
 type refusal struct {
 	span
 	at time.Time
@@ -67,52 +67,53 @@ func leaderTermOf(leaderEpoch int32) leaderTerm { return leaderTerm(leaderEpoch)
 
 // failedBatches tracks one producer's batches that a partition has not stored.
 type failedBatches struct {
-	// term, if set, is the leadership term in which the batch in retry was refused. While that
-	// term lasts, no other gateway can have stored the batch.
+	// term, if set, is the partition's leader epoch when firstRefused failed. As long as the epoch
+	// is unchanged, no other gateway can have stored that batch.
 	term leaderTerm
-	// retry is the lowest batch that got a retriable error.
-	retry refusal
-	// postponed is the highest batch that got a retriable error because it must wait for retry. It
-	// moves back when an earlier batch fails again.
+	// firstRefused is the lowest batch that got a retriable error. The producer must send it again
+	// first.
+	firstRefused refusal
+	// postponed is the highest batch that got a retriable error only because it must wait until
+	// firstRefused is stored. It moves back when an earlier batch fails again.
 	postponed span
 	// skippable covers the latest consecutive transactional batches that got a non-retriable error.
 	// The producer's next transaction may skip their sequences.
 	skippable refusal
 }
 
-func (u *failedBatches) olderThan(age time.Duration, now time.Time) bool {
-	return now.Sub(u.retry.at) > age && now.Sub(u.skippable.at) > age
+func (f *failedBatches) olderThan(age time.Duration, now time.Time) bool {
+	return now.Sub(f.firstRefused.at) > age && now.Sub(f.skippable.at) > age
 }
 
 // markStored records that the batch s was stored, and clears the refusals that this makes obsolete. The
 // partition now knows the producer, and checks its sequences itself.
-func (u *failedBatches) markStored(s span) {
-	if s.epoch >= u.retry.epoch {
-		u.retry = refusal{}
+func (f *failedBatches) markStored(s span) {
+	if s.epoch >= f.firstRefused.epoch {
+		f.firstRefused = refusal{}
 	}
-	if s.epoch >= u.skippable.epoch && !u.skippable.after(s) {
-		u.skippable = refusal{}
+	if s.epoch >= f.skippable.epoch && !f.skippable.after(s) {
+		f.skippable = refusal{}
 	}
 }
 
-// mustRetry records that the batch s got a retriable error. It becomes u.retry unless an earlier
-// batch, or one of a later epoch, is already waiting for its retry.
-func (u *failedBatches) mustRetry(s span, now time.Time) {
-	if !u.retry.exists() || s.epoch >= u.retry.epoch && !s.after(u.retry.span) {
-		u.retry, u.postponed = refusal{s, now}, s
-	} else if u.postponed.after(s) { // another gateway may have stored the lowest meanwhile
-		u.postponed = s
+// mustRetry records that the batch s got a retriable error. It becomes f.firstRefused unless an
+// earlier batch, or one of a later epoch, is already waiting for its retry.
+func (f *failedBatches) mustRetry(s span, now time.Time) {
+	if !f.firstRefused.exists() || s.epoch >= f.firstRefused.epoch && !s.after(f.firstRefused.span) {
+		f.firstRefused, f.postponed = refusal{s, now}, s
+	} else if f.postponed.after(s) { // another gateway may have stored firstRefused meanwhile
+		f.postponed = s
 	}
 }
 
 // postpone reports whether the out-of-order batch s should wait for the retry of an earlier batch.
 // It returns true only once for each batch. If the producer sends s again without retrying the
 // earlier batch, it has given up on that one, and must get the real error.
-func (u *failedBatches) postpone(s span) bool {
-	if !u.retry.exists() || !s.after(u.postponed) {
+func (f *failedBatches) postpone(s span) bool {
+	if !f.firstRefused.exists() || !s.after(f.postponed) {
 		return false
 	}
-	u.postponed = s
+	f.postponed = s
 	return true
 }
 
@@ -120,24 +121,24 @@ func (u *failedBatches) postpone(s span) bool {
 // if the leadership has changed since the refusal, and s is a batch that was postponed before. A
 // producer always retries its lowest batch first, so if it starts with s, the refused batch has
 // been acknowledged.
-func (u *failedBatches) retriedElsewhere(s span, current leaderTerm) bool {
-	return current != 0 && current != u.term && !s.after(u.postponed)
+func (f *failedBatches) retriedElsewhere(s span, current leaderTerm) bool {
+	return current != 0 && current != f.term && !s.after(f.postponed)
 }
 
 // abandon notes that a batch will not be sent again.
-func (u *failedBatches) abandon(s span) {
-	if s.epoch == u.retry.epoch && s.first == u.retry.first {
-		u.retry = refusal{}
+func (f *failedBatches) abandon(s span) {
+	if s.epoch == f.firstRefused.epoch && s.first == f.firstRefused.first {
+		f.firstRefused = refusal{}
 	}
 }
 
 // markSkippable records that a transactional batch got a non-retriable error. If the batch
-// directly follows u.skippable, or is already its last batch, that range keeps its start.
-func (u *failedBatches) markSkippable(s span, now time.Time) {
-	if old := u.skippable; old.exists() && (s.follows(old.span) || s.after(old.span) && s.last == old.last) { // one result may be recorded twice
-		s.first = u.skippable.first
+// directly follows f.skippable, or is already its last batch, that range keeps its start.
+func (f *failedBatches) markSkippable(s span, now time.Time) {
+	if old := f.skippable; old.exists() && (s.follows(old.span) || s.after(old.span) && s.last == old.last) { // one result may be recorded twice
+		s.first = f.skippable.first
 	}
-	u.skippable = refusal{s, now}
+	f.skippable = refusal{s, now}
 }
 
 // refusals remembers each producer's failed batches, until the producer expires. It is safe
@@ -176,8 +177,8 @@ func (r *refusals) get(key sequenceKey) failedBatches {
 // current returns the entry for key, or the zero value if it is missing or has expired. The caller
 // holds mu.
 func (r *refusals) current(key sequenceKey) failedBatches {
-	if u, found := r.entries[key]; found && !u.olderThan(r.expiration, time.Now()) {
-		return u
+	if f, found := r.entries[key]; found && !f.olderThan(r.expiration, time.Now()) {
+		return f
 	}
 	return failedBatches{}
 }
@@ -186,16 +187,16 @@ func (r *refusals) current(key sequenceKey) failedBatches {
 func (r *refusals) update(key sequenceKey, change func(*failedBatches)) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	u := r.current(key)
-	change(&u)
+	f := r.current(key)
+	change(&f)
 	r.remove(key)
-	if !u.retry.exists() && !u.skippable.exists() {
+	if !f.firstRefused.exists() && !f.skippable.exists() {
 		return true
 	}
 	if now := time.Now(); len(r.entries) >= r.capacity && now.Sub(r.sweptAt) >= sweepInterval {
 		r.sweptAt = now
-		for key, u := range r.entries {
-			if u.olderThan(min(evictableAfter, r.expiration), now) {
+		for key, f := range r.entries {
+			if f.olderThan(min(evictableAfter, r.expiration), now) {
 				r.remove(key)
 			}
 		}
@@ -203,7 +204,7 @@ func (r *refusals) update(key sequenceKey, change func(*failedBatches)) bool {
 	if len(r.entries) >= r.capacity {
 		return false
 	}
-	r.entries[key] = u
+	r.entries[key] = f
 	r.counts[key.producerID]++
 	return true
 }

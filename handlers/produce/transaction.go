@@ -35,9 +35,9 @@ type transactions struct {
 // denial returns an error message if the request may not use transactions, or else "". The message
 // applies to all partitions. The caller sends it with TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the
 // only code that makes every client fail at once.
-func (t transactions) denial(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, w *partitionSet) string {
+func (t transactions) denial(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, set *partitionSet) string {
 	named := req.TransactionID != nil && *req.TransactionID != ""
-	batch := slices.ContainsFunc(w.entries, func(e entry) bool { return record.InTransaction(e.records) })
+	batch := slices.ContainsFunc(set.entries, func(e entry) bool { return record.InTransaction(e.records) })
 	allowed := named && batch && txnapi.Allowed(ctx, call, t.coordinator, *req.TransactionID)
 	switch {
 	case t.coordinator == nil && (named || batch):
@@ -72,6 +72,8 @@ func (t transactions) admit(ctx context.Context, req *kmsg.ProduceRequest, entri
 		case from != producer:
 			e.fail(kerr.InvalidProducerIDMapping, "The transactional batches of a request must have the same producer ID and epoch.")
 		default:
+			// guard.Open means that the transaction is already open in the partition, so the
+			// coordinator need not be asked.
 			if t.guard(ctx, req.Version, e); e.code == 0 && !e.guard.Open {
 				unverified = append(unverified, e)
 			}

@@ -35,6 +35,7 @@ type receiver struct{ store *telemetry.Store }
 
 func (r receiver) push(ctx context.Context, call handler.Call, req *kmsg.PushTelemetryRequest) (*kmsg.PushTelemetryResponse, error) {
 	resp := kmsg.NewPtrPushTelemetryResponse()
+	// Admit checks the client's subscription, and the push's timing, compression and size.
 	err := r.store.Admit(telemetry.Push{
 		Client: req.ClientInstanceID, ClientID: call.ClientID, Peer: telemetry.PeerOf(call), Subscription: req.SubscriptionID,
 		Terminating: req.Terminating, Compression: req.CompressionType, Size: len(req.Metrics),

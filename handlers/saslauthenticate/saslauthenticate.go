@@ -25,8 +25,9 @@ func New() handler.Handler {
 
 func authenticate(ctx context.Context, call handler.Call, req *kmsg.SASLAuthenticateRequest) (*kmsg.SASLAuthenticateResponse, error) {
 	done := handler.Authenticated{Code: kerr.IllegalSaslState.Code, Message: noSASLMessage}
+	// call.Login is nil if the listener does not use SASL.
 	if call.Login != nil {
-		ctx, end := call.Park(ctx) // the response to a failed authentication is delayed
+		ctx, end := call.Park(ctx) // a shutdown ends the delay that follows a failed authentication
 		defer end()
 		done = call.Login.Authenticate(ctx, req.SASLAuthBytes)
 	}

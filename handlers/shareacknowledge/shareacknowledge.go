@@ -41,6 +41,8 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 		return nil, err
 	}
 	resp := kmsg.NewPtrShareAcknowledgeResponse()
+	// Admit validates the group and member IDs, and authorizes the group. Continue checks the share
+	// session's epoch, and adds or removes no partitions.
 	member, err := shareapi.Admit(ctx, call, a.service, req.GroupID, req.MemberID)
 	if err == nil {
 		_, err = a.service.Sessions.Continue(member, req.ShareSessionEpoch, nil, nil)
@@ -66,6 +68,8 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 		topic := kmsg.ShareAcknowledgeResponseTopic{TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			result := kmsg.ShareAcknowledgeResponseTopicPartition{Partition: p.Partition}
+			// After an error about leadership, the leader is unknown (−1) unless nameLeaders finds
+			// it.
 			if result.ErrorCode, result.ErrorMessage = shareapi.Code(pending[0].Wait(ctx)); shareapi.NeedsLeader(result.ErrorCode) {
 				result.CurrentLeader.LeaderID, result.CurrentLeader.LeaderEpoch = -1, -1
 			}

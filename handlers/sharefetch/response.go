@@ -56,6 +56,7 @@ func (r *response) addAcknowledged(id backend.Partition, err error) {
 	if p.AcknowledgeErrorCode == 0 {
 		p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = shareapi.Code(err)
 	}
+	// After an error about leadership, the leader is unknown (−1) unless nameLeaders finds it.
 	if shareapi.NeedsLeader(p.AcknowledgeErrorCode) {
 		p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = -1, -1
 	}

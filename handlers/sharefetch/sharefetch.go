@@ -78,8 +78,10 @@ func sent(resp *kmsg.ShareFetchResponse) map[backend.Partition][]window.Range {
 }
 
 func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFetchRequest) (*kmsg.ShareFetchResponse, error) {
+	// delivery, which deliver has put into the context, tracks the records that this request locks.
 	resp, delivery := kmsg.NewPtrShareFetchResponse(), share.DeliveryOf(ctx)
 	named := namedPartitions(req)
+	// Admit validates the group and member IDs, and authorizes the group.
 	member, err := shareapi.Admit(ctx, call, f.service, req.GroupID, req.MemberID)
 	var session []backend.Partition
 	if err == nil {

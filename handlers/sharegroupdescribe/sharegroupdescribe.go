@@ -42,6 +42,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Sh
 		return nil, err
 	}
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
+	// ids are the groups to describe, and refused are the finished error entries of the others.
 	ids, refused := groupapi.Split(ctx, call, req.GroupIDs, d.groups != nil, refuse)
 	resp.Groups = refused
 	if len(ids) == 0 {
@@ -53,7 +54,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Sh
 	}
 	found, err := sharegroups.Describe(ctx, d.groups, d.partitions, ids, budget)
 	switch {
-	case errors.Is(err, sharegroups.ErrState):
+	case errors.Is(err, sharegroups.ErrState): // the groups' stored state cannot be read
 		for _, id := range ids {
 			resp.Groups = append(resp.Groups, refuse(id, kerr.CoordinatorNotAvailable, nil))
 		}

@@ -35,10 +35,11 @@ func New(groups coordinator.ShareGroups, topics Topics) handler.Handler {
 
 type heartbeater struct {
 	groups   coordinator.ShareGroups
-	catalogs *topiccatalog.Catalogs
+	catalogs *topiccatalog.Catalogs // provides a snapshot of all topics, for the assignor
 }
 
 func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, error) {
+	// Admit checks that the API is enabled, and authorizes the group and the subscribed topics.
 	if code := groupapi.Admit(ctx, call, h.groups != nil, req.GroupID, req.SubscribedTopicNames); code != 0 {
 		return refuse(code, ""), nil
 	}

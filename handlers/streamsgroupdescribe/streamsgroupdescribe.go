@@ -47,6 +47,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.St
 		return nil, err
 	}
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
+	// ids are the groups to describe, and refused are the finished error entries of the others.
 	ids, refused := groupapi.Split(ctx, call, req.Groups, d.groups != nil, refuse)
 	resp.Groups = refused
 	found, err := d.find(ctx, call, ids, resp.Groups)
@@ -65,7 +66,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.St
 // find asks the coordinator to describe the groups. Their size limit is the frame size minus the
 // entries of the groups that were already refused.
 func (d describer) find(ctx context.Context, call handler.Call, ids []string, refused []kmsg.StreamsGroupDescribeResponseGroup) ([]coordinator.StreamsDescription, error) {
-	left := int64(call.MaxFrame) - refusalSize // for the header
+	left := int64(call.MaxFrame) - refusalSize // the header is smaller than a refused group
 	for i := range refused {
 		left -= refusalSize + int64(len(refused[i].Group))
 	}

@@ -53,11 +53,12 @@ func New(groups coordinator.StreamsGroups, topics backend.Topics, configs *topic
 
 type heartbeater struct {
 	groups   coordinator.StreamsGroups
-	catalogs *topiccatalog.Catalogs
+	catalogs *topiccatalog.Catalogs // provides a snapshot of all topics, for the assignor
 	internal internalTopics
 }
 
 func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg.StreamsGroupHeartbeatRequest) (*kmsg.StreamsGroupHeartbeatResponse, error) {
+	// Admit checks that the API is enabled, and authorizes the group.
 	if code := groupapi.Admit(ctx, call, h.groups != nil, req.Group, nil); code != 0 {
 		return refuse(topicadmin.Fault{Code: code}), nil
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/topiccreate"
 )
 
-// Topics are created during a heartbeat, which must return well within the member's session
-// timeout. So no new creation starts after createPeriod, and the next heartbeat creates the
+// Topics are created during a heartbeat, and a slow response could make the member's session
+// expire. So no new creation starts after createPeriod, and the next heartbeat creates the
 // remaining topics. createTimeout bounds all creations of one heartbeat together.
 const (
 	createPeriod  = 2 * time.Second
@@ -46,14 +46,14 @@ func (it internalTopics) create(ctx context.Context, call handler.Call, missing 
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
 	creator := topiccreate.New(it.topics, it.configs, it.node, it.cfg)
-	anyTopic := call.ShownCluster(ctx, kmsg.ACLOperationCreate)
+	mayCreateAny := call.ShownCluster(ctx, kmsg.ACLOperationCreate)
 	var denied, failed []string
 	var partitions int64
 	for _, topic := range missing {
 		if time.Since(began) > createPeriod || partitions >= int64(it.cfg.MaxNewPartitions) {
 			break
 		}
-		if !anyTopic && !topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationCreate, topic.Name) {
+		if !mayCreateAny && !topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationCreate, topic.Name) {
 			denied = append(denied, topic.Name)
 			continue
 		}
@@ -86,6 +86,7 @@ func (it internalTopics) createOne(ctx context.Context, call handler.Call, creat
 		return fault
 	case int64(topic.Partitions) > int64(it.cfg.MaxNewPartitions):
 		return topicadmin.Refuse(kerr.PolicyViolation, "Excessively large number of partitions per request.")
+	// Charge the partitions to the client's quota of partition changes (KIP-599).
 	case !call.Change(int(topic.Partitions), true):
 		return topicadmin.OverQuota
 	}

@@ -18,9 +18,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// namesProtocol is the first version that must name protocol type and protocol
+// namesProtocolSince is the first version that must name protocol type and protocol
 // (KIP-559).
-const namesProtocol = 5
+const namesProtocolSince = 5
 
 // badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
 // top-level error code.
@@ -40,7 +40,7 @@ func (s syncer) sync(ctx context.Context, call handler.Call, req *kmsg.SyncGroup
 	resp := kmsg.NewPtrSyncGroupResponse()
 	// Both fields are nullable on the wire but mandatory. Kafka checks them before anything
 	// else, the group id included.
-	if req.Version >= namesProtocol && (req.ProtocolType == nil || req.Protocol == nil) {
+	if req.Version >= namesProtocolSince && (req.ProtocolType == nil || req.Protocol == nil) {
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code
 		return resp, nil
 	}
@@ -48,7 +48,7 @@ func (s syncer) sync(ctx context.Context, call handler.Call, req *kmsg.SyncGroup
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
 		return resp, nil
 	}
-	wait, stop := call.Park(ctx)
+	wait, stop := call.Park(ctx) // wait also ends when the gateway starts to shut down
 	defer stop()
 	synced := s.groups.Sync(wait, coordinator.SyncRequest{
 		Group:        req.Group,

@@ -29,15 +29,15 @@ import (
 // The first versions with each behavior.
 const (
 	// Clients can handle COORDINATOR_LOAD_IN_PROGRESS.
-	loadInProgress = 2
+	loadInProgressSince = 2
 	// The request identifies the group member.
-	namesMember = 3
+	namesMemberSince = 3
 	// Clients know TRANSACTION_ABORTABLE.
-	abortable = 4
+	abortableSince = 4
 	// The request adds the group to the transaction, without AddOffsetsToTxn.
-	addsGroup = 5
+	addsGroupSince = 5
 	// Topics are identified by ID.
-	topicIDs = 6
+	topicIDsSince = 6
 )
 
 // partitionMemory is the memory that a partition takes while it is handled, in addition to its
@@ -59,7 +59,8 @@ type committer struct {
 	groups coordinator.CommitChecker
 	topics backend.Topics
 	limits settings.Offsets
-	// volatile is set if groups lose their members in a restart.
+	// volatile is set if the group coordinator keeps members only in memory, and so loses them in
+	// a restart.
 	volatile bool
 }
 
@@ -78,12 +79,12 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 		Producer:      transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 		Group:         req.Group,
 		Offsets:       offsets,
-		AddGroup:      req.Version >= addsGroup,
+		AddGroup:      req.Version >= addsGroupSince,
 		VolatileGroup: c.volatile,
 		CheckMember:   func(ctx context.Context) transaction.Code { return transaction.Code(c.checkMember(ctx, req, offsets)) },
 	})
 	for _, to := range codes {
-		*to = compatible(req.Version, txnapi.Errors{TransactionAbortable: req.Version >= abortable}.AddCode(code))
+		*to = compatible(req.Version, txnapi.Errors{TransactionAbortable: req.Version >= abortableSince}.AddCode(code))
 	}
 	return resp, nil
 }
@@ -92,10 +93,10 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 // that they can recover from.
 func compatible(version, code int16) int16 {
 	switch {
-	case version < loadInProgress && code == kerr.CoordinatorLoadInProgress.Code:
+	case version < loadInProgressSince && code == kerr.CoordinatorLoadInProgress.Code:
 		return kerr.CoordinatorNotAvailable.Code
-	case version < namesMember && code == kerr.UnknownMemberID.Code:
-		return txnapi.LegacyAbortable
+	case version < namesMemberSince && code == kerr.UnknownMemberID.Code:
+		return txnapi.LegacyAbortable // GROUP_AUTHORIZATION_FAILED, after which every client can abort
 	}
 	return code
 }
@@ -113,7 +114,7 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Txn
 		topic, code := backend.Topic{}, refusal
 		if code == 0 {
 			var err error
-			topic, err = lookup.Topic(ctx, call, c.topics, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDs)
+			topic, err = lookup.Topic(ctx, call, c.topics, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDsSince)
 			code = lookup.Code(err, errcode.Offsets)
 		}
 		for j, p := range from.Partitions {
@@ -166,7 +167,7 @@ func (c committer) checkMember(ctx context.Context, req *kmsg.TxnOffsetCommitReq
 	case code == coordinator.RebalanceInProgress:
 		// The member has the current generation, and only its assignment is outstanding.
 		return coordinator.None
-	case req.Version < topicIDs && (code == coordinator.StaleMemberEpoch || code == coordinator.GroupIDNotFound):
+	case req.Version < topicIDsSince && (code == coordinator.StaleMemberEpoch || code == coordinator.GroupIDNotFound):
 		return coordinator.IllegalGeneration
 	}
 	return code

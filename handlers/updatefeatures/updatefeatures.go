@@ -24,7 +24,7 @@ import (
 // top-level error code.
 var badRequest = handler.InvalidRequest(func(r *kmsg.UpdateFeaturesResponse, code int16) { r.ErrorCode = code })
 
-// The types of an upgrade (KIP-778).
+// The lowest and the highest valid upgrade type (KIP-778).
 const (
 	upgrade         = 1
 	unsafeDowngrade = 3

@@ -33,9 +33,9 @@ func New(store backend.Topics) handler.Handler {
 // the marker's batch and its result.
 const markerCost = 512
 
-// epochPerTransaction is the first transaction version in which a marker raises the
+// epochPerTransactionSince is the first transaction version in which a marker raises the
 // producer's epoch (KIP-890).
-const epochPerTransaction = 2
+const epochPerTransactionSince = 2
 
 type writer struct {
 	topics  backend.Topics
@@ -47,6 +47,7 @@ func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxn
 	if err := call.Reserve(ctx, cost(req)); err != nil {
 		return nil, err
 	}
+	// Either permission is enough. ShownCluster does not audit a denial of the first.
 	if !call.ShownCluster(ctx, kmsg.ACLOperationAlter) && !call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction) {
 		return response(req, kerr.ClusterAuthorizationFailed.Code), ctx.Err()
 	}
@@ -75,7 +76,7 @@ func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxn
 				codes = append(codes, &result.ErrorCode)
 				markers = append(markers, backend.Marker{
 					Partition: p, ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch,
-					Commit: m.Committed, EpochPerTransaction: m.TransactionVersion >= epochPerTransaction,
+					Commit: m.Committed, EpochPerTransaction: m.TransactionVersion >= epochPerTransactionSince,
 				})
 			}
 		}
