@@ -14,7 +14,7 @@ var ErrNotCoordinator = errors.New("this gateway is not the coordinator")
 //
 // A coordinator that loads state or works in the background takes a Promotion from fx, as an
 // optional dependency, and uses it in place of lifecycle hooks. Until the promotion, no client
-// request reaches a coordinator, and its [Ledger] refuses every call.
+// request reaches a coordinator, and its metadata store, the [Ledger], refuses every call.
 type Promotion interface {
 	// Run arranges for start to be called when this gateway becomes the controller. The
 	// gateway keeps that role until it stops, unless start returns an error. If start was

@@ -31,9 +31,9 @@ type Out struct {
 	Candidate Candidate `group:"gateway.coordinators"`
 }
 
-// Module provides the chosen coordinator, wrapped in the decorators of plugins. It requires a
-// coordinator.Config. Startup fails if no candidate has the configured name, or if two
-// candidates share a name.
+// Module provides the chosen coordinator, wrapped in the decorators of plugins (chain.Applies
+// declares that this module does the wrapping). It requires a coordinator.Config. Startup fails
+// if no candidate has the configured name, or if two candidates share a name.
 var Module = fx.Module("coordinator", fx.Provide(provide, listChoices), chain.Applies[coordinator.Coordinator]())
 
 type params struct {
@@ -42,10 +42,12 @@ type params struct {
 	Candidates []Candidate `group:"gateway.coordinators"`
 }
 
+// key selects a candidate by the value of groups.coordinator.
 var key = choice.Key[Candidate]{
 	Name: "groups.coordinator", Kind: "coordinators", NameOf: func(c Candidate) string { return c.Name },
 }
 
+// listChoices reports the candidates' names as the valid values of groups.coordinator.
 func listChoices(p params) choice.Out { return key.Tell(p.Candidates) }
 
 func provide(p params, decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {

@@ -7,6 +7,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/assignor"
 )
 
+// This file computes the target assignment (KIP-848). Each partition has a slot, which records its
+// target: the member that should own it.
+
 // assignor returns the name of the assignor that most members request. The first
 // name in alphabetical order wins a tie.
 func (s *state) assignor() string {
@@ -29,7 +32,7 @@ func (s *state) assign(now time.Time) error {
 	input, topics := s.assignorInput()
 	name := s.assignor()
 	if err := assignor.Run(s.env.Assignors[name], input); err != nil {
-		s.AssignmentFailed(now)
+		s.AssignmentFailed(now) // delays the next attempt
 		s.env.AssignorFailed(s.ID, name, err)
 		return fmt.Errorf("assignor %s: %w", name, err)
 	}
@@ -49,7 +52,7 @@ func (s *state) assign(now time.Time) error {
 		}
 	}
 	s.pruneTopics()
-	s.Assigned(now, size)
+	s.RecordAssignment(now, size)
 	return nil
 }
 

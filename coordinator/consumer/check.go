@@ -41,13 +41,13 @@ func Check(env *Env, r coordinator.ConsumerHeartbeatRequest) Response {
 func validateFields(r coordinator.ConsumerHeartbeatRequest) string {
 	joins := r.Epoch == coordinator.JoinEpoch
 	switch {
-	case !joins && machine.Blank(&r.MemberID):
+	case !joins && machine.IsBlank(&r.MemberID):
 		return "MemberId can't be empty."
-	case machine.Blank(&r.Group):
+	case machine.IsBlank(&r.Group):
 		return "GroupId can't be empty."
-	case machine.Blank(r.InstanceID):
+	case machine.IsBlank(r.InstanceID):
 		return "InstanceId can't be empty."
-	case machine.Blank(r.RackID):
+	case machine.IsBlank(r.RackID):
 		return "RackId can't be empty."
 	case joins && r.RebalanceTimeout < 0:
 		return "RebalanceTimeoutMs must be provided in first request."

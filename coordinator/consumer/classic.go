@@ -14,10 +14,13 @@ import (
 
 // This file lets members that use the classic protocol (JoinGroup, SyncGroup, Heartbeat and
 // LeaveGroup) take part in a consumer group, which happens while an application migrates from one
-// protocol to the other. A member is classic if its protocols field is not nil.
+// protocol to the other. A member is classic if its protocols field is not nil. A member's
+// "profile" is the IDs, timeouts and subscription that it sends, and its "target" is the partitions
+// that the assignor has chosen for it.
 
-// Step responds to a request of the classic protocol. Unlike in a classic group, no request waits
-// for other members, so the response is always returned immediately.
+// Step responds to a request of the classic protocol. An event is a request, and an effect is the
+// response with the same Call number. Unlike in a classic group, no request waits for other
+// members, so the response is always returned immediately.
 func (s *state) Step(now time.Time, event group.Event) []group.Effect {
 	switch e := event.(type) {
 	case group.Join:
@@ -57,22 +60,22 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	// An unknown member that reports owned partitions has been removed from the group, and still
 	// consumes them. UNKNOWN_MEMBER_ID tells it that it has lost them.
 	owns := len(metadata.owned) > 0
-	if m == nil && r.MemberID != "" && owns && !s.issued.has(r.MemberID) {
+	if m == nil && r.MemberID != "" && owns && !s.issuedIDs.has(r.MemberID) {
 		return refusal(coordinator.UnknownMemberID)
 	}
 	p := profile{Identity: machine.NewIdentity(s.env.Config, cmp.Or(r.MemberID, e.NewID), r.InstanceID, r.ClientID, r.ClientHost)}
 	if m != nil {
 		p.Instance = m.Instance
 	}
-	p.Session = r.SessionTimeout
+	p.SessionTimeout = r.SessionTimeout
 	p.SetRebalanceTimeout(s.env.Config, r.RebalanceTimeout)
 	s.setMetadata(&p, slices.Clone(r.Protocols), metadata)
-	if code := s.admit(m, &p, nil); code != coordinator.None {
+	if code := s.reserveForProfile(m, &p, nil); code != coordinator.None {
 		return refusal(code)
 	}
 	if r.MemberID == "" && r.InstanceID == nil && r.RequireMemberID {
 		if owns {
-			s.issued.add(e.NewID)
+			s.issuedIDs.add(e.NewID)
 		}
 		return coordinator.JoinResult{Code: coordinator.MemberIDRequired, MemberID: e.NewID}
 	}
@@ -83,15 +86,15 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 		s.resetStaticMember(m, coordinator.JoinEpoch)
 		metadata.owned = nil
 	}
-	s.issued.remove(p.ID)
+	s.issuedIDs.remove(p.ID)
 	m, reason := s.putMember(m, p)
 	if reason != "" {
-		s.Bump(now, reason)
+		s.BumpEpoch(now, reason)
 	}
 	_ = s.assign(now) // reported to Env.AssignorFailed; the previous assignment stays
 	s.reconcile(m, ownedPartitionsOf(metadata.owned, m.heldTopics()), now)
 	s.restartSession(m, now)
-	m.Responded()
+	m.StopRebalanceTimeout()
 	s.startRebalanceTimeout(m, now) // the member must send SyncGroup within its rebalance timeout
 	s.protocol = protocol
 	return coordinator.JoinResult{Generation: m.Epoch, ProtocolType: protocolType, Protocol: protocol, MemberID: m.ID}
@@ -103,9 +106,9 @@ func (s *state) rejoiningMember(r coordinator.JoinRequest) (*member, coordinator
 	if code := group.CheckJoin(s.env.Config, r); code != coordinator.None {
 		return nil, code
 	}
-	m, refusal := s.Identify(r.MemberID, r.InstanceID)
+	m, refusal := s.FindSender(r.MemberID, r.InstanceID)
 	switch {
-	case s.Idle(), m != nil && m.protocols == nil:
+	case s.Idle(), m != nil && m.protocols == nil: // the group has no members, or m is not classic
 		return nil, coordinator.UnknownMemberID
 	case r.InstanceID == nil:
 		return m, coordinator.None
@@ -177,7 +180,7 @@ func (s *state) commonProtocol(list []coordinator.Protocol, m *member) (string, 
 
 // classicMember returns the classic member that sends a request.
 func (s *state) classicMember(id string, instance *string, generation int32) (*member, coordinator.Code) {
-	m, refusal := s.Identify(id, instance)
+	m, refusal := s.FindSender(id, instance)
 	switch {
 	case m == nil:
 		return nil, refusal.Code
@@ -201,7 +204,7 @@ func (s *state) sync(now time.Time, r coordinator.SyncRequest) coordinator.SyncR
 		return coordinator.SyncResult{Code: coordinator.InconsistentGroupProtocol}
 	}
 	s.restartSession(m, now)
-	m.Responded()
+	m.StopRebalanceTimeout()
 	// A member that has partitions to revoke learns them from this response.
 	if m.Epoch != s.AssignmentEpoch && m.Progress != machine.Revoking {
 		s.startRebalanceTimeout(m, now)
@@ -222,7 +225,7 @@ func (s *state) classicHeartbeat(now time.Time, r coordinator.HeartbeatRequest) 
 	}
 	s.restartSession(m, now)
 	_ = s.assign(now) // as in join
-	waits := m.Progress == machine.Unreleased && m.Epoch == s.AssignmentEpoch &&
+	waits := m.Progress == machine.AwaitingRelease && m.Epoch == s.AssignmentEpoch &&
 		slices.ContainsFunc(m.target, func(p partition) bool { return p.slot().holder != nil && p.slot().holder != m })
 	if s.IsReconciled(&m.Member) || waits {
 		return coordinator.None
@@ -240,13 +243,13 @@ func (s *state) removeAll(now time.Time, identities []coordinator.Identity) []co
 		if static := s.ByInstance[machine.ValueOr(who.InstanceID, "")]; static != nil && who.MemberID == "" {
 			who.MemberID = static.ID
 		}
-		m, refusal := s.Identify(who.MemberID, who.InstanceID)
+		m, refusal := s.FindSender(who.MemberID, who.InstanceID)
 		if codes[i] = refusal.Code; m != nil {
 			s.remove(m)
 		}
 	}
 	if len(s.Members) < before {
-		s.Bump(now, "a member left")
+		s.BumpEpoch(now, "a member left")
 	}
 	return codes
 }

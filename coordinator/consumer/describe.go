@@ -17,7 +17,8 @@ func (g *Group) Describe() coordinator.Description {
 	return coordinator.Description{Group: g.id, State: coordinator.Dead, Type: coordinator.TypeConsumer}
 }
 
-// Lengths returns the size of what Describe returns.
+// Lengths returns the field lengths of what Describe returns, from which a handler computes the
+// size of its response.
 func (g *Group) Lengths() coordinator.Lengths {
 	if g.classic != nil {
 		return g.classic.Lengths()
@@ -56,10 +57,10 @@ func (g *Group) DescribeConsumer() coordinator.ConsumerDescription {
 	exists := func(p partition) bool { return p.topic.count > 0 }
 	for i, m := range s.Members {
 		d.Members[i] = coordinator.ConsumerMember{
-			MemberID: m.ID, InstanceID: machine.Optional(m.Instance), RackID: machine.Optional(m.Rack), Epoch: m.Epoch,
+			MemberID: m.ID, InstanceID: machine.NilIfZero(m.Instance), RackID: machine.NilIfZero(m.Rack), Epoch: m.Epoch,
 			ClientID: m.ClientID, ClientHost: m.ClientHost, Classic: m.protocols != nil,
 			Topics: m.subscription.names, Pattern: m.subscription.pattern,
-			Assignment: export(m.held, exists), Target: export(m.target, exists),
+			Assignment: toResponse(m.held, exists), Target: toResponse(m.target, exists),
 		}
 	}
 	return d

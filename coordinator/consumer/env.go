@@ -19,7 +19,7 @@ type Env struct {
 	// Assignors includes the one that Config names.
 	Assignors map[string]assignor.Assignor
 	// Reserve reserves members and bytes against the limits for all groups, and returns false if
-	// they are not available. After each step, the caller uses [Group.Reserved] to learn how much
+	// they are not available. After each request, the caller uses [Group.Reserved] to learn how much
 	// was reserved, and releases the part that the group did not use.
 	Reserve func(group.Usage) bool
 	// AssignorFailed is called with each error of an assignor.

@@ -59,10 +59,12 @@ func (g *Group) Classic() *group.Group { return g.classic }
 // Postpone moves every session and rebalance timeout later by d.
 func (g *Group) Postpone(d time.Duration) { g.current().Postpone(d) }
 
-// Step applies a request of the classic protocol.
+// Step applies a request of the classic protocol, and returns the responses that are ready. A
+// JoinGroup or SyncGroup that must wait for other members is "parked", and a later call returns its
+// response.
 func (g *Group) Step(now time.Time, e group.Event) []group.Effect {
 	if g.consumer != nil {
-		g.Tick(now) // the effects can be ignored: a consumer group has no parked calls
+		g.Tick(now) // returns no responses, because no request waits in a consumer group
 	}
 	if g.consumer == nil {
 		return g.classic.Step(now, e)
@@ -71,8 +73,8 @@ func (g *Group) Step(now time.Time, e group.Event) []group.Effect {
 		if g.consumer.Idle() && join.Request.MemberID == "" {
 			return g.joinEmpty(now, join)
 		}
-		// The caller has already reserved join.Room, so the group may grow by that much.
-		g.account.Grant(machine.Plus(g.consumer.Usage(), join.Room))
+		// join.Room is the members and bytes that the caller has already reserved for this request.
+		g.account.SetAllowance(machine.AddUsage(g.consumer.Usage(), join.Room))
 	}
 	effects := g.consumer.Step(now, e)
 	g.afterRequest(now)
@@ -95,7 +97,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (Response, []group.Effect)
 	if r := h.Request; r.Epoch == coordinator.StaticLeaveEpoch && r.InstanceID == nil && !g.isStatic(r.MemberID) {
 		return refuse(coordinator.InvalidRequest, "InstanceId can't be null."), effects
 	}
-	g.account.Grant(g.Mark().Usage)
+	g.account.SetAllowance(g.Mark().Usage) // any growth beyond the current size must be reserved
 	if g.consumer != nil {
 		response := g.consumer.heartbeat(now, h)
 		g.afterRequest(now)
@@ -126,7 +128,7 @@ func (g *Group) isStatic(memberID string) bool {
 // makes its members rejoin.
 func (g *Group) refuseUnknownMember(r coordinator.ConsumerHeartbeatRequest) Response {
 	switch {
-	case !g.env.Keep || !g.Empty():
+	case !g.env.Keep || !g.Empty(): // groups are not persistent, or a classic group has this ID
 		return responseOf(machine.UnknownMember(g.id, r.MemberID))
 	case r.Epoch < 0:
 		return refuse(coordinator.GroupIDNotFound, "Group %s not found.", g.id)

@@ -48,7 +48,7 @@ func (g *Group) PatternToMatch(now time.Time, r coordinator.ConsumerHeartbeatReq
 		return ""
 	}
 	pattern := machine.ValueOr(r.Pattern, m.subscription.pattern)
-	if pattern != m.subscription.pattern || r.Catalog != nil && (r.Catalog.Version > m.matchedCatalog || machine.Passed(m.rematchAt, now)) {
+	if pattern != m.subscription.pattern || r.Catalog != nil && (r.Catalog.Version > m.matchedCatalog || machine.DeadlinePassed(m.rematchAt, now)) {
 		return pattern
 	}
 	return ""
@@ -74,7 +74,7 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 	isNew, reason := m == nil, ""
 	p, matched := s.profileOf(m, h)
 	if isNew || p != m.profile {
-		if code := s.admit(m, &p, r.Catalog); code != coordinator.None {
+		if code := s.reserveForProfile(m, &p, r.Catalog); code != coordinator.None {
 			return responseOf(s.RefuseGrowth(code))
 		}
 		if !isNew && (m.ID != p.ID || m.protocols != nil) {
@@ -88,11 +88,11 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 	s.restartSession(m, now)
 
 	cause := reason
-	if s.resolve(r.Catalog) {
+	if s.refreshTopics(r.Catalog) {
 		cause = cmp.Or(reason, "a subscribed topic changed")
 	}
 	if cause != "" {
-		s.Bump(now, cause)
+		s.BumpEpoch(now, cause)
 	}
 	// Only a new member sees an assignor's error. The others keep their assignments.
 	if err := s.assign(now); err != nil && isNew {
@@ -107,10 +107,10 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 		before := m.Epoch
 		send = s.reconcile(m, owned, now) || send
 		if m.Epoch != before {
-			m.Previous = r.Epoch
+			m.PreviousEpoch = r.Epoch
 		}
 	}
-	response := Response{Unsaved: s.Awaits(&m.Member)}
+	response := Response{Unsaved: s.HasUnsavedChange(&m.Member)}
 	response.MemberID, response.Epoch = m.ID, m.Epoch
 	if send {
 		response.Assignment = m.assignment()
@@ -124,24 +124,26 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 // partitions that are still recorded as its own.
 func (s *state) sender(r coordinator.ConsumerHeartbeatRequest, owned ownedPartitions) (*member, machine.Outcome) {
 	if r.Epoch == coordinator.JoinEpoch {
-		return s.Joiner(r.MemberID, r.InstanceID, func(m *member) bool { return m.protocols != nil || m.Epoch == coordinator.StaticLeaveEpoch })
+		// A static member can be replaced if it is classic (it has protocols) or has left.
+		replaceable := func(m *member) bool { return m.protocols != nil || m.Epoch == coordinator.StaticLeaveEpoch }
+		return s.FindForJoin(r.MemberID, r.InstanceID, replaceable)
 	}
-	m, refusal := s.Identify(r.MemberID, r.InstanceID)
+	m, refusal := s.FindSender(r.MemberID, r.InstanceID)
 	switch {
 	case m == nil:
 		return nil, refusal
 	case m.protocols != nil:
 		return nil, machine.UnknownMember(s.ID, r.MemberID)
 	case r.Epoch < 0, r.Epoch == m.Epoch:
-	case r.Epoch > m.Epoch || r.Epoch != m.Previous || !owned.within(m): // otherwise, only a response was lost
+	case r.Epoch > m.Epoch || r.Epoch != m.PreviousEpoch || !owned.allHeldBy(m):
 		return nil, s.Fenced(&m.Member, r.Epoch, "")
 	}
 	return m, machine.Outcome{}
 }
 
-// profileOf returns the profile that a member has after a heartbeat. m is nil for a new member.
-// Fields that the request omits keep their values. matched reports whether the subscription uses
-// the newly matched topics in h.Matched.
+// profileOf returns a member's profile (its IDs, timeouts and subscription) after a heartbeat. m is
+// nil for a new member. Fields that the request omits keep their values. matched reports whether
+// the subscription uses the newly matched topics in h.Matched.
 func (s *state) profileOf(m *member, h Heartbeat) (p profile, matched bool) {
 	r, cfg := h.Request, s.env.Config
 	var current *subscription
@@ -155,7 +157,7 @@ func (s *state) profileOf(m *member, h Heartbeat) (p profile, matched bool) {
 	} else {
 		p, names, pattern = m.profile, current.names, machine.ValueOr(r.Pattern, current.pattern)
 	}
-	p.Rack, p.assignor, p.Session = machine.ValueOr(r.RackID, p.Rack), machine.ValueOr(r.Assignor, p.assignor), h.SessionTimeout
+	p.Rack, p.assignor, p.SessionTimeout = machine.ValueOr(r.RackID, p.Rack), machine.ValueOr(r.Assignor, p.assignor), h.SessionTimeout
 	if r.RebalanceTimeout >= 0 {
 		p.SetRebalanceTimeout(cfg, r.RebalanceTimeout)
 	}
@@ -180,9 +182,9 @@ func (s *state) leave(now time.Time, m *member, epoch int32) Response {
 		s.resetStaticMember(m, epoch)
 	} else {
 		s.remove(m)
-		s.Bump(now, "a member left")
+		s.BumpEpoch(now, "a member left")
 	}
-	response := Response{Unsaved: s.env.Keep}
+	response := Response{Unsaved: s.env.Keep} // Keep means that groups are persistent
 	response.MemberID, response.Epoch = m.ID, epoch
 	return response
 }

@@ -65,9 +65,9 @@ func (s *state) indexMembers() {
 	}
 }
 
-// admit checks the size limits, and reserves capacity, for replacing the profile of m with p. m is
-// nil for a new member. The catalog, which lists the cluster's topics, may be nil.
-func (s *state) admit(m *member, p *profile, catalog *coordinator.Catalog) coordinator.Code {
+// reserveForProfile checks the size limits, and reserves capacity, for replacing the profile of m
+// with p. m is nil for a new member. The catalog, which lists the cluster's topics, may be nil.
+func (s *state) reserveForProfile(m *member, p *profile, catalog *coordinator.Catalog) coordinator.Code {
 	growth, roster := group.Usage{Members: 1, Bytes: p.size()}, p.rosterSize()
 	if m != nil {
 		growth, roster = group.Usage{Bytes: p.size() - m.size()}, roster-m.rosterSize()
@@ -81,7 +81,7 @@ func (s *state) admit(m *member, p *profile, catalog *coordinator.Catalog) coord
 	if roster > 0 && s.rosterBytes+roster > s.env.Config.MaxRosterBytes {
 		return coordinator.GroupMaxSizeReached
 	}
-	return s.Fits(growth)
+	return s.ReserveGrowth(growth)
 }
 
 // putMember gives m a new profile, or adds a member if m is nil. It returns the member, and
@@ -100,7 +100,7 @@ func (s *state) putMember(m *member, p profile) (_ *member, reason string) {
 	}
 	m.profile = p
 	s.addToRoster(m)
-	s.Changed(&m.Member)
+	s.RecordChange(&m.Member)
 	if reason == "" && assignor != s.assignor() {
 		reason = "the preferred assignor changed"
 	}
@@ -110,20 +110,20 @@ func (s *state) putMember(m *member, p profile) (_ *member, reason string) {
 // remove ends a membership and frees the member's partitions.
 func (s *state) remove(m *member) {
 	s.removeFromRoster(m)
-	s.Move(&m.Member, coordinator.LeaveEpoch, machine.Settled)
-	m.dropTargets(&subscription{})
+	s.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled)
+	m.dropTargets(&subscription{}) // an empty subscription drops the whole target
 	m.release(func(*slot) bool { return true })
 }
 
 // addToRoster adds a member to the member list and to the group's totals. removeFromRoster reverses
 // that.
 func (s *state) addToRoster(m *member) {
-	s.Enlist(m)
+	s.AddMember(m)
 	s.addToTotals(m, 1)
 }
 
 func (s *state) removeFromRoster(m *member) {
-	s.Unlist(m)
+	s.RemoveMember(m)
 	s.addToTotals(m, -1)
 }
 
@@ -149,9 +149,11 @@ func (s *state) addToTotals(m *member, n int) {
 }
 
 // restartSession moves the member's session deadline to one session timeout after now.
-func (s *state) restartSession(m *member, now time.Time) { s.Refresh(&m.Member, now.Add(m.Session)) }
+func (s *state) restartSession(m *member, now time.Time) {
+	s.RenewSession(&m.Member, now.Add(m.SessionTimeout))
+}
 
 // startRebalanceTimeout starts a member's rebalance timeout, unless it is running.
 func (s *state) startRebalanceTimeout(m *member, now time.Time) {
-	s.Await(&m.Member, now.Add(m.Rebalance))
+	s.StartRebalanceTimeout(&m.Member, now.Add(m.RebalanceTimeout))
 }

@@ -10,7 +10,9 @@ import (
 )
 
 // This file converts a classic group into a consumer group and back, without stopping its members.
-// See "Migration" in the package comment.
+// See "Migration" in the package comment. The classic group's members are passed in both directions
+// as a group.Handover. A member "holds" the partitions that the coordinator records as its own, and
+// its "target" is those that it should have.
 
 // upgrade returns the consumer group that the classic group becomes when a member
 // joins with a heartbeat. The classic group is unchanged, so the caller can discard
@@ -55,16 +57,16 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 		}
 		p := profile{Identity: machine.Identity{
 			ID: old.MemberID, Instance: machine.ValueOr(old.InstanceID, ""), ClientID: old.ClientID, ClientHost: old.ClientHost,
-			Session: old.SessionTimeout, Rebalance: old.RebalanceTimeout,
+			SessionTimeout: old.SessionTimeout, RebalanceTimeout: old.RebalanceTimeout,
 		}}
 		s.setMetadata(&p, old.Protocols, md)
 		m, _ := s.putMember(nil, p)
-		s.Move(&m.Member, from.Generation, machine.Settled)
+		s.SetProgress(&m.Member, from.Generation, machine.Settled)
 		s.restartSession(m, now)
 		all = append(all, ownership{m, assigned, md.owned})
 	}
 	// The members' partitions must all be known before any is assigned.
-	if s.resolve(catalog); s.unresolved {
+	if s.refreshTopics(catalog); s.unresolved { // a topic did not fit within the memory limits
 		return responseOf(s.RefuseGrowth(coordinator.CoordinatorNotAvailable))
 	}
 	for _, o := range all {
@@ -95,7 +97,7 @@ func (s *state) adoptPartitions(m *member, named []coordinator.TopicPartitions, 
 				m.addTarget(partition{t, index})
 			} else {
 				sl.revoking = true
-				s.Move(&m.Member, m.Epoch, machine.Revoking)
+				s.SetProgress(&m.Member, m.Epoch, machine.Revoking)
 			}
 		}
 	}
@@ -111,7 +113,7 @@ func (g *Group) afterRequest(now time.Time) {
 	}
 	s.finish(now)
 	switch {
-	case s.Idle() && !g.env.Keep:
+	case s.Idle() && !g.env.Keep: // no members, and not persistent
 		g.switchProtocol(g.env.newClassic(g.id), nil)
 	case !s.Idle() && s.classicMembers == len(s.Members):
 		g.switchProtocol(s.toClassic(now), nil)
@@ -141,9 +143,9 @@ func (s *state) toClassic(now time.Time) *group.Group {
 	for _, m := range s.Members {
 		to.Generation = max(to.Generation, m.Epoch)
 		to.Members = append(to.Members, group.HandoverMember{
-			MemberID: m.ID, InstanceID: machine.Optional(m.Instance), ClientID: m.ClientID, ClientHost: m.ClientHost,
-			SessionTimeout: m.Session, RebalanceTimeout: m.Rebalance, Protocols: m.protocols.list,
-			Assignment: writeAssignment(m.protocols.version, export(m.held, func(partition) bool { return true })),
+			MemberID: m.ID, InstanceID: machine.NilIfZero(m.Instance), ClientID: m.ClientID, ClientHost: m.ClientHost,
+			SessionTimeout: m.SessionTimeout, RebalanceTimeout: m.RebalanceTimeout, Protocols: m.protocols.list,
+			Assignment: writeAssignment(m.protocols.version, toResponse(m.held, func(partition) bool { return true })),
 		})
 	}
 	classic := s.env.newClassic(s.ID)

@@ -9,21 +9,22 @@ import (
 // checkCommit reports whether offsets may be committed. A member with an older epoch
 // may commit the partitions that it has held since that epoch (KIP-1251).
 func (s *state) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coordinator.Code {
-	if r.Generation < 0 && s.Idle() {
-		s.Committed = now
+	if r.Generation < 0 && s.Idle() { // a non-member commits to a group without members
+		s.NonMemberCommit = now
 		return coordinator.None
 	}
 	m := s.Find(r.MemberID)
 	switch {
 	case m == nil:
 		return coordinator.UnknownMemberID
-	case m.protocols == nil && r.Commit != nil && r.Commit.ClassicOnly:
+	case m.protocols == nil && r.Commit != nil && r.Commit.ClassicOnly: // a KIP-848 member sent OffsetCommit before v9
 		return coordinator.UnsupportedVersion
 	case r.Generation == m.Epoch:
 		return coordinator.None
 	case r.Generation > m.Epoch || r.Commit == nil:
 		return m.staleCode()
 	}
+	// A partition's slot records the member that holds it, and the epoch at which it got it.
 	for _, p := range r.Commit.Partitions {
 		if sl := s.byID[p.Topic].slot(p.Index); sl == nil || sl.holder != m || r.Generation < sl.epoch {
 			return m.staleCode()
@@ -46,7 +47,7 @@ func (s *state) checkFetch(memberID string, epoch int32) coordinator.Code {
 
 // staleCode returns the error code for a wrong epoch, which depends on the member's protocol.
 func (m *member) staleCode() coordinator.Code {
-	if m.protocols != nil {
+	if m.protocols != nil { // a classic member
 		return coordinator.IllegalGeneration
 	}
 	return coordinator.StaleMemberEpoch

@@ -131,7 +131,7 @@ func (s *simulation) randomEvent() {
 
 func (s *simulation) leave(i int) {
 	c := s.clients[i]
-	r := coordinator.ConsumerHeartbeatRequest{Group: "g", MemberID: c.id, Epoch: -1, InstanceID: machine.Optional(c.instance), RebalanceTimeout: -1}
+	r := coordinator.ConsumerHeartbeatRequest{Group: "g", MemberID: c.id, Epoch: -1, InstanceID: machine.NilIfZero(c.instance), RebalanceTimeout: -1}
 	c.owned, c.assigned = nil, nil
 	if c.instance != "" { // it restarts
 		r.Epoch, c.id, c.epoch = -2, s.newID(), 0
@@ -168,7 +168,7 @@ func (s *simulation) act(c *client, loseResponse bool) {
 	if full := c.full || c.epoch == 0; full || applied {
 		r.Owned = append([]coordinator.TopicPartitions{}, c.owned...)
 		if full {
-			r.Topics, r.Pattern, r.InstanceID, r.RebalanceTimeout = c.topics, &c.pattern, machine.Optional(c.instance), 30*time.Second
+			r.Topics, r.Pattern, r.InstanceID, r.RebalanceTimeout = c.topics, &c.pattern, machine.NilIfZero(c.instance), 30*time.Second
 		}
 	}
 	response, effects := s.heartbeat(r)

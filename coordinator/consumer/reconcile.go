@@ -48,8 +48,8 @@ func (c ownedPartitions) mayInclude(m *member, match func(*slot) bool) bool {
 	return false
 }
 
-// within reports whether m reported a list, and holds every partition in it.
-func (c ownedPartitions) within(m *member) bool {
+// allHeldBy reports whether m reported a list, and holds every partition in it.
+func (c ownedPartitions) allHeldBy(m *member) bool {
 	if c == nil {
 		return false
 	}
@@ -64,7 +64,7 @@ func (c ownedPartitions) within(m *member) bool {
 // reconcile moves a member one step towards its target, and reports whether its
 // assignment has changed.
 func (s *state) reconcile(m *member, owned ownedPartitions, now time.Time) (changed bool) {
-	return s.Reconcile(&m.Member, holdings{m, owned}, m.Rebalance, now)
+	return s.Reconcile(&m.Member, holdings{m, owned}, m.RebalanceTimeout, now)
 }
 
 // holdings implements [machine.Holdings] for partitions.
@@ -126,17 +126,17 @@ func (h holdings) Acquire(epoch int32) (changed, waits bool) {
 func (s *state) resetStaticMember(m *member, epoch int32) {
 	m.release(isRevoking)
 	for _, p := range m.held {
-		p.slot().epoch = s.FirstEpoch
+		p.slot().epoch = s.FirstEpoch // accept commits with any epoch of this group
 	}
-	m.Responded()
-	s.Move(&m.Member, epoch, machine.Settled)
+	m.StopRebalanceTimeout()
+	s.SetProgress(&m.Member, epoch, machine.Settled)
 }
 
 func isRevoking(sl *slot) bool { return sl.revoking }
 
 // assignment returns the partitions that the member may consume.
 func (m *member) assignment() []coordinator.TopicPartitions {
-	return export(m.held, func(p partition) bool { return !p.slot().revoking })
+	return toResponse(m.held, func(p partition) bool { return !p.slot().revoking })
 }
 
 // hold makes m the holder of a partition, as of a member epoch.

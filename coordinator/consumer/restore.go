@@ -9,7 +9,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// Restore returns the persistent group stored in a snapshot of either protocol; see [group.Restore].
+// Restore decodes the snapshot of a classic or consumer group; the first byte tells which. The
+// members' timeouts start again at now.
 func Restore(id string, env *Env, snapshot []byte, now time.Time) (*Group, error) {
 	g := &Group{id: id, env: env}
 	if len(snapshot) == 0 || snapshot[0] != snapshotVersion {
@@ -22,7 +23,7 @@ func Restore(id string, env *Env, snapshot []byte, now time.Time) (*Group, error
 	r := codec.NewReader(snapshot[1:])
 	g.consumer = g.newState()
 	g.consumer.restore(r, now)
-	g.consumer.Restored(r)
+	g.consumer.FinishRestore(r)
 	if r.Err() != nil {
 		return nil, r.Err()
 	}
@@ -52,7 +53,7 @@ func (s *state) restore(r *codec.Reader, now time.Time) {
 func (s *state) restoreMember(r *codec.Reader, subscriptions []*subscription, now time.Time) {
 	m := &member{}
 	m.Identity = machine.Identity{ID: r.Text(), Instance: r.Text(), Rack: r.Text(), ClientID: r.Text(), ClientHost: r.Text()}
-	m.assignor, m.Session, m.Rebalance = r.Text(), r.Millis(), r.Millis()
+	m.assignor, m.SessionTimeout, m.RebalanceTimeout = r.Text(), r.Millis(), r.Millis()
 	index := r.Number(int64(len(subscriptions) - 1))
 	m.ReadProgress(r)
 	list := r.Protocols()
@@ -61,7 +62,7 @@ func (s *state) restoreMember(r *codec.Reader, subscriptions []*subscription, no
 		r.Require(ok, "a classic member's subscription is malformed")
 		m.protocols = &protocols{list: list, version: md.version}
 	}
-	if s.Resume(r, m, now); r.Err() != nil {
+	if s.ResumeMember(r, m, now); r.Err() != nil {
 		return
 	}
 	m.subscription = subscriptions[index]

@@ -27,7 +27,7 @@ import (
 //	  subscription       index into the subscriptions above
 //	  member epoch + 2   the lowest epoch is -2, for a static member that has left
 //	  previous epoch
-//	  progress           0: has its target; 1: must revoke partitions; 2: waits for others to
+//	  progress           0: has its target; 1: must revoke partitions; 2: waits for partitions
 //	  classic protocols  list of: name, metadata; empty unless the member uses JoinGroup
 //	topics            list, sorted by name and ID, of:
 //	  name, ID (a string of 16 bytes), number of partitions that exist
@@ -41,7 +41,7 @@ const snapshotVersion = 2
 
 // Snapshot encodes the group in the format described at snapshotVersion.
 func (s *state) Snapshot() []byte {
-	b := append(make([]byte, 0, 64+s.Bytes/8), snapshotVersion)
+	b := append(make([]byte, 0, 64+s.Bytes/8), snapshotVersion) // the capacity is a rough estimate
 	b = s.AppendEpochs(b)
 	b = codec.AppendString(b, s.protocol)
 
@@ -71,7 +71,7 @@ func (m *member) appendTo(b []byte, subscription int) []byte {
 	for _, text := range [...]string{m.ID, m.Instance, m.Rack, m.ClientID, m.ClientHost, m.assignor} {
 		b = codec.AppendString(b, text)
 	}
-	b = codec.AppendNumber(codec.AppendNumber(b, m.Session/time.Millisecond), m.Rebalance/time.Millisecond)
+	b = codec.AppendNumber(codec.AppendNumber(b, m.SessionTimeout/time.Millisecond), m.RebalanceTimeout/time.Millisecond)
 	b = codec.AppendNumber(b, subscription)
 	b = m.AppendProgress(b)
 	if m.protocols == nil {

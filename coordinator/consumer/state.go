@@ -16,15 +16,15 @@ const protocolType = "consumer"
 // state holds the members, subscriptions and partitions of a group while it uses the consumer group
 // protocol. [Group] switches between it and the classic state machine.
 type state struct {
-	machine.Roster[*member]
-	env *Env
+	machine.Roster[*member] // the member list, epochs and timeouts
+	env                     *Env
 
 	assignors counts // how many members request each assignor
 
 	classicMembers int
 	protocols      counts // how many classic members support each protocol
 	protocol       string // the protocol in the most recent JoinGroup response
-	issued         issuedIDs
+	issuedIDs      issuedIDs
 
 	subscriptions map[string]*subscription // by key
 	subscribed    counts                   // how many distinct subscriptions include each topic name
@@ -32,16 +32,16 @@ type state struct {
 	topics         []*topic          // sorted by name, then by ID
 	byName         map[string]*topic // without deleted topics
 	byID           map[uuid.UUID]*topic
-	catalogVersion uint64 // the version of the last list of topics that resolve applied
+	catalogVersion uint64 // the version of the last list of topics that refreshTopics applied
 	unresolved     bool   // some subscribed topics have yet to be looked up in that list
 
-	rosterBytes int64 // the sum of the members' rosterSize
+	rosterBytes int64 // what the members count towards groups.max_roster_bytes
 }
 
 // newState returns a group without members.
 func (g *Group) newState() *state {
 	roster := machine.NewRoster[*member](g.id, coordinator.TypeConsumer, machine.Env{
-		Config: g.env.Config, Keep: g.env.Keep, FirstEpoch: g.env.FirstEpoch, Reserve: g.env.Reserve,
+		Config: g.env.Config, Persistent: g.env.Keep, FirstEpoch: g.env.FirstEpoch, Reserve: g.env.Reserve,
 	})
 	roster.Account = &g.account
 	return &state{
@@ -64,13 +64,14 @@ func (c counts) add(name string, n int) {
 // finish runs at the end of every request. If the last member has just left, it drops the group's
 // topics.
 func (s *state) finish(now time.Time) {
-	if s.Finish(now, s.assignor) {
+	if s.FinishRequest(now, s.assignor) {
 		s.pruneTopics()
 	}
 }
 
 // Tick removes the members whose session or rebalance timeout has passed.
+// It returns no responses, because no request waits in a consumer group.
 func (s *state) Tick(now time.Time) []group.Effect {
-	s.Expire(now, s.remove)
+	s.ExpireMembers(now, s.remove)
 	return nil
 }

@@ -50,6 +50,7 @@ func (sub *subscription) has(topic string) bool {
 	return ok
 }
 
+// size returns the estimated memory in bytes. Each name is stored twice: in a list and in the key.
 func (sub *subscription) size() int64 {
 	return int64(subscriptionBytes + 2*len(sub.key) + nameBytes*len(sub.topics))
 }

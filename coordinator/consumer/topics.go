@@ -76,9 +76,9 @@ func byTopic(partitions []partition) iter.Seq2[*topic, []partition] {
 	}
 }
 
-// export converts the partitions for which keep is true to the form used in responses. The result
+// toResponse converts the partitions for which keep is true to the form used in responses. The result
 // is never nil, because a nil assignment means "unchanged".
-func export(partitions []partition, keep func(partition) bool) []coordinator.TopicPartitions {
+func toResponse(partitions []partition, keep func(partition) bool) []coordinator.TopicPartitions {
 	out := []coordinator.TopicPartitions{}
 	for t, ofTopic := range byTopic(partitions) {
 		indexes := make([]int32, 0, len(ofTopic))
@@ -117,10 +117,10 @@ func (s *state) growth(found coordinator.Topic) int64 {
 	return topicSize(found.Name, int(found.Partitions))
 }
 
-// resolve updates the group's topics from the catalog, which lists the cluster's topics and may be
-// nil. It reports whether a subscribed topic was created, deleted or resized. An update that would
-// exceed a memory limit is skipped, and a later heartbeat tries again.
-func (s *state) resolve(catalog *coordinator.Catalog) (changed bool) {
+// refreshTopics updates the group's topics from the catalog, which lists the cluster's topics and
+// may be nil. It reports whether a subscribed topic was created, deleted or resized. An update that
+// would exceed a memory limit is skipped, and a later heartbeat tries again.
+func (s *state) refreshTopics(catalog *coordinator.Catalog) (changed bool) {
 	// Concurrent requests may arrive with an older catalog.
 	if catalog == nil || catalog.Version < s.catalogVersion || catalog.Version == s.catalogVersion && !s.unresolved {
 		return false
@@ -139,7 +139,7 @@ func (s *state) resolve(catalog *coordinator.Catalog) (changed bool) {
 		if t := s.byName[name]; !ok || t != nil && t.count == found.Partitions {
 			continue
 		}
-		if s.Fits(group.Usage{Bytes: s.growth(found)}) != coordinator.None {
+		if s.ReserveGrowth(group.Usage{Bytes: s.growth(found)}) != coordinator.None {
 			s.unresolved = true
 			continue
 		}

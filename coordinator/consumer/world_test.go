@@ -49,7 +49,7 @@ func newWorld(t require.TestingT, keep bool) *world {
 		Config: &w.cfg, Keep: keep,
 		Assignors: map[string]assignor.Assignor{"uniform": assignor.Uniform{}, "range": assignor.Range{}, "broken": broken{}},
 		Reserve: func(u group.Usage) bool {
-			total := machine.Plus(w.used, u)
+			total := machine.AddUsage(w.used, u)
 			if total.Bytes > w.cfg.MemoryBudget || total.Members > w.cfg.MaxTotalMembers {
 				return false
 			}
@@ -154,7 +154,7 @@ func (w *world) verify() {
 }
 
 func formatAll(partitions []partition) string {
-	return format(export(partitions, func(partition) bool { return true }))
+	return format(toResponse(partitions, func(partition) bool { return true }))
 }
 
 // format writes partitions as "t:0,1+u:2".

@@ -47,20 +47,21 @@ type Traits struct {
 // goroutines when the test ends.
 func Conform(t *testing.T, open Open, traits ...Traits) {
 	var own Traits
-	for _, own = range traits {
+	if len(traits) > 0 {
+		own = traits[len(traits)-1]
 	}
-	topics := []rules{
+	ruleSets := []rules{
 		joinRules(), syncRules(), staticRules(), memberRules(), disconnectRules(), readRules(), limitRules(), adminRules(),
 		consumerRules(),
 	}
 	if own.Keeps {
-		topics = append(topics, emptyGroupRules())
+		ruleSets = append(ruleSets, emptyGroupRules())
 	}
 	if own.Restart != nil {
-		topics = append(topics, restartRules())
+		ruleSets = append(ruleSets, restartRules())
 	}
-	for _, topic := range topics {
-		for name, rule := range topic {
+	for _, set := range ruleSets {
+		for name, rule := range set {
 			t.Run(name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { rule(&suite{T: t, open: open, traits: own, start: time.Now()}) })
 			})
@@ -160,6 +161,8 @@ func inGroup(group string) joinOption   { return func(r *coordinator.JoinRequest
 func withInstanceID(id string) joinOption {
 	return func(r *coordinator.JoinRequest) { r.InstanceID = &id }
 }
+
+// joinV4 and joinV9 set the flags of a JoinGroup v4 and v9 request.
 func joinV4(r *coordinator.JoinRequest) { r.RequireMemberID = true }
 func joinV9(r *coordinator.JoinRequest) { r.RequireMemberID, r.CanSkipAssignment = true, true }
 
@@ -227,7 +230,8 @@ func staticRequestFrom(m coordinator.JoinResult, instance string) coordinator.He
 	return r
 }
 
-// unlimitedSize is a size budget that accepts every description.
+// unlimitedSize is a response size budget that accepts every description, because its Price
+// function counts each as 0 bytes.
 var unlimitedSize = coordinator.Bill{Price: func(coordinator.Lengths) int64 { return 0 }}
 
 // describe returns the description of one group.
@@ -270,12 +274,13 @@ func (s *suite) reportedClientID(client string) string {
 	return ""
 }
 
-// stablePair returns a stable group of two members, the leader first.
+// stablePair returns a stable group of two members, the leader first. Their assignments are "pa"
+// and "pb".
 func (s *suite) stablePair(changes ...joinOption) (a, b coordinator.JoinResult) {
 	s.Helper()
 	s.openWith(nil)
 	first, second := s.join("a", changes...), s.join("b", changes...)
-	s.advanceTo(6 * time.Second) // the initial delay, extended once
+	s.advanceTo(6 * time.Second) // the initial delay of 3s, extended once because b joined during it
 	a, b = s.requireJoined(first), s.requireJoined(second)
 	follower := s.sync(b)
 	require.Equal(s, "pa", s.requireSynced(s.sync(a, a.MemberID, "pa", b.MemberID, "pb")))

@@ -86,7 +86,7 @@ func adminRules() rules {
 			require.Equal(s, counts{completing: 1, stable: 1, members: 2}, s.groupCounts())
 			s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: a.MemberID}})
 			left := counts{completing: 1, members: 1}
-			if s.traits.Keeps {
+			if s.traits.Keeps { // groups outlive their members
 				left.empty = 1
 			}
 			require.Equal(s, left, s.groupCounts())

@@ -35,8 +35,8 @@ func (s *suite) consumerHeartbeat(member string, epoch int32, owned ...int32) co
 }
 
 func (s *suite) describeConsumer() coordinator.ConsumerDescription {
-	bill := coordinator.ConsumerBill{Limit: math.MaxInt64, Price: func(coordinator.ConsumerLengths) int64 { return 1 }}
-	found, err := s.consumers().DescribeConsumers(s.Context(), []string{"g", "g"}, bill)
+	unlimitedSize := coordinator.ConsumerBill{Limit: math.MaxInt64, Price: func(coordinator.ConsumerLengths) int64 { return 1 }}
+	found, err := s.consumers().DescribeConsumers(s.Context(), []string{"g", "g"}, unlimitedSize)
 	require.NoError(s, err)
 	require.Len(s, found, 1)
 	return found[0]
@@ -90,7 +90,7 @@ func consumerRules() rules {
 			s.advanceTo(s.cfg.ConsumerSessionTimeout)
 			require.Equal(s, coordinator.None, s.consumerHeartbeat("b", 0).Code)
 			require.Equal(s, coordinator.None, s.consumerHeartbeat("b", coordinator.LeaveEpoch).Code)
-			if s.traits.Keeps {
+			if s.traits.Keeps { // groups outlive their members
 				require.Equal(s, coordinator.Empty, s.describeConsumer().State)
 				require.Equal(s, coordinator.None, s.Remove(s.Context(), "g"))
 			}

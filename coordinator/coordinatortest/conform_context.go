@@ -66,7 +66,7 @@ func disconnectRules() rules {
 			s.join("s", withInstanceID("s")).disconnect()
 			require.Len(s, s.describe("g").Members, 1)
 			end := 10 * time.Second
-			if s.traits.OnTime { // its join completes at 3s, and its session starts again
+			if s.traits.OnTime { // a timer completes its join at 3s, and its session starts again
 				end = 13 * time.Second
 				s.advanceTo(end - 1)
 				require.Equal(s, coordinator.CompletingRebalance, s.describe("g").State)
@@ -95,7 +95,7 @@ func disconnectRules() rules {
 				c.disconnect()
 			}
 			end := 11 * time.Second
-			if s.traits.OnTime { // their join completes at 6s, and their sessions start again
+			if s.traits.OnTime { // a timer completes their join at 6s, and their sessions start again
 				end = 16 * time.Second
 				s.advanceTo(end - 1)
 				require.Len(s, s.describe("g").Members, 5)

@@ -43,7 +43,7 @@ func joinRules() rules {
 			s.openWith(nil)
 			pending := s.join("a", joinV4).response()
 			state := coordinator.PreparingRebalance
-			if s.traits.StableOnly {
+			if s.traits.StableOnly { // DescribeGroups follows Kafka
 				state = coordinator.Empty
 			}
 			require.Equal(s, state, s.describe("g").State)
@@ -79,6 +79,7 @@ func joinRules() rules {
 		},
 		"invalid JoinGroup requests are rejected": func(s *suite) {
 			s.openWith(func(c *coordinator.Config) { c.MaxProtocols, c.MaxMemberBytes = 2, 40_000 })
+			// A protocol string has at most 32767 bytes, and a member ID adds 37 to the instance ID.
 			long := strings.Repeat("x", 32768)
 			for _, c := range []struct {
 				change joinOption
@@ -105,6 +106,7 @@ func joinRules() rules {
 		},
 		"a generated member ID fits the protocol's string limit": func(s *suite) {
 			s.openWithoutDelay()
+			// A dash and a UUID take 37 of the 32767 bytes, which leaves 32730, or 16365 times "é".
 			cut := s.requireJoined(s.join(strings.Repeat("é", 20_000)))
 			require.Equal(s, strings.Repeat("é", 16365), cut.MemberID[:len(cut.MemberID)-37])
 			whole := s.requireJoined(s.join("", inGroup("h"), withInstanceID(strings.Repeat("x", 32730))))

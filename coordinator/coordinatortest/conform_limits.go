@@ -13,8 +13,8 @@ import (
 // in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
 // sessions last 10s and the initial rebalance delay is 3s.
 
-// limitRules covers the per-group and global limits, and the sweep that frees capacity before
-// a request fails with CoordinatorNotAvailable.
+// limitRules covers the per-group and global limits. Before a global limit fails a request with
+// CoordinatorNotAvailable, the coordinator must remove the expired members of all groups.
 func limitRules() rules {
 	return rules{
 		"MaxMembers limits the members of a group": func(s *suite) {
@@ -44,7 +44,7 @@ func limitRules() rules {
 			s.join("b", inGroup("b")).requireBlocked()
 			require.Equal(s, coordinator.UnknownMemberID, s.join("a", inGroup("c"), withMemberID("x")).response().Code)
 			s.advanceTo(10 * time.Second) // the session in group a expires
-			if s.traits.Keeps {           // an empty group counts too
+			if s.traits.Keeps {           // the group outlives its members, and still counts
 				require.Equal(s, coordinator.CoordinatorNotAvailable, s.join("a", inGroup("c")).response().Code)
 				require.Equal(s, coordinator.None, s.Remove(s.Context(), "a"))
 			}
@@ -77,7 +77,7 @@ func limitRules() rules {
 			s.requireJoined(s.rejoin(b, "b", inGroup("b"), small))
 			require.Equal(s, coordinator.None, s.Sync(s.Context(), sync).Code, "the assignment must fit once b uses less memory")
 		},
-		"a sweep frees capacity": func(s *suite) {
+		"expired members of other groups are removed to free capacity": func(s *suite) {
 			s.openWith(func(c *coordinator.Config) { c.MaxTotalMembers, c.InitialRebalanceDelay = 100, 0 })
 			for i := range 100 {
 				s.requireJoined(s.join("a", inGroup(string(rune('a'+i)))))
@@ -85,13 +85,14 @@ func limitRules() rules {
 			s.advanceTo(10 * time.Second)
 			require.Len(s, s.List(s.Context(), coordinator.Filter{}), 100)
 			s.requireJoined(s.join("b"))
-			if s.traits.Keeps {
-				require.Len(s, s.listedGroups(), 101-1, "the join must reuse the empty group g")
+			if s.traits.Keeps { // groups outlive their members, and "g" is one of the 100
+				require.Len(s, s.listedGroups(), 100, "the join must reuse the empty group g")
 			} else {
 				require.Equal(s, []string{"g"}, s.listedGroups())
 			}
 		},
 		"MaxRosterBytes limits the member list that the leader receives": func(s *suite) {
+			// The member ID takes 38 of the 100 bytes, which leaves 62 for metadata.
 			s.openWith(func(c *coordinator.Config) { c.MaxRosterBytes, c.InitialRebalanceDelay = 100, 0 })
 			require.Equal(s, coordinator.GroupMaxSizeReached, s.join("a", withProtocols(coordinator.Protocol{Name: "p", Metadata: make([]byte, 100)})).response().Code)
 			a := s.requireJoined(s.join("a", withProtocols(coordinator.Protocol{Name: "p", Metadata: make([]byte, 50)})))

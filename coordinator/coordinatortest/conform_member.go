@@ -113,7 +113,7 @@ func memberRules() rules {
 				s.Helper()
 				require.Equal(s, want, s.CheckCommit(s.Context(), r))
 			}
-			absent := s.traits.AbsentCommit
+			absent := s.traits.AbsentCommit // the code for a commit to a group that does not exist
 			if absent == coordinator.None {
 				absent = coordinator.UnknownMemberID
 			}

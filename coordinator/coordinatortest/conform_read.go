@@ -31,22 +31,22 @@ func readRules() rules {
 			require.Equal(s, want, d)
 			s.advanceTo(3 * time.Second)
 			a := s.requireJoined(sent)
-			show := func() { want.Protocol, want.Members[0].Metadata = "range", []byte("a") }
-			hide := func() {
+			expectProtocol := func() { want.Protocol, want.Members[0].Metadata = "range", []byte("a") }
+			hideUnlessStable := func() { // as Kafka does
 				if s.traits.StableOnly {
 					want.Protocol, want.Members[0].Metadata = "", nil
 				}
 			}
-			show()
-			hide()
+			expectProtocol()
+			hideUnlessStable()
 			want.State = coordinator.CompletingRebalance
 			require.Equal(s, want, s.describe("g"))
 			s.requireSynced(s.sync(a, a.MemberID, "p"))
-			show()
+			expectProtocol()
 			want.State, want.Members[0].Assignment = coordinator.Stable, []byte("p")
 			require.Equal(s, want, s.describe("g"))
 			s.rejoin(a, "a").response() // the leader's rejoin starts a new generation
-			hide()
+			hideUnlessStable()
 			want.State, want.Members[0].Assignment = coordinator.CompletingRebalance, nil
 			require.Equal(s, want, s.describe("g"))
 		},
@@ -77,7 +77,7 @@ func readRules() rules {
 		"sessions expire by timer, or else on Describe but not on List": func(s *suite) {
 			s.stablePair()
 			s.advanceTo(16 * time.Second)
-			if s.traits.OnTime {
+			if s.traits.OnTime { // timers expire sessions
 				require.Equal(s, []coordinator.Listing{{Group: "g", ProtocolType: "consumer", State: coordinator.Empty}}, s.List(s.Context(), coordinator.Filter{}))
 				return
 			}
@@ -106,6 +106,7 @@ func readRules() rules {
 			a, b := s.stablePair()
 			var seen []coordinator.Lengths
 			var reserved []int64
+			// A Bill is a size budget for the response. Price returns the size of one group.
 			bill := coordinator.Bill{
 				Limit:   20,
 				Price:   func(l coordinator.Lengths) int64 { seen = append(seen, l); return 10 },
@@ -117,7 +118,7 @@ func readRules() rules {
 			want := coordinator.Lengths{Group: "g", State: coordinator.Stable, ProtocolType: "consumer", Protocol: "range", Members: 2}
 			for _, m := range []coordinator.JoinResult{a, b} {
 				want.MemberIDs.Add(len(m.MemberID), 1)
-				want.InstanceIDs.Add(-1, 1)
+				want.InstanceIDs.Add(-1, 1) // one null value
 				want.ClientIDs.Add(len(s.reportedClientID("a")), 1)
 				want.ClientHosts.Add(0, 1)
 				want.Metadata.Add(1, 1)

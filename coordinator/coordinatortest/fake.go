@@ -13,7 +13,7 @@ import (
 //
 //   - Join, Sync, Heartbeat, Leave and CheckCommit: NotCoordinator. The result of Join names
 //     the member id of the request.
-//   - Describe: every distinct id is Dead, in order of first appearance. Bill is ignored.
+//   - Describe: every distinct id is Dead, in order of first appearance. The size limit is ignored.
 //   - Remove: GroupIDNotFound.
 //   - List, History and Count: nothing.
 //

@@ -11,9 +11,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Ledger is an in-memory [coordinator.Ledger] for tests. It outlives coordinators, so opening
-// a second coordinator on it simulates a restart or a crash. The zero Ledger is empty and
-// usable.
+// Ledger is an in-memory [coordinator.Ledger], the store of group state, for tests. It outlives
+// coordinators, so opening a second coordinator on it simulates a restart or a crash. The zero
+// Ledger is empty and usable.
 type Ledger struct {
 	mu      sync.Mutex
 	states  map[string][]byte

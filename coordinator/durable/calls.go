@@ -7,8 +7,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// loading is the error code returned until the groups are loaded.
-const loading = coordinator.CoordinatorLoadInProgress
+// loadInProgress is the error code returned until the groups are loaded.
+const loadInProgress = coordinator.CoordinatorLoadInProgress
 
 // errStopped means that a call stopped waiting for the groups to load.
 var errStopped = errors.New("coordinator stopped before its groups were loaded")
@@ -16,7 +16,7 @@ var errStopped = errors.New("coordinator stopped before its groups were loaded")
 // Join admits, renews or refuses a member; see [coordinator.Joiner].
 func (c *Coordinator) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.JoinResult {
 	if !c.ready.Load() {
-		return coordinator.JoinResult{Code: loading, MemberID: r.MemberID}
+		return coordinator.JoinResult{Code: loadInProgress, MemberID: r.MemberID}
 	}
 	return c.host.Join(ctx, r)
 }
@@ -24,7 +24,7 @@ func (c *Coordinator) Join(ctx context.Context, r coordinator.JoinRequest) coord
 // Sync submits assignments or waits for one; see [coordinator.Syncer].
 func (c *Coordinator) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.SyncResult {
 	if !c.ready.Load() {
-		return coordinator.SyncResult{Code: loading}
+		return coordinator.SyncResult{Code: loadInProgress}
 	}
 	return c.host.Sync(ctx, r)
 }
@@ -41,7 +41,7 @@ func (c *Coordinator) Heartbeat(ctx context.Context, r coordinator.HeartbeatRequ
 // Leave removes members; see [coordinator.Leaver].
 func (c *Coordinator) Leave(ctx context.Context, group string, identities []coordinator.Identity) (coordinator.Code, []coordinator.Code) {
 	if !c.ready.Load() {
-		return loading, nil
+		return loadInProgress, nil
 	}
 	return c.host.Leave(ctx, group, identities)
 }
@@ -49,7 +49,7 @@ func (c *Coordinator) Leave(ctx context.Context, group string, identities []coor
 // CheckCommit validates a commit against its group; see [coordinator.CommitChecker].
 func (c *Coordinator) CheckCommit(ctx context.Context, r coordinator.HeartbeatRequest) coordinator.Code {
 	if !c.ready.Load() {
-		return loading
+		return loadInProgress
 	}
 	return c.host.CheckCommit(ctx, r)
 }
@@ -76,7 +76,7 @@ func (c *Coordinator) List(ctx context.Context, f coordinator.Filter) []coordina
 // that its saved state is permanently deleted.
 func (c *Coordinator) Remove(ctx context.Context, group string) coordinator.Code {
 	if !c.ready.Load() {
-		return loading
+		return loadInProgress
 	}
 	return c.host.Remove(ctx, group)
 }
@@ -92,7 +92,7 @@ func (c *Coordinator) Count() coordinator.Counts { return c.host.Count() }
 // ConsumerHeartbeat implements [coordinator.ConsumerGroups].
 func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHeartbeatRequest) coordinator.ConsumerHeartbeatResult {
 	if !c.ready.Load() {
-		return coordinator.ConsumerHeartbeatResult{Code: loading}
+		return coordinator.ConsumerHeartbeatResult{Code: loadInProgress}
 	}
 	return c.host.ConsumerHeartbeat(ctx, r)
 }
@@ -109,7 +109,7 @@ func (c *Coordinator) DescribeConsumers(ctx context.Context, ids []string, b coo
 // CheckFetch implements [coordinator.ConsumerGroups].
 func (c *Coordinator) CheckFetch(ctx context.Context, group, memberID string, epoch int32) coordinator.Code {
 	if !c.ready.Load() {
-		return loading
+		return loadInProgress
 	}
 	return c.host.CheckFetch(ctx, group, memberID, epoch)
 }

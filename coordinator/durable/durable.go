@@ -1,6 +1,7 @@
 // Package durable is the [coordinator.Coordinator] whose groups outlive their
-// members and the process, as in a Kafka 4.4 broker. It combines package host,
-// using [host.Kept], with a [coordinator.Ledger] that stores the groups.
+// members and the process, as in a Kafka 4.4 broker. Package host runs the groups,
+// made persistent by the option [host.Kept], and a [coordinator.Ledger] (the
+// metadata store) stores them.
 //
 //   - A group without members is Empty, with its protocol type, for as long as it
 //     has committed offsets. Non-member commits also create groups.
@@ -43,15 +44,15 @@ type Coordinator struct {
 	// happen after Start has returned.
 	shutDown func()
 
-	// elsewhere is set while several gateways are active and this one is not the controller, which
-	// hosts all groups. It may never become the controller, so calls fail instead of waiting for
-	// the groups to load.
-	elsewhere atomic.Bool
+	// hostedElsewhere is set while several gateways are active and this one is not the controller,
+	// which hosts all groups. It may never become the controller, so calls fail instead of waiting
+	// for the groups to load.
+	hostedElsewhere atomic.Bool
 
-	ready     atomic.Bool            // the groups are loaded
-	loadError atomic.Pointer[string] // the last load error
-	failed    atomic.Bool            // the last save failed; further failures are not logged
-	loaded    chan struct{}          // closed when ready
+	ready      atomic.Bool            // the groups are loaded
+	loadError  atomic.Pointer[string] // the last load error
+	saveFailed atomic.Bool            // the last save failed; further failures are not logged
+	loaded     chan struct{}          // closed when ready
 
 	ctx    context.Context // for background work
 	cancel context.CancelFunc
@@ -78,7 +79,7 @@ func New(cfg coordinator.Config, ledger coordinator.Ledger, log *zap.Logger, opt
 // save stores a group's state. Only the first of consecutive failures is logged.
 func (c *Coordinator) save(ctx context.Context, group string, state []byte) error {
 	err := c.store.SaveGroup(ctx, group, state)
-	if failed := err != nil; c.failed.Swap(failed) != failed {
+	if failed := err != nil; c.saveFailed.Swap(failed) != failed {
 		if failed {
 			c.log.Warn("cannot save group state; members get a retriable error",
 				zap.String("group", group), zap.Int("bytes", len(state)), zap.Error(err))
@@ -92,7 +93,7 @@ func (c *Coordinator) save(ctx context.Context, group string, state []byte) erro
 // Healthy returns an error that explains why the groups are not loaded. It returns nil if they
 // are loaded, or if another gateway hosts them.
 func (c *Coordinator) Healthy(context.Context) error {
-	if c.ready.Load() || c.elsewhere.Load() {
+	if c.ready.Load() || c.hostedElsewhere.Load() {
 		return nil
 	}
 	if loadError := c.loadError.Load(); loadError != nil {
@@ -110,13 +111,13 @@ const startTimeout = 10 * time.Second
 // gateway can serve requests that need no groups, so the only error is a group
 // saved by a newer version.
 func (c *Coordinator) Start(ctx context.Context) error {
-	c.elsewhere.Store(false)
-	tried := make(chan error, 1)
-	c.tasks.Go(func() { c.run(tried) })
+	c.hostedElsewhere.Store(false)
+	firstAttempt := make(chan error, 1)
+	c.tasks.Go(func() { c.run(firstAttempt) })
 	waiting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	select {
-	case err := <-tried:
+	case err := <-firstAttempt:
 		return err
 	case <-waiting.Done():
 		return nil
@@ -124,8 +125,8 @@ func (c *Coordinator) Start(ctx context.Context) error {
 }
 
 // run loads the groups and then expires offsets until the coordinator stops.
-func (c *Coordinator) run(tried chan<- error) {
-	if c.load(tried) {
+func (c *Coordinator) run(firstAttempt chan<- error) {
+	if c.load(firstAttempt) {
 		c.runExpiry()
 	}
 }

@@ -31,7 +31,7 @@ func (c *Coordinator) runExpiry() {
 // expireAll checks every group once, holding no lock during metadata store calls.
 // It stops at the first failure; the next scan retries.
 func (c *Coordinator) expireAll() {
-	hasShareOffsets := c.shareOffsets()
+	hasShareOffsets := c.shareOffsetsLookup()
 	for _, id := range c.host.IDs() {
 		if err := c.expireGroup(id, hasShareOffsets); err != nil {
 			if c.ctx.Err() == nil {
@@ -73,7 +73,7 @@ type expiry struct {
 	scan   bool                    // false if the group's offsets need not be examined
 	before time.Time               // offsets committed before this time expire
 	keep   func(topic string) bool // except those of these topics
-	idle   bool                    // delete the group with its last offset
+	idle   bool                    // the group has no members, so it is deleted with its last offset
 	share  bool                    // it is an empty share group
 	since  time.Time               // when it became empty
 }
@@ -87,15 +87,15 @@ type expiry struct {
 //	or a consumer or streams group
 //	all others                       none
 //
-// For an empty group, Kafka expires all offsets one retention after the last
-// member left, even those committed since by a reset or, here, under another
-// coordinator. The gateway keeps those.
+// Kafka expires all offsets of an empty group one retention time after the last member left.
+// The gateway keeps those that were committed later, by an offset reset or while the memory
+// coordinator was in use, until their own retention time has passed.
 //
 // An unreadable subscription is assumed to include every topic.
 func (c *Coordinator) expiryOf(g host.Summary, now time.Time) expiry {
 	l := g.List()
 	switch {
-	case l.State == coordinator.Empty && g.Idle():
+	case l.State == coordinator.Empty && g.Idle(): // no members and no pending member IDs
 		d := expiry{scan: true, idle: true, share: l.Type == coordinator.TypeShare, since: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
 		if l.ProtocolType != "" && d.since.After(d.before) {
 			d.before = time.Unix(0, 0) // expire nothing; only count the offsets
@@ -109,7 +109,7 @@ func (c *Coordinator) expiryOf(g host.Summary, now time.Time) expiry {
 			return found
 		}}
 	case l.State == coordinator.Stable && l.ProtocolType == consumerProtocol:
-		if topics, ok := subscribed(g.(*consumer.Group).Describe().Members); ok {
+		if topics, ok := subscribedTopics(g.(*consumer.Group).Describe().Members); ok {
 			return expiry{scan: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool { return topics[topic] }}
 		}
 	}

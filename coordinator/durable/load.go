@@ -17,20 +17,20 @@ var loadRetries = backoff.Policy{First: 500 * time.Millisecond, Max: 5 * time.Se
 
 // load loads all groups, retrying indefinitely. It returns false if the
 // coordinator stops first, or a group is in a newer format. After the first
-// attempt, tried receives Start's result.
-func (c *Coordinator) load(tried chan<- error) bool {
+// attempt, firstAttempt receives Start's result.
+func (c *Coordinator) load(firstAttempt chan<- error) bool {
 	began := c.clock.Now()
 	for try := 0; ; try++ {
 		n, err := c.loadOnce()
 		if errors.Is(err, format.ErrNewer) {
 			c.giveUp(err)
 			if try == 0 {
-				tried <- err
+				firstAttempt <- err
 			}
 			return false
 		}
 		if err == nil {
-			c.host.Run()
+			c.host.Run() // starts the groups' timers
 			c.ready.Store(true)
 			close(c.loaded)
 			c.log.Info("groups are loaded", zap.Int("groups", n), zap.Duration("took", c.clock.Now().Sub(began)))
@@ -39,7 +39,7 @@ func (c *Coordinator) load(tried chan<- error) bool {
 			if err != nil {
 				c.log.Warn("cannot load groups yet; clients get COORDINATOR_LOAD_IN_PROGRESS", zap.Error(err))
 			}
-			tried <- nil
+			firstAttempt <- nil
 		}
 		if err == nil {
 			return true
@@ -61,7 +61,7 @@ func (c *Coordinator) giveUp(err error) {
 
 // loadOnce makes one load attempt.
 func (c *Coordinator) loadOnce() (n int, err error) {
-	c.host.Reset()
+	c.host.Reset() // drops the groups of an earlier attempt
 	err = c.store.EachGroup(c.ctx, func(group string, state []byte) error {
 		n++
 		err := c.host.Restore(group, state)
@@ -86,7 +86,7 @@ func (c *Coordinator) awaitLoad(ctx context.Context) error {
 	switch {
 	case c.ready.Load():
 		return nil
-	case c.elsewhere.Load():
+	case c.hostedElsewhere.Load():
 		return coordinator.ErrNotCoordinator
 	}
 	select {

@@ -13,12 +13,13 @@ import (
 type Params struct {
 	fx.In
 	Config    coordinator.Config
-	Ledger    coordinator.Ledger
+	Ledger    coordinator.Ledger // stores the groups
 	Log       *zap.Logger
 	Lifecycle fx.Lifecycle
 	// Shutdowner stops the program if a group is in a newer format.
 	Shutdowner fx.Shutdowner
-	// Promotion delays the start if several gateways are active.
+	// Promotion is set if several gateways are active. It delays the start until this gateway
+	// becomes the controller, which hosts all groups.
 	Promotion coordinator.Promotion `optional:"true"`
 }
 
@@ -47,7 +48,7 @@ func provide(p Params, options []host.Option) coordinator.Coordinator {
 	if p.Promotion == nil {
 		p.Lifecycle.Append(fx.StartStopHook(c.Start, c.Stop))
 	} else {
-		c.elsewhere.Store(true)
+		c.hostedElsewhere.Store(true)
 		p.Promotion.Run(c.Start, c.Stop)
 	}
 	return c

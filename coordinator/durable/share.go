@@ -14,9 +14,9 @@ var _ coordinator.ShareGroups = (*Coordinator)(nil)
 // share group without any before the retention time has passed.
 func (c *Coordinator) UseSharePartitions(p coordinator.SharePartitions) { c.shares.Store(&p) }
 
-// shareOffsets returns a function that reports whether a group may have share offsets. It reads
-// them at most once.
-func (c *Coordinator) shareOffsets() func(group string) bool {
+// shareOffsetsLookup returns a function that reports whether a group may have share offsets. That
+// function reads the list of such groups at most once, and returns true if it cannot.
+func (c *Coordinator) shareOffsetsLookup() func(group string) bool {
 	shares := c.shares.Load()
 	if shares == nil {
 		return func(string) bool { return true }
@@ -32,7 +32,7 @@ func (c *Coordinator) shareOffsets() func(group string) bool {
 // ShareHeartbeat implements [coordinator.ShareGroups].
 func (c *Coordinator) ShareHeartbeat(ctx context.Context, r coordinator.ShareHeartbeatRequest) coordinator.ShareHeartbeatResult {
 	if !c.ready.Load() {
-		return coordinator.ShareHeartbeatResult{Code: loading}
+		return coordinator.ShareHeartbeatResult{Code: loadInProgress}
 	}
 	return c.host.ShareHeartbeat(ctx, r)
 }
@@ -49,7 +49,7 @@ func (c *Coordinator) DescribeShareGroups(ctx context.Context, ids []string, b c
 // CheckShareGroupEmpty implements [coordinator.ShareGroups].
 func (c *Coordinator) CheckShareGroupEmpty(ctx context.Context, group string, create bool) (coordinator.Code, string) {
 	if !c.ready.Load() {
-		return loading, ""
+		return loadInProgress, ""
 	}
 	return c.host.CheckShareGroupEmpty(ctx, group, create)
 }

@@ -5,9 +5,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
-// subscribed returns the topics that members subscribe to, or false if any
+// subscribedTopics returns the topics that members subscribe to, or false if any
 // subscription cannot be parsed.
-func subscribed(members []coordinator.MemberDescription) (map[string]bool, bool) {
+func subscribedTopics(members []coordinator.MemberDescription) (map[string]bool, bool) {
 	topics := map[string]bool{}
 	for _, m := range members {
 		if !readSubscription(m.Metadata, topics) {

@@ -26,7 +26,7 @@ func TestSubscriptions(t *testing.T) {
 		"no user data":          {"\x00\x00\x00\x00\x00\x01\x00\x01a", nil},
 		"user data cut short":   {"\x00\x00\x00\x00\x00\x00\x00\x00\x00\x05u", nil},
 	} {
-		got, ok := subscribed([]coordinator.MemberDescription{{Metadata: []byte(c.metadata)}})
+		got, ok := subscribedTopics([]coordinator.MemberDescription{{Metadata: []byte(c.metadata)}})
 		require.Equal(t, c.topics != nil, ok, name)
 		require.Equal(t, c.topics, got, name)
 	}

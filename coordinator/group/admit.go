@@ -11,13 +11,13 @@ import (
 // that response is lost, the client leaves behind only a pending ID, not a member that the
 // whole group would wait for.
 func (g *Group) issuePendingID(now time.Time, e Join) {
-	if g.pending == nil {
-		g.pending = make(map[string]time.Time)
+	if g.pendingIDs == nil {
+		g.pendingIDs = make(map[string]time.Time)
 	}
 	expiry := now.Add(e.Request.SessionTimeout)
-	g.pending[e.NewID] = expiry
+	g.pendingIDs[e.NewID] = expiry
 	g.bytes += pendingSize(e.NewID)
-	g.lowerDue(expiry)
+	g.scheduleExpiry(expiry)
 	g.respondJoin(e.Call, coordinator.JoinResult{Code: coordinator.MemberIDRequired, MemberID: e.NewID})
 }
 
@@ -31,7 +31,7 @@ func (g *Group) admitPending(now time.Time, e Join) {
 
 // dropPending removes a pending ID.
 func (g *Group) dropPending(id string) {
-	delete(g.pending, id)
+	delete(g.pendingIDs, id)
 	g.bytes -= pendingSize(id)
 }
 
@@ -43,9 +43,9 @@ func (g *Group) admit(now time.Time, e Join, id string) {
 	// The client ID is only a label: two clients with the same one are different members. It
 	// is kept for DescribeGroups only if RetainClientIdentity is on.
 	m := &member{
-		id:       id,
-		joinBy:   now.Add(g.cfg.NewMemberJoinTimeout),
-		idUnsent: r.MemberID == "" && r.InstanceID == nil,
+		id:                id,
+		firstJoinDeadline: now.Add(g.cfg.NewMemberJoinTimeout),
+		idUnsent:          r.MemberID == "" && r.InstanceID == nil,
 	}
 	if r.InstanceID != nil {
 		instance := strings.Clone(*r.InstanceID)
@@ -60,13 +60,13 @@ func (g *Group) admit(now time.Time, e Join, id string) {
 		g.leader, g.emptySince = m, never
 	}
 	g.insert(m)
-	g.lowerDue(m.joinBy)
+	g.scheduleExpiry(m.firstJoinDeadline)
 	switch {
 	case g.phase != preparing:
 		g.startRebalance(now, m, memberJoined)
-	case g.initial && g.joinDeadline.IsZero(): // the group's first member
-		g.start, g.joinDeadline, g.reason = now, now.Add(g.cfg.InitialRebalanceDelay), firstMember
-	case g.initial: // the initial delay is extended when it expires
+	case g.firstRebalance && g.joinDeadline.IsZero(): // the group's first member starts the initial delay
+		g.rebalanceStart, g.joinDeadline, g.reason = now, now.Add(g.cfg.InitialRebalanceDelay), firstMember
+	case g.firstRebalance: // the initial delay is extended when it expires
 		g.joinedDuringDelay = true
 	}
 	g.markJoined(now, e, m)
@@ -76,5 +76,5 @@ func (g *Group) admit(now time.Time, e Join, id string) {
 func (g *Group) markJoined(now time.Time, e Join, m *member) {
 	g.setJoined(m, true)
 	g.parkJoin(m, e.Call)
-	g.advance(now)
+	g.advancePhase(now)
 }

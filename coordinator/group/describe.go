@@ -7,7 +7,7 @@ import (
 // state returns the group's state as Kafka reports it. Dead means that the group does not exist.
 func (g *Group) state() coordinator.State {
 	switch {
-	case g.Empty():
+	case g.Empty(): // no members and nothing stored
 		return coordinator.Dead
 	case g.persistent && len(g.members) == 0:
 		return coordinator.Empty
@@ -25,7 +25,7 @@ func (g *Group) reportedProtocol() (protocol string, ok bool) {
 	return g.protocol, true
 }
 
-// Describe returns the group as DescribeGroups shows it, as of the last tick. Assignments are
+// Describe returns the group as DescribeGroups shows it. It applies no timeouts. Assignments are
 // those of the leader's last Sync in this generation.
 func (g *Group) Describe() coordinator.Description {
 	protocol, ok := g.reportedProtocol()

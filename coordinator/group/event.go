@@ -14,14 +14,16 @@ type Event interface {
 	apply(g *Group, now time.Time)
 }
 
-// Join is a JoinGroup request. It may be parked.
+// Join is a JoinGroup request. It may be "parked": it then waits for other members, and a later
+// Step or Tick returns its response.
 type Join struct {
 	Call    Call
 	Request coordinator.JoinRequest
 	// NewID is the member ID to assign if the client needs one; see [MemberID]. It may be
 	// empty if the request has a member ID.
 	NewID string
-	// Room is the capacity by which the group may grow. See [Join.Cost].
+	// Room is the members and bytes by which the group may grow. The caller has reserved them
+	// against the limits for all groups; see [Join.Cost].
 	Room Usage
 }
 
@@ -29,7 +31,7 @@ type Join struct {
 type Sync struct {
 	Call    Call
 	Request coordinator.SyncRequest
-	Room    Usage // see [Sync.Cost]
+	Room    Usage // as in Join; see [Sync.Cost]
 }
 
 // Heartbeat is a Heartbeat request.
@@ -78,25 +80,25 @@ func (g *Group) Tick(now time.Time) []Effect {
 	return g.effects(now)
 }
 
-// effects completes a step and returns its responses.
+// effects runs at the end of Step and Tick, and returns the responses that they produced.
 func (g *Group) effects(now time.Time) []Effect {
 	g.recordIfEmptied(now)
 	if g.Empty() {
 		g.reset()
 	}
-	out := g.out
-	g.out = nil
+	out := g.responses
+	g.responses = nil
 	return out
 }
 
 func (g *Group) respondJoin(c Call, r coordinator.JoinResult) {
-	g.out = append(g.out, Effect{Call: c, Join: r})
+	g.responses = append(g.responses, Effect{Call: c, Join: r})
 }
 
 func (g *Group) respondSync(c Call, r coordinator.SyncResult) {
-	g.out = append(g.out, Effect{Call: c, Sync: r})
+	g.responses = append(g.responses, Effect{Call: c, Sync: r})
 }
 
 func (g *Group) respondCode(c Call, code coordinator.Code) {
-	g.out = append(g.out, Effect{Call: c, Code: code})
+	g.responses = append(g.responses, Effect{Call: c, Code: code})
 }

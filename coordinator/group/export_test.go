@@ -24,7 +24,7 @@ func (g *Group) Dump(epoch time.Time) string {
 		leader = g.leader.id
 	}
 	fmt.Fprintf(&b, "%s: %s generation=%d type=%q protocol=%q leader=%s", g.id, g.state(), g.generation, g.protocolType, g.protocol, leader)
-	if g.initial {
+	if g.firstRebalance {
 		b.WriteString(" initial")
 	}
 	if !g.joinDeadline.IsZero() {
@@ -65,15 +65,15 @@ func (g *Group) Dump(epoch time.Time) string {
 			b.WriteString(" synced")
 		}
 		if !m.parked() {
-			fmt.Fprintf(&b, " session-ends=%s", since(m.deadline))
+			fmt.Fprintf(&b, " session-ends=%s", since(m.sessionDeadline))
 		}
-		if !m.joinBy.IsZero() {
-			fmt.Fprintf(&b, " new-until=%s", since(m.joinBy))
+		if !m.firstJoinDeadline.IsZero() {
+			fmt.Fprintf(&b, " new-until=%s", since(m.firstJoinDeadline))
 		}
 		b.WriteByte('\n')
 	}
-	for _, id := range slices.Sorted(maps.Keys(g.pending)) {
-		fmt.Fprintf(&b, "  pending %s until=%s\n", id, since(g.pending[id]))
+	for _, id := range slices.Sorted(maps.Keys(g.pendingIDs)) {
+		fmt.Fprintf(&b, "  pending %s until=%s\n", id, since(g.pendingIDs[id]))
 	}
 	return b.String()
 }
@@ -89,14 +89,14 @@ func (g *Group) Check() error {
 		}
 		parked += len(m.joins) + len(m.syncs)
 		for _, c := range slices.Concat(m.joins, m.syncs) {
-			if g.calls[c] != m {
+			if g.parkedCalls[c] != m {
 				return fmt.Errorf("call %d of %s is not indexed", c, m.id)
 			}
 		}
 		if m.instance != nil && g.byInstance[*m.instance] != m {
 			return fmt.Errorf("instance of %s is not indexed", m.id)
 		}
-		if e := m.expiry(); !e.IsZero() && (g.due.IsZero() || e.Before(g.due)) {
+		if e := m.expiry(); !e.IsZero() && (g.nextExpiry.IsZero() || e.Before(g.nextExpiry)) {
 			return fmt.Errorf("%s expires before the group is due", m.id)
 		}
 		if g.phase != preparing && len(m.joins) > 0 || g.phase != completing && len(m.syncs) > 0 {
@@ -112,7 +112,7 @@ func (g *Group) Check() error {
 			statics++
 		}
 	}
-	for id := range g.pending {
+	for id := range g.pendingIDs {
 		fresh.bytes += pendingSize(id)
 		if g.find(id) != nil {
 			return fmt.Errorf("%s is both member and pending", id)
@@ -123,10 +123,10 @@ func (g *Group) Check() error {
 		return fmt.Errorf("sums are %+v, want %+v", g.currentSums(), fresh.currentSums())
 	case g.rosterBytes != fresh.rosterBytes || g.bytes != fresh.bytes:
 		return fmt.Errorf("roster %d, bytes %d, want %d, %d", g.rosterBytes, g.bytes, fresh.rosterBytes, fresh.bytes)
-	case !maps.Equal(g.support, fresh.support):
-		return fmt.Errorf("support %v, want %v", g.support, fresh.support)
-	case joined != g.joined || parked != len(g.calls) || statics != len(g.byInstance):
-		return fmt.Errorf("joined %d, parked %d, static %d, want %d, %d, %d", g.joined, len(g.calls), len(g.byInstance), joined, parked, statics)
+	case !maps.Equal(g.protocolSupport, fresh.protocolSupport):
+		return fmt.Errorf("support %v, want %v", g.protocolSupport, fresh.protocolSupport)
+	case joined != g.joinedCount || parked != len(g.parkedCalls) || statics != len(g.byInstance):
+		return fmt.Errorf("joined %d, parked %d, static %d, want %d, %d, %d", g.joinedCount, len(g.parkedCalls), len(g.byInstance), joined, parked, statics)
 	case !slices.IsSortedFunc(g.members, func(a, b *member) int { return strings.Compare(a.id, b.id) }):
 		return fmt.Errorf("members are out of order")
 	case (g.leader == nil) != (len(g.members) == 0):
@@ -156,7 +156,7 @@ func (g *Group) Leader() string {
 func (g *Group) State() coordinator.State { return g.state() }
 
 // Kept reports that the group outlives its members.
-func (g *Group) Kept() bool { return g.retained }
+func (g *Group) Kept() bool { return g.existsWhenEmpty }
 
 // Selected returns the selected protocol.
 func (g *Group) Selected() string { return g.protocol }

@@ -35,43 +35,43 @@ func (g *Group) Export() Handover {
 		h.ProtocolType = g.protocolType
 	}
 	for _, m := range g.members {
-		if m.joinBy.IsZero() {
+		if m.firstJoinDeadline.IsZero() {
 			h.Members = append(h.Members, HandoverMember{
 				MemberID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost,
-				SessionTimeout: m.session, RebalanceTimeout: m.rebalance, Protocols: m.protocols, Assignment: m.assignment,
+				SessionTimeout: m.sessionTimeout, RebalanceTimeout: m.rebalanceTimeout, Protocols: m.protocols, Assignment: m.assignment,
 			})
 		}
 	}
 	return h
 }
 
-// Abandon tells all parked calls to join again. The group must not be used
-// afterwards.
+// Abandon fails all waiting JoinGroup and SyncGroup requests with REBALANCE_IN_PROGRESS, so that
+// their members join again, and returns those responses. The group must not be used afterwards.
 func (g *Group) Abandon() []Effect {
 	for _, m := range g.members {
-		g.release(m, coordinator.RebalanceInProgress)
+		g.failParkedCalls(m, coordinator.RebalanceInProgress)
 	}
-	return g.out
+	return g.responses
 }
 
 // Import fills a new group with the state of a consumer group. If there are members,
 // it starts a rebalance, in which they elect a leader.
 func (g *Group) Import(h Handover, now time.Time) {
-	g.generation, g.protocolType, g.retained = h.Generation, h.ProtocolType, g.persistent
+	g.generation, g.protocolType, g.existsWhenEmpty = h.Generation, h.ProtocolType, g.persistent
 	g.markUnsaved(Changed)
 	if len(h.Members) == 0 {
-		g.emptySince = at(h.EmptySince)
+		g.emptySince = instantOf(h.EmptySince)
 		return
 	}
 	for _, from := range h.Members {
 		m := &member{
 			id: from.MemberID, instance: from.InstanceID, clientID: from.ClientID, clientHost: from.ClientHost,
-			session: from.SessionTimeout, rebalance: from.RebalanceTimeout, protocols: from.Protocols, assignment: from.Assignment,
+			sessionTimeout: from.SessionTimeout, rebalanceTimeout: from.RebalanceTimeout, protocols: from.Protocols, assignment: from.Assignment,
 		}
 		g.insert(m)
 		g.restartSession(m, now)
 	}
 	g.selectProtocol(h.Protocol)
-	g.leader, g.initial = g.members[0], false
+	g.leader, g.firstRebalance = g.members[0], false
 	g.startRebalance(now, nil, downgraded)
 }

@@ -17,7 +17,7 @@ func (e Heartbeat) apply(g *Group, now time.Time) {
 		return
 	}
 	g.tick(now)
-	m, code := g.member(r.MemberID, r.InstanceID)
+	m, code := g.checkMember(r.MemberID, r.InstanceID)
 	switch {
 	case code != coordinator.None:
 	case r.Generation != g.generation:
@@ -51,7 +51,7 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 		switch {
 		case r.Generation < 0:
 			return g.commitByNonMember(now)
-		case g.persistent && g.Empty():
+		case g.persistent && g.Empty(): // the group does not exist
 			return coordinator.IllegalGeneration
 		}
 		return coordinator.UnknownMemberID
@@ -59,7 +59,7 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 	if r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil {
 		return coordinator.UnknownMemberID
 	}
-	m, code := g.member(r.MemberID, r.InstanceID)
+	m, code := g.checkMember(r.MemberID, r.InstanceID)
 	switch {
 	case code != coordinator.None:
 		return code

@@ -13,7 +13,7 @@ type instant int64
 // never is the zero instant.
 const never instant = 0
 
-func at(t time.Time) instant { return instant(t.UnixMilli()) }
+func instantOf(t time.Time) instant { return instant(t.UnixMilli()) }
 
 func (i instant) time() time.Time {
 	if i == never {
@@ -75,8 +75,8 @@ func (g *Group) recordRebalance(now time.Time) {
 		g.history = g.history[:coordinator.HistoryLength-1]
 	}
 	g.history = append(g.history, record{
-		began:      at(g.start),
-		duration:   int32(min(now.Sub(g.start).Milliseconds(), math.MaxInt32)),
+		began:      instantOf(g.rebalanceStart),
+		duration:   int32(min(now.Sub(g.rebalanceStart).Milliseconds(), math.MaxInt32)),
 		generation: g.generation,
 		members:    int32(len(g.members)),
 		reason:     g.reason,
@@ -114,7 +114,8 @@ type Mark struct {
 	Rebalances   uint32 // completed; it only grows
 }
 
-// Mark returns the group's current Mark. The host compares the values from before and after a step.
+// Mark returns the group's current summary. The coordinator updates its totals by comparing the
+// values from before and after a request.
 func (g *Group) Mark() Mark {
 	return Mark{Usage: g.Usage(), State: g.state(), ProtocolType: g.protocolType, Rebalances: g.rebalances}
 }

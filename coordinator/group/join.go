@@ -31,7 +31,7 @@ func CheckJoin(cfg *coordinator.Config, r coordinator.JoinRequest) coordinator.C
 		size = len(*r.InstanceID)
 		// A generated member ID contains the whole instance ID. Truncating it could make two
 		// instances look alike in the member list.
-		if size > codec.MaxString || r.MemberID == "" && size+suffixLen > codec.MaxString {
+		if size > codec.MaxString || r.MemberID == "" && size+uuidSuffixLen > codec.MaxString {
 			return coordinator.InvalidRequest
 		}
 	}
@@ -48,7 +48,7 @@ func CheckJoin(cfg *coordinator.Config, r coordinator.JoinRequest) coordinator.C
 }
 
 // apply handles JoinGroup. The order of the checks is part of the contract, because a client
-// acts on the one error code that it gets. After [CheckJoin] and the tick:
+// acts on the one error code that it gets. After [CheckJoin], and after expired timeouts are applied:
 //
 //	absent group, member id given                        UNKNOWN_MEMBER_ID
 //	over max_members (if new) or max_roster_bytes        GROUP_MAX_SIZE_REACHED
@@ -82,8 +82,8 @@ func (e Join) apply(g *Group, now time.Time) {
 	if r.MemberID == "" {
 		caller = g.memberByInstance(r.InstanceID)
 	}
-	_, claims := g.pending[r.MemberID]
-	if code := g.checkLimits(e, caller, claims); code != coordinator.None {
+	_, hasPendingID := g.pendingIDs[r.MemberID]
+	if code := g.checkLimits(e, caller, hasPendingID); code != coordinator.None {
 		g.refuse(e, code)
 		return
 	}
@@ -98,10 +98,10 @@ func (e Join) apply(g *Group, now time.Time) {
 		g.issuePendingID(now, e)
 	case r.MemberID == "":
 		g.admit(now, e, e.NewID)
-	case claims && r.InstanceID == nil:
+	case hasPendingID && r.InstanceID == nil:
 		g.admitPending(now, e)
 	default:
-		m, code := g.member(r.MemberID, r.InstanceID)
+		m, code := g.checkMember(r.MemberID, r.InstanceID)
 		if code != coordinator.None {
 			g.refuse(e, code)
 			return
@@ -118,11 +118,11 @@ func (g *Group) refuse(e Join, code coordinator.Code) {
 // checkLimits enforces the size limits. The member limit applies only to new members: a replaced
 // static member and a pending ID are already counted. The byte limits apply to any join that adds
 // bytes, so a member cannot grow without bound by rejoining, but an unchanged member always fits.
-// caller is the existing member, or nil. claims reports that the request has a pending ID.
-func (g *Group) checkLimits(e Join, caller *member, claims bool) coordinator.Code {
+// caller is the existing member, or nil. hasPendingID reports that the request has a pending ID.
+func (g *Group) checkLimits(e Join, caller *member, hasPendingID bool) coordinator.Code {
 	r, id := e.Request, e.Request.MemberID
 	isNew := id == "" && caller == nil
-	if !isNew && caller == nil && !claims {
+	if !isNew && caller == nil && !hasPendingID {
 		return coordinator.None // an unknown member ID, which is rejected later
 	}
 	if id == "" {
@@ -148,11 +148,11 @@ func (g *Group) checkLimits(e Join, caller *member, claims bool) coordinator.Cod
 		grow += groupBytes + int64(len(g.id))
 	}
 	switch {
-	case isNew && len(g.members)+len(g.pending) >= g.cfg.MaxMembers,
+	case isNew && len(g.members)+len(g.pendingIDs) >= g.cfg.MaxMembers,
 		roster > 0 && g.rosterBytes+roster > g.cfg.MaxRosterBytes,
 		grow > 0 && !g.canSave(grow):
 		return coordinator.GroupMaxSizeReached
-	case isNew && e.Room.Members < 1, grow > 0 && grow > e.Room.Bytes:
+	case isNew && e.Room.Members < 1, grow > 0 && grow > e.Room.Bytes: // Room is the capacity reserved for this request
 		return coordinator.CoordinatorNotAvailable
 	}
 	return coordinator.None

@@ -25,8 +25,8 @@ func NewKept(id string, cfg *coordinator.Config) *Group {
 	return g
 }
 
-// Unsaved is the kind of change that a step has made to the persistent state. The state must
-// be saved before the step's responses are sent.
+// Unsaved is the kind of change that a step (one call of Step or Tick) has made to the persistent
+// state. The state must be saved before the step's responses are sent.
 type Unsaved uint8
 
 // The kinds of unsaved change. A larger value includes the smaller ones.
@@ -66,7 +66,7 @@ func (e SaveFailed) apply(g *Group, now time.Time) {
 		return // the generation is over already
 	}
 	for _, m := range g.members {
-		g.assign(m, nil)
+		g.setAssignment(m, nil)
 	}
 	g.startRebalance(now, nil, notSaved)
 }
@@ -74,7 +74,7 @@ func (e SaveFailed) apply(g *Group, now time.Time) {
 // Forget discards the persistent state of a group, so that [Group.Empty] is true if the group has
 // no members or pending IDs. It is the last step in deleting a group.
 func (g *Group) Forget() {
-	g.retained = false
+	g.existsWhenEmpty = false
 	if g.Empty() {
 		g.reset()
 	}
@@ -84,7 +84,7 @@ func (g *Group) Forget() {
 func (g *Group) Generation() int32 { return g.generation }
 
 // Idle reports whether the group has no members and no pending IDs.
-func (g *Group) Idle() bool { return len(g.members) == 0 && len(g.pending) == 0 }
+func (g *Group) Idle() bool { return len(g.members) == 0 && len(g.pendingIDs) == 0 }
 
 // EmptySince returns when the group lost its last member; zero if it has members
 // or never had any.
@@ -102,7 +102,7 @@ func (g *Group) commitByNonMember(now time.Time) coordinator.Code {
 	if len(g.id) > codec.MaxString {
 		return coordinator.InvalidGroupID
 	}
-	g.retained, g.lastCommit = true, at(now)
+	g.existsWhenEmpty, g.lastCommit = true, instantOf(now)
 	return coordinator.None
 }
 
@@ -112,8 +112,8 @@ func (g *Group) recordIfEmptied(now time.Time) {
 		return
 	}
 	g.justEmptied = false
-	if len(g.members) == 0 && g.retained {
-		g.emptySince = at(now)
+	if len(g.members) == 0 && g.existsWhenEmpty {
+		g.emptySince = instantOf(now)
 		g.markUnsaved(Changed)
 	}
 }

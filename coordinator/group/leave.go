@@ -25,8 +25,8 @@ func (e Leave) apply(g *Group, now time.Time) {
 	if left && len(g.members) > 0 && g.phase != preparing {
 		g.startRebalance(now, nil, memberLeft)
 	}
-	g.advance(now) // the join phase may have been waiting only for those that left
-	g.out = append(g.out, Effect{Call: e.Call, Codes: codes})
+	g.advancePhase(now) // the join phase may have been waiting only for those that left
+	g.responses = append(g.responses, Effect{Call: e.Call, Codes: codes})
 }
 
 // leave removes one member or pending id:
@@ -34,7 +34,7 @@ func (e Leave) apply(g *Group, now time.Time) {
 //	no member id, instance id of a member    that member is removed
 //	no member id otherwise                   UNKNOWN_MEMBER_ID
 //	pending member id                        dropped; its instance id is ignored
-//	any other member id                      the usual check, then the member is removed
+//	any other member id                      removed, if its instance id matches or is absent
 //
 // A pending ID was never part of the group, so removing it starts no rebalance, unlike in
 // Kafka. It may complete a join phase that was waiting for it.
@@ -47,11 +47,11 @@ func (g *Group) leave(who coordinator.Identity) coordinator.Code {
 		g.remove(m)
 		return coordinator.None
 	}
-	if _, ok := g.pending[who.MemberID]; ok {
+	if _, ok := g.pendingIDs[who.MemberID]; ok {
 		g.dropPending(who.MemberID)
 		return coordinator.None
 	}
-	m, code := g.member(who.MemberID, who.InstanceID)
+	m, code := g.checkMember(who.MemberID, who.InstanceID)
 	if code == coordinator.None {
 		g.remove(m)
 	}

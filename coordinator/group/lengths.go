@@ -68,7 +68,7 @@ func (g *Group) Usage() Usage {
 	if g.Empty() {
 		return Usage{}
 	}
-	return Usage{Members: len(g.members) + len(g.pending), Bytes: groupBytes + int64(len(g.id)) + g.bytes}
+	return Usage{Members: len(g.members) + len(g.pendingIDs), Bytes: groupBytes + int64(len(g.id)) + g.bytes}
 }
 
 // addToSums adds a member to all sums (times = 1) or subtracts it (times = −1). Every value
@@ -100,8 +100,8 @@ func (g *Group) updateMember(m *member, alter func()) {
 	g.addToSums(m, 1)
 }
 
-// assign replaces a member's assignment.
-func (g *Group) assign(m *member, data []byte) {
+// setAssignment replaces a member's assignment.
+func (g *Group) setAssignment(m *member, data []byte) {
 	g.sums.assignments.Add(len(m.assignment), -1)
 	g.sums.assignments.Add(len(data), 1)
 	g.bytes += int64(len(data) - len(m.assignment))
@@ -127,7 +127,7 @@ func (g *Group) selectProtocol(name string) {
 // rosterSize returns the most that a member adds to the leader's JoinGroup response, whichever
 // protocol is selected. It counts towards groups.max_roster_bytes.
 func rosterSize(id string, instance *string, protocols []coordinator.Protocol) int64 {
-	n := len(id) + largest(protocols)
+	n := len(id) + largestMetadata(protocols)
 	if instance != nil {
 		n += len(*instance)
 	}
@@ -151,11 +151,12 @@ func joinSize(id string, instance *string, protocols []coordinator.Protocol) int
 	return int64(n)
 }
 
-// pendingSize is the memory that an unclaimed id takes.
+// pendingSize is the memory that a pending member ID takes: one that was issued with
+// MEMBER_ID_REQUIRED, and has not joined yet.
 func pendingSize(id string) int64 { return pendingBytes + int64(len(id)) }
 
 // Cost returns the most that a join can add to the group's usage. A caller that enforces
-// global limits reserves this much and passes it as Room. If it passes less and the join needs
+// global limits reserves this much and passes it as [Join.Room]. If it passes less and the join needs
 // more, the join fails with COORDINATOR_NOT_AVAILABLE.
 func (e Join) Cost() Usage {
 	r := e.Request

@@ -9,17 +9,17 @@ import (
 )
 
 // member is one member of a group. Modify it only through [Group.updateMember] or another method of
-// Group, so that the sums stay correct.
+// Group, so that the group's size totals stay correct.
 type member struct {
 	id         string
 	instance   *string // nil: a dynamic member
 	clientID   string  // both "" unless identities are retained
 	clientHost string
 
-	session   time.Duration
-	rebalance time.Duration
-	deadline  time.Time // when the session expires; ignored while the member is parked
-	joinBy    time.Time // deadline for its first join; zero once that has completed
+	sessionTimeout    time.Duration
+	rebalanceTimeout  time.Duration
+	sessionDeadline   time.Time // when the session expires; ignored while the member is parked
+	firstJoinDeadline time.Time // deadline for its first join; zero once that has completed
 
 	protocols  []coordinator.Protocol
 	assignment []byte
@@ -31,8 +31,9 @@ type member struct {
 	// member.
 	idUnsent bool
 
-	joins []Call // parked
-	syncs []Call // parked
+	// The member's "parked" calls: JoinGroup and SyncGroup requests that wait for other members.
+	joins []Call
+	syncs []Call
 }
 
 // parked reports whether one of the member's calls awaits a response. The client sends no
@@ -41,33 +42,33 @@ func (m *member) parked() bool { return len(m.joins)+len(m.syncs) > 0 }
 
 // expired reports whether the session or the deadline for the first join has passed.
 func (m *member) expired(now time.Time) bool {
-	return passed(m.joinBy, now) || !m.parked() && passed(m.deadline, now)
+	return passed(m.firstJoinDeadline, now) || !m.parked() && passed(m.sessionDeadline, now)
 }
 
 // expiry returns when the member would expire.
 func (m *member) expiry() time.Time {
 	if m.parked() {
-		return m.joinBy
+		return m.firstJoinDeadline
 	}
-	return earliest(m.joinBy, m.deadline)
+	return earliest(m.firstJoinDeadline, m.sessionDeadline)
 }
 
-// index returns the position of a protocol in the member's list, or −1.
-func (m *member) index(protocol string) int {
+// protocolIndex returns the position of a protocol in the member's list, or −1.
+func (m *member) protocolIndex(protocol string) int {
 	return slices.IndexFunc(m.protocols, func(p coordinator.Protocol) bool { return p.Name == protocol })
 }
 
 // metadata returns what the member sent for a protocol, empty if it does not
 // list it.
 func (m *member) metadata(protocol string) []byte {
-	if i := m.index(protocol); i >= 0 {
+	if i := m.protocolIndex(protocol); i >= 0 {
 		return m.protocols[i].Metadata
 	}
 	return nil
 }
 
-// largest returns the size of the largest metadata in the list.
-func largest(protocols []coordinator.Protocol) int {
+// largestMetadata returns the size of the largest metadata in the list.
+func largestMetadata(protocols []coordinator.Protocol) int {
 	n := 0
 	for _, p := range protocols {
 		n = max(n, len(p.Metadata))
@@ -86,13 +87,13 @@ func equalProtocols(a, b []coordinator.Protocol) bool {
 // positive or is absent (JoinGroup v0), the session timeout is used instead. The configuration
 // may cap it (KIP-62).
 func (m *member) copyFrom(cfg *coordinator.Config, r coordinator.JoinRequest) {
-	m.session = r.SessionTimeout
-	m.rebalance = r.RebalanceTimeout
-	if m.rebalance <= 0 {
-		m.rebalance = r.SessionTimeout
+	m.sessionTimeout = r.SessionTimeout
+	m.rebalanceTimeout = r.RebalanceTimeout
+	if m.rebalanceTimeout <= 0 {
+		m.rebalanceTimeout = r.SessionTimeout
 	}
 	if cfg.MaxRebalanceTimeout > 0 {
-		m.rebalance = min(m.rebalance, cfg.MaxRebalanceTimeout)
+		m.rebalanceTimeout = min(m.rebalanceTimeout, cfg.MaxRebalanceTimeout)
 	}
 	if equalProtocols(m.protocols, r.Protocols) {
 		return // the usual rejoin: nothing to copy
@@ -105,6 +106,6 @@ func (m *member) copyFrom(cfg *coordinator.Config, r coordinator.JoinRequest) {
 
 // restartSession renews a member's session, as a heartbeat does.
 func (g *Group) restartSession(m *member, now time.Time) {
-	m.deadline = now.Add(m.session)
-	g.lowerDue(m.deadline)
+	m.sessionDeadline = now.Add(m.sessionTimeout)
+	g.scheduleExpiry(m.sessionDeadline)
 }

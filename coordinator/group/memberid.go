@@ -9,8 +9,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
-// suffixLen is the length of a generated member ID after its prefix: a dash and a UUID.
-const suffixLen = 37
+// uuidSuffixLen is the length of a generated member ID after its prefix: a dash and a UUID.
+const uuidSuffixLen = 37
 
 // MemberID returns the id of a new member, `<prefix>-<uuid>`, for [Join.NewID]. The prefix is
 // the instance id if there is one, else the client id, truncated so that every protocol
@@ -21,7 +21,7 @@ func MemberID(r coordinator.JoinRequest, unique uuid.UUID) string {
 	if r.InstanceID != nil {
 		prefix = *r.InstanceID
 	}
-	return truncate(prefix, codec.MaxString-suffixLen) + "-" + unique.String()
+	return truncate(prefix, codec.MaxString-uuidSuffixLen) + "-" + unique.String()
 }
 
 // truncate shortens s to at most n bytes, at a character boundary.

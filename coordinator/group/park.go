@@ -26,16 +26,16 @@ func (g *Group) parkSync(m *member, c Call) {
 }
 
 func (g *Group) park(m *member, c Call) {
-	if g.calls == nil {
-		g.calls = make(map[Call]*member)
+	if g.parkedCalls == nil {
+		g.parkedCalls = make(map[Call]*member)
 	}
-	g.calls[c] = m
+	g.parkedCalls[c] = m
 }
 
 // releaseJoins responds to the parked Joins of a member.
 func (g *Group) releaseJoins(m *member, r coordinator.JoinResult) {
 	for _, c := range m.joins {
-		delete(g.calls, c)
+		delete(g.parkedCalls, c)
 		g.respondJoin(c, r)
 	}
 	m.joins = nil
@@ -45,15 +45,15 @@ func (g *Group) releaseJoins(m *member, r coordinator.JoinResult) {
 // releaseSyncs responds to the parked Syncs of a member.
 func (g *Group) releaseSyncs(m *member, r coordinator.SyncResult) {
 	for _, c := range m.syncs {
-		delete(g.calls, c)
+		delete(g.parkedCalls, c)
 		g.respondSync(c, r)
 	}
 	m.syncs = nil
 }
 
-// release fails all parked calls of a member. A Join response includes the member ID, unless
+// failParkedCalls fails all parked calls of a member. A Join response includes the member ID, unless
 // the member was removed.
-func (g *Group) release(m *member, code coordinator.Code) {
+func (g *Group) failParkedCalls(m *member, code coordinator.Code) {
 	refusal := coordinator.JoinResult{Code: code}
 	if code != coordinator.UnknownMemberID {
 		refusal.MemberID = m.id
@@ -67,11 +67,11 @@ func (g *Group) release(m *member, code coordinator.Code) {
 // member whose client never learned its ID is removed, because it could not even leave.
 func (e Disconnect) apply(g *Group, now time.Time) {
 	g.tick(now)
-	m := g.calls[e.Call]
+	m := g.parkedCalls[e.Call]
 	if m == nil {
 		return
 	}
-	delete(g.calls, e.Call)
+	delete(g.parkedCalls, e.Call)
 	isIt := func(c Call) bool { return c == e.Call }
 	m.joins = slices.DeleteFunc(m.joins, isIt)
 	m.syncs = slices.DeleteFunc(m.syncs, isIt)
@@ -80,7 +80,7 @@ func (e Disconnect) apply(g *Group, now time.Time) {
 	}
 	if m.idUnsent {
 		g.remove(m)
-		g.advance(now)
+		g.advancePhase(now)
 		return
 	}
 	g.restartSession(m, now)

@@ -10,15 +10,15 @@ import (
 // listed twice counts once.
 func (g *Group) countSupport(m *member, times int) {
 	for i, p := range m.protocols {
-		if m.index(p.Name) != i {
+		if m.protocolIndex(p.Name) != i {
 			continue
 		}
-		if g.support == nil {
-			g.support = make(map[string]int)
+		if g.protocolSupport == nil {
+			g.protocolSupport = make(map[string]int)
 		}
-		g.support[p.Name] += times
-		if g.support[p.Name] == 0 {
-			delete(g.support, p.Name)
+		g.protocolSupport[p.Name] += times
+		if g.protocolSupport[p.Name] == 0 {
+			delete(g.protocolSupport, p.Name)
 		}
 	}
 }
@@ -34,8 +34,8 @@ func (g *Group) hasCommonProtocol(protocols []coordinator.Protocol, caller *memb
 		others--
 	}
 	return slices.ContainsFunc(protocols, func(p coordinator.Protocol) bool {
-		n := g.support[p.Name]
-		if caller != nil && caller.index(p.Name) >= 0 {
+		n := g.protocolSupport[p.Name]
+		if caller != nil && caller.protocolIndex(p.Name) >= 0 {
 			n--
 		}
 		return n == others
@@ -49,7 +49,7 @@ func (g *Group) electProtocol() string {
 	votes := make(map[string]int)
 	for _, m := range g.members {
 		for _, p := range m.protocols {
-			if g.support[p.Name] == len(g.members) {
+			if g.protocolSupport[p.Name] == len(g.members) {
 				votes[p.Name]++
 				break
 			}

@@ -16,23 +16,24 @@ import (
 // the old assignments until the next join phase completes.
 func (g *Group) startRebalance(now time.Time, caller *member, why reason) {
 	interrupted := g.phase == completing
-	g.phase, g.start, g.reason = preparing, now, why
+	g.phase, g.rebalanceStart, g.reason = preparing, now, why
 	g.joinDeadline, g.syncDeadline = now.Add(g.longestRebalanceTimeout()), time.Time{}
 	for _, m := range g.members {
 		g.setJoined(m, m == caller)
 		if !interrupted {
 			continue
 		}
-		g.assign(m, nil)
-		if m.parked() {
+		g.setAssignment(m, nil)
+		if m.parked() { // its SyncGroup is waiting
 			g.restartSession(m, now)
 			g.releaseSyncs(m, coordinator.SyncResult{Code: coordinator.RebalanceInProgress})
 		}
 	}
 }
 
-// advance makes the next phase transition, if one is due. It is called whenever time has
-// passed or a member has joined or left.
+// advancePhase makes the next phase transition, if one is due. It is called whenever time has
+// passed or a member has joined or left. The phases are Kafka's PreparingRebalance (the join
+// phase), CompletingRebalance and Stable.
 //
 //	preparing, all have joined, no pending IDs    complete
 //	preparing, first generation, delay over       extend the delay, or complete
@@ -41,17 +42,17 @@ func (g *Group) startRebalance(now time.Time, caller *member, why reason) {
 //
 // In a group's first generation, the initial delay runs to its end even if all members have
 // joined, because it waits for members that are not known yet.
-func (g *Group) advance(now time.Time) {
+func (g *Group) advancePhase(now time.Time) {
 	switch {
 	case len(g.members) == 0:
 	case g.phase != preparing:
 		if passed(g.syncDeadline, now) {
 			g.endSync(now)
 		}
-	case !g.initial && g.joined == len(g.members) && len(g.pending) == 0:
+	case !g.firstRebalance && g.joinedCount == len(g.members) && len(g.pendingIDs) == 0:
 		g.completeJoin(now)
 	case !passed(g.joinDeadline, now):
-	case g.initial:
+	case g.firstRebalance:
 		g.endDelay(now)
 	default:
 		g.endJoinPhase(now)
@@ -62,14 +63,14 @@ func (g *Group) advance(now time.Time) {
 // the longest rebalance timeout after the start. An extension starts at the previous deadline,
 // however late this runs.
 func (g *Group) endDelay(now time.Time) {
-	left := g.start.Add(g.longestRebalanceTimeout()).Sub(g.joinDeadline)
+	left := g.rebalanceStart.Add(g.longestRebalanceTimeout()).Sub(g.joinDeadline)
 	if !g.joinedDuringDelay || left <= 0 {
 		g.completeJoin(now)
 		return
 	}
 	g.joinedDuringDelay = false
 	g.joinDeadline = g.joinDeadline.Add(min(g.cfg.InitialRebalanceDelay, left))
-	g.advance(now)
+	g.advancePhase(now)
 }
 
 // endJoinPhase ends a join phase whose deadline has passed. Dynamic members that did not
@@ -78,8 +79,8 @@ func (g *Group) endJoinPhase(now time.Time) {
 	g.removeWhere(func(m *member) bool { return !m.joined && m.instance == nil })
 	switch {
 	case len(g.members) == 0:
-	case g.joined == 0: // only static members that did not rejoin are left, so there can be no leader
-		g.start, g.joinDeadline = now, now.Add(g.longestRebalanceTimeout())
+	case g.joinedCount == 0: // only static members that did not rejoin are left, so there can be no leader
+		g.rebalanceStart, g.joinDeadline = now, now.Add(g.longestRebalanceTimeout())
 	default:
 		g.completeJoin(now)
 	}
@@ -106,14 +107,14 @@ func (g *Group) completeJoin(now time.Time) {
 	g.selectProtocol(g.electProtocol())
 	g.recordRebalance(now)
 	g.markUnsaved(Generation)
-	g.phase, g.initial, g.joinedDuringDelay = completing, false, false
-	g.start, g.joinDeadline = time.Time{}, time.Time{}
+	g.phase, g.firstRebalance, g.joinedDuringDelay = completing, false, false
+	g.rebalanceStart, g.joinDeadline = time.Time{}, time.Time{}
 	g.syncDeadline = now.Add(g.longestRebalanceTimeout())
 	for _, m := range g.members {
-		g.assign(m, nil)
+		g.setAssignment(m, nil)
 		m.synced = false
 		if m.joined {
-			m.joinBy = time.Time{}
+			m.firstJoinDeadline = time.Time{}
 		}
 		g.restartSession(m, now)
 		if len(m.joins) > 0 {

@@ -28,10 +28,10 @@ func (g *Group) memberByInstance(instance *string) *member {
 	return g.byInstance[*instance]
 }
 
-// member returns the member that a request names. Every request except a first Join runs this
+// checkMember returns the member that a request names. Every request except a first Join runs this
 // check, before the generation is checked. The member ID must be known, and an instance ID
 // must belong to that member: KIP-345 fences a replaced one.
-func (g *Group) member(id string, instance *string) (*member, coordinator.Code) {
+func (g *Group) checkMember(id string, instance *string) (*member, coordinator.Code) {
 	if instance != nil {
 		switch m := g.memberByInstance(instance); {
 		case m == nil:
@@ -72,7 +72,7 @@ func (g *Group) rename(m *member, id string) {
 	g.members = slices.Insert(g.members, i, m)
 }
 
-// remove removes a member. Its parked calls fail with UNKNOWN_MEMBER_ID.
+// remove removes a member. Its waiting requests fail with UNKNOWN_MEMBER_ID.
 func (g *Group) remove(m *member) {
 	i, _ := g.position(m.id)
 	g.members = slices.Delete(g.members, i, i+1)
@@ -96,7 +96,7 @@ func (g *Group) removeWhere(gone func(*member) bool) int {
 
 // forget cleans up after a member that has been deleted from g.members.
 func (g *Group) forget(m *member) {
-	g.release(m, coordinator.UnknownMemberID)
+	g.failParkedCalls(m, coordinator.UnknownMemberID)
 	g.addToSums(m, -1)
 	g.setJoined(m, false)
 	if m.instance != nil {
@@ -122,9 +122,9 @@ func (g *Group) afterRemoval() {
 func (g *Group) setJoined(m *member, joined bool) {
 	switch {
 	case joined && !m.joined:
-		g.joined++
+		g.joinedCount++
 	case !joined && m.joined:
-		g.joined--
+		g.joinedCount--
 	}
 	m.joined = joined
 }

@@ -28,7 +28,7 @@ import (
 //	  assignment
 //
 // Members that never completed a join are omitted, because no other member depends on them.
-// Deadlines and parked calls are not saved.
+// Deadlines and waiting requests are not saved.
 const snapshotVersion = 1
 
 var phases = [...]coordinator.State{coordinator.Empty, preparing, completing, stable}
@@ -36,14 +36,14 @@ var phases = [...]coordinator.State{coordinator.Empty, preparing, completing, st
 // Snapshot returns the state to save.
 func (g *Group) Snapshot() []byte {
 	members := g.members
-	if slices.ContainsFunc(members, func(m *member) bool { return !m.joinBy.IsZero() }) {
-		members = slices.DeleteFunc(slices.Clone(members), func(m *member) bool { return !m.joinBy.IsZero() })
+	if slices.ContainsFunc(members, func(m *member) bool { return !m.firstJoinDeadline.IsZero() }) {
+		members = slices.DeleteFunc(slices.Clone(members), func(m *member) bool { return !m.firstJoinDeadline.IsZero() })
 	}
 	phase, protocol, leader := g.phase, g.protocol, ""
 	if len(members) == 0 {
 		phase, protocol = coordinator.Empty, ""
 	}
-	if g.leader != nil && g.leader.joinBy.IsZero() {
+	if g.leader != nil && g.leader.firstJoinDeadline.IsZero() {
 		leader = g.leader.id
 	}
 	b := make([]byte, 0, stateBytes+g.bytes)
@@ -69,8 +69,8 @@ func (m *member) snapshot(b []byte) []byte {
 	}
 	b = codec.AppendString(b, m.clientID)
 	b = codec.AppendString(b, m.clientHost)
-	b = codec.AppendNumber(b, m.session.Milliseconds())
-	b = codec.AppendNumber(b, m.rebalance.Milliseconds())
+	b = codec.AppendNumber(b, m.sessionTimeout.Milliseconds())
+	b = codec.AppendNumber(b, m.rebalanceTimeout.Milliseconds())
 	return codec.AppendString(codec.AppendProtocols(b, m.protocols), m.assignment)
 }
 
@@ -78,17 +78,17 @@ func (m *member) snapshot(b []byte) []byte {
 // that has only offsets. Session timeouts and rebalance deadlines restart, so each member has
 // a full session timeout to reconnect. An invalid snapshot is an error.
 func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*Group, error) {
-	g := NewKept(id, cfg)
-	g.retained = true
+	g := NewKept(id, cfg) // a persistent group
+	g.existsWhenEmpty = true
 	if len(state) == 0 {
 		return g, nil
 	}
 	// This package reads only version 1. Version 2 is a consumer group, and is rejected as invalid
-	// below. Later versions are read by package host, so here they are reported as a newer format,
-	// which keeps the caller from discarding them as corrupt.
-	untyped := format.GroupSnapshot
-	untyped.Latest = 2 // the format before snapshots named their group type
-	if err := untyped.Check(state); err != nil {
+	// below. Package host reads the later versions. Here they are reported as a newer format, which
+	// keeps the caller from discarding them as corrupt.
+	upToVersion2 := format.GroupSnapshot
+	upToVersion2.Latest = 2
+	if err := upToVersion2.Check(state); err != nil {
 		return nil, err
 	}
 	if state[0] != snapshotVersion {
@@ -135,16 +135,16 @@ func (g *Group) resume(r *codec.Reader, phase coordinator.State, protocol, leade
 		g.leader = g.members[0]
 	}
 	// During the join phase, members may have rejoined without the selected protocol.
-	agreed := phase == preparing || g.support[protocol] == len(g.members)
+	agreed := phase == preparing || g.protocolSupport[protocol] == len(g.members)
 	if g.protocolType == "" || g.generation == 0 || !agreed || !g.hasCommonProtocol(g.members[0].protocols, g.members[0]) {
 		r.Require(false, "members have no common protocol or generation")
 		return
 	}
 	g.selectProtocol(protocol)
-	g.phase, g.initial = phase, false
+	g.phase, g.firstRebalance = phase, false
 	switch phase {
 	case preparing:
-		g.start, g.joinDeadline, g.reason = now, now.Add(g.longestRebalanceTimeout()), restored
+		g.rebalanceStart, g.joinDeadline, g.reason = now, now.Add(g.longestRebalanceTimeout()), restored
 	case completing:
 		g.syncDeadline = now.Add(g.longestRebalanceTimeout())
 	default: // no sync deadline: a member that never syncs is subject only to its session timeout
@@ -160,7 +160,7 @@ func readMember(r *codec.Reader) *member {
 		m.instance = new(r.Text())
 	}
 	m.clientID, m.clientHost = string(r.Bytes()), string(r.Bytes())
-	m.session, m.rebalance = r.Millis(), r.Millis()
+	m.sessionTimeout, m.rebalanceTimeout = r.Millis(), r.Millis()
 	m.protocols, m.assignment = r.Protocols(), append([]byte(nil), r.Bytes()...)
 	return m
 }

@@ -25,33 +25,33 @@ type Group struct {
 	protocol     string // the selected one; kept through later rebalances
 	leader       *member
 
-	members    []*member            // by member id
-	byInstance map[string]*member   // the static ones
-	pending    map[string]time.Time // IDs given to clients that have not joined with them yet, and when they expire
-	support    map[string]int       // for each protocol name, the number of members that list it
+	members         []*member            // by member id
+	byInstance      map[string]*member   // the static ones
+	pendingIDs      map[string]time.Time // IDs given to clients that have not joined with them yet, and when they expire
+	protocolSupport map[string]int       // for each protocol name, the number of members that list it
 
-	initial           bool // no join phase has completed since the first member arrived
+	firstRebalance    bool // no join phase has completed since the first member arrived
 	joinedDuringDelay bool // another member arrived during the current initial delay
-	joined            int  // the number of joined members, to detect the last one in O(1)
+	joinedCount       int  // the number of joined members, to detect the last one in O(1)
 
-	start        time.Time // when the rebalance began
-	joinDeadline time.Time // set while preparing
-	syncDeadline time.Time // set while completing or stable
-	// due is a lower bound for the next expiry of a session, a first join or a pending ID.
+	rebalanceStart time.Time // when the rebalance began
+	joinDeadline   time.Time // set while preparing
+	syncDeadline   time.Time // set while completing or stable
+	// nextExpiry is a lower bound for the next expiry of a session, a first join or a pending ID.
 	// Renewing a session only moves its deadline later, so the bound stays valid without an
 	// update, and an earlier tick has nothing to expire.
-	due time.Time
+	nextExpiry time.Time
 
-	calls map[Call]*member // the parked calls: JoinGroup and SyncGroup requests that wait for a response
-	out   []Effect         // the responses to the event that is being handled (the current step)
+	parkedCalls map[Call]*member // the parked calls: JoinGroup and SyncGroup requests that wait for a response
+	responses   []Effect         // the responses to the event that is being handled (the current step)
 
 	// The state of a persistent group; see NewKept.
-	persistent  bool    // the group follows the rules for persistent groups
-	retained    bool    // the group exists even without members
-	justEmptied bool    // the current step removed the last member
-	unsaved     Unsaved // changes since the last call of Unsaved
-	emptySince  instant // when it became empty
-	lastCommit  instant // the last commit by a non-member
+	persistent      bool    // the group follows the rules for persistent groups
+	existsWhenEmpty bool    // the group exists even without members
+	justEmptied     bool    // the current step removed the last member
+	unsaved         Unsaved // changes since the last call of Unsaved
+	emptySince      instant // when it became empty
+	lastCommit      instant // the last commit by a non-member
 
 	reason     reason   // why the current rebalance started
 	rebalances uint32   // the number of completed rebalances
@@ -74,7 +74,7 @@ func New(id string, cfg *coordinator.Config) *Group {
 // before the generation.
 func (g *Group) reset() {
 	*g = Group{
-		id: g.id, cfg: g.cfg, out: g.out, phase: preparing, initial: true,
+		id: g.id, cfg: g.cfg, responses: g.responses, phase: preparing, firstRebalance: true,
 		persistent: g.persistent, rebalances: g.rebalances,
 	}
 }
@@ -83,35 +83,35 @@ func (g *Group) reset() {
 // generation stay, in case the group continues to exist. A persistent group also keeps its
 // protocol type and, as in Kafka, starts a new generation.
 func (g *Group) becomeEmpty() {
-	g.phase, g.initial, g.joinedDuringDelay = preparing, true, false
-	g.protocol, g.leader, g.joined = "", nil, 0
+	g.phase, g.firstRebalance, g.joinedDuringDelay = preparing, true, false
+	g.protocol, g.leader, g.joinedCount = "", nil, 0
 	if g.persistent && g.generation > 0 {
-		g.retained, g.justEmptied = true, true
+		g.existsWhenEmpty, g.justEmptied = true, true
 		g.generation = nextGeneration(g.generation)
 		g.trimHistory()
 		// There may be very many empty groups, so free their memory.
-		g.members, g.byInstance, g.support, g.calls, g.sums = nil, nil, nil, nil, nil
-		if len(g.pending) == 0 {
-			g.pending, g.due = nil, time.Time{} // so the group needs no timer
+		g.members, g.byInstance, g.protocolSupport, g.parkedCalls, g.sums = nil, nil, nil, nil, nil
+		if len(g.pendingIDs) == 0 {
+			g.pendingIDs, g.nextExpiry = nil, time.Time{} // so the group needs no timer
 		}
 	}
-	if !g.retained {
+	if !g.existsWhenEmpty {
 		g.protocolType = ""
 	}
-	g.start, g.joinDeadline, g.syncDeadline = time.Time{}, time.Time{}, time.Time{}
+	g.rebalanceStart, g.joinDeadline, g.syncDeadline = time.Time{}, time.Time{}, time.Time{}
 }
 
 // Empty reports whether the group has no members, no pending IDs and no persistent state, and
 // so may be discarded.
-func (g *Group) Empty() bool { return g.Idle() && !g.retained }
+func (g *Group) Empty() bool { return g.Idle() && !g.existsWhenEmpty }
 
 // Parked returns how many calls wait for a response.
-func (g *Group) Parked() int { return len(g.calls) }
+func (g *Group) Parked() int { return len(g.parkedCalls) }
 
 // Next returns a time before which no deadline passes; zero if there is none.
 // It may be early: a Tick then changes nothing but makes Next exact.
 func (g *Group) Next() time.Time {
-	return earliest(g.due, earliest(g.joinDeadline, g.syncDeadline))
+	return earliest(g.nextExpiry, earliest(g.joinDeadline, g.syncDeadline))
 }
 
 // earliest returns the earlier of two times, of which zero means never.
@@ -125,14 +125,14 @@ func earliest(a, b time.Time) time.Time {
 // passed reports whether a deadline is set and not after now.
 func passed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
 
-// lowerDue lowers g.due to a new deadline, if that is earlier.
-func (g *Group) lowerDue(expiry time.Time) { g.due = earliest(g.due, expiry) }
+// scheduleExpiry lowers g.nextExpiry to a new deadline, if that is earlier.
+func (g *Group) scheduleExpiry(expiry time.Time) { g.nextExpiry = earliest(g.nextExpiry, expiry) }
 
 // longestRebalanceTimeout returns the longest rebalance timeout of the members.
 func (g *Group) longestRebalanceTimeout() time.Duration {
 	var d time.Duration
 	for _, m := range g.members {
-		d = max(d, m.rebalance)
+		d = max(d, m.rebalanceTimeout)
 	}
 	return d
 }

@@ -10,8 +10,8 @@ import (
 // member ID (KIP-345). The member continues under a new ID, and keeps its assignment and
 // leadership. A client that still uses the old ID is fenced.
 func (g *Group) replaceStatic(now time.Time, e Join, m *member) {
-	before := g.leader.id
-	g.release(m, coordinator.FencedInstanceID)
+	oldLeaderID := g.leader.id
+	g.failParkedCalls(m, coordinator.FencedInstanceID)
 	g.updateMember(m, func() {
 		g.rename(m, e.NewID)
 		m.copyFrom(g.cfg, e.Request)
@@ -23,7 +23,7 @@ func (g *Group) replaceStatic(now time.Time, e Join, m *member) {
 		// A restart within the session timeout needs no rebalance.
 		g.restartSession(m, now)
 		g.markUnsaved(Changed)
-		g.respondJoin(e.Call, g.replacementResult(m, before, e.Request.CanSkipAssignment))
+		g.respondJoin(e.Call, g.replacementResult(m, oldLeaderID, e.Request.CanSkipAssignment))
 	default:
 		// While completing, the leader may already be assigning partitions to the old ID.
 		g.startRebalance(now, m, memberReplaced)
@@ -35,12 +35,12 @@ func (g *Group) replaceStatic(now time.Time, e Join, m *member) {
 // must not compute a new assignment, because no member would fetch it. From v9 on,
 // SkipAssignment tells it so (KIP-814). Older versions get the previous leader ID, so the
 // client does not know that it is the leader.
-func (g *Group) replacementResult(m *member, before string, canSkip bool) coordinator.JoinResult {
+func (g *Group) replacementResult(m *member, oldLeaderID string, canSkip bool) coordinator.JoinResult {
 	r := g.joinResult(m)
 	if canSkip {
 		r.SkipAssignment = m == g.leader
 		return r
 	}
-	r.LeaderID, r.Members = before, nil
+	r.LeaderID, r.Members = oldLeaderID, nil
 	return r
 }

@@ -12,7 +12,7 @@ import (
 // theirs. The checks, in order:
 //
 //	group id empty                                INVALID_GROUP_ID
-//	the membership check; absent group            UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID
+//	unknown group or member; wrong instance id    UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID
 //	another generation                            ILLEGAL_GENERATION
 //	another protocol type or name (KIP-559)       INCONSISTENT_GROUP_PROTOCOL
 //	an assignment over max_member_bytes           INVALID_REQUEST
@@ -28,7 +28,7 @@ func (e Sync) apply(g *Group, now time.Time) {
 		return
 	}
 	g.tick(now)
-	m, code := g.member(r.MemberID, r.InstanceID)
+	m, code := g.checkMember(r.MemberID, r.InstanceID)
 	switch {
 	case code != coordinator.None:
 		refuse(code)
@@ -45,7 +45,7 @@ func (e Sync) apply(g *Group, now time.Time) {
 		g.acceptAssignments(now, e)
 	case g.phase == completing:
 		m.synced = true
-		g.parkSync(m, e.Call)
+		g.parkSync(m, e.Call) // waits for the leader's assignments
 	default:
 		m.synced = true
 		g.restartSession(m, now)
@@ -73,7 +73,7 @@ func (g *Group) acceptAssignments(now time.Time, e Sync) {
 		g.respondSync(e.Call, coordinator.SyncResult{Code: coordinator.InvalidRequest})
 		return
 	}
-	if size > 0 && size > e.Room.Bytes {
+	if size > 0 && size > e.Room.Bytes { // Room is the capacity reserved for this request
 		g.respondSync(e.Call, coordinator.SyncResult{Code: coordinator.CoordinatorNotAvailable})
 		return
 	}
@@ -81,7 +81,7 @@ func (g *Group) acceptAssignments(now time.Time, e Sync) {
 	g.markUnsaved(Generation)
 	g.leader.synced = true
 	for _, m := range g.members {
-		g.assign(m, bytes.Clone(data[m.id]))
+		g.setAssignment(m, bytes.Clone(data[m.id]))
 		g.restartSession(m, now)
 		g.releaseSyncs(m, g.syncResult(m))
 	}

@@ -6,23 +6,23 @@ import (
 )
 
 // tick applies the timeouts that have passed: first those of pending IDs and members, then the
-// join and sync deadlines. It runs before every event and, while calls are parked, at every
-// deadline. Unless the host has a timer for it, a group without requests or parked calls is
-// not ticked: its members may all be dead, and it stays listed until a request names it.
+// join and sync deadlines. It runs before every request and, while a JoinGroup or SyncGroup
+// waits, at every deadline. Otherwise it runs only if the coordinator keeps a timer for the group.
+// Without one, the members may all be dead, and the group stays listed until a request names it.
 //
 // Clients cannot observe this laziness. A heartbeat that arrives after the session has expired
 // finds no member, whether or not a tick ran in between.
 func (g *Group) tick(now time.Time) {
-	if passed(g.due, now) {
+	if passed(g.nextExpiry, now) {
 		g.expire(now)
 	}
-	g.advance(now)
+	g.advancePhase(now)
 }
 
 // AllExpired reports whether every member's session has run out. In a group without members, that
 // applies to its pending member IDs. It changes nothing.
 func (g *Group) AllExpired(now time.Time) bool {
-	for _, expiry := range g.pending {
+	for _, expiry := range g.pendingIDs {
 		if len(g.members) == 0 && !passed(expiry, now) {
 			return false
 		}
@@ -30,10 +30,10 @@ func (g *Group) AllExpired(now time.Time) bool {
 	return !slices.ContainsFunc(g.members, func(m *member) bool { return !m.expired(now) })
 }
 
-// expire removes expired pending IDs and members, and recomputes g.due. A join phase in
+// expire removes expired pending IDs and members, and recomputes g.nextExpiry. A join phase in
 // progress continues without them. In any other phase, losing a member starts a rebalance.
 func (g *Group) expire(now time.Time) {
-	for id, expiry := range g.pending {
+	for id, expiry := range g.pendingIDs {
 		if passed(expiry, now) {
 			g.dropPending(id)
 		}
@@ -42,17 +42,17 @@ func (g *Group) expire(now time.Time) {
 	if removed > 0 && len(g.members) > 0 && g.phase != preparing {
 		g.startRebalance(now, nil, memberExpired)
 	}
-	g.due = time.Time{}
-	for _, expiry := range g.pending {
-		g.lowerDue(expiry)
+	g.nextExpiry = time.Time{}
+	for _, expiry := range g.pendingIDs {
+		g.scheduleExpiry(expiry)
 	}
 	for _, m := range g.members {
-		g.lowerDue(m.expiry())
+		g.scheduleExpiry(m.expiry())
 	}
 }
 
-// Postpone moves every session and rebalance timeout later by d. A host calls it for the time in
-// which it could not receive the members' requests.
+// Postpone moves every session and rebalance timeout later by d. The coordinator calls it for the
+// time in which it could not receive the members' requests.
 func (g *Group) Postpone(d time.Duration) {
 	later := func(deadlines ...*time.Time) {
 		for _, deadline := range deadlines {
@@ -61,11 +61,11 @@ func (g *Group) Postpone(d time.Duration) {
 			}
 		}
 	}
-	later(&g.due, &g.start, &g.joinDeadline, &g.syncDeadline)
+	later(&g.nextExpiry, &g.rebalanceStart, &g.joinDeadline, &g.syncDeadline)
 	for _, m := range g.members {
-		later(&m.deadline, &m.joinBy)
+		later(&m.sessionDeadline, &m.firstJoinDeadline)
 	}
-	for id, expiry := range g.pending {
-		g.pending[id] = expiry.Add(d)
+	for id, expiry := range g.pendingIDs {
+		g.pendingIDs[id] = expiry.Add(d)
 	}
 }

@@ -69,7 +69,8 @@ func (d *Replay) call(ctx context.Context, id string, ev any) []string {
 	case Tick: // a request that names the group and changes nothing
 		d.c.Leave(ctx, id, nil)
 	case Describe:
-		described, err := d.c.Describe(ctx, e.Groups, coordinator.Bill{Limit: 1, Price: func(coordinator.Lengths) int64 { return 0 }})
+		unlimitedSize := coordinator.Bill{Limit: 1, Price: func(coordinator.Lengths) int64 { return 0 }}
+		described, err := d.c.Describe(ctx, e.Groups, unlimitedSize)
 		require.NoError(d.t, err)
 		return DescriptionLines(described)
 	case List:

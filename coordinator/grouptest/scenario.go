@@ -31,8 +31,9 @@ import (
 //
 // An event goes to the group g unless group= says otherwise. Generated member ids are <client
 // or instance>-<n>, n counting per file. A waiting call gets its response at its deadline,
-// because the driver ticks the group as a host must. times= repeats a line, lost disconnects
-// each call immediately, and `run brief` prints only the number of responses of each kind.
+// because the driver applies timeouts when they are due. The field `times=` repeats a line, the
+// field `lost` disconnects each call immediately, and `run brief` prints only the number of
+// responses of each kind.
 
 // Driver runs the events of a scenario. Each response is a line of text.
 type Driver interface {
@@ -200,7 +201,8 @@ func event(verb, name string, a args) any {
 			id, data, _ := strings.Cut(s, ":")
 			r.Assignments = append(r.Assignments, coordinator.Assignment{MemberID: id, Data: []byte(data)})
 		}
-		for i := range a.number("bytes-each", 0) { // give client-1, client-2, ... an assignment whose size is the field bytes
+		// "bytes-each=3 bytes=100" gives the members <client>-1 to <client>-3 100 bytes each.
+		for i := range a.number("bytes-each", 0) {
 			id := fmt.Sprintf("%s-%d", a.text("client", "x"), i+1)
 			r.Assignments = append(r.Assignments, coordinator.Assignment{MemberID: id, Data: make([]byte, a.number("bytes", 0))})
 		}

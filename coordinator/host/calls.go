@@ -9,8 +9,9 @@ import (
 
 // This file has the host's methods for the classic group protocol. Each one locks the group's
 // entry, reserves the capacity that the request may need, and passes the request to the state
-// machine as an event. The result is a pendingCall, which holds either the response or a channel on
-// which to wait for it.
+// machine as an event, together with that capacity (the event's Room). The result is a pendingCall,
+// which holds either the response (an "effect") or a channel on which to wait for it. A call number
+// ties each response to its request.
 
 // Join admits, renews or refuses a member; see [coordinator.Joiner].
 func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.JoinResult {
@@ -24,10 +25,10 @@ func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.
 	// If a capacity limit is reached, remove the expired members of all groups and try once more.
 	t := c.join(join)
 	if t.ready && t.effect.Join.Code == coordinator.CoordinatorNotAvailable {
-		c.sweep()
+		c.sweepExpired()
 		t = c.join(join)
 	}
-	// While it waits, the call keeps only the member ID of the request alive.
+	// Only id is used from here on, so the request's memory can be freed during the wait.
 	if eff, ok := c.wait(ctx, t); ok {
 		return eff.Join
 	}
@@ -40,26 +41,26 @@ func (c *Host) join(join group.Join) pendingCall {
 	r := join.Request
 	var e *entry
 	if r.MemberID != "" {
-		if e = c.lookup(r.Group); e == nil {
+		if e = c.lockGroup(r.Group); e == nil {
 			return c.respondAbsent(r.Group, join)
 		}
-	} else if e = c.create(r.Group); e == nil {
+	} else if e = c.lockOrCreateGroup(r.Group); e == nil {
 		refusal := coordinator.JoinResult{Code: coordinator.CoordinatorNotAvailable}
 		return pendingCall{ready: true, effect: group.Effect{Join: refusal}}
 	}
 	if r.MemberID == "" {
-		c.yieldToClassic(e)
+		c.convertEmptyToClassic(e)
 	}
-	e.cached.Store(nil)
+	e.cached.Store(nil) // a join can change the group's description
 	join.Room = c.totals.reserve(&c.cfg, join.Cost())
-	return c.step(e, join.Room, func(n group.Call) group.Event { join.Call = n; return join })
+	return c.stepAndUnlock(e, join.Room, func(n group.Call) group.Event { join.Call = n; return join })
 }
 
 // Sync submits assignments or waits for one; see [coordinator.Syncer].
 func (c *Host) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.SyncResult {
 	t := c.sync(r)
 	if t.ready && t.effect.Sync.Code == coordinator.CoordinatorNotAvailable {
-		c.sweep()
+		c.sweepExpired()
 		t = c.sync(r)
 	}
 	if eff, ok := c.wait(ctx, t); ok {
@@ -71,22 +72,22 @@ func (c *Host) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.
 // sync makes one attempt at a Sync.
 func (c *Host) sync(r coordinator.SyncRequest) pendingCall {
 	sync := group.Sync{Request: r}
-	e := c.lookup(r.Group)
+	e := c.lockGroup(r.Group)
 	if e == nil {
 		return c.respondAbsent(r.Group, sync)
 	}
 	sync.Room = c.totals.reserve(&c.cfg, sync.Cost())
-	return c.step(e, sync.Room, func(n group.Call) group.Event { sync.Call = n; return sync })
+	return c.stepAndUnlock(e, sync.Room, func(n group.Call) group.Event { sync.Call = n; return sync })
 }
 
 // Heartbeat refreshes a session; see [coordinator.Heartbeater].
 func (c *Host) Heartbeat(ctx context.Context, r coordinator.HeartbeatRequest) coordinator.Code {
-	return c.applyUnparked(ctx, r.Group, func(n group.Call) group.Event { return group.Heartbeat{Call: n, Request: r} }).Code
+	return c.applyImmediate(ctx, r.Group, func(n group.Call) group.Event { return group.Heartbeat{Call: n, Request: r} }).Code
 }
 
 // Leave removes members; see [coordinator.Leaver].
 func (c *Host) Leave(ctx context.Context, id string, identities []coordinator.Identity) (coordinator.Code, []coordinator.Code) {
-	eff := c.applyUnparked(ctx, id, func(n group.Call) group.Event { return group.Leave{Call: n, Identities: identities} })
+	eff := c.applyImmediate(ctx, id, func(n group.Call) group.Event { return group.Leave{Call: n, Identities: identities} })
 	return eff.Code, eff.Codes
 }
 
@@ -96,38 +97,38 @@ func (c *Host) CheckCommit(ctx context.Context, r coordinator.HeartbeatRequest) 
 	if c.persister != nil && r.Generation < 0 {
 		code := c.commitByNonMember(r)
 		if code == coordinator.CoordinatorNotAvailable {
-			c.sweep()
+			c.sweepExpired()
 			code = c.commitByNonMember(r)
 		}
 		return code
 	}
-	return c.applyUnparked(ctx, r.Group, func(n group.Call) group.Event { return group.CheckCommit{Call: n, Request: r} }).Code
+	return c.applyImmediate(ctx, r.Group, func(n group.Call) group.Event { return group.CheckCommit{Call: n, Request: r} }).Code
 }
 
 // commitByNonMember makes one attempt at a commit by a non-member, which may create its group.
 func (c *Host) commitByNonMember(r coordinator.HeartbeatRequest) coordinator.Code {
 	commit := group.CheckCommit{Request: r}
-	if e := c.lookup(r.Group); e != nil {
-		return c.step(e, group.Usage{}, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
+	if e := c.lockGroup(r.Group); e != nil {
+		return c.stepAndUnlock(e, group.Usage{}, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
 	}
 	reserved := c.totals.reserve(&c.cfg, commit.Cost())
 	if reserved.Bytes == 0 {
 		return coordinator.CoordinatorNotAvailable
 	}
-	e := c.create(r.Group)
+	e := c.lockOrCreateGroup(r.Group)
 	if e == nil {
 		c.totals.add(group.Usage{Bytes: -reserved.Bytes})
 		return coordinator.CoordinatorNotAvailable
 	}
-	return c.step(e, reserved, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
+	return c.stepAndUnlock(e, reserved, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
 }
 
-// applyUnparked applies an event that never waits for other members, such as a heartbeat. event
+// applyImmediate applies an event that never waits for other members, such as a heartbeat. event
 // builds it from a call number. The call may still wait for the resulting state to be saved, and
 // returns NotCoordinator if ctx ends first.
-func (c *Host) applyUnparked(ctx context.Context, id string, event func(group.Call) group.Event) group.Effect {
-	if e := c.lookup(id); e != nil {
-		t := c.step(e, group.Usage{}, event)
+func (c *Host) applyImmediate(ctx context.Context, id string, event func(group.Call) group.Event) group.Effect {
+	if e := c.lockGroup(id); e != nil {
+		t := c.stepAndUnlock(e, group.Usage{}, event)
 		if t.ready {
 			return t.effect
 		}
@@ -160,13 +161,13 @@ func (c *Host) wait(ctx context.Context, t pendingCall) (group.Effect, bool) {
 	case <-ctx.Done():
 	}
 	e := t.entry
-	c.acquire(e)
+	c.lockEntry(e)
 	if _, waiting := e.waiting[t.call]; !waiting { // the response raced with the cancellation
 		e.mu.Unlock()
 		return <-t.response, true
 	}
 	delete(e.waiting, t.call)
-	before := e.machine.Mark()
-	c.release(e, before, group.Usage{}, e.machine.Step(c.clock.Now(), group.Disconnect{Call: t.call}))
+	before := e.stats()
+	c.finishAndUnlock(e, before, group.Usage{}, e.machine.Step(c.clock.Now(), group.Disconnect{Call: t.call}))
 	return group.Effect{}, false
 }

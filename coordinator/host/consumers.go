@@ -14,6 +14,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
+// This file serves the consumer group protocol (KIP-848). The host keeps one entry for each group,
+// which holds the group's lock and its state machine.
+
 var _ coordinator.ConsumerGroups = (*Host)(nil)
 
 // WithAssignors adds assignors for consumer groups. One with the name of a built-in
@@ -57,7 +60,7 @@ func (c *Host) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHear
 	h := consumer.Heartbeat{Request: r, SessionTimeout: session}
 	result, saved := c.heartbeat(&h)
 	if result.Code == coordinator.CoordinatorNotAvailable {
-		c.sweep()
+		c.sweepExpired()
 		result, saved = c.heartbeat(&h)
 	}
 	if result.Code != coordinator.None {
@@ -86,7 +89,7 @@ func (c *Host) heartbeat(h *consumer.Heartbeat) (coordinator.ConsumerHeartbeatRe
 	}
 	// Matching a regular expression against all topics is slow, so the group is unlocked meanwhile.
 	if pattern := g.PatternToMatch(c.clock.Now(), r); pattern != "" && pattern != h.Pattern && r.Match != nil {
-		c.release(e, e.machine.Mark(), group.Usage{}, nil)
+		c.unlockUnchanged(e)
 		matched, err := r.Match(pattern)
 		if err != nil {
 			return consumer.InvalidPattern(pattern, err).ConsumerHeartbeatResult, nil
@@ -96,39 +99,41 @@ func (c *Host) heartbeat(h *consumer.Heartbeat) (coordinator.ConsumerHeartbeatRe
 			return refusal, nil
 		}
 	}
-	before := e.machine.Mark()
+	before := e.stats()
 	response, effects := g.Heartbeat(c.clock.Now(), *h)
 	defer e.mu.Unlock()
+	// Update the totals, and queue a save if the group has changed.
 	c.afterStep(e, before, group.Usage{}, effects)
-	if !response.Unsaved {
+	if !response.Unsaved { // the response depends on no unsaved change
 		return response.ConsumerHeartbeatResult, nil
 	}
 	return response.ConsumerHeartbeatResult, e.saves.await()
 }
 
-// lockForHeartbeat returns the locked entry of the request's group and its machine, or
-// nil and the response. Only a member that joins creates a group.
+// lockForHeartbeat returns the locked entry of the request's group and its state machine, or
+// nil and an error response. Only a member that joins creates a group.
 func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group, coordinator.ConsumerHeartbeatResult) {
 	id, joins := h.Request.Group, h.Request.Epoch == coordinator.JoinEpoch
-	e := c.lookup(id)
+	e := c.lockGroup(id)
 	if e == nil && !joins {
 		response, _ := c.newMachine(id).Heartbeat(c.clock.Now(), *h)
 		return nil, nil, response.ConsumerHeartbeatResult
 	} else if e == nil {
-		if e = c.create(id); e == nil {
+		if e = c.lockOrCreateGroup(id); e == nil {
 			return nil, nil, consumerRefusal(machine.Refuse(coordinator.CoordinatorNotAvailable, tooManyGroups))
 		}
 	}
-	c.expire(e)
+	c.tickShareOrStreams(e)
 	g, ok := e.machine.(*consumer.Group)
 	if !ok {
-		c.release(e, e.machine.Mark(), group.Usage{}, nil)
+		c.unlockUnchanged(e)
 		return nil, nil, consumerRefusal(machine.WrongType(id, coordinator.TypeConsumer))
 	}
 	return e, g, coordinator.ConsumerHeartbeatResult{}
 }
 
-// DescribeConsumers implements [coordinator.ConsumerGroups].
+// DescribeConsumers implements [coordinator.ConsumerGroups]. b limits the size of the response,
+// and b.Price computes the size of one group from the lengths of its fields.
 func (c *Host) DescribeConsumers(ctx context.Context, ids []string, b coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
 	sizeOf := func(e *entry) int64 {
 		if g, ok := e.machine.(*consumer.Group); ok {
@@ -142,16 +147,16 @@ func (c *Host) DescribeConsumers(ctx context.Context, ids []string, b coordinato
 		}
 		return coordinator.ConsumerDescription{Group: e.id, Type: typeOf(e.machine), State: coordinator.Dead}
 	}
-	return describe(ctx, c, ids, b.Limit, b.Reserve, lockedLayout[coordinator.ConsumerDescription]{c, sizeOf, describeOne})
+	return describe(ctx, c, ids, b.Limit, b.Reserve, lockingDescriber[coordinator.ConsumerDescription]{c, sizeOf, describeOne})
 }
 
 // CheckFetch implements [coordinator.ConsumerGroups].
 func (c *Host) CheckFetch(_ context.Context, id, memberID string, epoch int32) coordinator.Code {
-	e := c.lookup(id)
+	e := c.lockGroup(id)
 	if e == nil {
 		return coordinator.None
 	}
-	c.expire(e)
-	defer c.release(e, e.machine.Mark(), group.Usage{}, nil)
+	c.tickShareOrStreams(e)
+	defer c.unlockUnchanged(e)
 	return e.machine.CheckFetch(memberID, epoch)
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/consumer"
 )
 
-// Describe describes groups; see [coordinator.Describer].
+// Describe describes groups; see [coordinator.Describer]. b limits the size of the response, and
+// b.Price computes the size of one group from the lengths of its fields.
 func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
 	sizeOf := func(e *entry) int64 {
 		if g, ok := e.machine.(*consumer.Group); ok {
@@ -17,8 +18,8 @@ func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) (
 		}
 		return b.Price(coordinator.Lengths{Group: e.id, State: coordinator.Dead, Type: typeOf(e.machine)})
 	}
-	return describe(ctx, c, ids, b.Limit, b.Reserve, &cachedLayout{
-		locked: lockedLayout[coordinator.Description]{c, sizeOf, describeAndCache}, sizeOf: b.Price, now: c.clock.Now(),
+	return describe(ctx, c, ids, b.Limit, b.Reserve, &cachingDescriber{
+		locked: lockingDescriber[coordinator.Description]{c, sizeOf, describeAndCache}, sizeOf: b.Price, now: c.clock.Now(),
 	})
 }
 
@@ -27,7 +28,7 @@ func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) (
 // CPU cache misses. It is immutable, and shares its strings and bytes with the members.
 //
 // An entry drops it at every Join, which may replace a static member, and whenever the group's
-// Mark changes. Nothing else changes the description of a stable group.
+// size, state or rebalance count changes. Nothing else changes the description of a stable group.
 type cachedDescription struct {
 	until       time.Time // no deadline of the group passes earlier
 	lengths     coordinator.Lengths
@@ -56,17 +57,17 @@ func describeAndCache(e *entry) coordinator.Description {
 	return cached.clone()
 }
 
-// cachedLayout implements [layout] for DescribeGroups. It uses a group's cachedDescription if that
-// is still valid, and otherwise locks and reads the group. Sizes are in bytes.
-type cachedLayout struct {
-	locked lockedLayout[coordinator.Description]
+// cachingDescriber implements [describer] for DescribeGroups. It uses a group's cachedDescription
+// if that is still valid, and otherwise locks and reads the group. Sizes are in bytes.
+type cachingDescriber struct {
+	locked lockingDescriber[coordinator.Description]
 	sizeOf func(coordinator.Lengths) int64
 	now    time.Time // when the call began
 }
 
 // current returns the entry's cached description if no timeout can have changed the group since,
 // and otherwise nil. e may be nil.
-func (f *cachedLayout) current(e *entry) *cachedDescription {
+func (f *cachingDescriber) current(e *entry) *cachedDescription {
 	if e != nil {
 		if cached := e.cached.Load(); cached != nil && f.now.Before(cached.until) {
 			return cached
@@ -75,14 +76,14 @@ func (f *cachedLayout) current(e *entry) *cachedDescription {
 	return nil
 }
 
-func (f *cachedLayout) size(id string, e *entry) int64 {
+func (f *cachingDescriber) size(id string, e *entry) int64 {
 	if cached := f.current(e); cached != nil {
 		return f.sizeOf(cached.lengths)
 	}
 	return f.locked.size(id, e)
 }
 
-func (f *cachedLayout) copyWithin(id string, e *entry, limit int64) (d coordinator.Description, size int64) {
+func (f *cachingDescriber) copyWithin(id string, e *entry, limit int64) (d coordinator.Description, size int64) {
 	cached := f.current(e)
 	if cached == nil {
 		return f.locked.copyWithin(id, e, limit)

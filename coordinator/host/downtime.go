@@ -12,8 +12,8 @@ func WithDowntime(d Downtime) Option { return func(h *Host) { h.downtime = d } }
 
 func noDowntime() time.Duration { return 0 }
 
-// acquire locks an entry, and postpones its timeouts by the downtime since it was last locked.
-func (c *Host) acquire(e *entry) {
+// lockEntry locks an entry, and postpones its timeouts by the downtime since it was last locked.
+func (c *Host) lockEntry(e *entry) {
 	e.mu.Lock()
 	if total := c.downtime(); total > e.downtime {
 		e.machine.Postpone(total - e.downtime)

@@ -32,21 +32,25 @@ type entry struct {
 	downtime time.Duration
 }
 
-// lookup returns the entry of a group, locked, or nil.
-func (c *Host) lookup(id string) *entry {
+// stats returns the size, state and rebalance count of a locked entry's group. The host updates its
+// totals by comparing the values from before and after a step.
+func (e *entry) stats() group.Mark { return e.machine.Mark() }
+
+// lockGroup returns the entry of a group, locked, or nil.
+func (c *Host) lockGroup(id string) *entry {
 	for {
 		c.mu.RLock()
 		e := c.groups[id]
 		c.mu.RUnlock()
-		if e == nil || c.lock(e) {
+		if e == nil || c.lockUnlessRemoved(e) {
 			return e
 		}
 	}
 }
 
-// lock locks an entry, unless it has been removed.
-func (c *Host) lock(e *entry) bool {
-	c.acquire(e)
+// lockUnlessRemoved locks an entry, unless it has been removed.
+func (c *Host) lockUnlessRemoved(e *entry) bool {
+	c.lockEntry(e)
 	if e.removed {
 		e.mu.Unlock()
 		return false
@@ -57,17 +61,17 @@ func (c *Host) lock(e *entry) bool {
 // relock locks an entry from an earlier lookup. If e is nil or has been deleted, it looks the
 // group up again.
 func (c *Host) relock(id string, e *entry) *entry {
-	if e != nil && c.lock(e) {
+	if e != nil && c.lockUnlessRemoved(e) {
 		return e
 	}
-	return c.lookup(id)
+	return c.lockGroup(id)
 }
 
-// create returns a group's locked entry, and creates it if necessary. It returns nil if that
+// lockOrCreateGroup returns a group's locked entry, and creates it if necessary. It returns nil if that
 // would exceed groups.max_groups.
-func (c *Host) create(id string) *entry {
+func (c *Host) lockOrCreateGroup(id string) *entry {
 	for {
-		if e := c.lookup(id); e != nil {
+		if e := c.lockGroup(id); e != nil {
 			return e
 		}
 		e := &entry{id: id, machine: c.newMachine(id), downtime: c.downtime()}
@@ -91,15 +95,19 @@ func (c *Host) create(id string) *entry {
 	}
 }
 
-// release calls [Host.afterStep] for a locked entry, and then unlocks it.
-func (c *Host) release(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
+// finishAndUnlock calls [Host.afterStep] for a locked entry, and then unlocks it.
+func (c *Host) finishAndUnlock(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
 	defer e.mu.Unlock()
 	c.afterStep(e, before, reserved, effects)
 }
 
+// unlockUnchanged is [Host.finishAndUnlock] for a caller that has not changed the group.
+func (c *Host) unlockUnchanged(e *entry) { c.finishAndUnlock(e, e.stats(), group.Usage{}, nil) }
+
 // afterStep does the host's work after the state machine of a locked entry has handled an event.
-// before is the group's summary from before the event, reserved is the capacity that was reserved
+// before is the group's stats from before the event, reserved is the capacity that was reserved
 // for it, and effects are its responses.
+//
 // It updates the totals with the group's actual growth, queues a save if one is needed,
 // delivers the responses, deletes the group if it is empty, and sets the timer for the next
 // deadline. Each call waits on its own channel, so only the calls that get a response are woken.
@@ -108,7 +116,7 @@ func (c *Host) afterStep(e *entry, before group.Mark, reserved group.Usage, effe
 	for _, eff := range c.queueSaveIfNeeded(e, effects) {
 		e.respond(eff)
 	}
-	if len(e.waiting) == 0 && e.machine.Idle() {
+	if len(e.waiting) == 0 && e.machine.Idle() { // no members
 		e.waiting = nil // free the map, because there may be many empty groups
 	}
 	if e.machine.Empty() && !e.removed && e.saves == nil {
@@ -117,14 +125,14 @@ func (c *Host) afterStep(e *entry, before group.Mark, reserved group.Usage, effe
 	c.setTimer(e)
 }
 
-// updateTotals adds a step of a locked entry to the totals. If a group of any type has become
-// Empty, its machine is replaced by an empty classic group.
+// updateTotals adds a step of a locked entry to the totals. If a group of any type has ceased to
+// exist, its state machine is replaced by that of an empty classic group.
 func (c *Host) updateTotals(e *entry, before group.Mark, reserved group.Usage) {
-	reserved = machine.Plus(reserved, e.machine.Reserved())
+	reserved = machine.AddUsage(reserved, e.machine.Reserved())
 	if e.machine.Empty() && classicOf(e.machine) == nil {
 		before = e.replace(c.newMachine(e.id), before)
 	}
-	if after := e.machine.Mark(); after != before || reserved != (group.Usage{}) {
+	if after := e.stats(); after != before || reserved != (group.Usage{}) {
 		e.cached.Store(nil)
 		c.totals.commitReservation(reserved, before, after)
 		if after.State != before.State || after.ProtocolType != before.ProtocolType || after.Type != before.Type {
@@ -180,19 +188,19 @@ func (c *Host) needsTimer(e *entry) bool {
 
 // onTimer ticks a group whose deadline has come.
 func (c *Host) onTimer(e *entry) {
-	c.acquire(e)
+	c.lockEntry(e)
 	if !c.needsTimer(e) {
 		e.mu.Unlock()
 		return
 	}
 	e.wakeAt = time.Time{} // this timer has fired
-	c.tick(e)
+	c.tickAndUnlock(e)
 }
 
-// tick ticks a locked entry and unlocks it.
-func (c *Host) tick(e *entry) {
-	before := e.machine.Mark()
-	c.release(e, before, group.Usage{}, e.machine.Tick(c.clock.Now()))
+// tickAndUnlock ticks a locked entry and unlocks it.
+func (c *Host) tickAndUnlock(e *entry) {
+	before := e.stats()
+	c.finishAndUnlock(e, before, group.Usage{}, e.machine.Tick(c.clock.Now()))
 }
 
 // pendingCall is the handle for a call. It holds either the response, or the channel on which that
@@ -206,14 +214,14 @@ type pendingCall struct {
 	response <-chan group.Effect
 }
 
-// step applies an event with a new call number to a locked entry, and unlocks it. The result has
-// the response if that is ready. Otherwise the response arrives once the group has produced it and
-// the state that it reveals is saved.
-func (c *Host) step(e *entry, reserved group.Usage, event func(group.Call) group.Event) pendingCall {
-	c.expire(e)
+// stepAndUnlock applies an event with a new call number to a locked entry, and unlocks it. The
+// result has the response if that is ready. Otherwise the response arrives once the group has
+// produced it and the state that it reveals is saved.
+func (c *Host) stepAndUnlock(e *entry, reserved group.Usage, event func(group.Call) group.Event) pendingCall {
+	c.tickShareOrStreams(e)
 	e.lastCall++
 	t := pendingCall{entry: e, call: e.lastCall}
-	before := e.machine.Mark()
+	before := e.stats()
 	effects := e.machine.Step(c.clock.Now(), event(t.call))
 	for _, eff := range effects {
 		if eff.Call == t.call && !c.mustAwaitSave(e, eff) {
@@ -227,6 +235,6 @@ func (c *Host) step(e *entry, reserved group.Usage, event func(group.Call) group
 		}
 		e.waiting[t.call], t.response = ch, ch
 	}
-	c.release(e, before, reserved, effects)
+	c.finishAndUnlock(e, before, reserved, effects)
 	return t
 }

@@ -1,5 +1,5 @@
 // Package host runs the group state machines for the built-in coordinators. Around each
-// group's [machine.Machine] it adds locking, a clock, parked calls, limits across all groups
+// group's [machine.Machine] it adds locking, a clock, waiting calls, limits across all groups
 // and, for persistent groups, saving. A [Host] is a [coordinator.Coordinator]; packages memory
 // and durable configure one each.
 //
@@ -13,15 +13,15 @@
 // # Waiting
 //
 // A Join or Sync that has to wait holds no lock, and blocks on its own channel. While one
-// waits, a timer ticks its group at every deadline. Unless groups are persistent (see [Kept]),
-// a group without requests or waiting calls uses no CPU time.
+// waits, a timer applies its group's timeouts at every deadline. Unless groups are persistent (see
+// [Kept]), a group without requests or waiting calls uses no CPU time.
 //
 // # Limits
 //
 // The total numbers of groups, members and bytes are atomic counters. The most that a request
 // can add is reserved before the group sees it, so the limits hold exactly, however many
-// groups grow at once. Before a request fails with COORDINATOR_NOT_AVAILABLE, all groups are
-// ticked to free capacity, at most once a second, and the request is retried.
+// groups grow at once. Before a request fails with COORDINATOR_NOT_AVAILABLE, the expired
+// members of all groups are removed (a "sweep"), at most once a second, and the request is retried.
 package host
 
 import (
@@ -49,7 +49,7 @@ type Host struct {
 	sweeps    singleflight.Group
 	swept     time.Time // when the last sweep ran
 
-	listings listings
+	listings listings // caches the result of List
 
 	mu         sync.RWMutex
 	groups     map[string]*entry
@@ -91,7 +91,7 @@ func New(cfg coordinator.Config, opts ...Option) *Host {
 	for _, opt := range opts {
 		opt(c)
 	}
-	c.env.Keep = c.persister != nil
+	c.env.Keep = c.persister != nil // whether groups are persistent
 	return c
 }
 

@@ -18,6 +18,7 @@ type Save func(ctx context.Context, group string, state []byte) error
 // [group.NewKept], and their state is saved. From [Host.Run] on, each has a timer that applies
 // its timeouts. Client identities are retained as the configuration says; package durable
 // turns that on by default.
+//
 // # Saves
 //
 // A goroutine saves the changes of a step, which is the handling of one request or timeout. The
@@ -76,6 +77,7 @@ func (c *Host) Restore(id string, state []byte) error {
 	if err != nil {
 		g, _ = c.restore(id, nil)
 	}
+	// Add the group to the totals, as a change from a group that does not exist.
 	before := group.Mark{State: coordinator.Dead, Rebalances: g.Mark().Rebalances}
 	c.totals.commitReservation(group.Usage{}, before, g.Mark())
 	c.mu.Lock()
@@ -91,8 +93,9 @@ func (c *Host) Reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, e := range c.groups {
-		dead := group.Mark{State: coordinator.Dead, Rebalances: e.machine.Mark().Rebalances}
-		c.totals.commitReservation(group.Usage{}, e.machine.Mark(), dead)
+		// Subtract the group from the totals, as a change to a group that does not exist.
+		dead := group.Mark{State: coordinator.Dead, Rebalances: e.stats().Rebalances}
+		c.totals.commitReservation(group.Usage{}, e.stats(), dead)
 	}
 	clear(c.groups)
 	c.recordMapChange()
@@ -106,7 +109,7 @@ func (c *Host) Run() { c.setRunning(true) }
 func (c *Host) setRunning(running bool) {
 	c.persister.running.Store(running)
 	for _, e := range c.entries() {
-		c.acquire(e)
+		c.lockEntry(e)
 		c.setTimer(e)
 		e.mu.Unlock()
 	}

@@ -84,7 +84,7 @@ func (c *Host) list() []coordinator.Listing {
 	entries := c.sorted()
 	all := make([]coordinator.Listing, 0, len(entries))
 	for _, e := range entries {
-		c.acquire(e)
+		c.lockEntry(e)
 		listing, gone := e.machine.List(), e.removed
 		e.mu.Unlock()
 		if !gone && listing.State != coordinator.Dead {

@@ -12,9 +12,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// A layout measures and copies groups for one of the describe APIs. D is that API's description of
+// A describer measures and copies groups for one of the describe APIs. D is that API's description of
 // a group. Sizes are in bytes.
-type layout[D any] interface {
+type describer[D any] interface {
 	// size applies the group's timeouts and returns the size of its description. e is its
 	// entry, unlocked, or nil.
 	size(id string, e *entry) int64
@@ -27,7 +27,7 @@ type layout[D any] interface {
 // applies timeouts and adds up the sizes. The second copies the groups, if the total fits. No
 // lock is held in between, so the second pass measures them again.
 func describe[D any](
-	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error, f layout[D],
+	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error, f describer[D],
 ) ([]D, error) {
 	ids = lists.Distinct(ids)
 	var sum int64
@@ -54,24 +54,24 @@ func describe[D any](
 	return out, nil
 }
 
-// lockedLayout implements [layout] by locking each group while it calls sizeOf or copyOf. A group
-// that does not exist is represented by a temporary empty one.
-type lockedLayout[D any] struct {
+// lockingDescriber implements [describer] by locking each group while it calls sizeOf or copyOf. A
+// group that does not exist is represented by a temporary empty one.
+type lockingDescriber[D any] struct {
 	host   *Host
 	sizeOf func(*entry) int64
 	copyOf func(*entry) D
 }
 
-func (f lockedLayout[D]) size(id string, e *entry) int64 {
+func (f lockingDescriber[D]) size(id string, e *entry) int64 {
 	if e = f.host.relock(id, e); e == nil {
 		return f.sizeOf(&entry{id: id, machine: f.host.newMachine(id)})
 	}
-	before := e.machine.Mark()
-	defer f.host.release(e, before, group.Usage{}, e.machine.Tick(f.host.clock.Now()))
+	before := e.stats()
+	defer f.host.finishAndUnlock(e, before, group.Usage{}, e.machine.Tick(f.host.clock.Now()))
 	return f.sizeOf(e)
 }
 
-func (f lockedLayout[D]) copyWithin(id string, e *entry, limit int64) (d D, size int64) {
+func (f lockingDescriber[D]) copyWithin(id string, e *entry, limit int64) (d D, size int64) {
 	if e = f.host.relock(id, e); e == nil {
 		e = &entry{id: id, machine: f.host.newMachine(id)}
 	} else {
@@ -108,13 +108,13 @@ func (c *Host) entries() []*entry {
 }
 
 // sweepPause is the minimum interval between sweeps. Sessions last for seconds, so expiry can
-// wait that long, and a flood of joins at the capacity limit does not tick every group once
+// wait that long, and a flood of joins at the capacity limit does not visit every group once
 // per join.
 const sweepPause = time.Second
 
-// sweep ticks all groups to free the capacity of expired members, unless a sweep ran within
-// sweepPause. Concurrent requests share one sweep.
-func (c *Host) sweep() {
+// sweepExpired removes the expired members of all groups to free their capacity, unless a sweep ran
+// within sweepPause. Concurrent requests share one sweep.
+func (c *Host) sweepExpired() {
 	_, _, _ = c.sweeps.Do("", func() (any, error) {
 		// singleflight runs one of these at a time, which guards c.swept.
 		now := c.clock.Now()
@@ -123,8 +123,8 @@ func (c *Host) sweep() {
 		}
 		c.swept = now
 		for _, e := range c.entries() {
-			if c.lock(e) {
-				c.tick(e)
+			if c.lockUnlessRemoved(e) {
+				c.tickAndUnlock(e)
 			}
 		}
 		return nil, nil
@@ -133,7 +133,7 @@ func (c *Host) sweep() {
 
 // History returns the group's last rebalances; see [coordinator.Historian].
 func (c *Host) History(_ context.Context, id string) []coordinator.Rebalance {
-	e := c.lookup(id)
+	e := c.lockGroup(id)
 	if e == nil {
 		return nil
 	}
@@ -149,14 +149,14 @@ func (c *Host) SubscribedTopics(_ context.Context, id string) (topics []string) 
 
 // CountMembers implements [coordinator.MemberCounter]. It includes pending member IDs.
 func (c *Host) CountMembers(id string) int {
-	e := c.lookup(id)
+	e := c.lockGroup(id)
 	if e == nil {
 		return 0
 	}
-	c.expire(e)
-	mark := e.machine.Mark()
-	c.release(e, mark, group.Usage{}, nil)
-	return mark.Usage.Members
+	c.tickShareOrStreams(e)
+	members := e.stats().Usage.Members
+	c.unlockUnchanged(e)
+	return members
 }
 
 // Count returns totals for all groups; see [coordinator.Counter].
@@ -166,10 +166,10 @@ func (c *Host) Count() coordinator.Counts { return c.totals.count() }
 func (c *Host) FindAbandoned() map[string]coordinator.Abandoned {
 	found, now := map[string]coordinator.Abandoned{}, c.clock.Now()
 	for _, e := range c.entries() {
-		c.acquire(e)
+		c.lockEntry(e)
 		if !e.removed && !e.machine.Idle() && e.machine.AllExpired(now) {
-			mark := e.machine.Mark()
-			found[e.id] = coordinator.Abandoned{State: mark.State, Members: mark.Usage.Members}
+			stats := e.stats()
+			found[e.id] = coordinator.Abandoned{State: stats.State, Members: stats.Usage.Members}
 		}
 		e.mu.Unlock()
 	}
@@ -215,7 +215,7 @@ type Summary interface {
 // InspectGroup calls fn for a group, under its lock, if it exists. fn must not
 // change the group.
 func (c *Host) InspectGroup(id string, fn func(Summary)) {
-	if e := c.lookup(id); e != nil {
+	if e := c.lockGroup(id); e != nil {
 		defer e.mu.Unlock()
 		fn(e.machine)
 	}

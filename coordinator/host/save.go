@@ -12,8 +12,8 @@ import (
 
 // This file saves persistent groups. A group with unsaved changes has one goroutine, which writes
 // one state at a time. A response that depends on a change is held until that write has finished.
-// A "step" is the handling of one request or timeout by the group's state machine. See [Kept] for
-// the guarantees.
+// A "step" is the handling of one request or timeout by the group's state machine, and an "effect"
+// is a response. An "idle" group has no members. See [Kept] for the guarantees.
 
 // saveQueue is the save queue of one entry. The entry's lock guards it.
 type saveQueue struct {
@@ -82,8 +82,9 @@ func (c *Host) mustAwaitSave(e *entry, eff group.Effect) bool {
 	if c.persister == nil {
 		return false
 	}
-	dirty := e.machine.Spoiled()
-	return dirty && len(eff.Codes) > 0 || (dirty || e.saves.last() != nil) && revealsGeneration(eff)
+	dirty := e.machine.Spoiled() // the group has a change for which no save is queued yet
+	isLeave := len(eff.Codes) > 0
+	return dirty && isLeave || (dirty || e.saves.last() != nil) && revealsGeneration(eff)
 }
 
 // queueSaveIfNeeded queues a save for a step of a locked entry, if one is needed. It returns the
@@ -142,11 +143,11 @@ func (c *Host) enqueue(e *entry, state []byte, unsaved group.Unsaved) *save {
 // runSaves runs an entry's saves until its queue is empty.
 func (c *Host) runSaves(e *entry) {
 	for {
-		c.acquire(e)
+		c.lockEntry(e)
 		s := e.saves.next
 		if s == nil {
 			e.saves = nil
-			c.release(e, e.machine.Mark(), group.Usage{}, nil)
+			c.unlockUnchanged(e)
 			return
 		}
 		e.saves.inFlight, e.saves.next = s, nil
@@ -156,7 +157,7 @@ func (c *Host) runSaves(e *entry) {
 		e.stored = true // even a failed save may reach the store
 		e.mu.Unlock()
 		err := c.persister.save(c.persister.ctx, e.id, s.state)
-		c.acquire(e)
+		c.lockEntry(e)
 		e.saves.inFlight = nil
 		for _, done := range s.heartbeats {
 			done <- err == nil
@@ -183,7 +184,7 @@ func (c *Host) runSaves(e *entry) {
 // onSaved handles a successful save. It sends the responses that waited for it and, if the save was a
 // deletion, removes the group. The entry must be locked, and onSaved unlocks it.
 func (c *Host) onSaved(e *entry, s *save) {
-	before := e.machine.Mark()
+	before := e.stats()
 	code := coordinator.NonEmptyGroup
 	if s.machine != nil {
 		s.machine.MarkSaved(s.revision)
@@ -192,7 +193,7 @@ func (c *Host) onSaved(e *entry, s *save) {
 		e.stored = false
 		switch {
 		case e.saves.next != nil && (e.saves.next.state != nil || e.saves.next.deferred): // a newer state is queued, so the group still exists
-		case e.machine.Idle():
+		case e.machine.Idle(): // still no members, so the deletion is complete
 			e.machine.Forget()
 			code = coordinator.None
 		default: // a member joined during the deletion; save again so that the generation cannot go back
@@ -202,7 +203,7 @@ func (c *Host) onSaved(e *entry, s *save) {
 	for _, eff := range s.held {
 		e.respond(eff)
 	}
-	c.release(e, before, group.Usage{}, nil)
+	c.finishAndUnlock(e, before, group.Usage{}, nil)
 	// Respond only after the release, so that a caller that lists groups next does not see this one.
 	for _, ch := range s.removals {
 		ch <- code // never blocks: the channel is buffered
@@ -218,7 +219,7 @@ func (c *Host) onSaveFailed(e *entry, s *save) (retry *saveQueue) {
 	for _, eff := range failResponses(s.held) {
 		e.respond(eff)
 	}
-	before := e.machine.Mark()
+	before := e.stats()
 	var effects []group.Effect
 	if s.unsaved == group.Generation {
 		effects = e.machine.Step(c.clock.Now(), group.SaveFailed{Generation: s.generation})
@@ -236,7 +237,7 @@ func (c *Host) onSaveFailed(e *entry, s *save) (retry *saveQueue) {
 		e.saves.next = &save{state: e.machine.Snapshot(), unsaved: group.Changed, generation: e.machine.Generation()}
 		retry = e.saves
 	}
-	c.release(e, before, group.Usage{}, effects)
+	c.finishAndUnlock(e, before, group.Usage{}, effects)
 	return retry
 }
 
@@ -290,12 +291,12 @@ func (c *Host) RemoveWhen(ctx context.Context, id string, shouldRemove func(*con
 // RemoveGroup is a conditional [Host.Remove]. It calls shouldRemove under the group's lock,
 // and returns NonEmptyGroup without removing the group if the result is false.
 func (c *Host) RemoveGroup(ctx context.Context, id string, shouldRemove func(Summary) bool) coordinator.Code {
-	e := c.lookup(id)
+	e := c.lockGroup(id)
 	if e == nil {
 		return coordinator.GroupIDNotFound
 	}
-	c.tick(e)
-	if e = c.lookup(id); e == nil {
+	c.tickAndUnlock(e)
+	if e = c.lockGroup(id); e == nil {
 		return coordinator.GroupIDNotFound
 	}
 	switch {
@@ -306,9 +307,9 @@ func (c *Host) RemoveGroup(ctx context.Context, id string, shouldRemove func(Sum
 		e.mu.Unlock()
 		return coordinator.NonEmptyGroup
 	case !e.stored && e.saves == nil:
-		before := e.machine.Mark()
+		before := e.stats()
 		e.machine.Forget()
-		c.release(e, before, group.Usage{}, nil)
+		c.finishAndUnlock(e, before, group.Usage{}, nil)
 		return coordinator.None
 	}
 	s := c.enqueue(e, nil, group.Changed)

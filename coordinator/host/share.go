@@ -27,6 +27,7 @@ var shareType = groupType{
 
 // ShareHeartbeat implements [coordinator.ShareGroups].
 func (c *Host) ShareHeartbeat(ctx context.Context, r coordinator.ShareHeartbeatRequest) coordinator.ShareHeartbeatResult {
+	// groupconfig.Of returns the configs set on the group, and In reads one of them or its default.
 	session, interval := c.timeouts(r.Group, groupconfig.ShareTimeouts)
 	h := share.Heartbeat{
 		Request: r, SessionTimeout: session, AssignmentInterval: groupconfig.ShareAssignmentInterval.In(groupconfig.Of(c.settings, r.Group)),
@@ -69,16 +70,17 @@ func (c *Host) CheckShareGroupEmpty(ctx context.Context, id string, create bool)
 	}
 	outcome := heartbeatAs(ctx, c, shareType, id, epoch, func(g *share.Group, now time.Time) machine.Outcome {
 		switch {
-		case !g.Idle():
+		case !g.Idle(): // the group has members
 			return machine.Outcome{Code: coordinator.NonEmptyGroup}
 		case !g.EmptySince().IsZero(): // the group exists and is empty
 			return machine.Outcome{}
 		}
-		if code := g.Fits(group.Usage{}); code != coordinator.None {
+		// The group is new. Reserve the memory of a group without members.
+		if code := g.ReserveGrowth(group.Usage{}); code != coordinator.None {
 			return g.RefuseGrowth(code)
 		}
 		g.Create(now)
-		return machine.Outcome{Unsaved: true}
+		return machine.Outcome{AwaitSave: true}
 	})
 	if outcome.Code == coordinator.UnknownMemberID { // groups are not persistent, so this one has no members and does not exist
 		return coordinator.None, ""

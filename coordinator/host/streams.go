@@ -22,11 +22,12 @@ var streamsType = groupType{
 	restore: func(id string, env machine.Env, r *codec.Reader, now time.Time) machine.Machine {
 		return streams.Restore(id, env, r, now)
 	},
-	commitsOffsets: true,
+	commitsOffsets: true, // so an empty group can be converted to and from a classic group
 }
 
 // StreamsHeartbeat implements [coordinator.StreamsGroups].
 func (c *Host) StreamsHeartbeat(ctx context.Context, r coordinator.StreamsHeartbeatRequest) (result coordinator.StreamsHeartbeatResult) {
+	// configs holds the configs set on the group. Each In call reads one of them, or its default.
 	configs := groupconfig.Of(c.settings, r.Group)
 	session, interval := c.timeouts(r.Group, groupconfig.StreamsTimeouts)
 	settings := streams.Settings{

@@ -49,8 +49,8 @@ func addWithinLimit(counter *atomic.Int64, n, limit int64) bool {
 	}
 }
 
-// commitReservation replaces a step's reservation with the group's actual growth, and updates the
-// counts by state.
+// commitReservation replaces the capacity reserved for a request with the group's actual growth,
+// and updates the counts by state. before and after are the group's size and state around the request.
 func (t *totals) commitReservation(reserved group.Usage, before, after group.Mark) {
 	t.add(group.Usage{
 		Members: after.Usage.Members - before.Usage.Members - reserved.Members,

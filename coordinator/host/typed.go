@@ -49,7 +49,7 @@ func classicOf(m machine.Machine) *group.Group {
 }
 
 func (c *Host) machineEnv() machine.Env {
-	return machine.Env{Config: c.env.Config, Keep: c.env.Keep, FirstEpoch: c.env.FirstEpoch, Reserve: c.env.Reserve}
+	return machine.Env{Config: c.env.Config, Persistent: c.env.Keep, FirstEpoch: c.env.FirstEpoch, Reserve: c.env.Reserve}
 }
 
 // restore returns the group of a snapshot of any version.
@@ -73,34 +73,34 @@ func (c *Host) restore(id string, snapshot []byte) (machine.Machine, error) {
 	return g, r.Err()
 }
 
-// replace gives a locked entry a new state machine. before is the group's summary from the start of
+// replace gives a locked entry a new state machine. before is the group's stats from the start of
 // the request. replace returns it adjusted for the new machine, so that comparing it with the
-// summary afterwards still updates the totals correctly.
+// stats afterwards still updates the totals correctly.
 func (e *entry) replace(next machine.Machine, before group.Mark) group.Mark {
-	before.Rebalances -= e.machine.Mark().Rebalances // the new machine counts from 0
+	before.Rebalances -= e.stats().Rebalances // the new machine counts from 0
 	e.machine = next
 	return before
 }
 
-// yieldToClassic converts a locked streams group without members into a classic group, so that a
-// classic member can join and use its committed offsets. It converts no type that lacks
-// commitsOffsets.
-func (c *Host) yieldToClassic(e *entry) {
-	c.expire(e)
+// convertEmptyToClassic converts a locked streams group without members into a classic group, so
+// that a classic member can join and use its committed offsets. A share group has no such offsets,
+// and is not converted.
+func (c *Host) convertEmptyToClassic(e *entry) {
+	c.tickShareOrStreams(e)
 	if groupTypes[e.machine.List().Type].commitsOffsets && e.machine.Idle() {
 		next := c.newMachine(e.id)
 		next.Classic().Import(group.Handover{ProtocolType: coordinator.TypeConsumer, EmptySince: e.machine.EmptySince()}, c.clock.Now())
-		c.updateTotals(e, e.replace(next, e.machine.Mark()), group.Usage{})
+		c.updateTotals(e, e.replace(next, e.stats()), group.Usage{})
 	}
 }
 
-// expire applies the timeouts of a locked share or streams group, and does nothing for other types.
-// It is called before a request is applied: if all members have expired and the group is not
-// persistent, the group ceases to exist, and its ID is free for another type.
-func (c *Host) expire(e *entry) {
+// tickShareOrStreams applies the timeouts of a locked share or streams group, and does nothing for
+// other types. It is called before a request is applied: if all members have expired and the group
+// is not persistent, the group ceases to exist, and its ID is free for another type.
+func (c *Host) tickShareOrStreams(e *entry) {
 	if _, classicOrConsumer := e.machine.(*consumer.Group); !classicOrConsumer {
-		before := e.machine.Mark()
-		e.machine.Tick(c.clock.Now()) // these types park no calls
+		before := e.stats()
+		e.machine.Tick(c.clock.Now()) // returns no responses, because no request waits in these types
 		c.updateTotals(e, before, group.Usage{})
 	}
 }
@@ -123,7 +123,7 @@ func heartbeatAs[M machine.Machine](
 ) machine.Outcome {
 	outcome, saved := attemptAs(c, t, id, epoch, step)
 	if outcome.Code == coordinator.CoordinatorNotAvailable {
-		c.sweep()
+		c.sweepExpired()
 		outcome, saved = attemptAs(c, t, id, epoch, step)
 	}
 	if outcome.Code != coordinator.None {
@@ -157,23 +157,23 @@ func attemptAs[M machine.Machine](
 	c *Host, t groupType, id string, epoch int32, step func(M, time.Time) machine.Outcome,
 ) (outcome machine.Outcome, saved <-chan bool) {
 	joins := epoch == coordinator.JoinEpoch
-	e := c.lookup(id)
+	e := c.lockGroup(id)
 	if e == nil && !joins {
 		return c.respondUnknownGroup(t, id, epoch), nil
 	} else if e == nil {
-		if e = c.create(id); e == nil {
+		if e = c.lockOrCreateGroup(id); e == nil {
 			return machine.Refuse(coordinator.CoordinatorNotAvailable, tooManyGroups), nil
 		}
 	}
 	defer e.mu.Unlock()
-	before, now := e.machine.Mark(), c.clock.Now()
+	before, now := e.stats(), c.clock.Now()
 	effects := e.machine.Tick(now)
-	var unused group.Usage
+	var unused group.Usage // capacity that a discarded new group has reserved
 	// A classic group without members only stands for committed offsets, so another type that
 	// commits offsets may take it over.
 	convertible := t.commitsOffsets && classicOf(e.machine) != nil && e.machine.Idle()
 	switch g, same := e.machine.(M); {
-	case same && !g.Empty():
+	case same && !g.Empty(): // the group exists, and has type t
 		outcome = step(g, now)
 	case !joins && e.machine.Empty():
 		outcome = c.respondUnknownGroup(t, id, epoch)
@@ -190,7 +190,7 @@ func attemptAs[M machine.Machine](
 		outcome = machine.WrongType(id, t.name)
 	}
 	c.afterStep(e, before, unused, effects)
-	if outcome.Code == coordinator.None && outcome.Unsaved {
+	if outcome.Code == coordinator.None && outcome.AwaitSave {
 		saved = e.saves.await()
 	}
 	return outcome, saved
@@ -237,5 +237,5 @@ func describeAs[M machine.Machine, D any](
 		}
 		return other(e.id, typeOf(e.machine))
 	}
-	return describe(ctx, c, ids, b.Limit, b.Reserve, lockedLayout[D]{c, sizeOf, copyOf})
+	return describe(ctx, c, ids, b.Limit, b.Reserve, lockingDescriber[D]{c, sizeOf, copyOf})
 }

@@ -13,10 +13,12 @@ const (
 	// CoordinatorNotAvailable reports a storage failure, after which the request may still
 	// take effect, or a limit that all transactions share. The request is safe to retry.
 	CoordinatorNotAvailable Code = 15
-	// NotCoordinator reports that the gateway is one of several, and not their controller. Add,
-	// Verify and Describe never return it, because they work on every gateway.
+	// NotCoordinator reports that several gateways are active, and that another one, the controller,
+	// hosts the transactions. Add, Verify and Describe are forwarded to the controller instead, and
+	// return CoordinatorNotAvailable if that fails.
 	NotCoordinator Code = 16
-	// UnknownMemberID reports offsets that may be stale; see OffsetsRequest.VolatileGroup.
+	// UnknownMemberID rejects offsets of records that may have been consumed before a restart in
+	// which the group was lost; see OffsetsRequest.VolatileGroup.
 	UnknownMemberID Code = 25
 	// InvalidCommitOffsetSize reports that the store has no capacity for more committed
 	// offsets. The built-in coordinator returns CoordinatorNotAvailable instead, which clients

@@ -116,7 +116,7 @@ type OffsetsRequest struct {
 	// cannot miss them.
 	CheckMember func(context.Context) Code
 	// VolatileGroup reports that the group loses its members when the gateway restarts. Offsets
-	// for input from before a restart then get UnknownMemberID, and the producer must abort.
+	// of records consumed before a restart then get UnknownMemberID, and the producer must abort.
 	VolatileGroup bool
 }
 

@@ -47,5 +47,6 @@ func (r *Embedded) Count() int {
 	return n
 }
 
+// Text reads a string with a 16-bit length, and Bytes reads bytes with a 32-bit length.
 func (r *Embedded) Text() string  { return string(r.Take(int(r.Int16()))) }
 func (r *Embedded) Bytes() []byte { return r.Take(int(r.Int32())) }

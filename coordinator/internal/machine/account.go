@@ -7,33 +7,33 @@ import "github.com/iggykafka/gateway/coordinator/group"
 // changes, so that the coordinator knows which of them have been saved. The zero value is ready to
 // use.
 type Account struct {
-	granted  group.Usage // the total that the group may use without reserving more
-	reserved group.Usage // obtained from Env.Reserve since the last call of Reserved
+	allowance group.Usage // the total that the group may use without reserving more
+	reserved  group.Usage // obtained from Env.Reserve since the last call of Reserved
 
 	revision uint64 // counts the changes that must be saved
 	reported uint64 // the revision that Unsaved last saw
 	saved    uint64 // the highest revision that is stored
 }
 
-// Grant sets what the group may use without reserving more.
-func (a *Account) Grant(total group.Usage) { a.granted = total }
+// SetAllowance sets what the group may use without reserving more.
+func (a *Account) SetAllowance(total group.Usage) { a.allowance = total }
 
 // canGrowTo reports whether the group may grow to the given total usage. It reserves the part that
 // exceeds what has already been granted.
 func (a *Account) canGrowTo(env *Env, total group.Usage) bool {
-	more := group.Usage{Members: max(0, total.Members-a.granted.Members), Bytes: max(0, total.Bytes-a.granted.Bytes)}
+	more := group.Usage{Members: max(0, total.Members-a.allowance.Members), Bytes: max(0, total.Bytes-a.allowance.Bytes)}
 	if more == (group.Usage{}) {
 		return true
 	}
 	if !env.Reserve(more) {
 		return false
 	}
-	a.granted, a.reserved = Plus(a.granted, more), Plus(a.reserved, more)
+	a.allowance, a.reserved = AddUsage(a.allowance, more), AddUsage(a.reserved, more)
 	return true
 }
 
-// Plus adds two usages.
-func Plus(a, b group.Usage) group.Usage {
+// AddUsage adds two usages.
+func AddUsage(a, b group.Usage) group.Usage {
 	return group.Usage{Members: a.Members + b.Members, Bytes: a.Bytes + b.Bytes}
 }
 

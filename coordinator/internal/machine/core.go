@@ -24,25 +24,26 @@ const maxSavedBytes = coordinator.MaxSavedState / 4 * 3
 // assignment epoch is the group epoch for which the target was computed. A member is
 // reconciled when it has that epoch and holds its whole target.
 type Core struct {
-	*Account
+	*Account // tracks reserved capacity and unsaved changes
+
 	ID  string
 	Env Env
 	// Type is the group's type. Kafka also uses it as the protocol type.
 	Type string
-	// Reported, if not nil, returns the state to show in listings and totals instead of
+	// StateOverride, if not nil, returns the state to show in listings and totals instead of
 	// [Core.State]. Share and streams groups use it, because their states differ.
-	Reported func() coordinator.State
+	StateOverride func() coordinator.State
 
 	FirstEpoch      int32 // from Env.FirstEpoch, or 0; a lower epoch is from an earlier group
 	Epoch           int32
 	AssignmentEpoch int32
 
-	Size int // the number of members
+	MemberCount int // the number of members
 	// Bytes is the estimated memory of members, topics and assignments. The type that embeds Core
 	// keeps it up to date, and ensures that it exceeds the size of the group's snapshot.
 	Bytes int64
 
-	Committed time.Time // when a client outside the group last committed
+	NonMemberCommit time.Time // when a client outside the group last committed
 
 	reconciled     int       // members that have reached the target assignment
 	nextAssignment time.Time // the earliest time at which the assignor may run again
@@ -67,10 +68,10 @@ func newCore(id, groupType string, env Env) Core {
 	}
 }
 
-// Changed records a change that must be saved. If m is not nil, the change concerns that member,
-// whose next response must wait for the save; see [Core.Awaits].
-func (c *Core) Changed(m *Member) {
-	if !c.Env.Keep {
+// RecordChange records a change that must be saved. If m is not nil, the change concerns that member,
+// whose next response must wait for the save; see [Core.HasUnsavedChange].
+func (c *Core) RecordChange(m *Member) {
+	if !c.Env.Persistent {
 		return
 	}
 	c.revision++
@@ -79,14 +80,14 @@ func (c *Core) Changed(m *Member) {
 	}
 }
 
-// Awaits reports whether a member has a change that is not saved yet.
-func (c *Core) Awaits(m *Member) bool { return m.revision > c.saved }
+// HasUnsavedChange reports whether a member has a change that is not saved yet.
+func (c *Core) HasUnsavedChange(m *Member) bool { return m.revision > c.saved }
 
-// Bump increments the group epoch, which makes the target assignment outdated. reason is shown in
+// BumpEpoch increments the group epoch, which makes the target assignment outdated. reason is shown in
 // the rebalance history.
-func (c *Core) Bump(now time.Time, reason string) {
+func (c *Core) BumpEpoch(now time.Time, reason string) {
 	c.Epoch = c.Epoch%math.MaxInt32 + 1
-	c.Changed(nil)
+	c.RecordChange(nil)
 	if c.inProgress == nil {
 		c.inProgress = &coordinator.Rebalance{Began: now, Reason: reason}
 	}
@@ -105,13 +106,13 @@ func (c *Core) AssignmentDue(now time.Time) bool {
 	return c.Epoch != c.AssignmentEpoch && !now.Before(c.nextAssignment)
 }
 
-// Assigned records that a new target assignment has been computed for the given number of
+// RecordAssignment records that a new target assignment has been computed for the given number of
 // partitions or tasks.
-func (c *Core) Assigned(now time.Time, partitions int) {
+func (c *Core) RecordAssignment(now time.Time, partitions int) {
 	c.AssignmentEpoch, c.reconciled = c.Epoch, 0
-	c.Changed(nil)
-	if c.Size+partitions > largeGroup {
-		c.AssignmentFailed(now) // not a failure: large groups use the same delay
+	c.RecordChange(nil)
+	if c.MemberCount+partitions > largeGroup {
+		c.DelayAssignment(now.Add(assignmentInterval))
 	}
 }
 
@@ -121,11 +122,11 @@ func (c *Core) AssignmentFailed(now time.Time) { c.DelayAssignment(now.Add(assig
 // DelayAssignment keeps the assignor from running before a time.
 func (c *Core) DelayAssignment(until time.Time) { c.nextAssignment = until }
 
-// Finish must be called at the end of every request or tick. If a rebalance has just completed,
-// Finish adds it to the history, with the name that assignor returns. It reports whether the group
-// has just lost its last member, so that the caller can free memory.
-func (c *Core) Finish(now time.Time, assignor func() string) (emptied bool) {
-	c.Grant(c.Usage())
+// FinishRequest must be called at the end of every request or tick. If a rebalance has just completed,
+// FinishRequest adds it to the history, with the name that assignor returns. It reports whether the
+// group has just lost its last member, so that the caller can free memory.
+func (c *Core) FinishRequest(now time.Time, assignor func() string) (emptied bool) {
+	c.SetAllowance(c.Usage())
 	if c.Idle() {
 		if emptied = c.emptySince.IsZero() || c.AssignmentEpoch != c.Epoch; emptied {
 			c.emptySince, c.AssignmentEpoch, c.inProgress = now, c.Epoch, nil
@@ -136,7 +137,7 @@ func (c *Core) Finish(now time.Time, assignor func() string) (emptied bool) {
 	c.emptySince = time.Time{}
 	if c.inProgress != nil && c.State() == coordinator.Stable {
 		done := *c.inProgress
-		done.Completed, done.Generation, done.Members, done.Protocol = now, c.Epoch, c.Size, assignor()
+		done.Completed, done.Generation, done.Members, done.Protocol = now, c.Epoch, c.MemberCount, assignor()
 		if len(c.history) == coordinator.HistoryLength {
 			c.history = slices.Delete(c.history, 0, 1)
 		}
@@ -153,31 +154,32 @@ func (c *Core) State() coordinator.State {
 		return coordinator.Empty
 	case c.Epoch != c.AssignmentEpoch:
 		return coordinator.Assigning
-	case c.reconciled < c.Size:
+	case c.reconciled < c.MemberCount:
 		return coordinator.Reconciling
 	}
 	return coordinator.Stable
 }
 
 func (c *Core) reportedState() coordinator.State {
-	if c.Reported != nil {
-		return c.Reported()
+	if c.StateOverride != nil {
+		return c.StateOverride()
 	}
 	return c.State()
 }
 
 // Usage returns what the group counts towards the limits on all groups.
 func (c *Core) Usage() group.Usage {
-	return group.Usage{Members: c.Size, Bytes: groupBytes + int64(len(c.ID)) + c.Bytes}
+	return group.Usage{Members: c.MemberCount, Bytes: groupBytes + int64(len(c.ID)) + c.Bytes}
 }
 
-// Fits checks the limits for the group to grow by the given members and bytes, and reserves that
-// capacity. If it returns a code other than None, [Core.RefuseGrowth] builds the error message.
-func (c *Core) Fits(growth group.Usage) coordinator.Code {
-	total := Plus(c.Usage(), growth)
+// ReserveGrowth checks the limits for the group to grow by the given members and bytes, and
+// reserves that capacity. If it returns a code other than None, [Core.RefuseGrowth] builds the
+// error message.
+func (c *Core) ReserveGrowth(growth group.Usage) coordinator.Code {
+	total := AddUsage(c.Usage(), growth)
 	switch {
 	case growth.Members > 0 && total.Members > c.Env.Config.MaxMembers,
-		growth.Bytes > 0 && c.Env.Keep && total.Bytes > maxSavedBytes:
+		growth.Bytes > 0 && c.Env.Persistent && total.Bytes > maxSavedBytes:
 		return coordinator.GroupMaxSizeReached
 	case !c.canGrowTo(&c.Env, total):
 		return coordinator.CoordinatorNotAvailable
@@ -185,7 +187,7 @@ func (c *Core) Fits(growth group.Usage) coordinator.Code {
 	return coordinator.None
 }
 
-// Mark implements [Machine].
+// Mark returns the group's size, state and rebalance count, for the coordinator's totals.
 func (c *Core) Mark() group.Mark {
 	return group.Mark{Usage: c.Usage(), State: c.reportedState(), ProtocolType: c.Type, Type: c.Type, Rebalances: c.rebalances}
 }
@@ -195,19 +197,20 @@ func (c *Core) List() coordinator.Listing {
 	return coordinator.Listing{Group: c.ID, ProtocolType: c.Type, State: c.reportedState(), Type: c.Type}
 }
 
-// Next implements [Machine].
+// Next returns a time before which no timeout passes, or zero if there is none.
 func (c *Core) Next() time.Time { return c.due }
 
-// Parked implements [Machine].
+// Parked returns the number of requests that wait for other members. None does in these protocols.
 func (c *Core) Parked() int { return 0 }
 
-// Idle implements [Machine].
-func (c *Core) Idle() bool { return c.Size == 0 }
+// Idle reports whether the group has no members.
+func (c *Core) Idle() bool { return c.MemberCount == 0 }
 
-// Empty implements [Machine].
-func (c *Core) Empty() bool { return c.Idle() && (c.deleted || !c.Env.Keep) }
+// Empty reports whether the group may be discarded: it has no members, and is deleted or not
+// persistent.
+func (c *Core) Empty() bool { return c.Idle() && (c.deleted || !c.Env.Persistent) }
 
-// Forget implements [Machine].
+// Forget marks the group as deleted, if it has no members.
 func (c *Core) Forget() { c.deleted = c.Idle() }
 
 // Generation implements [Machine].
@@ -217,7 +220,7 @@ func (c *Core) Generation() int32 { return c.Epoch }
 func (c *Core) EmptySince() time.Time { return c.emptySince }
 
 // LastCommit implements [Machine].
-func (c *Core) LastCommit() time.Time { return c.Committed }
+func (c *Core) LastCommit() time.Time { return c.NonMemberCommit }
 
 // History implements [Machine].
 func (c *Core) History() []coordinator.Rebalance { return slices.Clone(c.history) }

@@ -9,10 +9,10 @@ import (
 
 // Identity holds the IDs and timeouts that a member sends in its requests, in all protocols.
 type Identity struct {
-	ID                   string
-	Instance, Rack       string // "" for none
-	ClientID, ClientHost string
-	Session, Rebalance   time.Duration // the session timeout and the rebalance timeout
+	ID                               string
+	Instance, Rack                   string // "" for none
+	ClientID, ClientHost             string
+	SessionTimeout, RebalanceTimeout time.Duration
 }
 
 // NewIdentity returns the identity of a member that joins. It has the client's ID and host only if
@@ -26,13 +26,13 @@ func NewIdentity(cfg *coordinator.Config, id string, instance *string, clientID,
 }
 
 // SetRebalanceTimeout sets the rebalance timeout, capped at the configured maximum. If timeout is
-// not positive, the session timeout is used instead, so set Session first.
+// not positive, the session timeout is used instead, so set SessionTimeout first.
 func (i *Identity) SetRebalanceTimeout(cfg *coordinator.Config, timeout time.Duration) {
-	if i.Rebalance = timeout; timeout <= 0 {
-		i.Rebalance = i.Session
+	if i.RebalanceTimeout = timeout; timeout <= 0 {
+		i.RebalanceTimeout = i.SessionTimeout
 	}
 	if cfg.MaxRebalanceTimeout > 0 {
-		i.Rebalance = min(i.Rebalance, cfg.MaxRebalanceTimeout)
+		i.RebalanceTimeout = min(i.RebalanceTimeout, cfg.MaxRebalanceTimeout)
 	}
 }
 
@@ -41,8 +41,8 @@ func (i *Identity) TextSize() int {
 	return len(i.ID) + len(i.Instance) + len(i.Rack) + len(i.ClientID) + len(i.ClientHost)
 }
 
-// Blank reports whether a field of a request is set, but only to white space.
-func Blank(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
+// IsBlank reports whether a field of a request is set, but only to white space.
+func IsBlank(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 
 // ValueOr returns *p, or fallback if p is nil.
 func ValueOr[T any](p *T, fallback T) T {
@@ -52,8 +52,8 @@ func ValueOr[T any](p *T, fallback T) T {
 	return *p
 }
 
-// Optional returns a pointer to v, or nil if v is the zero value.
-func Optional[T comparable](v T) *T {
+// NilIfZero returns a pointer to v, or nil if v is the zero value.
+func NilIfZero[T comparable](v T) *T {
 	if v == *new(T) {
 		return nil
 	}

@@ -19,7 +19,8 @@ import (
 // Machine is the state machine of one group of any type. Each type has further methods for the
 // requests of its own protocol.
 type Machine interface {
-	// Step applies a request of the classic protocol, or the check of an offset commit.
+	// Step applies a request of the classic protocol, or the check of an offset commit. It returns
+	// the responses ("effects") that are ready.
 	Step(now time.Time, e group.Event) []group.Effect
 	// CheckFetch reports whether a member may fetch committed offsets.
 	CheckFetch(memberID string, epoch int32) coordinator.Code
@@ -34,7 +35,7 @@ type Machine interface {
 	// Parked returns the number of calls that wait for a response.
 	Parked() int
 
-	// Mark returns the group's contribution to the coordinator's totals.
+	// Mark returns the group's size, state and rebalance count, for the coordinator's totals.
 	Mark() group.Mark
 	// Reserved returns the capacity that the group has reserved since the last call.
 	Reserved() group.Usage
@@ -73,8 +74,8 @@ type Machine interface {
 type Env struct {
 	// Config must be valid and have its defaults filled in.
 	Config *coordinator.Config
-	// Keep makes groups persistent: they outlive their members and track unsaved changes.
-	Keep bool
+	// Persistent means that groups outlive their members and track unsaved changes.
+	Persistent bool
 	// FirstEpoch returns the epoch at which a new group starts. If it is nil, that is 1.
 	FirstEpoch func() int32
 	// Reserve sets aside capacity for a group that grows, or reports that there is none.

@@ -8,22 +8,22 @@ type Progress uint8
 
 // The steps of reconciliation.
 const (
-	Settled    Progress = iota // it holds its whole target as of its epoch
-	Revoking                   // it has to confirm that it revoked a part of its assignment
-	Unreleased                 // it waits for other members to revoke a part of its target
+	Settled         Progress = iota // it holds its whole target as of its epoch
+	Revoking                        // it has to confirm that it revoked a part of its assignment
+	AwaitingRelease                 // it waits for other members to revoke a part of its target
 )
 
 // Member holds the epoch, progress and deadlines that a member has in every protocol. Change its
-// epoch and progress only with [Core.Move], which keeps the count of reconciled members correct.
+// epoch and progress only with [Core.SetProgress], which keeps the count of reconciled members correct.
 // When the member is removed, move it to coordinator.LeaveEpoch.
 type Member struct {
-	Epoch    int32
-	Previous int32 // the epoch that the member last sent, which it may send again
-	Progress Progress
+	Epoch         int32
+	PreviousEpoch int32 // the epoch that the member last sent, which it may send again
+	Progress      Progress
 
 	sessionEnd   time.Time
 	rebalanceEnd time.Time // zero unless the group waits for the member
-	revision     uint64    // of the member's last change
+	revision     uint64    // the number of the member's last change; see Core.RecordChange
 }
 
 // Holdings gives [Core.Reconcile] access to one member's partitions or tasks, which each protocol
@@ -55,27 +55,27 @@ func (c *Core) Reconcile(m *Member, h Holdings, rebalanceTimeout time.Duration, 
 		if !h.Confirm() {
 			return false
 		}
-		m.Responded()
-		c.Changed(m)
+		m.StopRebalanceTimeout()
+		c.RecordChange(m)
 	}
 	revoked, pending := h.Revoke()
 	if revoked {
-		c.Changed(m)
+		c.RecordChange(m)
 	}
 	if pending {
-		c.Move(m, m.Epoch, Revoking)
-		c.Await(m, now.Add(rebalanceTimeout))
+		c.SetProgress(m, m.Epoch, Revoking)
+		c.StartRebalanceTimeout(m, now.Add(rebalanceTimeout))
 		return true
 	}
 	acquired, waits := h.Acquire(c.AssignmentEpoch)
 	if acquired {
-		c.Changed(m)
+		c.RecordChange(m)
 	}
 	next := Settled
 	if waits {
-		next = Unreleased
+		next = AwaitingRelease
 	}
-	c.Move(m, c.AssignmentEpoch, next)
+	c.SetProgress(m, c.AssignmentEpoch, next)
 	return revoked || acquired
 }
 
@@ -84,8 +84,8 @@ func (c *Core) IsReconciled(m *Member) bool {
 	return m.Epoch == c.AssignmentEpoch && m.Progress == Settled
 }
 
-// Move sets a member's epoch and progress.
-func (c *Core) Move(m *Member, epoch int32, p Progress) {
+// SetProgress sets a member's epoch and progress.
+func (c *Core) SetProgress(m *Member, epoch int32, p Progress) {
 	if m.Epoch == epoch && m.Progress == p {
 		return
 	}
@@ -96,29 +96,29 @@ func (c *Core) Move(m *Member, epoch int32, p Progress) {
 	if c.IsReconciled(m) {
 		c.reconciled++
 	}
-	c.Changed(m)
+	c.RecordChange(m)
 }
 
-// Refresh sets the time at which a member's session expires.
-func (c *Core) Refresh(m *Member, end time.Time) {
+// RenewSession sets the time at which a member's session expires.
+func (c *Core) RenewSession(m *Member, end time.Time) {
 	m.sessionEnd = end
-	c.lowerDue(end)
+	c.scheduleExpiry(end)
 }
 
-// Await starts a member's rebalance timeout, unless it is running.
-func (c *Core) Await(m *Member, end time.Time) {
+// StartRebalanceTimeout starts a member's rebalance timeout, unless it is running.
+func (c *Core) StartRebalanceTimeout(m *Member, end time.Time) {
 	if m.rebalanceEnd.IsZero() {
 		m.rebalanceEnd = end
-		c.lowerDue(end)
+		c.scheduleExpiry(end)
 	}
 }
 
-// Responded stops the member's rebalance timeout.
-func (m *Member) Responded() { m.rebalanceEnd = time.Time{} }
+// StopRebalanceTimeout stops the member's rebalance timeout.
+func (m *Member) StopRebalanceTimeout() { m.rebalanceEnd = time.Time{} }
 
-// lowerDue ensures that [Roster.Expire] checks the members no later than deadline. A zero deadline is
-// ignored.
-func (c *Core) lowerDue(deadline time.Time) {
+// scheduleExpiry ensures that [Roster.ExpireMembers] checks the members no later than deadline. A
+// zero deadline is ignored.
+func (c *Core) scheduleExpiry(deadline time.Time) {
 	if !deadline.IsZero() && (c.due.IsZero() || deadline.Before(c.due)) {
 		c.due = deadline
 	}
@@ -127,13 +127,13 @@ func (c *Core) lowerDue(deadline time.Time) {
 // expired returns why a member must be removed, or "" if it stays.
 func (m *Member) expired(now time.Time) (reason string) {
 	switch {
-	case Passed(m.sessionEnd, now):
+	case DeadlinePassed(m.sessionEnd, now):
 		return "a member's session ended"
-	case Passed(m.rebalanceEnd, now):
+	case DeadlinePassed(m.rebalanceEnd, now):
 		return "a member exceeded its rebalance timeout"
 	}
 	return ""
 }
 
-// Passed reports whether a deadline has come. Zero is no deadline.
-func Passed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
+// DeadlinePassed reports whether a deadline has come. Zero is no deadline.
+func DeadlinePassed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }

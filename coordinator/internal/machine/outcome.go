@@ -15,8 +15,8 @@ import (
 type Outcome struct {
 	Code    coordinator.Code
 	Message string
-	// Unsaved means that the response must wait until the group's state is saved.
-	Unsaved bool
+	// AwaitSave means that the response must wait until the group's state is saved.
+	AwaitSave bool
 }
 
 // Refuse returns an Outcome with an error code and a formatted message. It truncates the message to
@@ -50,7 +50,8 @@ func (c *Core) Fenced(m *Member, received int32, detail string) Outcome {
 		"the group coordinator (%d)%s. The member must abandon all its partitions and rejoin.", c.Type, relation, received, m.Epoch, detail)
 }
 
-// RefuseGrowth returns the error for a code from [Core.Fits], with a message that names the limit.
+// RefuseGrowth returns the error for a code from [Core.ReserveGrowth], with a message that names
+// the limit.
 func (c *Core) RefuseGrowth(code coordinator.Code) Outcome {
 	if code == coordinator.GroupMaxSizeReached {
 		return Refuse(code, "The %s group has reached its maximum capacity of %d members, or its maximum size in bytes.", c.Type, c.Env.Config.MaxMembers)
@@ -59,7 +60,8 @@ func (c *Core) RefuseGrowth(code coordinator.Code) Outcome {
 }
 
 // RefuseClassic rejects a request of the classic protocol or an offset commit, with the code that
-// Kafka uses. Share and streams groups call it from [Machine.Step].
+// Kafka uses. It returns the response to the event. Share and streams groups call it from
+// [Machine.Step].
 func RefuseClassic(event group.Event) []group.Effect {
 	switch e := event.(type) {
 	case group.Join:

@@ -44,25 +44,25 @@ func (r *Roster[M]) Find(id string) (m M) {
 	return m
 }
 
-// Enlist adds a member. Its ID and instance ID must not change until Unlist.
-func (r *Roster[M]) Enlist(m M) {
+// AddMember adds a member. Its ID and instance ID must not change until RemoveMember.
+func (r *Roster[M]) AddMember(m M) {
 	who := m.AsIdentity()
 	i, _ := r.position(who.ID)
-	r.Members, r.Size = slices.Insert(r.Members, i, m), r.Size+1
+	r.Members, r.MemberCount = slices.Insert(r.Members, i, m), r.MemberCount+1
 	if who.Instance != "" {
 		r.ByInstance[who.Instance] = m
 	}
 }
 
-// Unlist removes a member from the list.
-func (r *Roster[M]) Unlist(m M) {
+// RemoveMember removes a member from the list.
+func (r *Roster[M]) RemoveMember(m M) {
 	i, _ := r.position(m.AsIdentity().ID)
-	r.Members, r.Size = slices.Delete(r.Members, i, i+1), r.Size-1
+	r.Members, r.MemberCount = slices.Delete(r.Members, i, i+1), r.MemberCount-1
 	delete(r.ByInstance, m.AsIdentity().Instance)
 }
 
-// Identify returns the member that a request names. An instance ID must belong to that member.
-func (r *Roster[M]) Identify(id string, instance *string) (none M, _ Outcome) {
+// FindSender returns the member that a request names. An instance ID must belong to that member.
+func (r *Roster[M]) FindSender(id string, instance *string) (none M, _ Outcome) {
 	m, static := r.Find(id), r.ByInstance[ValueOr(instance, "")]
 	switch {
 	case instance != nil && static == none:
@@ -75,10 +75,10 @@ func (r *Roster[M]) Identify(id string, instance *string) (none M, _ Outcome) {
 	return m, Outcome{}
 }
 
-// Joiner finds the existing member for a join request: the member with that ID, or the static
+// FindForJoin finds the existing member for a join request: the member with that ID, or the static
 // member that the sender replaces. It returns nil for a new member. A static member may be replaced
 // only if released reports that it has given up its instance ID.
-func (r *Roster[M]) Joiner(id string, instance *string, released func(M) bool) (none M, _ Outcome) {
+func (r *Roster[M]) FindForJoin(id string, instance *string, released func(M) bool) (none M, _ Outcome) {
 	switch m, static := r.Find(id), r.ByInstance[ValueOr(instance, "")]; {
 	case static == none || static == m:
 		return m, Outcome{}
@@ -90,10 +90,10 @@ func (r *Roster[M]) Joiner(id string, instance *string, released func(M) bool) (
 	}
 }
 
-// Expire calls remove for the members whose session or rebalance timeout has passed. It returns
+// ExpireMembers calls remove for the members whose session or rebalance timeout has passed. It returns
 // false if no timeout can have passed.
-func (r *Roster[M]) Expire(now time.Time, remove func(M)) bool {
-	if !Passed(r.due, now) {
+func (r *Roster[M]) ExpireMembers(now time.Time, remove func(M)) bool {
+	if !DeadlinePassed(r.due, now) {
 		return false
 	}
 	r.due = time.Time{}
@@ -104,12 +104,12 @@ func (r *Roster[M]) Expire(now time.Time, remove func(M)) bool {
 			reason = why
 			remove(entry)
 		} else {
-			r.lowerDue(m.sessionEnd)
-			r.lowerDue(m.rebalanceEnd)
+			r.scheduleExpiry(m.sessionEnd)
+			r.scheduleExpiry(m.rebalanceEnd)
 		}
 	}
 	if reason != "" {
-		r.Bump(now, reason)
+		r.BumpEpoch(now, reason)
 	}
 	return true
 }
@@ -131,17 +131,17 @@ func (r *Roster[M]) AllExpired(now time.Time) bool {
 	return !slices.ContainsFunc(r.Members, func(m M) bool { return m.AsMember().expired(now) == "" })
 }
 
-// Resume validates a member that was read from a snapshot, starts its timeouts, and counts it if it
-// has reached its target assignment. Errors are recorded in from. The caller then adds the member
-// with [Roster.Enlist].
-func (r *Roster[M]) Resume(from *codec.Reader, entry M, now time.Time) {
+// ResumeMember validates a member that was read from a snapshot, starts its timeouts, and counts it
+// if it has reached its target assignment. Errors are recorded in from. The caller then adds the
+// member with [Roster.AddMember].
+func (r *Roster[M]) ResumeMember(from *codec.Reader, entry M, now time.Time) {
 	who, m := entry.AsIdentity(), entry.AsMember()
 	_, taken := r.ByInstance[who.Instance]
-	from.Require(r.Idle() || r.Members[r.Size-1].AsIdentity().ID < who.ID, "members are out of order")
+	from.Require(r.Idle() || r.Members[r.MemberCount-1].AsIdentity().ID < who.ID, "members are out of order")
 	from.Require(!taken, "members share an instance ID")
-	r.Refresh(m, now.Add(who.Session))
+	r.RenewSession(m, now.Add(who.SessionTimeout))
 	if m.Progress == Revoking {
-		r.Await(m, now.Add(who.Rebalance))
+		r.StartRebalanceTimeout(m, now.Add(who.RebalanceTimeout))
 	}
 	if r.IsReconciled(m) {
 		r.reconciled++

@@ -48,23 +48,23 @@ func (c *Core) ReadEpochs(r *codec.Reader) {
 	}
 }
 
-// Restored must be called after a snapshot has been read. It checks that no bytes remain, and that
+// FinishRestore must be called after a snapshot has been read. It checks that no bytes remain, and that
 // the group has either members or a time at which it became empty. It also records the group's
 // current size as already reserved.
-func (c *Core) Restored(r *codec.Reader) {
+func (c *Core) FinishRestore(r *codec.Reader) {
 	r.Require(c.Idle() != c.emptySince.IsZero(), "members do not fit the time since the group is empty")
 	r.End()
-	c.Grant(c.Usage())
+	c.SetAllowance(c.Usage())
 }
 
 // AppendProgress appends the member's epoch + 2, its previous epoch and its progress.
 func (m *Member) AppendProgress(b []byte) []byte {
-	return codec.AppendNumber(codec.AppendNumber(codec.AppendNumber(b, int64(m.Epoch)+epochOffset), m.Previous), m.Progress)
+	return codec.AppendNumber(codec.AppendNumber(codec.AppendNumber(b, int64(m.Epoch)+epochOffset), m.PreviousEpoch), m.Progress)
 }
 
 // ReadProgress reads what AppendProgress wrote.
 func (m *Member) ReadProgress(r *codec.Reader) {
 	m.Epoch = int32(r.Number(math.MaxInt32+epochOffset) - epochOffset) // #nosec G115 -- within the limit
-	m.Previous = r.Int32()
-	m.Progress = Progress(r.Number(int64(Unreleased))) // #nosec G115 -- within the limit
+	m.PreviousEpoch = r.Int32()
+	m.Progress = Progress(r.Number(int64(AwaitingRelease))) // #nosec G115 -- within the limit
 }

@@ -34,7 +34,7 @@ func simpleAssign(members []*member, topics []coordinator.Topic) []assignment {
 		slices.SortStableFunc(indexes, func(a, b int) int { return cmp.Compare(load[a], load[b]) })
 		previous := make([][]int, len(indexes))
 		for i, index := range indexes {
-			previous[i] = p.numbers(members[index].target)
+			previous[i] = p.partitionNumbers(members[index].target)
 		}
 		for i, numbers := range distribute(p.size, previous) {
 			load[indexes[i]] += len(numbers)
@@ -61,8 +61,8 @@ func newPool(topics []coordinator.Topic) pool {
 	return p
 }
 
-// numbers returns the numbers of an assignment's partitions that are in the pool.
-func (p pool) numbers(a assignment) (numbers []int) {
+// partitionNumbers returns the numbers of an assignment's partitions that are in the pool.
+func (p pool) partitionNumbers(a assignment) (numbers []int) {
 	for i, t := range p.topics {
 		at, ok := slices.BinarySearchFunc(a, t.Name, func(tp coordinator.TopicPartitions, name string) int { return strings.Compare(tp.Name, name) })
 		if !ok || a[at].ID != t.ID {

@@ -1,9 +1,9 @@
 // Package share is the state machine for the membership of a share group (KIP-932). The
 // scenario files in testdata show the rules at work.
-//
-// It has the epochs of package machine. Members share partitions, so none has to revoke
-// anything: each gets its whole target with its next heartbeat. Which records a member
-// holds is the business of the partitions' leaders, not of the coordinator.
+// The group epoch grows whenever the members or their topics change, and the assignor then
+// computes a target assignment for each member. Members share partitions, so none has to revoke
+// anything: each gets its whole target with its next heartbeat. The partition leaders, not the
+// coordinator, track which records a member has acquired.
 package share
 
 import (
@@ -27,12 +27,13 @@ const (
 
 // Group is a share group.
 type Group struct {
-	machine.Roster[*member]
+	machine.Roster[*member] // the member list, epochs and timeouts
+
 	subscribed map[string]int // the number of members that subscribe to each topic
 
-	topics     []coordinator.Topic // the subscribed topics that exist, sorted by name
-	catalog    uint64              // the version of the last list of topics that resolve applied
-	unresolved bool                // a subscription has changed since then
+	topics         []coordinator.Topic // the subscribed topics that exist, sorted by name
+	catalogVersion uint64              // the version of the last list of topics that refreshTopics applied
+	unresolved     bool                // a subscription has changed since then
 }
 
 var _ machine.Machine = (*Group)(nil)
@@ -45,7 +46,7 @@ type profile struct {
 
 type member struct {
 	profile
-	machine.Member
+	machine.Member // the member's epoch and deadlines
 	// assigned is the assignment that was last sent to the member, and target is the one that it
 	// gets next. Both are replaced as a whole, never modified in place.
 	assigned, target assignment
@@ -57,7 +58,7 @@ type assignment []coordinator.TopicPartitions
 // New returns a group without members.
 func New(id string, env machine.Env) *Group {
 	g := &Group{Roster: machine.NewRoster[*member](id, coordinator.TypeShare, env), subscribed: map[string]int{}}
-	g.Reported = g.state
+	g.StateOverride = g.state // share groups are never listed as Assigning or Reconciling
 	return g
 }
 
@@ -97,14 +98,14 @@ func topicsSize(topics []coordinator.Topic) (n int64) {
 }
 
 func (g *Group) add(m *member) {
-	g.Enlist(m)
+	g.AddMember(m)
 	g.addToTotals(m, 1)
 }
 
 func (g *Group) remove(m *member) {
-	g.Unlist(m)
+	g.RemoveMember(m)
 	g.addToTotals(m, -1)
-	g.Move(&m.Member, coordinator.LeaveEpoch, machine.Settled)
+	g.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled)
 }
 
 // addToTotals adds a member to the group's sums (n = 1) or subtracts it (n = −1).
@@ -125,15 +126,16 @@ func (g *Group) setTopics(topics []coordinator.Topic) {
 
 // finish runs at the end of every request or tick. It drops the topics of an empty group.
 func (g *Group) finish(now time.Time) {
-	if g.Idle() {
+	if g.Idle() { // no members
 		g.setTopics(nil)
 	}
-	g.Finish(now, func() string { return coordinator.ShareAssignor })
+	g.FinishRequest(now, func() string { return coordinator.ShareAssignor })
 }
 
-// Tick removes the members whose sessions have ended.
+// Tick removes the members whose sessions have ended. It returns no responses, because no request
+// waits in a share group.
 func (g *Group) Tick(now time.Time) []group.Effect {
-	if g.Expire(now, g.remove) {
+	if g.ExpireMembers(now, g.remove) {
 		g.finish(now)
 	}
 	return nil
@@ -148,7 +150,7 @@ func (g *Group) CheckFetch(string, int32) coordinator.Code { return coordinator.
 // SubscribedTopics implements [machine.Machine].
 func (g *Group) SubscribedTopics() []string { return slices.Sorted(maps.Keys(g.subscribed)) }
 
-// state returns one of the two states that Kafka reports.
+// state returns Empty or Stable, the only states that Kafka reports for a share group.
 func (g *Group) state() coordinator.State {
 	if g.Idle() {
 		return coordinator.Empty
@@ -167,7 +169,7 @@ func (g *Group) Describe() coordinator.ShareDescription {
 	}
 	for i, m := range g.Members {
 		d.Members[i] = coordinator.ShareMember{
-			MemberID: m.ID, RackID: machine.Optional(m.Rack), Epoch: m.Epoch, ClientID: m.ClientID, ClientHost: m.ClientHost,
+			MemberID: m.ID, RackID: machine.NilIfZero(m.Rack), Epoch: m.Epoch, ClientID: m.ClientID, ClientHost: m.ClientHost,
 			Topics: m.topics, Assignment: m.assigned,
 		}
 	}

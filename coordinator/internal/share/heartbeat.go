@@ -39,13 +39,13 @@ func Check(cfg *coordinator.Config, r coordinator.ShareHeartbeatRequest) machine
 		size, longest = size+len(name), max(longest, len(name))
 	}
 	switch {
-	case machine.Blank(&r.MemberID):
+	case machine.IsBlank(&r.MemberID):
 		return machine.Refuse(coordinator.InvalidRequest, "MemberId can't be empty.")
 	case len(r.MemberID) > maxMemberID:
 		return machine.Refuse(coordinator.InvalidRequest, "MemberId is longer than %d bytes.", maxMemberID)
-	case machine.Blank(&r.Group):
+	case machine.IsBlank(&r.Group):
 		return machine.Refuse(coordinator.InvalidRequest, "GroupId can't be empty.")
-	case machine.Blank(r.RackID):
+	case machine.IsBlank(r.RackID):
 		return machine.Refuse(coordinator.InvalidRequest, "RackId can't be empty.")
 	case r.Epoch == coordinator.JoinEpoch && len(r.Topics) == 0:
 		return machine.Refuse(coordinator.InvalidRequest, "SubscribedTopicNames must be set in first request.")
@@ -61,7 +61,8 @@ func Check(cfg *coordinator.Config, r coordinator.ShareHeartbeatRequest) machine
 	return machine.Outcome{}
 }
 
-// Heartbeat applies a request that has passed [Check]. The caller has called Tick.
+// Heartbeat applies a request that has passed [Check]. The caller has already removed expired
+// members with Tick.
 func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 	defer g.finish(now)
 	r := h.Request
@@ -72,12 +73,12 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 		return Response{Outcome: machine.UnknownMember(g.ID, r.MemberID)}
 	case r.Epoch == coordinator.LeaveEpoch:
 		g.remove(m)
-		g.Bump(now, "a member left")
-		return Response{Outcome: machine.Outcome{Unsaved: g.Env.Keep}, Epoch: r.Epoch}
+		g.BumpEpoch(now, "a member left")
+		return Response{Outcome: machine.Outcome{AwaitSave: g.Env.Persistent}, Epoch: r.Epoch}
 	case r.Epoch > m.Epoch:
 		return Response{Outcome: g.Fenced(&m.Member, r.Epoch, "")}
-	case r.Epoch != m.Epoch && r.Epoch != m.Previous: // unless the response with its epoch was lost
-		return Response{Outcome: g.Fenced(&m.Member, r.Epoch, fmt.Sprintf(", and it does not match the previous member epoch (%d)", m.Previous))}
+	case r.Epoch != m.Epoch && r.Epoch != m.PreviousEpoch: // the previous epoch is valid, because a response may be lost
+		return Response{Outcome: g.Fenced(&m.Member, r.Epoch, fmt.Sprintf(", and it does not match the previous member epoch (%d)", m.PreviousEpoch))}
 	}
 
 	isNew := m == nil
@@ -85,12 +86,12 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 	if code != coordinator.None {
 		return Response{Outcome: g.RefuseGrowth(code)}
 	}
-	g.Refresh(&m.Member, now.Add(m.Session))
-	if g.resolve(r.Catalog) {
+	g.RenewSession(&m.Member, now.Add(m.SessionTimeout))
+	if g.refreshTopics(r.Catalog) {
 		reason = cmp.Or(reason, "a subscribed topic changed")
 	}
 	if reason != "" {
-		g.Bump(now, reason)
+		g.BumpEpoch(now, reason)
 	}
 	// Only a new member learns that there is no capacity. The others keep their assignments.
 	if code := g.assign(now, h.AssignmentInterval); code != coordinator.None && isNew {
@@ -102,10 +103,11 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 	// epoch is old, or it has sent its subscription, as clients do after an error.
 	send := r.Epoch != m.Epoch || r.Topics != nil
 	if !g.IsReconciled(&m.Member) {
+		// Give the member its target. It revokes nothing, so it needs no rebalance timeout.
 		send = g.Reconcile(&m.Member, holdings{g, m}, 0, now) || send
-		m.Previous = r.Epoch
+		m.PreviousEpoch = r.Epoch
 	}
-	response := Response{Outcome: machine.Outcome{Unsaved: g.Awaits(&m.Member)}, Epoch: m.Epoch}
+	response := Response{Outcome: machine.Outcome{AwaitSave: g.HasUnsavedChange(&m.Member)}, Epoch: m.Epoch}
 	if send {
 		response.Assignment = append([]coordinator.TopicPartitions{}, m.assigned...)
 	}
@@ -115,7 +117,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 // Create marks a new group without members as changed, so that it is saved. It is used when an
 // administrator sets the offsets of a share group that does not exist yet.
 func (g *Group) Create(now time.Time) {
-	g.Changed(nil)
+	g.RecordChange(nil)
 	g.finish(now)
 }
 
@@ -131,7 +133,7 @@ func (g *Group) profileOf(m *member, h Heartbeat) profile {
 	if r.Topics != nil {
 		p.topics = lists.Set(r.Topics)
 	}
-	p.Session = h.SessionTimeout
+	p.SessionTimeout = h.SessionTimeout
 	return p
 }
 
@@ -150,7 +152,7 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string, _ coo
 	if m != nil {
 		growth = group.Usage{Bytes: p.size() - m.size()}
 	}
-	if code := g.Fits(growth); code != coordinator.None {
+	if code := g.ReserveGrowth(growth); code != coordinator.None {
 		return nil, "", code
 	}
 	if m == nil {
@@ -161,16 +163,16 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string, _ coo
 		m.profile = p
 		g.addToTotals(m, 1)
 	}
-	g.Changed(&m.Member)
+	g.RecordChange(&m.Member)
 	return m, reason, coordinator.None
 }
 
-// resolve looks up the subscribed topics in the catalog, which lists the cluster's topics and may
+// refreshTopics looks up the subscribed topics in the catalog, which lists the cluster's topics and may
 // be nil. It reports whether one was created, deleted or resized. If the update would exceed a
 // memory limit, it is skipped, and a later heartbeat tries again.
-func (g *Group) resolve(catalog *coordinator.Catalog) (changed bool) {
+func (g *Group) refreshTopics(catalog *coordinator.Catalog) (changed bool) {
 	// Concurrent requests may arrive with an older catalog.
-	if catalog == nil || catalog.Version < g.catalog || catalog.Version == g.catalog && !g.unresolved {
+	if catalog == nil || catalog.Version < g.catalogVersion || catalog.Version == g.catalogVersion && !g.unresolved {
 		return false
 	}
 	var topics []coordinator.Topic
@@ -179,13 +181,13 @@ func (g *Group) resolve(catalog *coordinator.Catalog) (changed bool) {
 			topics = append(topics, t)
 		}
 	}
-	if g.Fits(group.Usage{Bytes: topicsSize(topics) - topicsSize(g.topics)}) != coordinator.None {
+	if g.ReserveGrowth(group.Usage{Bytes: topicsSize(topics) - topicsSize(g.topics)}) != coordinator.None {
 		return false
 	}
 	// Ignore topics that have lost their last subscriber: the group epoch was already incremented
 	// when that happened.
 	known := slices.DeleteFunc(slices.Clone(g.topics), func(t coordinator.Topic) bool { return g.subscribed[t.Name] == 0 })
-	g.catalog, g.unresolved = catalog.Version, false
+	g.catalogVersion, g.unresolved = catalog.Version, false
 	g.setTopics(topics)
 	return !slices.Equal(topics, known)
 }
@@ -201,7 +203,7 @@ func (g *Group) assign(now time.Time, interval time.Duration) coordinator.Code {
 	for i, m := range g.Members {
 		growth += assignmentsSize(m.assigned, targets[i]) - assignmentsSize(m.assigned, m.target)
 	}
-	if code := g.Fits(group.Usage{Bytes: growth}); code != coordinator.None {
+	if code := g.ReserveGrowth(group.Usage{Bytes: growth}); code != coordinator.None {
 		g.AssignmentFailed(now)
 		return code
 	}
@@ -213,7 +215,7 @@ func (g *Group) assign(now time.Time, interval time.Duration) coordinator.Code {
 	for _, t := range g.topics {
 		partitions += int(t.Partitions)
 	}
-	g.Assigned(now, partitions)
+	g.RecordAssignment(now, partitions)
 	if interval > 0 {
 		g.DelayAssignment(now.Add(interval))
 	}

@@ -37,11 +37,11 @@ type world struct {
 
 func newWorld() *world {
 	w := &world{cfg: coordinator.DefaultConfig(), now: start, catalog: &coordinator.Catalog{Version: 1}}
-	w.g = New("g", machine.Env{Config: &w.cfg, Keep: true, Reserve: func(u group.Usage) bool {
+	w.g = New("g", machine.Env{Config: &w.cfg, Persistent: true, Reserve: func(u group.Usage) bool {
 		if w.used.Bytes+u.Bytes > w.cfg.MemoryBudget {
 			return false
 		}
-		w.used = machine.Plus(w.used, u)
+		w.used = machine.AddUsage(w.used, u)
 		return true
 	}})
 	w.g.Create(w.now)
@@ -169,7 +169,7 @@ func (w *world) run(t *testing.T, fields []string) string {
 		} else if response.Assignment != nil {
 			text += " assigned=" + show(response.Assignment)
 		}
-		if response.Unsaved {
+		if response.AwaitSave {
 			text += " (after a save)"
 		}
 		return fmt.Sprintf("%v %s: %s\n", at, fields[1], text)

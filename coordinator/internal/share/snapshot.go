@@ -11,7 +11,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// Snapshot returns the state to save. After the header of a [machine.TypedSnapshot], it has:
+// Snapshot returns the state to save. After a header with the group's type and epochs (see
+// [machine.TypedSnapshot]), it has:
 //
 //	topics       list, by name, of: name, ID (a string of 16 bytes), number of partitions
 //	members      list, by member ID, of:
@@ -30,7 +31,7 @@ func (g *Group) Snapshot() []byte {
 		for _, text := range [...]string{m.ID, m.Rack, m.ClientID, m.ClientHost} {
 			b = codec.AppendString(b, text)
 		}
-		b = codec.AppendStrings(codec.AppendNumber(b, m.Session/time.Millisecond), m.topics)
+		b = codec.AppendStrings(codec.AppendNumber(b, m.SessionTimeout/time.Millisecond), m.topics)
 		b = m.target.appendTo(m.assigned.appendTo(m.AppendProgress(b)))
 	}
 	return b
@@ -69,16 +70,16 @@ func Restore(id string, env machine.Env, r *codec.Reader, now time.Time) *Group 
 	g.setTopics(topics)
 	r.Each(func() {
 		m := &member{profile: profile{
-			Identity: machine.Identity{ID: r.Text(), Rack: r.Text(), ClientID: r.Text(), ClientHost: r.Text(), Session: r.Millis()},
+			Identity: machine.Identity{ID: r.Text(), Rack: r.Text(), ClientID: r.Text(), ClientHost: r.Text(), SessionTimeout: r.Millis()},
 			topics:   r.Strings(),
 		}}
 		m.ReadProgress(r)
 		m.assigned, m.target = readAssignment(r), readAssignment(r)
-		g.Resume(r, m, now)
+		g.ResumeMember(r, m, now)
 		r.Require(m.Epoch > 0 && m.Progress == machine.Settled && ascending(m.topics), "a member's epoch or subscription is invalid")
 		g.add(m)
 	})
-	g.Restored(r)
+	g.FinishRestore(r)
 	return g
 }
 

@@ -40,13 +40,13 @@ func Check(cfg *coordinator.Config, r coordinator.StreamsHeartbeatRequest, s Set
 func validateFields(r coordinator.StreamsHeartbeatRequest) string {
 	joins := r.Epoch == coordinator.JoinEpoch
 	switch {
-	case machine.Blank(&r.MemberID):
+	case machine.IsBlank(&r.MemberID):
 		return "MemberId can't be empty."
-	case machine.Blank(&r.Group):
+	case machine.IsBlank(&r.Group):
 		return "GroupId can't be empty."
-	case machine.Blank(r.InstanceID):
+	case machine.IsBlank(r.InstanceID):
 		return "InstanceId can't be empty."
-	case machine.Blank(r.RackID):
+	case machine.IsBlank(r.RackID):
 		return "RackId can't be empty."
 	case joins && r.RebalanceTimeout < 0:
 		return "RebalanceTimeoutMs must be provided in first request."
@@ -104,7 +104,8 @@ func measure(r coordinator.StreamsHeartbeatRequest) (size, longest int) {
 }
 
 // checkTasks refuses tasks that the topology does not have. A member may still run
-// tasks of partitions that were deleted.
+// tasks of partitions that were deleted. Nothing is checked while the group's topics are
+// missing or wrong, because the number of tasks is unknown then.
 func (p *plan) checkTasks(m *member, owned *coordinator.TaskAssignment) machine.Outcome {
 	if owned == nil || p.layout.Problem != nil {
 		return machine.Outcome{}

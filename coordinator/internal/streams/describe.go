@@ -18,10 +18,10 @@ func (g *Group) Describe() coordinator.StreamsDescription {
 	}
 	for _, m := range g.Members {
 		d.Members = append(d.Members, coordinator.StreamsMember{
-			MemberID: m.ID, InstanceID: machine.Optional(m.Instance), RackID: machine.Optional(m.Rack), Epoch: m.Epoch,
+			MemberID: m.ID, InstanceID: machine.NilIfZero(m.Instance), RackID: machine.NilIfZero(m.Rack), Epoch: m.Epoch,
 			ClientID: m.ClientID, ClientHost: m.ClientHost, TopologyEpoch: m.topologyEpoch, ProcessID: m.process,
-			Endpoint: machine.Optional(m.endpoint), Tags: m.tags, TaskOffsets: m.offsets, TaskEndOffsets: m.endOffsets,
-			Assignment: g.plan.export(m.assignment()), Target: g.plan.export(m.target),
+			Endpoint: machine.NilIfZero(m.endpoint), Tags: m.tags, TaskOffsets: m.offsets, TaskEndOffsets: m.endOffsets,
+			Assignment: g.plan.toResponse(m.assignment()), Target: g.plan.toResponse(m.target),
 		})
 	}
 	return d
@@ -45,10 +45,11 @@ func (g *Group) DescriptionSize() int64 {
 	}
 	for _, m := range g.Members {
 		n := len(m.held) + len(m.target.Active) + len(m.target.Standby)
-		lists := min(n, 4*len(spec.Subtopologies)) // two roles in two assignments
+		// Each subtopology has up to four lists: active and standby, in the assignment and the target.
+		lists := min(n, 4*len(spec.Subtopologies))
 		tasks, entries, text = tasks+n, entries+lists+m.pairs(), text+lists*longestID+m.textSize()
 	}
-	return int64(describedGroup + len(g.ID) + g.Size*describedMember + entries*describedEntry + tasks*describedTask + text)
+	return int64(describedGroup + len(g.ID) + g.MemberCount*describedMember + entries*describedEntry + tasks*describedTask + text)
 }
 
 // bySubtopology splits a sorted list of tasks by subtopology, and yields each subtopology with the
@@ -69,9 +70,9 @@ func (p *plan) bySubtopology(tasks []task) iter.Seq2[coordinator.Subtopology, []
 	}
 }
 
-// export converts an assignment, which identifies subtopologies by index, to the form used in
+// toResponse converts an assignment, which identifies subtopologies by index, to the form used in
 // responses, which identifies them by ID.
-func (p *plan) export(a sticky.Assignment) coordinator.TaskAssignment {
+func (p *plan) toResponse(a sticky.Assignment) coordinator.TaskAssignment {
 	list := func(tasks []task) (out []coordinator.Tasks) {
 		for s, partitions := range p.bySubtopology(tasks) {
 			out = append(out, coordinator.Tasks{Subtopology: s.ID, Partitions: partitions})
@@ -85,7 +86,7 @@ func (p *plan) export(a sticky.Assignment) coordinator.TaskAssignment {
 // queries can be routed to it. The result is never nil, because nil means "unchanged" in a
 // response.
 func (g *Group) endpointPartitions() []coordinator.EndpointPartitions {
-	list := make([]coordinator.EndpointPartitions, 0, g.endpoints)
+	list := make([]coordinator.EndpointPartitions, 0, g.endpointCount)
 	for _, m := range g.Members {
 		if m.hasEndpoint() {
 			a := m.assignment()

@@ -1,10 +1,10 @@
 // Package streams is the state machine of the streams group protocol (KIP-1071). The
 // scenario files in testdata show the rules at work.
-//
-// A streams group has the epochs and the reconciliation of package machine, but its
-// members hold tasks instead of partitions. The first member brings the topology, which
-// never changes. Tasks are assigned only while all its topics exist with the right
-// partition counts. Until then the group is NotReady, and its members are told why.
+// As in a consumer group (KIP-848), the coordinator computes a target assignment for each
+// group epoch, and members move to it on their heartbeats. The members hold tasks instead
+// of partitions. The first member brings the topology, which never changes. Tasks are
+// assigned only while all its topics exist with the right partition counts. Until then
+// the group is NotReady, and its members are told why.
 //
 // Two rules hold at all times, including for tasks that are being revoked:
 //
@@ -40,20 +40,21 @@ const (
 
 // Group is one streams group.
 type Group struct {
-	machine.Roster[*member]
+	machine.Roster[*member] // the member list, epochs and timeouts
+
 	plan *plan // the topology and its tasks; nil until the first member joins
 
-	holders map[task][]*member // the members that run each task, or have yet to revoke it
-	roster  int64              // see profile.rosterSize
+	holders     map[task][]*member // the members that run each task, or have yet to revoke it
+	rosterBytes int64              // what the members count towards groups.max_roster_bytes
 	// planBytes is the part of Bytes that accounts for the plan and its tasks. When a smaller plan
 	// replaces a larger one, it is reduced only after the members have released the old tasks.
 	planBytes int64
 
-	catalog      uint64    // the version of the last list of topics that was applied
-	initialDelay time.Time // when the delay after the first member's join ends
-	assignedAt   time.Time // when the target assignment was last computed
+	catalogVersion  uint64    // the version of the last list of topics that was applied
+	initialDelayEnd time.Time // when the delay after the first member's join ends
+	assignedAt      time.Time // when the target assignment was last computed
 
-	endpoints     int    // how many members have an endpoint for interactive queries
+	endpointCount int    // how many members have an endpoint for interactive queries
 	endpointEpoch int32  // changes whenever members must fetch the endpoints again
 	shutdownBy    string // the ID of the member that asked the application to shut down
 }
@@ -64,12 +65,12 @@ var _ machine.Machine = (*Group)(nil)
 // succeeds.
 func New(id string, env machine.Env) *Group {
 	g := &Group{Roster: machine.NewRoster[*member](id, coordinator.TypeStreams, env), holders: map[task][]*member{}}
-	g.Reported = g.State
+	g.StateOverride = g.State // so that listings can show NotReady
 	return g
 }
 
 // State returns NotReady if the group has members but its topics are missing or have the wrong
-// partition counts. Otherwise it returns the usual state.
+// partition counts. Otherwise it returns Empty, Assigning, Reconciling or Stable.
 func (g *Group) State() coordinator.State {
 	if !g.Idle() && g.plan.layout.Problem != nil {
 		return coordinator.NotReady
@@ -79,7 +80,7 @@ func (g *Group) State() coordinator.State {
 
 // Tick removes the members whose session or rebalance timeout has passed.
 func (g *Group) Tick(now time.Time) []group.Effect {
-	if g.Expire(now, g.remove) {
+	if g.ExpireMembers(now, g.remove) {
 		g.finish(now)
 	}
 	return nil
@@ -91,7 +92,7 @@ func (g *Group) finish(now time.Time) {
 	if g.Idle() || g.Core.State() == coordinator.Stable {
 		g.setPlanBytes(g.plan.bytes)
 	}
-	if g.Finish(now, func() string { return assignorName }) {
+	if g.FinishRequest(now, func() string { return assignorName }) {
 		g.shutdownBy, g.holders = "", map[task][]*member{}
 	}
 }

@@ -26,7 +26,7 @@ type Settings struct {
 type Heartbeat struct {
 	Request coordinator.StreamsHeartbeatRequest
 	Settings
-	topology *topology.Topology // of a request that joins
+	topology *topology.Topology // the validated topology of a join request, or nil
 }
 
 // Heartbeat applies a StreamsGroupHeartbeat request. An error is returned in the Outcome, not in
@@ -42,12 +42,12 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	if r.Epoch < 0 {
 		g.leave(now, m, r)
 		result.MemberID, result.Epoch = r.MemberID, r.Epoch
-		return result, machine.Outcome{Unsaved: g.Env.Keep}
+		return result, machine.Outcome{AwaitSave: g.Env.Persistent}
 	}
 	if m, refusal = g.update(now, m, h); refusal.Code != coordinator.None {
 		return result, refusal
 	}
-	g.Refresh(&m.Member, now.Add(m.Session))
+	g.RenewSession(&m.Member, now.Add(m.SessionTimeout))
 	g.recordShutdownRequest(r)
 	delay := g.assign(now, h.AssignmentInterval)
 
@@ -57,9 +57,9 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	changed := r.Epoch == coordinator.JoinEpoch
 	if !g.IsReconciled(&m.Member) || changed {
 		before := m.Epoch
-		changed = g.Reconcile(&m.Member, holdings{g, m, owned}, m.Rebalance, now) || changed
+		changed = g.Reconcile(&m.Member, holdings{g, m, owned}, m.RebalanceTimeout, now) || changed
 		if m.Epoch != before {
-			m.Previous = r.Epoch
+			m.PreviousEpoch = r.Epoch
 		}
 	}
 	if changed && m.hasEndpoint() {
@@ -74,13 +74,13 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	if !g.isStale(m) {
 		result.MissingTopics = g.plan.layout.Missing
 	}
-	if send || changed || owned.differ(m) {
-		result.Assignment = new(g.plan.export(m.assignment()))
+	if send || changed || owned.differFromAssignment(m) {
+		result.Assignment = new(g.plan.toResponse(m.assignment()))
 	}
-	if r.EndpointEpoch != g.endpointEpoch || r.Epoch == coordinator.JoinEpoch && g.endpoints > 0 {
+	if r.EndpointEpoch != g.endpointEpoch || r.Epoch == coordinator.JoinEpoch && g.endpointCount > 0 {
 		result.Endpoints = g.endpointPartitions()
 	}
-	return result, machine.Outcome{Unsaved: g.Awaits(&m.Member)}
+	return result, machine.Outcome{AwaitSave: g.HasUnsavedChange(&m.Member)}
 }
 
 // sender returns the member that sent a request, or the static member that the sender replaces, and
@@ -89,17 +89,17 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 // recorded as its own.
 func (g *Group) sender(r coordinator.StreamsHeartbeatRequest) (*member, ownedTaskSet, machine.Outcome) {
 	if r.Epoch == coordinator.JoinEpoch {
-		m, refusal := g.Joiner(r.MemberID, r.InstanceID, func(m *member) bool { return m.Epoch == coordinator.StaticLeaveEpoch })
+		m, refusal := g.FindForJoin(r.MemberID, r.InstanceID, func(m *member) bool { return m.Epoch == coordinator.StaticLeaveEpoch })
 		return m, ownedTaskSet{}, refusal
 	}
-	m, refusal := g.Identify(r.MemberID, r.InstanceID)
+	m, refusal := g.FindSender(r.MemberID, r.InstanceID)
 	if m == nil {
 		return nil, nil, refusal
 	}
 	owned := g.ownedTasksOf(r.Owned)
 	switch {
 	case r.Epoch < 0, r.Epoch == m.Epoch:
-	case r.Epoch > m.Epoch || r.Epoch != m.Previous || !owned.within(m): // otherwise, only a response was lost
+	case r.Epoch > m.Epoch || r.Epoch != m.PreviousEpoch || !owned.allHeldBy(m):
 		return nil, nil, g.Fenced(&m.Member, r.Epoch, "")
 	}
 	return m, owned, machine.Outcome{}
@@ -126,32 +126,32 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 		growth, roster = group.Usage{Bytes: p.size() - m.size()}, roster-m.rosterSize()
 	}
 	growth.Bytes += max(0, next.bytes-g.planBytes)
-	if roster > 0 && g.roster+roster > g.Env.Config.MaxRosterBytes {
+	if roster > 0 && g.rosterBytes+roster > g.Env.Config.MaxRosterBytes {
 		return nil, g.RefuseGrowth(coordinator.GroupMaxSizeReached)
 	}
-	code := g.Fits(growth)
+	code := g.ReserveGrowth(growth)
 	if code != coordinator.None { // the offsets are only hints, so drop them before refusing the member
 		growth.Bytes -= p.dropOffsets()
-		code = g.Fits(growth)
+		code = g.ReserveGrowth(growth)
 	}
 	if code != coordinator.None {
 		return nil, g.RefuseGrowth(code)
 	}
 
 	if g.Idle() {
-		g.initialDelay, g.assignedAt = now.Add(h.InitialDelay), time.Time{}
+		g.initialDelayEnd, g.assignedAt = now.Add(h.InitialDelay), time.Time{}
 	}
 	if r.Catalog != nil {
-		g.catalog = max(g.catalog, r.Catalog.Version)
+		g.catalogVersion = max(g.catalogVersion, r.Catalog.Version)
 	}
-	if next != g.plan && g.endpoints > 0 {
+	if next != g.plan && g.endpointCount > 0 {
 		g.endpointsChanged()
 	}
 	g.plan = next
 	g.setPlanBytes(max(g.planBytes, next.bytes))
 	m, reason := g.putMember(m, p)
 	if reason = cmp.Or(reason, planReason); reason != "" {
-		g.Bump(now, reason)
+		g.BumpEpoch(now, reason)
 	}
 	return m, machine.Outcome{}
 }
@@ -167,7 +167,7 @@ func (g *Group) profileOf(m *member, h Heartbeat) (p profile) {
 		p.process, p.topologyEpoch = machine.ValueOr(r.ProcessID, ""), r.Topology.Epoch
 	}
 	p.Rack, p.endpoint = machine.ValueOr(r.RackID, p.Rack), machine.ValueOr(r.Endpoint, p.endpoint)
-	p.Session = h.SessionTimeout
+	p.SessionTimeout = h.SessionTimeout
 	if r.RebalanceTimeout >= 0 {
 		p.SetRebalanceTimeout(cfg, r.RebalanceTimeout)
 	}
@@ -197,7 +197,7 @@ func (g *Group) leave(now time.Time, m *member, r coordinator.StreamsHeartbeatRe
 		g.resetStaticMember(m, r.Epoch)
 	} else {
 		g.remove(m)
-		g.Bump(now, "a member left")
+		g.BumpEpoch(now, "a member left")
 	}
 	g.finish(now)
 }
@@ -208,7 +208,7 @@ func (g *Group) recordShutdownRequest(r coordinator.StreamsHeartbeatRequest) {
 	if r.Shutdown && g.shutdownBy == "" {
 		const longest = 256 // the ID becomes part of a status
 		g.shutdownBy = strings.ToValidUTF8(r.MemberID[:min(len(r.MemberID), longest)], "?")
-		g.Changed(nil)
+		g.RecordChange(nil)
 	}
 }
 

@@ -101,18 +101,18 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string) {
 	m.profile = p
 	g.addToRoster(m)
 	if moved {
-		g.dropShared(m)
+		g.dropDuplicateTasks(m)
 	}
-	g.Changed(&m.Member)
+	g.RecordChange(&m.Member)
 	return m, reason
 }
 
 // remove ends a membership and frees the member's tasks.
 func (g *Group) remove(m *member) {
 	g.removeFromRoster(m)
-	g.Move(&m.Member, coordinator.LeaveEpoch, machine.Settled)
+	g.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled)
 	for t := range m.held {
-		g.hold(m, t, holding{})
+		g.setHolding(m, t, holding{})
 	}
 	if m.hasEndpoint() {
 		g.endpointsChanged()
@@ -122,21 +122,21 @@ func (g *Group) remove(m *member) {
 // addToRoster adds a member to the member list and to the group's totals. removeFromRoster reverses
 // that.
 func (g *Group) addToRoster(m *member) {
-	g.Enlist(m)
+	g.AddMember(m)
 	g.addToTotals(m, 1)
 }
 
 func (g *Group) removeFromRoster(m *member) {
-	g.Unlist(m)
+	g.RemoveMember(m)
 	g.addToTotals(m, -1)
 }
 
 // addToTotals adds a profile to the group's sums (n = 1) or subtracts it (n = −1).
 func (g *Group) addToTotals(m *member, n int) {
 	g.Bytes += int64(n) * m.size()
-	g.roster += int64(n) * m.rosterSize()
+	g.rosterBytes += int64(n) * m.rosterSize()
 	if m.hasEndpoint() {
-		g.endpoints += n
+		g.endpointCount += n
 	}
 }
 

@@ -21,15 +21,15 @@ func (g *Group) Step(now time.Time, event group.Event) []group.Effect {
 // checkCommit reports whether offsets may be committed. A member with an older epoch may
 // commit the partitions of the active tasks that it has held since that epoch (KIP-1251).
 func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coordinator.Code {
-	if r.Generation < 0 && g.Idle() {
-		g.Committed = now
+	if r.Generation < 0 && g.Idle() { // a non-member commits to a group without members
+		g.NonMemberCommit = now
 		return coordinator.None
 	}
 	m := g.Find(r.MemberID)
 	switch {
 	case m == nil:
 		return coordinator.UnknownMemberID
-	case r.Commit != nil && r.Commit.ClassicOnly:
+	case r.Commit != nil && r.Commit.ClassicOnly: // OffsetCommit before v9 has no member epoch
 		return coordinator.UnsupportedVersion
 	case r.Generation == m.Epoch:
 		return coordinator.None
@@ -41,6 +41,7 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 			h := m.held[task{Subtopology: subtopology, Partition: p.Index}]
 			return h.has(active) && h.epoch <= r.Generation
 		}
+		// readers lists the subtopologies that read the topic.
 		if !slices.ContainsFunc(g.plan.readers[p.Topic], heldSince) {
 			return coordinator.StaleMemberEpoch
 		}

@@ -53,7 +53,7 @@ func (g *Group) nextPlan(h Heartbeat) (_ *plan, reason string) {
 	if p == nil {
 		return newPlan(h.topology, findTopics(h.topology, catalog), h.Standbys, h.Tags), "a member joined"
 	}
-	if catalog != nil && catalog.Version > g.catalog {
+	if catalog != nil && catalog.Version > g.catalogVersion {
 		if topics := findTopics(p.topology, catalog); !maps.Equal(topics, p.topics) {
 			return newPlan(p.topology, topics, h.Standbys, h.Tags), "a topic of the topology changed"
 		}
@@ -80,7 +80,7 @@ func (g *Group) assign(now time.Time, interval time.Duration) (delay string) {
 	switch {
 	case g.Epoch == g.AssignmentEpoch:
 		return ""
-	case now.Before(g.initialDelay):
+	case now.Before(g.initialDelayEnd):
 		return "initial rebalance delay"
 	case now.Before(g.assignedAt.Add(interval)) || !g.AssignmentDue(now):
 		return "assignment interval"
@@ -98,7 +98,7 @@ func (g *Group) assign(now time.Time, interval time.Duration) (delay string) {
 		g.Members[i].target = target
 	}
 	g.assignedAt = now
-	g.Assigned(now, p.tasks)
+	g.RecordAssignment(now, p.tasks)
 	return ""
 }
 

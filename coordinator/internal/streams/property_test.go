@@ -151,7 +151,7 @@ func (s *simulation) converge() {
 	require.Equal(s.t, coordinator.Stable, s.State())
 	processes, actives, standbys := map[string]bool{}, 0, 0
 	for _, c := range s.clients {
-		require.Equal(s.t, s.plan.export(s.Find(c.id).target), c.runs)
+		require.Equal(s.t, s.plan.toResponse(s.Find(c.id).target), c.runs)
 		target := s.Find(c.id).target
 		processes[c.process], actives, standbys = true, actives+len(target.Active), standbys+len(target.Standby)
 	}
@@ -165,5 +165,5 @@ func (s *simulation) converge() {
 	}
 	s.Tick(s.now.Add(time.Hour))
 	require.Equal(s.t, group.Usage{Bytes: New(s.ID, s.Env).Usage().Bytes + s.plan.bytes}, s.Usage())
-	require.Zero(s.t, s.roster)
+	require.Zero(s.t, s.rosterBytes)
 }

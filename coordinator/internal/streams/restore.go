@@ -33,7 +33,7 @@ func Restore(id string, env machine.Env, from *codec.Reader, now time.Time) *Gro
 	// The endpoint epoch is not saved. Derive it from the clock, so that it almost certainly
 	// differs from the value that members have, and they all fetch the endpoints again.
 	g.endpointEpoch = int32(now.UnixMilli() & math.MaxInt32) // #nosec G115 -- masked
-	g.Restored(from)
+	g.FinishRestore(from)
 	return g
 }
 
@@ -43,7 +43,7 @@ func (g *Group) restoreMember(r reader, now time.Time) {
 	m.Identity = machine.Identity{ID: r.Text(), Instance: r.Text(), Rack: r.Text(), ClientID: r.Text(), ClientHost: r.Text()}
 	m.process = r.Text()
 	m.endpoint = coordinator.Endpoint{Host: r.Text(), Port: uint16(r.Number(math.MaxUint16))} // #nosec G115 -- within the limit
-	m.topologyEpoch, m.Session, m.Rebalance = r.signed(), r.Millis(), r.Millis()
+	m.topologyEpoch, m.SessionTimeout, m.RebalanceTimeout = r.signed(), r.Millis(), r.Millis()
 	m.tags = codec.List(r.Reader, r.pair)
 	m.ReadProgress(r.Reader)
 	subtopologies := len(g.plan.topology.Spec().Subtopologies)
@@ -51,10 +51,11 @@ func (g *Group) restoreMember(r reader, now time.Time) {
 	for _, t := range r.tasks(subtopologies) {
 		h := holding{assigned: r.role(), revoking: r.role(), epoch: r.Int32()}
 		r.Require(h.assigned != h.revoking && (h.revoking == none || m.Progress == machine.Revoking), "a task has impossible roles")
+		// A task is active on at most one member, and at most one member of a process has it.
 		r.Require(!g.blocked(m, t, standby) && !(h.has(active) && g.blocked(m, t, active)), "members share a task")
-		g.hold(m, t, h)
+		g.setHolding(m, t, h)
 	}
-	g.Resume(r.Reader, m, now)
+	g.ResumeMember(r.Reader, m, now)
 	g.addToRoster(m)
 }
 

@@ -10,7 +10,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/streams/sticky"
 )
 
-// Snapshot returns the state to save. This follows the header of [machine.TypedSnapshot]:
+// Snapshot returns the state to save. After a header with the group's type and epochs (see
+// [machine.TypedSnapshot]), it has:
 //
 //	topology epoch   signed
 //	subtopologies    list of:
@@ -101,8 +102,8 @@ func (w *writer) member(m *member) {
 	}
 	w.number(int64(m.endpoint.Port))
 	w.signed(m.topologyEpoch)
-	w.number(int64(m.Session / time.Millisecond))
-	w.number(int64(m.Rebalance / time.Millisecond))
+	w.number(int64(m.SessionTimeout / time.Millisecond))
+	w.number(int64(m.RebalanceTimeout / time.Millisecond))
 	writeList(w, m.tags, w.pair)
 	*w = m.AppendProgress(*w)
 	held := slices.SortedFunc(maps.Keys(m.held), sticky.Compare)

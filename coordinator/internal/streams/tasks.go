@@ -32,9 +32,9 @@ type holding struct {
 
 func (h holding) has(r role) bool { return h.assigned == r || h.revoking == r }
 
-// hold records h as the holding of task t by m, in both m.held and g.holders. A zero h removes the
-// task from the member.
-func (g *Group) hold(m *member, t task, h holding) {
+// setHolding records h as the holding of task t by m, in both m.held and g.holders. A zero h
+// removes the task from the member.
+func (g *Group) setHolding(m *member, t task, h holding) {
 	if !h.has(active) {
 		h.epoch = 0
 	}
@@ -59,12 +59,12 @@ func (g *Group) blocked(m *member, t task, r role) bool {
 	})
 }
 
-// dropShared is called when a member has rejoined from a different process. It removes the member's
-// tasks that another member of that process already has.
-func (g *Group) dropShared(m *member) {
+// dropDuplicateTasks is called when a member has rejoined from a different process. It removes the
+// member's tasks that another member of that process already has.
+func (g *Group) dropDuplicateTasks(m *member) {
 	for t := range m.held {
 		if g.blocked(m, t, standby) {
-			g.hold(m, t, holding{})
+			g.setHolding(m, t, holding{})
 		}
 	}
 }
@@ -74,10 +74,11 @@ func (g *Group) dropShared(m *member) {
 // keeps the rest of its assignment, and gets the given epoch.
 func (g *Group) resetStaticMember(m *member, epoch int32) {
 	for t, h := range m.held {
-		g.hold(m, t, holding{assigned: h.assigned, epoch: g.FirstEpoch})
+		// With the group's first epoch, commits with any epoch of this group are accepted.
+		g.setHolding(m, t, holding{assigned: h.assigned, epoch: g.FirstEpoch})
 	}
-	m.Responded()
-	g.Move(&m.Member, epoch, machine.Settled)
+	m.StopRebalanceTimeout()
+	g.SetProgress(&m.Member, epoch, machine.Settled)
 }
 
 func (m *member) targetRole(t task) role {
@@ -143,9 +144,9 @@ func (g *Group) ownedTasksOf(owned *coordinator.TaskAssignment) ownedTaskSet {
 // must be assumed.
 func (c ownedTaskSet) mayInclude(t task, r role) bool { return c == nil || c[ownedTask{t, r}] }
 
-// within reports whether m reported its tasks, and holds each of them in the reported role. A task
+// allHeldBy reports whether m reported its tasks, and holds each of them in the reported role. A task
 // that is reported as standby but has since been made active is also accepted.
-func (c ownedTaskSet) within(m *member) bool {
+func (c ownedTaskSet) allHeldBy(m *member) bool {
 	for claimed := range c {
 		if h := m.held[claimed.task]; !h.has(claimed.role) && !h.has(active) {
 			return false
@@ -154,8 +155,8 @@ func (c ownedTaskSet) within(m *member) bool {
 	return c != nil
 }
 
-// differ reports whether m reported its tasks, and they differ from its assignment.
-func (c ownedTaskSet) differ(m *member) bool {
+// differFromAssignment reports whether m reported its tasks, and they differ from its assignment.
+func (c ownedTaskSet) differFromAssignment(m *member) bool {
 	if c == nil {
 		return false
 	}
@@ -192,7 +193,7 @@ func (s holdings) Confirm() bool {
 func (s holdings) releaseRevoked() {
 	for t, h := range s.m.held {
 		h.revoking = none
-		s.g.hold(s.m, t, h)
+		s.g.setHolding(s.m, t, h)
 	}
 }
 
@@ -203,7 +204,7 @@ func (s holdings) Revoke() (changed, pending bool) {
 		// A standby task that is to become active runs on until it can be promoted.
 		if target := s.m.targetRole(t); target != h.assigned && target != active {
 			changed, pending = true, pending || s.owned.mayInclude(t, h.assigned)
-			s.g.hold(s.m, t, holding{assigned: target, revoking: h.assigned, epoch: h.epoch})
+			s.g.setHolding(s.m, t, holding{assigned: target, revoking: h.assigned, epoch: h.epoch})
 		}
 	}
 	if changed && !pending {
@@ -223,7 +224,7 @@ func (s holdings) Acquire(epoch int32) (changed, waits bool) {
 				waits = true
 			default:
 				changed = true
-				s.g.hold(s.m, t, holding{assigned: r, epoch: epoch})
+				s.g.setHolding(s.m, t, holding{assigned: r, epoch: epoch})
 			}
 		}
 	}

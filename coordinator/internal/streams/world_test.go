@@ -46,7 +46,7 @@ func newWorld() *world {
 		now: time.UnixMilli(1_000_000), topics: map[string]int32{},
 	}
 	w.cfg.RetainClientIdentity = coordinator.On
-	w.Group = New("g", machine.Env{Config: &w.cfg, Keep: true, Reserve: func(group.Usage) bool { return !w.full }})
+	w.Group = New("g", machine.Env{Config: &w.cfg, Persistent: true, Reserve: func(group.Usage) bool { return !w.full }})
 	w.publish()
 	return w
 }

@@ -14,12 +14,12 @@ import (
 // transaction is "decided", or prepared, once it is known whether it commits or aborts. The caller
 // of every method here must hold the entry's lock.
 
-// advance makes next the entry's state, after checking the limits, and saves it. If next is a
-// decided transaction, advance also tries to complete it.
+// transition makes next the entry's state, after checking the limits, and saves it. If next is a
+// decided transaction, transition also tries to complete it.
 //
 // A state whose save fails is kept and saved again later. The failed write may have
 // reached the store, so going back could contradict what a restart would load.
-func (h *Host) advance(ctx context.Context, e *entry, next *state.State) transaction.Code {
+func (h *Host) transition(ctx context.Context, e *entry, next *state.State) transaction.Code {
 	if next == e.state.Load() {
 		return transaction.None
 	}
@@ -27,14 +27,15 @@ func (h *Host) advance(ctx context.Context, e *entry, next *state.State) transac
 		return h.overLimit(ctx, e, err)
 	}
 	h.install(e, next)
-	e.saved, e.input, e.limited = saveRequired, e.input.after(next), false
-	return h.finishPending(ctx, e)
+	e.saved, e.hitLimit = saveRequired, false
+	e.inputStatus = e.inputStatus.after(next) // whether the producer may still use records read before a restart
+	return h.finishOutstanding(ctx, e)
 }
 
-// finishPending finishes an entry's outstanding work. It saves the state if that is required, and then
-// tries to complete a decided transaction. It returns an error code only if the save fails; a
-// failed completion is retried in the background.
-func (h *Host) finishPending(ctx context.Context, e *entry) transaction.Code {
+// finishOutstanding finishes an entry's outstanding work. It saves the state if that is required,
+// and then tries to complete a decided transaction. It returns an error code only if the save
+// fails; a failed completion is retried in the background.
+func (h *Host) finishOutstanding(ctx context.Context, e *entry) transaction.Code {
 	if e.saved == saveRequired {
 		if err := h.save(ctx, e); err != nil {
 			return h.unavailable(ctx, e, err)
@@ -52,7 +53,7 @@ func (h *Host) finishPending(ctx context.Context, e *entry) transaction.Code {
 // pending offsets. It does not save the state.
 func (h *Host) install(e *entry, next *state.State) {
 	if s := e.state.Load(); s == nil || s.Phase != transaction.Ongoing {
-		h.startTimeout(e)
+		h.startTimeout(e) // next may begin a transaction
 	}
 	h.table.count(e, next)
 	h.pending.replace(e.id, e.state.Swap(next), next)
@@ -75,7 +76,7 @@ func (h *Host) complete(ctx context.Context, e *entry) error {
 	s := e.state.Load()
 	if len(s.Partitions) > 0 {
 		failed, err := h.store.WriteMarkers(ctx, Marker(s.Marker()), s.Partitions)
-		s = s.Unmarked(failed)
+		s = s.WithRemainingPartitions(failed)
 		h.install(e, s)
 		if err != nil {
 			return fmt.Errorf("write markers: %w", err)
@@ -100,9 +101,10 @@ func (h *Host) complete(ctx context.Context, e *entry) error {
 	return nil
 }
 
-// commitPending commits a group's pending offsets, except those that were superseded.
+// commitPending commits the offsets that the transaction holds for a group, except where a later
+// commit has superseded them.
 func (h *Host) commitPending(ctx context.Context, g state.Group) error {
-	committed, err := h.committed(ctx, g.ID, lists.Map(g.Offsets, func(o state.PendingOffset) transaction.Partition { return o.Partition }))
+	committed, err := h.fetchCommitted(ctx, g.ID, lists.Map(g.Offsets, func(o state.PendingOffset) transaction.Partition { return o.Partition }))
 	if err != nil {
 		return err
 	}
@@ -122,9 +124,9 @@ func toCommitted(o state.PendingOffset) CommittedOffset {
 	return CommittedOffset{Offset: o.Offset, Time: time.UnixMilli(o.Time)}
 }
 
-// committed reads a group's committed offsets, with their commit times, for the given partitions.
+// fetchCommitted reads a group's committed offsets, with their commit times, for the given partitions.
 // It omits partitions that have none.
-func (h *Host) committed(ctx context.Context, group string, partitions []transaction.Partition) (map[transaction.Partition]state.Committed, error) {
+func (h *Host) fetchCommitted(ctx context.Context, group string, partitions []transaction.Partition) (map[transaction.Partition]state.Committed, error) {
 	if len(partitions) == 0 {
 		return nil, nil
 	}

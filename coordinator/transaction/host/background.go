@@ -22,7 +22,7 @@ func (h *Host) release(e *entry) {
 		return
 	case e.saved != saveDone:
 		wait = retryInterval
-	case !s.Prepared():
+	case !s.Prepared(): // a decided (prepared) transaction is completed without a wait
 		wait = time.Until(h.deadline(e, s))
 	}
 	wait = max(wait, time.Until(e.retryAt))
@@ -56,11 +56,11 @@ func (h *Host) runTask(id string) {
 // tick finishes a locked entry's outstanding writes, and applies its timeout or expiry. It
 // reports whether all of that succeeded.
 func (h *Host) tick(ctx context.Context, e *entry) bool {
-	if h.finishPending(ctx, e) != transaction.None {
+	if h.finishOutstanding(ctx, e) != transaction.None {
 		return false
 	}
 	if s := e.state.Load(); s != nil && !s.Prepared() && !time.Now().Before(h.deadline(e, s)) {
-		env, err := h.env(ctx, s)
+		env, err := h.transitionEnv(ctx, s)
 		if err != nil {
 			h.warn(ctx, "cannot allocate a producer ID; retrying", e, err)
 			return false
@@ -69,7 +69,7 @@ func (h *Host) tick(ctx context.Context, e *entry) bool {
 		if next.Prepared() {
 			h.log.Info("aborting a transaction that has timed out", zap.String("transactional_id", e.id), zap.Duration("timeout", s.Timeout))
 		}
-		if h.advance(ctx, e, next) != transaction.None {
+		if h.transition(ctx, e, next) != transaction.None {
 			return false
 		}
 	}

@@ -42,7 +42,8 @@ const (
 	retryInterval = time.Second
 	// lifecycleTimeout bounds how long Start and Stop wait for the store.
 	lifecycleTimeout = 10 * time.Second
-	// repairInterval is the pause between two searches for the effects of lost writes.
+	// repairInterval is the pause between two searches for transactions that a lost write has left
+	// open in a partition.
 	repairInterval = time.Minute
 	// backgroundWorkers is how many IDs are worked on at once in the background.
 	backgroundWorkers = 16
@@ -53,7 +54,7 @@ type Host struct {
 	cfg     transaction.Config
 	store   Store
 	log     *zap.Logger
-	outages Outages
+	outages Outages // time that does not count towards transaction timeouts
 
 	table   *table
 	pending pendingOffsets
@@ -70,7 +71,7 @@ type Host struct {
 
 	tasks   *tasks.Group
 	ctx     context.Context // of the tasks
-	workers chan struct{}
+	workers chan struct{}   // a semaphore with backgroundWorkers permits
 }
 
 var (
@@ -125,7 +126,7 @@ func (h *Host) TakeOver(ctx context.Context) error {
 	h.loaded.Store(err == nil)
 	h.tasks.Go(func(context.Context) {
 		h.retryRecovery(h.attemptRecovery())
-		h.mayHaveOrphans.Store(h.ctx.Err() != nil)
+		h.mayHaveOrphans.Store(h.ctx.Err() != nil) // the search is complete, unless the host has stopped
 		h.repair()
 	})
 	return nil
@@ -185,7 +186,7 @@ func (h *Host) load(ctx context.Context) error {
 		h.install(e, s)
 		h.resumeTimeout(e, s)
 		h.pending.markLoaded(id, s)
-		e.input = loadedInputStatus(s)
+		e.inputStatus = loadedInputStatus(s) // the producer may have consumed records before the restart
 		h.release(e)
 	}
 	return nil

@@ -77,8 +77,8 @@ func (p *pendingOffsets) partitions(group string, onlyLoaded bool) map[transacti
 	return found
 }
 
-// holders returns the transactional IDs whose open transactions include a group.
-func (p *pendingOffsets) holders(group string) []string {
+// transactionalIDs returns the transactional IDs whose open transactions include a group.
+func (p *pendingOffsets) transactionalIDs(group string) []string {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	return slices.Collect(maps.Keys(p.byGroup[group]))

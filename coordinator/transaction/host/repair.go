@@ -64,11 +64,11 @@ func (h *Host) removeID(id string, outdated transaction.Producer) error {
 			if s.Prepared() {
 				return transaction.ConcurrentTransactions
 			}
-			env, err := h.env(ctx, s)
+			env, err := h.transitionEnv(ctx, s)
 			if err != nil {
 				return h.unavailable(ctx, e, err)
 			}
-			if code := h.advance(ctx, e, s.Retire(env)); code != transaction.None {
+			if code := h.transition(ctx, e, s.Retire(env)); code != transaction.None {
 				return code
 			}
 		}
@@ -138,7 +138,7 @@ func (h *Host) endOrphansBeforeAdd(ctx context.Context, e *entry, r transaction.
 // endOrphan writes a marker for t if t is still open in its partition and is not part of the
 // entry's open transaction. The entry must be locked.
 func (h *Host) endOrphan(ctx context.Context, e *entry, t OpenTransaction) error {
-	marker, orphan := e.state.Load().Orphan(t.Producer, t.Partition)
+	marker, orphan := e.state.Load().OrphanMarker(t.Producer, t.Partition)
 	if !orphan {
 		return nil
 	}

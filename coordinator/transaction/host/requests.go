@@ -15,6 +15,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
+// This file serves the transaction requests. Each transactional ID has an entry with a lock and an
+// immutable state, which is nil for an unknown ID. A request computes the next state, and
+// h.transition saves it.
+
 // Init implements transaction.Coordinator.
 func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction.Producer, transaction.Code) {
 	if validID(r.ID) && (r.Timeout <= 0 || r.Timeout > h.cfg.MaxTimeout) {
@@ -29,7 +33,7 @@ func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction
 		}
 		for {
 			s := e.state.Load()
-			env, err := h.env(ctx, s)
+			env, err := h.transitionEnv(ctx, s)
 			if err != nil {
 				return h.unavailable(ctx, e, err)
 			}
@@ -37,14 +41,14 @@ func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction
 			if next == s {
 				return code
 			}
-			if failed := h.advance(ctx, e, next); failed != transaction.None {
+			if failed := h.transition(ctx, e, next); failed != transaction.None {
 				return failed
 			}
 			if code == transaction.None {
 				producer = next.Producer
 				return code
 			}
-			// The ongoing transaction was aborted. Go on without making the client retry.
+			// The ongoing transaction was aborted. Repeat Init here, so that the client need not retry.
 		}
 	})
 	return producer, code
@@ -57,10 +61,12 @@ func (h *Host) Add(ctx context.Context, r transaction.AddRequest) transaction.Co
 		if code != transaction.None {
 			return code
 		}
+		// After a failover, a partition may have an open transaction of this producer that the
+		// coordinator does not know (an orphan). It must not become part of this transaction.
 		if err := h.endOrphansBeforeAdd(ctx, e, r); err != nil {
 			return h.unavailable(ctx, e, err)
 		}
-		return h.advance(ctx, e, next)
+		return h.transition(ctx, e, next)
 	})
 }
 
@@ -88,7 +94,7 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 			return code
 		}
 		partitions := lists.Map(r.Offsets, func(o transaction.Offset) transaction.Partition { return o.Partition })
-		committed, err := h.committed(ctx, r.Group, partitions)
+		committed, err := h.fetchCommitted(ctx, r.Group, partitions)
 		if err != nil {
 			return h.unavailable(ctx, e, err)
 		}
@@ -96,25 +102,27 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 		if code != transaction.None {
 			return code
 		}
-		if err := h.checkInput(e, r, committed); err != nil {
+		// If a restart lost the group, another consumer may have processed the same records.
+		if err := h.checkStaleInput(e, r, committed); err != nil {
 			h.warn(ctx, "refusing offsets that may be stale; the application must abort the transaction", e, err)
 			return transaction.UnknownMemberID
 		}
 		if code := h.admitOffsets(ctx, e, next, r.Group); code != transaction.None {
 			return code
 		}
-		// The offsets count as pending during the check; see OffsetsRequest.CheckMember.
+		// Mark the offsets as pending before the membership check, so that a consumer that takes over
+		// the partitions after the check waits for them.
 		h.pending.replace(e.id, s, next)
 		if r.CheckMember != nil {
 			code = r.CheckMember(ctx)
 		}
 		if code == transaction.None {
-			code = h.advance(ctx, e, next)
+			code = h.transition(ctx, e, next)
 		}
-		if e.state.Load() != next {
+		if e.state.Load() != next { // the offsets were refused
 			h.pending.replace(e.id, next, s)
 		} else {
-			e.input = inputAfterRestart
+			e.inputStatus = inputAfterRestart // later offsets of this producer are not stale either
 		}
 		return code
 	})
@@ -141,12 +149,12 @@ func (h *Host) DropPending(ctx context.Context, group string, partitions []trans
 	for _, p := range partitions {
 		named[p] = true
 	}
-	for _, id := range h.pending.holders(group) {
+	for _, id := range h.pending.transactionalIDs(group) {
 		code := h.serve(ctx, id, func(ctx context.Context, e *entry) transaction.Code {
 			s := e.state.Load()
 			next := s.DropOffsets(group, func(p transaction.Partition) bool { return partitions == nil || named[p] })
 			dropped = dropped || next != s
-			return h.advance(ctx, e, next)
+			return h.transition(ctx, e, next)
 		})
 		if code != transaction.None {
 			return dropped, transaction.CoordinatorNotAvailable
@@ -165,17 +173,17 @@ func (h *Host) End(ctx context.Context, r transaction.EndRequest) (transaction.P
 		}
 		// librdkafka sends an abort even if a limit kept the transaction from beginning. There is
 		// nothing to abort, so report success.
-		if e.limited && !r.Commit && !r.BumpEpoch && !s.Open() && r.Producer == s.Producer {
+		if e.hitLimit && !r.Commit && !r.BumpEpoch && !s.Open() && r.Producer == s.Producer {
 			producer = s.Producer
 			return transaction.None
 		}
-		env, err := h.env(ctx, s)
+		env, err := h.transitionEnv(ctx, s)
 		if err != nil {
 			return h.unavailable(ctx, e, err)
 		}
 		next, code := s.End(env, r)
-		if code = cmp.Or(code, h.advance(ctx, e, next)); code == transaction.None {
-			producer = next.Successor()
+		if code = cmp.Or(code, h.transition(ctx, e, next)); code == transaction.None {
+			producer = next.NextProducer()
 		}
 		return code
 	})
@@ -237,17 +245,17 @@ func (h *Host) serve(ctx context.Context, id string, request func(context.Contex
 		return transaction.ConcurrentTransactions
 	}
 	defer h.release(e)
-	if code := h.finishPending(ctx, e); code != transaction.None {
+	if code := h.finishOutstanding(ctx, e); code != transaction.None {
 		return code
 	}
 	return request(ctx, e)
 }
 
-// env returns the current time and, if the ID is new or its epochs are exhausted, a new producer
-// ID. A state transition that may bump the epoch needs these.
-func (h *Host) env(ctx context.Context, s *state.State) (env state.Env, err error) {
-	if s.NeedsID() {
-		env.FreshID, err = h.store.NewProducerID(ctx)
+// transitionEnv returns the current time and, if the ID is new or its epochs are exhausted, a new
+// producer ID. A state transition that may bump the epoch needs these.
+func (h *Host) transitionEnv(ctx context.Context, s *state.State) (env state.Env, err error) {
+	if s.NeedsProducerID() {
+		env.NewProducerID, err = h.store.NewProducerID(ctx)
 	}
 	env.Now = time.Now()
 	return env, err
@@ -261,7 +269,7 @@ func (h *Host) unavailable(ctx context.Context, e *entry, err error) transaction
 
 // overLimit logs the limit that a request exceeds and returns its code.
 func (h *Host) overLimit(ctx context.Context, e *entry, err error) transaction.Code {
-	e.limited = true
+	e.hitLimit = true
 	if errors.Is(err, errSharedLimit) {
 		h.warn(ctx, "transaction request exceeds a limit; the client gets a retriable error", e, err)
 		return transaction.CoordinatorNotAvailable

@@ -64,16 +64,16 @@ func (a inputStatus) after(next *state.State) inputStatus {
 	return a
 }
 
-// checkInput returns an error if the offsets in r may be for input from before the restart, or
+// checkStaleInput returns an error if the offsets in r may be for input from before the restart, or
 // conflict with such offsets. committed holds the group's committed offsets for the request's
 // partitions. The entry must be locked.
-func (h *Host) checkInput(e *entry, r transaction.OffsetsRequest, committed map[transaction.Partition]state.Committed) error {
+func (h *Host) checkStaleInput(e *entry, r transaction.OffsetsRequest, committed map[transaction.Partition]state.Committed) error {
 	switch {
 	case !r.VolatileGroup: // the group survives restarts
 		return nil
-	case e.input == inputBeforeRestart:
+	case e.inputStatus == inputBeforeRestart:
 		return errors.New("the transaction was open when the gateway restarted and lost its groups")
-	case e.input == inputUnknown && time.Since(h.started) < h.cfg.MaxTimeout:
+	case e.inputStatus == inputUnknown && time.Since(h.started) < h.cfg.MaxTimeout:
 		return errors.New("the producer may have begun the transaction before the gateway restarted and lost its groups")
 	}
 	// Reject the offsets if another consumer has evidently read the same partition:
@@ -83,7 +83,7 @@ func (h *Host) checkInput(e *entry, r transaction.OffsetsRequest, committed map[
 	//   - With inputAfterRestart, only offsets that have been pending since before the restart
 	//     conflict. This producer's consumer may have read the same records, unless it requires
 	//     stable offsets.
-	unknown := e.input == inputUnknown
+	unknown := e.inputStatus == inputUnknown
 	pending := h.pending.partitions(r.Group, !unknown)
 	for _, o := range r.Offsets {
 		if pending[o.Partition] || unknown && committed[o.Partition].Time > h.started.UnixMilli() {

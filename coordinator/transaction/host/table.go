@@ -41,10 +41,11 @@ type entry struct {
 	lock    chan struct{}
 	saved   saveStatus
 	counted usage // what the entry currently contributes to table.total
-	input   inputStatus
-	// limited is set if a limit has refused a request since the state last changed.
-	limited bool
-	timer   *time.Timer
+	// inputStatus records whether the producer may still use records that it read before a restart.
+	inputStatus inputStatus
+	// hitLimit is set if a limit has refused a request since the state last changed.
+	hitLimit bool
+	timer    *time.Timer
 	// retryAt is the earliest time for more background work, after some has failed.
 	retryAt time.Time
 	// downtimeBefore is the host's total downtime when the open transaction began. Only later

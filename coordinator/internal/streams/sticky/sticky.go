@@ -123,8 +123,8 @@ func newAssignor(members []Member, subtopologies []Subtopology) *assignor {
 }
 
 // assignActive gives each task to its previous member if possible, otherwise to a member that has
-// its state, and otherwise to the least loaded member. Every member gets share tasks, and extra
-// members get one more.
+// its state, and otherwise to the least loaded member. The tasks are divided evenly, and the
+// remainder goes to some members as one extra task each.
 func (a *assignor) assignActive() {
 	share, extra := len(a.tasks)/len(a.members), len(a.tasks)%len(a.members)
 	hasRoom := func(m *member) bool { return len(m.Active) < share || len(m.Active) == share && extra > 0 }

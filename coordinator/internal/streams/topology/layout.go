@@ -62,7 +62,7 @@ func (t *Topology) Layout(existing func(topic string) int32) Layout {
 			case found == 0:
 				missing[topic.Name] = topic
 			case found != topic.Partitions:
-				return Layout{Topology: t.spec, Problem: incorrect(
+				return Layout{Topology: t.spec, Problem: incorrectPartitioning(
 					"Existing topic %s has different number of partitions: expected %d, found %d", topic.Name, topic.Partitions, found)}
 			}
 		}
@@ -142,8 +142,8 @@ func (t *Topology) partitionCounts(existing func(string) int32) (counts, *coordi
 
 // copartition gives all topics of a copartition group the same partition count. That is the count
 // of the group's source topics. If it has none, it is the count that the application chose for its
-// repartition topics (see fixed) or, failing that, the highest count in the group. It returns a
-// problem if counts that cannot be changed disagree.
+// repartition topics, which is in the argument fixed, or, failing that, the highest count in the
+// group. It returns a problem if counts that cannot be changed disagree.
 func (c counts) copartition(group []string, fixed counts) *coordinator.StreamsStatus {
 	var sources, pinned []string
 	for _, name := range group {
@@ -160,11 +160,11 @@ func (c counts) copartition(group []string, fixed counts) *coordinator.StreamsSt
 	}
 	n := cmp.Or(c.largest(binding), c.largest(group))
 	if slices.ContainsFunc(binding, func(name string) bool { return c[name] != n }) {
-		return incorrect("Following topics do not have the same number of partitions: [%s]", c.format(shown))
+		return incorrectPartitioning("Following topics do not have the same number of partitions: [%s]", c.format(shown))
 	}
 	for _, name := range pinned {
 		if c[name] != n {
-			return incorrect("Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.", c[name], name, n)
+			return incorrectPartitioning("Number of partitions [%d] of repartition topic [%s] doesn't match number of partitions [%d] of the source topic.", c[name], name, n)
 		}
 	}
 	for _, name := range group {
@@ -173,10 +173,10 @@ func (c counts) copartition(group []string, fixed counts) *coordinator.StreamsSt
 	return nil
 }
 
-// maxDetail keeps a status far below the protocol's limit for a string.
+// maxDetail limits a status text, in bytes, to stay below the protocol's limit of 32767.
 const maxDetail = 4096
 
-func incorrect(format string, args ...any) *coordinator.StreamsStatus {
+func incorrectPartitioning(format string, args ...any) *coordinator.StreamsStatus {
 	detail := fmt.Sprintf(format, args...)
 	return &coordinator.StreamsStatus{Code: coordinator.IncorrectlyPartitionedTopics, Detail: detail[:min(len(detail), maxDetail)]}
 }

@@ -17,7 +17,7 @@ import (
 // Topology is a valid topology with all its lists sorted. It is immutable.
 type Topology struct {
 	spec    coordinator.Topology
-	topics  []string         // that must exist, sorted
+	topics  []string         // the topics that must exist, sorted
 	readers map[string][]int // the subtopologies that read a topic
 	order   []int            // subtopology indexes, in the order in which partition counts are derived; see sort
 }
@@ -88,7 +88,7 @@ func (t *Topology) sort() error {
 	var ready, partly []int // subtopologies with all, and with some, of their input counts
 	// unknown holds, for each subtopology, the number of inputs whose count is not known yet.
 	unknown, done := make([]int, len(subtopologies)), make([]bool, len(subtopologies))
-	learn := func(i int) {
+	enqueue := func(i int) {
 		if unknown[i] == 0 {
 			ready = append(ready, i)
 		} else {
@@ -103,7 +103,7 @@ func (t *Topology) sort() error {
 			}
 		}
 		if unknown[i] < len(inputs) {
-			learn(i)
+			enqueue(i)
 		}
 	}
 	for len(ready)+len(partly) > 0 {
@@ -122,7 +122,7 @@ func (t *Topology) sort() error {
 				known[sink] = true
 				for _, reader := range t.readers[sink] {
 					unknown[reader]--
-					learn(reader)
+					enqueue(reader)
 				}
 			}
 		}

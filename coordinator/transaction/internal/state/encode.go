@@ -33,7 +33,8 @@ const (
 	offsetSize    = 88
 )
 
-// Size returns an upper bound of the encoded size in bytes. A decision does not change it.
+// Size returns an upper bound of the encoded size in bytes. Deciding to commit or abort does not
+// change it.
 func (s *State) Size() int {
 	size := headerSize + partitionSize*len(s.Partitions)
 	for _, g := range s.Groups {
@@ -52,7 +53,7 @@ func (s *State) Encode() []byte {
 	}
 	b := append(make([]byte, 0, s.Size()), version)
 	b = appendInts(b, int64(slices.Index(phases, s.Phase)), s.Producer.ID, int64(s.Producer.Epoch),
-		s.Previous.ID, int64(s.Previous.Epoch), s.NextID, s.Timeout.Milliseconds(), s.Started.UnixMilli(), s.Updated.UnixMilli())
+		s.Previous.ID, int64(s.Previous.Epoch), s.NextProducerID, s.Timeout.Milliseconds(), s.Started.UnixMilli(), s.Updated.UnixMilli())
 	b = appendInts(b, int64(len(s.Partitions)))
 	for _, p := range s.Partitions {
 		b = appendPartition(b, p)
@@ -95,7 +96,7 @@ func Decode(b []byte) (*State, error) {
 	r := &reader{rest: b[1:]}
 	phase := readInt[int](r)
 	s := &State{
-		Producer: r.producer(), Previous: r.producer(), NextID: readInt[int64](r),
+		Producer: r.producer(), Previous: r.producer(), NextProducerID: readInt[int64](r),
 		Timeout: time.Duration(readInt[int32](r)) * time.Millisecond, Started: r.time(), Updated: r.time(),
 		Partitions: readList(r, r.partition), Groups: readList(r, r.group),
 	}

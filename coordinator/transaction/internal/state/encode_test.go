@@ -22,7 +22,7 @@ func full() *state.State {
 	return &state.State{
 		Phase:    transaction.PrepareCommit,
 		Producer: transaction.Producer{ID: 7, Epoch: math.MaxInt16}, Previous: transaction.Producer{ID: 7, Epoch: math.MaxInt16 - 1},
-		NextID: 1000, Timeout: time.Minute, Started: time.UnixMilli(1_700_000_000_000), Updated: time.UnixMilli(1_700_000_000_500),
+		NextProducerID: 1000, Timeout: time.Minute, Started: time.UnixMilli(1_700_000_000_000), Updated: time.UnixMilli(1_700_000_000_500),
 		Partitions: []transaction.Partition{{Topic: topic, Index: 0}, {Topic: topic, Index: math.MaxInt32}},
 		Groups: []state.Group{{ID: "empty"}, {ID: "g\xff", Offsets: []state.PendingOffset{{
 			Offset: transaction.Offset{Partition: transaction.Partition{Topic: topic, Index: 3}, Offset: math.MaxInt64, LeaderEpoch: -1, Metadata: "m"},

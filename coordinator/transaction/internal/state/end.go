@@ -7,7 +7,7 @@ import (
 )
 
 // End handles EndTxn: it moves an ongoing transaction to PrepareCommit or PrepareAbort. If the code
-// is None, [State.Successor] of the returned state is the producer's ID and epoch for its next
+// is None, [State.NextProducer] of the returned state is the producer's ID and epoch for its next
 // transaction.
 func (s *State) End(env Env, r transaction.EndRequest) (*State, transaction.Code) {
 	prepared, complete := transaction.PrepareAbort, transaction.CompleteAbort
@@ -43,17 +43,17 @@ func (s *State) prepare(env Env, phase transaction.State, bumpEpoch bool) *State
 	if bumpEpoch {
 		next.Previous = s.Producer
 		next.Producer.Epoch++
-		if s.NeedsID() {
-			next.NextID = env.FreshID
+		if s.NeedsProducerID() {
+			next.NextProducerID = env.NewProducerID
 		}
 	}
 	return next
 }
 
-// Successor returns the producer's identity once the transaction is complete.
-func (s *State) Successor() transaction.Producer {
-	if s.NextID >= 0 {
-		return transaction.Producer{ID: s.NextID}
+// NextProducer returns the producer's identity once the transaction is complete.
+func (s *State) NextProducer() transaction.Producer {
+	if s.NextProducerID >= 0 {
+		return transaction.Producer{ID: s.NextProducerID}
 	}
 	return s.Producer
 }
@@ -71,9 +71,9 @@ func (s *State) Marker() Marker {
 	return Marker{Producer: s.Producer, Commit: s.Phase == transaction.PrepareCommit, Bumped: s.bumped()}
 }
 
-// Unmarked returns the prepared state in which only the given partitions, a sorted
+// WithRemainingPartitions returns the prepared state in which only the given partitions, a sorted
 // subset, still need a marker.
-func (s *State) Unmarked(partitions []transaction.Partition) *State {
+func (s *State) WithRemainingPartitions(partitions []transaction.Partition) *State {
 	next := *s
 	next.Partitions = partitions
 	return &next
@@ -86,15 +86,15 @@ func (s *State) Complete(now time.Time) *State {
 	if s.Phase == transaction.PrepareCommit {
 		next.Phase = transaction.CompleteCommit
 	}
-	next.Producer, next.NextID = s.Successor(), -1
+	next.Producer, next.NextProducerID = s.NextProducer(), -1
 	next.Partitions, next.Groups = nil, nil
 	return next
 }
 
-// Orphan examines a transaction that is open in a partition. It returns the marker to
+// OrphanMarker examines a transaction that is open in a partition. It returns the marker to
 // write, and true, if the coordinator would never end it. That happens when the store has
 // lost a marker or the coordinator's state, as it can in a power failure.
-func (s *State) Orphan(p transaction.Producer, partition transaction.Partition) (Marker, bool) {
+func (s *State) OrphanMarker(p transaction.Producer, partition transaction.Partition) (Marker, bool) {
 	if s.Open() && s.Has(partition) && (p == s.Producer || p == s.Previous) {
 		return Marker{}, false
 	}
@@ -108,4 +108,5 @@ func (s *State) complete() bool {
 	return s != nil && (s.Phase == transaction.CompleteCommit || s.Phase == transaction.CompleteAbort)
 }
 
+// bumped reports whether the epoch was incremented after the latest transaction began.
 func (s *State) bumped() bool { return s.Previous != transaction.NoProducer() }

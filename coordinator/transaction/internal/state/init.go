@@ -8,14 +8,14 @@ import "github.com/iggykafka/gateway/coordinator/transaction"
 func (s *State) Init(env Env, r transaction.InitRequest) (*State, transaction.Code) {
 	newInstance := r.Current == transaction.NoProducer()
 	next := &State{
-		Phase: transaction.Empty, Producer: transaction.Producer{ID: env.FreshID}, Previous: r.Current,
-		NextID: -1, Timeout: r.Timeout, Updated: env.Now,
+		Phase: transaction.Empty, Producer: transaction.Producer{ID: env.NewProducerID}, Previous: r.Current,
+		NextProducerID: -1, Timeout: r.Timeout, Updated: env.Now,
 	}
 	if s != nil {
 		next.Started = s.Started
 	}
 	switch {
-	case s == nil:
+	case s == nil: // an unknown transactional ID gets the new producer ID
 	case s.Prepared():
 		return s, transaction.ConcurrentTransactions
 	case !newInstance && r.Current == s.Previous:
@@ -24,7 +24,7 @@ func (s *State) Init(env Env, r transaction.InitRequest) (*State, transaction.Co
 		return s, transaction.ProducerFenced
 	case s.Phase == transaction.Ongoing:
 		return s.prepare(env, transaction.PrepareAbort, true), transaction.ConcurrentTransactions
-	case !s.NeedsID():
+	case !s.NeedsProducerID(): // the epochs are not exhausted, so the producer ID stays
 		next.Producer = transaction.Producer{ID: s.Producer.ID, Epoch: s.Producer.Epoch + 1}
 	}
 	return next, transaction.None

@@ -35,7 +35,7 @@ const idExpiration = time.Hour
 // After each command, the state is encoded and decoded, as if the gateway had restarted.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
-		m := &machine{env: state.Env{Now: time.UnixMilli(1_700_000_000_000), FreshID: 1}}
+		m := &machine{env: state.Env{Now: time.UnixMilli(1_700_000_000_000), NewProducerID: 1}}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			before, encoded := m.state, m.state.Encode()
 			result := m.run(t, d)
@@ -51,7 +51,7 @@ func TestScenarios(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, format(m.state), format(decoded))
 			m.state = decoded
-			m.env.FreshID = max(m.env.FreshID, decoded.Successor().ID+1)
+			m.env.NewProducerID = max(m.env.NewProducerID, decoded.NextProducer().ID+1)
 			return result + "\n" + format(decoded)
 		})
 	})
@@ -95,7 +95,7 @@ func (m *machine) run(t *testing.T, d *datadriven.TestData) string {
 	case "commit", "abort":
 		m.state, code = m.state.End(m.env, transaction.EndRequest{Producer: producer, Commit: d.Cmd == "commit", BumpEpoch: d.HasArg("bump")})
 		if code == transaction.None {
-			return "NONE, continue as " + formatProducer(m.state.Successor())
+			return "NONE, continue as " + formatProducer(m.state.NextProducer())
 		}
 	case "complete":
 		marker := m.state.Marker()
@@ -110,7 +110,7 @@ func (m *machine) run(t *testing.T, d *datadriven.TestData) string {
 	case "orphan":
 		var p transaction.Partition
 		d.ScanArgs(t, "partition", &p.Index)
-		if marker, orphan := m.state.Orphan(producer, p); orphan {
+		if marker, orphan := m.state.OrphanMarker(producer, p); orphan {
 			return formatMarker(marker)
 		}
 		return "not an orphan"
@@ -136,8 +136,8 @@ func format(s *state.State) string {
 	if s.Previous != transaction.NoProducer() {
 		words = append(words, "previous="+formatProducer(s.Previous))
 	}
-	if s.NextID >= 0 {
-		words = append(words, fmt.Sprint("next=", s.NextID))
+	if s.NextProducerID >= 0 {
+		words = append(words, fmt.Sprint("next=", s.NextProducerID))
 	}
 	for _, p := range s.Partitions {
 		words = append(words, fmt.Sprint("p", p.Index))

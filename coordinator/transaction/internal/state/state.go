@@ -34,10 +34,10 @@ type State struct {
 	// still carries. It is NoProducer once the new identity has begun a transaction, and
 	// after a new instance has taken over.
 	Previous transaction.Producer
-	// NextID is the producer ID that replaces an exhausted one when the prepared
+	// NextProducerID is the producer ID that replaces an exhausted one when the prepared
 	// transaction completes, or -1.
-	NextID  int64
-	Timeout time.Duration
+	NextProducerID int64
+	Timeout        time.Duration
 	// Started is when the latest transaction of any of the ID's producers began, or zero.
 	Started time.Time
 	Updated time.Time
@@ -49,12 +49,12 @@ type State struct {
 // Env holds the inputs of a transition that the state machine cannot obtain itself.
 type Env struct {
 	Now time.Time
-	// FreshID is an unused producer ID. It must be set if [State.NeedsID] is true.
-	FreshID int64
+	// NewProducerID is an unused producer ID. It must be set if [State.NeedsProducerID] is true.
+	NewProducerID int64
 }
 
-// NeedsID reports whether Init, End or Tick may use a new producer ID.
-func (s *State) NeedsID() bool { return s == nil || s.Producer.Epoch >= lastEpoch }
+// NeedsProducerID reports whether Init, End or Tick may use a new producer ID.
+func (s *State) NeedsProducerID() bool { return s == nil || s.Producer.Epoch >= lastEpoch }
 
 // Open reports whether a transaction has begun and is not yet complete.
 func (s *State) Open() bool { return s != nil && s.Phase.Open() }
