@@ -267,6 +267,13 @@ iggy:
   # fsync, and on Iggy 0.8 the server's own configuration decides.
   durability: write
 
+  # The iggy.format of new topics that do not set that topic config (default
+  # record). With record, Iggy stores one message for each record, which native
+  # clients can read. With batch, it stores each batch as its producer
+  # compressed it; that needs Iggy 0.9 or later. It does not change existing
+  # topics.
+  format: record
+
   # The Iggy stream whose topics are visible to Kafka clients (default kafka).
   # It is created if it does not exist.
   stream: kafka

@@ -234,6 +234,11 @@ func (a Alterer) apply(present map[string]string, changes []topicconfig.Change) 
 	case a.Replace && present[topicconfig.MirrorSource] != "" && after[topicconfig.MirrorSource] == "":
 		// A promotion cannot be undone, so leaving the config out must not cause one.
 		return nil, topicconfig.Error("The topic is a mirror. Include " + topicconfig.MirrorSource + ", or promote the topic first.")
+	case !a.Replace && after[topicconfig.Format] == "":
+		after[topicconfig.Format] = topicconfig.FormatRecord // deleting a config asks for its default
+	}
+	if after, err = topicconfig.KeepFormat(present, after); err != nil {
+		return nil, err
 	}
 	return after, topicconfig.CheckMirrorChange(present, after)
 }

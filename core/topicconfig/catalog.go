@@ -44,7 +44,7 @@ func NewCatalog(defaults map[string]string) (*Catalog, error) {
 	if err := errors.Join(faults...); err != nil {
 		return nil, fmt.Errorf("defaults of topic configs: %w", err)
 	}
-	c.byName[MirrorSource] = &mirrorSource
+	c.byName[MirrorSource], c.byName[Format] = &mirrorSource, &iggyFormat
 	c.static, c.plain, c.entries = c.defs, c.resolve(nil), plainEntries(c.defs)
 	return c, nil
 }
@@ -178,6 +178,7 @@ func (c *Catalog) resolve(overrides map[string]string) Config {
 		Recompress:           recompress,
 		Codec:                codec,
 		MirrorSource:         overrides[MirrorSource],
+		BatchFormat:          FormatOf(overrides) == FormatBatch,
 	}
 }
 

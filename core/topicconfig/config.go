@@ -33,6 +33,8 @@ type Config struct {
 	Codec      record.Codec
 	// MirrorSource is mirror.source. It is empty unless the topic is a mirror.
 	MirrorSource string
+	// BatchFormat is true if iggy.format is batch. It never changes for a topic.
+	BatchFormat bool
 }
 
 // Flushes reports whether flush.messages or flush.ms asks for any flush.

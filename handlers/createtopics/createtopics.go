@@ -158,6 +158,7 @@ func (c *checker) created(ctx context.Context, t *kmsg.CreateTopicsRequestTopic,
 	for i := range entries {
 		config := &result.Configs[i]
 		config.Name, config.Value, config.Source = entries[i].Name, &entries[i].Value, int8(entries[i].Source)
+		config.ReadOnly = config.Name == topicconfig.Format
 	}
 	return result
 }

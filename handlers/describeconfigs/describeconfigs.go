@@ -128,9 +128,14 @@ func (s server) topic(ctx context.Context, req *kmsg.DescribeConfigsRequest, nam
 	if err != nil {
 		return resource{fault: topicadmin.Failed(err)}
 	}
-	configs := configsOf(req, s.Catalog.Entries(topic.Overrides))
+	entries := s.Catalog.Entries
+	if _, ok := backend.As[backend.TopicFormats](s.Topics); ok && !topic.Internal {
+		entries = s.Catalog.EntriesWithFormat
+	}
+	configs := configsOf(req, entries(topic.Overrides))
 	for i := range configs {
-		configs[i].ReadOnly = topic.Internal
+		// Tools such as MirrorMaker 2 do not copy read-only configs, and Kafka would refuse this one.
+		configs[i].ReadOnly = topic.Internal || configs[i].Name == topicconfig.Format
 	}
 	return resource{configs: configs}
 }

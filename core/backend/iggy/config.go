@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
@@ -29,6 +30,11 @@ type Config struct {
 	// (default write). It does not change existing topics. Iggy 0.10 always gets fsync, and
 	// on Iggy 0.8 the server's own configuration decides.
 	Durability string `koanf:"durability"`
+	// Format is the iggy.format of new topics that do not set that topic config (default record).
+	// With record, Iggy stores one message for each record, which native clients can read. With
+	// batch, it stores each batch as its producer compressed it; that needs Iggy 0.9 or later.
+	// It does not change existing topics.
+	Format string `koanf:"format"`
 	// Stream is the Iggy stream whose topics are visible to Kafka clients (default
 	// kafka). It is created if it does not exist.
 	Stream string `koanf:"stream"`
@@ -88,7 +94,7 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
 	return Config{
-		Config: client.DefaultConfig(), Protocol: protocolAuto, Durability: durabilityWrite,
+		Config: client.DefaultConfig(), Protocol: protocolAuto, Durability: durabilityWrite, Format: topicconfig.FormatRecord,
 		Stream: defaultStream, InternalStream: "kafka-gateway", LeaseTime: defaultLeaseTime,
 		SendBytes: 4 << 20, CacheBytes: 64 << 20, FetchCompression: compressionProducer, PollInterval: 100 * time.Millisecond,
 		Compaction: defaultCompaction(),
@@ -162,6 +168,7 @@ func (c Config) Validate() error {
 	fault(slices.Contains(compressions, c.FetchCompression), "fetch_compression", "%q is none of %s", c.FetchCompression, strings.Join(compressions, ", "))
 	fault(c.Protocol == "" || slices.Contains(protocols, c.Protocol), "protocol", "%q is none of %s", c.Protocol, strings.Join(protocols, ", "))
 	fault(c.Durability == "" || slices.Contains(durabilities, c.Durability), "durability", "%q is none of %s", c.Durability, strings.Join(durabilities, ", "))
+	fault(c.Format == "" || slices.Contains(formats, c.Format), "format", "%q is none of %s", c.Format, strings.Join(formats, ", "))
 	for _, key := range c.acceptedChanges() {
 		fault(slices.Contains(agreement.Required, key), "accept_changes", "%q is none of %s", key, strings.Join(agreement.Required, ", "))
 	}

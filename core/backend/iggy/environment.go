@@ -22,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -74,6 +75,9 @@ func (e *environment) connect(ctx context.Context) (err error) {
 	}
 	e.server = e.failedReads.Watch(e.server)
 	if err := e.server.Start(ctx); err != nil {
+		return err
+	}
+	if err := e.cfg.checkFormat(e.server); err != nil {
 		return err
 	}
 	e.clock = clock.New(e.opts.Now, func(ctx context.Context) (clock.Write, error) {
@@ -156,7 +160,7 @@ func (e *environment) newOwner(held fence.Lease, meta *metastore.Store, configs 
 	topics := catalog.New(catalog.Deps{
 		Server: fence.Guard(e.server, held), Meta: meta, Names: e.names, Configs: configs,
 		Guard: e.guard, Tasks: e.tasks, Log: e.log, Durability: e.cfg.durability(), NewEpoch: newEpoch,
-		Connections: connections.Send + connections.Poll + connections.Admin,
+		Connections: connections.Send + connections.Poll + connections.Admin, BatchByDefault: e.cfg.Format == topicconfig.FormatBatch,
 	})
 	return &owner{
 		meta: meta, catalog: topics,

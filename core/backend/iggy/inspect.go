@@ -86,6 +86,9 @@ func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *Shar
 	names, _ := cfg.names() // Validate reports invalid entries; the valid ones are checked
 	var advice []Advice
 	i := newInspector(cfg, names, server, func(f inspect.Finding) { advice = append(advice, Advice(f)) })
+	if err := cfg.checkFormat(server); err != nil {
+		advice = append(advice, Advice{Fatal: true, Serious: true, Text: err.Error()})
+	}
 	i.CheckServer(ctx)
 	i.CheckCluster()
 	i.CheckAddress(ctx)

@@ -1,6 +1,7 @@
 package iggy
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -33,7 +34,7 @@ func newGate(cfg Config, names catalog.Names, shared *SharedSettings, log *zap.L
 	maps.Copy(settings, shared.Values)
 	maps.Copy(settings, agreement.Settings{
 		agreement.Stream: names.DefaultStream(), "iggy.sole_writer": strconv.FormatBool(cfg.SoleWriter),
-		"iggy.topic_map": cfg.TopicMap, "iggy.topic_map_file": "",
+		"iggy.topic_map": cfg.TopicMap, "iggy.topic_map_file": "", "iggy.format": cmp.Or(cfg.Format, formats[0]),
 	})
 	if file, _ := cfg.topicMapFile(); len(file.Topics) > 0 {
 		settings["iggy.topic_map_file"] = fmt.Sprintf("entries with the digest %.4x", sha256.Sum256(fmt.Append(nil, file.Topics)))

@@ -13,6 +13,9 @@ var (
 	DeferredMarker = Format{"deferred transaction marker", 1, textPrefix}
 )
 
+// TopicFormat is the format of a topic's stored iggy.format.
+var TopicFormat = Format{"topic format", 1, textPrefix}
+
 // Settings is the format of the settings that the gateways of a journal compare.
 var Settings = Format{"gateway settings", 1, textPrefix}
 

@@ -124,6 +124,10 @@ func (c *Creator) configs(t *kmsg.CreateTopicsRequestTopic) (map[string]string, 
 	if _, ok := backend.As[backend.Mirrors](c.topics); !ok && overrides[topicconfig.MirrorSource] != "" {
 		return nil, topicadmin.Refuse(kerr.InvalidConfig, "This storage backend does not support mirror topics (%s). The embedded store does.", topicconfig.MirrorSource)
 	}
+	if formats, ok := backend.As[backend.TopicFormats](c.topics); ok {
+		format, err := formats.NewTopicFormat(overrides)
+		return topicconfig.WithFormat(overrides, format), topicadmin.Failed(err)
+	}
 	return overrides, topicadmin.Fault{}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 )
@@ -214,7 +215,7 @@ func (m *Migration) setConfigs(ctx context.Context, topic string, wanted configs
 
 // local reports whether a config belongs to one cluster.
 func local(config string) bool {
-	return strings.HasSuffix(config, ".replication.throttled.replicas") || config == mirror.SourceConfig
+	return strings.HasSuffix(config, ".replication.throttled.replicas") || config == mirror.SourceConfig || config == topicconfig.Format
 }
 
 // description is a topic's configs, or why they cannot be read.

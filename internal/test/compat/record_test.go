@@ -33,6 +33,7 @@ func TestRecord(t *testing.T) {
 		"iggy-0.8-standby":   recordIggyStandby,
 		"iggy-0.9":           recordIggy,
 		"iggy-0.9-standby":   recordIggyStandby,
+		"iggy-0.9-batch":     recordIggyBatch,
 		"iggy-0.8-scale-out": recordIggyScaleOut,
 		"iggy-0.9-scale-out": recordIggyScaleOut,
 		"migration":          recordMigration,

@@ -22,11 +22,18 @@ const (
 	// peerVersion is for records whose lease also has a peer address. Gateways that would not
 	// wait for the leases of other active gateways refuse it.
 	peerVersion = 3
+	// BatchVersion is for the records that set KeyBatchTopics. Gateways that would skip the
+	// messages of such topics refuse it.
+	BatchVersion = 4
 	// headerSize: magic 3, version 1, CRC 4, kind 1, owner 16, seq 8, acked 8.
 	headerSize = 41
 	crcAt      = 4
 	crcEnd     = 8
 )
+
+// KeyBatchTopics is set before the first topic in the batch format is created, and is never
+// deleted. Every generation therefore has a record of BatchVersion from then on.
+const KeyBatchTopics = "t/batch topics: upgrade the gateway"
 
 // MaxCommit limits the encoded changes of one Commit, in bytes. They form one
 // message, and Iggy's limit is 64,000,000 bytes.
@@ -111,11 +118,22 @@ func (r *record) appendBody(b []byte) []byte {
 	return b
 }
 
+// version returns the lowest version that can hold the record.
+func (r *record) version() byte {
+	d := decoder{left: r.changes}
+	for range d.count(2) {
+		if key, _ := d.change(); string(key) == KeyBatchTopics {
+			return BatchVersion
+		}
+	}
+	return max(recordVersion, min(r.lease.version, peerVersion))
+}
+
 // encode returns the payload.
 func (r *record) encode() []byte {
 	b := make([]byte, 0, headerSize+len(r.changes)+64)
 	b = append(b, magic...)
-	b = append(b, max(recordVersion, r.lease.version), 0, 0, 0, 0, byte(r.kind))
+	b = append(b, r.version(), 0, 0, 0, 0, byte(r.kind))
 	b = append(b, r.owner[:]...)
 	b = binary.LittleEndian.AppendUint64(b, r.seq)
 	b = binary.LittleEndian.AppendUint64(b, r.acked)
@@ -150,7 +168,7 @@ func decode(payload []byte) (record, error) {
 	}
 	d := decoder{left: payload[headerSize:], version: version}
 	r.body(&d)
-	if d.failed || len(d.left) > 0 || version != max(recordVersion, r.lease.version) {
+	if d.failed || len(d.left) > 0 || version != r.version() {
 		return record{}, errDamaged
 	}
 	return r, nil

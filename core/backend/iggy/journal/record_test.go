@@ -92,7 +92,7 @@ func FuzzDecode(f *testing.F) {
 		if mend && len(payload) >= headerSize {
 			payload = append([]byte(nil), payload...)
 			copy(payload, magic)
-			payload[3] = min(max(payload[3], recordVersion), peerVersion)
+			payload[3] = min(max(payload[3], recordVersion), BatchVersion)
 			sum := checksum(payload)
 			payload[4], payload[5], payload[6], payload[7] = byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24)
 		}
@@ -114,4 +114,16 @@ func FuzzDecode(f *testing.F) {
 		}
 		require.LessOrEqual(t, len(s.missing), maxMissing)
 	})
+}
+
+func TestOnlyTheKeyOfBatchTopicsRaisesTheVersion(t *testing.T) {
+	t.Parallel()
+	for version, change := range map[byte]Change{BatchVersion: {KeyBatchTopics, []byte{1}}, recordVersion: {"o/" + KeyBatchTopics, []byte(KeyBatchTopics)}} {
+		r := record{kind: kindChanges, changes: appendChanges(nil, []Change{{"k", nil}, change})}
+		payload := r.encode()
+		require.Equal(t, version, payload[len(magic)])
+		decoded, err := decode(payload)
+		require.NoError(t, err)
+		require.Equal(t, r, decoded)
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // beginChange locks admin and makes sure that the cache is current. After an error the
@@ -63,8 +64,12 @@ func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.
 	if err := c.checkNew(n, at.Stream); err != nil {
 		return none, err
 	}
-	pending := metastore.SetPending(at, n.Overrides)
-	announcement := []journal.Change{pending}
+	format, err := c.NewTopicFormat(n.Overrides)
+	if err != nil {
+		return none, err
+	}
+	pending := metastore.SetPending(at, topicconfig.WithFormat(n.Overrides, format))
+	announcement := append(c.deps.Meta.RaiseVersion(format), pending)
 	if c.deps.NewEpoch != nil {
 		epoch, err := c.deps.NewEpoch(ctx)
 		if err != nil {
@@ -83,6 +88,8 @@ func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.
 		}
 		return none, c.changeError(n.Name, err)
 	}
+	c.created = at
+	defer func() { c.created = driver.Topic{} }()
 	if err := c.refreshLocked(ctx); err != nil {
 		return none, fmt.Errorf("%w: topic %s was created, but: %w", backend.ErrOutcomeUnknown, n.Name, err)
 	}
@@ -254,8 +261,14 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 	}
 	defer c.unlock()
 	overrides, managed, err := t.alteration(change)
-	if err != nil || maps.Equal(overrides, t.Info.Overrides) && managed == t.Managed && !c.entries[t.Slot].inDoubt {
+	if err != nil {
 		return err
+	}
+	if overrides, err = topicconfig.KeepFormat(t.Info.Overrides, overrides); err != nil {
+		return &backend.ConfigError{Name: topicconfig.Format, Reason: err.Error()}
+	}
+	if maps.Equal(overrides, t.Info.Overrides) && managed == t.Managed && !c.entries[t.Slot].inDoubt {
+		return nil
 	}
 	wanted := t.clamp(retentionOf(c.deps.Configs.Resolve(overrides), t.Info.Partitions))
 	retention := c.changeRetention()
@@ -265,7 +278,7 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 			return err
 		}
 	}
-	changes := []journal.Change{metastore.SetOverrides(id, overrides)}
+	changes := []journal.Change{metastore.SetOverrides(id, topicconfig.WithFormat(overrides, ""))}
 	if managed {
 		changes = append(changes, metastore.SetManaged(id))
 	}

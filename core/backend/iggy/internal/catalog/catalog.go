@@ -43,6 +43,8 @@ type Deps struct {
 	Log     *zap.Logger
 	// Durability is that of new topics.
 	Durability driver.Durability
+	// BatchByDefault gives topicconfig.FormatBatch to new topics that name no format.
+	BatchByDefault bool
 	// NewEpoch, if set, returns a writer epoch above all earlier ones. It fences a new topic against
 	// the late writes of deleted ones.
 	NewEpoch func(context.Context) (fence.Epoch, error)
@@ -102,6 +104,8 @@ type Catalog struct {
 	admin   *semaphore.Weighted
 	entries map[metastore.Slot]entry
 	hidden  map[driver.Topic]error // why Kafka clients do not see these topics
+	// created is the topic that CreateTopic has just created, during the refresh that follows.
+	created driver.Topic
 	// reviewAt is when review is due.
 	reviewAt time.Time
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // Iggy reuses names and numbers, and a native client can change any name. A topic is therefore
@@ -91,7 +92,7 @@ func (c *Catalog) identify(ctx context.Context, s *survey) error {
 			left = append(left, matches[i].from)
 		} else {
 			e.ID, e.StreamOrdinal = newID(f.Listing), ordinals[f.Slot.Stream]
-			adopted, err := c.adoptPending(f.At, e.ID)
+			adopted, err := c.adoptPending(f, e.ID)
 			if err != nil {
 				return err
 			}
@@ -165,15 +166,24 @@ func (e entry) driftedTo(created uint64, run string) bool {
 }
 
 // adoptPending returns the changes for a new topic if CreateTopic has announced it. They give
-// it its overrides, and make it managed. With writer epochs, they also fence it from offset 0 on,
+// it its overrides and format, and make it managed. With writer epochs, they also fence it from offset 0 on,
 // because a late send to a deleted topic reaches any new topic of the same name.
-func (c *Catalog) adoptPending(at driver.Topic, id uuid.UUID) ([]journal.Change, error) {
-	pending := metastore.PendingKey(at)
+func (c *Catalog) adoptPending(f found, id uuid.UUID) ([]journal.Change, error) {
+	pending := metastore.PendingKey(f.At)
 	overrides, err := c.deps.Meta.Overrides(pending)
 	if overrides == nil || err != nil {
 		return nil, err
 	}
-	changes := []journal.Change{metastore.SetOverrides(id, overrides), metastore.SetManaged(id), {Key: pending}}
+	format := overrides[topicconfig.Format]
+	if format == topicconfig.FormatBatch && f.totals.messages > 0 && pending != metastore.PendingKey(c.created) {
+		// The creation may have failed. No gateway has served this topic, so its messages are a
+		// native client's, and the batch format would hide them.
+		return []journal.Change{{Key: pending}}, nil
+	}
+	changes := []journal.Change{metastore.SetOverrides(id, topicconfig.WithFormat(overrides, "")), metastore.SetManaged(id), {Key: pending}}
+	if format != "" {
+		changes = append(changes, metastore.SetFormat(id, format))
+	}
 	epoch, err := c.deps.Meta.Number(metastore.KeyCreation)
 	if epoch != 0 {
 		fences := fence.List{{Epoch: fence.Epoch(epoch)}}

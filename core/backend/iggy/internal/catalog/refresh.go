@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // maxSurveys limits how often a refresh starts over because of new connections, beyond
@@ -166,7 +167,7 @@ func (c *Catalog) update(cached *Topic, l Listing, e entry) (*Topic, error) {
 	return cached, nil
 }
 
-// describe combines a listing with the topic's stored overrides.
+// describe combines a listing with the topic's stored overrides and format.
 func (c *Catalog) describe(l Listing, id uuid.UUID) (*Topic, error) {
 	stored, err := c.deps.Meta.Overrides(metastore.TopicKey(metastore.KeyConfigs, id))
 	if err != nil {
@@ -176,7 +177,11 @@ func (c *Catalog) describe(l Listing, id uuid.UUID) (*Topic, error) {
 	if wanted := retentionOf(c.deps.Configs.Resolve(stored), l.partitions); l.clamp(wanted).MaxSize == actual.MaxSize {
 		actual.MaxSize = wanted.MaxSize // at most, the driver has raised it to the minimum
 	}
-	overrides := visibleOverrides(c.deps.Configs, stored, l.partitions, actual)
+	format, err := metastore.ReadFormat(c.deps.Meta, id)
+	if err != nil {
+		return nil, err
+	}
+	overrides := topicconfig.WithFormat(visibleOverrides(c.deps.Configs, stored, l.partitions, actual), format)
 	_, managed := c.deps.Meta.Get(metastore.TopicKey(metastore.KeyManaged, id))
 	return &Topic{
 		Info: backend.Topic{

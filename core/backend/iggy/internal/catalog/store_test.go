@@ -47,6 +47,7 @@ type fakes struct {
 	journal *faketest.Journal
 	cfg     struct{ TopicMap string }
 	opts    struct{ Log *zap.Logger }
+	batches bool // whether the server can store the batch format
 	logs    *observer.ObservedLogs
 	*Store
 }
@@ -96,6 +97,9 @@ func (f *fakes) start() {
 	names, err := ParseNames("kafka", "kafka-gateway", f.cfg.TopicMap)
 	require.NoError(f, err)
 	c := New(Deps{Server: server, Meta: meta, Names: names, Configs: configs, Guard: guard, Tasks: running, Log: f.opts.Log})
+	if f.batches {
+		c.caps.FailedWrites, c.caps.TornWrites = nil, nil
+	}
 	f.Store = &Store{c, metastore.NewGroups(meta, c, metastore.DefaultMaxBytes)}
 	_, err = c.Load(context.Background(), f.Store)
 	require.NoError(f, err)

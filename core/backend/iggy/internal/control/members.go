@@ -92,6 +92,7 @@ func (c *Controller) orderedByMember(ctx context.Context, h protocol.Header, dec
 func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol.Position, error) {
 	joining := protocol.Member{
 		Node: r.Node, Incarnation: r.Incarnation, Address: r.Address, Lease: r.Lease, Grace: r.Grace, Promoted: r.Incarnation == c.cfg.Incarnation,
+		JournalVersion: r.JournalVersion,
 	}
 	record := joining.Set()
 	if protocol.Check(record.Key, record.Value) != nil {
@@ -142,8 +143,8 @@ func (c *Controller) renew(ctx context.Context, r protocol.RenewRequest) (protoc
 	if err == nil {
 		err = c.sessions.grant(r)
 	}
-	if err == nil && m.Grace != r.Grace {
-		err = c.update(ctx, m, func(m *protocol.Member) { m.Grace = r.Grace })
+	if err == nil && (m.Grace != r.Grace || m.JournalVersion != r.JournalVersion) {
+		err = c.update(ctx, m, func(m *protocol.Member) { m.Grace, m.JournalVersion = r.Grace, r.JournalVersion })
 	}
 	if err == nil && r.Confirm {
 		err = raiseTerm(ctx, c.Journal, 0)

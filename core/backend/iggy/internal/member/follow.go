@@ -13,6 +13,7 @@ import (
 	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 	"github.com/iggykafka/gateway/internal/common/entrysync"
+	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/common/router"
 )
 
@@ -121,7 +122,7 @@ func (m *Member) renew(ctx context.Context, confirm bool, waited time.Duration) 
 		return err
 	}
 	requested := time.Now()
-	request := protocol.RenewRequest{Header: m.client.header(to), Confirm: confirm, Grace: m.lease.grace}
+	request := protocol.RenewRequest{Header: m.client.header(to), Confirm: confirm, Grace: m.lease.grace, JournalVersion: format.JournalRecord.Latest}
 	if !m.lease.promoted() {
 		request.Lag = m.client.locator.follower.Lag()
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	leases "github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/util/backoff"
@@ -132,6 +133,7 @@ func (m *Member) tryJoin(ctx context.Context, former leases.Predecessors) error 
 	header, requested := m.writer.next(to), time.Now()
 	_, err := send(ctx, m.client, to, protocol.Join, protocol.JoinRequest{
 		Header: header, Address: m.client.peers.Address(), Lease: m.lease.duration, Grace: m.lease.grace, Predecessors: former,
+		JournalVersion: format.JournalRecord.Latest,
 	})
 	if err == nil {
 		err = m.loadSnapshot(ctx, to)

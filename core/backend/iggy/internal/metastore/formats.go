@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
@@ -14,6 +15,7 @@ import (
 var formats = map[string]format.Format{
 	KeyTopic:        format.TopicEntry,
 	KeyConfigs:      format.TopicConfigs,
+	KeyFormat:       format.TopicFormat,
 	KeyPending:      format.TopicConfigs,
 	KeyDescription:  format.TopicDescription,
 	KeyOffset:       format.Offset,
@@ -45,7 +47,7 @@ func CheckFormat(key string, value []byte) error {
 	if at := len(uuid.UUID{}) + 4; kind+"/" == KeyIncarnation && len(rest) > at {
 		f, ok = suffixFormats[rest[at:at+1]]
 	}
-	if ok {
+	if ok && key != journal.KeyBatchTopics {
 		if err := f.Check(value); err != nil {
 			return fmt.Errorf("%s: %w", describe(key), err)
 		}

@@ -33,6 +33,7 @@ const (
 
 	KeyDescription = "d/" // topic → the topic as the controller last saw it, for several active gateways
 	KeyConfigs     = "c/" // topic → config overrides
+	KeyFormat      = "F/" // topic → its iggy.format, unless that is record by default
 	KeyManaged     = "r/" // topic → version byte; the gateway applies its cleanup.policy
 	KeyEnvelopes   = "n/" // topic → the byte 1; a record was stored in an envelope
 	KeyCompacted   = "k/" // topic, partition → offsets that compaction hides
@@ -59,7 +60,7 @@ const (
 
 // topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
 // with their topic.
-var topicPrefixes = []string{KeyDescription, KeyConfigs, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyProfile, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions, KeyAssignment, KeyChoice, KeyPin}
+var topicPrefixes = []string{KeyDescription, KeyConfigs, KeyFormat, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyProfile, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions, KeyAssignment, KeyChoice, KeyPin}
 
 // TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
 func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }

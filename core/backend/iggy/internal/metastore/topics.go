@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // Slot is a topic's number in its stream. It survives a rename, and Iggy reuses it after
@@ -57,7 +58,7 @@ type TopicEntry struct {
 func ReadTopicEntries(view journal.View) (map[Slot]TopicEntry, error) {
 	all := map[Slot]TopicEntry{}
 	for key, value := range view.Scan(KeyTopic) {
-		if key == keyNeedsTransactions {
+		if key == keyNeedsTransactions || key == journal.KeyBatchTopics {
 			continue
 		}
 		stream, number, ok := strings.Cut(key[len(KeyTopic):], "\x00")
@@ -141,6 +142,31 @@ func encodeOverrides(overrides map[string]string) []byte {
 // SetManaged returns the change that has the gateway apply a topic's cleanup.policy.
 func SetManaged(id uuid.UUID) journal.Change {
 	return journal.Change{Key: TopicKey(KeyManaged, id), Value: []byte{1}}
+}
+
+// SetFormat returns the change that stores a topic's topicconfig.Format.
+func SetFormat(id uuid.UUID, format string) journal.Change {
+	return journal.Change{Key: TopicKey(KeyFormat, id), Value: []byte(format)}
+}
+
+// ReadFormat returns the topicconfig.Format that is stored for a topic, or "".
+func ReadFormat(view journal.View, id uuid.UUID) (string, error) {
+	key := TopicKey(KeyFormat, id)
+	value, stored := view.Get(key)
+	if format := string(value); !stored || format == topicconfig.FormatRecord || format == topicconfig.FormatBatch {
+		return format, nil
+	}
+	return "", Corrupt(key)
+}
+
+// RaiseVersion returns the changes that must be stored before a topic has a topicconfig.Format.
+func (s *Store) RaiseVersion(format string) []journal.Change {
+	if _, raised := s.Get(journal.KeyBatchTopics); raised || format != topicconfig.FormatBatch {
+		return nil
+	}
+	// A member gets values from its controller, perhaps before it reads the journal's record. To an
+	// older release, this one is a topic entry of a newer version, so its mirror stops here.
+	return []journal.Change{{Key: journal.KeyBatchTopics, Value: []byte("v2:")}}
 }
 
 // RemoveTopics removes everything that is stored under the ids of deleted topics, and then

@@ -83,6 +83,8 @@ type JoinRequest struct {
 	Lease   time.Duration
 	// Grace is Member.Grace.
 	Grace time.Duration
+	// JournalVersion is Member.JournalVersion.
+	JournalVersion int
 	// Predecessors are those in the caller's process.
 	Predecessors lease.Predecessors
 }
@@ -94,6 +96,8 @@ type RenewRequest struct {
 	Confirm bool
 	// Grace is Member.Grace, which a controller of release 0.3.0 does not store.
 	Grace time.Duration
+	// JournalVersion is Member.JournalVersion, which a controller of release 0.4.0 does not store.
+	JournalVersion int
 	// Lag is the time since the caller could last read from Iggy, or has waited for a grant if that is longer.
 	Lag time.Duration
 	// Connections are the caller's to Iggy, as the server lists them. Release 0.4.0 sends none.

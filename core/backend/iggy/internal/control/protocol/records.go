@@ -27,6 +27,8 @@ type Member struct {
 	// Grace is how long it acts after it has last seen that it is not revoked; see package lease.
 	// It is 0 for a member of release 0.3.0, which acts for its whole lease.
 	Grace time.Duration `json:"grace_ns,omitempty"`
+	// JournalVersion is the latest version of journal records that it reads, or 0 up to release 0.4.0.
+	JournalVersion int `json:"journal_version,omitempty"`
 	// Revoked is true if it gets no further lease, and is removed once its grace has passed.
 	Revoked bool `json:"revoked,omitempty"`
 	// Unreachable is true while the controller cannot call it.

@@ -1,0 +1,10 @@
+package backend
+
+// TopicFormats is the optional capability of a backend on which the topic config
+// topicconfig.Format takes effect. Its topics have that config among their overrides, unless they
+// have topicconfig.FormatRecord and were created without it.
+type TopicFormats interface {
+	// NewTopicFormat returns the override that CreateTopic would give a topic with these
+	// overrides, or "" for none. Its error is a *ConfigError if CreateTopic would refuse the format.
+	NewTopicFormat(overrides map[string]string) (string, error)
+}
