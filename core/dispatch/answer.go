@@ -36,7 +36,7 @@ type Answer struct {
 	pieces  [][]byte     // slices of encoded, interleaved with the parts
 	size    int
 	parts   [][]byte // removed from the response while it is encoded
-	last    bool
+	last    bool     // see Last
 }
 
 // Last reports whether the connection has to close after this response.
@@ -45,8 +45,9 @@ func (a *Answer) Last() bool { return a.last }
 // Size returns the length in bytes.
 func (a *Answer) Size() int { return a.size }
 
-// Memory returns how many bytes the response keeps in use until Release. Of the buffers from
-// handler.ElasticMemory, it counts only the bytes that are sent, and not their capacity.
+// Memory returns how many bytes the response keeps in use until Release. Of the buffers that hold
+// fetched records (handler.ElasticMemory), it counts only the bytes that are sent, and not their
+// capacity.
 func (a *Answer) Memory() int64 {
 	n := cap(a.encoded.B)
 	for _, part := range a.parts {
@@ -107,22 +108,22 @@ func (a *Answer) finish() {
 	wire.Finish(a.encoded.B, a.size)
 }
 
-// payload returns the length in bytes without the prefix.
-func (a *Answer) payload() int { return a.size - wire.PrefixSize }
+// payloadSize returns the length in bytes without the prefix.
+func (a *Answer) payloadSize() int { return a.size - wire.PrefixSize }
 
 // partPlaceholder stands in for a part while the response around it is encoded.
 // Its bytes are random, so that client data cannot imitate it.
 type partPlaceholder [16]byte
 
-func newPartPlaceholder() (m partPlaceholder) {
-	_, _ = rand.Read(m[:]) // never fails
-	return m
+func newPartPlaceholder() (p partPlaceholder) {
+	_, _ = rand.Read(p[:]) // never fails
+	return p
 }
 
 // write encodes a response, replacing any earlier content. It reports false if
 // a field is too long for the response's version.
-func (a *Answer) write(r *route, m *partPlaceholder, head wire.Header, resp kmsg.Response) bool {
-	a.extractParts(r, m, resp)
+func (a *Answer) write(r *route, placeholder *partPlaceholder, head wire.Header, resp kmsg.Response) bool {
+	a.extractParts(r, placeholder, resp)
 	if a.encoded == nil {
 		size := 0
 		if r.spec.EncodedSize != nil {
@@ -132,7 +133,7 @@ func (a *Answer) write(r *route, m *partPlaceholder, head wire.Header, resp kmsg
 	}
 	b := wire.AppendResponseHeader(a.encoded.B[:0], head.Key, resp.IsFlexible(), head.CorrelationID)
 	b = resp.AppendTo(b)
-	a.restoreParts(r, m, resp)
+	a.restoreParts(r, placeholder, resp)
 	if b == nil {
 		return false
 	}
@@ -141,7 +142,7 @@ func (a *Answer) write(r *route, m *partPlaceholder, head wire.Header, resp kmsg
 	a.pieces = a.pieces[:0]
 	from := 0
 	for _, part := range a.parts {
-		at := bytes.Index(b[from:], m[:])
+		at := bytes.Index(b[from:], placeholder[:])
 		if at < 0 {
 			panic("Spec.Parts names a field that this version does not have, or lists fields out of order")
 		}
@@ -156,7 +157,7 @@ func (a *Answer) write(r *route, m *partPlaceholder, head wire.Header, resp kmsg
 			binary.BigEndian.PutUint32(b[at-4:], uint32(a.memory.sizeOf(part))) // #nosec G115 -- what is longer is above every max_frame_size
 		}
 		a.pieces = append(a.pieces, b[from:end:end], part)
-		from = at + len(m)
+		from = at + len(placeholder)
 	}
 	if from < len(b) {
 		a.pieces = append(a.pieces, b[from:])
@@ -165,9 +166,10 @@ func (a *Answer) write(r *route, m *partPlaceholder, head wire.Header, resp kmsg
 	return true
 }
 
-// extractParts replaces the large parts of a response with placeholders, unless copying
-// them is cheaper.
-func (a *Answer) extractParts(r *route, m *partPlaceholder, resp kmsg.Response) {
+// extractParts replaces the large parts of a response with placeholders, unless copying them is
+// cheaper. A part that stands for a range of a file (see ranges.go) is always replaced, because its
+// bytes are not in memory.
+func (a *Answer) extractParts(r *route, placeholder *partPlaceholder, resp kmsg.Response) {
 	a.parts = a.parts[:0]
 	if r.spec.Parts == nil {
 		return
@@ -184,19 +186,19 @@ func (a *Answer) extractParts(r *route, m *partPlaceholder, resp kmsg.Response) 
 	r.spec.Parts(resp, func(part *[]byte) {
 		if len(*part) >= minPartSize || a.Range(*part) != nil {
 			a.parts = append(a.parts, *part)
-			*part = m[:]
+			*part = placeholder[:]
 		}
 	})
 }
 
 // restoreParts puts back the parts that extractParts replaced.
-func (a *Answer) restoreParts(r *route, m *partPlaceholder, resp kmsg.Response) {
+func (a *Answer) restoreParts(r *route, placeholder *partPlaceholder, resp kmsg.Response) {
 	if len(a.parts) == 0 {
 		return
 	}
 	next := 0
 	r.spec.Parts(resp, func(part *[]byte) {
-		if len(*part) == len(m) && &(*part)[0] == &m[0] {
+		if len(*part) == len(placeholder) && &(*part)[0] == &placeholder[0] {
 			*part = a.parts[next]
 			next++
 		}

@@ -70,7 +70,7 @@ func TestPieces(t *testing.T) {
 			want := encoded(head, resp)
 			a.write(r, &m, head, resp)
 			require.Equal(t, len(want), a.Size())
-			require.Equal(t, len(want)-4, a.payload())
+			require.Equal(t, len(want)-4, a.payloadSize())
 			require.True(t, bytes.Equal(want, bytes.Join(a.Pieces(), nil)))
 			require.True(t, bytes.Equal(want, encoded(head, resp)), "the response has changed")
 			for _, piece := range a.Pieces() {

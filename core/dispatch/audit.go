@@ -19,7 +19,7 @@ func (t *Table) Audits(key int16) bool {
 }
 
 // serveAudited serves an admin request and records its changes. It does so even if the handler
-// fails or panics, or a client could hide a change by disconnecting.
+// fails or panics, because otherwise a client could hide a change by disconnecting.
 func (r *route) serveAudited(ctx context.Context, from *Caller, call handler.Call, req kmsg.Request) (resp kmsg.Response, err error) {
 	// Middleware may modify the request, so it is read first.
 	requested, err := changes.Requested(req, func(bytes int64) error { return call.Reserve(ctx, bytes) })
@@ -34,9 +34,12 @@ func (r *route) serveAudited(ctx context.Context, from *Caller, call handler.Cal
 		key := kmsg.Key(r.spec.Key)
 		for c := range requested.Outcomes(resp) {
 			if c.Outcome == security.ChangeUnknown && call.Access != nil && !access.granted.Load() {
-				c.Outcome = security.ChangeRefused // so that the rate limit applies to a client without permissions
+				// The client was allowed no change, so none was made. The audit log limits the rate of
+				// refused changes, which keeps such a client from flooding it.
+				c.Outcome = security.ChangeRefused
 			}
-			// Kafka Streams deletes records all the time.
+			// Kafka Streams deletes records all the time, so a successful DeleteRecords is logged
+			// only once for each connection and topic.
 			if key != kmsg.DeleteRecords || c.Outcome != security.ChangeMade || call.Peer.First("delete records "+c.Resource) {
 				call.Changed(key, c)
 			}

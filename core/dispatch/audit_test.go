@@ -27,7 +27,7 @@ func deleteRecords(t *testing.T, audit *outcomes, a security.Authorizer, handle 
 	require.NoError(t, err)
 	from, key := &Caller{Peer: &handler.Peer{}}, kmsg.DeleteRecords.Int16()
 	return func(topic string) error {
-		call := d.call(from, key)
+		call := d.newCall(from, key)
 		call.Audit, call.Memory = audit, nil
 		_, err := d.handle(t.Context(), d.routes[key], from, call, &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic}}})
 		return err

@@ -7,12 +7,15 @@ import (
 	"github.com/iggykafka/gateway/internal/common/capability"
 )
 
-// logTurnedOff logs the middleware that keeps Produce or Fetch from its fastest path.
+// logTurnedOff logs the name of each middleware that turns off one of two optimizations: handling
+// several Produce requests of a connection at once, and sending fetched records directly from
+// files.
 func (t *Table) logTurnedOff(log *zap.Logger) {
 	if _, serialBy := t.Overlap(kmsg.Produce.Int16()); serialBy != "" {
 		capability.LogTurnedOff(log, serialBy, capability.OverlappingProduce)
 	}
-	// Middleware sees the records of a response, so they must be in memory; see handlerFor.
+	// Middleware sees the records of a response, so any middleware around Fetch requires them to be
+	// read into memory.
 	for _, name := range t.Chain(kmsg.Fetch.Int16()) {
 		capability.LogTurnedOff(log, name, capability.ZeroCopyFetch)
 	}

@@ -36,8 +36,8 @@ func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler
 			e.keepSerial(wrap.name())
 		}
 	}
-	// Remember the handler without the plugins. A handler compares this with itself, through
-	// handler.Call.Served, to find out whether other code wraps it.
+	// Remember the handler as it is before the plugins wrap it. The handler receives this value in
+	// handler.Call.Served; if the value is not the handler itself, something else wraps it.
 	e.served = e.Handler
 	var next handler.Handler = &layer{Handler: e.Handler, spec: e.spec}
 	for _, link := range chain.InnermostFirst(links) {

@@ -10,11 +10,11 @@ import (
 
 // This file finds the error codes in any response, for the error metrics and for traces.
 
-// codes finds the error codes in responses of one type. The codec names every
+// codeFinder finds the error codes in responses of one type. The codec names every
 // error code field "...ErrorCode", so reflection finds them without a list of
 // APIs. The type is inspected once; each response is then walked only along the
 // fields that lead to codes.
-type codes struct {
+type codeFinder struct {
 	responseType reflect.Type
 	steps        []step
 }
@@ -27,12 +27,12 @@ type step struct {
 }
 
 // codesOf inspects the type of a response.
-func codesOf(resp kmsg.Response) codes {
+func codesOf(resp kmsg.Response) codeFinder {
 	t := reflect.TypeOf(resp)
 	if t == nil || t.Kind() != reflect.Pointer || t.Elem().Kind() != reflect.Struct {
-		return codes{}
+		return codeFinder{}
 	}
-	return codes{responseType: t, steps: stepsOf(t.Elem(), maxDepth)}
+	return codeFinder{responseType: t, steps: stepsOf(t.Elem(), maxDepth)}
 }
 
 // maxDepth exceeds the nesting depth of any response in the protocol.
@@ -64,10 +64,10 @@ func stepsOf(t reflect.Type, depth int) []step {
 // codeCounter counts the error codes in a response. Consecutive equal codes, which
 // are common in responses about many partitions, update the metric once.
 type codeCounter struct {
-	route   *route
-	code    int16
-	repeats int
-	first   int16 // the first non-zero code
+	route   *route // the API whose metric is updated
+	code    int16  // the latest non-zero code
+	repeats int    // occurrences of code that are not in the metric yet
+	first   int16  // the first non-zero code
 }
 
 func (t *codeCounter) add(code int16) {
@@ -93,7 +93,7 @@ func (t *codeCounter) flush() {
 
 // find adds every error code of a response to the counter. It ignores a response
 // of another type.
-func (c codes) find(resp kmsg.Response, t *codeCounter) {
+func (c codeFinder) find(resp kmsg.Response, t *codeCounter) {
 	if len(c.steps) == 0 {
 		return
 	}

@@ -34,23 +34,23 @@ var started = time.Now()
 // Dispatcher routes requests to the handlers of a [Table]. It is safe for
 // concurrent use.
 type Dispatcher struct {
-	routes      map[int16]*route
-	apis        *advertised
+	routes      map[int16]*route // the handler and metrics of each API, by API key
+	apis        *advertised      // the list that ApiVersions returns
 	limits      Limits
 	metrics     *metrics
 	tracer      *tracing.Tracer
-	placeholder partPlaceholder
+	placeholder partPlaceholder // marks where large fields go in an encoded response; see answer.go
 
 	authorizer security.Authorizer
 	audit      security.Audit
-	changes    security.ChangeAudit // audit, if it records changes
+	changes    security.ChangeAudit // the audit log, if it also records administrative changes
 	quotas     security.Quotas
 	values     Values
-	forwarder  Forwarder
+	forwarder  Forwarder // passes requests to other gateways; nil for a single gateway
 }
 
-// Values adds values to the context of every request. The standard gateway provides it
-// for its transactions.
+// Values adds values to the context of every request. The standard gateway uses it to give handlers
+// access to the transaction coordinator.
 type Values func(context.Context) context.Context
 
 // Option configures a Dispatcher.
@@ -92,7 +92,7 @@ func New(t *Table, l Limits, reg prometheus.Registerer, opts ...Option) (*Dispat
 type Caller struct {
 	// Host is the peer's address as Kafka writes it: "/10.0.0.7".
 	Host string
-	// Peer is passed to handlers, which may add to it. It may be nil.
+	// Peer is the state that handlers keep for the connection between requests. It may be nil.
 	Peer *handler.Peer
 	// Drain is canceled when the gateway shuts down. It may be nil.
 	Drain context.Context
@@ -106,23 +106,26 @@ type Caller struct {
 	Session Session
 	// SendsRanges is set by the server if it can send parts of files; see Answer.Range.
 	SendsRanges bool
-	// Overlap is set by the server for each request, if it can overlap requests.
+	// Overlap lets a handler start the connection's next request before its own has finished. The
+	// server sets it for each request; it is nil if the server does not allow that.
 	Overlap handler.Overlap
 	// clientID is the client ID of the last request. It rarely changes, so keeping
 	// it saves an allocation per request.
 	clientID string
-	memory   memory
-	answer   Answer
-	access   access
-	account  account
-	request  request
+
+	// The state of the current request. These are reused, to save allocations.
+	memory  memory  // the buffers and the share of the memory budget that it holds
+	answer  Answer  // its encoded response
+	access  access  // its authorization checks
+	account account // its quota usage and throttle time
+	stats   requestStats
 }
 
-// request holds the measurements of the in-flight request.
-type request struct {
+// requestStats holds the measurements of the in-flight request.
+type requestStats struct {
 	received int           // bytes, including the length prefix
-	waited   time.Duration // time spent in handler.Call.Park
-	codes    codeCounter
+	waited   time.Duration // time for which the handler was idle, as in a long poll
+	codes    codeCounter   // the error codes in the response
 }
 
 func (c *Caller) setClientID(id []byte) {
@@ -136,7 +139,7 @@ func (c *Caller) setClientID(id []byte) {
 // the caller's next request. It is nil if the request expects none.
 //
 // The request's body may be modified, and is not used after Dispatch returns.
-// The call's memory is charged to lease, which the caller releases once the
+// lease is the request's share of the gateway's memory budget; the caller releases it once the
 // response is written. ctx is canceled when the client disconnects.
 //
 // The error is an *Error and means that the connection has to close.
@@ -144,6 +147,7 @@ func (d *Dispatcher) Dispatch(
 	ctx context.Context, from *Caller, payload []byte, lease *guard.Lease, pool *wire.Pool,
 ) (*Answer, error) {
 	from.account.throttle = 0
+	// After SaslHandshake v0, the client sends SASL tokens without a request header.
 	if from.Session != nil && from.Session.Bare() {
 		return d.handleBareToken(ctx, from, payload, pool)
 	}
@@ -152,33 +156,33 @@ func (d *Dispatcher) Dispatch(
 		return nil, &Error{Reason: BadHeader, Err: err}
 	}
 	r, known := d.routes[head.Key]
-	served := known && r.spec.Contains(head.Version)
+	supported := known && r.spec.Contains(head.Version)
 	// For an unsupported version, read only the header fields that all versions
 	// share.
-	id, body, err := wire.Split(payload, served && head.Version >= r.flexibleFrom)
+	id, body, err := wire.Split(payload, supported && head.Version >= r.flexibleFrom)
 	if err != nil {
 		return nil, &Error{Reason: BadHeader, Err: err}
 	}
 	from.setClientID(id)
-	from.request = request{received: wire.PrefixSize + len(payload), codes: codeCounter{route: r}}
+	from.stats = requestStats{received: wire.PrefixSize + len(payload), codes: codeCounter{route: r}}
 	if known && from.Session != nil {
 		if err := from.Session.Admit(r.spec, head.Version, from.clientID); err != nil {
 			return nil, from.fail(head, LoginRefused, fmt.Errorf("%w: %w", ErrLogin, err))
 		}
 	}
 	switch {
-	case served:
-		return d.answer(ctx, r, from, head, body, lease, pool)
+	case supported:
+		return d.serveRequest(ctx, r, from, head, body, lease, pool)
 	case known:
-		return d.unsupported(r, from, head, lease, pool)
+		return d.rejectVersion(r, from, head, lease, pool)
 	}
 	d.metrics.unknownKey.Inc()
 	return nil, from.fail(head, UnknownKey, ErrUnknownKey)
 }
 
-// unsupported returns the API's response to an unsupported version, or an error
+// rejectVersion returns the API's response to an unsupported version, or an error
 // if it has none.
-func (d *Dispatcher) unsupported(
+func (d *Dispatcher) rejectVersion(
 	r *route, from *Caller, head wire.Header, lease *guard.Lease, pool *wire.Pool,
 ) (*Answer, error) {
 	r.unsupported.Inc()
@@ -186,13 +190,13 @@ func (d *Dispatcher) unsupported(
 		return nil, from.fail(head, UnsupportedVersion, fmt.Errorf("%w (supported: %d to %d)",
 			ErrUnsupportedVersion, r.spec.Min, r.spec.Max))
 	}
-	return d.encode(r, from, head, r.spec.Unsupported(d.call(from, head.Key)), pool)
+	return d.encode(r, from, head, r.spec.Unsupported(d.newCall(from, head.Key)), pool)
 }
 
-// answer decodes and handles a request of a supported version, and encodes the
+// serveRequest decodes and handles a request of a supported version, and encodes the
 // response. Every such request passes through it, so it also records metrics
 // and traces, charges quotas and recovers from panics.
-func (d *Dispatcher) answer(
+func (d *Dispatcher) serveRequest(
 	ctx context.Context, r *route, from *Caller, head wire.Header, body []byte, lease *guard.Lease, pool *wire.Pool,
 ) (answer *Answer, err error) {
 	began := time.Since(started)
@@ -207,9 +211,9 @@ func (d *Dispatcher) answer(
 		if answer == nil {
 			from.memory.releaseBuffers()
 		}
-		r.recordRequest(head.Version, time.Since(started)-began, from.request, answer)
+		r.recordRequest(head.Version, time.Since(started)-began, from.stats, answer)
 		if span != nil {
-			endSpan(span, from.request, answer, err)
+			endSpan(span, from.stats, answer, err)
 		}
 	}()
 	d.openAccount(from, r)
@@ -220,12 +224,12 @@ func (d *Dispatcher) answer(
 	case err != nil:
 		return nil, from.fail(head, reasonOf(err), err)
 	case resp == nil:
-		d.charge(r, from, head, nil, nil, 0)
+		d.chargeQuotas(r, from, head, nil, nil, 0)
 		return nil, nil
 	}
 	resp.SetVersion(head.Version)
 	if answer, err = d.encode(r, from, head, resp, pool); err == nil && d.quotas != nil {
-		d.charge(r, from, head, resp, answer, time.Since(started)-began-from.request.waited)
+		d.chargeQuotas(r, from, head, resp, answer, time.Since(started)-began-from.stats.waited)
 	}
 	return answer, err
 }
@@ -242,7 +246,7 @@ func (d *Dispatcher) respond(
 			return resp, err
 		}
 	}
-	return d.handle(ctx, r, from, d.call(from, r.spec.Key), req)
+	return d.handle(ctx, r, from, d.newCall(from, r.spec.Key), req)
 }
 
 // decode validates a request body against the API's schema, reserves memory for its decoded form,
@@ -270,7 +274,8 @@ func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call ha
 		ctx = d.values(ctx)
 	}
 	// With several gateways, a backend may have to ask another gateway whether its metadata is
-	// current. Record the arrival time, so that one confirmation serves the whole request.
+	// current. Any reply from after the request's arrival will do, so with the arrival time in the
+	// context it asks at most once for each request.
 	if d.forwarder != nil {
 		ctx = arrival.Now(ctx)
 	}
@@ -284,6 +289,8 @@ func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call ha
 	return r.serve(ctx, from, call, req)
 }
 
+// serve calls the API's handler inside its middleware. An API may supply a function,
+// Spec.Outermost, that runs around all middleware.
 func (r *route) serve(ctx context.Context, from *Caller, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
 	if r.spec.Outermost != nil {
 		return r.spec.Outermost(ctx, call, req, r.handlerFor(from))
@@ -304,8 +311,8 @@ func (r *route) rejectMalformed(req kmsg.Request, cause error) (kmsg.Response, e
 	return nil, fmt.Errorf("%w: %w", errBadRequest, cause)
 }
 
-// call builds the handler.Call that describes the current request to its handler.
-func (d *Dispatcher) call(from *Caller, key int16) handler.Call {
+// newCall builds the handler.Call that describes the current request to its handler.
+func (d *Dispatcher) newCall(from *Caller, key int16) handler.Call {
 	return handler.Call{
 		ClientID:  from.clientID,
 		Host:      from.Host,
@@ -320,7 +327,7 @@ func (d *Dispatcher) call(from *Caller, key int16) handler.Call {
 		Peer:      from.Peer,
 		Memory:    &from.memory,
 		Drain:     from.Drain,
-		Waited:    &from.request.waited,
+		Waited:    &from.stats.waited,
 	}
 }
 
@@ -331,14 +338,14 @@ func (d *Dispatcher) encode(
 	if resp.Key() != head.Key {
 		return nil, from.fail(head, HandlerFailed, fmt.Errorf("%w (%d)", errWrongResponse, resp.Key()))
 	}
-	r.codes.find(resp, &from.request.codes)
+	r.codes.find(resp, &from.stats.codes)
 	answer := from.newAnswer(pool)
 	if !answer.write(r, &d.placeholder, head, resp) {
 		answer.Release()
 		return nil, from.fail(head, AnswerTooLarge, errFieldTooLong)
 	}
 	answer.last = r.spec.ClosesAfter != nil && r.spec.ClosesAfter(resp)
-	if n := answer.payload(); n > d.limits.MaxFrame {
+	if n := answer.payloadSize(); n > d.limits.MaxFrame {
 		answer.Release()
 		return nil, from.fail(head, AnswerTooLarge, fmt.Errorf("%w: %d bytes, %d allowed",
 			ErrAnswerTooLarge, n, d.limits.MaxFrame))

@@ -17,9 +17,9 @@ const (
 	UnknownKey         Reason = "unknown_key"
 	UnsupportedVersion Reason = "unsupported_version"
 	BadRequest         Reason = "bad_request"   // malformed, and the API's policy is to close
-	OverBudget         Reason = "memory_budget" // guard.ErrBudget
+	OverBudget         Reason = "memory_budget" // the memory budget cannot cover the request
 	HandlerFailed      Reason = "handler_error" // the handler returned an error
-	Refused            Reason = "refused"       // handler.Refusal
+	Refused            Reason = "refused"       // the handler closed it on purpose, with a handler.Refusal
 	AnswerTooLarge     Reason = "answer_too_large"
 	Panicked           Reason = "panic"
 	LoginRefused       Reason = "login" // the SASL session rejected the request

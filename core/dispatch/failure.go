@@ -27,6 +27,7 @@ func fail(ctx context.Context, call handler.Call, req kmsg.Request, f handler.Fa
 	m := responseBuilder{Failure: f, reserve: func(bytes int64) error { return call.Reserve(ctx, bytes) }}
 	to := reflect.ValueOf(resp).Elem()
 	if m.setError(to) && encodesCode(req) {
+		// Kafka sends the epoch -1 with an InitProducerId error.
 		assign(reflect.ValueOf(int16(-1)), to.FieldByName("ProducerEpoch"))
 		return resp, nil
 	}
@@ -89,6 +90,7 @@ func (m responseBuilder) fillLists(from, to reflect.Value) error {
 // from, after reserving memory for them. If an entry has no error code field, the error goes into
 // its nested lists.
 func (m responseBuilder) appendEntries(from, to reflect.Value) error {
+	// An entry takes memory twice: as a struct, and in the encoded response.
 	size := 2 * int64(to.Type().Elem().Size()) // #nosec G115 -- the size of a struct
 	if m.Message != nil {
 		size += int64(len(*m.Message))
@@ -124,7 +126,7 @@ func identify(from, to reflect.Value) {
 		case slices.Contains(identifiers, field.Name):
 			assign(from.FieldByName(field.Name), value)
 		case field.Name == "User":
-			assign(from.FieldByName("Name"), value)
+			assign(from.FieldByName("Name"), value) // the SCRAM requests call this field Name
 		}
 	}
 }

@@ -25,7 +25,7 @@ type Forwarder interface {
 	Forwards(key int16) bool
 	// Forward returns the response to req, whose encoded form is raw. It returns nil and no error
 	// if this gateway is to handle the request. An error closes the connection. call.Account is
-	// nil unless the client has a quota of partition changes.
+	// nil unless the client has a quota on creating and deleting partitions (controller_mutation_rate).
 	Forward(ctx context.Context, call handler.Call, req kmsg.Request, raw Forwarded) (kmsg.Response, error)
 }
 
@@ -54,8 +54,9 @@ func WithForwarder(f Forwarder) Option {
 
 // forward offers a request to the Forwarder. It returns nil, nil if this gateway must handle it.
 func (d *Dispatcher) forward(ctx context.Context, from *Caller, req kmsg.Request, body []byte) (kmsg.Response, error) {
-	call := d.call(from, req.Key())
-	// Omit the account if the client's quota of partition changes is unlimited.
+	call := d.newCall(from, req.Key())
+	// The other gateway needs the client's quota account only to charge partition changes. Omit it
+	// if they are unlimited, for which Most returns infinity.
 	if a := &from.account; a.quotas != nil && math.IsInf(a.quotas.Most(a.who, security.PartitionChanges), 1) {
 		call.Account = nil
 	}
@@ -111,7 +112,7 @@ func (d *Dispatcher) respondToForwarded(ctx context.Context, r *route, from *Cal
 	if refusal, err := d.decode(ctx, r, from, req, f.Body); refusal != nil || err != nil {
 		return refusal, err
 	}
-	call := d.call(from, f.Key)
+	call := d.newCall(from, f.Key)
 	call.Account = account
 	return d.handle(ctx, r, from, call, req)
 }

@@ -22,9 +22,9 @@ const bufferCharge = 2
 type memory struct {
 	lease    *guard.Lease
 	pool     *wire.Pool
-	borrowed pooledBuffers
-	elastic  pooledBuffers // buffers from handler.ElasticMemory
-	ranges   []attachedRange
+	borrowed pooledBuffers   // from Buffer
+	elastic  pooledBuffers   // from BufferUpTo and AwaitBuffer
+	ranges   []attachedRange // parts of files that the response refers to; see ranges.go
 }
 
 var _ handler.ElasticMemory = (*memory)(nil)

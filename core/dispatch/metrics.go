@@ -57,13 +57,13 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 	return m, set.Register(reg)
 }
 
-// route is a table entry with the metrics of its API.
+// route is what the dispatcher keeps for one API: its handler and Spec (entry), and its metrics.
 type route struct {
 	entry
 	name        string
-	forwarded   bool // the dispatcher's Forwarder gets its requests
-	audited     bool // see Table.Audits
-	codes       codes
+	forwarded   bool       // its requests may have to go to another gateway
+	audited     bool       // its requests are recorded in the audit log
+	codes       codeFinder // finds the error codes in its responses
 	metrics     *metrics
 	unsupported prometheus.Counter
 	badRequest  prometheus.Counter
@@ -90,7 +90,7 @@ func (m *metrics) route(e entry) *route {
 
 // recordRequest records the metrics of a completed request. answer is nil if there
 // is no response.
-func (r *route) recordRequest(version int16, took time.Duration, q request, answer *Answer) {
+func (r *route) recordRequest(version int16, took time.Duration, stats requestStats, answer *Answer) {
 	r.used.Do(func() {
 		r.duration = r.metrics.duration.WithLabelValues(r.name)
 		r.processing = r.metrics.processing.WithLabelValues(r.name)
@@ -99,8 +99,8 @@ func (r *route) recordRequest(version int16, took time.Duration, q request, answ
 	})
 	r.versionCounter(version).Inc()
 	r.duration.Observe(took.Seconds())
-	r.processing.Observe((took - q.waited).Seconds())
-	r.received.Add(float64(q.received))
+	r.processing.Observe((took - stats.waited).Seconds())
+	r.received.Add(float64(stats.received))
 	if answer != nil {
 		r.sent.Add(float64(answer.Size()))
 	}

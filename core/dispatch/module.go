@@ -52,7 +52,8 @@ type dispatcherIn struct {
 	Audit      security.Audit      `optional:"true"`
 	// Without quotas no client is throttled.
 	Quotas security.Quotas `optional:"true"`
-	Values Values          `optional:"true"`
+	// Values adds values to the context of every request.
+	Values Values `optional:"true"`
 	// Forwarder passes some requests to another gateway of the cluster. Without it, this gateway
 	// handles every request.
 	Forwarder Forwarder `optional:"true"`
@@ -68,7 +69,7 @@ var Module = fx.Module("dispatch", fx.Provide(
 		slices.SortFunc(in.Middleware, func(a, b Middleware) int { return cmp.Compare(a.name(), b.name()) })
 		table, err := newTable(in.Given.Handlers, in.Given.Replacements, in.Middleware, in.Plugins.Links)
 		if err == nil {
-			table.logTurnedOff(in.Log)
+			table.logTurnedOff(in.Log) // names the middleware that disables an optimization
 		}
 		return table, err
 	},

@@ -10,8 +10,8 @@ import (
 // file tells the server which requests may do so.
 
 // Overlap reports whether requests for an API may overlap on a connection; see [handler.Overlap].
-// If the handler allows it but middleware does not, serialBy is that middleware's name in
-// [Table.Chain].
+// If the handler allows it but middleware does not, serialBy is that middleware's name, as
+// [Table.Chain] lists it.
 func (t *Table) Overlap(key int16) (overlaps bool, serialBy string) {
 	e := t.entries[key]
 	return e.overlaps, e.serialBy
@@ -44,7 +44,8 @@ func (c *Caller) Next() *Caller {
 	}
 }
 
-// overlapOf returns the caller's Overlap, if the route allows one.
+// overlapOf returns the hook with which a handler yields, or nil if the API's requests must not
+// overlap.
 func (r *route) overlapOf(from *Caller) handler.Overlap {
 	if !r.overlaps {
 		return nil

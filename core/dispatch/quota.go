@@ -56,7 +56,8 @@ func (a *account) forHandlers() handler.Account {
 	return a
 }
 
-// Change implements handler.Account.
+// Change implements handler.Account. It charges the creation or deletion of partitions. If strict
+// is set and the client is over its quota, it charges nothing and returns false.
 func (a *account) Change(partitions int, strict bool) bool {
 	if !strict {
 		a.use(security.PartitionChanges, float64(partitions))
@@ -67,7 +68,8 @@ func (a *account) Change(partitions int, strict bool) bool {
 	return wait == 0
 }
 
-// MaxBytes implements handler.Account.
+// MaxBytes implements handler.Account. It returns the most that the client can fetch at once
+// without being throttled.
 func (a *account) MaxBytes() int {
 	if burst := a.quotas.Most(a.who, security.FetchedBytes); burst < math.MaxInt32 {
 		return int(burst)
@@ -85,11 +87,11 @@ func (a *account) raiseThrottle(kind security.QuotaKind, d time.Duration) {
 	}
 }
 
-// charge charges a request to the client's quotas, and sets the throttle time
+// chargeQuotas charges a request to the client's quotas, and sets the throttle time
 // in the response. processing is its processing time. answer is nil for a Produce
 // with acks=0. As in Kafka, that producer is still throttled, but is not
 // charged for time.
-func (d *Dispatcher) charge(
+func (d *Dispatcher) chargeQuotas(
 	r *route, from *Caller, head wire.Header, resp kmsg.Response, answer *Answer, processing time.Duration,
 ) {
 	a := &from.account
@@ -99,7 +101,7 @@ func (d *Dispatcher) charge(
 	bytes := 0.0
 	switch {
 	case r.spec.Uses == security.ProducedBytes:
-		bytes = float64(from.request.received - wire.PrefixSize)
+		bytes = float64(from.stats.received - wire.PrefixSize)
 		a.use(security.ProducedBytes, bytes)
 	case r.spec.Uses == security.FetchedBytes && answer != nil:
 		bytes = float64(answer.Size())

@@ -14,8 +14,9 @@ import (
 
 // rangeHandler is a handler with a variant whose responses may refer to files.
 type rangeHandler interface {
-	// WithRanges returns the variant. It returns nil unless self is the receiver, because a
-	// wrapper that embeds the handler inherits this method.
+	// WithRanges returns the variant. self is the handler on which it is called. If self is not the
+	// receiver, it is a wrapper that inherited this method by embedding; WithRanges then returns
+	// nil, because the variant would bypass the wrapper.
 	WithRanges(self handler.Handler) handler.Handler
 }
 
@@ -59,7 +60,8 @@ func (m *memory) rangeOf(part []byte) *filerange.Range {
 	return nil
 }
 
-// sizeOf returns how many bytes are sent for a part.
+// sizeOf returns how many bytes are sent for a byte field of a response: the size of the range if
+// the field is a placeholder, and otherwise its length.
 func (m *memory) sizeOf(part []byte) int {
 	if r := m.rangeOf(part); r != nil {
 		return r.Size()
@@ -74,8 +76,8 @@ func (m *memory) closeRanges() {
 	m.ranges = nil
 }
 
-// HasRanges reports whether some of the pieces may stand for ranges of files. That requires
-// [Caller.SendsRanges].
+// HasRanges reports whether some of the slices from [Answer.Pieces] may stand for ranges of files.
+// That requires [Caller.SendsRanges].
 func (a *Answer) HasRanges() bool { return len(a.memory.ranges) > 0 }
 
 // Range returns the range to send instead of a piece, or nil.

@@ -27,7 +27,8 @@ var (
 	}
 )
 
-// inherit fills in a spec's Role and Fail from another spec, if they are unset.
+// inherit fills in two fields of a spec from another spec, if they are unset: Role, and Fail, the
+// function that builds the API's error responses.
 func inherit(s *handler.Spec, from handler.Spec) {
 	if s.Role == 0 {
 		s.Role = from.Role
@@ -37,7 +38,8 @@ func inherit(s *handler.Spec, from handler.Spec) {
 	}
 }
 
-// defaultSpec returns the defaults that apply after all other inheritance.
+// defaultSpec returns the Role and Fail that apply if neither a handler nor the handler that it
+// replaces sets them. fail builds an error response for any API.
 func defaultSpec(key kmsg.Key) handler.Spec {
 	s := handler.Spec{Role: handler.AnyGateway, Fail: fail}
 	if slices.Contains(undeclaredController, key) {

@@ -16,16 +16,17 @@ import (
 // This file connects requests to authentication and authorization. It defines the Session
 // interface, which package sasl implements, and gives handlers access to the authorizer.
 
-// Session is the SASL state of one connection. It is used by one request at a time, except that
-// other goroutines also call Principal and LoggedIn. A request stops using the session once it lets
-// the next request start; see [handler.Overlap].
+// Session is the SASL state of one connection. One request uses it at a time: a request that lets
+// the next one start early (see [handler.Overlap]) must not use it afterwards. Only Principal and
+// LoggedIn may be called from other goroutines.
 type Session interface {
+	// Login has the methods that the SaslHandshake and SaslAuthenticate handlers call.
 	handler.Login
 	// Admit returns an error if a request is not allowed now: the client has not
 	// authenticated yet, its session has expired, or authentication has failed.
 	// The error closes the connection. The version may be one that spec does not
-	// support. clientID comes from the request header, and also applies to bare
-	// tokens that follow.
+	// support. clientID comes from the request header, and also applies to any headerless tokens
+	// that follow; see Bare.
 	Admit(spec handler.Spec, version int16, clientID string) error
 	// Bare reports whether the next frame is a SASL token without a request
 	// header, as after version 0 of SaslHandshake.
@@ -41,25 +42,26 @@ type Session interface {
 	Principal() security.Principal
 }
 
-// LimitedSession is an optional interface of a [Session] that limits the rate of failures.
+// LimitedSession is an optional interface of a [Session] that itself limits the rate of failed
+// authentications from each IP address.
 type LimitedSession interface {
 	Session
-	// FailedWithinLimit reports whether the client's credentials were rejected, and its
-	// address is well within the limit on such failures. The server does not count that
-	// connection when it decides whether to throttle the address's TLS handshakes.
+	// FailedWithinLimit reports whether the client's credentials were rejected while its address
+	// had only a few other attempts in progress or recently failed. That suggests a misconfigured
+	// client rather than an attack, so the server does not count the connection when it decides
+	// whether to throttle the address's TLS handshakes.
 	FailedWithinLimit() bool
 }
 
-// ErrLogin is wrapped by the errors with which a session rejects a request. The
-// dispatcher wraps the errors of Admit; the session itself must wrap those in
-// handler.Authenticated.
+// ErrLogin is wrapped by the errors with which a session rejects a request. The dispatcher adds it
+// to the errors of Admit. The session must add it to the error in the result of Authenticate.
 var ErrLogin = errors.New("not authenticated")
 
 // requester identifies the client of the in-flight request.
 func (c *Caller) requester() security.Requester {
 	who := security.Requester{Principal: c.principal(), Listener: c.Listener.Name, ClientID: c.clientID}
 	if len(c.Host) > 0 {
-		who.Host = c.Host[1:] // without Kafka's slash
+		who.Host = c.Host[1:] // Caller.Host begins with a slash, as in Kafka
 	}
 	return who
 }
@@ -90,17 +92,18 @@ func (d *Dispatcher) handleBareToken(
 			answer, err = nil, d.recordPanic(from, head, p)
 		}
 	}()
-	ctx, end := d.call(from, head.Key).Park(ctx)
+	// Authentication may wait. Park returns a context that a shutdown of the gateway also cancels.
+	ctx, end := d.newCall(from, head.Key).Park(ctx)
 	defer end()
-	done := from.Session.Authenticate(ctx, token)
+	result := from.Session.Authenticate(ctx, token)
 	switch {
-	case done.Err != nil:
-		return nil, from.fail(head, LoginRefused, done.Err)
-	case done.Code != 0: // a bare token cannot carry an error code
-		return nil, from.fail(head, LoginRefused, fmt.Errorf("%w: %s", ErrLogin, done.Message))
+	case result.Err != nil:
+		return nil, from.fail(head, LoginRefused, result.Err)
+	case result.Code != 0: // a bare token cannot carry an error code
+		return nil, from.fail(head, LoginRefused, fmt.Errorf("%w: %s", ErrLogin, result.Message))
 	}
 	answer = from.newAnswer(pool)
-	answer.writeToken(done.Token)
+	answer.writeToken(result.Token)
 	return answer, nil
 }
 
@@ -116,11 +119,10 @@ type access struct {
 // recheckTimeout bounds the second attempt of an authorization check.
 const recheckTimeout = 5 * time.Second
 
-// check runs an authorization check. Authorizers deny once ctx is done, so a
-// denial after a timeout or disconnect proves nothing, and check repeats the
-// check with a fresh context. Otherwise a client with a short timeout would get
-// an authorization error, which clients treat as fatal, and the audit log would
-// record a false denial.
+// check returns the result of allowed. Authorizers deny everything once ctx is done, so a denial
+// after a timeout or disconnect proves nothing; allowed is then called again with a fresh context.
+// Otherwise a client with a short timeout would get an authorization error, which clients treat as
+// fatal, and the audit log would record a false denial.
 func (a *access) check(ctx context.Context, allowed func(context.Context) bool) bool {
 	if allowed(ctx) {
 		return true
@@ -133,7 +135,7 @@ func (a *access) check(ctx context.Context, allowed func(context.Context) bool) 
 	return allowed(ctx)
 }
 
-// Authorize implements handler.Access.
+// Authorize implements handler.Access. A denial is recorded in the audit log unless quiet is set.
 func (a *access) Authorize(ctx context.Context, op kmsg.ACLOperation, on security.Resource, quiet bool) bool {
 	ok := a.check(ctx, func(ctx context.Context) bool { return a.authorizer.Authorize(ctx, a.who, op, on) })
 	if !ok && !quiet && a.audit != nil {
@@ -151,7 +153,8 @@ func (a *access) AuthorizeAny(ctx context.Context, op kmsg.ACLOperation, on kmsg
 	return ok
 }
 
-// accessOf prepares the caller's access for a request; nil without an authorizer.
+// accessOf returns the handler.Access for the caller's current request, or nil if there is no
+// authorizer.
 func (d *Dispatcher) accessOf(from *Caller, key int16) handler.Access {
 	if d.authorizer == nil {
 		return nil

@@ -17,7 +17,7 @@ import (
 // Middleware wraps the handler of every API, for cross-cutting concerns such as
 // authorization. The wrapper's Handle is called in place of the handler's; its
 // Spec and NewRequest are not used. An error that it returns closes the
-// connection. Requests do not overlap unless the wrapper is
+// connection. A connection then handles one request at a time, unless the wrapper implements
 // [handler.Overlapping].
 type Middleware func(handler.Handler) handler.Handler
 
@@ -33,13 +33,13 @@ type Table struct {
 type entry struct {
 	handler.Handler
 	spec   handler.Spec
-	served handler.Handler // see handler.Call.Served
+	served handler.Handler // the handler inside its Middleware, but without the plugins' wrappers
 	// flexibleFrom is the first supported version with a flexible body, or
 	// spec.Max+1 if there is none.
 	flexibleFrom int16
-	chain        []string // see Table.Chain
-	overlaps     bool     // see Table.Overlap
-	serialBy     string
+	chain        []string // the names of the wrappers, outermost first
+	overlaps     bool     // a connection may have several of its requests in progress
+	serialBy     string   // the name of the wrapper that prevents that, if any
 }
 
 // NewTable builds a table from handlers. Each replacement overrides the handler
@@ -64,11 +64,11 @@ func newTable(handlers, replacements []handler.Handler, middleware []Middleware,
 		if !ok {
 			f.add(key, "the replacement %s replaces nothing: no handler serves this API key", h.spec.Origin)
 		} else if h.spec.Origin == old.spec.Origin && typeOf(h) != typeOf(old) {
-			// The replacement wraps the original and returns its Spec, so give it
-			// a distinct origin.
+			// Spec.Origin names the handler's function in messages. This replacement wraps the
+			// original and returns its Spec, so give it a distinct name.
 			h.spec.Origin = typeOf(h) + " around " + h.spec.Origin
 		}
-		inherit(&h.spec, old.spec)
+		inherit(&h.spec, old.spec) // fills in what the replacement leaves unset
 		served[key] = h
 	}
 	if err := f.err(); err != nil {

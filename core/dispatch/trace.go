@@ -25,7 +25,7 @@ func (d *Dispatcher) startSpan(ctx context.Context, r *route, from *Caller, head
 			attribute.Int("kafka.correlation_id", int(head.CorrelationID)),
 			attribute.String("messaging.client.id", escape.Text(from.clientID)), // invalid UTF-8 would fail the whole export
 			attribute.String("client.address", from.Host),
-			attribute.Int("kafka.request.bytes", from.request.received),
+			attribute.Int("kafka.request.bytes", from.stats.received),
 		)
 	}
 	return ctx, span
@@ -34,19 +34,19 @@ func (d *Dispatcher) startSpan(ctx context.Context, r *route, from *Caller, head
 // endSpan ends the span of a request. An error code in the response is recorded
 // only as an attribute. An error that closes the connection marks the span as
 // failed.
-func endSpan(span trace.Span, q request, answer *Answer, err error) {
+func endSpan(span trace.Span, stats requestStats, answer *Answer, err error) {
 	defer span.End()
 	if !span.IsRecording() {
 		return
 	}
-	if q.waited > 0 {
-		span.SetAttributes(attribute.Float64("kafka.waited_seconds", q.waited.Seconds()))
+	if stats.waited > 0 {
+		span.SetAttributes(attribute.Float64("kafka.waited_seconds", stats.waited.Seconds()))
 	}
 	if answer != nil {
 		span.SetAttributes(attribute.Int("kafka.response.bytes", answer.Size()))
 	}
-	if q.codes.first != 0 {
-		span.SetAttributes(attribute.String("kafka.error_code", codeName(q.codes.first)))
+	if stats.codes.first != 0 {
+		span.SetAttributes(attribute.String("kafka.error_code", codeName(stats.codes.first)))
 	}
 	if err != nil {
 		span.SetStatus(otelcodes.Error, err.Error())

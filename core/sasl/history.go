@@ -16,7 +16,7 @@ const (
 	// failureExpiry is how long an address is remembered after its last failure.
 	failureExpiry = time.Minute
 	// maxFailureCount caps an address's failure count. The failure delay doubles with each failure,
-	// and by this count even a 1 ms delay has grown beyond maxFailureDelay.
+	// and by this count even a 1 ms delay has grown beyond the largest configurable one, 30 seconds.
 	maxFailureCount = 17
 )
 

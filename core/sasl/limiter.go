@@ -26,11 +26,12 @@ const (
 
 // limiter bounds how many tokens are checked at once, and how often checks may fail.
 //
-// A token needs failure slots before it is checked. A failure keeps them for maxDelay, even
-// if its client disconnects; any other outcome releases them at once. So the slots bound
-// the rate of guesses, and nobody waits for them until failures have used them up. A client
-// that waits for its delayed error response holds only about one slot per connection. The time does
-// not depend on how long the check took, which would penalize clients of a busy gateway.
+// A token needs failure slots before it is checked. A failed check keeps them for maxDelay, even if
+// its client disconnects; any other outcome releases them at once. So the slots bound the rate of
+// guesses, and nobody waits for them until failures have used them up. A client that waits for its
+// delayed error response before it retries holds only about one slot per connection. Slots are kept
+// for a fixed time, and not for longer after a slow check, which would penalize the clients of a
+// busy gateway.
 //
 // The slots are taken in this order:
 //
@@ -39,7 +40,7 @@ const (
 //     which guesses at other names cannot use up.
 //  3. For other users at an address that keeps failing, one shared by all such addresses.
 type limiter struct {
-	delay, maxDelay time.Duration
+	delay, maxDelay time.Duration // sasl.failure_delay and sasl.max_failure_delay
 	seed            maphash.Seed
 	history         *history
 	throttled       *security.Suspects // addresses whose TLS handshakes are throttled; may be nil
@@ -51,7 +52,7 @@ type limiter struct {
 	// These two limit the number of checks that run at once, for each address and in total. The
 	// three semaphores above hold the failure slots.
 	checksPerAddress *slots[netip.Addr]
-	checks           security.Places
+	checks           security.Places // a plain semaphore: Take acquires, Give releases
 }
 
 // addressKey selects one of an address's two sets of failure slots: the set for users that have
@@ -92,11 +93,11 @@ const (
 type check struct {
 	limiter *limiter
 	account account
-	// lowDemand is true if the check holds failure slots, and the demand for its address's slots was
-	// at most slotsPerAccount. Such an address is probably a misconfigured client, not an attacker,
-	// and gets priority for the shared slots.
-	lowDemand             bool
-	failureSlots, running heldSlots
+	// lowDemand is true if the check holds failure slots, and at most slotsPerAccount of its
+	// address's slots were held or waited for when it asked. Such an address is probably a
+	// misconfigured client, not an attacker, and gets priority for the shared slots.
+	lowDemand                  bool
+	failureSlots, runningSlots heldSlots
 }
 
 // begin waits until a token may be checked. The caller must call end on the result. priority is set
@@ -105,7 +106,7 @@ type check struct {
 func (l *limiter) begin(ctx context.Context, a account, priority bool) (*check, error) {
 	c := &check{limiter: l, account: a}
 	if err := c.acquire(ctx, priority); err != nil {
-		c.running.release()
+		c.runningSlots.release()
 		c.failureSlots.release()
 		return nil, err
 	}
@@ -122,7 +123,7 @@ func (c *check) acquire(ctx context.Context, priority bool) error {
 			return err
 		}
 	}
-	if _, err := l.checksPerAddress.take(ctx, c.account.source, priorityOf(priority || known), &c.running); err != nil {
+	if _, err := l.checksPerAddress.take(ctx, c.account.source, priorityOf(priority || known), &c.runningSlots); err != nil {
 		return err
 	}
 	return l.checks.Take(ctx)
@@ -130,15 +131,15 @@ func (c *check) acquire(ctx context.Context, priority bool) error {
 
 func (c *check) takeFailureSlots(ctx context.Context, known bool, order security.Rank) error {
 	l, source := c.limiter, c.account.source
-	ofAccount, err := l.accounts.take(ctx, c.account, order, &c.failureSlots)
+	accountDemand, err := l.accounts.take(ctx, c.account, order, &c.failureSlots)
 	if err != nil {
 		return err
 	}
-	ofAddress, err := l.addresses.take(ctx, addressKey{source, known}, order, &c.failureSlots)
+	addressDemand, err := l.addresses.take(ctx, addressKey{source, known}, order, &c.failureSlots)
 	if err != nil {
 		return err
 	}
-	c.lowDemand = max(ofAccount, ofAddress) <= slotsPerAccount
+	c.lowDemand = max(accountDemand, addressDemand) <= slotsPerAccount
 	if !known && l.keepsFailing(source) {
 		_, err = l.shared.take(ctx, struct{}{}, priorityOf(c.lowDemand), &c.failureSlots)
 	}
@@ -158,7 +159,7 @@ func priorityOf(priority bool) security.Rank {
 func (c *check) end(how outcome) {
 	l := c.limiter
 	l.checks.Give()
-	c.running.release()
+	c.runningSlots.release()
 	switch how {
 	case badGuess:
 		l.history.failed(c.account.source)

@@ -60,9 +60,10 @@ type Exchange interface {
 // authentication failure.
 var ErrUnavailable = security.ErrUnavailable
 
-// ErrCacheMismatch marks an [ErrUnavailable] that a cached credential would have avoided. The
-// client may retry, but has learned that its guess is not the cached one, so the attempt
-// counts toward the failure limit.
+// ErrCacheMismatch is wrapped together with [ErrUnavailable] if a mechanism has a cached credential
+// for the user, the client sent a different one, and that one could not be checked. The client may
+// retry, but has learned that its guess is not the cached credential, so the attempt counts toward
+// the limit on failures.
 var ErrCacheMismatch = errors.New("the credential differs from the cached one")
 
 // Unavailable is an ErrUnavailable that names the user.

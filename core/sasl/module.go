@@ -21,7 +21,8 @@ type params struct {
 	Mechanisms []Mechanism    `group:"gateway.mechanisms"`
 	Audit      security.Audit `optional:"true"`
 	Metrics    prometheus.Registerer
-	Turns      *security.Turns `optional:"true"`
+	// Turns limits the CPU time of TLS handshakes. Its Suspects are the IP addresses that it throttles.
+	Turns *security.Turns `optional:"true"`
 }
 
 // Module provides *Sasl, also as server.Logins. It requires the application's
@@ -39,6 +40,7 @@ var Module = fx.Module("sasl", fx.Provide(
 		},
 		fx.As(fx.Self()), fx.As(new(server.Logins)),
 	),
+	// Tell the configuration check which values these keys accept.
 	func(p params) choice.Out {
 		return choice.Tell(namesOf(p.Mechanisms), "sasl.mechanisms", "mechanisms", "listeners.NAME.mechanisms")
 	},

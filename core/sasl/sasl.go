@@ -27,8 +27,8 @@ type Sasl struct {
 // Option configures a Sasl.
 type Option func(*Sasl)
 
-// WithSuspects treats the addresses whose handshakes are throttled like those that
-// repeatedly fail to authenticate.
+// WithSuspects passes the IP addresses whose TLS handshakes the server throttles. They get the same
+// stricter limit on authentication attempts as addresses that repeatedly fail to authenticate.
 func WithSuspects(throttled *security.Suspects) Option {
 	return func(s *Sasl) { s.throttled = throttled }
 }

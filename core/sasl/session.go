@@ -21,8 +21,8 @@ const (
 	maxVersionsRequests = 2
 	// maxTokensPerExchange is the maximum number of tokens in one exchange.
 	maxTokensPerExchange = 8
-	// stepTimeout bounds the processing of one token, including the wait for a
-	// slot.
+	// stepTimeout bounds the processing of one token, including the wait for the limiter, which
+	// bounds concurrent and failed attempts.
 	stepTimeout = 10 * time.Second
 	// minReauthInterval is the minimum time between the starts of two
 	// re-authentications on a connection, as in Kafka.
@@ -89,13 +89,13 @@ type session struct {
 	bareTokens     bool // tokens have no Kafka header, as after SaslHandshake v0
 	mechanism      Mechanism
 	exchange       Exchange
-	account        account // as claimed in the first token
-	tokens         int
-	elapsed        time.Duration
-	pendingFailure *Refused // a failure that is reported after the client replies to its challenge
+	account        account       // the client's address and the user name in its first token
+	tokens         int           // number of tokens received
+	elapsed        time.Duration // time spent on them, for the metrics
+	pendingFailure *Refused      // a failure that is reported after the client replies to its challenge
 
-	// failedWithinLimit is set if the failure came from an address with few attempts in progress;
-	// see check.lowDemand.
+	// failedWithinLimit is set if the failure came from an address with few other attempts in
+	// progress or recently failed.
 	failedWithinLimit bool
 }
 
@@ -177,7 +177,7 @@ func (s *session) admitBeforeHandshake(spec handler.Spec) error {
 	return nil
 }
 
-// Versions implements handler.Login.
+// Versions implements handler.Login. It records that an ApiVersions request has succeeded.
 func (s *session) Versions() { s.versionsSucceeded = true }
 
 func (s *session) expired(now time.Time) bool { return !s.expires.IsZero() && !now.Before(s.expires) }
@@ -268,11 +268,11 @@ func (s *session) Authenticate(ctx context.Context, token []byte) handler.Authen
 	return handler.Authenticated{Token: notNil(challenge)}
 }
 
-// next waits for the limiter's slots, and then passes a token to the mechanism.
+// next waits until the limiter admits the attempt, and then passes a token to the mechanism.
 func (s *session) next(ctx context.Context, token []byte) (challenge []byte, done *Login, err error) {
 	began := time.Now()
 	defer func() { s.elapsed += time.Since(began) }()
-	client := ctx
+	clientCtx := ctx
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if s.tokens == 1 {
@@ -286,7 +286,7 @@ func (s *session) next(ctx context.Context, token []byte) (challenge []byte, don
 		how := undecided
 		switch {
 		// A client that disconnects during the check has still made a guess.
-		case err != nil && (client.Err() != nil || !couldNotCheck(err) || errors.Is(err, ErrCacheMismatch)):
+		case err != nil && (clientCtx.Err() != nil || !couldNotCheck(err) || errors.Is(err, ErrCacheMismatch)):
 			how, s.failedWithinLimit = badGuess, check.lowDemand
 		case err == nil && done != nil:
 			how = authenticated

@@ -26,8 +26,8 @@ func newSlots[K comparable](size int) *slots[K] {
 }
 
 // take waits for one of the key's slots, and adds it to held. demand is the number of the key's
-// slots that were held or waited for at the time of the call, including this one. take fails only
-// if ctx ends.
+// slots that were held or waited for at the time of the call, including this one. Waiters with a
+// lower rank are served first. take fails only if ctx ends.
 func (s *slots[K]) take(ctx context.Context, key K, rank security.Rank, held *heldSlots) (demand int, err error) {
 	s.mu.Lock()
 	k := s.byKey[key]

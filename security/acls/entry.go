@@ -43,6 +43,7 @@ func encode(acl security.ACL) (name string, value []byte) {
 // decode parses an entry. One whose name is not the hash of its value is
 // corrupt or was not written by a gateway, and is rejected.
 func decode(name string, value []byte) (security.ACL, error) {
+	// Reject an entry that a newer release wrote in a format that this one does not know.
 	if err := format.CheckEntry(kind, name, value); err != nil {
 		return security.ACL{}, err
 	}

@@ -46,14 +46,14 @@ func Chooses(f security.ACLFilter, acl security.ACL) bool {
 //
 // A filter without a name matches all names.
 func matchesPattern(f security.ACLFilter, acl security.ACL) bool {
-	// concerns is true if the filter asks for all ACLs that apply to the named resource.
-	concerns := f.Pattern == kmsg.ACLResourcePatternTypeMatch
+	// isMatch is true if the filter asks for all ACLs that apply to the named resource.
+	isMatch := f.Pattern == kmsg.ACLResourcePatternTypeMatch
 	switch {
-	case f.Pattern != kmsg.ACLResourcePatternTypeAny && !concerns && f.Pattern != acl.Pattern:
+	case f.Pattern != kmsg.ACLResourcePatternTypeAny && !isMatch && f.Pattern != acl.Pattern:
 		return false
 	case f.Name == nil || *f.Name == acl.Name:
 		return true
-	case !concerns:
+	case !isMatch:
 		return false
 	case acl.Pattern == kmsg.ACLResourcePatternTypePrefixed:
 		return strings.HasPrefix(*f.Name, acl.Name)

@@ -29,9 +29,8 @@ type pattern struct {
 	name     string
 	prefixed bool
 	rules    map[security.Principal]*rules
-	// shorter links a prefixed pattern to the longest other pattern that is a
-	// prefix of it.
-	shorter *pattern
+	// nextShorter links a prefixed pattern to the longest other pattern that is a prefix of it.
+	nextShorter *pattern
 }
 
 // operationsFor returns the operations that the pattern's ACLs allow and deny for a
@@ -86,31 +85,31 @@ func newIndex(acls []security.ACL) *index {
 	return ix
 }
 
-// link sorts the prefixed patterns and sets their shorter links.
+// link sorts the prefixed patterns and sets their nextShorter links.
 func (r *resources) link(names map[string]*pattern) {
 	r.prefixed = slices.SortedFunc(maps.Values(names), func(a, b *pattern) int { return cmp.Compare(a.name, b.name) })
 	for i, p := range r.prefixed {
 		if i > 0 {
-			p.shorter = longestPrefix(r.prefixed[i-1], p.name)
+			p.nextShorter = longestPrefix(r.prefixed[i-1], p.name)
 		}
 	}
 }
 
-// longestPrefix returns the first pattern in p's chain of shorter links that is
+// longestPrefix returns the first pattern in p's chain of nextShorter links that is
 // a prefix of name, or nil.
 func longestPrefix(p *pattern, name string) *pattern {
 	for p != nil && !strings.HasPrefix(name, p.name) {
-		p = p.shorter
+		p = p.nextShorter
 	}
 	return p
 }
 
-// prefix returns the longest prefixed pattern that matches a name, or nil. Following its shorter
-// links gives all other matches.
+// prefix returns the longest prefixed pattern that matches a name, or nil. Following its
+// nextShorter links gives all other matches.
 //
 // A binary search finds the last pattern that sorts at or before the name. Every match is that
 // pattern or a prefix of it, because any string that sorts between a prefix and the name also
-// begins with that prefix. So it is enough to follow that pattern's shorter links.
+// begins with that prefix. So it is enough to follow that pattern's nextShorter links.
 func (r *resources) prefix(name string) *pattern {
 	i, found := slices.BinarySearchFunc(r.prefixed, name, func(p *pattern, name string) int { return cmp.Compare(p.name, name) })
 	switch {
@@ -137,7 +136,7 @@ func (ix *index) authorize(c *client, op kmsg.ACLOperation, on security.Resource
 	if p := r.literal[anyName]; p != nil {
 		ops, matched = ops.union(p.operationsFor(c)), true
 	}
-	for p := r.prefix(on.Name); p != nil; p = p.shorter {
+	for p := r.prefix(on.Name); p != nil; p = p.nextShorter {
 		ops, matched = ops.union(p.operationsFor(c)), true
 	}
 	if !matched {
@@ -183,7 +182,7 @@ func (r *resources) fullyDenied(c *client, wanted operationSet, p *pattern) bool
 	if !p.prefixed && p.operationsFor(c).denied&wanted != 0 {
 		return true
 	}
-	for wider := r.prefix(p.name); wider != nil; wider = wider.shorter {
+	for wider := r.prefix(p.name); wider != nil; wider = wider.nextShorter {
 		if wider.operationsFor(c).denied&wanted != 0 {
 			return true
 		}

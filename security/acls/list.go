@@ -31,7 +31,7 @@ type Config struct {
 // gateway.
 type List struct {
 	config  Config
-	entries backend.Entries
+	entries backend.Entries // the backend's key-value store for metadata; each ACL is one entry
 
 	// index serves authorization checks. It is nil until the list is loaded.
 	index atomic.Pointer[index]
@@ -91,7 +91,8 @@ func (l *List) Len() int {
 	return len(l.acls)
 }
 
-// current returns the index, or nil if everything must be denied.
+// current waits for any reload in progress. It returns the index, or nil if everything must be
+// denied.
 func (l *List) current(ctx context.Context) *index {
 	if l.reloader.Await(ctx) != nil || ctx.Err() != nil {
 		return nil
@@ -227,20 +228,20 @@ func (l *List) change(ctx context.Context, acls map[security.ACL]struct{}, remov
 	return err
 }
 
-// store writes the changes in chunks, and calls done for each ACL that is
-// stored.
+// store writes the changes in chunks of at most backend.MaxEntries bytes, and calls done for each
+// ACL that is stored.
 func (l *List) store(ctx context.Context, acls map[security.ACL]struct{}, remove bool, done func(security.ACL)) error {
-	piece, size := map[string][]byte{}, 0
-	var inPiece []security.ACL
+	chunk, size := map[string][]byte{}, 0
+	var inChunk []security.ACL
 	flush := func() error {
-		if err := l.entries.ChangeEntries(ctx, kind, piece); err != nil {
+		if err := l.entries.ChangeEntries(ctx, kind, chunk); err != nil {
 			return err
 		}
-		for _, acl := range inPiece {
+		for _, acl := range inChunk {
 			done(acl)
 		}
-		clear(piece)
-		inPiece, size = inPiece[:0], 0
+		clear(chunk)
+		inChunk, size = inChunk[:0], 0
 		return nil
 	}
 	for acl := range acls {
@@ -254,7 +255,7 @@ func (l *List) store(ctx context.Context, acls map[security.ACL]struct{}, remove
 			}
 			size = len(name) + len(value)
 		}
-		piece[name], inPiece = value, append(inPiece, acl)
+		chunk[name], inChunk = value, append(inChunk, acl)
 	}
 	return flush()
 }

@@ -70,6 +70,7 @@ type rules struct {
 	byHost  []hostPermissions
 }
 
+// hostPermissions holds the operations allowed and denied for one IP address or network.
 type hostPermissions struct {
 	host
 	sets

@@ -27,8 +27,8 @@ import (
 // Audit implements security.Audit with a logger.
 type Audit struct {
 	log                         *zap.Logger
-	logins, denied, connections *kind
-	refusedChanges              *kind
+	logins, denied, connections *lineLimiter // one rate limiter for each event type
+	refusedChanges              *lineLimiter
 	refusedLogins               *prometheus.CounterVec
 	deniedOperations            *prometheus.CounterVec
 }
@@ -49,10 +49,10 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Audit, error)
 	leftOut := counter("audit_lines_left_out_total", "Audit log lines suppressed by rate limiting, by event type.", "kind")
 	a := &Audit{
 		log:              log.Named("audit"),
-		logins:           newKind(cfg, leftOut.WithLabelValues("login")),
-		denied:           newKind(cfg, leftOut.WithLabelValues("operation")),
-		connections:      newKind(cfg, leftOut.WithLabelValues("connection")),
-		refusedChanges:   newKind(cfg, leftOut.WithLabelValues("change")),
+		logins:           newLineLimiter(cfg, leftOut.WithLabelValues("login")),
+		denied:           newLineLimiter(cfg, leftOut.WithLabelValues("operation")),
+		connections:      newLineLimiter(cfg, leftOut.WithLabelValues("connection")),
+		refusedChanges:   newLineLimiter(cfg, leftOut.WithLabelValues("change")),
 		refusedLogins:    counter("refused_logins_total", "Failed authentications, by SASL mechanism.", "mechanism"),
 		deniedOperations: counter("denied_operations_total", "Operations that the authorizer denied, by API.", "api"),
 	}
@@ -75,19 +75,19 @@ func (a *Audit) LoginRefused(who security.Requester, mechanism, user string, why
 		message = "a login was refused"
 		a.refusedLogins.WithLabelValues(mechanism).Inc()
 	}
-	more, ok := a.logins.line(who.Host)
+	more, ok := a.logins.allow(who.Host)
 	if !ok {
 		return
 	}
 	a.log.Info(message, append(more,
-		text("mechanism", mechanism), text("user", user), because(why),
+		text("mechanism", mechanism), text("user", user), reasonField(why),
 		zap.String("listener", who.Listener), text("host", who.Host), text("client_id", who.ClientID))...)
 }
 
 // Denied implements security.Audit.
 func (a *Audit) Denied(who security.Requester, key kmsg.Key, op kmsg.ACLOperation, on security.Resource) {
 	a.deniedOperations.WithLabelValues(apikey.Name(key.Int16())).Inc()
-	more, ok := a.denied.line(who.Host)
+	more, ok := a.denied.allow(who.Host)
 	if !ok {
 		return
 	}
@@ -99,7 +99,7 @@ func (a *Audit) Denied(who security.Requester, key kmsg.Key, op kmsg.ACLOperatio
 
 // ConnectionRefused implements security.Audit.
 func (a *Audit) ConnectionRefused(who security.Requester, why error) {
-	more, ok := a.connections.line(who.Host)
+	more, ok := a.connections.allow(who.Host)
 	if !ok {
 		return
 	}
@@ -107,7 +107,7 @@ func (a *Audit) ConnectionRefused(who security.Requester, why error) {
 		more = append(more, text("client_id", who.ClientID))
 	}
 	a.log.Info("a connection was refused", append(more,
-		because(why), zap.String("listener", who.Listener), text("host", who.Host))...)
+		reasonField(why), zap.String("listener", who.Listener), text("host", who.Host))...)
 }
 
 // Changed implements security.ChangeAudit. Only refused changes are rate limited.
@@ -115,7 +115,7 @@ func (a *Audit) Changed(who security.Requester, key kmsg.Key, c security.Change)
 	var more []zap.Field
 	if c.Outcome == security.ChangeRefused {
 		var ok bool
-		if more, ok = a.refusedChanges.line(who.Host); !ok {
+		if more, ok = a.refusedChanges.allow(who.Host); !ok {
 			return
 		}
 	}
@@ -135,8 +135,8 @@ func (a *Audit) Imported(who security.Requester, topic, source string) {
 		zap.String("listener", who.Listener), text("host", who.Host), text("client_id", who.ClientID))
 }
 
-// because returns the log field "reason", or no field if why is nil.
-func because(why error) zap.Field {
+// reasonField returns the log field "reason", or no field if why is nil.
+func reasonField(why error) zap.Field {
 	if why == nil {
 		return zap.Skip()
 	}

@@ -108,7 +108,7 @@ func TestRates(t *testing.T) {
 		told = lines.TakeAll()
 		require.Len(t, told, 3)
 		require.EqualValues(t, 1, told[0].ContextMap()["left_out_before"])
-		require.InDelta(t, 105, testutil.ToFloat64(a.connections.counted), 0)
+		require.InDelta(t, 105, testutil.ToFloat64(a.connections.suppressedTotal), 0)
 		n, err := testutil.GatherAndCount(reg, "kafka_gateway_audit_lines_left_out_total")
 		require.NoError(t, err)
 		require.Equal(t, 4, n)

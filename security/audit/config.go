@@ -25,12 +25,12 @@ func DefaultConfig() Config { return Config{Enabled: true, RatePerSource: 10, Ra
 
 // Validate reports every invalid value, one per line.
 func (c Config) Validate() error {
-	var faults []error
+	var errs []error
 	if c.RatePerSource < 0 {
-		faults = append(faults, fmt.Errorf("audit.rate_per_source: %d is below 0", c.RatePerSource))
+		errs = append(errs, fmt.Errorf("audit.rate_per_source: %d is below 0", c.RatePerSource))
 	}
 	if c.Rate < 0 {
-		faults = append(faults, fmt.Errorf("audit.rate: %d is below 0", c.Rate))
+		errs = append(errs, fmt.Errorf("audit.rate: %d is below 0", c.Rate))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

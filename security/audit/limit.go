@@ -18,23 +18,23 @@ import (
 // rate limit still applies.
 const maxSources = 4096
 
-// kind rate limits the lines of one event type.
-type kind struct {
-	counted   prometheus.Counter // counts the suppressed lines
-	perSource int                // lines per minute from one IP address
+// lineLimiter rate limits the lines of one event type.
+type lineLimiter struct {
+	suppressedTotal prometheus.Counter // counts the suppressed lines
+	perSource       int                // lines per minute from one IP address
 
-	mu      sync.Mutex
-	all     *rate.Limiter
-	sources *simplelru.LRU[netip.Addr, *rate.Limiter]
-	leftOut int // lines suppressed since the last one that was logged
+	mu         sync.Mutex
+	all        *rate.Limiter
+	sources    *simplelru.LRU[netip.Addr, *rate.Limiter]
+	suppressed int // lines suppressed since the last one that was logged
 }
 
-func newKind(cfg Config, counted prometheus.Counter) *kind {
+func newLineLimiter(cfg Config, counted prometheus.Counter) *lineLimiter {
 	sources, err := simplelru.NewLRU[netip.Addr, *rate.Limiter](maxSources, nil)
 	if err != nil {
 		panic(err) // only for a size below 1
 	}
-	return &kind{counted: counted, perSource: cfg.RatePerSource, all: perMinute(cfg.Rate), sources: sources}
+	return &lineLimiter{suppressedTotal: counted, perSource: cfg.RatePerSource, all: perMinute(cfg.Rate), sources: sources}
 }
 
 // perMinute returns a limiter for n events per minute, with a burst of n. 0
@@ -46,25 +46,25 @@ func perMinute(n int) *rate.Limiter {
 	return rate.NewLimiter(rate.Every(time.Minute/time.Duration(n)), n)
 }
 
-// line reports whether a line may be logged now. If lines were suppressed
+// allow reports whether a line may be logged now. If lines were suppressed
 // before it, more has a field with their number.
-func (k *kind) line(host string) (more []zap.Field, ok bool) {
+func (k *lineLimiter) allow(host string) (more []zap.Field, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	source := security.Source(host)
-	of, known := k.sources.Get(source)
+	limiter, known := k.sources.Get(source)
 	if !known {
-		of = perMinute(k.perSource)
-		k.sources.Add(source, of)
+		limiter = perMinute(k.perSource)
+		k.sources.Add(source, limiter)
 	}
-	if !of.Allow() || !k.all.Allow() {
-		k.leftOut++
-		k.counted.Inc()
+	if !limiter.Allow() || !k.all.Allow() {
+		k.suppressed++
+		k.suppressedTotal.Inc()
 		return nil, false
 	}
-	if k.leftOut > 0 {
-		more = append(more, zap.Int("left_out_before", k.leftOut))
-		k.leftOut = 0
+	if k.suppressed > 0 {
+		more = append(more, zap.Int("left_out_before", k.suppressed))
+		k.suppressed = 0
 	}
 	return more, true
 }

@@ -53,12 +53,16 @@ const (
 	logInterval = time.Minute
 )
 
-// Server looks up users and the locations of topics. *iggy.Store implements it.
+// Server looks up users and the locations of topics. Iggy groups topics into streams. *iggy.Store
+// implements it.
 type Server interface {
 	User(ctx context.Context, name string) (iggcon.UserInfoDetails, error)
 	UserNames(ctx context.Context) ([]string, error)
+	// Places returns the names of the streams and topics, by their numeric IDs.
 	Places(ctx context.Context) (iggy.Places, error)
+	// StreamOf returns the stream that holds a Kafka topic, or would hold it.
 	StreamOf(topic string) string
+	// Mapped reports whether iggy.topic_map spreads the topics over several streams.
 	Mapped() bool
 }
 
@@ -79,20 +83,20 @@ type Authorizer struct {
 	server   Server
 	cfg      Config
 	log      *zap.Logger
-	loggedAt atomic.Int64 // time of the last error log, in Unix nanoseconds
-	flights  singleflight.Group
-	work     *tasks.Group
+	loggedAt atomic.Int64       // time of the last error log, in Unix nanoseconds
+	flights  singleflight.Group // merges concurrent lookups of one user
+	work     *tasks.Group       // runs the lookups, so that Close can cancel them
 
 	mu    sync.Mutex
 	users *simplelru.LRU[string, entry]
 
-	streamMap cachedValue[iggy.Places] // locations of topics
-	list      cachedValue[[]security.ACL]
+	streamMap cachedValue[iggy.Places]    // locations of topics
+	list      cachedValue[[]security.ACL] // all permissions, as DescribeACLs lists them
 }
 
 // entry is the cached state of a user.
 type entry struct {
-	grants    *grants   // nil if not known
+	grants    *grants   // the user's permissions; nil if not known
 	fetchedAt time.Time // when the lookup of grants began
 	failedAt  time.Time // when the last lookup failed; zero if it succeeded
 }
@@ -201,7 +205,8 @@ func (a *Authorizer) grantsOf(ctx context.Context, p security.Principal) *grants
 	return a.validGrants(e, time.Now())
 }
 
-// isValid reports whether a cached entry is still valid.
+// isValid reports whether a cached entry may still be used: for CacheTime, or for StaleTime while
+// the server is unreachable.
 func (a *Authorizer) isValid(e entry, now time.Time) bool {
 	limit := a.cfg.CacheTime
 	// Only a recent failure shows that the server is still unreachable. An active

@@ -96,7 +96,7 @@ func (a *Authorizer) listingError(err error) error {
 // names of the existing streams and topics.
 func (a *Authorizer) aclsOf(who security.Principal, g *grants, places iggy.Places) []security.ACL {
 	if who == security.Anonymous {
-		return nil // grantsOf denies this name everything
+		return nil // an Iggy user named ANONYMOUS is denied everything
 	}
 	var list []security.ACL
 	allow := func(kind kmsg.ACLResourceType, name string, op kmsg.ACLOperation) {
@@ -118,6 +118,7 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, places iggy.Place
 		here := g.streams[a.server.StreamOf(topic)] | g.topics[topic]
 		operations(here, everywhere, func(op kmsg.ACLOperation) { allow(kmsg.ACLResourceTypeTopic, topic, op) })
 	}
+	// Add the operations on groups, transactional IDs and the cluster.
 	for kind, rules := range otherRules {
 		name := "*"
 		if kind == kmsg.ACLResourceTypeCluster {
@@ -132,12 +133,11 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, places iggy.Place
 	return list
 }
 
-// operations calls each for every Kafka topic operation that the rights r allow and the rights
-// others do not.
-func operations(r, others rights, each func(kmsg.ACLOperation)) {
+// operations calls yield for every Kafka topic operation that granted allows and except does not.
+func operations(granted, except rights, yield func(kmsg.ACLOperation)) {
 	for _, rule := range topicRules {
-		if allowsTopic(r, rule.operation) && !allowsTopic(others, rule.operation) {
-			each(rule.operation)
+		if allowsTopic(granted, rule.operation) && !allowsTopic(except, rule.operation) {
+			yield(rule.operation)
 		}
 	}
 }

@@ -51,9 +51,9 @@ type grants struct {
 	global  rights            // on all topics
 	streams map[string]rights // on all topics of a stream
 	topics  map[string]rights // on one topic, by its Kafka name
-	// everywhere are the rights on every possible topic, and somewhere those on at
-	// least one.
-	everywhere, somewhere rights
+	// onEveryTopic has the rights that hold on every possible topic, and onSomeTopic those that
+	// hold on at least one.
+	onEveryTopic, onSomeTopic rights
 
 	readServers, manageServers, manageUsers bool
 }
@@ -71,20 +71,20 @@ func newGrants(user iggcon.UserInfoDetails, places iggy.Places) *grants {
 	g.readServers, g.manageServers = p.Global.ReadServers || p.Global.ManageServers, p.Global.ManageServers
 	g.manageUsers = p.Global.ManageUsers
 	g.addStreams(p.Streams, places)
-	g.everywhere, g.somewhere = g.global, g.global
+	g.onEveryTopic, g.onSomeTopic = g.global, g.global
 	// A right that the user has on every stream of the gateway applies to all topics, provided that
 	// all of those streams exist.
 	if common := all; len(places.Streams) > 0 && !places.Missing {
 		for _, name := range places.Streams {
 			common &= g.streams[name]
 		}
-		g.everywhere |= common
+		g.onEveryTopic |= common
 	}
 	for _, r := range g.streams {
-		g.somewhere |= r
+		g.onSomeTopic |= r
 	}
 	for _, r := range g.topics {
-		g.somewhere |= r
+		g.onSomeTopic |= r
 	}
 	return g
 }
@@ -147,11 +147,11 @@ type otherRule struct {
 	requirement string
 }
 
-func pollsSomewhere(g *grants) bool    { return g.somewhere&poll != 0 }
-func sendsSomewhere(g *grants) bool    { return g.somewhere&send != 0 }
-func sendsEverywhere(g *grants) bool   { return g.everywhere&send != 0 }
-func managesEverywhere(g *grants) bool { return g.everywhere&manage != 0 }
-func createsEverywhere(g *grants) bool { return g.everywhere&create != 0 }
+func pollsSomewhere(g *grants) bool    { return g.onSomeTopic&poll != 0 }
+func sendsSomewhere(g *grants) bool    { return g.onSomeTopic&send != 0 }
+func sendsEverywhere(g *grants) bool   { return g.onEveryTopic&send != 0 }
+func managesEverywhere(g *grants) bool { return g.onEveryTopic&manage != 0 }
+func createsEverywhere(g *grants) bool { return g.onEveryTopic&create != 0 }
 func readsServers(g *grants) bool      { return g.readServers }
 func managesServers(g *grants) bool    { return g.manageServers }
 
@@ -192,7 +192,7 @@ func (g *grants) allowsOnTopic(op kmsg.ACLOperation, stream, name string) bool {
 
 // allowsOnAnyTopic reports whether the user may perform an operation on at least one
 // existing or future topic.
-func (g *grants) allowsOnAnyTopic(op kmsg.ACLOperation) bool { return allowsTopic(g.somewhere, op) }
+func (g *grants) allowsOnAnyTopic(op kmsg.ACLOperation) bool { return allowsTopic(g.onSomeTopic, op) }
 
 // allowsTopic reports whether the rights r allow an operation on a topic.
 func allowsTopic(r rights, op kmsg.ACLOperation) bool {

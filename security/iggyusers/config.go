@@ -36,7 +36,7 @@ func DefaultConfig() Config {
 // Limits on the configurable values.
 const (
 	maxCacheTime = time.Hour
-	// maxTimeout is within the time that core/sasl allows for one token.
+	// maxTimeout is the time after which package sasl abandons a step of an authentication.
 	maxTimeout = 10 * time.Second
 	maxLogins  = 1000
 )

@@ -2,9 +2,9 @@
 // using their Iggy names and passwords. It is the choice "iggy" of
 // sasl.plain.passwords.
 //
-// Only the server can check a password, so each check is an Iggy login on a
-// separate connection. That blocks the server's thread that also serves
-// messages for about 30 ms, so checks are kept rare:
+// Only the server can check a password, so each check is an Iggy login on a separate connection. A
+// login blocks a thread of the server for about 30 ms, and that thread also serves messages. Checks
+// are therefore kept rare:
 //
 //   - A correct password is cached for [Config.CacheTime].
 //   - Concurrent clients with the same user and password share one check.
@@ -12,11 +12,10 @@
 //     that, core/sasl slows down addresses that have failed
 //     (sasl.failure_delay).
 //
-// internal/util/passwordcache describes what is cached. Wrong passwords are
-// not, so a new password works at once. The old one works until the new one is
-// used, and for at most CacheTime. The same delay applies to a deleted or
-// inactive user. Open connections stay open; sasl.max_reauth limits for how
-// long.
+// The cache holds a keyed hash of each user's last correct password. Wrong passwords are not
+// cached, so a new password works at once. The old one keeps working until the new one is used or
+// CacheTime has passed. A deleted or inactive user can likewise authenticate for up to CacheTime.
+// Connections that are already open stay open; sasl.max_reauth limits for how long.
 package iggyusers
 
 import (
@@ -44,13 +43,13 @@ const (
 	// again when it returns.
 	maxCached = 10_000
 	// maxWaiting bounds the checks that are queued for the server. Further ones fail at once. The
-	// gateway runs at most sasl.max_logins authentications at a time, and a long queue would leave
-	// no slot for clients whose passwords are cached.
+	// gateway runs at most sasl.max_logins authentications at a time, and a long queue here would
+	// use up that limit and block the clients whose passwords are cached.
 	maxWaiting = 8
 	// minRejectionTime is the minimum duration of a failed check. The server responds faster for an
-	// unknown user, which would reveal which users exist. The attempt keeps its sasl.max_logins
-	// slot during the delay. Otherwise an attacker could learn the same from how long the next
-	// attempt waits for a slot.
+	// unknown user, which would reveal which users exist. The attempt still counts toward
+	// sasl.max_logins during the delay. Otherwise an attacker could measure the server's speed by
+	// how long the next attempt is queued.
 	minRejectionTime = 250 * time.Millisecond
 )
 
@@ -71,13 +70,13 @@ type Passwords struct {
 	cfg    Config
 	cache  *passwordcache.Passwords[time.Time] // the value is the expiry time
 
-	flights singleflight.Group
-	waiting chan struct{} // semaphore for queued and running checks
+	flights singleflight.Group // merges concurrent checks of one password
+	waiting chan struct{}      // semaphore for queued and running checks
 	// inFlight is the semaphore for running checks.
 	inFlight     chan struct{}
 	rate         *rate.Limiter
-	minRejection time.Duration // minRejectionTime
-	work         *tasks.Group
+	minRejection time.Duration // minRejectionTime, except in tests
+	work         *tasks.Group  // runs the checks, so that Close can cancel them
 }
 
 // New returns a password source for a server. It must be closed.
@@ -97,22 +96,23 @@ func (p *Passwords) Close() { p.work.Stop() }
 func (p *Passwords) Verify(ctx context.Context, _ security.Requester, user, password string) error {
 	began := time.Now()
 	// The cache holds a keyed hash instead of the password.
-	hash := p.cache.Mark(user, password)
+	hash := p.cache.Digest(user, password)
 	if p.isCached(user, hash) {
 		return nil
 	}
-	until, cached := p.cache.Peek(user)
+	until, cached := p.cache.Peek(user) // whether another password of the user is cached
 	err := p.check(ctx, began, user, password, hash)
-	// The server could not check the password, but the client has learned that it is not the cached
-	// one. ErrCacheMismatch makes the attempt count toward the limit on failures.
+	// If the server could not check the password while another one is cached, the client has still
+	// learned that its guess is not the cached one. ErrCacheMismatch makes the attempt count toward
+	// the limit on failures.
 	if err != nil && !errors.Is(err, plain.ErrWrong) && cached && began.Before(until) {
 		return fmt.Errorf("%w (%w)", err, sasl.ErrCacheMismatch)
 	}
 	return err
 }
 
-// check has the server check a password. Concurrent checks of one password share a call.
-func (p *Passwords) check(ctx context.Context, began time.Time, user, password string, hash passwordcache.Mark) error {
+// check asks the server whether a password is correct. Concurrent checks of one password share a call.
+func (p *Passwords) check(ctx context.Context, began time.Time, user, password string, hash passwordcache.Digest) error {
 	call := func(shared context.Context) error { return p.checkWithServer(shared, user, password, hash) }
 	select {
 	case done := <-p.flights.DoChan(string(hash[:]), func() (any, error) { return nil, p.work.Do(call) }):
@@ -139,8 +139,8 @@ func (p *Passwords) verifyError(ctx context.Context, began time.Time, err error)
 }
 
 // isCached reports whether the password is cached and has not expired.
-func (p *Passwords) isCached(user string, hash passwordcache.Mark) bool {
-	until, ok := p.cache.Right(user, hash)
+func (p *Passwords) isCached(user string, hash passwordcache.Digest) bool {
+	until, ok := p.cache.Lookup(user, hash)
 	if ok && !time.Now().Before(until) {
 		p.cache.Forget(user, hash)
 		return false
@@ -150,7 +150,7 @@ func (p *Passwords) isCached(user string, hash passwordcache.Mark) bool {
 
 // checkWithServer checks a password with the server, within the queue, concurrency and rate
 // limits, and updates the cache.
-func (p *Passwords) checkWithServer(ctx context.Context, user, password string, hash passwordcache.Mark) error {
+func (p *Passwords) checkWithServer(ctx context.Context, user, password string, hash passwordcache.Digest) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.Timeout)
 	defer cancel()
 	select {
@@ -177,7 +177,7 @@ func (p *Passwords) checkWithServer(ctx context.Context, user, password string, 
 // updateCache updates the cache with the result of a check. A correct password
 // expires CacheTime after the check began. A wrong one, or that of an inactive
 // user, is evicted.
-func (p *Passwords) updateCache(user string, hash passwordcache.Mark, began time.Time, err error) {
+func (p *Passwords) updateCache(user string, hash passwordcache.Digest, began time.Time, err error) {
 	switch {
 	case err == nil && p.cfg.CacheTime > 0:
 		p.cache.Remember(user, hash, began.Add(p.cfg.CacheTime))

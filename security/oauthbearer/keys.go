@@ -43,9 +43,9 @@ type Keys struct {
 	refresh  time.Duration
 	log      *zap.Logger
 
-	loading  *semaphore.Weighted // held during a load; guards loadedAt and invalid
+	loading  *semaphore.Weighted // held during a load; guards loadedAt and parseErr
 	loadedAt time.Time           // when the last load ended
-	invalid  error               // why the last content was not a valid key set
+	parseErr error               // why the last content was not a valid key set
 	failed   atomic.Bool         // the last load failed
 	loads    atomic.Uint64       // how often the keys were replaced
 	watcher  *tasks.Group
@@ -209,12 +209,12 @@ func (k *Keys) loadLocked(ctx context.Context) (err error) {
 	case err != nil:
 		return err
 	case raw == nil: // unchanged, so an invalid set is still invalid
-		return k.invalid
+		return k.parseErr
 	}
 	keys, err := parseSet(raw)
-	if k.invalid = nil; err != nil {
-		k.invalid = fmt.Errorf("%s %w", k.location, err)
-		return k.invalid
+	if k.parseErr = nil; err != nil {
+		k.parseErr = fmt.Errorf("%s %w", k.location, err)
+		return k.parseErr
 	}
 	defer k.loads.Add(1)
 	return k.KeyReplaceAll(ctx, keys)

@@ -24,16 +24,16 @@ var (
 // separator separates the parts of a message, and ends it when doubled.
 const separator = "\x01"
 
-// parse reads a client's message (RFC 7628 §3.1). It returns the bearer token and, in as, the
-// optional authorization ID: the user that the client asks to act as. The syntax is:
+// parse reads a client's message (RFC 7628 §3.1). It returns the bearer token and the optional
+// authorization ID: the user that the client asks to act as. The syntax is:
 //
 //	n,[a=authzid],\x01auth=Bearer token\x01[name=value\x01]...\x01
-func parse(message string) (as, token string, err error) {
+func parse(message string) (authzID, token string, err error) {
 	header, rest, found := strings.Cut(message, separator)
 	if !found {
 		return "", "", errMessage
 	}
-	if as, err = parseHeader(header); err != nil {
+	if authzID, err = parseHeader(header); err != nil {
 		return "", "", err
 	}
 	rest, found = strings.CutSuffix(rest, separator+separator)
@@ -60,12 +60,12 @@ func parse(message string) (as, token string, err error) {
 			return "", "", errExtension
 		}
 	}
-	return as, token, nil
+	return authzID, token, nil
 }
 
 // parseHeader reads the part about channel binding and the authorization id (RFC 5801
 // §4): "n,," or "n,a=alice,".
-func parseHeader(header string) (as string, err error) {
+func parseHeader(header string) (authzID string, err error) {
 	fields := strings.Split(header, ",")
 	switch {
 	case len(fields) != 3 || fields[2] != "":

@@ -6,8 +6,9 @@
 // One of its claims names the user. The session expires with the token
 // (KIP-368).
 //
-// A failure takes two steps. The server sends a JSON error as a challenge, the
-// client replies with the byte 0x01, and only then does authentication fail.
+// Rejecting an invalid token takes two steps: the server sends a JSON error as a challenge, the
+// client replies, and only then does authentication fail. A malformed message, or an authorization
+// ID that is not the token's user, fails at once.
 package oauthbearer
 
 import (
@@ -65,7 +66,7 @@ func (e *exchange) Next(ctx context.Context, message []byte) ([]byte, *sasl.Logi
 		return nil, nil, &sasl.Refused{Cause: errFinished}
 	}
 	e.finished = true
-	as, token, err := parse(string(message))
+	authzID, token, err := parse(string(message))
 	if err != nil {
 		return nil, nil, &sasl.Refused{Cause: err}
 	}
@@ -76,11 +77,11 @@ func (e *exchange) Next(ctx context.Context, message []byte) ([]byte, *sasl.Logi
 	case errors.Is(err, sasl.ErrUnavailable):
 		return nil, nil, err
 	case errors.Is(err, errScope):
-		return nil, nil, e.failure(claims.user, e.tokens.lacksScope, err)
+		return nil, nil, e.failure(claims.user, e.tokens.scopeChallenge, err)
 	case err != nil:
 		return nil, nil, e.failure("", invalidToken, err)
-	case as != "" && as != claims.user:
-		return nil, nil, &sasl.Refused{User: claims.user, Message: fmt.Sprintf(otherUser, as, claims.user)}
+	case authzID != "" && authzID != claims.user:
+		return nil, nil, &sasl.Refused{User: claims.user, Message: fmt.Sprintf(otherUser, authzID, claims.user)}
 	}
 	return []byte{}, &sasl.Login{Principal: security.User(claims.user), Until: claims.expiry}, nil
 }

@@ -18,7 +18,7 @@ import (
 )
 
 // This file has the two implementations of the interface source (keys.go), from which the JSON Web
-// Key Set is loaded: a local file and a URL. Their method every returns the longest interval
+// Key Set is loaded: a local file and a URL. In both, refreshInterval returns the longest interval
 // between two reads, and read returns nil if the content is known to be unchanged.
 
 // file is a key set in a file, which is read when it has changed.
@@ -95,6 +95,7 @@ func redirect(to *http.Request, via []*http.Request) error {
 	return checkURL(to.URL)
 }
 
+// refreshInterval sets no limit of its own, so sasl.oauthbearer.jwks_refresh alone applies.
 func (*remote) refreshInterval() time.Duration { return maxPeriod }
 
 func (r *remote) read(ctx context.Context) ([]byte, error) {
@@ -107,18 +108,18 @@ func (r *remote) read(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	req.Header = header
-	answer, err := client.Do(req)
+	resp, err := client.Do(req)
 	if unknownCA := (x509.UnknownAuthorityError{}); errors.As(err, &unknownCA) {
 		err = fmt.Errorf("%w; set sasl.oauthbearer.jwks_ca to the JWKS endpoint's CA certificate", err)
 	}
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s returned %s", r.url.Redacted(), answer.Status)
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s returned %s", r.url.Redacted(), resp.Status)
 	}
-	raw, err := io.ReadAll(io.LimitReader(answer.Body, maxKeySetSize+1))
+	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxKeySetSize+1))
 	if err == nil && len(raw) > maxKeySetSize {
 		return nil, fmt.Errorf("%s returned more than %d bytes", r.url.Redacted(), maxKeySetSize)
 	}

@@ -36,8 +36,8 @@ type Tokens struct {
 	cfg    Config
 	keys   *Keys
 	parser *jwt.Parser
-	// lacksScope is the error challenge for a token without the required scopes.
-	lacksScope string
+	// scopeChallenge is the error challenge for a token without the required scopes.
+	scopeChallenge string
 }
 
 // claims holds the user and expiry time of a verified token.
@@ -64,29 +64,29 @@ func NewTokens(c Config, keys *Keys) (*Tokens, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Tokens{cfg: c, keys: keys, parser: jwt.NewParser(options...), lacksScope: string(lacks)}, nil
+	return &Tokens{cfg: c, keys: keys, parser: jwt.NewParser(options...), scopeChallenge: string(lacks)}, nil
 }
 
 // verify validates a token and returns its claims. With errScope, it returns
 // the user too. sasl.ErrUnavailable means that the token could not be checked.
 // Errors contain nothing from the token except names of claims and algorithms.
 func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
-	read := jwt.MapClaims{}
-	parsed, err := t.parse(ctx, token, read)
+	tokenClaims := jwt.MapClaims{}
+	parsed, err := t.parse(ctx, token, tokenClaims)
 	if err != nil {
 		return claims{}, err
 	}
 	if _, critical := parsed.Header["crit"]; critical {
 		return claims{}, errCritical
 	}
-	if issued, err := read.GetIssuedAt(); err != nil || issued == nil {
+	if issued, err := tokenClaims.GetIssuedAt(); err != nil || issued == nil {
 		return claims{}, errIssued
 	}
-	user, ok := read[t.cfg.PrincipalClaim].(string)
+	user, ok := tokenClaims[t.cfg.PrincipalClaim].(string)
 	if !ok || user == "" || len(user) > maxUser || !utf8.ValidString(user) || strings.ContainsRune(user, 0) {
 		return claims{}, errUser
 	}
-	expires, err := read.GetExpirationTime()
+	expires, err := tokenClaims.GetExpirationTime()
 	if err != nil || expires == nil {
 		return claims{}, errToken
 	}
@@ -94,7 +94,7 @@ func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 	if !time.Now().Before(c.expiry) { // expired, but within the allowed clock skew
 		c.expiry = c.expiry.Add(t.cfg.ClockSkew)
 	}
-	has := scopes(read[t.cfg.ScopeClaim])
+	has := scopes(tokenClaims[t.cfg.ScopeClaim])
 	for _, wanted := range t.cfg.Scope {
 		if !slices.Contains(has, wanted) {
 			return c, errScope
@@ -103,12 +103,12 @@ func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 	return c, nil
 }
 
-// parse checks a token's signature and standard claims, and stores its claims in read.
+// parse checks a token's signature and standard claims, and stores its claims in tokenClaims.
 //
 // A token usually names its signing key in the "kid" header. If the key is unknown, the issuer may
 // have rotated its keys, so the key set is reloaded. If that fails, the error is
 // sasl.ErrUnavailable, because the token may well be valid.
-func (t *Tokens) parse(ctx context.Context, token string, read jwt.MapClaims) (*jwt.Token, error) {
+func (t *Tokens) parse(ctx context.Context, token string, tokenClaims jwt.MapClaims) (*jwt.Token, error) {
 	unnamed := false
 	keyOf := func(parsed *jwt.Token) (any, error) {
 		_, named := parsed.Header[jwkset.HeaderKID]
@@ -120,10 +120,12 @@ func (t *Tokens) parse(ctx context.Context, token string, read jwt.MapClaims) (*
 		return errors.Is(err, jwt.ErrTokenUnverifiable) || unnamed && errors.Is(err, jwt.ErrTokenSignatureInvalid)
 	}
 	loads := t.keys.loads.Load()
-	parsed, err := t.parser.ParseWithClaims(token, read, keyOf)
-	if unnamed && keyUnknown(err) { // Keys.KeyRead does this for a named key
+	parsed, err := t.parser.ParseWithClaims(token, tokenClaims, keyOf)
+	// Reload the keys, and try again if they were replaced. For a token that names its key,
+	// Keys.KeyRead has already done that.
+	if unnamed && keyUnknown(err) {
 		if t.keys.reloadIfDue(ctx); t.keys.loads.Load() != loads {
-			parsed, err = t.parser.ParseWithClaims(token, read, keyOf)
+			parsed, err = t.parser.ParseWithClaims(token, tokenClaims, keyOf)
 		}
 	}
 	switch {

@@ -19,10 +19,10 @@ type checked struct{ checker Checker }
 
 // Verify implements Passwords.
 func (c checked) Verify(ctx context.Context, _ security.Requester, user, password string) error {
-	switch right, err := c.checker.Check(ctx, user, password); {
+	switch correct, err := c.checker.Check(ctx, user, password); {
 	case err != nil:
 		return err
-	case !right:
+	case !correct:
 		return ErrWrong
 	}
 	return nil

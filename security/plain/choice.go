@@ -31,7 +31,7 @@ func Choose(name string, candidates []Candidate) (*Mechanism, error) {
 		name = chooseAuto(candidates)
 	}
 	if len(candidates) == 0 {
-		return &Mechanism{missing: fmt.Errorf("this gateway was built without a password source for PLAIN")}, nil
+		return &Mechanism{notReady: fmt.Errorf("this gateway was built without a password source for PLAIN")}, nil
 	}
 	passwords, err := choice.Make(key, name, candidates, "password source", func(c Candidate) (Passwords, error) { return c.Make() })
 	if err != nil {

@@ -10,9 +10,10 @@ type Config struct {
 }
 
 const (
-	// Auto selects the candidate with Candidate.Auto set, or else Scram.
+	// Auto selects the password source that declares itself the default (Candidate.Auto), or
+	// else Scram.
 	Auto = "auto"
-	// Scram is the candidate that checks passwords against SCRAM credentials.
+	// Scram is the password source that checks passwords against SCRAM credentials.
 	Scram = "scram"
 )
 

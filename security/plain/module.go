@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/security/scram"
 )
 
-// Out adds a candidate to those that sasl.plain.passwords can select.
+// Out adds a password source, a [Candidate], to those that sasl.plain.passwords can select.
 type Out struct {
 	fx.Out
 	Candidate Candidate `group:"gateway.passwords"`

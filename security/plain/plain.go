@@ -54,8 +54,8 @@ const (
 // Mechanism is PLAIN. It implements sasl.Mechanism.
 type Mechanism struct {
 	passwords Passwords
-	// missing is why the mechanism cannot be used, or nil.
-	missing error
+	// notReady is why the mechanism cannot be used, or nil.
+	notReady error
 }
 
 // New returns the mechanism with a password source.
@@ -65,7 +65,7 @@ func New(p Passwords) *Mechanism { return &Mechanism{passwords: p} }
 func (*Mechanism) Name() string { return Name }
 
 // Ready implements sasl.Conditional.
-func (m *Mechanism) Ready() error { return m.missing }
+func (m *Mechanism) Ready() error { return m.notReady }
 
 // Begin implements sasl.Mechanism.
 func (m *Mechanism) Begin(who security.Requester) sasl.Exchange {
@@ -93,7 +93,7 @@ func (e *exchange) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login,
 		return nil, nil, &sasl.Refused{Cause: errFinished}
 	}
 	e.finished = true
-	as, user, password, err := parse(string(token))
+	authzID, user, password, err := parse(string(token))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -102,7 +102,7 @@ func (e *exchange) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login,
 		return nil, nil, &sasl.Refused{User: user, Message: wrongCredentials, Cause: err}
 	case err != nil:
 		return nil, nil, &sasl.Unavailable{User: user, Cause: err}
-	case as != "" && as != user:
+	case authzID != "" && authzID != user:
 		return nil, nil, &sasl.Refused{User: user, Message: otherUser}
 	}
 	return []byte{}, &sasl.Login{Principal: security.User(user)}, nil
@@ -110,12 +110,12 @@ func (e *exchange) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login,
 
 // parse splits a token into authorization ID, user and password, which NUL
 // bytes separate.
-func parse(token string) (as, user, password string, err error) {
+func parse(token string) (authzID, user, password string, err error) {
 	fields := strings.SplitN(token, "\x00", 4)
 	if len(fields) != 3 {
 		return "", "", "", &sasl.Refused{Message: fmt.Sprintf(badToken, len(fields))}
 	}
-	as, user, password = fields[0], fields[1], fields[2]
+	authzID, user, password = fields[0], fields[1], fields[2]
 	switch {
 	case user == "":
 		return "", "", "", &sasl.Refused{Message: noUser}
@@ -124,5 +124,5 @@ func parse(token string) (as, user, password string, err error) {
 	case len(user) > MaxName || len(password) > MaxName || !utf8.ValidString(user) || !utf8.ValidString(password):
 		return "", "", "", &sasl.Refused{Message: wrongCredentials} // no user can have such credentials
 	}
-	return as, user, password, nil
+	return authzID, user, password, nil
 }

@@ -72,11 +72,12 @@ func newAccounts(w windows, limit int) *accounts {
 	return a
 }
 
-// of returns the account for a key, and creates it if necessary. If the key's shard is full, it
+// get returns the account for a key, and creates it if necessary. If the key's shard is full, it
 // returns the overflow account of user, or else the shared one. now is the time since the quota
 // manager was created.
-func (a *accounts) of(k key, user string, now time.Duration) *account {
+func (a *accounts) get(k key, user string, now time.Duration) *account {
 	k.user, k.client = hashIfLong(k.user), hashIfLong(k.client)
+	// The factor 3 keeps the two hashes from canceling out if the user and client ID are equal.
 	s := &a.shards[(maphash.String(a.seed, k.client)^maphash.String(a.seed, k.user)*3)%shards]
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,28 +11,28 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// ranges describes the values that are valid for one quota key. All must be positive. If most is
+// valueRange describes the values that are valid for one quota key. All must be positive. If max is
 // set, they must also be integers that do not exceed it.
-type ranges struct {
-	max   float64 // 0: unbounded, and fractions are allowed
-	named string  // the Kafka type whose maximum that is, for messages
+type valueRange struct {
+	max      float64 // 0: unbounded, and fractions are allowed
+	typeName string  // the Kafka type whose maximum that is, for messages
 }
 
 var (
-	anyNumber = ranges{}
-	longs     = ranges{math.MaxInt64, "a LONG"}
-	ints      = ranges{math.MaxInt32, "an INT"}
+	anyNumber = valueRange{}
+	longs     = valueRange{math.MaxInt64, "a LONG"}
+	ints      = valueRange{math.MaxInt32, "an INT"}
 )
 
 // The valid quota keys for users and clients, and for IP addresses.
 var (
-	clientQuotas = map[string]ranges{
+	clientQuotas = map[string]valueRange{
 		security.ProducedBytes.String():    longs,
 		security.FetchedBytes.String():     longs,
 		security.RequestTime.String():      anyNumber,
 		security.PartitionChanges.String(): anyNumber,
 	}
-	addressQuotas = map[string]ranges{security.ConnectionRateQuota: ints}
+	addressQuotas = map[string]valueRange{security.ConnectionRateQuota: ints}
 )
 
 // Check validates a quota change. The error is a security.Refusal with Kafka's
@@ -62,7 +62,7 @@ const maxEntityLength = 4096
 
 // checkEntity validates an entity, which says whom a quota applies to: a user, a client ID, both,
 // or an IP address. It returns the quota keys that are valid for the entity.
-func checkEntity(e security.QuotaEntity) (map[string]ranges, error) {
+func checkEntity(e security.QuotaEntity) (map[string]valueRange, error) {
 	if len(e) == 0 {
 		return nil, invalid("Invalid empty client quota entity")
 	}
@@ -99,7 +99,7 @@ func checkEntity(e security.QuotaEntity) (map[string]ranges, error) {
 // integerTolerance is the tolerance for a value that must be an integer.
 const integerTolerance = 1e-6
 
-func checkValue(quotas map[string]ranges, key string, v float64) error {
+func checkValue(quotas map[string]valueRange, key string, v float64) error {
 	r, ok := quotas[key]
 	switch {
 	case !ok:
@@ -111,7 +111,7 @@ func checkValue(quotas map[string]ranges, key string, v float64) error {
 	case r.max == 0:
 		return nil
 	case v > r.max:
-		return invalid("Proposed value for %s is too large for %s.", key, r.named)
+		return invalid("Proposed value for %s is too large for %s.", key, r.typeName)
 	case math.Abs(math.Trunc(v)-v) > integerTolerance:
 		return invalid("%s cannot be a fractional value.", key)
 	}

@@ -61,7 +61,7 @@ func DefaultConfig() Config {
 // Limits on the configurable values.
 const (
 	maxWindows    = 1000
-	maxWindowSize = time.Hour // maximum window size
+	maxWindowSize = time.Hour
 )
 
 // Validate reports every invalid value with its key, one per line.
@@ -99,8 +99,8 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// of returns the configured rate for a quota kind, or 0 if it is unlimited.
-func (c Config) of(kind security.QuotaKind) float64 {
+// rateOf returns the configured rate for a quota kind, or 0 if it is unlimited.
+func (c Config) rateOf(kind security.QuotaKind) float64 {
 	switch kind {
 	case security.ProducedBytes:
 		return float64(c.ProducerByteRate)

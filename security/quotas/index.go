@@ -93,7 +93,7 @@ func newIndex(entries map[string]security.QuotaEntry, c Config) *index {
 		l := &ix.kinds[kind]
 		*l = levels{
 			pairs: map[pair]float64{}, userAnyClient: map[string]float64{}, users: map[string]float64{},
-			anyUserClient: map[string]float64{}, clients: map[string]float64{}, configured: c.of(kind),
+			anyUserClient: map[string]float64{}, clients: map[string]float64{}, configured: c.rateOf(kind),
 		}
 		l.hasAny = l.configured > 0
 		for _, e := range entries {

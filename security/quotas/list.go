@@ -20,6 +20,7 @@ import (
 // DescribeQuotas implements security.QuotaList. The returned entries share their maps with q, so
 // the caller must not modify them.
 func (q *Quotas) DescribeQuotas(ctx context.Context, filters []security.QuotaFilter, strict bool) ([]security.QuotaEntry, error) {
+	// Wait for any reload of changes that were made through another gateway.
 	if err := q.reloader.Await(ctx); err != nil {
 		return nil, err
 	}
@@ -85,7 +86,7 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 	errs := make([]error, len(changes))
 	list := map[string]security.QuotaEntry{}
 	maps.Copy(list, q.list)
-	stored := map[string][]byte{}
+	stored := map[string][]byte{} // the backend entries to write; a nil value deletes one
 	for i, c := range changes {
 		if errs[i] = Check(c); errs[i] != nil {
 			continue

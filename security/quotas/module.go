@@ -51,6 +51,7 @@ type storedParams struct {
 func (p storedParams) make() (*Quotas, error) {
 	q := New(p.Backend, orDefault(p.Config))
 	if p.Log != nil {
+		// The reloader picks up quota changes that are made through other gateways.
 		q.reloader.Log = p.Log.Named("quotas")
 	}
 	p.Lifecycle.Append(fx.StartStopHook(func(ctx context.Context) error { return q.Load(ctx) }, q.Close))

@@ -18,13 +18,13 @@ import (
 // the quotas in the configuration apply.
 type Quotas struct {
 	config  Config
-	entries backend.Entries
-	// epoch is when q was created. Accounts measure time from it.
-	epoch   time.Time
-	windows windows
+	entries backend.Entries // the backend's key-value store for metadata
+	// createdAt is when q was created. Accounts measure time from it.
+	createdAt time.Time
+	windows   windows
 	// index serves the lookups of clients' quotas.
 	index    atomic.Pointer[index]
-	accounts *accounts
+	accounts *accounts // the recent usage of each client
 
 	// reloader reloads the list when the stored quotas may differ from it: after a change through
 	// another gateway, or a write whose outcome is unknown. Its lock is held for the whole of a
@@ -37,7 +37,7 @@ type Quotas struct {
 // New returns quotas that are not loaded yet. The configuration must be valid.
 func New(entries backend.Entries, c Config) *Quotas {
 	w := windows{c.Windows, c.WindowSize}
-	q := &Quotas{config: c, entries: entries, epoch: time.Now(), windows: w, accounts: newAccounts(w, c.MaxAccounts)}
+	q := &Quotas{config: c, entries: entries, createdAt: time.Now(), windows: w, accounts: newAccounts(w, c.MaxAccounts)}
 	q.index.Store(newIndex(nil, c))
 	q.reloader = entrysync.New(entries, kind, q.load)
 	return q
@@ -120,7 +120,7 @@ func (q *Quotas) find(who security.Requester, kind security.QuotaKind) appliedQu
 	return l.find(who.Principal.Name, who.ClientID)
 }
 
-// account returns the account that tracks a client's usage of a quota, and the time since q.epoch.
+// account returns the account that tracks a client's usage of a quota, and the time since q.createdAt.
 func (q *Quotas) account(f appliedQuota, who security.Requester, kind security.QuotaKind) (*account, time.Duration) {
 	k := key{kind: kind}
 	if f.byUser {
@@ -129,8 +129,8 @@ func (q *Quotas) account(f appliedQuota, who security.Requester, kind security.Q
 	if f.byClient {
 		k.client = who.ClientID
 	}
-	now := time.Since(q.epoch)
-	return q.accounts.of(k, who.Principal.Name, now), now
+	now := time.Since(q.createdAt)
+	return q.accounts.get(k, who.Principal.Name, now), now
 }
 
 // unit returns the factor that converts usage to the unit of a quota: one

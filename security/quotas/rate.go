@@ -18,13 +18,13 @@ func (w windows) total() time.Duration { return time.Duration(w.count) * w.size 
 // begins with the first use after the previous one has ended. Times are
 // relative to an arbitrary fixed point.
 type rate struct {
-	samples []sample
-	current int
+	samples []sample // a ring buffer
+	current int      // index of the newest sample
 }
 
 // sample is the usage in one window.
 type sample struct {
-	start, last time.Duration
+	start, last time.Duration // when the window began, and its latest use
 	sum         float64
 }
 
@@ -97,7 +97,7 @@ func (r *rate) idle(now time.Duration, w windows) bool {
 // the quota, and usage may take it below zero.
 type bucket struct {
 	tokens  float64
-	filled  time.Duration
+	filled  time.Duration // when fill was last called
 	started bool
 }
 

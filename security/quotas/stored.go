@@ -30,6 +30,7 @@ func mustJSON(v any) []byte {
 // decode reads a stored entry.
 func decode(name string, value []byte) (security.QuotaEntry, error) {
 	var e security.QuotaEntry
+	// Reject an entry that a newer release wrote in a format that this one does not know.
 	if err := format.CheckEntry(kind, name, value); err != nil {
 		return e, err
 	}

@@ -30,15 +30,15 @@ const maxToken = 8 << 10
 // Errors for the audit log. They never quote a message, because even a
 // truncated client-final message allows offline password guessing.
 var (
-	errFirst          = errors.New("malformed SCRAM client-first message")
-	errBinding        = errors.New("the client requested channel binding, which is not supported")
-	errToken          = errors.New("the client requested delegation token authentication, which is not supported")
-	errName           = errors.New("the user name is not valid under SASLprep")
-	errFinal          = errors.New("invalid SCRAM client-final message")
-	errDuplicateNonce = errors.New("the SCRAM client-final message repeats the client nonce, which violates RFC 5802; librdkafka before 2.6.1 does this, so upgrade the client")
-	errUnknownUser    = errors.New("the user has no credential for this mechanism")
-	errWrongPassword  = errors.New("the password is wrong")
-	errCompleted      = errors.New("unexpected SCRAM message after the exchange ended")
+	errFirst           = errors.New("malformed SCRAM client-first message")
+	errBinding         = errors.New("the client requested channel binding, which is not supported")
+	errDelegationToken = errors.New("the client requested delegation token authentication, which is not supported")
+	errName            = errors.New("the user name is not valid under SASLprep")
+	errFinal           = errors.New("invalid SCRAM client-final message")
+	errDuplicateNonce  = errors.New("the SCRAM client-final message repeats the client nonce, which violates RFC 5802; librdkafka before 2.6.1 does this, so upgrade the client")
+	errUnknownUser     = errors.New("the user has no credential for this mechanism")
+	errWrongPassword   = errors.New("the password is wrong")
+	errCompleted       = errors.New("unexpected SCRAM message after the exchange ended")
 )
 
 // otherUser is Kafka's message for a client that tries to act as another user.
@@ -70,7 +70,7 @@ func (e *exchange) clientFirst(token []byte) ([]byte, error) {
 	case err != nil:
 		return nil, e.failure(errFirst)
 	}
-	if as := e.conversation.AuthzID(); as != "" && as != e.conversation.Username() {
+	if authzID := e.conversation.AuthzID(); authzID != "" && authzID != e.conversation.Username() {
 		return nil, &sasl.Refused{User: e.user, Message: otherUser}
 	}
 	e.clientNonce = strings.TrimPrefix(strings.Split(message, ",")[3], "r=") // checkFirst has validated the field
@@ -151,7 +151,7 @@ func checkFirst(message string) error {
 		case !found || !letters(name) || !printable(value):
 			return errFirst
 		case strings.EqualFold(name, "tokenauth") && strings.EqualFold(value, "true"):
-			return errToken
+			return errDelegationToken
 		}
 	}
 	return nil

@@ -10,27 +10,27 @@ import (
 
 // fakes creates credentials for users that do not exist, so that a client cannot tell from the
 // server's challenge whether a user exists. They are derived from a secret, so that a name always
-// gets the same salt, as a real user would. The secret is that of the credential store (kept) or,
-// if the store has none, a random one that lasts as long as the process (own).
+// gets the same salt, as a real user would. The secret is that of the credential store or, if the
+// store has none, a random one that lasts as long as the process.
 type fakes struct {
-	kept security.ScramFakes // nil if the store keeps no secret
-	own  []byte
+	store    security.ScramFakes // nil if the store keeps no secret
+	fallback []byte
 }
 
 func newFakes(users security.ScramCredentials) fakes {
-	f := fakes{own: make([]byte, sha512.Size)}
-	rand.Read(f.own) // it never fails
-	f.kept, _ = users.(security.ScramFakes)
+	f := fakes{fallback: make([]byte, sha512.Size)}
+	rand.Read(f.fallback) // it never fails
+	f.store, _ = users.(security.ScramFakes)
 	return f
 }
 
 func (f fakes) secret() []byte {
-	if f.kept != nil {
-		if secret := f.kept.ScramFakeSecret(); len(secret) > 0 {
+	if f.store != nil {
+		if secret := f.store.ScramFakeSecret(); len(secret) > 0 {
 			return secret
 		}
 	}
-	return f.own
+	return f.fallback
 }
 
 // typicalParameters returns the typical iteration count and salt format of the real

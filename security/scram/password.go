@@ -18,7 +18,7 @@ import (
 // credential is unchanged, so returning clients cost almost nothing.
 type Passwords struct {
 	mechanisms []*Mechanism
-	slots      *security.Turns
+	slots      *security.Turns // a semaphore: Take acquires, Give releases, Yield lets other work run
 	cache      *passwordcache.Passwords[verified]
 }
 
@@ -53,9 +53,9 @@ func (p *Passwords) Check(ctx context.Context, user, password string) (bool, err
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
-	// The mark is a keyed hash that stands for the password in the cache.
-	mark := p.cache.Mark(user, password)
-	if p.isCached(user, mark) {
+	// The cache holds a keyed hash instead of the password.
+	hash := p.cache.Digest(user, password)
+	if p.isCached(user, hash) {
 		return true, nil
 	}
 	if err := p.slots.Take(ctx); err != nil {
@@ -64,27 +64,27 @@ func (p *Passwords) Check(ctx context.Context, user, password string) (bool, err
 	defer p.slots.Give()
 	// Check every mechanism, with a fake credential where the user has none, so that the duration
 	// does not reveal which credentials exist.
-	is := false
+	correct := false
 	for _, m := range p.mechanisms {
 		c, known := m.credential(user)
 		if equal := m.matches(password, c, p.slots.Yield); equal && known {
-			is = true
-			p.cache.Remember(user, mark, verified{m, c.StoredKey})
+			correct = true
+			p.cache.Remember(user, hash, verified{m, c.StoredKey})
 		}
 	}
-	return is, nil
+	return correct, nil
 }
 
 // isCached reports whether a password is cached and its credential is
 // unchanged.
-func (p *Passwords) isCached(user string, mark passwordcache.Mark) bool {
-	was, ok := p.cache.Right(user, mark)
+func (p *Passwords) isCached(user string, hash passwordcache.Digest) bool {
+	cached, ok := p.cache.Lookup(user, hash)
 	if !ok {
 		return false
 	}
-	c, known := was.mechanism.credential(user)
-	if !known || subtle.ConstantTimeCompare(c.StoredKey, was.storedKey) == 0 {
-		p.cache.Forget(user, mark)
+	c, known := cached.mechanism.credential(user)
+	if !known || subtle.ConstantTimeCompare(c.StoredKey, cached.storedKey) == 0 {
+		p.cache.Forget(user, hash)
 		return false
 	}
 	return true

@@ -29,10 +29,10 @@ import (
 
 // Mechanism is SCRAM-SHA-256 or SCRAM-SHA-512. It implements sasl.Mechanism.
 type Mechanism struct {
-	number int8
+	number int8 // Kafka's number for the mechanism
 	hash   scram.HashGeneratorFcn
 	users  security.ScramCredentials
-	fakes  fakes
+	fakes  fakes // creates credentials for unknown users
 }
 
 // New returns a mechanism by its number, security.ScramSHA256 or ScramSHA512.
@@ -57,7 +57,8 @@ func (m *Mechanism) Begin(security.Requester) sasl.Exchange {
 	return e
 }
 
-// User implements sasl.UserNamer.
+// User implements sasl.UserNamer. It returns the user name in a client-first message,
+// "n,,n=NAME,r=NONCE", or "" if the message is malformed.
 func (*Mechanism) User(token []byte) string {
 	message := string(token)
 	if checkFirst(message) != nil {

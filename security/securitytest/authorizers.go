@@ -177,6 +177,7 @@ func testPermissionSourceFails(t *testing.T, a Authorizing) {
 	testUnknownPrincipals(t, a)
 }
 
+// prefix begins the names of the topics for which the suite creates ACLs.
 const prefix = "securitytest-"
 
 // readACL returns an ACL that allows a user to read a topic.

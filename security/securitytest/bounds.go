@@ -88,7 +88,7 @@ func eachLimitedKind(q security.Quotas, test func(who security.Requester, kind s
 	}
 }
 
-// A client may use the amount that Most returns in a burst, but not much more.
+// A client may use the amount that the method Most returns in a burst, but not much more.
 func testBurstAllowance(t *testing.T, q security.Quotas) {
 	eachLimitedKind(q, func(who security.Requester, kind security.QuotaKind, burst float64) {
 		require.Zero(t, q.Use(who, kind, burst), "%v", kind)

@@ -202,7 +202,8 @@ func randomBytes(random *rand.Rand, n int) []byte {
 	return b
 }
 
-// testTruncated cuts each token short. A truncated last token must be rejected.
+// testTruncated cuts each token short. A truncated last token must be rejected. An earlier one may
+// still be valid, such as one with a shorter nonce.
 func testTruncated(t *testing.T, m Mechanism) {
 	whole := m.requireSuccess(t).tokens
 	for at := range whole {
@@ -236,7 +237,8 @@ func testOversized(t *testing.T, m Mechanism) {
 	}
 }
 
-// testReplay sends the tokens of an earlier authentication again.
+// testReplay sends the tokens of an earlier authentication again. That must succeed if m.Replays is
+// set, and fail otherwise.
 func testReplay(t *testing.T, m Mechanism) {
 	seen := m.requireSuccess(t).tokens
 	a := m.authenticate(t.Context(), m.Right, func(i int, token []byte) []byte {
@@ -252,7 +254,8 @@ func testReplay(t *testing.T, m Mechanism) {
 	m.requireFailure(t, a)
 }
 
-// testTokenAfterEnd checks that an exchange accepts no more tokens once it has failed or succeeded.
+// testTokenAfterEnd checks that an exchange accepts no more tokens once it has failed. If the
+// mechanism's tokens can be replayed, it checks the same after a success.
 func testTokenAfterEnd(t *testing.T, m Mechanism) {
 	a := m.requireSuccess(t)
 	for _, first := range []func(sasl.Exchange){

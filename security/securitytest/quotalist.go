@@ -36,8 +36,9 @@ func formatQuotas(entries []security.QuotaEntry) []string {
 	return lines
 }
 
-// quotaDescribe checks the filters and the order of DescribeQuotas. In the expected results, an
-// entity type without a name, such as "user", stands for the default of that type.
+// quotaDescribe checks the filters and the order of DescribeQuotas. [Entity] takes "*" for the
+// default of a type. In the expected results, an entity type without a name, such as "user", stands
+// for the default of that type.
 func quotaDescribe(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	for _, e := range []security.QuotaEntity{
@@ -156,7 +157,7 @@ func quotaInvalidChanges(t *testing.T, open func() QuotaKeeper) {
 		}
 		code, text, ok := security.Refused(err)
 		require.True(t, ok, "%v", err)
-		require.EqualValues(t, 42, code)
+		require.EqualValues(t, 42, code) // INVALID_REQUEST
 		require.Equal(t, c.want, text)
 	}
 }

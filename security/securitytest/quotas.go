@@ -119,7 +119,8 @@ func quotaUnset(t *testing.T, open func() QuotaKeeper) {
 }
 
 // quotaPrecedence sets a quota at each of Kafka's eight levels, and removes them in order of
-// precedence. Most returns ten seconds' worth of the quota in effect.
+// precedence. It reads the quota in effect through the method Most, which returns the largest
+// allowed burst: ten seconds' worth.
 func quotaPrecedence(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	levels := []security.QuotaEntity{
@@ -183,7 +184,7 @@ func quotaRefund(t *testing.T, open func() QuotaKeeper) {
 	require.Zero(t, q.Use(who, security.FetchedBytes, 1000))
 }
 
-// quotaBurst checks that Most returns exactly the largest burst that is not throttled.
+// quotaBurst checks that the method Most returns exactly the largest burst that is not throttled.
 func quotaBurst(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("client-id", "app"), "consumer_byte_rate", 100)

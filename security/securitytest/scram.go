@@ -167,6 +167,7 @@ func (h *scramHarness) requireCredential(user string, mechanism int8, want secur
 		bytes.Equal(c.StoredKey, want.StoredKey) && bytes.Equal(c.ServerKey, want.ServerKey), "the stored credential differs from the expected one")
 }
 
+// scramUser returns a user with an iteration count for each mechanism; 0 means no credential.
 func scramUser(name string, sha256, sha512 int32) security.ScramUser {
 	u := security.ScramUser{Name: name, Iterations: map[int8]int32{}}
 	if sha256 > 0 {
@@ -255,6 +256,7 @@ func scramCopiesArguments(h *scramHarness) {
 	h.requireCredential("x", security.ScramSHA256, want)
 }
 
+// scramConcurrent changes and reads the credentials of several users at once.
 func scramConcurrent(h *scramHarness) {
 	var all sync.WaitGroup
 	want := make([]security.ScramUser, 8)

@@ -74,11 +74,11 @@ func Transports(t *testing.T, open func(t *testing.T) Transported) {
 		{"connections outlive the transport", testConnectionsOutliveTransport},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			on := open(t)
-			require.NotEmpty(t, on.Clients)
-			test.run(t, on)
-			require.NoError(t, on.Transport.Close())
-			require.NoError(t, on.Transport.Close(), "a second Close does nothing")
+			subject := open(t)
+			require.NotEmpty(t, subject.Clients)
+			test.run(t, subject)
+			require.NoError(t, subject.Transport.Close())
+			require.NoError(t, subject.Transport.Close(), "a second Close does nothing")
 			goleak.VerifyNone(t, before)
 		})
 	}
@@ -110,7 +110,7 @@ func tcpPair(t *testing.T) (server, client net.Conn) {
 type secured struct{ server, client, tcp net.Conn }
 
 // secure connects a client.
-func secure(t *testing.T, on Transported, c TransportClient) (secured, security.Principal) {
+func secure(t *testing.T, subject Transported, c TransportClient) (secured, security.Principal) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
@@ -124,7 +124,7 @@ func secure(t *testing.T, on Transported, c TransportClient) (secured, security.
 	}()
 	var who security.Principal
 	var err error
-	s.server, who, err = on.Transport.Secure(ctx, tcp)
+	s.server, who, err = subject.Transport.Secure(ctx, tcp)
 	require.NoError(t, err)
 	require.NoError(t, <-connected)
 	t.Cleanup(func() { s.server.Close(); s.client.Close() })
@@ -132,9 +132,9 @@ func secure(t *testing.T, on Transported, c TransportClient) (secured, security.
 }
 
 // testPrincipals checks each valid client's principal, and that Close also closes the TCP connection.
-func testPrincipals(t *testing.T, on Transported) {
-	for _, c := range on.Clients {
-		s, who := secure(t, on, c)
+func testPrincipals(t *testing.T, subject Transported) {
+	for _, c := range subject.Clients {
+		s, who := secure(t, subject, c)
 		require.Equal(t, c.Principal, who, c.Name)
 		require.NoError(t, s.server.Close())
 		_, err := s.tcp.Write([]byte{0})
@@ -148,7 +148,7 @@ func testPrincipals(t *testing.T, on Transported) {
 
 // requireRejected runs a client that must be rejected, and returns the transport's
 // error.
-func requireRejected(t *testing.T, on Transported, within time.Duration, client func(ctx context.Context, raw net.Conn)) error {
+func requireRejected(t *testing.T, subject Transported, within time.Duration, client func(ctx context.Context, raw net.Conn)) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
@@ -160,7 +160,7 @@ func requireRejected(t *testing.T, on Transported, within time.Duration, client 
 		who     security.Principal
 		err     error
 	)
-	requireReturns(t, tcp, "Secure", func() { secured, who, err = on.Transport.Secure(ctx, tcp) })
+	requireReturns(t, tcp, "Secure", func() { secured, who, err = subject.Transport.Secure(ctx, tcp) })
 	require.Error(t, err)
 	require.Nil(t, secured)
 	require.Equal(t, security.Anonymous, who)
@@ -171,9 +171,9 @@ func requireRejected(t *testing.T, on Transported, within time.Duration, client 
 }
 
 // testInvalidClients checks that clients without valid credentials are rejected before the timeout.
-func testInvalidClients(t *testing.T, on Transported) {
-	for _, c := range on.Strangers {
-		err := requireRejected(t, on, waitTimeout, func(ctx context.Context, raw net.Conn) {
+func testInvalidClients(t *testing.T, subject Transported) {
+	for _, c := range subject.Strangers {
+		err := requireRejected(t, subject, waitTimeout, func(ctx context.Context, raw net.Conn) {
 			nc, err := c.Connect(ctx, raw)
 			if err != nil {
 				raw.Close()
@@ -186,18 +186,18 @@ func testInvalidClients(t *testing.T, on Transported) {
 }
 
 // testInvalidHandshake checks that bytes which are not a valid handshake are rejected.
-func testInvalidHandshake(t *testing.T, on Transported) {
-	if !on.Listens {
+func testInvalidHandshake(t *testing.T, subject Transported) {
+	if !subject.Listens {
 		return
 	}
 	for _, bytes := range []string{
 		"GET / HTTP/1.1\r\n\r\n",
 		"\x00\x00\x00\x10\x00\x12\x00\x03\x00\x00\x00\x01\x00\x01c\x00\x01a\x01b\x00", // plaintext ApiVersions
 		"\x16\x03\x01\x00\x05\x01\x00\x00\x01\x00",                                    // an empty ClientHello
-		"\x16\x03\x01\xff\xff",
-		"\x15\x03\x01\x00\x02\x02\x28",
+		"\x16\x03\x01\xff\xff",         // an oversized TLS record
+		"\x15\x03\x01\x00\x02\x02\x28", // a fatal TLS alert
 	} {
-		requireRejected(t, on, waitTimeout, func(_ context.Context, raw net.Conn) {
+		requireRejected(t, subject, waitTimeout, func(_ context.Context, raw net.Conn) {
 			_, _ = raw.Write([]byte(bytes))
 			_ = raw.(*net.TCPConn).CloseWrite()
 			_, _ = io.Copy(io.Discard, raw)
@@ -207,23 +207,24 @@ func testInvalidHandshake(t *testing.T, on Transported) {
 
 // testStalledHandshake checks that a stalled handshake ends with its context, and that an aborted
 // one fails.
-func testStalledHandshake(t *testing.T, on Transported) {
-	if !on.Listens {
+func testStalledHandshake(t *testing.T, subject Transported) {
+	if !subject.Listens {
 		return
 	}
+	// The client sends nothing, or only the start of a ClientHello.
 	for _, begin := range []string{"", "\x16\x03\x01\x02\x00\x01\x00"} {
-		err := requireRejected(t, on, 100*time.Millisecond, func(_ context.Context, raw net.Conn) {
+		err := requireRejected(t, subject, 100*time.Millisecond, func(_ context.Context, raw net.Conn) {
 			_, _ = raw.Write([]byte(begin))
 			_, _ = io.Copy(io.Discard, raw)
 		})
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 	}
-	requireRejected(t, on, waitTimeout, func(_ context.Context, raw net.Conn) { raw.Close() })
+	requireRejected(t, subject, waitTimeout, func(_ context.Context, raw net.Conn) { raw.Close() })
 }
 
 // testFullDuplex sends data of many sizes in both directions at once.
-func testFullDuplex(t *testing.T, on Transported) {
-	s, _ := secure(t, on, on.Clients[0])
+func testFullDuplex(t *testing.T, subject Transported) {
+	s, _ := secure(t, subject, subject.Clients[0])
 	deadline := time.Now().Add(waitTimeout)
 	require.NoError(t, s.tcp.SetDeadline(deadline))
 	require.NoError(t, s.client.SetDeadline(deadline))
@@ -269,8 +270,8 @@ func testFullDuplex(t *testing.T, on Transported) {
 }
 
 // testHalfClose checks that the server can still respond after the client has closed its write side.
-func testHalfClose(t *testing.T, on Transported) {
-	s, _ := secure(t, on, on.Clients[0])
+func testHalfClose(t *testing.T, subject Transported) {
+	s, _ := secure(t, subject, subject.Clients[0])
 	_, err := s.client.Write([]byte("question"))
 	require.NoError(t, err)
 	half, can := s.client.(interface{ CloseWrite() error })
@@ -290,18 +291,18 @@ func testHalfClose(t *testing.T, on Transported) {
 }
 
 // testConnectionReset checks that a read fails when the client resets the connection.
-func testConnectionReset(t *testing.T, on Transported) {
+func testConnectionReset(t *testing.T, subject Transported) {
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	tcp, raw := tcpPair(t)
 	go func() {
-		_, err := on.Clients[0].Connect(ctx, raw)
+		_, err := subject.Clients[0].Connect(ctx, raw)
 		if err == nil {
 			_ = raw.(*net.TCPConn).SetLinger(0)
 			raw.Close()
 		}
 	}()
-	nc, _, err := on.Transport.Secure(ctx, tcp)
+	nc, _, err := subject.Transport.Secure(ctx, tcp)
 	if err != nil {
 		return // the client disconnected during the handshake
 	}
@@ -313,8 +314,8 @@ func testConnectionReset(t *testing.T, on Transported) {
 }
 
 // testReadDeadline checks that a connection stays usable after a read has timed out.
-func testReadDeadline(t *testing.T, on Transported) {
-	s, _ := secure(t, on, on.Clients[0])
+func testReadDeadline(t *testing.T, subject Transported) {
+	s, _ := secure(t, subject, subject.Clients[0])
 	one := make([]byte, 1)
 	for _, want := range []byte("abc") {
 		require.NoError(t, s.tcp.SetReadDeadline(time.Now().Add(10*time.Millisecond)))
@@ -331,8 +332,8 @@ func testReadDeadline(t *testing.T, on Transported) {
 }
 
 // testCloseUnblocksRead checks that Close unblocks a read.
-func testCloseUnblocksRead(t *testing.T, on Transported) {
-	s, _ := secure(t, on, on.Clients[0])
+func testCloseUnblocksRead(t *testing.T, subject Transported) {
+	s, _ := secure(t, subject, subject.Clients[0])
 	ended := make(chan error, 1)
 	go func() {
 		_, err := s.server.Read(make([]byte, 1))
@@ -351,9 +352,9 @@ func testCloseUnblocksRead(t *testing.T, on Transported) {
 
 // testCloseWithFullBuffer closes a connection whose send buffer is full, with and
 // without a write in flight.
-func testCloseWithFullBuffer(t *testing.T, on Transported) {
+func testCloseWithFullBuffer(t *testing.T, subject Transported) {
 	for _, writing := range []bool{true, false} {
-		s, _ := secure(t, on, on.Clients[0])
+		s, _ := secure(t, subject, subject.Clients[0])
 		if !writing {
 			require.NoError(t, s.tcp.SetWriteDeadline(time.Now().Add(200*time.Millisecond)))
 		}
@@ -390,9 +391,9 @@ func sendBufferFull(nc net.Conn) bool {
 
 // testConnectionsOutliveTransport checks that open connections keep working after the transport is
 // closed.
-func testConnectionsOutliveTransport(t *testing.T, on Transported) {
-	s, _ := secure(t, on, on.Clients[0])
-	require.NoError(t, on.Transport.Close())
+func testConnectionsOutliveTransport(t *testing.T, subject Transported) {
+	s, _ := secure(t, subject, subject.Clients[0])
+	require.NoError(t, subject.Transport.Close())
 	_, err := s.server.Write([]byte("still here"))
 	require.NoError(t, err)
 	require.NoError(t, s.client.SetReadDeadline(time.Now().Add(waitTimeout)))

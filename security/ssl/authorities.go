@@ -11,10 +11,12 @@ import (
 // certificates that it issued are rejected.
 type Authority struct {
 	Subject string
-	Ends    time.Time
+	Ends    time.Time // when it expires
 }
 
-// readClientCAs parses the client CA certificates.
+// readClientCAs parses the content of the client CA file, which c names, into m. All certificates
+// are trusted, but one whose renewal is in the file too is left out of m.clientCAs, the list that
+// expiry warnings use.
 func (m *material) readClientCAs(c setting, content []byte, now time.Time) error {
 	all, err := certificates(c, content)
 	if err != nil {

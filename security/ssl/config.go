@@ -64,14 +64,14 @@ var versions = map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.Ver
 // Validate reports every invalid value, one per line. It does not read the
 // files; that happens when a listener needs them.
 func (c Config) Validate() error {
-	_, rules := parseMapping(c.PrincipalMappingRules)
-	if rules != nil {
-		rules = fmt.Errorf("tls.principal_mapping_rules: %w", rules)
+	_, rulesErr := parseMapping(c.PrincipalMappingRules)
+	if rulesErr != nil {
+		rulesErr = fmt.Errorf("tls.principal_mapping_rules: %w", rulesErr)
 	}
 	return errors.Join(
 		oneOf("tls.client_auth", c.ClientAuth, clientAuths),
 		oneOf("tls.min_version", c.MinVersion, versions),
-		rules,
+		rulesErr,
 	)
 }
 
@@ -86,30 +86,30 @@ func oneOf[V any](key, word string, words map[string]V) error {
 type setting struct{ key, value string }
 
 // prefer returns the listener's own value if it is set, and otherwise that of
-// the section tls. at is the key prefix of the listener's section.
-func prefer(at, name, own, section string) setting {
+// the section tls. prefix is the key prefix of the listener's section.
+func prefer(prefix, name, own, section string) setting {
 	if own != "" {
-		return setting{at + name, own}
+		return setting{prefix + name, own}
 	}
 	return setting{"tls." + name, section}
 }
 
 // clientAuth resolves and validates a listener's client_auth.
-func clientAuth(at, own, section string) (tls.ClientAuthType, setting, error) {
-	c := prefer(at, "client_auth", own, cmp.Or(section, "none"))
+func clientAuth(prefix, own, section string) (tls.ClientAuthType, setting, error) {
+	c := prefer(prefix, "client_auth", own, cmp.Or(section, "none"))
 	return clientAuths[c.value], c, oneOf(c.key, c.value, clientAuths)
 }
 
-// of returns a listener's files and client authentication mode. The listener's
+// forListener returns a listener's files and client authentication mode. The listener's
 // settings override those of the section tls.
-func (c Config) of(l server.NamedListener) (f files, auth tls.ClientAuthType, err error) {
-	at := l.Section
-	auth, chosen, err := clientAuth(at, l.ClientAuth, c.ClientAuth)
-	f = files{certificate: prefer(at, "certificate", l.Certificate, c.Certificate), clientCA: prefer(at, "client_ca", l.ClientCA, c.ClientCA)}
+func (c Config) forListener(l server.NamedListener) (f files, auth tls.ClientAuthType, err error) {
+	prefix := l.Section
+	auth, chosen, err := clientAuth(prefix, l.ClientAuth, c.ClientAuth)
+	f = files{certificate: prefer(prefix, "certificate", l.Certificate, c.Certificate), clientCA: prefer(prefix, "client_ca", l.ClientCA, c.ClientCA)}
 	if l.Certificate != "" {
-		f.key = setting{at + "key", l.Key} // tls.key belongs to tls.certificate, so it is no fallback
+		f.key = setting{prefix + "key", l.Key} // tls.key belongs to tls.certificate, so it is no fallback
 	} else {
-		f.key = prefer(at, "key", l.Key, c.Key)
+		f.key = prefer(prefix, "key", l.Key, c.Key)
 	}
 	switch {
 	case err == nil && auth == tls.NoClientCert:
@@ -136,10 +136,10 @@ type Ends struct {
 // Ends reads a listener's files and returns their expiry times. The error has
 // one line for each invalid key.
 func (c Config) Ends(l server.NamedListener) (Ends, error) {
-	f, _, err := c.of(l)
+	f, _, err := c.forListener(l)
 	ends := Ends{Certificate: f.certificate.value, ClientCA: f.clientCA.value}
-	content, unread := f.read()
-	if err = errors.Join(err, unread); err != nil {
+	content, readErr := f.read()
+	if err = errors.Join(err, readErr); err != nil {
 		return ends, err
 	}
 	m, err := f.parse(content, time.Now())

@@ -34,10 +34,10 @@ type material struct {
 	clientPool  *x509.CertPool      // nil without client_ca
 	clientCAs   []Authority         // the client CAs without those that were renewed, by expiry
 	warnings    []string
-	// expiredIssuer is the warning about an expired certificate that does not
-	// count for expiry.
+	// expiredIssuer is the warning about an expired CA certificate in the chain that clients may
+	// not need. The field expiry ignores that certificate.
 	expiredIssuer string
-	sum           [sha256.Size]byte
+	sum           [sha256.Size]byte // hash of the files' content, to detect changes
 }
 
 // errorf returns an error about a file, prefixed with its configuration key and
@@ -152,6 +152,7 @@ func (m *material) checkExpiry(file setting, chain []*x509.Certificate, now time
 	for i, c := range chain {
 		switch {
 		case i > 0 && slices.ContainsFunc(chain, func(next *x509.Certificate) bool { return renews(next, c, now) }):
+			// The chain also has a renewal of this CA certificate, so its expiry does not matter.
 		case !now.After(c.NotAfter):
 			if c.NotAfter.Before(m.expiry) {
 				m.expiry = c.NotAfter

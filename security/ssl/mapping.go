@@ -36,11 +36,11 @@ var (
 type mapping []rule
 
 type rule struct {
-	pattern     *regexp.Regexp // nil for DEFAULT, which keeps the subject unchanged
-	whole       *regexp.Regexp // pattern, anchored at both ends
-	atEnd       *regexp.Regexp // pattern, for an empty match at the end of the text
-	replacement string         // in the syntax of Java's String.replaceAll
-	change      func(string) string
+	pattern     *regexp.Regexp      // nil for DEFAULT, which keeps the subject unchanged
+	whole       *regexp.Regexp      // pattern, anchored at both ends
+	atEnd       *regexp.Regexp      // pattern, for an empty match at the end of the text
+	replacement string              // in the syntax of Java's String.replaceAll
+	changeCase  func(string) string // applies the suffix L or U
 }
 
 // errNoRule means that no rule matches a subject. Kafka closes such a
@@ -77,16 +77,16 @@ func parseRule(text string) (r rule, empty bool, err error) {
 	}
 	switch {
 	case found[1] != "":
-		return rule{change: same}, false, nil
+		return rule{changeCase: keepCase}, false, nil
 	case text == "":
 		return r, true, nil
 	}
-	r.replacement, r.change = found[3], same
+	r.replacement, r.changeCase = found[3], keepCase
 	switch found[4] {
 	case "L":
-		r.change = lower
+		r.changeCase = lower
 	case "U":
-		r.change = upper
+		r.changeCase = upper
 	}
 	if hasJavaOnlyClass(found[2]) {
 		return r, false, fmt.Errorf("the pattern of %q uses a nested character class or &&; this Java syntax is not supported", text)
@@ -126,7 +126,7 @@ func hasJavaOnlyClass(pattern string) bool {
 	return false
 }
 
-func same(s string) string { return s }
+func keepCase(s string) string { return s }
 
 // lower and upper convert case as Java does, which can change a string's
 // length. Each call creates a Caser, because one is not safe for concurrent
@@ -151,7 +151,7 @@ func (m mapping) name(distinguished string) (string, error) {
 			if err != nil {
 				return "", err
 			}
-			return r.change(name), nil
+			return r.changeCase(name), nil
 		}
 	}
 	return "", errNoRule

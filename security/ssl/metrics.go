@@ -9,7 +9,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics cover the TLS files, labeled by certificate file, and the handshakes.
+// metrics cover the TLS files, labeled by certificate file, and the handshakes. A source watches
+// and reloads either a certificate with its key, or a client CA file.
 type metrics struct {
 	expires       *prometheus.GaugeVec
 	caExpiry      *prometheus.GaugeVec // labeled by CA file
@@ -84,8 +85,9 @@ func (m *metrics) setFailing(s *source, failing bool) {
 	m.reloadFailing.WithLabelValues(s.certFile).Set(float64(min(len(sources), 1)))
 }
 
-// forget removes the series of a closed source. A listener closes the source of its client CAs
-// before that of its certificate.
+// forget removes the gauges of a closed source; its reload counters stay. A listener closes the
+// source of its client CAs before that of its certificate, so setFailing does not recreate a
+// removed gauge.
 func (m *metrics) forget(s *source) {
 	m.setFailing(s, false)
 	if s.certificate.value == "" {

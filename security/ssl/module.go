@@ -7,7 +7,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/core/server"
-	words "github.com/iggykafka/gateway/internal/util/choice"
+	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
 // Module adds SSL and SASL_SSL to the protocols that listeners can use. It
@@ -16,7 +16,8 @@ var Module = fx.Module("ssl", fx.Provide(
 	New,
 	func(p *Protocols) server.ProtocolOut { return server.ProtocolOut{Protocol: p.SSL()} },
 	func(p *Protocols) server.ProtocolOut { return server.ProtocolOut{Protocol: p.SASLSSL()} },
-	func() words.Out {
-		return words.Tell(slices.Collect(maps.Keys(clientAuths)), "listeners.NAME.client_auth")
+	// Tell the configuration check which values client_auth accepts.
+	func() choice.Out {
+		return choice.Tell(slices.Collect(maps.Keys(clientAuths)), "listeners.NAME.client_auth")
 	},
 ))

@@ -70,11 +70,11 @@ func distinguishedName(subject []byte) (string, error) {
 // write writes "type=value". As in Java, a value of an unknown type, or one that is not a string,
 // is written as "#" and its DER encoding in hex.
 func (a attribute) write(b *strings.Builder) {
-	word, known := keywords[a.Type.String()]
+	keyword, known := keywords[a.Type.String()]
 	if !known {
-		word = a.Type.String()
+		keyword = a.Type.String()
 	}
-	b.WriteString(word)
+	b.WriteString(keyword)
 	b.WriteByte('=')
 	if !known || !isText(a.Value) {
 		b.WriteByte('#')
@@ -112,16 +112,16 @@ const escaped = `,=+<>#;"\`
 func writeEscaped(b *strings.Builder, value string) {
 	blank := func(r rune) bool { return r == ' ' || r == '\r' }
 	inner := strings.TrimFunc(value, blank)
-	lead := len(value) - len(strings.TrimLeftFunc(value, blank))
+	leading := len(value) - len(strings.TrimLeftFunc(value, blank))
 	if inner == "" {
-		lead = 0 // all blanks count as trailing
+		leading = 0 // all blanks count as trailing
 	}
 	for i, r := range value {
 		switch {
 		case r == 0:
 			b.WriteString(`\00`)
 			continue
-		case i < lead || i >= lead+len(inner) || strings.ContainsRune(escaped, r):
+		case i < leading || i >= leading+len(inner) || strings.ContainsRune(escaped, r):
 			b.WriteByte('\\')
 		}
 		b.WriteRune(r)

@@ -11,7 +11,7 @@ import (
 )
 
 // This file parses the PEM files of a listener. Most of it recognizes common mistakes, such as
-// swapped files or an encrypted key, to give an error that says how to fix them. A choice
+// swapped files or an encrypted key, to give an error that says how to fix them. A setting
 // (config.go) is a file's path together with the configuration key that set it.
 
 // Descriptions of a file's content, for error messages.
@@ -64,6 +64,7 @@ func (c setting) errMissing(thing string, content []byte) error {
 	case what != "":
 		return c.errorf("contains %[2]s instead of a %[1]s; set %[3]s to the PEM file with the %[1]s", thing, what, c.key)
 	case bytes.HasPrefix(content, []byte{0x30}) || bytes.HasPrefix(content, []byte{0xfe, 0xed}):
+		// DER and PKCS#12 begin with an ASN.1 SEQUENCE (0x30), and a Java key store with 0xfeed.
 		return c.errorf("contains no PEM %s; the file looks like DER, PKCS#12 or a Java key store, so convert it to PEM (openssl)", thing)
 	}
 	return c.errorf("contains no PEM %s; set %s to the PEM file with the %[1]s", thing, c.key)

@@ -24,8 +24,8 @@ const (
 // that a change is logged once.
 type source struct {
 	files
-	certFile string // the listeners' certificate file, which labels the metrics
-	current  atomic.Pointer[material]
+	certFile string                   // the listeners' certificate file, which labels the metrics
+	current  atomic.Pointer[material] // the parsed content in use
 
 	log        *zap.Logger
 	metrics    *metrics

@@ -20,12 +20,12 @@ import (
 // Protocols opens the listeners that speak TLS.
 type Protocols struct {
 	cfg     Config
-	rules   mapping
+	rules   mapping // tls.principal_mapping_rules
 	log     *zap.Logger
 	metrics *metrics
 
 	mu      sync.Mutex
-	sources map[sourceKey]*source
+	sources map[sourceKey]*source // each watches and reloads a certificate, or client CAs
 }
 
 // New returns the protocols of a configuration. A nil reg registers no metrics.
@@ -55,7 +55,7 @@ func (p *Protocols) SASLSSL() server.Protocol {
 // Open returns the transport for a listener, whose settings override those of
 // the section tls. The error has one line for each invalid key.
 func (p *Protocols) Open(l server.NamedListener) (server.Transport, error) {
-	f, auth, err := p.cfg.of(l)
+	f, auth, err := p.cfg.forListener(l)
 	cert, clientCAs := f.parts()
 	if err != nil {
 		return nil, errors.Join(err, cert.check(), clientCAs.check())
@@ -124,11 +124,11 @@ type transport struct {
 	closed    atomic.Bool
 }
 
-// noClientCAs is the empty material of a listener that requests no client
+// noClientCAs stands in for the parsed CA file of a listener that requests no client
 // certificates.
 var noClientCAs material
 
-// cachedConfig caches a tls.Config with the material that it was built from.
+// cachedConfig caches a tls.Config with the parsed files that it was built from.
 type cachedConfig struct {
 	cert, clientCAs *material
 	config          *tls.Config
@@ -189,7 +189,7 @@ func (p *Protocols) principal(state tls.ConnectionState) (security.Principal, er
 	return security.User(name), nil
 }
 
-// nameOrExplain is like name, but adds the subject to the error.
+// nameOrExplain maps a certificate's subject to a principal name. Its error quotes the subject.
 func (m mapping) nameOrExplain(distinguished string) (string, error) {
 	name, err := m.name(distinguished)
 	if err != nil {

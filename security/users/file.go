@@ -51,12 +51,12 @@ func (s *Store) watchFile(w *filewatch.Watch) error {
 // whose cause may lie outside the content, such as in its permissions. If the
 // reload fails, the previous users stay in effect and the error is logged once.
 func (s *Store) poll(at time.Time) {
-	now, _ := os.Stat(s.file)
-	changed := !sameFile(s.fileInfo, now)
+	info, _ := os.Stat(s.file)
+	changed := !sameFile(s.fileInfo, info)
 	if !changed && s.fileErr == "" {
 		return
 	}
-	s.fileInfo = now
+	s.fileInfo = info
 	if err := s.readFile(); err != nil {
 		if s.fileErr != err.Error() || changed && at.Sub(s.loggedAt) >= errorLogInterval {
 			s.loggedAt = at
@@ -110,7 +110,7 @@ func (s *Store) readFile() error {
 		return err
 	}
 	s.warnAboutPermissions()
-	seen := shapes{}
+	seen := shapes{} // counts iteration counts and salt formats, which fake credentials imitate
 	for key, c := range fixed {
 		seen.add(key.mechanism, c)
 	}

@@ -72,8 +72,8 @@ func parse(text string) (mechanism int8, c security.ScramCredential, err error) 
 	if mechanism == 0 {
 		return 0, c, errors.New("has an unknown mechanism; expected SCRAM-SHA-256 or SCRAM-SHA-512")
 	}
-	factors, keys, found := strings.Cut(rest, "$")
-	iterations, salt, found1 := strings.Cut(factors, ":")
+	parameters, keys, found := strings.Cut(rest, "$")
+	iterations, salt, found1 := strings.Cut(parameters, ":")
 	stored, server, found2 := strings.Cut(keys, ":")
 	if !found || !found1 || !found2 {
 		return 0, c, errFormat
@@ -86,9 +86,9 @@ func parse(text string) (mechanism int8, c security.ScramCredential, err error) 
 	c.Iterations = int32(n)
 	length := security.ScramHash(mechanism)().Size()
 	for _, part := range []struct {
-		to          *[]byte
-		name, text  string
-		least, most int
+		to             *[]byte
+		name, text     string
+		minLen, maxLen int
 	}{
 		{&c.Salt, "salt", salt, 0, security.MaxScramSalt},
 		{&c.StoredKey, "stored key", stored, length, length},
@@ -98,7 +98,7 @@ func parse(text string) (mechanism int8, c security.ScramCredential, err error) 
 		if err != nil {
 			return 0, security.ScramCredential{}, fmt.Errorf("has a %s that is not base64", part.name)
 		}
-		if len(raw) < part.least || len(raw) > part.most {
+		if len(raw) < part.minLen || len(raw) > part.maxLen {
 			return 0, security.ScramCredential{}, fmt.Errorf("has a %s of the wrong length", part.name)
 		}
 		*part.to = raw

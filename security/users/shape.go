@@ -34,7 +34,7 @@ func (s shapes) remove(mechanism int8, c security.ScramCredential) {
 // user.
 func typical(one, other map[security.ScramShape]int) security.ScramShape {
 	best, most := security.KafkaScramShape, 0
-	look := func(shape security.ScramShape) {
+	consider := func(shape security.ScramShape) {
 		n := one[shape] + other[shape]
 		order := cmp.Or(cmp.Compare(n, most), cmp.Compare(best.Iterations, shape.Iterations), cmp.Compare(best.SaltLength, shape.SaltLength))
 		if order > 0 || order == 0 && shape.SaltIsText {
@@ -42,10 +42,10 @@ func typical(one, other map[security.ScramShape]int) security.ScramShape {
 		}
 	}
 	for shape := range one {
-		look(shape)
+		consider(shape)
 	}
 	for shape := range other {
-		look(shape)
+		consider(shape)
 	}
 	return best
 }

@@ -27,9 +27,9 @@ const kind = format.KindSCRAM
 // Store keeps credentials in memory and in a backend. It implements
 // security.ScramCredentials.
 type Store struct {
-	entries        backend.Entries
-	file           string
-	maxCredentials int // maximum number of stored credentials; 0: unlimited
+	entries        backend.Entries // the backend's key-value store for metadata
+	file           string          // path of the users file; "" for none
+	maxCredentials int             // maximum number of stored credentials; 0: unlimited
 	log            *zap.Logger
 
 	watch    *filewatch.Watch // watches the file after its first load
@@ -47,7 +47,8 @@ type Store struct {
 	fixed     map[id]security.ScramCredential // from the file
 	fileUsers map[string]bool                 // the users of the file
 	shapes    shapes                          // counts the iteration counts and salt formats in stored
-	// fixedShapes does the same for fixed. Fake credentials imitate the most common.
+	// fixedShapes does the same for the file's credentials. Fake credentials imitate the most
+	// common iteration count and salt format.
 	fixedShapes shapes
 	// fakeSecret is the secret from which the fake salts of unknown users are derived; see fakes.go.
 	fakeSecret []byte
@@ -62,6 +63,8 @@ func New(c Config, entries backend.Entries, log *zap.Logger) *Store {
 	}
 	s.reloader = entrysync.New(entries, kind, s.load)
 	s.reloader.Log = log
+	// A backend that several gateways share elects one of them as the controller. Only that one
+	// creates the secret for fake salts, when it is elected.
 	if r, ok := backend.As[roles.Roles](entries); ok {
 		s.shared = true
 		r.OnPromotion(s.shareFakeSecret)

@@ -15,10 +15,14 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
+// Each handler below declares its request schema with guard.Body, whose arguments are the first
+// flexible version and then the fields in wire order. The argument after the schema says whether a
+// malformed request gets an error response or closes the connection.
+
 // Func handles the requests of one API.
 type Func[Q, R any] func(context.Context, handler.Call, Q) (R, error)
 
-// ApiVersions serves versions 0 to 4 of API 18 by listing the table. For other
+// ApiVersions serves versions 0 to 4 of API 18 by listing the APIs that are served. For other
 // versions it responds as Kafka does: in version 0, with UNSUPPORTED_VERSION
 // and only its own version range.
 func ApiVersions() handler.Handler {
@@ -125,7 +129,7 @@ func Fetch(records func(context.Context, handler.Call, *kmsg.FetchRequest) ([]by
 }
 
 func fetchSize(r *kmsg.FetchResponse) int {
-	size := 1 << 10
+	size := 1 << 10 // an allowance for everything but the records
 	fetchParts(r, func(records *[]byte) { size += len(*records) })
 	return size
 }

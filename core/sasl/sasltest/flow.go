@@ -20,14 +20,14 @@ import (
 const flowTimeout = time.Minute
 
 // Flow runs a script on one connection to a server. It returns one line per step
-// with the server's response, and stops when the server closes the connection. Each
-// line of the script is a step:
+// with the server's response, and stops when the server closes the connection. Each line of the
+// script is a step, and the number in it is the request's version (for wait, a duration):
 //
 //	versions 3                    ApiVersions
 //	versions 3 unnamed            the same with an empty client software name
 //	handshake 1 PLAIN             SaslHandshake
 //	token 1 "\x00alice\x00alice"  SaslAuthenticate
-//	bare "\x00alice\x00alice"     a bare token
+//	bare "\x00alice\x00alice"     a token without a request header
 //	metadata 1                    Metadata without topics
 //	wait 1000                     sleep, in ms
 func Flow(t *testing.T, addr, steps string) string {

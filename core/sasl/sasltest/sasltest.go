@@ -21,12 +21,13 @@ import (
 
 // Login is a scripted handler.Login that records its calls.
 type Login struct {
+	// The scripted results: Mechanisms and Code of Handshake, and Answer of Authenticate.
 	Mechanisms []string
 	Code       int16
 	Answer     handler.Authenticated
 
-	Version int16
-	Asked   []string // mechanisms and tokens
+	Version int16    // of the last handshake
+	Asked   []string // the mechanisms and tokens received, in order
 	Told    int      // how often Versions was called
 }
 

@@ -16,27 +16,27 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
-// Mark stands for a user and a password. It is of no use in another process.
-type Mark [sha256.Size]byte
+// Digest is the keyed hash of a user name and a password. It is of no use in another process.
+type Digest [sha256.Size]byte
 
-// Passwords are those that were right: one for each user, with what its owner wants to
-// know of it. It is safe for concurrent use.
+// Passwords caches the last correct password of each user, with a value of the caller's choice. It
+// is safe for concurrent use.
 type Passwords[T any] struct {
 	key [sha256.Size]byte
 
 	mu    sync.Mutex
-	known *simplelru.LRU[string, proof[T]]
+	known *simplelru.LRU[string, entry[T]]
 }
 
-type proof[T any] struct {
-	mark Mark
-	with T
+type entry[T any] struct {
+	digest Digest
+	value  T
 }
 
-// New remembers the passwords of at most so many users, some 200 bytes each and the
-// name. Of more the one that was asked for least lately is forgotten.
+// New returns a cache for a maximum number of users, each of which takes about 200 bytes plus its
+// name. The least recently used one is evicted.
 func New[T any](users int) *Passwords[T] {
-	known, err := simplelru.NewLRU[string, proof[T]](users, nil)
+	known, err := simplelru.NewLRU[string, entry[T]](users, nil)
 	if err != nil {
 		panic(err) // the size is not above zero
 	}
@@ -45,47 +45,47 @@ func New[T any](users int) *Passwords[T] {
 	return p
 }
 
-// Mark returns what stands for a user's password.
-func (p *Passwords[T]) Mark(user, password string) (m Mark) {
+// Digest returns the hash under which a user's password is cached.
+func (p *Passwords[T]) Digest(user, password string) (d Digest) {
 	h := hmac.New(sha256.New, p.key[:])
 	h.Write(binary.BigEndian.AppendUint32(nil, uint32(len(user)))) // #nosec G115 -- a name out of a token of bounded size
 	h.Write([]byte(user))
 	h.Write([]byte(password))
-	return Mark(h.Sum(nil))
+	return Digest(h.Sum(nil))
 }
 
-// Right returns what was remembered with a user's password; ok is false for another
-// password, and for one that is not known.
-func (p *Passwords[T]) Right(user string, m Mark) (with T, ok bool) {
+// Lookup returns the value cached with a user's password. ok is false if the user has no cached
+// password, or a different one.
+func (p *Passwords[T]) Lookup(user string, d Digest) (value T, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known, ok := p.known.Get(user)
-	if !ok || !hmac.Equal(known.mark[:], m[:]) {
-		return with, false
+	if !ok || !hmac.Equal(known.digest[:], d[:]) {
+		return value, false
 	}
-	return known.with, true
+	return known.value, true
 }
 
-// Peek returns what was remembered with a user's password, whatever that password is.
-func (p *Passwords[T]) Peek(user string) (with T, ok bool) {
+// Peek returns the value cached with a user's password, whatever that password is.
+func (p *Passwords[T]) Peek(user string) (value T, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	known, ok := p.known.Peek(user)
-	return known.with, ok
+	return known.value, ok
 }
 
-// Remember takes a password for right from now on, in place of the user's last one.
-func (p *Passwords[T]) Remember(user string, m Mark, with T) {
+// Remember caches a correct password, replacing the user's previous one.
+func (p *Passwords[T]) Remember(user string, d Digest, value T) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.known.Add(user, proof[T]{m, with})
+	p.known.Add(user, entry[T]{d, value})
 }
 
 // Forget forgets a user's password if it is this one.
-func (p *Passwords[T]) Forget(user string, m Mark) {
+func (p *Passwords[T]) Forget(user string, d Digest) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if known, ok := p.known.Peek(user); ok && hmac.Equal(known.mark[:], m[:]) {
+	if known, ok := p.known.Peek(user); ok && hmac.Equal(known.digest[:], d[:]) {
 		p.known.Remove(user)
 	}
 }

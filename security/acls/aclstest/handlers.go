@@ -14,12 +14,12 @@ import (
 )
 
 // Scenarios runs the files in testdata, with [Commands], against the handler
-// that of returns for an empty list.
-func Scenarios(t *testing.T, of func(security.ACLs) handler.Handler) {
+// that newHandler returns for an empty list.
+func Scenarios(t *testing.T, newHandler func(security.ACLs) handler.Handler) {
 	t.Helper()
 	handlertest.Scenarios(t, "testdata", func(t *testing.T) handlertest.Env {
 		l := Open(t)
-		return handlertest.Env{Handler: of(l), Commands: Commands(l)}
+		return handlertest.Env{Handler: newHandler(l), Commands: Commands(l)}
 	})
 }
 
@@ -33,18 +33,18 @@ type Result struct {
 // list and with lists that fail. request must return a request with two items.
 // The response must round-trip through its version's encoding; results extracts
 // the outcome of each item.
-func Errors(t *testing.T, of func(security.ACLs) handler.Handler, request func(version int16) kmsg.Request, results func(kmsg.Response) []Result) {
+func Errors(t *testing.T, newHandler func(security.ACLs) handler.Handler, request func(version int16) kmsg.Request, results func(kmsg.Response) []Result) {
 	t.Helper()
 	for _, c := range []struct {
 		acls security.ACLs
 		want Result
 	}{
-		{nil, Result{54, kmsg.StringPtr("No Authorizer is configured.")}},
-		{Failing{Err: backend.ErrUnavailable}, Result{41, nil}},
-		{Failing{Err: security.Refuse(kerr.PolicyViolation, "full")}, Result{44, kmsg.StringPtr("full")}},
-		{Failing{Err: security.Refuse(kerr.InvalidRequest, "no")}, Result{42, kmsg.StringPtr("no")}},
+		{nil, Result{kerr.SecurityDisabled.Code, kmsg.StringPtr("No Authorizer is configured.")}},
+		{Failing{Err: backend.ErrUnavailable}, Result{kerr.NotController.Code, nil}},
+		{Failing{Err: security.Refuse(kerr.PolicyViolation, "full")}, Result{kerr.PolicyViolation.Code, kmsg.StringPtr("full")}},
+		{Failing{Err: security.Refuse(kerr.InvalidRequest, "no")}, Result{kerr.InvalidRequest.Code, kmsg.StringPtr("no")}},
 	} {
-		h := of(c.acls)
+		h := newHandler(c.acls)
 		for v := h.Spec().Min; v <= h.Spec().Max; v++ {
 			resp, err := h.Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, request(v))
 			require.NoErrorf(t, err, "v%d", v)

@@ -35,16 +35,16 @@ type Authority struct {
 // NewAuthority returns a new self-signed CA.
 func NewAuthority(t testing.TB) *Authority {
 	t.Helper()
-	return ofKey(t, newKey(t))
+	return selfSigned(t, newKey(t))
 }
 
 // Renew returns the CA with a new certificate for the same name and key.
 func (a *Authority) Renew(t testing.TB, opts ...Option) *Authority {
 	t.Helper()
-	return ofKey(t, a.key, opts...)
+	return selfSigned(t, a.key, opts...)
 }
 
-func ofKey(t testing.TB, key *ecdsa.PrivateKey, opts ...Option) *Authority {
+func selfSigned(t testing.TB, key *ecdsa.PrivateKey, opts ...Option) *Authority {
 	t.Helper()
 	template := newTemplate(t)
 	template.Subject = pkix.Name{CommonName: "Authority of tests"}
@@ -67,9 +67,9 @@ func (a *Authority) Pool() *x509.CertPool {
 }
 
 // Write writes the CA's certificate to a directory, and returns the path.
-func (a *Authority) Write(t testing.TB, folder string) string {
+func (a *Authority) Write(t testing.TB, dir string) string {
 	t.Helper()
-	return write(t, folder, "ca.pem", a.PEM)
+	return write(t, dir, "ca.pem", a.PEM)
 }
 
 // Option changes a certificate before it is signed.
@@ -133,14 +133,14 @@ type Files struct{ Certificate, Key string }
 
 // Write writes the certificate and key to a directory, replacing existing
 // files.
-func (i Issued) Write(t testing.TB, folder string) Files {
+func (i Issued) Write(t testing.TB, dir string) Files {
 	t.Helper()
-	return Files{write(t, folder, "cert.pem", i.Certificate), write(t, folder, "key.pem", i.Key)}
+	return Files{write(t, dir, "cert.pem", i.Certificate), write(t, dir, "key.pem", i.Key)}
 }
 
-func write(t testing.TB, folder, name string, content []byte) string {
+func write(t testing.TB, dir, name string, content []byte) string {
 	t.Helper()
-	path := filepath.Join(folder, name)
+	path := filepath.Join(dir, name)
 	require.NoError(t, os.WriteFile(path, content, 0o600))
 	return path
 }

@@ -32,7 +32,7 @@ type List struct {
 
 type entry struct {
 	security.Change
-	id string // matches the change to a part of the response; see idOf
+	id string // identifies the item of the response that reports on the change, such as a topic name
 }
 
 // Audited reports whether the requests of req's API are audited.
@@ -40,8 +40,8 @@ func Audited(req kmsg.Request) bool {
 	return (&List{reserve: func(int64) error { return nil }}).describe(req)
 }
 
-// Requested lists the changes in a request. It charges their memory to reserve, and returns
-// its error.
+// Requested lists the changes in a request. A validate-only request has none. It calls reserve with
+// the memory that each change takes, and fails if reserve does.
 func Requested(req kmsg.Request, reserve func(bytes int64) error) (*List, error) {
 	l := &List{reserve: reserve}
 	if validateOnly := reflect.ValueOf(req).Elem().FieldByName("ValidateOnly"); !validateOnly.IsValid() || !validateOnly.Bool() {

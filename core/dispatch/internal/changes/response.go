@@ -25,7 +25,7 @@ func (l *List) Outcomes(resp kmsg.Response) iter.Seq[security.Change] {
 			e.Errors = slices.DeleteFunc(slices.Clone(r.codes), func(code int16) bool { return code == 0 })
 			changes := []security.Change{e.Change}
 			if deleted, ok := resp.(*kmsg.DeleteACLsResponse); ok && e.Outcome == security.ChangeMade {
-				changes = deletedACLs(deleted.Results[i]) // instead of the filter
+				changes = deletedACLs(deleted.Results[i]) // log the deleted ACLs instead of the request's filter
 			}
 			for _, c := range changes {
 				if !yield(c) {
@@ -48,11 +48,12 @@ func deletedACLs(r kmsg.DeleteACLsResponseResult) (changes []security.Change) {
 
 // result is what a response reports about one change.
 type result struct {
-	codes []int16 // distinct
-	name  *string // of a topic that was deleted by ID
+	codes []int16 // the error codes, without duplicates
+	name  *string // the name of a topic that was deleted by ID
 }
 
-// resultsOf returns a response's top-level error code, and the results in its lists by ID.
+// resultsOf returns a response's top-level error code, and the result of each item in its lists,
+// keyed by the ID of the change (entry.id).
 func resultsOf(resp kmsg.Response) (overall int16, results map[string]result) {
 	results = map[string]result{}
 	v := reflect.Indirect(reflect.ValueOf(resp))
