@@ -52,25 +52,12 @@ func (c *Catalog) Entries(overrides map[string]string) []Entry {
 	}
 	for _, d := range []*Definition{&iggyFormat, &mirrorSource} {
 		if value, ok := overrides[d.Name]; ok {
-			entries = d.insert(entries, value, kmsg.ConfigSourceDynamicTopicConfig)
+			own := Synonym{d.Name, d.canonical(value), kmsg.ConfigSourceDynamicTopicConfig}
+			at := slices.IndexFunc(entries, func(e Entry) bool { return e.Name > d.Name })
+			entries = slices.Insert(entries, at, Entry{own.Name, own.Value, d.Type, own.Source, []Synonym{own}, d.Documentation})
 		}
 	}
 	return entries
-}
-
-// EntriesWithFormat is [Catalog.Entries], but lists [Format] even if the topic does not set it.
-func (c *Catalog) EntriesWithFormat(overrides map[string]string) []Entry {
-	if _, set := overrides[Format]; set {
-		return c.Entries(overrides)
-	}
-	return iggyFormat.insert(c.Entries(overrides), FormatRecord, kmsg.ConfigSourceDefaultConfig)
-}
-
-// insert adds a config that Kafka does not have to sorted entries.
-func (d *Definition) insert(entries []Entry, value string, source kmsg.ConfigSource) []Entry {
-	own := Synonym{d.Name, d.canonical(value), source}
-	at := slices.IndexFunc(entries, func(e Entry) bool { return e.Name > d.Name })
-	return slices.Insert(entries, at, Entry{own.Name, own.Value, d.Type, own.Source, []Synonym{own}, d.Documentation})
 }
 
 // plainEntries returns the entries of a topic without overrides.

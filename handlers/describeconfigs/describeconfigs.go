@@ -128,11 +128,7 @@ func (s server) topic(ctx context.Context, req *kmsg.DescribeConfigsRequest, nam
 	if err != nil {
 		return resource{fault: topicadmin.Failed(err)}
 	}
-	entries := s.Catalog.Entries
-	if _, ok := backend.As[backend.TopicFormats](s.Topics); ok && !topic.Internal {
-		entries = s.Catalog.EntriesWithFormat
-	}
-	configs := configsOf(req, entries(topic.Overrides))
+	configs := configsOf(req, s.Catalog.Entries(topic.Overrides))
 	for i := range configs {
 		// Tools such as MirrorMaker 2 do not copy read-only configs, and Kafka would refuse this one.
 		configs[i].ReadOnly = topic.Internal || configs[i].Name == topicconfig.Format

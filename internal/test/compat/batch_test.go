@@ -79,9 +79,11 @@ func TestFormatIsFixedAtCreation(t *testing.T) {
 		require.NoError(t, incremental("plain", remove), name)
 		shown := c.describeFormat("batch")
 		require.Equal(t, []any{"batch", true}, []any{*shown.Value, shown.ReadOnly}, name)
-		if name == "iggy" {
-			shown = c.describeFormat("plain")
-			require.Equal(t, []any{"record", kmsg.ConfigSourceDefaultConfig}, []any{*shown.Value, shown.Source})
+		plain, err := c.admin.DescribeTopicConfigs(t.Context(), "plain")
+		require.NoError(t, err)
+		require.NotEmpty(t, plain[0].Configs)
+		for _, config := range plain[0].Configs {
+			require.NotEqual(t, topicconfig.Format, config.Key, "a topic without the config has only Kafka's")
 		}
 	}
 }
