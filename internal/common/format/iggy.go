@@ -26,3 +26,7 @@ var (
 	Choice     = Format{"chosen leader", 1, firstByte}
 	Pin        = Format{"partition pin", 1, firstByte}
 )
+
+// BatchEnd is the format of the checkpoint of a partition that stores whole batches. It is written
+// only with journal record version 4.
+var BatchEnd = Format{"batch checkpoint", 1, textPrefix}

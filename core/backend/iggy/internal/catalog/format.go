@@ -2,7 +2,6 @@ package catalog
 
 import (
 	"fmt"
-	"testing"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
@@ -18,9 +17,6 @@ import (
 // Until then, the format waits among the topic's pending configs. The commit that stores those
 // also raises the journal's version, before the topic exists in Iggy. Releases that do not know the
 // batch format stop when they read it, whether they are starting, standing by or active.
-
-// batchFormatReady is false while partitions cannot store the batch format.
-var batchFormatReady = testing.Testing()
 
 // NewTopicFormat implements backend.TopicFormats.
 func (c *Catalog) NewTopicFormat(overrides map[string]string) (string, error) {
@@ -51,9 +47,6 @@ func (c *Catalog) checkBatchFormat() error {
 		if !m.Promoted && m.JournalVersion < journal.BatchVersion {
 			return fmt.Errorf("gateway %d at %s runs a release without the batch format; upgrade all gateways, including standbys, first", m.Node, m.Address)
 		}
-	}
-	if !batchFormatReady {
-		return fmt.Errorf("this release cannot store the %s format", topicconfig.FormatBatch)
 	}
 	return nil
 }

@@ -42,8 +42,10 @@ type Extent struct {
 	End int64
 	// Stored is the first offset that the server has.
 	Stored int64
-	// MeanSize is the estimated size of a message in bytes. It is at least 1.
+	// MeanSize is the estimated stored size of a record in bytes. It is at least 1.
 	MeanSize int64
+	// PerMessage is the estimated number of records in a message, or 0 for one.
+	PerMessage int64
 }
 
 // Log is one partition. It must be comparable.

@@ -15,6 +15,10 @@ import (
 // request does.
 const skipBytes = 64 << 10
 
+// searchMessages is about how many messages it takes to find both ends of a range, where a message
+// has several records.
+const searchMessages = 8
+
 // MaxHidden returns the longest run of hidden messages of a mean size that is cheaper
 // to read than to skip. It is the last argument of State.Span.
 func MaxHidden(meanSize int64) int64 { return skipBytes / max(meanSize, 1) }
@@ -143,8 +147,9 @@ func (p *pass) index(ctx context.Context) error {
 // that the server cannot read now is not lost if it becomes readable again.
 func (p *pass) sweep(ctx context.Context) error {
 	end, old := p.keys.End(), p.old.Cursor(p.extent.Start)
+	maxHidden := max(MaxHidden(p.extent.MeanSize), searchMessages*(p.extent.PerMessage-1))
 	for at := p.extent.Start; at < end; {
-		first, next := p.old.Span(at, end, MaxHidden(p.extent.MeanSize))
+		first, next := p.old.Span(at, end, maxHidden)
 		if first == next {
 			break
 		}

@@ -5,13 +5,14 @@ import (
 	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 // Encode returns the stored form of ascending ranges, which is nil for none. Each range
 // is two uvarints: the distance from the previous range, and its length.
 func Encode(ranges []Range) []byte {
 	var b []byte
-	last := int64(0)
+	last := message.Position(0)
 	for _, r := range ranges {
 		b = binary.AppendUvarint(b, uint64(r.First-last))
 		b = binary.AppendUvarint(b, uint64(r.Next-r.First))
@@ -22,11 +23,11 @@ func Encode(ranges []Range) []byte {
 
 // Decode reverses Encode. Its error matches backend.ErrStorage.
 func Decode(b []byte) (ranges []Range, err error) {
-	last := int64(0)
+	last := message.Position(0)
 	for len(b) > 0 {
 		distance, n := binary.Uvarint(b)
 		length, m := binary.Uvarint(b[max(n, 0):])
-		r := Range{First: last + int64(distance), Next: last + int64(distance) + int64(length)}
+		r := Range{First: last + message.Position(distance), Next: last + message.Position(distance) + message.Position(length)}
 		if n <= 0 || m <= 0 || r.First < last || r.Next <= r.First {
 			return nil, fmt.Errorf("%w: offset ranges in the journal are corrupt", backend.ErrStorage)
 		}

@@ -33,23 +33,26 @@ const (
 // would never reach the third try.
 var omissionLimit = Limit{Tries: 3, During: 2 * time.Second, Apart: time.Minute}
 
-// Range is the offsets from First up to, but excluding, Next.
-type Range struct{ First, Next int64 }
+// Range is the positions from First up to, but excluding, Next.
+type Range struct{ First, Next message.Position }
+
+// Len returns the number of positions.
+func (r Range) Len() int64 { return int64(r.Next - r.First) }
 
 // Set is the gaps of one partition. The zero value is empty. It is safe for concurrent use.
 type Set struct {
 	mu sync.Mutex
 	// The ranges of each list ascend and do not touch.
 	missing, discarded []Range
-	salvaged           map[int64]message.Message
+	salvaged           map[message.Position]message.Message
 	// omitted is the offset that responses omitted last.
-	omitted   int64
+	omitted   message.Position
 	omissions Misses
 }
 
 // After returns the first offset from the given one that is in no gap, and where the
 // next gap begins (math.MaxInt64 if there is none).
-func (s *Set) After(offset int64) (readable, until int64) {
+func (s *Set) After(offset message.Position) (readable, until message.Position) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// A range of one kind may begin where one of the other kind ends.
@@ -64,7 +67,7 @@ func (s *Set) After(offset int64) (readable, until int64) {
 
 // skip returns the first offset from the given one that is in no range, and where the
 // next range begins.
-func skip(ranges []Range, offset int64) (outside, next int64) {
+func skip(ranges []Range, offset message.Position) (outside, next message.Position) {
 	first := sort.Search(len(ranges), func(i int) bool { return ranges[i].Next > offset })
 	for _, r := range ranges[first:] {
 		if r.First > offset {
@@ -77,7 +80,7 @@ func skip(ranges []Range, offset int64) (outside, next int64) {
 
 // Before returns the start of the missing range that contains the offset before end.
 // Without such a range it returns end.
-func (s *Set) Before(end int64) int64 {
+func (s *Set) Before(end message.Position) message.Position {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.missing {
@@ -131,7 +134,7 @@ func (s *Set) Reset() {
 
 // Omitted records that a response omitted an offset without an error. It reports whether
 // that has lasted long enough to skip the offset.
-func (s *Set) Omitted(offset int64, now time.Time) bool {
+func (s *Set) Omitted(offset message.Position, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.omitted != offset {
@@ -146,7 +149,7 @@ func (s *Set) Omitted(offset int64, now time.Time) bool {
 
 // Discard adds discarded ranges, and forgets those that end before logStart. It forgets no
 // others: compaction does not read them, so a key that was deleted since would come back.
-func (s *Set) Discard(logStart int64, ranges ...Range) {
+func (s *Set) Discard(logStart message.Position, ranges ...Range) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.discarded = slices.DeleteFunc(s.discarded, func(r Range) bool { return r.Next <= logStart })
@@ -164,7 +167,7 @@ func (s *Set) Discarded() []Range {
 
 // Truncate removes the discarded offsets from end on, because other records will get
 // them. It reports whether there were any.
-func (s *Set) Truncate(end int64) (changed bool) {
+func (s *Set) Truncate(end message.Position) (changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	changed = ReachPast(s.discarded, end)
@@ -176,7 +179,7 @@ func (s *Set) Truncate(end int64) (changed bool) {
 }
 
 // ReachPast reports whether ascending ranges have an offset at or after end.
-func ReachPast(ranges []Range, end int64) bool {
+func ReachPast(ranges []Range, end message.Position) bool {
 	return len(ranges) > 0 && ranges[len(ranges)-1].Next > end
 }
 
@@ -191,7 +194,7 @@ func (s *Set) KeepSalvaged(m message.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.salvaged == nil {
-		s.salvaged = map[int64]message.Message{}
+		s.salvaged = map[message.Position]message.Message{}
 	}
 	for offset := range s.salvaged {
 		if len(s.salvaged) < maxSalvaged {
@@ -199,7 +202,7 @@ func (s *Set) KeepSalvaged(m message.Message) {
 		}
 		delete(s.salvaged, offset)
 	}
-	s.salvaged[int64(m.Header.Offset)] = m
+	s.salvaged[message.PositionOf(&m)] = m
 }
 
 // FirstSalvaged returns the first salvaged message in a range.

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 // gaps against a set of offsets.
@@ -25,22 +26,22 @@ func TestGaps(t *testing.T) {
 				news = news || !in[o]
 				in[o] = true
 			}
-			require.Equal(rt, news, g.AddMissing(Range{first, next}))
+			require.Equal(rt, news, g.AddMissing(Range{message.Position(first), message.Position(next)}))
 		}
 		require.True(rt, slices.IsSortedFunc(g.missing, func(a, b Range) int { return int(a.First - b.First) }))
 		at := rapid.Int64Range(0, 70).Draw(rt, "at")
-		readable, until := g.After(at)
+		readable, until := g.After(message.Position(at))
 		for in[at] {
 			at++
 		}
-		require.Equal(rt, at, readable)
+		require.EqualValues(rt, at, readable)
 		for at < 70 && !in[at] {
 			at++
 		}
 		if at < 70 {
-			require.Equal(rt, at, until)
+			require.EqualValues(rt, at, until)
 		} else {
-			require.Greater(rt, until, int64(70))
+			require.Greater(rt, until, message.Position(70))
 		}
 	})
 }
@@ -81,7 +82,7 @@ func TestVoidsAreKept(t *testing.T) {
 		for range rapid.IntRange(0, 20).Draw(rt, "ranges") {
 			first := at + rapid.Int64Range(1, 1<<40).Draw(rt, "distance")
 			at = first + rapid.Int64Range(1, 1000).Draw(rt, "length")
-			want = append(want, Range{first, at})
+			want = append(want, Range{message.Position(first), message.Position(at)})
 		}
 		got, err := Decode(Encode(want))
 		require.NoError(rt, err)

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -150,7 +150,7 @@ func TestTooLarge(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1)
 	bomb, value := recordtest.New(), make([]byte, 1<<20)
-	for range writer.MaxBatchBytes>>20 + 1 {
+	for range format.MaxBatchBytes>>20 + 1 {
 		bomb.Records = append(bomb.Records, recordtest.Record{Value: value})
 	}
 	got := f.append(0, bomb.Compressed(record.Snappy))

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -118,7 +119,7 @@ func TestTruncatedLogIsRefused(t *testing.T) {
 			f.records.change(0, func(l *fakeLog) { *l = whole })
 			b, err := f.part(0).log.Probe(t.Context())
 			require.NoError(t, err)
-			require.Equal(t, backend.Bounds{End: 10}, b)
+			require.Equal(t, bounds.Extent{End: 10}, b)
 		})
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -30,7 +31,7 @@ func (l *Logs) CheckpointEvery(ctx context.Context, interval time.Duration) {
 		})
 	})
 	tasks.Every(ctx, interval, func() bool {
-		l.saveEnds(ctx, l.all(), func(c *bounds.Checkpoint) int64 { return c.Previous.Load() })
+		l.saveEnds(ctx, l.all(), (*bounds.Checkpoint).Previous)
 		return true
 	})
 }
@@ -42,15 +43,13 @@ func (l *Logs) saveAll(ctx context.Context, partitions iter.Seq[*Partition]) {
 	for p := range partitions {
 		p.bounds.MarkLast()
 	}
-	l.saveEnds(ctx, partitions, latestEnd)
+	l.saveEnds(ctx, partitions, (*bounds.Checkpoint).Seen)
 	l.eachTransactional(partitions, func(p *Partition) { p.txns.Save(ctx) })
 }
 
-func latestEnd(c *bounds.Checkpoint) int64 { return c.Seen.Load() }
-
 // saveEnds stores the ends and the epoch histories that the journal lacks. After an error,
 // the next call tries again.
-func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], endOf func(*bounds.Checkpoint) int64) {
+func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], endOf func(*bounds.Checkpoint) message.Position) {
 	if l.env.checkpointing.Acquire(ctx, 1) != nil {
 		return
 	}
@@ -59,15 +58,16 @@ func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], en
 	var confirmations []func()
 	for p := range partitions {
 		end := endOf(&p.bounds.Checkpoint)
-		if end > p.bounds.Checkpoint.Saved.Load() {
+		if end > p.bounds.Checkpoint.Saved() {
 			changes = append(changes, p.bounds.EndChange(end))
 			changes = append(changes, p.bounds.UnsavedProfile()...)
 			changes = append(changes, p.loss.UnsavedIdentity()...)
-			confirmations = append(confirmations, func() { p.bounds.Checkpoint.Saved.Store(end) })
+			confirmations = append(confirmations, func() { p.bounds.Checkpoint.MarkSaved(end) })
 		} else if end > 0 {
 			changes = append(changes, p.bounds.UnsavedLineage()...)
 		}
-		if h := p.bounds.History.Unsaved(p.bounds.Visible().Start); h != nil && end > h.Latest().Offset {
+		changes = append(changes, p.bounds.UnsavedTail(end)...)
+		if h := p.bounds.History.Unsaved(p.bounds.Visible().Start); h != nil && p.bounds.OffsetUpTo(end) > h.Latest().Offset {
 			changes = append(changes, p.bounds.History.Change(h))
 			confirmations = append(confirmations, func() { p.bounds.History.MarkSaved(h) })
 		}
@@ -78,7 +78,7 @@ func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], en
 		}
 	}
 	for p := range partitions {
-		p.bounds.Checkpoint.Previous.Store(p.bounds.Checkpoint.Seen.Load())
+		p.bounds.NextInterval()
 	}
 }
 
@@ -129,7 +129,7 @@ func (l *Logs) refreshTransactions(ctx context.Context, p *Partition) {
 	if _, err := l.Get(ctx, p.ID); err != nil {
 		return
 	}
-	if _, err := p.Bounds(ctx); err == nil && p.txns.CatchUp(ctx, p.scanner) == nil {
+	if _, err := p.Bounds(ctx); err == nil && p.txns.CatchUp(ctx, p.scanner, p.format) == nil {
 		p.txns.DeactivateIfQuiet()
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 )
 
 func TestEnds(t *testing.T) {
@@ -35,8 +34,8 @@ func TestEnds(t *testing.T) {
 	f.restart()
 	require.EqualValues(t, 5, at(0).bounds.KnownEnd())
 	require.EqualValues(t, 7, at(1).bounds.KnownEnd(), "the end of the store writes the last ones")
-	require.NoError(t, at(0).loss.CheckLoss(t.Context(), stored.Shortfall{From: 5, End: 5}))
-	err := at(0).loss.CheckLoss(t.Context(), stored.Shortfall{From: 3, End: 3})
+	require.NoError(t, at(0).loss.CheckLoss(t.Context(), recordMark(5), 5))
+	err := at(0).loss.CheckLoss(t.Context(), recordMark(3), 3)
 	require.ErrorIs(t, err, backend.ErrStorage)
 	for _, part := range []string{"partition 0 of topic t", "offset 3", "reached 5", "topics accept-loss t --partition 0"} {
 		require.ErrorContains(t, err, part)
@@ -44,13 +43,13 @@ func TestEnds(t *testing.T) {
 
 	f.cfg.AcceptTruncation = true
 	f.restart()
-	require.NoError(t, at(0).loss.CheckLoss(t.Context(), stored.Shortfall{From: 3, End: 3}))
-	require.NoError(t, at(0).loss.CheckLoss(t.Context(), stored.Shortfall{From: 3, End: 3}))
+	require.NoError(t, at(0).loss.CheckLoss(t.Context(), recordMark(3), 3))
+	require.NoError(t, at(0).loss.CheckLoss(t.Context(), recordMark(3), 3))
 	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1, "said once")
 	require.EqualValues(t, 3, at(0).bounds.KnownEnd())
 	f.cfg.AcceptTruncation = false
 	f.restart()
-	require.NoError(t, at(0).loss.CheckLoss(t.Context(), stored.Shortfall{From: 3, End: 3}), "the lower end has taken its place")
+	require.NoError(t, at(0).loss.CheckLoss(t.Context(), recordMark(3), 3), "the lower end has taken its place")
 }
 
 // While the gateway runs too, and without the permission to ask for the server's

@@ -1,17 +1,22 @@
 package partition
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/core/record"
 )
 
 // Hidden returns the number of offsets that Iggy stores and Kafka clients do not see. It
@@ -21,17 +26,17 @@ func (p *Partition) Hidden() int64 {
 	if s.StartAt.IsZero() {
 		return 0
 	}
-	return p.hidden.Compacted.Load().Hidden(p.hidden.Trimmed.Load(), s.Start)
+	return p.hidden.Compacted.Load().Hidden(p.hidden.Trimmed.Load(), s.Head.Offset)
 }
 
 // ForCleaner returns the partition as the cleaner uses it.
-func (p *Partition) ForCleaner() cleaner.Log { return cleanerLog{appendTimes{p}} }
+func (p *Partition) ForCleaner() cleaner.Log { return cleanerLog{p} }
 
-type cleanerLog struct{ appendTimes }
+type cleanerLog struct{ p *Partition }
 
 func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 	p := l.p
-	if s := p.bounds.Snapshot(); s.StartAt.IsZero() || s.Loss != nil { // only a poll shows that the records are back
+	if s := p.bounds.Snapshot(); s.StartAt.IsZero() || !s.Numbered() || s.Loss != nil { // only a poll shows that the records are back
 		if _, err := p.Bounds(ctx); err != nil && s.Loss == nil {
 			return cleaner.Extent{}, err
 		}
@@ -41,28 +46,46 @@ func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 	if s.Loss != nil || s.Frozen {
 		return cleaner.Extent{}, fmt.Errorf("%w: the partition is not served", backend.ErrUnavailable)
 	}
-	return cleaner.Extent{Start: b.Start, End: b.LastStable, Stored: s.Start, MeanSize: p.bounds.Sizes.MeanSize()}, nil
+	size := int64(p.format.OffsetSize())
+	return cleaner.Extent{Start: b.Start, End: b.LastStable, Stored: s.Head.Offset, MeanSize: size, PerMessage: p.bounds.Sizes.MeanSize() / size}, nil
 }
 
 func (l cleanerLog) Scan(ctx context.Context, from, to int64, visit func(cleaner.Record) bool) error {
-	var decoded message.Record
-	outcome := outcomes(l.p.txns.Stable())
-	return l.p.scanner.Scan(ctx, max(from, l.p.bounds.Stored().Start), to, func(m *message.Message) bool {
-		r := cleaner.Record{
-			Record:   compaction.Record{Offset: stored.Offset(m), Outcome: outcome(m)},
-			Appended: int64(m.Header.Timestamp), Size: int64(len(m.Payload) + len(m.UserHeaders) + minMessageHeader),
-		}
-		// A message in an unknown layout counts as having no key, so it is never hidden.
-		if message.Decode(m, &decoded) == nil {
-			r.Key, r.Tombstone = decoded.Key, decoded.Value == nil
-		}
-		return visit(r)
+	p := l.p
+	span, err := format.Span(ctx, p.format, from, to)
+	if err != nil {
+		return err
+	}
+	var r cleaner.Record
+	visitKey := func(k format.Keyed) bool {
+		r.Offset, r.Key, r.Tombstone, r.Size = k.Offset, k.Key, k.Tombstone, k.Size
+		return k.Offset < from || k.Offset < to && visit(r)
+	}
+	var undecodable error
+	outcome := outcomes(p.txns.Stable())
+	err = p.scanner.Scan(ctx, max(span.Start, p.bounds.Stored().Start), span.End, func(m *message.Message) (more bool) {
+		r.Outcome, r.Appended = outcome(p.format.Transactional(m)), int64(m.Header.Timestamp)
+		more, undecodable = p.format.Keys(ctx, m, visitKey)
+		return more
 	})
+	return cmp.Or(err, undecodable)
 }
 
-// minMessageHeader is the size of a message's header in the most compact segment format,
-// that of Iggy 0.9.
-const minMessageHeader = 48
+func (l cleanerLog) FirstAppended(ctx context.Context, from, to int64) (ms int64, found bool, err error) {
+	span, err := format.Span(ctx, l.p.format, from, to)
+	if err != nil {
+		return 0, false, err
+	}
+	return l.p.firstAppended(ctx, span)
+}
+
+func (l cleanerLog) AppendedSince(ctx context.Context, ms int64) (int64, error) {
+	at, err := l.p.appendedSince(ctx, ms)
+	if err != nil {
+		return 0, err
+	}
+	return l.p.format.OffsetAt(ctx, at)
+}
 
 func (l cleanerLog) State() *cleaner.State { return l.p.hidden.Compacted.Load() }
 
@@ -87,12 +110,21 @@ func (l cleanerLog) SaveState(ctx context.Context, old, next *cleaner.State) err
 }
 
 func (l cleanerLog) StoredStart(ctx context.Context) (int64, error) {
-	b, err := l.p.log.Probe(ctx)
-	return b.Start, err
+	_, err := l.p.log.Probe(ctx)
+	if err == nil {
+		err = l.p.format.Refresh(ctx)
+	}
+	return l.p.bounds.Snapshot().Head.Offset, err
 }
+
+// errNativeMessages keeps the messages that the cleaner does not see.
+var errNativeMessages = errors.New("no segment is deleted, because native Iggy clients have written to a partition in the batch format")
 
 func (l cleanerLog) DeleteSegment(ctx context.Context) error {
 	p := l.p
+	if p.bounds.NativeMessages() > 0 {
+		return errNativeMessages
+	}
 	if err := p.Meta.Current(ctx); err != nil {
 		return err
 	}
@@ -107,16 +139,15 @@ func (l cleanerLog) DeleteSegment(ctx context.Context) error {
 	return p.env.caps.Segments.DeleteSegments(ctx, p.At, p.Index, 1)
 }
 
-// outcomes returns a function that tells compaction how the transactions of messages ended.
+// outcomes returns a function that tells compaction how the transactions of batches ended.
 // The offsets of successive calls must ascend.
 //
 // A marker is removed like an aborted record. Consumers need it only to stop skipping its
 // aborted records, and those are hidden in the same step.
-func outcomes(stable backend.Stable) func(*message.Message) compaction.Outcome {
+func outcomes(stable backend.Stable) func(b record.Batch, transactional bool) compaction.Outcome {
 	find := stable.AbortFinder()
-	return func(m *message.Message) compaction.Outcome {
-		b, ok := message.Transactional(m)
-		if !ok {
+	return func(b record.Batch, transactional bool) compaction.Outcome {
+		if !transactional {
 			return compaction.Committed
 		}
 		if b.BaseOffset >= stable.LastStable {
@@ -130,46 +161,74 @@ func outcomes(stable backend.Stable) func(*message.Message) compaction.Outcome {
 }
 
 // ForRetention returns the partition as one round of retention uses it.
-func (p *Partition) ForRetention() retention.Log { return &retentionLog{appendTimes: appendTimes{p}} }
+func (p *Partition) ForRetention() retention.Log { return &retentionLog{p: p} }
 
+// retentionLog shows retention positions in place of offsets, because Iggy's statistics count those.
 type retentionLog struct {
-	appendTimes
+	p           *Partition
 	truncations int // when Bounds was called
+}
+
+func extent(from, to int64) bounds.Extent {
+	return bounds.Extent{Start: message.Position(from), End: message.Position(to)}
 }
 
 func (l *retentionLog) Bounds(ctx context.Context) (backend.Bounds, error) {
 	l.truncations = l.p.bounds.TruncationCount()
-	return l.p.Bounds(ctx)
+	b, err := l.p.Bounds(ctx)
+	if err != nil {
+		return b, err
+	}
+	span, err := format.Span(ctx, l.p.format, b.Start, b.End)
+	return backend.Bounds{Start: int64(span.Start), End: int64(span.End)}, err
 }
 
 func (l *retentionLog) Scan(ctx context.Context, from, to int64, visit func(retention.Message) bool) error {
-	return l.p.scanner.Scan(ctx, max(from, l.p.bounds.Stored().Start), to, func(m *message.Message) bool {
-		return visit(retention.Message{Offset: stored.Offset(m), Size: int64(len(m.Payload) + len(m.UserHeaders) + minMessageHeader)})
+	span := extent(from, to)
+	return l.p.scanner.Scan(ctx, max(span.Start, l.p.bounds.Stored().Start), span.End, func(m *message.Message) bool {
+		return visit(retention.Message{Offset: int64(message.PositionOf(m)), Size: format.StoredSize(m)})
 	})
 }
 
-func (l *retentionLog) DeleteBefore(ctx context.Context, offset int64) error {
+func (l *retentionLog) FirstAppended(ctx context.Context, from, to int64) (ms int64, found bool, err error) {
+	return l.p.firstAppended(ctx, extent(from, to))
+}
+
+func (l *retentionLog) AppendedSince(ctx context.Context, ms int64) (int64, error) {
+	at, err := l.p.appendedSince(ctx, ms)
+	return int64(at), err
+}
+
+func (l *retentionLog) DeleteBefore(ctx context.Context, position int64) error {
+	offset, err := l.p.format.OffsetAt(ctx, message.Position(position))
+	if err != nil {
+		return err
+	}
 	if l.p.bounds.TruncationCount() != l.truncations {
 		return stored.ErrTruncatedMeanwhile
 	}
-	_, err := l.p.DeleteRecords(ctx, offset)
+	_, err = l.p.DeleteRecords(ctx, offset)
 	return err
 }
 
-// appendTimes looks up when the server stored messages, in ms since the epoch by the gateway's clock.
-type appendTimes struct{ p *Partition }
-
-func (a appendTimes) FirstAppended(ctx context.Context, from, to int64) (ms int64, found bool, err error) {
-	m, err := a.p.scanner.FirstMessage(ctx, max(from, a.p.bounds.Stored().Start), to)
+// firstAppended returns when the server stored the first message of a span, in ms since the epoch by
+// the gateway's clock.
+func (p *Partition) firstAppended(ctx context.Context, span bounds.Extent) (ms int64, found bool, err error) {
+	m, err := p.scanner.FirstMessage(ctx, max(span.Start, p.bounds.Stored().Start), span.End)
 	if m == nil {
 		return 0, false, err
 	}
-	return a.p.env.cfg.Clock.LocalMs(m.Header.Timestamp), true, nil
+	return p.env.cfg.Clock.LocalMs(m.Header.Timestamp), true, nil
 }
 
-func (a appendTimes) AppendedSince(ctx context.Context, ms int64) (int64, error) {
-	b := a.p.CachedBounds()
-	b.Start = min(max(b.Start, a.p.bounds.Stored().Start), b.End)
-	b.End = max(b.Start, min(b.End, a.p.Appends.Since(ms)))
-	return a.p.AppendedSince(ctx, b, ms+a.p.env.cfg.Clock.Skew().Milliseconds())
+// appendedSince returns the first visible position that the server stored at such a time or later.
+func (p *Partition) appendedSince(ctx context.Context, ms int64) (message.Position, error) {
+	b := p.CachedBounds()
+	span, err := format.Span(ctx, p.format, b.Start, b.End)
+	if err != nil {
+		return 0, err
+	}
+	span.Start = min(max(span.Start, p.bounds.Stored().Start), span.End)
+	span.End = max(span.Start, min(span.End, message.Position(p.Appends.Since(ms))))
+	return p.scanner.AppendedSince(ctx, span, ms+p.env.cfg.Clock.Skew().Milliseconds())
 }

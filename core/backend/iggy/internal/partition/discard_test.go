@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -30,16 +31,16 @@ func TestVoidsAreForgotten(t *testing.T) {
 	require.NoError(t, p.sender().Discard(ctx, gaps.Range{First: 8, Next: 9}, gaps.Range{First: 4, Next: 5}))
 	require.Equal(t, []gaps.Range{{First: 2, Next: 5}, {First: 8, Next: 9}}, voids())
 	field[sync.Mutex](p.bounds, "mu").Lock()
-	*field[int64](p.bounds, "pos.Start") = 5
+	*field[message.Position](p.bounds, "state.Start") = 5
 	field[sync.Mutex](p.bounds, "mu").Unlock()
 	require.NoError(t, p.sender().Discard(ctx, gaps.Range{First: 10, Next: 12}))
 	require.Equal(t, []gaps.Range{{First: 8, Next: 9}, {First: 10, Next: 12}}, voids())
-	require.NoError(t, f.journal.Commit(ctx, p.hidden.Truncate(11, 11)))
+	require.NoError(t, f.journal.Commit(ctx, p.hidden.Truncate(recordMark(11), 11)))
 	require.Equal(t, []gaps.Range{{First: 8, Next: 9}, {First: 10, Next: 11}}, voids())
-	require.Equal(t, []journal.Change{{Key: p.Key(metastore.KeyCompacted)}}, p.hidden.Truncate(11, 11), "the ranges are not stored again")
-	require.NoError(t, f.journal.Commit(ctx, p.hidden.Truncate(3, 3)))
+	require.Equal(t, []journal.Change{{Key: p.Key(metastore.KeyCompacted)}}, p.hidden.Truncate(recordMark(11), 11), "the ranges are not stored again")
+	require.NoError(t, f.journal.Commit(ctx, p.hidden.Truncate(recordMark(3), 3)))
 	require.Empty(t, voids())
-	for i := range int64(recovery.MaxDiscarded + 10) {
+	for i := range message.Position(recovery.MaxDiscarded + 10) {
 		require.NoError(t, p.sender().Discard(ctx, gaps.Range{First: 2*i + 20, Next: 2*i + 21}))
 	}
 	require.Len(t, voids(), recovery.MaxDiscarded+10)

@@ -185,7 +185,7 @@ func newReaderFakes(t testing.TB, partitions int32, prepare ...func(*fakes)) *re
 	t.Helper()
 	f := &readerFakes{fakes: newFakes(t, prepare...), records: newFakeRecords()}
 	f.wire.Writer = f.records
-	f.topic = f.create("t", partitions)
+	f.topic = f.create("t", partitions, f.configs...)
 	return f
 }
 
@@ -212,6 +212,17 @@ func (f *readerFakes) produce(index int32, b recordtest.Batch, micros uint64) re
 	ms := toMessages(f, batch)
 	batch.SetBaseOffset(f.records.add(uint32(index), micros, ms...))
 	batch.SetLeaderEpoch(0)
-	f.part(index).Publish([]record.Batch{batch}, batch.LastOffset()+1)
+	f.part(index).publish(batch.LastOffset()+1, batch)
 	return batch
+}
+
+// publish is the last step of a send in the record format.
+func (p *Partition) publish(end int64, batches ...record.Batch) {
+	p.bounds.ConfirmEnd(message.Position(end))
+	p.Publish(batches)
+}
+
+// recordMark is the mark at an offset in the record format.
+func recordMark(offset int64) message.Mark {
+	return message.Mark{Position: message.Position(offset), Offset: offset}
 }

@@ -91,6 +91,11 @@ func (f *fakeWrites) SendBy(ctx context.Context, connection uint64, _ client.Top
 	return f.connections, f.take(fault, partition, messages)
 }
 
+func (f *fakeWrites) Send(ctx context.Context, t client.Topic, partition uint32, messages []iggcon.IggyMessage) error {
+	_, err := f.SendBy(ctx, 0, t, partition, messages)
+	return err
+}
+
 // take does what a server does with a request; writing is held.
 func (f *fakeWrites) take(fault fault, partition uint32, messages []message.Message) error {
 	store := func(messages []message.Message) {
@@ -294,7 +299,7 @@ func (f *writerFakes) values(index int32) (all []string) {
 		m := l.messages[at]
 		value := string(m.Payload)
 		switch {
-		case last[m.Header.Id] > at, slices.ContainsFunc(voids, func(v gaps.Range) bool { return v.First <= at && at < v.Next }):
+		case last[m.Header.Id] > at, slices.ContainsFunc(voids, func(v gaps.Range) bool { return int64(v.First) <= at && at < int64(v.Next) }):
 			value = "void"
 		case l.torn[at] && (len(l.before[at]) == 0 || l.torn[at-1]): // salvage needs the previous message's timestamp
 			value = "torn"

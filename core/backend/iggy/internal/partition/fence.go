@@ -31,7 +31,7 @@ const fenceWorkers = 8
 // Invariant: a fence is at the end of the log as readers know it. That end stands still from the
 // choice of a fence until the journal has it.
 type fencer struct {
-	*part.Identity
+	who        *part.Identity
 	bounds     *bounds.Tracker
 	hidden     *bounds.Hidden
 	log        *stored.Log
@@ -67,9 +67,9 @@ func (f *fencer) fence(ctx context.Context, another bool) error {
 	}
 	f.bounds.Truncating.Lock()
 	defer f.bounds.Truncating.Unlock()
-	list := f.pending.Truncate(f.bounds.Stored().End)
-	changes := append(f.loss.UnsavedIdentity(), journal.Change{Key: f.Key(metastore.KeyFences), Value: list.Encode()})
-	if err := f.Meta.Commit(ctx, changes); err != nil {
+	list := f.pending.Truncate(int64(f.bounds.Stored().End))
+	changes := append(f.loss.UnsavedIdentity(), journal.Change{Key: f.who.Key(metastore.KeyFences), Value: list.Encode()})
+	if err := f.who.Meta.Commit(ctx, changes); err != nil {
 		return part.NotSent(err)
 	}
 	f.hidden.Fences.Store(&list)
@@ -89,7 +89,7 @@ func (f *fencer) planFence(ctx context.Context) error {
 	}
 	// The first fence must not lie below what a predecessor has acknowledged.
 	if f.barrier != nil && !f.ready.Load() {
-		if err := f.barrier.Sync(ctx, f.At, f.Index); err != nil {
+		if err := f.barrier.Sync(ctx, f.who.At, f.who.Index); err != nil {
 			return f.log.PollError(err)
 		}
 	}
@@ -101,7 +101,7 @@ func (f *fencer) planFence(ctx context.Context) error {
 		epoch = f.term.Next()
 	}
 	at := f.bounds.SetFencing(true)
-	f.pending = list.Add(fence.Fence{Epoch: epoch, Offset: at.End}, at.Start)
+	f.pending = list.Add(fence.Fence{Epoch: epoch, Offset: int64(at.End)}, int64(at.Start))
 	return nil
 }
 

@@ -144,9 +144,9 @@ func TestMissingOffsets(t *testing.T) {
 			return len(got) == 40
 		}, soon, 10*time.Millisecond)
 		readable, until := f.part(0).hidden.Gaps.After(0)
-		require.Equal(t, []int64{0, 50}, []int64{readable, until})
+		require.Equal(t, []message.Position{0, 50}, []message.Position{readable, until})
 		readable, until = f.part(0).hidden.Gaps.After(50)
-		require.Equal(t, []int64{60, math.MaxInt64}, []int64{readable, until})
+		require.Equal(t, []message.Position{60, math.MaxInt64}, []message.Position{readable, until})
 		require.Len(t, f.consume(0, 0, manyBytes), 90)
 	})
 }

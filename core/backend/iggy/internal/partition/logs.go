@@ -23,6 +23,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reader"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
@@ -83,6 +84,7 @@ type shared struct {
 // resources are what the partitions of a gateway compete for, and what they count together.
 type resources struct {
 	poller        *bounds.Poller
+	formats       *format.Shared
 	readers       *reader.Shared
 	writers       *writer.Shared
 	txns          *txn.Settings
@@ -95,6 +97,7 @@ type resources struct {
 // topicStats is what the partitions of a topic share.
 type topicStats struct {
 	*bounds.Stats
+	kind      format.Kind
 	envelopes writer.Envelopes
 }
 
@@ -121,6 +124,7 @@ func New(cfg Config, deps Deps) *Logs {
 			Source:   bounds.Source{Server: fence.Guard(deps.Server, deps.Lease), Generation: deps.Generation, StaleReads: env.caps.StaleReads, SoleWriter: cfg.SoleWriter},
 			Arrivals: env.caps.Arrivals, TopicCount: deps.Catalog.TopicCount, Tasks: deps.Tasks, Interval: cfg.PollInterval,
 		},
+		formats:       &format.Shared{Config: cfg},
 		readers:       reader.NewShared(cfg, deps.Cache),
 		writers:       writer.NewShared(cfg, deps.Now),
 		txns:          &txn.Settings{Now: deps.Now, Clock: cfg.Clock, Expiration: cfg.ProducerExpiration, MaxAborted: cmp.Or(cfg.MaxAborted, txn.MaxAborted)},
@@ -159,7 +163,7 @@ func (l *Logs) update(changed catalog.Changes, open openFunc) {
 		if old := previous[id]; old != nil && old.At == t.At {
 			existing, t.stats = old.Partitions, old.stats
 		} else {
-			t.stats = &topicStats{Stats: l.env.poller.NewStats(t.At)}
+			t.stats = &topicStats{Stats: l.env.poller.NewStats(t.At), kind: format.Of(&t.Info.Config)}
 		}
 		var tracked []*bounds.Tracker
 		for i := range described.Info.Partitions {
@@ -189,8 +193,10 @@ func (l *Logs) update(changed catalog.Changes, open openFunc) {
 		}
 		if !gone && t.Info.Partitions < old.Info.Partitions {
 			// If they are added again, the journal has to show that groups have read other records there.
-			first, _ := part.Search(old.Partitions, int64(t.Info.Partitions))
-			l.env.Tasks.Go(func(ctx context.Context) { l.saveEnds(ctx, slices.Values(old.Partitions[first:]), latestEnd) })
+			first, _ := search(old.Partitions, int64(t.Info.Partitions))
+			l.env.Tasks.Go(func(ctx context.Context) {
+				l.saveEnds(ctx, slices.Values(old.Partitions[first:]), (*bounds.Checkpoint).Seen)
+			})
 		}
 	}
 }
@@ -250,10 +256,14 @@ func (l *Logs) find(id backend.Partition) *Partition {
 
 // find returns the one of a Topic's partitions that has an index, or nil.
 func find(partitions []*Partition, index int64) *Partition {
-	if i, ok := part.Search(partitions, index); ok {
+	if i, ok := search(partitions, index); ok {
 		return partitions[i]
 	}
 	return nil
+}
+
+func search(partitions []*Partition, index int64) (int, bool) {
+	return part.Search(partitions, index, func(p *Partition) uint32 { return p.Index })
 }
 
 // Skipped returns the number of messages that readers skip because they cannot be read.
@@ -297,6 +307,15 @@ func (l *Logs) writerOf(ctx context.Context, id backend.Partition) (*writer.Writ
 // Envelopes returns the number of records that this process has stored in an envelope.
 func (t *Topic) Envelopes() int64 { return t.stats.envelopes.Count.Load() }
 
+// NativeMessages returns how many messages of native clients have been found in the partitions that
+// this gateway serves, if the topic has the batch format. Kafka clients do not get them.
+func (t *Topic) NativeMessages() (n int64) {
+	for _, p := range t.Partitions {
+		n += p.bounds.NativeMessages()
+	}
+	return n
+}
+
 // PendingLoss implements backend.LossRecovery.
 func (l *Logs) PendingLoss(ctx context.Context, id backend.Partition) (backend.Loss, error) {
 	p, err := l.Get(ctx, id)
@@ -316,6 +335,9 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 	p, err := l.Get(ctx, id) // the poll for a first fence may already use the consent
 	if err == nil {
 		_, err = p.log.Probe(ctx)
+	}
+	if err == nil {
+		err = p.format.Refresh(ctx) // only the offsets may show the loss
 	}
 	if err != nil {
 		return backend.Loss{}, err

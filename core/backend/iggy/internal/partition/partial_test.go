@@ -8,6 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 // A gateway was killed between the two sends of a batch whose first message was torn:
@@ -46,7 +47,7 @@ func TestDiscardedRangesStayHiddenBeyondTheLimit(t *testing.T) {
 	f := newWriterFakes(t, 1, noCache)
 	f.records.add(0, f.writes.micros(), natives(numbers(2*recovery.MaxDiscarded+2)...)...)
 	var ranges []gaps.Range
-	for i := range int64(recovery.MaxDiscarded + 1) {
+	for i := range message.Position(recovery.MaxDiscarded + 1) {
 		ranges = append(ranges, gaps.Range{First: 2 * i, Next: 2*i + 1})
 	}
 	require.NoError(t, f.part(0).sender().Discard(t.Context(), ranges...))

@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reader"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
@@ -31,6 +32,7 @@ type Partition struct {
 	loss    *recovery.Loss
 	log     *stored.Log
 	scanner *stored.Scanner
+	format  format.Format
 	fencer  *fencer
 	gate    *part.Gate
 	cache   *batchcache.Partition
@@ -47,15 +49,15 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		ID: id, At: at, Index: index, Meta: env.Meta, Refused: t.refused, Invalidate: func() { env.Catalog.Invalidate(id.Topic) },
 		Log: env.Log.WithLazy(zap.String("stream", at.Stream), zap.String("topic", at.Name), zap.Uint32("partition", index)),
 	}
-	b := bounds.New(who, stats.Stats, t.term, func() int32 { return t.epochs.Of(id.Topic) })
+	b := bounds.New(who, stats.kind.Numbering, stats.Stats, t.term, func() int32 { return t.epochs.Of(id.Topic) })
 	profile, _ := env.Meta.Get(who.Key(metastore.KeyProfile))
 	b.Sizes.Profile.Load(profile)
 	p := &Partition{
-		Identity: who, env: env, bounds: b, hidden: b.Hidden, txns: txn.Load(b, env.txns),
+		Identity: who, env: env, bounds: b, hidden: b.Hidden, txns: txn.Load(who, b, env.txns),
 		gate: &part.Gate{Attempt: part.NewMutex()}, cache: env.Cache.NewPartition(), stats: stats, trimming: part.NewMutex(),
 	}
 	p.loss = &recovery.Loss{
-		Identity: who, Bounds: b, Txns: p.txns, Incarnations: caps.Incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
+		Partition: who, Bounds: b, Txns: p.txns, Incarnations: caps.Incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
 		Checkpointing: env.checkpointing, ForgetRecords: func() { p.ForgetRecords() },
 		Confirm: func(ctx context.Context) error {
 			who.Invalidate()
@@ -68,26 +70,28 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.loss.LoadIncarnation()
 	p.deferred.writing = part.NewMutex()
 	p.deferred.unchecked.Store(1)
-	p.log = &stored.Log{Identity: who, Server: env.Server, Barrier: caps.Barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock, Bounds: b, Loss: p.loss}
+	p.log = &stored.Log{Partition: who, Server: env.Server, Barrier: caps.Barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock, Bounds: b, Loss: p.loss}
 	damage := &recovery.Damage{
-		Identity: who, Bounds: b, Hidden: b.Hidden, Stored: p.log, TornWrites: caps.TornWrites, SparseOffsets: caps.SparseOffsets,
+		Partition: who, Bounds: b, Hidden: b.Hidden, Stored: p.log, TornWrites: caps.TornWrites, SparseOffsets: caps.SparseOffsets,
 		FailedReads: env.FailedReads, Skipped: &env.skipped,
 	}
-	p.scanner = &stored.Scanner{Identity: who, Hidden: b.Hidden, Sizes: &b.Sizes, Stored: p.log, Damage: damage, MaxReplyBytes: env.cfg.MaxReplyBytes}
-	suspension := &recovery.Suspension{Identity: who, Bounds: b, FailedWrites: caps.FailedWrites, Guard: env.Guard, Tasks: env.Tasks}
+	p.scanner = &stored.Scanner{Partition: who, Hidden: b.Hidden, Sizes: &b.Sizes, Stored: p.log, Damage: damage, MaxReplyBytes: env.cfg.MaxReplyBytes}
+	p.format = stats.kind.New(format.Deps{Shared: env.formats, Bounds: b, Stored: p.log, Scanner: p.scanner, Layout: caps.Layout, Stamps: t.term.Stamps()})
+	p.loss.Offsets = p.format
+	suspension := &recovery.Suspension{Partition: who, Bounds: b, FailedWrites: caps.FailedWrites, Guard: env.Guard, Tasks: env.Tasks}
 	p.fencer = &fencer{
-		Identity: who, bounds: b, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,
+		who: who, bounds: b, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,
 		term: t.term, barrier: caps.Barrier, acquired: t.acquired, busy: part.NewMutex(),
 	}
 	p.fencer.ready.Store(t.term == nil)
 	p.Reader = reader.New(reader.Deps{
-		Identity: who, Shared: env.readers, Bounds: b, Hidden: b.Hidden, Sizes: &b.Sizes, Stats: stats.Stats,
+		Partition: who, Format: p.format, Shared: env.readers, Bounds: b, Hidden: b.Hidden, Sizes: &b.Sizes, Stats: stats.Stats,
 		Stored: p.log, Scanner: p.scanner, Txns: p.txns, Cache: p.cache, Tasks: env.Tasks, PollBytes: caps.PollBytes,
 	})
 	p.Writer = writer.New(writer.Deps{
-		Shared: env.writers, Caps: *caps, Txns: p.txns, Envelopes: &stats.envelopes, Tasks: env.Tasks, ProducerIDs: env.ProducerIDs,
+		Shared: env.writers, Format: p.format, Caps: *caps, Txns: p.txns, Envelopes: &stats.envelopes, Tasks: env.Tasks, ProducerIDs: env.ProducerIDs,
 		Deps: recovery.Deps{
-			Identity: who, Server: env.Server, Bounds: b, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Damage: damage, Suspension: suspension,
+			Partition: who, Server: env.Server, Bounds: b, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Damage: damage, Suspension: suspension,
 			Gate: p.gate, Cache: p.cache, Fence: p.fencer.fence, Stamps: t.term.Stamps(), Exclusive: env.cfg.SoleWriter && t.term == nil, Resent: &env.resent,
 		},
 	})

@@ -166,7 +166,7 @@ func (c *consumer) writeNatively(i int, values ...string) {
 // produce stores a message and publishes it, as the writer does.
 func (c *consumer) produce(i int) {
 	p, records := c.part(i)
-	p.Publish(nil, records.add(p.Index, 1, toMessages(c, recordtest.Values("x").Batch(c))...)+1)
+	p.publish(records.add(p.Index, 1, toMessages(c, recordtest.Values("x").Batch(c))...) + 1)
 }
 
 func (c *consumer) look(i int) {

@@ -50,7 +50,7 @@ func TestCacheIsAheadOfTheEnd(t *testing.T) {
 	batch.SetBaseOffset(f.records.add(0, 1, ms...))
 	p.cache.AddBatches([]record.Batch{batch}, nil)
 	require.Len(t, f.consume(0, 0, manyBytes), 1)
-	p.Publish(nil, 2)
+	p.publish(2)
 	require.Len(t, f.consume(0, 0, manyBytes), 2)
 }
 

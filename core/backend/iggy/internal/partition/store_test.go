@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -65,9 +66,11 @@ type fakes struct {
 	cfg     testConfig
 	opts    testOptions
 	logs    *observer.ObservedLogs
-	fenced  bool                       // each start begins a term
-	terms   uint32                     // so far
-	caps    func(*driver.Capabilities) // may change those of the server
+	fenced  bool                              // each start begins a term
+	terms   uint32                            // so far
+	caps    func(*driver.Capabilities)        // may change those of the server
+	wrap    func(driver.Driver) driver.Driver // may replace the server
+	configs []string                          // of the topic of readerFakes
 	*Store
 }
 
@@ -87,7 +90,7 @@ func (s withCaps) Capabilities() driver.Capabilities { return s.caps }
 func newFakes(t testing.TB, prepare ...func(*fakes)) *fakes {
 	t.Helper()
 	core, logs := observer.New(zapcore.InfoLevel)
-	f := &fakes{TB: t, server: faketest.NewServer(), journal: faketest.NewJournal(), logs: logs}
+	f := &fakes{TB: t, server: faketest.NewServer(), journal: faketest.NewJournal(), logs: logs, fenced: os.Getenv("FENCED") != ""}
 	f.cfg = testConfig{CacheBytes: 64 << 20, Config: Config{
 		SendBytes: 4 << 20, MaxReplyBytes: 128 << 20, PollInterval: 100 * time.Millisecond, Prefetches: 4,
 		RequestTimeout: 5 * time.Second, ProducerExpiration: 24 * time.Hour,
@@ -124,6 +127,13 @@ func (f *fakes) start() {
 	f.Helper()
 	f.wire = &faketest.Client{Writer: f.server, Admin: f.server}
 	server, running := faketest.Driver(f.wire), tasks.New()
+	caps := server.Capabilities()
+	if f.caps != nil {
+		f.caps(&caps)
+	}
+	if server = (withCaps{server, caps}); f.wrap != nil {
+		server = f.wrap(server)
+	}
 	guard := diskguard.New(f.opts.Log, running)
 	meta, err := metastore.Open(f.journal, 2*time.Second)
 	require.NoError(f, err)
@@ -137,12 +147,8 @@ func (f *fakes) start() {
 		term = fence.NewTerm("cluster", f.terms, true)
 	}
 	leaderEpochs := &epochs.Topics{}
-	caps := server.Capabilities()
-	if f.caps != nil {
-		f.caps(&caps)
-	}
 	logs := New(f.cfg.Config, Deps{
-		Server: withCaps{server, caps}, Lease: fence.Unfenced{}, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: leaderEpochs,
+		Server: server, Lease: fence.Unfenced{}, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: leaderEpochs,
 		Guard: guard, Tasks: running, Log: f.opts.Log, Now: f.opts.Now, Generation: server.Generation, Term: term,
 		FailedReads: failedreads.New(f.opts.Log),
 	})

@@ -41,12 +41,12 @@ func appendMarkers(ctx context.Context, writerOf func(context.Context, backend.P
 // followLog brings the index up to the known end of the log. It sends no request if the bounds
 // are known and the index is current.
 func (p *Partition) followLog(ctx context.Context) error {
-	if !p.bounds.Snapshot().Known() {
+	if s := p.bounds.Snapshot(); !s.Known() || !s.Numbered() {
 		if _, err := p.Bounds(ctx); err != nil {
 			return err
 		}
 	}
-	return p.txns.CatchUp(ctx, p.scanner)
+	return p.txns.CatchUp(ctx, p.scanner, p.format)
 }
 
 // Stable implements backend.Transactions. Its bounds are those of the latest request.

@@ -291,7 +291,7 @@ func TestMessageThatCannotBeReadBackYetIsUnavailable(t *testing.T) {
 		require.NoError(t, err)
 		ctx, cancel := context.WithTimeout(t.Context(), recovery.MissDuration/2)
 		defer cancel()
-		_, err = f.part(0).sender().Store(ctx, &recovery.Request{Runs: []*driver.Run{run}, Base: 1, Count: 1})
+		_, err = f.part(0).sender().Store(ctx, &recovery.Request{Runs: []*driver.Run{run}, Base: 1, End: 2})
 		require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
 		require.ErrorIs(t, err, backend.ErrUnavailable)
 	})

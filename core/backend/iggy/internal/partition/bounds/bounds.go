@@ -5,14 +5,13 @@ package bounds
 import (
 	"math"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
-	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
@@ -28,16 +27,17 @@ const (
 	// that, it is trusted while the server's statistics confirm it.
 	startTTL  = time.Second
 	startRate = 8 << 20
-	// PastEnd is an offset past the end of every log.
+	// PastEnd is an offset or a position past the end of every log.
 	PastEnd = math.MaxInt64
 )
 
 // Tracker is what is known about where a log starts and ends. It sends no request.
 //
-// Invariant: the end is an offset that Iggy has reached, and only an accepted truncation lowers
+// Invariant: the end is a position that Iggy has reached, and only an accepted truncation lowers
 // it. Readers never see an end that covers records which may still be withdrawn.
 type Tracker struct {
-	*part.Identity
+	who        *part.Identity
+	numbering  Numbering
 	Hidden     *Hidden
 	History    *History
 	Skew       Skew
@@ -50,30 +50,47 @@ type Tracker struct {
 	// truncation resets. The lock order is Truncating, the mutex of txn.Index, mu, History.mu.
 	Truncating iolock.Mutex
 
-	mu  sync.Mutex
-	pos Position
+	mu    sync.Mutex
+	state State
 	// lineage is stored in the journal. latest, the last message that is known, is not.
 	lineage Lineage
 	latest  Landmark
+	// required is an end offset that the journal proves, besides those of Hidden.
+	required int64
+	// native counts the messages before the tail that Kafka clients do not get.
+	native int64
+	// previousTail is the tail's checkpoint one interval earlier.
+	previousTail metastore.BatchEnd
 }
 
 // New loads a partition's state from the journal. epoch returns its current leader epoch.
-func New(who *part.Identity, stats *Stats, term *fence.Term, epoch func() int32) *Tracker {
-	return &Tracker{Identity: who, Hidden: loadHidden(who, term), History: loadHistory(who, epoch), Skew: Skew{Identity: who}, stats: stats, lineage: loadLineage(who)}
+func New(who *part.Identity, numbering Numbering, stats *Stats, term *fence.Term, epoch func() int32) *Tracker {
+	b := &Tracker{
+		who: who, numbering: numbering, Hidden: loadHidden(who, term), History: loadHistory(who, epoch), Skew: Skew{who: who},
+		stats: stats, lineage: loadLineage(who),
+	}
+	b.loadTail()
+	return b
 }
 
-// Position is the state of Tracker.
-type Position struct {
+// Extent is the positions of a log in Iggy, from Start up to, but excluding, End.
+type Extent struct{ Start, End message.Position }
+
+// State is the state of Tracker.
+type State struct {
 	// Start and End are the bounds in Iggy, as of StartAt and endAt. A zero time means unknown.
-	Start, End     int64
+	Start, End     message.Position
 	StartAt, endAt time.Time
 	startTTL       time.Duration
+	// Head and Tail are the marks at Start and at Shown, if Numbered is true. Otherwise they are the
+	// last ones that were known.
+	Head, Tail message.Mark
 	// A bound is marked when the server's statistics suggest that it has changed. It then needs
 	// a poll that begins after that time.
 	startMarkedAt, endMarkedAt time.Time
 
-	// floor is the offset below which the log cannot end without having lost records.
-	floor       int64
+	// floor is the position below which the log cannot end without having lost records.
+	floor       message.Position
 	floorLoaded bool
 	Truncations int // accepted ones
 	// Loss is the error for a loss that nobody has accepted, as last seen at lossAt.
@@ -82,7 +99,7 @@ type Position struct {
 
 	// While held, readers see heldEnd as the end.
 	held    bool
-	heldEnd int64
+	heldEnd message.Position
 	// While Frozen, polls do not advance the end.
 	Frozen bool
 	// While Fencing, nothing advances the end.
@@ -95,10 +112,21 @@ type Position struct {
 }
 
 // Known reports whether polls have shown both bounds of a log that has lost nothing.
-func (s Position) Known() bool { return !s.StartAt.IsZero() && !s.endAt.IsZero() && s.Loss == nil }
+func (s State) Known() bool { return !s.StartAt.IsZero() && !s.endAt.IsZero() && s.Loss == nil }
+
+// Shown returns the end of the messages that readers may get.
+func (s State) Shown() message.Position {
+	if s.held {
+		return min(s.End, s.heldEnd)
+	}
+	return s.End
+}
+
+// Numbered reports whether the offsets of both bounds are known.
+func (s State) Numbered() bool { return s.Head.Position == s.Start && s.Tail.Position >= s.Shown() }
 
 // advance moves the end forward.
-func (s *Position) advance(end int64) (grew bool) {
+func (s *State) advance(end message.Position) (grew bool) {
 	if s.Frozen || s.Fencing {
 		return false
 	}
@@ -109,41 +137,45 @@ func (s *Position) advance(end int64) (grew bool) {
 }
 
 // Snapshot returns a copy of the state.
-func (b *Tracker) Snapshot() Position {
+func (b *Tracker) Snapshot() State {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.pos
+	s := b.state
+	s.Head, s.Tail = b.numbering.mark(s.Start, s.Head), b.numbering.mark(s.Shown(), s.Tail)
+	return s
 }
 
 // TruncationCount returns the number of accepted truncations.
 func (b *Tracker) TruncationCount() int { return b.Snapshot().Truncations }
 
 // Stored returns the last known bounds of the log in Iggy.
-func (b *Tracker) Stored() backend.Bounds {
+func (b *Tracker) Stored() Extent {
 	s := b.Snapshot()
-	return backend.Bounds{Start: s.Start, End: s.End}
+	return Extent{Start: s.Start, End: s.End}
 }
 
 // Visible returns the last known bounds that Kafka clients see.
 func (b *Tracker) Visible() backend.Bounds { return b.VisibleAt(b.Snapshot()) }
 
-func (b *Tracker) VisibleAt(s Position) backend.Bounds {
-	if s.held {
-		s.End = min(s.End, s.heldEnd)
-	}
-	return backend.Bounds{Start: min(b.Hidden.logStart(s.Start), s.End), End: s.End}
+func (b *Tracker) VisibleAt(s State) backend.Bounds {
+	return backend.Bounds{Start: min(b.Hidden.logStart(s.Head.Offset), s.Tail.Offset), End: s.Tail.Offset}
 }
 
 // KnownEnd returns the highest end that this process or the journal knows, or 0.
-func (b *Tracker) KnownEnd() int64 { return b.knownEnd(b.Lineage()) }
+func (b *Tracker) KnownEnd() message.Position {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.knownEnd()
+}
 
-func (b *Tracker) knownEnd(l Lineage) int64 {
-	return max(b.StoredNumber(metastore.KeyEnd, "log end offset"), b.Checkpoint.Seen.Load(), b.Hidden.reach(), l.First.end())
+func (b *Tracker) knownEnd() message.Position {
+	saved, fenced := b.who.StoredNumber(metastore.KeyEnd, "log end offset"), b.Hidden.FenceList().Latest().Offset
+	return max(message.Position(max(saved, fenced)), b.Checkpoint.Seen(), b.lineage.First.end(), b.numbering.minEnd(b.reachedOffset(), b.state.Tail))
 }
 
 // PollStart is what was known about the log when a request began.
 type PollStart struct {
-	Floor       int64
+	Floor       message.Position
 	Truncations int
 	Lineage     Lineage
 	Began       time.Time
@@ -154,35 +186,35 @@ type PollStart struct {
 func (b *Tracker) BeginPoll() PollStart {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.pos.floorLoaded {
-		b.pos.floorLoaded, b.pos.floor = true, max(b.pos.End, b.knownEnd(b.lineage))
+	if !b.state.floorLoaded {
+		b.state.floorLoaded, b.state.floor = true, max(b.state.End, b.knownEnd())
 	}
-	return PollStart{Floor: b.pos.floor, Truncations: b.pos.Truncations, Lineage: b.lineage, Began: time.Now()}
+	return PollStart{Floor: b.state.floor, Truncations: b.state.Truncations, Lineage: b.lineage, Began: time.Now()}
 }
 
-// MinEnd returns the offset below which the log cannot end.
-func (b *Tracker) MinEnd() int64 { return b.BeginPoll().Floor }
+// MinEnd returns the position below which the log cannot end.
+func (b *Tracker) MinEnd() message.Position { return b.BeginPoll().Floor }
 
 // ObserveEnd records a log end offset that the server has shown. It returns false instead
 // if a loss was found or accepted since the request began.
-func (b *Tracker) ObserveEnd(before PollStart, end int64, certain bool) bool {
+func (b *Tracker) ObserveEnd(before PollStart, end message.Position, certain bool) bool {
 	b.mu.Lock()
-	if b.pos.Truncations != before.Truncations || b.lineage.Lost {
+	if b.state.Truncations != before.Truncations || b.lineage.Lost {
 		b.mu.Unlock()
 		return false
 	}
-	b.pos.Loss = nil
-	grew := b.pos.advance(end)
-	if certain {
-		b.History.enter(b.pos.End)
+	b.state.Loss = nil
+	grew := b.state.advance(end)
+	if tail := b.numbering.mark(b.state.End, b.state.Tail); certain && tail.Position == b.state.End {
+		b.History.enter(tail.Offset)
 	}
-	if certain && (end == b.pos.End || b.pos.Frozen) && before.Began.After(b.pos.endAt) {
-		b.pos.endAt = before.Began
+	if certain && (end == b.state.End || b.state.Frozen) && before.Began.After(b.state.endAt) {
+		b.state.endAt = before.Began
 	}
 	if grew {
 		b.Checkpoint.Observe(end)
 	}
-	wake := grew && b.pos.Sending == nil // otherwise EndSend does it
+	wake := grew && b.state.Sending == nil // otherwise EndSend does it
 	b.mu.Unlock()
 	if wake {
 		b.Watchers.Wake()
@@ -191,23 +223,23 @@ func (b *Tracker) ObserveEnd(before PollStart, end int64, certain bool) bool {
 }
 
 // ConfirmEnd records a log end offset that is certain at this moment.
-func (b *Tracker) ConfirmEnd(end int64) {
+func (b *Tracker) ConfirmEnd(end message.Position) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.pos.advance(end)
-	if end == b.pos.End {
-		b.pos.endAt = time.Now()
+	b.state.advance(end)
+	if end == b.state.End {
+		b.state.endAt = time.Now()
 	}
 }
 
 // ObserveStart records the start that a poll has shown. It is limited to the end, in case
 // the log was truncated meanwhile.
-func (b *Tracker) ObserveStart(start, firstSize int64, polledAt time.Time) backend.Bounds {
+func (b *Tracker) ObserveStart(start message.Position, firstSize int64, polledAt time.Time) Extent {
 	b.mu.Lock()
-	bounds := backend.Bounds{Start: min(start, b.pos.End), End: b.pos.End}
-	moved := bounds.Start != b.pos.Start
-	b.pos.Start, b.pos.StartAt = bounds.Start, polledAt
-	b.pos.startTTL = startTTL + time.Duration(firstSize)*time.Second/startRate
+	bounds := Extent{Start: min(start, b.state.End), End: b.state.End}
+	moved := bounds.Start != b.state.Start
+	b.state.Start, b.state.StartAt = bounds.Start, polledAt
+	b.state.startTTL = startTTL + time.Duration(firstSize)*time.Second/startRate
 	b.mu.Unlock()
 	if moved {
 		b.Watchers.Wake()
@@ -216,18 +248,19 @@ func (b *Tracker) ObserveStart(start, firstSize int64, polledAt time.Time) backe
 }
 
 // ObserveLoss records that the log has lost records. With a nil error, the truncation is
-// accepted and the log continues at end. It reports whether that is news.
-func (b *Tracker) ObserveLoss(end int64, err error) (changed bool) {
+// accepted and the log continues at a mark. It reports whether that is news.
+func (b *Tracker) ObserveLoss(at message.Mark, err error) (changed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	changed = err == nil || b.pos.Loss == nil
-	b.pos.Loss, b.pos.lossAt = err, time.Now()
-	if err == nil {
-		b.pos.End, b.pos.floor, b.pos.StartAt, b.pos.endAt = end, end, time.Time{}, time.Time{}
+	changed = err == nil || b.state.Loss == nil
+	b.state.Loss, b.state.lossAt = err, time.Now()
+	if end := at.Position; err == nil {
+		b.state.End, b.state.floor, b.state.StartAt, b.state.endAt = end, end, time.Time{}, time.Time{}
 		b.Checkpoint.Rewind(end) // again, because another poll may have raised it
-		b.pos.Truncations++
+		b.state.Truncations++
 		b.lineage, b.latest = b.lineage.Truncated(end), Landmark{}
-		b.History.enter(end)
+		b.state.Head, b.state.Tail, b.required, b.native, b.previousTail = message.Mark{}, at, 0, 0, metastore.BatchEnd{}
+		b.History.enter(at.Offset)
 	}
 	return changed
 }
@@ -236,13 +269,13 @@ func (b *Tracker) ObserveLoss(end int64, err error) (changed bool) {
 func (b *Tracker) Hold() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.pos.heldEnd, b.pos.held = b.pos.End, true
+	b.state.heldEnd, b.state.held = b.state.End, true
 }
 
 // Unhold ends hold.
 func (b *Tracker) Unhold() {
 	b.mu.Lock()
-	b.pos.held = false
+	b.state.held = false
 	b.mu.Unlock()
 	b.Watchers.Wake()
 }
@@ -253,38 +286,38 @@ func (b *Tracker) Unhold() {
 func (b *Tracker) FreezeEnd(frozen bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.pos.Frozen = frozen
+	b.state.Frozen = frozen
 }
 
 // FreezeEndAt advances the end to an offset, and freezes it there.
-func (b *Tracker) FreezeEndAt(end int64) {
+func (b *Tracker) FreezeEndAt(end message.Position) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.pos.Frozen = false
-	b.pos.advance(end)
-	b.pos.Frozen = true
+	b.state.Frozen = false
+	b.state.advance(end)
+	b.state.Frozen = true
 }
 
 // SetFencing stops the end for a new fence, or lets it move again. It returns the stored bounds.
-func (b *Tracker) SetFencing(fencing bool) backend.Bounds {
+func (b *Tracker) SetFencing(fencing bool) Extent {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.pos.Fencing = fencing
-	return backend.Bounds{Start: b.pos.Start, End: b.pos.End}
+	b.state.Fencing = fencing
+	return Extent{Start: b.state.Start, End: b.state.End}
 }
 
 // BeginSend tells readers that the offsets from base on are about to be in the cache.
 func (b *Tracker) BeginSend(base int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.pos.Sending, b.pos.SendBase = make(chan struct{}), base
+	b.state.Sending, b.state.SendBase = make(chan struct{}), base
 }
 
 // EndSend ends BeginSend and wakes the watchers. It returns false if no send was in flight.
 func (b *Tracker) EndSend() bool {
 	b.mu.Lock()
-	sending := b.pos.Sending
-	b.pos.Sending = nil
+	sending := b.state.Sending
+	b.state.Sending = nil
 	b.mu.Unlock()
 	if sending != nil {
 		close(sending)
@@ -303,12 +336,13 @@ func (b *Tracker) Freshness(offset int64) (visible backend.Bounds, startOK, endO
 	}
 	current := b.stats.current.Load()
 	startAt, unmarked := b.stats.confirmedAt(s.StartAt, s.startMarkedAt)
-	startOK = s.Loss == nil && !startAt.IsZero() && (unmarked && current || now.Sub(startAt) < s.startTTL)
+	startOK = s.Loss == nil && !startAt.IsZero() && s.Head.Position == s.Start && (unmarked && current || now.Sub(startAt) < s.startTTL)
 	endAt, unmarked := b.stats.confirmedAt(s.endAt, s.endMarkedAt)
 	if b.stats.StaleReads {
 		endAt = s.endAt // the statistics may be from a node that lags behind
 	}
-	endOK = unmarked && (offset < visible.End || offset == visible.End && current || b.stats.SoleWriter || now.Sub(endAt) < endTTL)
+	recent := offset == visible.End && current || b.stats.SoleWriter || now.Sub(endAt) < endTTL
+	endOK = unmarked && (offset < visible.End || recent && s.Tail.Position >= s.Shown())
 	// A send in flight is about to show the end, and wakes the watchers then.
 	return visible, startOK, endOK || s.Sending != nil && offset <= visible.End, nil
 }
@@ -317,16 +351,16 @@ func (b *Tracker) Freshness(offset int64) (visible backend.Bounds, startOK, endO
 func (b *Tracker) markStartIfOld(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if now.Sub(b.pos.StartAt) >= sweepAge*b.pos.startTTL {
-		b.pos.startMarkedAt = now
+	if now.Sub(b.state.StartAt) >= sweepAge*b.state.startTTL {
+		b.state.startMarkedAt = now
 	}
 }
 
 // noteArrival marks the end if an announced one is news, and reports that.
-func (b *Tracker) noteArrival(end int64) (native bool) {
+func (b *Tracker) noteArrival(end message.Position) (native bool) {
 	b.mu.Lock()
-	if native = end > b.pos.End && b.pos.Sending == nil; native {
-		b.pos.endMarkedAt = time.Now()
+	if native = end > b.state.End && b.state.Sending == nil; native {
+		b.state.endMarkedAt = time.Now()
 	}
 	b.mu.Unlock()
 	if native {
@@ -339,11 +373,11 @@ func (b *Tracker) noteArrival(end int64) (native bool) {
 // a native client has written for a watcher.
 func (b *Tracker) noteChange(previous, r report) (native bool) {
 	b.mu.Lock()
-	if r.removed != previous.removed && r.removed != b.pos.Start {
+	if r.removed != previous.removed && r.removed != b.state.Start {
 		now := time.Now()
-		b.pos.startMarkedAt, b.pos.endMarkedAt = now, now
+		b.state.startMarkedAt, b.state.endMarkedAt = now, now
 	}
-	native = r.end > max(previous.end, b.pos.End) && b.pos.Sending == nil
+	native = r.end > max(previous.end, b.state.End) && b.state.Sending == nil
 	b.mu.Unlock()
 	return native && b.Watchers.Len() > 0
 }
@@ -353,18 +387,18 @@ func (b *Tracker) noteChange(previous, r report) (native bool) {
 // returns true if nothing is left to do.
 func (b *Tracker) reconcile(r report, now time.Time) (settled bool) {
 	b.mu.Lock()
-	if r.end > b.pos.End || r.unexplained {
-		b.pos.endMarkedAt = now
+	if r.end > b.state.End || r.unexplained {
+		b.state.endMarkedAt = now
 	}
 	// Only the first message tells whether native messages continue the log, or have refilled it.
-	if r.unexplained || r.end > b.pos.End && b.pos.Sending == nil && now.Sub(b.pos.StartAt) >= b.pos.startTTL {
-		b.pos.startMarkedAt = now
+	if r.unexplained || r.end > b.state.End && b.state.Sending == nil && now.Sub(b.state.StartAt) >= b.state.startTTL {
+		b.state.startMarkedAt = now
 	}
-	known := !b.pos.endAt.IsZero()
-	endDue := r.end > b.pos.End || r.unexplained || known && b.pos.endAt.Before(b.pos.endMarkedAt)
-	startDue := !b.pos.StartAt.IsZero() && b.pos.StartAt.Before(b.pos.startMarkedAt)
+	known := !b.state.endAt.IsZero()
+	endDue := r.end > b.state.End || r.unexplained || known && b.state.endAt.Before(b.state.endMarkedAt)
+	startDue := !b.state.StartAt.IsZero() && b.state.StartAt.Before(b.state.startMarkedAt)
 	// The writer wakes the watchers itself when its send is complete.
-	wake := endDue && b.pos.Sending == nil || startDue && now.Sub(b.pos.StartAt) >= b.pos.startTTL
+	wake := endDue && b.state.Sending == nil || startDue && now.Sub(b.state.StartAt) >= b.state.startTTL
 	b.mu.Unlock()
 	if wake {
 		b.Watchers.Wake()
@@ -372,40 +406,8 @@ func (b *Tracker) reconcile(r report, now time.Time) (settled bool) {
 	return !endDue && !startDue || !known && b.Watchers.Len() == 0
 }
 
-// EndConfirmedAt returns when the end of a position was last known to be right.
-func (b *Tracker) EndConfirmedAt(s Position) time.Time {
+// EndConfirmedAt returns when the end of a snapshot was last known to be right.
+func (b *Tracker) EndConfirmedAt(s State) time.Time {
 	at, _ := b.stats.confirmedAt(s.endAt, s.endMarkedAt)
 	return at
-}
-
-// Checkpoint is the progress of a log end offset into the journal. Iggy can forget that
-// offset. A partition whose segments have all expired may restart at 0, and a server that
-// acknowledges before it saves loses the last messages when it is killed. Either way,
-// offsets would be assigned again to other records.
-type Checkpoint struct {
-	Seen     atomic.Int64 // the highest end that is certainly stored in Iggy
-	Previous atomic.Int64 // Seen, one interval earlier
-	Saved    atomic.Int64 // what this process has written to the journal
-}
-
-// Observe raises Seen.
-func (c *Checkpoint) Observe(end int64) { raise(&c.Seen, end) }
-
-// Rewind lowers the end after an accepted truncation.
-func (c *Checkpoint) Rewind(end int64) {
-	c.Seen.Store(end)
-	c.Previous.Store(end)
-}
-
-// raise sets v to at least n.
-func raise(v *atomic.Int64, n int64) {
-	for {
-		if old := v.Load(); n <= old || v.CompareAndSwap(old, n) {
-			return
-		}
-	}
-}
-
-func (b *Tracker) EndChange(end int64) journal.Change {
-	return metastore.SetNumber(b.Key(metastore.KeyEnd), end)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 // Hidden is every reason why a reader does not get an offset. Iggy deletes only whole
@@ -19,10 +20,10 @@ import (
 // Invariant: nothing here applies at or after the end of the log, except the latest fence. A
 // truncation calls Truncate, so the records that reuse offsets are never hidden.
 type Hidden struct {
-	*part.Identity
+	who  *part.Identity
 	term *fence.Term
 
-	// These offsets were never part of the log. The scanner leaves them out for every caller.
+	// These positions were never part of the log. The scanner leaves them out for every caller.
 	Gaps   gaps.Set                   // unreadable messages, and parts of batches that were sent again
 	Fences atomic.Pointer[fence.List] // late writes
 
@@ -33,22 +34,22 @@ type Hidden struct {
 
 // loadHidden reads the journal. A corrupt value hides nothing.
 func loadHidden(who *part.Identity, term *fence.Term) *Hidden {
-	h := &Hidden{Identity: who, term: term}
+	h := &Hidden{who: who, term: term}
 	report := func(err error, text string) {
 		if err != nil {
-			h.Log.Error(text, zap.Error(err))
+			h.who.Log.Error(text, zap.Error(err))
 		}
 	}
-	h.Trimmed.Store(h.StoredNumber(metastore.KeyStart, "log start offset"))
+	h.Trimmed.Store(h.who.StoredNumber(metastore.KeyStart, "log start offset"))
 
 	ranges, err := h.storedDiscarded()
 	report(err, "ignoring the stored list of records that were sent again; consumers may see them twice")
 	h.Gaps.Discard(0, ranges...)
 
 	var list fence.List
-	b, ok := h.Meta.Get(h.Key(metastore.KeyFences))
+	b, ok := h.who.Meta.Get(h.who.Key(metastore.KeyFences))
 	if !ok {
-		b, ok = h.Meta.Get(metastore.TopicKey(metastore.KeyFences, h.ID.Topic))
+		b, ok = h.who.Meta.Get(metastore.TopicKey(metastore.KeyFences, h.who.ID.Topic))
 	}
 	if ok {
 		list, err = fence.Decode(b)
@@ -56,7 +57,7 @@ func loadHidden(who *part.Identity, term *fence.Term) *Hidden {
 	}
 	h.Fences.Store(&list)
 
-	if b, ok := h.Meta.Get(h.Key(metastore.KeyCompacted)); ok {
+	if b, ok := h.who.Meta.Get(h.who.Key(metastore.KeyCompacted)); ok {
 		state, err := cleaner.Decode(b)
 		report(err, "ignoring the stored compaction state of a partition") // the cleaner starts over
 		h.Compacted.Store(state)
@@ -71,37 +72,35 @@ func (h *Hidden) logStart(stored int64) int64 {
 	return h.Compacted.Load().LogStart(h.Trimmed.Load(), stored)
 }
 
-// reach returns an offset that the log must have reached for these offsets to be hidden.
-func (h *Hidden) reach() int64 {
-	return max(h.Trimmed.Load(), h.Compacted.Load().Covers(), h.FenceList().Latest().Offset)
-}
+// reachedOffset returns an offset that the log must have reached for these records to be deleted.
+func (h *Hidden) reachedOffset() int64 { return max(h.Trimmed.Load(), h.Compacted.Load().Covers()) }
 
 func (h *Hidden) DiscardedChange() []journal.Change {
-	return []journal.Change{{Key: h.Key(metastore.KeyDiscarded), Value: gaps.Encode(h.Gaps.Discarded())}}
+	return []journal.Change{{Key: h.who.Key(metastore.KeyDiscarded), Value: gaps.Encode(h.Gaps.Discarded())}}
 }
 
 func (h *Hidden) storedDiscarded() ([]gaps.Range, error) {
-	b, _ := h.Meta.Get(h.Key(metastore.KeyDiscarded))
+	b, _ := h.who.Meta.Get(h.who.Key(metastore.KeyDiscarded))
 	return gaps.Decode(b)
 }
 
-// Truncate limits everything to a log that has lost its records from end on, and returns the changes
+// Truncate limits everything to a log that has lost its records from a mark on, and returns the changes
 // for the journal. Fences are limited to length, which includes the messages written since.
 // The journal may hide more than memory does, if an earlier commit failed. Tracker.Truncating is held.
-func (h *Hidden) Truncate(end, length int64) (changes []journal.Change) {
-	key, trimmed := h.Key(metastore.KeyStart), h.Trimmed.Load()
-	if stored, _ := h.Meta.Number(key); max(trimmed, stored) > end {
+func (h *Hidden) Truncate(at message.Mark, length message.Position) (changes []journal.Change) {
+	key, trimmed, end := h.who.Key(metastore.KeyStart), h.Trimmed.Load(), at.Offset
+	if stored, _ := h.who.Meta.Number(key); max(trimmed, stored) > end {
 		h.Trimmed.Store(min(trimmed, end))
 		changes = append(changes, metastore.SetNumber(key, min(trimmed, end)))
 	}
-	if stored, _ := h.storedDiscarded(); h.Gaps.Truncate(end) || gaps.ReachPast(stored, end) {
+	if stored, _ := h.storedDiscarded(); h.Gaps.Truncate(at.Position) || gaps.ReachPast(stored, at.Position) {
 		changes = append(changes, h.DiscardedChange()...)
 	}
-	if list := h.FenceList().Truncate(length); len(list) > 0 {
+	if list := h.FenceList().Truncate(int64(length)); len(list) > 0 {
 		h.Fences.Store(&list)
-		changes = append(changes, journal.Change{Key: h.Key(metastore.KeyFences), Value: list.Encode()})
+		changes = append(changes, journal.Change{Key: h.who.Key(metastore.KeyFences), Value: list.Encode()})
 	}
 	// Compacted offsets below the end are shown again too: the records that superseded them may be lost.
 	h.Compacted.Store(new(cleaner.State))
-	return append(changes, journal.Change{Key: h.Key(metastore.KeyCompacted)})
+	return append(changes, journal.Change{Key: h.who.Key(metastore.KeyCompacted)})
 }

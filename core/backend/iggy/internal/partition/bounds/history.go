@@ -17,7 +17,7 @@ import (
 // History is the offsets at which a partition entered its leader epochs. Without it,
 // clients only fail to detect past truncations.
 type History struct {
-	*part.Identity
+	who *part.Identity
 	// Current returns the partition's leader epoch.
 	Current func() int32
 
@@ -27,11 +27,11 @@ type History struct {
 }
 
 func loadHistory(who *part.Identity, current func() int32) *History {
-	e := &History{Identity: who, Current: current}
-	if b, ok := e.Meta.Get(e.Key(metastore.KeyHistory)); ok {
+	e := &History{who: who, Current: current}
+	if b, ok := e.who.Meta.Get(e.who.Key(metastore.KeyHistory)); ok {
 		h, err := epochs.DecodeHistory(b)
 		if err != nil {
-			e.Log.Error("ignoring the leader epoch history of a partition", zap.Error(err))
+			e.who.Log.Error("ignoring the leader epoch history of a partition", zap.Error(err))
 		}
 		e.list, e.saved = h, h.Latest().Epoch
 	}
@@ -64,7 +64,7 @@ func (e *History) Unsaved(start int64) epochs.History {
 }
 
 func (e *History) Change(h epochs.History) journal.Change {
-	return journal.Change{Key: e.Key(metastore.KeyHistory), Value: h.Encode()}
+	return journal.Change{Key: e.who.Key(metastore.KeyHistory), Value: h.Encode()}
 }
 
 func (e *History) MarkSaved(h epochs.History) {
@@ -79,7 +79,7 @@ func (e *History) Save(ctx context.Context, start int64) error {
 	if h == nil {
 		return nil
 	}
-	if err := e.Meta.Commit(ctx, []journal.Change{e.Change(h)}); err != nil {
+	if err := e.who.Meta.Commit(ctx, []journal.Change{e.Change(h)}); err != nil {
 		return err
 	}
 	e.MarkSaved(h)
@@ -99,14 +99,14 @@ const AssumedSkew = 10_000
 
 // Skew is a partition's skew. The journal has it before any record needs it.
 type Skew struct {
-	*part.Identity
-	ms atomic.Int64 // 0 until it is read from the journal
+	who *part.Identity
+	ms  atomic.Int64 // 0 until it is read from the journal
 }
 
 // Get returns the partition's skew in ms, by the server's clock.
 func (s *Skew) Get() int64 {
 	if s.ms.Load() == 0 {
-		s.ms.CompareAndSwap(0, max(s.StoredNumber(metastore.KeySkew, "timestamp skew"), AssumedSkew))
+		s.ms.CompareAndSwap(0, max(s.who.StoredNumber(metastore.KeySkew, "timestamp skew"), AssumedSkew))
 	}
 	return s.ms.Load()
 }
@@ -120,7 +120,7 @@ func (s *Skew) Raise(ctx context.Context, ms int64) error {
 	if ms < 1<<62 {
 		ms = 1 << bits.Len64(uint64(ms-1))
 	}
-	if err := s.Meta.Commit(ctx, []journal.Change{metastore.SetNumber(s.Key(metastore.KeySkew), ms)}); err != nil {
+	if err := s.who.Meta.Commit(ctx, []journal.Change{metastore.SetNumber(s.who.Key(metastore.KeySkew), ms)}); err != nil {
 		return err
 	}
 	raise(&s.ms, ms)

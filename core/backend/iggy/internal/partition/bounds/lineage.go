@@ -19,8 +19,8 @@ import (
 
 // Landmark identifies one message of a log. The zero value stands for none.
 type Landmark struct {
-	Offset int64     `json:"offset"`
-	ID     uuid.UUID `json:"id"`
+	Position message.Position `json:"offset"`
+	ID       uuid.UUID        `json:"id"`
 	// Appended is the server's time in µs, or 0 for a message that has not been polled. Native
 	// clients may use the same ids again.
 	Appended uint64 `json:"appended,omitempty"`
@@ -28,7 +28,7 @@ type Landmark struct {
 
 // LandmarkOf returns the landmark of a polled message.
 func LandmarkOf(m *message.Message) Landmark {
-	return Landmark{Offset: int64(m.Header.Offset), ID: uuid.UUID(m.Header.Id), Appended: m.Header.Timestamp} // #nosec G115 -- drivers check offsets
+	return Landmark{Position: message.PositionOf(m), ID: uuid.UUID(m.Header.Id), Appended: m.Header.Timestamp}
 }
 
 // Known reports whether the landmark stands for a message.
@@ -36,15 +36,15 @@ func (l Landmark) Known() bool { return l != Landmark{} }
 
 // Is reports whether a polled message is this one.
 func (l Landmark) Is(polled Landmark) bool {
-	return l.Offset == polled.Offset && l.ID == polled.ID && (l.Appended == 0 || l.Appended == polled.Appended)
+	return l.Position == polled.Position && l.ID == polled.ID && (l.Appended == 0 || l.Appended == polled.Appended)
 }
 
-// end returns the offset that a log has reached if it has the message.
-func (l Landmark) end() int64 {
+// end returns the position that a log has reached if it has the message.
+func (l Landmark) end() message.Position {
 	if !l.Known() {
 		return 0
 	}
-	return l.Offset + 1
+	return l.Position + 1
 }
 
 // Lineage is what the journal stores to recognize a log.
@@ -56,8 +56,8 @@ type Lineage struct {
 	Last Landmark `json:"last,omitzero"`
 	// Lost is true from the detection of a loss until it is accepted, or until the records are back.
 	Lost bool `json:"lost,omitempty"`
-	// From is the first lost offset.
-	From int64 `json:"from,omitempty"`
+	// From is the first lost position.
+	From message.Position `json:"from,omitempty"`
 	// Noticed is a time of the server in µs from before the log was first seen to end at From, or 0.
 	// Any message that replaces a lost one is appended later.
 	Noticed uint64 `json:"noticed,omitempty"`
@@ -67,7 +67,7 @@ type Lineage struct {
 // from the log that has replaced the lost one.
 func (l Lineage) Witness() Landmark {
 	for _, m := range []Landmark{l.First, l.Last} {
-		if m.Known() && m.Offset >= l.From {
+		if m.Known() && m.Position >= l.From {
 			return m
 		}
 	}
@@ -99,13 +99,13 @@ func (b *Tracker) Lineage() Lineage {
 func (b *Tracker) ObserveMessages(truncations int, first, last Landmark, leading bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.pos.Truncations != truncations || b.lineage.Lost {
+	if b.state.Truncations != truncations || b.lineage.Lost {
 		return
 	}
-	if first.Offset < b.pos.End && (leading || !b.lineage.First.Known() && !b.pos.StartAt.IsZero() && first.Offset == b.pos.Start) {
+	if first.Position < b.state.End && (leading || !b.lineage.First.Known() && !b.state.StartAt.IsZero() && first.Position == b.state.Start) {
 		b.lineage.First = first
 	}
-	if last.Offset < b.pos.End && last.Offset >= max(b.latest.Offset, b.lineage.Last.Offset) {
+	if last.Position < b.state.End && last.Position >= max(b.latest.Position, b.lineage.Last.Position) {
 		b.latest = last
 	}
 }
@@ -114,7 +114,7 @@ func (b *Tracker) ObserveMessages(truncations int, first, last Landmark, leading
 func (b *Tracker) ForgetStart() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.pos.StartAt = time.Time{}
+	b.state.StartAt = time.Time{}
 }
 
 // MarkLast adds the latest message to the lineage.
@@ -128,7 +128,7 @@ func (b *Tracker) MarkLast() {
 
 // MarkLost records a loss from an offset on, and returns where all that is lost so far begins.
 // noticed is for Lineage.Noticed.
-func (b *Tracker) MarkLost(from int64, noticed uint64) int64 {
+func (b *Tracker) MarkLost(from message.Position, noticed uint64) message.Position {
 	b.MarkLast()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -141,7 +141,7 @@ func (b *Tracker) MarkLost(from int64, noticed uint64) int64 {
 }
 
 // MarkPartlyRestored limits a loss to the offsets from end on, unless the lineage has changed since before.
-func (b *Tracker) MarkPartlyRestored(before Lineage, end int64) {
+func (b *Tracker) MarkPartlyRestored(before Lineage, end message.Position) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.lineage == before {
@@ -153,12 +153,12 @@ func (b *Tracker) MarkPartlyRestored(before Lineage, end int64) {
 func (b *Tracker) MarkRestored() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.lineage, b.pos.Loss = b.lineage.Restored(), nil
+	b.lineage, b.state.Loss = b.lineage.Restored(), nil
 }
 
 // Truncated returns the lineage of a log that continues at an offset.
-func (l Lineage) Truncated(end int64) Lineage {
-	if l.First.Offset >= end {
+func (l Lineage) Truncated(end message.Position) Lineage {
+	if l.First.Position >= end {
 		return Lineage{}
 	}
 	return Lineage{First: l.First}
@@ -166,7 +166,7 @@ func (l Lineage) Truncated(end int64) Lineage {
 
 // LineageChange returns the change that stores a lineage.
 func (b *Tracker) LineageChange(l Lineage) journal.Change {
-	change := journal.Change{Key: metastore.LineageKey(b.ID)}
+	change := journal.Change{Key: metastore.LineageKey(b.who.ID)}
 	if l != (Lineage{}) {
 		change.Value, _ = json.Marshal(l) // all fields encode
 	}
@@ -176,7 +176,7 @@ func (b *Tracker) LineageChange(l Lineage) journal.Change {
 // UnsavedLineage returns the change that stores the current lineage, unless the journal has it.
 func (b *Tracker) UnsavedLineage() []journal.Change {
 	change := b.LineageChange(b.Lineage())
-	if stored, _ := b.Meta.Get(change.Key); string(stored) == string(change.Value) {
+	if stored, _ := b.who.Meta.Get(change.Key); string(stored) == string(change.Value) {
 		return nil
 	}
 	return []journal.Change{change}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 const (
@@ -22,24 +23,29 @@ const (
 	profileVersion = 1
 )
 
-// Span is a range of offsets, and the bytes that its messages take in a response.
-type Span struct{ First, Next, Bytes int64 }
+// Span is a range of positions, and the bytes that its messages take in a response.
+type Span struct {
+	First, Next message.Position
+	Bytes       int64
+}
 
 func (s Span) meanSize() float64 { return float64(s.Bytes) / float64(s.Next-s.First) }
 
-func (s Span) overlap(first, next int64) int64 { return max(0, min(s.Next, next)-max(s.First, first)) }
+func (s Span) overlap(at message.Position, count int64) int64 {
+	return int64(max(0, min(s.Next, at+message.Position(count))-max(s.First, at)))
+}
 
 // Fit returns how many of count offsets from at on can be polled before the span's messages exceed
 // room, and the room that is left. It allows at least one.
-func (s Span) Fit(at, count, room int64) (fit, left int64) {
-	n := s.overlap(at, at+count)
+func (s Span) Fit(at message.Position, count, room int64) (fit, left int64) {
+	n := s.overlap(at, count)
 	if n == 0 {
 		return count, room
 	}
 	if size := int64(float64(n) * s.meanSize()); size <= room {
 		return count, room - size
 	}
-	return max(1, max(s.First-at, 0)+int64(float64(room)/s.meanSize())), 0
+	return max(1, int64(max(s.First-at, 0))+int64(float64(room)/s.meanSize())), 0
 }
 
 func (s Span) join(later Span) Span { return Span{s.First, later.Next, s.Bytes + later.Bytes} }
@@ -60,7 +66,7 @@ type Profile struct {
 }
 
 // Add records a send, and forgets what lies before the log start offset.
-func (p *Profile) Add(sent Span, start int64) {
+func (p *Profile) Add(sent Span, start message.Position) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// A span that reaches into the send is from before a truncation.
@@ -83,13 +89,13 @@ func (p *Profile) Add(sent Span, start int64) {
 }
 
 // Fit is that of a Span for all of them. known is true if the profile covers the offsets that fit.
-func (p *Profile) Fit(at, count, room int64) (fit int64, known bool) {
+func (p *Profile) Fit(at message.Position, count, room int64) (fit int64, known bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var covered int64
 	for _, s := range p.spans {
 		count, room = s.Fit(at, count, room)
-		covered += s.overlap(at, at+count)
+		covered += s.overlap(at, count)
 	}
 	return count, covered >= count
 }
@@ -101,7 +107,7 @@ func (p *Profile) Encode() []byte {
 	var b []byte
 	for _, s := range p.spans {
 		if s.Bytes >= spanBytes {
-			b = binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(b, s.First), s.Next), s.Bytes)
+			b = binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(b, int64(s.First)), int64(s.Next)), s.Bytes)
 		}
 	}
 	if b == nil {
@@ -112,8 +118,8 @@ func (p *Profile) Encode() []byte {
 
 // UnsavedProfile returns the change that stores the partition's profile, if the journal lacks it.
 func (b *Tracker) UnsavedProfile() []journal.Change {
-	change := journal.Change{Key: b.Key(metastore.KeyProfile), Value: b.Sizes.Profile.Encode()}
-	if stored, _ := b.Meta.Get(change.Key); bytes.Equal(stored, change.Value) {
+	change := journal.Change{Key: b.who.Key(metastore.KeyProfile), Value: b.Sizes.Profile.Encode()}
+	if stored, _ := b.who.Meta.Get(change.Key); bytes.Equal(stored, change.Value) {
 		return nil
 	}
 	return []journal.Change{change}
@@ -131,8 +137,8 @@ func (p *Profile) Load(b []byte) {
 		b = b[max(n, 0):]
 		return v // 0 after an error
 	}
-	for end := int64(0); len(p.spans) <= maxSpans; {
-		s := Span{number(), number(), number()}
+	for end := message.Position(0); len(p.spans) <= maxSpans; {
+		s := Span{message.Position(number()), message.Position(number()), number()}
 		if s.First < end || s.Next <= s.First || s.Bytes <= 0 || s.Bytes > math.MaxInt64/2 {
 			return
 		}

@@ -5,13 +5,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 // write adds sends of about 1 MB, and returns the new log end offset.
-func write(p *Profile, at, count, size int64) int64 {
+func write(p *Profile, at, count message.Position, size int64) message.Position {
 	for end := at + count; at < end; {
-		n := min(end-at, max(1, 1_000_000/size))
-		p.Add(Span{at, at + n, n * size}, 0)
+		n := min(end-at, message.Position(max(1, 1_000_000/size)))
+		p.Add(Span{at, at + n, int64(n) * size}, 0)
 		at += n
 	}
 	return at
@@ -24,11 +26,11 @@ func TestProfileLimitsPollsOnlyNearLargeMessages(t *testing.T) {
 	end := write(&p, after, 200_000, 260)
 	require.LessOrEqual(t, len(p.spans), 6)
 	polls := 0
-	for at := int64(0); at < end; polls++ {
-		n, known := p.Fit(at, min(16_000, end-at), SafePollBytes)
+	for at := message.Position(0); at < end; polls++ {
+		n, known := p.Fit(at, int64(min(16_000, end-at)), SafePollBytes)
 		require.True(t, known)
-		require.LessOrEqual(t, Span{First: large, Next: after}.overlap(at, at+n)*900_000, int64(SafePollBytes+2*spanBytes))
-		at += n
+		require.LessOrEqual(t, Span{First: large, Next: after}.overlap(at, n)*900_000, int64(SafePollBytes+2*spanBytes))
+		at += message.Position(n)
 	}
 	require.Less(t, polls, 400_000/16_000+400/8)
 }
@@ -70,7 +72,7 @@ func FuzzProfile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, stored []byte, at uint32) {
 		var p Profile
 		p.Load(stored)
-		n, _ := p.Fit(int64(at), 1000, SafePollBytes)
+		n, _ := p.Fit(message.Position(at), 1000, SafePollBytes)
 		require.True(t, 1 <= n && n <= 1000, n)
 	})
 }

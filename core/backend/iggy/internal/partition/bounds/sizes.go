@@ -7,7 +7,6 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -31,7 +30,7 @@ type Sizes struct {
 	seeded  bool // the server's statistics have been requested
 	// described is true once they have arrived. The whole log before smallEnd has at most SafePollBytes.
 	described bool
-	smallEnd  int64
+	smallEnd  message.Position
 }
 
 func (s *Sizes) Mean() float64 {
@@ -112,7 +111,7 @@ func (s *Sizes) seed(d *iggcon.PartitionContract) {
 
 // MayBeLarge reports whether the server's statistics leave room for a harmful response from the
 // offsets before next.
-func (s *Sizes) MayBeLarge(next int64) bool {
+func (s *Sizes) MayBeLarge(next message.Position) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.described && next > s.smallEnd
@@ -122,11 +121,11 @@ func (s *Sizes) MayBeLarge(next int64) bool {
 // because the server would read too many of them too. One response serves all partitions
 // of the topic. After an error, the first message has to do until the next call.
 func (b *Tracker) SeedSizes(ctx context.Context) {
-	if b.Sizes.swapSeeded(true) || b.Deleted() {
+	if b.Sizes.swapSeeded(true) || b.who.Deleted() {
 		return
 	}
 	backend.Waiting(ctx)
-	details, err := b.stats.Server.Topic(ctx, b.At)
+	details, err := b.stats.Server.Topic(ctx, b.who.At)
 	if err != nil {
 		b.Sizes.swapSeeded(false)
 		return
@@ -134,7 +133,7 @@ func (b *Tracker) SeedSizes(ctx context.Context) {
 	partitions := b.stats.partitions()
 	for _, d := range details.Partitions {
 		// The zeros of another partition mean nothing: the server may not have loaded it yet.
-		i, ok := part.Search(partitions, int64(d.Id))
+		i, ok := search(partitions, int64(d.Id))
 		if ok && (partitions[i] == b || d.MessagesCount > 0 && d.SizeBytes > 0 && !partitions[i].Sizes.swapSeeded(true)) {
 			partitions[i].Sizes.seed(&d)
 		}

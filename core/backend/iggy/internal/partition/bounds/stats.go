@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
@@ -66,10 +67,10 @@ type Stats struct {
 
 // report is what a description says about a partition.
 type report struct {
-	end int64
+	end message.Position
 	// removed is the number of offsets below the end that have no message. It is the log start
 	// offset if the log has no gaps, and it changes whenever that offset does.
-	removed int64
+	removed message.Position
 	// unexplained is true if the partition is missing, or shorter than it is known to be.
 	unexplained bool
 }
@@ -78,6 +79,11 @@ type report struct {
 func (t *Stats) SetPartitions(partitions []*Tracker) { t.tracked.Store(&partitions) }
 
 func (t *Stats) partitions() []*Tracker { return *t.tracked.Load() }
+
+// search finds the one of a topic's partitions that has an index.
+func search(partitions []*Tracker, index int64) (int, bool) {
+	return part.Search(partitions, index, func(b *Tracker) uint32 { return b.who.Index })
+}
 
 // keepFollowing reports whether the topic is in use, and stops following it otherwise. It clears
 // followed first, so that a concurrent Follow is either seen here or starts over.
@@ -176,7 +182,7 @@ func (t *Stats) explains(listed *iggcon.Topic, partitions []*Tracker) bool {
 // describe asks the server about each partition, and marks those that have changed.
 func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native bool, err error) {
 	began, generation := time.Now(), t.Generation()
-	known := make([]int64, len(partitions))
+	known := make([]message.Position, len(partitions))
 	for i, p := range partitions {
 		known[i] = p.Stored().End
 	}
@@ -185,19 +191,19 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 		return false, err
 	}
 	if t.reports != nil && details.CreatedAt != t.described.CreatedAt {
-		partitions[0].Invalidate() // it may be another topic of the same name
+		partitions[0].who.Invalidate() // it may be another topic of the same name
 	}
 	reports := slices.Repeat([]report{{unexplained: true}}, len(partitions))
 	for i := range details.Partitions {
 		d := &details.Partitions[i]
-		if j, ok := part.Search(partitions, int64(d.Id)); ok {
+		if j, ok := search(partitions, int64(d.Id)); ok {
 			reports[j] = reportOf(d, known[j])
 		}
 	}
 	t.unexplained = false
 	for i, p := range partitions {
 		r, previous := &reports[i], report{removed: -1}
-		if j, ok := part.Search(t.reported, int64(p.Index)); ok && t.reported[j] == p {
+		if j, ok := search(t.reported, int64(p.who.Index)); ok && t.reported[j] == p {
 			previous = t.reports[j]
 		}
 		// A node of a cluster may lag behind, but it does not go back.
@@ -215,15 +221,15 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 }
 
 // reportOf interprets the description of a partition whose log is known to reach an end.
-func reportOf(d *iggcon.PartitionContract, known int64) report {
+func reportOf(d *iggcon.PartitionContract, known message.Position) report {
 	if d.CurrentOffset >= math.MaxInt64 || d.MessagesCount > math.MaxInt64 {
 		return report{unexplained: true}
 	}
-	end := int64(d.CurrentOffset) + 1
+	end := message.Position(d.CurrentOffset) + 1
 	if d.CurrentOffset == 0 && d.MessagesCount == 0 {
 		end = min(known, 1) // the log has had no message, or one
 	}
-	return report{end: end, removed: end - int64(d.MessagesCount)}
+	return report{end: end, removed: end - message.Position(d.MessagesCount)}
 }
 
 func (t *Stats) reconcile(partitions []*Tracker) {
@@ -252,7 +258,7 @@ func (t *Stats) Ends() map[uint32]uint64 {
 	ends := map[uint32]uint64{}
 	for _, p := range t.partitions() {
 		if s := p.Snapshot(); !s.endAt.IsZero() && s.Loss == nil {
-			ends[p.Index] = uint64(s.End)
+			ends[p.who.Index] = uint64(s.End)
 		}
 	}
 	return ends
@@ -261,6 +267,6 @@ func (t *Stats) Ends() map[uint32]uint64 {
 // Arrived implements driver.Watcher. It marks the end, so that the next reader polls for it.
 func (t *Stats) Arrived(partition uint32, end uint64) bool {
 	partitions := t.partitions()
-	i, ok := part.Search(partitions, int64(partition))
-	return ok && end <= math.MaxInt64 && partitions[i].noteArrival(int64(end))
+	i, ok := search(partitions, int64(partition))
+	return ok && end <= math.MaxInt64 && partitions[i].noteArrival(message.Position(end))
 }

@@ -103,14 +103,12 @@ func (p *Identity) StoredNumber(prefix, what string) int64 {
 	return n
 }
 
-func (p *Identity) index() int64 { return int64(p.Index) }
-
-// Search returns the position of an index among partitions that are sorted by it.
-func Search[P interface{ index() int64 }](partitions []P, index int64) (int, bool) {
-	if 0 <= index && index < int64(len(partitions)) && partitions[index].index() == index {
+// Search finds an index among partitions that are sorted by it.
+func Search[P any](partitions []P, index int64, indexOf func(P) uint32) (int, bool) {
+	if 0 <= index && index < int64(len(partitions)) && int64(indexOf(partitions[index])) == index {
 		return int(index), true
 	}
-	return slices.BinarySearchFunc(partitions, index, func(p P, index int64) int { return cmp.Compare(p.index(), index) })
+	return slices.BinarySearchFunc(partitions, index, func(p P, index int64) int { return cmp.Compare(int64(indexOf(p)), index) })
 }
 
 // Backoff paces the requests to an unreachable server.

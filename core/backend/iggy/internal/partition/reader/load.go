@@ -7,9 +7,10 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 )
 
-// A read that misses the cache loads a range of the log: it polls the messages, rebuilds batches
+// A read that misses the cache loads a range of the log: it polls the messages, builds batches
 // from them and caches those. Other readers of the range wait for that load and share its result.
 // A reader that follows the log also starts loads ahead of itself.
 
@@ -18,6 +19,8 @@ const (
 	// poll that serves several reads.
 	maxPollCount  = 10_000
 	maxAheadCount = 4 * maxPollCount
+	// maxPieces limits the rebuilt batches of such a poll.
+	maxPieces = 256
 	// FillBytes limits a response that is larger than the batches that it is to fill.
 	FillBytes = 2 << 20
 	// tailBursts is how many bursts of native messages the cache keeps for readers at the end, at least.
@@ -86,7 +89,7 @@ func (s *loads) end(l *load) {
 // polled is the messages of a load.
 type polled struct {
 	driver.Polled
-	next       int64 // the offset after what it covers; see stored.Scanner.Fetch
+	next       int64 // the offset after what it covers; see format.Loader
 	generation int   // of the cache
 }
 
@@ -94,8 +97,15 @@ type polled struct {
 func (p *Reader) poll(ctx context.Context, l *load, until int64) (response polled, err error) {
 	defer close(l.polled)
 	response.generation = p.Cache.Generation()
-	response.Polled, response.next, err = p.Scanner.Fetch(ctx, l.first, until, int(l.next-l.first))
+	response.Polled, response.next, err = p.Format.Fetch(ctx, l.first, until, int(l.next-l.first))
 	return response, err
+}
+
+// build returns the batches of polled messages, for a reader at the offset from that has room for
+// the given bytes. It releases the messages.
+func (r *read) build(ctx context.Context, response polled, from int64, room int) ([]batchcache.Batch, error) {
+	defer response.Release()
+	return r.p.Format.Build(ctx, response.Messages, format.Want{From: from, Room: room, View: r.view, History: r.history})
 }
 
 // keep is the last step of a load. A reader has got the offsets before taken.
@@ -112,7 +122,7 @@ func (r *read) keep(response polled, batches []batchcache.Batch, taken int64) {
 			b.Class = batchcache.Ahead
 		}
 	}
-	if p.NotServed() == nil { // otherwise they may be those of a new topic of the same name
+	if p.Partition.NotServed() == nil { // otherwise they may be those of a new topic of the same name
 		p.Cache.AddRebuilt(r.view, response.generation, batches)
 	}
 	for _, b := range batches {
@@ -128,7 +138,7 @@ func (r *read) readAhead(first, wanted int64) {
 		return
 	}
 	first, until := r.firstMissing(first, wanted)
-	if first >= until {
+	if first >= until || !p.Format.Located(first) { // the end of a load in flight is only an estimate
 		return
 	}
 	count := r.aheadCount(until - first)
@@ -140,14 +150,14 @@ func (r *read) readAhead(first, wanted int64) {
 		p.prefetches.Release(1)
 		return
 	}
-	unreserve := p.all.Reserve((l.next - first) * p.Sizes.MeanSize())
+	unreserve := p.all.Reserve((l.next - first) * p.offsetSize())
 	run := func(ctx context.Context) {
 		defer p.loads.end(l)
 		defer p.prefetches.Release(1)
 		defer unreserve()
 		// The read that needs the range deals with an error.
 		if response, err := p.poll(ctx, l, l.next); err == nil {
-			batches := r.rebuild(ctx, response, first, r.req.MaxBytes)
+			batches, _ := r.build(ctx, response, first, r.req.MaxBytes)
 			unreserve()
 			r.keep(response, batches, 0)
 		}
@@ -164,7 +174,7 @@ func (r *read) firstMissing(at, limit int64) (first, until int64) {
 		limit = min(limit, s.SendBase) // the writer is about to cache the rest
 	}
 	for {
-		if at, until = r.p.Hidden.Gaps.After(r.view.Compacted.NextVisible(at)); at >= min(limit, r.end) {
+		if at, until = r.p.Format.SkipGaps(r.view.Compacted.NextVisible(at)); at >= min(limit, r.end) {
 			return at, at
 		}
 		if l := r.p.loads.find(at); l != nil { // first, because a load ends after it has filled the cache
@@ -177,14 +187,14 @@ func (r *read) firstMissing(at, limit int64) (first, until int64) {
 	}
 }
 
-// aheadCount returns how many of the available messages to poll ahead of the reader. It is 0 if
+// aheadCount returns how many of the available offsets to poll ahead of the reader. It is 0 if
 // the cache has no room for a useful part.
 func (r *read) aheadCount(available int64) int64 {
 	p := r.p
 	needed := int64(p.CountFor(r.req.MaxBytes, available))
 	// A reader with little room must not leave thousands of tiny batches to the others.
-	efficient := min(p.messagesIn(min(p.PollBytes, maxPieces*int64(pieceBytes(r.req.MaxBytes)))), maxAheadCount, available)
-	fits := p.all.AheadRoom() / 2 / p.Sizes.MeanSize()
+	efficient := min(p.offsetsIn(min(p.PollBytes, maxPieces*int64(format.PieceBytes(r.req.MaxBytes)))), p.offsetsOf(maxAheadCount), available)
+	fits := p.all.AheadRoom() / 2 / p.offsetSize()
 	count := max(needed, efficient)
 	for count > max(fits, 0) {
 		count /= 2 // polls of few different sizes can reuse each other's buffers
@@ -195,23 +205,23 @@ func (r *read) aheadCount(available int64) int64 {
 	return count
 }
 
-// CountFor returns how many of the available messages fill the given bytes of batches. A
+// CountFor returns how many of the available offsets fill the given bytes of batches. A
 // small or compressed record takes much less there than in a response.
 func (p *Reader) CountFor(bytes int, available int64) int {
-	count := pollCount(bytes, p.Sizes.Mean(), available)
+	count := p.pollCount(bytes, p.Format.OffsetSize(), available)
 	if batched := p.Sizes.BatchedSize(); batched > 0 {
-		count = max(count, min(pollCount(bytes, batched, available), int(p.messagesIn(FillBytes))))
+		count = max(count, min(p.pollCount(bytes, batched, available), int(p.offsetsIn(FillBytes))))
 	}
 	return count
 }
 
-// pollCount returns how many of the available messages fill the given bytes.
-func pollCount(bytes int, meanSize float64, available int64) int {
-	return int(min(float64(bytes)/meanSize, maxPollCount, float64(available)))
+// pollCount returns how many of the available offsets fill the given bytes.
+func (p *Reader) pollCount(bytes int, meanSize float64, available int64) int {
+	return int(min(float64(bytes)/meanSize, float64(p.offsetsOf(maxPollCount)), float64(available)))
 }
 
-// messagesIn returns how many messages fit a response of the given size. The result stays well
+// offsetsIn returns how many offsets fit a response of the given size. The result stays well
 // below the size limit, because a response above it costs the connection.
-func (p *Reader) messagesIn(bytes int64) int64 {
-	return int64(float64(min(bytes, p.MaxReplyBytes/2)) / p.Sizes.Mean())
+func (p *Reader) offsetsIn(bytes int64) int64 {
+	return int64(float64(min(bytes, p.MaxReplyBytes/2)) / p.Format.OffsetSize())
 }

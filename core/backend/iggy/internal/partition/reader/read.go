@@ -38,7 +38,7 @@ func (p *Reader) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bo
 	}
 	r := &read{p: p, req: req, end: b.End, out: req.Buf[:0], at: req.Offset, history: p.Bounds.History.Get(), view: p.view()}
 	err = r.run(ctx)
-	if err := p.NotServed(); err != nil { // the messages may be those of a new topic of the same name
+	if err := p.Partition.NotServed(); err != nil { // the messages may be those of a new topic of the same name
 		return nil, backend.Bounds{}, err
 	}
 	if err == nil {
@@ -77,7 +77,7 @@ func (p *Reader) Lend(offset int64, maxBytes int) (_ rangelog.Batches, ok bool) 
 		// A batch with gaps may have no record for the consumer, which then needs a gap marker.
 		return b.Count > b.LastOffsetDelta && b.LeaderEpoch == r.history.At(b.LastOffset())
 	})
-	if !ok || p.NotServed() != nil {
+	if !ok || p.Partition.NotServed() != nil {
 		loan.Release()
 		return rangelog.Batches{}, false
 	}
@@ -115,7 +115,7 @@ func (r *read) needsOne() bool { return len(r.out) == 0 && r.req.AtLeastOne }
 
 func (r *read) run(ctx context.Context) error {
 	// A cached batch may end with this gap, and has no record for the consumer then.
-	readable, _ := r.p.Hidden.Gaps.After(r.at)
+	readable, _ := r.p.Format.SkipGaps(r.at)
 	r.at = min(readable, r.end)
 	for r.skipHidden(); r.at < r.end && (r.room() > 0 || r.needsOne()); r.skipHidden() {
 		nextCached := r.find(ctx)
@@ -190,7 +190,7 @@ func (r *read) pollLimit(from, until int64) int64 {
 		until = min(until, s.SendBase)
 	}
 	if from < r.view.Compacted.End() {
-		_, until = r.view.Compacted.Span(from, min(until, from+maxPollCount), cleaner.MaxHidden(r.p.Sizes.MeanSize()))
+		_, until = r.view.Compacted.Span(from, min(until, from+r.p.offsetsOf(maxPollCount)), cleaner.MaxHidden(r.p.offsetSize()))
 	}
 	return until
 }
@@ -244,7 +244,10 @@ func (r *read) load(ctx context.Context, until int64) (more bool, err error) {
 	if len(r.out) == 0 {
 		from = r.req.Offset // the first batch covers any gap before it
 	}
-	batches := r.rebuild(ctx, response, from, r.room())
+	batches, err := r.build(ctx, response, from, r.room())
+	if err != nil {
+		return false, err
+	}
 	if more = r.take(batches); more {
 		r.at = response.next
 	}

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
@@ -13,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
@@ -22,9 +22,7 @@ import (
 // Shared is what the readers of all partitions have in common.
 type Shared struct {
 	part.Config
-	all      *batchcache.Cache
-	buffers  batchcache.Pool
-	batchers sync.Pool // of *message.Batcher
+	all *batchcache.Cache
 	// The loads ahead of readers are limited in number, and reserve their bytes in the cache.
 	prefetches *semaphore.Weighted
 }
@@ -36,7 +34,8 @@ func NewShared(cfg part.Config, cache *batchcache.Cache) *Shared {
 
 // Deps are the dependencies of a Reader.
 type Deps struct {
-	*part.Identity
+	Partition *part.Identity
+	Format    format.Format
 	*Shared
 	Bounds    *bounds.Tracker
 	Hidden    *bounds.Hidden
@@ -63,7 +62,7 @@ type Reader struct {
 func New(d Deps) *Reader { return &Reader{Deps: d, probing: part.NewMutex()} }
 
 func (p *Reader) view() batchcache.View {
-	return batchcache.View{Compacted: p.Hidden.Compacted.Load(), LogAppendTime: p.LogAppendTime()}
+	return batchcache.View{Compacted: p.Hidden.Compacted.Load(), LogAppendTime: p.Partition.LogAppendTime()}
 }
 
 // ForgetRecords drops what is cached about the log's content, and wakes its watchers.
@@ -80,8 +79,8 @@ func (p *Reader) Available(ctx context.Context, offset, limit int64) (int64, bac
 	if err != nil || offset == b.End || limit <= 0 {
 		return 0, b, err
 	}
-	readable, _ := p.Hidden.Gaps.After(p.Hidden.Compacted.Load().NextVisible(offset))
-	n := p.Cache.EstimateBytes(readable, b.End, p.Sizes.Mean(), limit)
+	readable, _ := p.Format.SkipGaps(p.Hidden.Compacted.Load().NextVisible(offset))
+	n := p.Cache.EstimateBytes(readable, b.End, p.Format.OffsetSize(), limit)
 	if readable > offset {
 		n += gapBatchBytes
 	}
@@ -119,8 +118,11 @@ func (p *Reader) boundsFor(ctx context.Context, offset int64) (backend.Bounds, e
 	default:
 		_, err = p.Stored.RefreshEnd(ctx)
 	}
+	if err == nil {
+		err = p.Format.Refresh(ctx)
+	}
 	if err != nil {
-		return backend.Bounds{}, cmp.Or(p.Refused(), err)
+		return backend.Bounds{}, cmp.Or(p.Partition.Refused(), err)
 	}
 	b, _, _, err = p.Bounds.Freshness(offset)
 	return b, err
@@ -149,9 +151,16 @@ func (p *Reader) boundsAround(ctx context.Context, offset int64) (backend.Bounds
 	return b, err
 }
 
-// fitsTail reports whether a reader that lags by n messages is near enough to the end of the log
+// fitsTail reports whether a reader that lags by n offsets is near enough to the end of the log
 // for the part of the cache that such readers can count on.
-func (p *Reader) fitsTail(n int64) bool { return n <= p.all.Budget()/2/p.Sizes.MeanSize() }
+func (p *Reader) fitsTail(n int64) bool { return n <= p.all.Budget()/2/p.offsetSize() }
+
+func (p *Reader) offsetSize() int64 { return int64(p.Format.OffsetSize()) }
+
+// offsetsOf returns about how many offsets a number of messages have, and at least one for each.
+func (p *Reader) offsetsOf(messages int64) int64 {
+	return messages * max(1, int64(p.Sizes.Mean()/p.Format.OffsetSize()))
+}
 
 // EpochAt implements backend.LeaderEpochs.
 func (p *Reader) EpochAt(ctx context.Context, offset int64) (int32, error) {

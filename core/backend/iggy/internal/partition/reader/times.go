@@ -5,13 +5,10 @@ import (
 	"errors"
 	"math"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
-
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -27,23 +24,26 @@ var NotFound = backend.Found{Offset: -1, Timestamp: -1}
 
 // FindTime implements backend.Logs.
 func (p *Reader) FindTime(ctx context.Context, ms int64) (backend.Found, error) {
-	return p.lookUp(ctx, func(l timeLookup) (backend.Found, error) { return l.atLeast(ctx, ms) })
+	return p.lookUp(ctx, func(l *timeLookup) (backend.Found, error) { return l.atLeast(ctx, ms) })
 }
 
 // FindMaxTime implements backend.Logs.
 func (p *Reader) FindMaxTime(ctx context.Context) (backend.Found, error) {
-	return p.lookUp(ctx, func(l timeLookup) (backend.Found, error) { return l.largest(ctx) })
+	return p.lookUp(ctx, func(l *timeLookup) (backend.Found, error) { return l.largest(ctx) })
 }
 
-func (p *Reader) lookUp(ctx context.Context, find func(timeLookup) (backend.Found, error)) (found backend.Found, err error) {
+func (p *Reader) lookUp(ctx context.Context, find func(*timeLookup) (backend.Found, error)) (found backend.Found, err error) {
 	for range lookupTries {
 		// The stored skew does not cover native clients and earlier releases.
 		skew := max(p.Bounds.Skew.Get(), bounds.AssumedSkew+p.Clock.BehindMs())
-		l := timeLookup{p: p, skew: skew, appendTime: p.LogAppendTime(), compacted: p.Hidden.Compacted.Load()}
+		l := &timeLookup{p: p, skew: skew, view: p.view()}
 		if l.Bounds, err = p.CurrentBounds(ctx); err != nil {
 			return NotFound, err
 		}
-		l.Start = min(l.compacted.NextVisible(l.Start), l.End) // Iggy may not store what is before
+		l.Start = min(l.view.Compacted.NextVisible(l.Start), l.End) // Iggy may not store what is before
+		if l.span, err = format.Span(ctx, p.Format, l.Start, l.End); err != nil {
+			return NotFound, err
+		}
 		if found, err = find(l); !errors.Is(err, backend.ErrOffsetOutOfRange) {
 			return found, err
 		}
@@ -55,19 +55,25 @@ func (p *Reader) lookUp(ctx context.Context, find func(timeLookup) (backend.Foun
 type timeLookup struct {
 	p *Reader
 	backend.Bounds
-	skew       int64
-	appendTime bool
-	compacted  *cleaner.State
+	span bounds.Extent // the positions of those offsets
+	skew int64
+	view batchcache.View
+	// least is the lowest timestamp that a scan has to visit.
+	least int64
 }
 
 // atLeast finds the first record whose timestamp is at least ms.
-func (l timeLookup) atLeast(ctx context.Context, ms int64) (backend.Found, error) {
-	from, err := l.p.AppendedSince(ctx, l.Bounds, max(ms, l.skew)-l.skew)
+func (l *timeLookup) atLeast(ctx context.Context, ms int64) (backend.Found, error) {
+	if err := l.skipBelow(ctx, ms); err != nil {
+		return NotFound, err
+	}
+	from, err := l.p.Scanner.AppendedSince(ctx, l.span, max(ms, l.skew)-l.skew)
 	if err != nil {
 		return NotFound, err
 	}
 	found := NotFound
-	err = l.scan(ctx, from, l.End, firstLookupCount, func(offset, timestamp int64, _ uint64) bool {
+	l.least = ms
+	err = l.scan(ctx, from, l.span.End, l.firstCount(), func(offset, timestamp int64, _ uint64) bool {
 		if timestamp < ms {
 			return true
 		}
@@ -77,25 +83,36 @@ func (l timeLookup) atLeast(ctx context.Context, ms int64) (backend.Found, error
 	return found, err
 }
 
+// skipBelow narrows the span to where a timestamp of at least ms can be.
+func (l *timeLookup) skipBelow(ctx context.Context, ms int64) error {
+	floor, err := l.p.Format.TimeFloor(ctx, ms)
+	l.span.Start = min(max(l.span.Start, floor), l.span.End)
+	return err
+}
+
+// firstCount returns the messages of about firstLookupCount records.
+func (l *timeLookup) firstCount() int64 { return max(1, firstLookupCount/l.p.offsetsOf(1)) }
+
 // largest finds the first record with the largest timestamp. It searches backwards, until
 // the append times are more than the skew below the largest timestamp so far.
-func (l timeLookup) largest(ctx context.Context) (backend.Found, error) {
+func (l *timeLookup) largest(ctx context.Context) (backend.Found, error) {
 	found := NotFound
-	for high, count := l.End, int64(firstLookupCount); high > l.Start; count = min(4*count, maxPollCount) {
-		low := max(l.Start, high-count)
+	for high, count := l.span.End, l.firstCount(); high > l.span.Start; count = min(4*count, maxPollCount) {
+		low := max(l.span.Start, high-message.Position(count))
 		here, oldest := NotFound, uint64(math.MaxUint64)
-		err := l.scan(ctx, low, high, int(count), func(offset, timestamp int64, appended uint64) bool {
+		l.least = math.MinInt64
+		err := l.scan(ctx, low, high, count, func(offset, timestamp int64, appended uint64) bool {
 			if here.Offset < 0 || timestamp > here.Timestamp {
-				here = backend.Found{Offset: offset, Timestamp: timestamp}
+				here, l.least = backend.Found{Offset: offset, Timestamp: timestamp}, timestamp
 			}
 			oldest = min(oldest, appended)
 			return true
 		})
+		if err == nil && here.Offset >= 0 && here.Timestamp >= found.Timestamp {
+			found, err = here, l.skipBelow(ctx, here.Timestamp)
+		}
 		if err != nil {
 			return NotFound, err
-		}
-		if here.Offset >= 0 && here.Timestamp >= found.Timestamp {
-			found = here
 		}
 		if here.Offset >= 0 && int64(oldest/1000) < found.Timestamp-l.skew {
 			break
@@ -105,72 +122,34 @@ func (l timeLookup) largest(ctx context.Context) (backend.Found, error) {
 	return found, nil
 }
 
-// scan visits the records from at to end, with their timestamp in ms and their append time
+// scan visits the records between two positions, with their timestamp in ms and their append time
 // in µs, until visit returns false. The first poll is for count messages.
-func (l timeLookup) scan(ctx context.Context, at, end int64, count int, visit func(offset, ms int64, appended uint64) bool) error {
-	for at = l.compacted.NextVisible(at); at < end; at = l.compacted.NextVisible(at) {
+func (l *timeLookup) scan(ctx context.Context, at, end message.Position, count int64, visit func(offset, ms int64, appended uint64) bool) error {
+	var (
+		m      *message.Message
+		hidden = l.view.Compacted.Cursor(0)
+	)
+	visitVisible := func(offset, ms int64) bool {
+		return offset < l.Start || offset >= l.End || hidden.Hides(offset) || visit(offset, ms, m.Header.Timestamp)
+	}
+	for at = l.p.Format.SkipHidden(l.view, at); at < end; at = l.p.Format.SkipHidden(l.view, at) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		response, next, err := l.p.Scanner.FetchOrFail(ctx, at, end, min(count, max(1, pollCount(bounds.ScanBytes, l.p.Sizes.Mean(), end-at))))
+		response, next, err := l.p.Scanner.FetchOrFail(ctx, at, end, int(min(count, max(1, bounds.ScanBytes/l.p.Sizes.MeanSize()))))
 		if err != nil {
 			return err
 		}
-		hidden := l.compacted.Cursor(at)
 		for i := range response.Messages {
-			m := &response.Messages[i]
-			if hidden.Hides(stored.Offset(m)) {
-				continue
+			m = &response.Messages[i]
+			if first, _, ok := l.p.Format.Offsets(m); ok && i == 0 {
+				hidden = l.view.Compacted.Cursor(first) // which is faster than to advance it
 			}
-			if ms, err := message.Timestamp(m, l.appendTime); err == nil && !visit(stored.Offset(m), ms, m.Header.Timestamp) {
-				return nil
+			if more, err := l.p.Format.Times(ctx, m, l.view, l.least, visitVisible); !more {
+				return err
 			}
 		}
 		at, count = next, maxPollCount
 	}
 	return nil
-}
-
-// AppendedSince returns the first offset within the bounds that the server appended at a
-// time, in ms by its own clock, or later. The server's own lookup is only the starting point,
-// because its result can lie within a batch of that time, or before it.
-func (p *Reader) AppendedSince(ctx context.Context, b backend.Bounds, ms int64) (int64, error) {
-	if ms <= 0 || b.Start >= b.End {
-		return b.Start, nil
-	}
-	if ms > math.MaxInt64/1000 {
-		return b.End, nil
-	}
-	micros := uint64(ms) * 1000
-	guess := b.End - 1
-	polled, err := p.Stored.Poll(ctx, iggcon.TimestampPollingStrategy(micros), 1)
-	switch {
-	case err != nil && !driver.Unreadable(err):
-		return 0, err
-	case err == nil && len(polled.Messages) > 0:
-		guess = min(max(stored.Offset(&polled.Messages[0]), b.Start), b.End-1)
-	}
-	// low is before the time, and high is not.
-	low, high := b.Start-1, b.End
-	for next, step := guess, int64(1); low+1 < high; step = min(2*step, bounds.PastEnd/2) {
-		m, err := p.Scanner.FirstMessage(ctx, next, high)
-		switch {
-		case err != nil:
-			return 0, err
-		case m == nil || m.Header.Timestamp >= micros:
-			high = next
-		default:
-			low = stored.Offset(m)
-		}
-		// Move away from the guess in steps that double, then bisect.
-		switch {
-		case low < b.Start && high <= guess:
-			next = max(b.Start, high-step)
-		case high == b.End && low >= guess:
-			next = min(b.End-1, low+step)
-		default:
-			next = low + (high-low)/2
-		}
-	}
-	return high, nil
 }

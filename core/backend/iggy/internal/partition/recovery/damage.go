@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -27,10 +28,10 @@ var errOmitted = errors.New("the server omits it from its responses")
 // Invariant: it declares an offset missing only if a later message is readable. Anything else
 // may still appear, so readers wait before it: that is a stored.TornTail.
 type Damage struct {
-	*part.Identity
-	Bounds *bounds.Tracker
-	Hidden *bounds.Hidden
-	Stored *stored.Log
+	Partition *part.Identity
+	Bounds    *bounds.Tracker
+	Hidden    *bounds.Hidden
+	Stored    *stored.Log
 	// TornWrites, which may be nil, and SparseOffsets are the server's capabilities.
 	TornWrites    driver.TornWrites
 	SparseOffsets bool
@@ -44,9 +45,9 @@ func (d *Damage) Skip(r gaps.Range, cause error) {
 	if !d.Hidden.Gaps.AddMissing(r) {
 		return
 	}
-	d.Skipped.Add(r.Next - r.First)
-	d.Log.Error("consumers skip messages that cannot be read",
-		zap.Int64("first", r.First), zap.Int64("last", r.Next-1), zap.Error(cause))
+	d.Skipped.Add(r.Len())
+	d.Partition.Log.Error("consumers skip messages that cannot be read",
+		zap.Int64("first", int64(r.First)), zap.Int64("last", int64(r.Next-1)), zap.Error(cause))
 }
 
 // IsolateUnreadable bisects a range that cannot be polled, down to its first unreadable
@@ -54,9 +55,9 @@ func (d *Damage) Skip(r gaps.Range, cause error) {
 // half fails, the error was temporary.
 func (d *Damage) IsolateUnreadable(ctx context.Context, r gaps.Range, budget *int) (salvaged message.Message, ok bool, err error) {
 	// try returns the server's error as unreadable, and any other as err.
-	try := func(first, next int64) (unreadable, err error) {
+	try := func(first, next message.Position) (unreadable, err error) {
 		*budget--
-		_, err = d.Stored.PollAt(ctx, first, next-first)
+		_, err = d.Stored.PollAt(ctx, first, int64(next-first))
 		switch {
 		case driver.Unreadable(err):
 			return err, nil
@@ -87,7 +88,7 @@ func (d *Damage) IsolateUnreadable(ctx context.Context, r gaps.Range, budget *in
 	}
 	*budget -= 2
 	if salvaged, ok, err = d.salvage(ctx, r.First); ok {
-		d.Log.Warn("recovered a message that polls by offset reject", zap.Int64("offset", r.First))
+		d.Partition.Log.Warn("recovered a message that polls by offset reject", zap.Int64("offset", int64(r.First)))
 		d.Hidden.Gaps.KeepSalvaged(salvaged)
 	} else if err == nil {
 		err = d.skipIfFollowed(ctx, r, unreadable)
@@ -102,7 +103,7 @@ func (d *Damage) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) 
 	}
 	followed, err := d.Stored.Readable(ctx, r.Next)
 	if err == nil && !followed {
-		var later int64
+		var later message.Position
 		later, err = d.Stored.SampleReadable(ctx, r.Next, d.Bounds.Stored().End-1)
 		followed = later >= 0
 	}
@@ -110,7 +111,7 @@ func (d *Damage) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) 
 	case err != nil:
 		return err
 	case !followed:
-		return stored.TornTail{Err: d.failedRead(r.First), Offsets: r}
+		return stored.TornTail{Err: d.failedRead(r.First), Range: r}
 	}
 	d.Skip(r, cause)
 	return nil
@@ -120,13 +121,13 @@ func (d *Damage) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) 
 // after it. later are the messages that it has instead. Retention may have moved the start,
 // the log may have a gap, or the server may omit the message. An omitted offset is skipped
 // only if that lasts, and if a later message is present. Until then there are no messages.
-func (d *Damage) ExplainOmission(ctx context.Context, at, until int64, later []message.Message) (messages []message.Message, skipped bool, err error) {
+func (d *Damage) ExplainOmission(ctx context.Context, at, until message.Position, later []message.Message) (messages []message.Message, skipped bool, err error) {
 	b, err := d.Stored.Probe(ctx)
 	if err != nil {
 		return nil, false, err
 	}
 	if at < b.Start {
-		return nil, false, part.OutOfRange(at, b)
+		return nil, false, fmt.Errorf("%w: Iggy has deleted the messages before %d", backend.ErrOffsetOutOfRange, b.Start)
 	}
 	if d.SparseOffsets {
 		skipped, err = d.skipUnassigned(ctx, at, b, later)
@@ -139,7 +140,7 @@ func (d *Damage) ExplainOmission(ctx context.Context, at, until int64, later []m
 		if err != nil && !driver.Unreadable(err) {
 			return nil, false, err
 		}
-		if later = stored.Between(polled.Messages, at, until); len(later) > 0 && stored.Offset(&later[0]) == at {
+		if later = stored.Between(polled.Messages, at, until); len(later) > 0 && message.PositionOf(&later[0]) == at {
 			return later, false, nil
 		}
 	}
@@ -148,7 +149,7 @@ func (d *Damage) ExplainOmission(ctx context.Context, at, until int64, later []m
 	}
 	next := until
 	if len(later) > 0 {
-		next = stored.Offset(&later[0])
+		next = message.PositionOf(&later[0])
 	}
 	if next, err = d.nextPresent(ctx, at, next); err != nil {
 		return nil, false, err
@@ -159,7 +160,7 @@ func (d *Damage) ExplainOmission(ctx context.Context, at, until int64, later []m
 			return nil, false, err
 		}
 		if present >= b.End {
-			return nil, false, stored.TornTail{Err: d.failedRead(at), Offsets: gaps.Range{First: at, Next: until}}
+			return nil, false, stored.TornTail{Err: d.failedRead(at), Range: gaps.Range{First: at, Next: until}}
 		}
 	}
 	d.Skip(gaps.Range{First: at, Next: next}, errOmitted)
@@ -167,7 +168,7 @@ func (d *Damage) ExplainOmission(ctx context.Context, at, until int64, later []m
 }
 
 // nextPresent returns the first offset after a missing one that has a message, or at most next.
-func (d *Damage) nextPresent(ctx context.Context, missing, next int64) (int64, error) {
+func (d *Damage) nextPresent(ctx context.Context, missing, next message.Position) (message.Position, error) {
 	for missing+1 < next {
 		middle := missing + (next-missing)/2
 		polled, err := d.Stored.PollAt(ctx, middle, 1)
@@ -179,8 +180,8 @@ func (d *Damage) nextPresent(ctx context.Context, missing, next int64) (int64, e
 			next = middle
 		case len(polled.Messages) == 0:
 			missing = middle
-		case stored.Offset(&polled.Messages[0]) > middle:
-			missing, next = middle, min(next, stored.Offset(&polled.Messages[0]))
+		case message.PositionOf(&polled.Messages[0]) > middle:
+			missing, next = middle, min(next, message.PositionOf(&polled.Messages[0]))
 		default:
 			next = middle
 		}
@@ -191,13 +192,13 @@ func (d *Damage) nextPresent(ctx context.Context, missing, next int64) (int64, e
 // skipUnassigned records the whole gap around an offset that a server with
 // driver.Capabilities.SparseOffsets never assigned. Scans in both directions then cross the
 // gap in one step, however wide it is. Nothing was lost, so nothing is logged or counted.
-func (d *Damage) skipUnassigned(ctx context.Context, at int64, b backend.Bounds, later []message.Message) (skipped bool, err error) {
+func (d *Damage) skipUnassigned(ctx context.Context, at message.Position, b bounds.Extent, later []message.Message) (skipped bool, err error) {
 	if len(later) == 0 {
 		return false, d.failedRead(at) // only a later message proves a gap
 	}
 	// Search backwards in steps that double, then by halves.
 	low, first := b.Start, at
-	for step := int64(1); low < first; step = min(2*step, bounds.PastEnd/2) {
+	for step := message.Position(1); low < first; step = min(2*step, bounds.PastEnd/2) {
 		try := max(first-step, low+(first-low)/2)
 		polled, err := d.Stored.PollAt(ctx, try, 1)
 		if err != nil && !errors.Is(err, driver.ErrFailedRead) {
@@ -206,28 +207,28 @@ func (d *Damage) skipUnassigned(ctx context.Context, at int64, b backend.Bounds,
 		switch {
 		case len(polled.Messages) == 0: // a failed read, so try may be before the gap
 			low = try + 1
-		case stored.Offset(&polled.Messages[0]) < at:
-			low = max(try, stored.Offset(&polled.Messages[0])) + 1
+		case message.PositionOf(&polled.Messages[0]) < at:
+			low = max(try, message.PositionOf(&polled.Messages[0])) + 1
 		default:
 			first = try
 		}
 	}
-	d.Hidden.Gaps.AddMissing(gaps.Range{First: first, Next: stored.Offset(&later[0])})
+	d.Hidden.Gaps.AddMissing(gaps.Range{First: first, Next: message.PositionOf(&later[0])})
 	return true, nil
 }
 
 // failedRead reports that the server returns nothing from an offset to the end of the log.
-func (d *Damage) failedRead(at int64) error {
-	d.FailedReads.Record(d.At, d.Index, iggcon.OffsetPollingStrategy(uint64(at)))
-	return driver.FailedRead(d.At, d.Index)
+func (d *Damage) failedRead(at message.Position) error {
+	d.FailedReads.Record(d.Partition.At, d.Partition.Index, iggcon.OffsetPollingStrategy(uint64(at)))
+	return driver.FailedRead(d.Partition.At, d.Partition.Index)
 }
 
 // salvage returns the message at an offset that polls reject, if the driver can find it.
 // An error says nothing about the message.
-func (d *Damage) salvage(ctx context.Context, offset int64) (m message.Message, ok bool, err error) {
+func (d *Damage) salvage(ctx context.Context, offset message.Position) (m message.Message, ok bool, err error) {
 	if d.TornWrites == nil {
 		return m, false, nil
 	}
-	m, ok, err = d.TornWrites.Salvage(ctx, d.At, d.Index, uint64(offset), uint64(d.Bounds.Stored().Start))
+	m, ok, err = d.TornWrites.Salvage(ctx, d.Partition.At, d.Partition.Index, uint64(offset), uint64(d.Bounds.Stored().Start))
 	return m, ok, d.Stored.PollError(err)
 }

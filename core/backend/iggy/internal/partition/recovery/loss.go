@@ -13,10 +13,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
@@ -26,9 +28,10 @@ import (
 // accepted that loss or set iggy.accept_truncation. Until then, every use of the partition fails,
 // however long the log grows again. The journal says so to later leaders.
 type Loss struct {
-	*part.Identity
+	Partition        *part.Identity
 	Bounds           *bounds.Tracker
 	Txns             *txn.Index
+	Offsets          format.Locator
 	Incarnations     driver.Incarnations // may be nil
 	AcceptTruncation bool
 	// Checkpointing is held while end offsets are stored, and while a truncation is
@@ -46,7 +49,7 @@ type Loss struct {
 // polls have seen that. Unless the loss is accepted, it returns a backend.ErrStorage, which every
 // use of the partition then gets.
 func (r *Loss) HandleTruncation(ctx context.Context, before bounds.PollStart, s stored.Shortfall) error {
-	accepting := r.AcceptTruncation || consentFor(ctx, r.ID) != nil
+	accepting := r.AcceptTruncation || consentFor(ctx, r.Partition.ID) != nil
 	if accepting {
 		if err := r.Confirm(ctx); err != nil {
 			return err
@@ -63,7 +66,7 @@ func (r *Loss) HandleTruncation(ctx context.Context, before bounds.PollStart, s 
 	if r.Bounds.TruncationCount() != before.Truncations || before.Lineage.Lost && !r.Bounds.Lineage().Lost {
 		return stored.ErrTruncatedMeanwhile
 	}
-	if err := r.NotServed(); err != nil { // the poll may have reached a new topic of the same name
+	if err := r.Partition.NotServed(); err != nil { // the poll may have reached a new topic of the same name
 		return err
 	}
 	r.Bounds.Checkpoint.Observe(before.Floor)
@@ -73,17 +76,20 @@ func (r *Loss) HandleTruncation(ctx context.Context, before bounds.PollStart, s 
 		}
 		s.From = r.Bounds.MarkLost(s.From, s.Noticed)
 	}
-	err := r.CheckLoss(ctx, s)
+	at, err := r.Offsets.Surviving(ctx, s.From)
+	if err == nil {
+		err = r.CheckLoss(ctx, at, s.End)
+	}
 	if err == nil {
 		err = r.fenceReaders(ctx, s.From)
 	}
-	changed := r.Txns.ObserveLoss(s.From, err)
+	changed := r.Txns.ObserveLoss(at, err)
 	if changed {
 		r.ForgetRecords()
-		r.Invalidate()
+		r.Partition.Invalidate()
 	}
 	if changed && err != nil {
-		r.Log.Error("a partition is not served", zap.Error(err))
+		r.Partition.Log.Error("a partition is not served", zap.Error(err))
 	}
 	if !accepting {
 		r.saveLoss(ctx)
@@ -100,11 +106,12 @@ func (r *Loss) saveLoss(ctx context.Context) {
 	if r.Bounds.UnsavedLineage() == nil {
 		return
 	}
-	ctx, cancel := r.Meta.WithTimeout(ctx)
+	ctx, cancel := r.Partition.Meta.WithTimeout(ctx)
 	defer cancel()
 	if r.Checkpointing.Acquire(ctx, 1) == nil {
 		defer r.Checkpointing.Release(1)
-		_ = r.Meta.Commit(ctx, append(r.Bounds.UnsavedLineage(), r.Bounds.EndChange(r.Bounds.KnownEnd())))
+		end := r.Bounds.KnownEnd()
+		_ = r.Partition.Meta.Commit(ctx, append(slices.Concat(r.Bounds.UnsavedLineage(), r.Bounds.UnsavedTail(end)), r.Bounds.EndChange(end)))
 	}
 }
 
@@ -118,38 +125,41 @@ func (r *Loss) HandleRestoration(ctx context.Context, before bounds.PollStart) e
 	}
 	defer r.Checkpointing.Release(1)
 	if known := r.Bounds.Lineage(); known == before.Lineage {
-		if err := r.Meta.CommitInTime(ctx, r.Bounds.LineageChange(known.Restored())); err != nil {
+		if err := r.Partition.Meta.CommitInTime(ctx, r.Bounds.LineageChange(known.Restored())); err != nil {
 			return part.NotSent(err)
 		}
 		r.Bounds.MarkRestored()
-		r.Log.Info("a partition is served again, because its records are back")
+		r.Partition.Log.Info("a partition is served again, because its records are back")
 	}
 	return stored.ErrTruncatedMeanwhile
 }
 
-// CheckLoss compares what is left of a log with its known end. If records are missing, it either
-// returns a backend.ErrStorage or accepts and stores their loss.
-func (r *Loss) CheckLoss(ctx context.Context, s stored.Shortfall) error {
-	end, known := s.From, r.Bounds.KnownEnd()
-	if end >= known {
+// CheckLoss compares what is left of a log, up to a mark, with its known end. If records are missing,
+// it either returns a backend.ErrStorage or accepts and stores their loss. length includes the
+// messages that have been written since.
+func (r *Loss) CheckLoss(ctx context.Context, at message.Mark, length message.Position) error {
+	end := at.Position
+	if end >= r.Bounds.KnownEnd() {
 		return nil
 	}
-	loss, fields := backend.Loss{From: end, To: known}, []zap.Field{zap.Int64("end", end), zap.Int64("had_reached", known)}
-	switch consent := consentFor(ctx, r.ID); {
+	// Nothing may tell how many records the last lost messages had.
+	loss := backend.Loss{From: at.Offset, To: max(r.Bounds.KnownEndOffset(), at.Offset+1)}
+	fields := []zap.Field{zap.Int64("end", loss.From), zap.Int64("had_reached", loss.To)}
+	switch consent := consentFor(ctx, r.Partition.ID); {
 	case consent != nil:
 		consent.usedFor = loss
-		r.Log.Warn("a partition has lost records; their offsets are reused because an operator has accepted the loss",
+		r.Partition.Log.Warn("a partition has lost records; their offsets are reused because an operator has accepted the loss",
 			append(fields, zap.String("principal", consent.principal))...)
 	case r.AcceptTruncation:
-		r.Log.Warn("a partition has lost records; their offsets are reused because iggy.accept_truncation is set", fields...)
+		r.Partition.Log.Warn("a partition has lost records; their offsets are reused because iggy.accept_truncation is set", fields...)
 	default:
-		return r.refusal(loss, s.End)
+		return r.refusal(loss, length > end)
 	}
 	r.Bounds.Checkpoint.Rewind(end)
-	r.Bounds.Checkpoint.Saved.Store(end)
+	r.Bounds.Checkpoint.MarkSaved(end)
 	// Nothing that hides offsets may apply to the records that will get them.
-	changes := slices.Concat(r.Bounds.Hidden.Truncate(end, s.End), r.Txns.Invalidation())
-	return r.Meta.Commit(ctx, append(changes, r.Bounds.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Bounds.EndChange(end)))
+	changes := slices.Concat(r.Bounds.Hidden.Truncate(at, length), r.Txns.Invalidation(), r.Bounds.TailChanges(at))
+	return r.Partition.Meta.Commit(ctx, append(changes, r.Bounds.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Bounds.EndChange(end)))
 }
 
 // LossError is the backend.ErrStorage of a partition whose loss has not been accepted.
@@ -160,22 +170,22 @@ type LossError struct {
 
 func (e LossError) Unwrap() error { return e.error }
 
-func (r *Loss) refusal(loss backend.Loss, end int64) error {
+func (r *Loss) refusal(loss backend.Loss, refilled bool) error {
 	name := "TOPIC"
-	if t := r.Topic(); t != nil {
+	if t := r.Partition.Topic(); t != nil {
 		name = t.Info.Name // the name in Iggy may differ
 	}
-	if end > loss.From {
+	if refilled {
 		return LossError{Loss: loss, error: fmt.Errorf(
 			"%w: partition %d of topic %s has lost its records from offset %d on, and Iggy has given their offsets to other messages: it was purged, recreated or truncated; "+
 				"consumers would skip those messages; run `kafka-gateway topics accept-loss %s --partition %d` to serve them",
-			backend.ErrStorage, r.ID.Index, r.At.Name, loss.From, name, r.ID.Index)}
+			backend.ErrStorage, r.Partition.ID.Index, r.Partition.At.Name, loss.From, name, r.Partition.ID.Index)}
 	}
 	return LossError{Loss: loss, error: fmt.Errorf(
 		"%w: partition %d of topic %s ends at offset %d in Iggy but had reached %d: records were lost or purged, or all had expired when Iggy restarted; "+
 			"the gateway does not reuse their offsets; run `kafka-gateway topics accept-loss %s --partition %d` to continue at %d, "+
 			"or, if all had expired, recreate the topic, because Iggy does not recover from that",
-		backend.ErrStorage, r.ID.Index, r.At.Name, loss.From, loss.To, name, r.ID.Index, loss.From)}
+		backend.ErrStorage, r.Partition.ID.Index, r.Partition.At.Name, loss.From, loss.To, name, r.Partition.ID.Index, loss.From)}
 }
 
 // consent is an operator's permission to accept one loss of one partition. It travels in the
@@ -204,7 +214,7 @@ func consentFor(ctx context.Context, id backend.Partition) *consent {
 
 // fenceReaders raises the topic's epoch if clients may have seen offsets at or after end,
 // which a truncation is about to give to other records. Checkpointing is held.
-func (r *Loss) fenceReaders(ctx context.Context, end int64) error {
+func (r *Loss) fenceReaders(ctx context.Context, end message.Position) error {
 	if r.Bounds.Stored().End <= end {
 		return nil
 	}
@@ -220,7 +230,7 @@ func (r *Loss) fenceReaders(ctx context.Context, end int64) error {
 func (r *Loss) HandleRecreation(ctx context.Context, before bounds.PollStart, recreated *driver.Recreated) error {
 	r.recreating.Lock()
 	defer r.recreating.Unlock()
-	if r.Incarnations.Incarnation(r.At, r.Index) == recreated.Incarnation {
+	if r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index) == recreated.Incarnation {
 		return nil // another poll has handled it
 	}
 	switch err := r.HandleTruncation(ctx, before, stored.Shortfall{}); {
@@ -242,26 +252,26 @@ func (r *Loss) switchIncarnation(ctx context.Context, incarnation uint64) error 
 		return errors.Join(backend.ErrUnavailable, err)
 	}
 	defer r.Checkpointing.Release(1)
-	if err := r.Meta.Commit(ctx, []journal.Change{r.incarnationChange(incarnation)}); err != nil {
+	if err := r.Partition.Meta.Commit(ctx, []journal.Change{r.incarnationChange(incarnation)}); err != nil {
 		return part.NotSent(err)
 	}
-	r.Incarnations.SetIncarnation(r.At, r.Index, incarnation)
+	r.Incarnations.SetIncarnation(r.Partition.At, r.Partition.Index, incarnation)
 	return nil
 }
 
 func (r *Loss) storedIncarnation() uint64 {
-	return uint64(r.StoredNumber(metastore.KeyIncarnation, "incarnation"))
+	return uint64(r.Partition.StoredNumber(metastore.KeyIncarnation, "incarnation"))
 }
 
 // LoadIncarnation makes the driver keep to the stored incarnation.
 func (r *Loss) LoadIncarnation() {
 	if r.Incarnations != nil && r.storedIncarnation() != 0 {
-		r.Incarnations.SetIncarnation(r.At, r.Index, r.storedIncarnation())
+		r.Incarnations.SetIncarnation(r.Partition.At, r.Partition.Index, r.storedIncarnation())
 	}
 }
 
 func (r *Loss) incarnationChange(incarnation uint64) journal.Change {
-	return metastore.SetNumber(r.Key(metastore.KeyIncarnation), int64(incarnation))
+	return metastore.SetNumber(r.Partition.Key(metastore.KeyIncarnation), int64(incarnation))
 }
 
 // UnsavedIdentity returns the changes that let later leaders recognize the log, unless the journal
@@ -271,5 +281,5 @@ func (r *Loss) UnsavedIdentity() []journal.Change {
 	if r.Incarnations == nil || r.storedIncarnation() != 0 {
 		return changes
 	}
-	return append(changes, r.incarnationChange(r.Incarnations.Incarnation(r.At, r.Index)))
+	return append(changes, r.incarnationChange(r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index)))
 }

@@ -11,9 +11,9 @@ import (
 
 // readBack is what can be read of the messages of one send.
 type readBack struct {
-	base  int64 // the offset of the first message
-	count int   // of the consecutive messages from base; 0 if the first is not readable
-	end   int64 // of the log
+	base  message.Position // the offset of the first message
+	count int              // of the consecutive messages from base; 0 if the first is not readable
+	end   message.Position // of the log
 	// torn are the unreadable offsets, if the first message was not found.
 	torn []tornRange
 	// omitted is true if the first message was not found, and the server omits some offsets
@@ -30,7 +30,7 @@ type tornRange struct {
 // parts returns the ranges that hold parts of a send that is not readable as a whole.
 func (r readBack) parts(acknowledged bool, messages int) (parts []gaps.Range) {
 	if r.count > 0 {
-		return []gaps.Range{{First: r.base, Next: r.base + int64(r.count)}}
+		return []gaps.Range{{First: r.base, Next: r.base + message.Position(r.count)}}
 	}
 	for _, t := range r.torn {
 		if t.ours || acknowledged && messages == 1 && !t.foreign {
@@ -42,7 +42,7 @@ func (r readBack) parts(acknowledged bool, messages int) (parts []gaps.Range) {
 
 // readBack searches for sent messages from an offset on. Unlike Scan, it treats a message
 // that cannot be polled by its offset as absent.
-func (s *Sender) readBack(ctx context.Context, from int64, messages []message.Message) (r readBack, err error) {
+func (s *Sender) readBack(ctx context.Context, from message.Position, messages []message.Message) (r readBack, err error) {
 	first := messages[0].Header.Id
 	found, err := s.hasMessage(ctx, from, first)
 	if err != nil {
@@ -61,12 +61,12 @@ func (s *Sender) readBack(ctx context.Context, from int64, messages []message.Me
 }
 
 // hasMessage reports whether a poll of one offset returns exactly the message with an id.
-func (s *Sender) hasMessage(ctx context.Context, offset int64, id message.ID) (bool, error) {
+func (s *Sender) hasMessage(ctx context.Context, offset message.Position, id message.ID) (bool, error) {
 	polled, err := s.Stored.PollAt(ctx, offset, 1)
 	if driver.Withheld(err) {
 		return false, nil
 	}
-	return err == nil && len(polled.Messages) == 1 && stored.Offset(&polled.Messages[0]) == offset && polled.Messages[0].Header.Id == id &&
+	return err == nil && len(polled.Messages) == 1 && message.PositionOf(&polled.Messages[0]) == offset && polled.Messages[0].Header.Id == id &&
 		!s.Hidden.FenceList().Voids(&polled.Messages[0]), err
 }
 
@@ -76,7 +76,7 @@ func (s *Sender) searchFirst(ctx context.Context, r *readBack, id message.ID) (f
 		return false, err
 	}
 	for from, count := r.base, s.Bounds.Sizes.ChunkSize(); from < r.end; {
-		n := min(count, r.end-from)
+		n := min(count, int64(r.end-from))
 		polled, err := s.Stored.PollAt(ctx, from, n)
 		switch {
 		case driver.Withheld(err) && n > 1:
@@ -97,9 +97,9 @@ func (s *Sender) searchFirst(ctx context.Context, r *readBack, id message.ID) (f
 
 // searchResponse searches the response to a poll from an offset on. It returns the offset
 // after what the response covers.
-func (s *Sender) searchResponse(ctx context.Context, r *readBack, from int64, polled driver.Polled, id message.ID) (next int64, found bool, err error) {
+func (s *Sender) searchResponse(ctx context.Context, r *readBack, from message.Position, polled driver.Polled, id message.ID) (next message.Position, found bool, err error) {
 	messages := stored.Between(polled.Messages, from, r.end)
-	if len(messages) == 0 || stored.Offset(&messages[0]) > from {
+	if len(messages) == 0 || message.PositionOf(&messages[0]) > from {
 		r.omitted = true
 	}
 	if len(messages) == 0 {
@@ -110,7 +110,7 @@ func (s *Sender) searchResponse(ctx context.Context, r *readBack, from int64, po
 			continue
 		}
 		// A misindexed server returns the message only together with others.
-		offset := stored.Offset(&messages[i])
+		offset := message.PositionOf(&messages[i])
 		if found, err = s.hasMessage(ctx, offset, id); err != nil {
 			return 0, false, err
 		}
@@ -120,7 +120,7 @@ func (s *Sender) searchResponse(ctx context.Context, r *readBack, from int64, po
 		}
 		r.omitted = true
 	}
-	return stored.Offset(&messages[len(messages)-1]) + 1, false, nil
+	return message.PositionOf(&messages[len(messages)-1]) + 1, false, nil
 }
 
 // attributeTorn finds out which unreadable offsets belong to the sent messages, and how
@@ -138,7 +138,7 @@ func (s *Sender) attributeTorn(ctx context.Context, r *readBack, messages []mess
 				if err != nil {
 					return err
 				}
-				t.Next, t.ours = t.Next+int64(n), true
+				t.Next, t.ours = t.Next+message.Position(n), true
 				continue
 			}
 		}
@@ -154,19 +154,19 @@ func (s *Sender) attributeTorn(ctx context.Context, r *readBack, messages []mess
 
 // countStored counts the messages that the log has consecutively from base, where the first
 // one is. A send is stored whole, unless the server was killed during the write.
-func (s *Sender) countStored(ctx context.Context, base, end int64, messages []message.Message) (int, error) {
+func (s *Sender) countStored(ctx context.Context, base, end message.Position, messages []message.Message) (int, error) {
 	last := len(messages) - 1
 	if last == 0 {
 		return 1, nil
 	}
-	if base+int64(last) < end {
-		if whole, err := s.hasMessage(ctx, base+int64(last), messages[last].Header.Id); whole || err != nil {
+	if base+message.Position(last) < end {
+		if whole, err := s.hasMessage(ctx, base+message.Position(last), messages[last].Header.Id); whole || err != nil {
 			return last + 1, err
 		}
 	}
 	n := 0
-	err := s.Scanner.Scan(ctx, base, min(end, base+int64(last)+1), func(m *message.Message) bool {
-		if m.Header.Id != messages[n].Header.Id || stored.Offset(m) != base+int64(n) {
+	err := s.Scanner.Scan(ctx, base, min(end, base+message.Position(last)+1), func(m *message.Message) bool {
+		if m.Header.Id != messages[n].Header.Id || message.PositionOf(m) != base+message.Position(n) {
 			return false
 		}
 		n++
@@ -177,10 +177,10 @@ func (s *Sender) countStored(ctx context.Context, base, end int64, messages []me
 
 // hasMessages reports whether the log has these messages from base on. It compares their
 // content, because another batch may have had the same sequences.
-func (s *Sender) hasMessages(ctx context.Context, base int64, messages []message.Message) (bool, error) {
+func (s *Sender) hasMessages(ctx context.Context, base message.Position, messages []message.Message) (bool, error) {
 	n := 0
-	err := s.Scanner.Scan(ctx, base, base+int64(len(messages)), func(m *message.Message) bool {
-		if !message.SameRecord(m, &messages[stored.Offset(m)-base]) {
+	err := s.Scanner.Scan(ctx, base, base+message.Position(len(messages)), func(m *message.Message) bool {
+		if !message.SameRecord(m, &messages[message.PositionOf(m)-base]) {
 			return false
 		}
 		n++

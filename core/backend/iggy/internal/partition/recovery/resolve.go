@@ -63,7 +63,7 @@ func (s *Sender) sendError(err error) error {
 	kind := part.GoneError(err)
 	switch {
 	case kind != nil:
-		s.Invalidate()
+		s.Partition.Invalidate()
 		s.state.Resync()
 	case code == ierror.TooBigUserHeadersCode, code == ierror.TooBigMessagePayloadCode:
 		kind = backend.ErrTooLarge
@@ -72,15 +72,15 @@ func (s *Sender) sendError(err error) error {
 	}
 	if code == ierror.UnauthorizedCode && !s.denied {
 		s.denied = true
-		s.Log.Error("Iggy denies writes to a topic; give the gateway's user the permissions to send and poll messages there", zap.Error(err))
+		s.Partition.Log.Error("Iggy denies writes to a topic; give the gateway's user the permissions to send and poll messages there", zap.Error(err))
 	}
-	return fmt.Errorf("%w: send to partition %d of %s: %w", kind, s.Index, s.At.Name, err)
+	return fmt.Errorf("%w: send to partition %d of %s: %w", kind, s.Partition.Index, s.Partition.At.Name, err)
 }
 
 // reportVanished handles records that the server has acknowledged and does not have.
-func (s *Sender) reportVanished(end, expected int64) error {
-	s.Log.Error("records that the Iggy server has acknowledged are not in its log", zap.Int64("end", end), zap.Int64("expected", expected))
-	s.Invalidate()
+func (s *Sender) reportVanished(end, expected message.Position) error {
+	s.Partition.Log.Error("records that the Iggy server has acknowledged are not in its log", zap.Int64("end", int64(end)), zap.Int64("expected", int64(expected)))
+	s.Partition.Invalidate()
 	s.Bounds.ForgetStart() // the log may have been purged
 	s.state.Resync()
 	s.verified = 0
@@ -105,13 +105,18 @@ func (s *Sender) findUnanswered(ctx context.Context, r *Request, unanswered *dri
 		}
 		return err
 	})
-	kept := gaps.Range{First: at.Base, Next: at.Base + int64(count)}
-	if err != nil || int64(count) == r.Count {
+	kept := gaps.Range{First: at.Base, Next: at.Base + message.Position(count)}
+	if err != nil || kept.Next == r.endFrom(at.Base) {
 		return at, err
 	}
+	if count > 0 && r.Conditional {
+		// Each of these messages is a whole batch, and may count. Only its producer can tell
+		// whether to send it again.
+		return at, backend.ErrOutcomeUnknown
+	}
 	if count > 0 {
-		s.Log.Warn("the Iggy server was killed during a write and kept only the first messages of a request; all are sent again, and consumers skip the first copies",
-			zap.Int64("first", kept.First), zap.Int64("last", kept.Next-1))
+		s.Partition.Log.Warn("the Iggy server was killed during a write and kept only the first messages of a request; all are sent again, and consumers skip the first copies",
+			zap.Int64("first", int64(kept.First)), zap.Int64("last", int64(kept.Next-1)))
 		err = s.Discard(ctx, kept)
 	}
 	return at, cmp.Or(err, ErrResend)
@@ -158,11 +163,11 @@ func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, ste
 				return err
 			}
 		}
-		if notify.Closed(s.Meta.Lost()) { // only a successor can find the outcome
+		if notify.Closed(s.Partition.Meta.Lost()) { // only a successor can find the outcome
 			break
 		}
 	}
-	if s.Refused() != nil {
+	if s.Partition.Refused() != nil {
 		return errMovedDuringSend
 	}
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
@@ -202,7 +207,7 @@ func (s *Sender) FinishFence(ctx context.Context) {
 	}
 	// After a final error, the next batch tries again and reports it.
 	_ = s.resolve(ctx, nil, func() error {
-		if s.Deleted() {
+		if s.Partition.Deleted() {
 			return backend.ErrUnknownTopic
 		}
 		return s.fence(ctx)
@@ -215,8 +220,8 @@ func (s *Sender) FinishFence(ctx context.Context) {
 // A server that has not loaded a partition, or fails to read it, describes it as empty. The
 // next owner would then put its fence at the start, and hide every record. A stored fence
 // proves how far the log has reached, as a checkpoint does some seconds later.
-func (s *Sender) FenceFirstRecords(ctx context.Context, end int64) error {
-	if !s.Stamps || s.Hidden.FenceList().Latest().Offset >= min(end, provenEnd) {
+func (s *Sender) FenceFirstRecords(ctx context.Context, end message.Position) error {
+	if !s.Stamps || s.Hidden.FenceList().Latest().Offset >= int64(min(end, provenEnd)) {
 		return nil
 	}
 	s.Bounds.ConfirmEnd(end)
@@ -231,22 +236,22 @@ func (s *Sender) Discard(ctx context.Context, ranges ...gaps.Range) error {
 	s.Cache.DropRebuilt()
 	return s.resolve(ctx, nil, func() error {
 		// Store the ranges as they are at the commit, because a truncation may come first.
-		return s.Meta.Amend(ctx, s.Hidden.DiscardedChange)
+		return s.Partition.Meta.Amend(ctx, s.Hidden.DiscardedChange)
 	})
 }
 
 // DiscardPartial discards the part of a batch that arrives again, if the log has these
 // messages of it from base on, and reports whether it did.
-func (s *Sender) DiscardPartial(ctx context.Context, base int64, messages []message.Message) (bool, error) {
+func (s *Sender) DiscardPartial(ctx context.Context, base message.Position, messages []message.Message) (bool, error) {
 	if same, err := s.hasMessages(ctx, base, messages); err != nil || !same {
 		return false, part.NotSent(err)
 	}
-	r := gaps.Range{First: base, Next: base + int64(len(messages))}
-	fields := []zap.Field{zap.Int64("first", r.First), zap.Int64("last", r.Next-1)}
+	r := gaps.Range{First: base, Next: base + message.Position(len(messages))}
+	fields := []zap.Field{zap.Int64("first", int64(r.First)), zap.Int64("last", int64(r.Next-1))}
 	if s.Hidden.Gaps.Discard(s.Bounds.Stored().Start); len(s.Hidden.Gaps.Discarded()) >= MaxDiscarded {
-		s.Log.Warn("a producer resent a batch that was stored in part; it is rejected, because the partition has too many skipped ranges", fields...)
+		s.Partition.Log.Warn("a producer resent a batch that was stored in part; it is rejected, because the partition has too many skipped ranges", fields...)
 		return false, nil
 	}
-	s.Log.Warn("a producer resent a batch that was stored in part and never acknowledged; consumers skip that part", fields...)
+	s.Partition.Log.Warn("a producer resent a batch that was stored in part and never acknowledged; consumers skip that part", fields...)
 	return true, s.Discard(ctx, r)
 }

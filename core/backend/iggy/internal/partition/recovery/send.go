@@ -26,13 +26,18 @@ var (
 	ErrResend = errors.New("send the batches again")
 	// ErrResendEach means that the server may have rejected only one of the batches.
 	ErrResendEach = errors.New("send each batch alone")
+	// ErrDisplaced means that other messages took the positions of a conditional request. It asks for
+	// a new plan too, but that may fail in the same way.
+	ErrDisplaced = fmt.Errorf("%w: native Iggy clients keep writing to a topic in the batch format", backend.ErrUnavailable)
 )
 
 // Request is the messages of one send.
 type Request struct {
-	Runs  []*driver.Run // one for each batch
-	Base  int64         // the expected offset of the first message
-	Count int64         // of the messages
+	Runs []*driver.Run    // one for each batch
+	Base message.Position // the expected position of the first message
+	End  message.Position // the expected position after the last one
+	// Conditional is true if the messages count only at these positions.
+	Conditional bool
 	// Foreign is true if another client has written since our messages were last read back.
 	Foreign bool
 	// Awaited reports whether a producer still waits for the first batch.
@@ -41,9 +46,12 @@ type Request struct {
 
 // Placement is where the messages of a request are in the log.
 type Placement struct {
-	Base int64 // the offset of the first message, or -1 if they are not stored
-	End  int64 // of the log
+	Base message.Position // the position of the first message, or -1 if they are not stored
+	End  message.Position // of the log
 }
+
+// endFrom returns the position after the messages, if the first is at base.
+func (r *Request) endFrom(base message.Position) message.Position { return base + r.End - r.Base }
 
 // messages decodes the request's messages, to compare them with the log.
 func (r *Request) messages() (all []message.Message) {
@@ -54,30 +62,30 @@ func (r *Request) messages() (all []message.Message) {
 }
 
 // Landmarks returns the first and the last message of a request that is stored from an offset on.
-func (r *Request) Landmarks(base int64) (first, last bounds.Landmark) {
+func (r *Request) Landmarks(base message.Position) (first, last bounds.Landmark) {
 	run := r.Runs[len(r.Runs)-1]
-	return bounds.Landmark{Offset: base, ID: uuid.UUID(r.Runs[0].ID(0))},
-		bounds.Landmark{Offset: base + r.Count - 1, ID: uuid.UUID(run.ID(len(run.Entries) - 1))}
+	return bounds.Landmark{Position: base, ID: uuid.UUID(r.Runs[0].ID(0))},
+		bounds.Landmark{Position: r.endFrom(base) - 1, ID: uuid.UUID(run.ID(len(run.Entries) - 1))}
 }
 
 // scanFunc is Scanner.Scan or Scanner.ScanBackward.
-type scanFunc func(ctx context.Context, from, to int64, visit func(*message.Message) bool) error
+type scanFunc func(ctx context.Context, from, to message.Position, visit func(*message.Message) bool) error
 
 // find searches what was appended since the request was planned. It returns the offset of
 // the request's first message, or -1.
-func (r *Request) find(ctx context.Context, scan scanFunc, end int64) (int64, error) {
-	index := make(map[message.ID]int64, r.Count)
-	next := int64(0)
+func (r *Request) find(ctx context.Context, scan scanFunc, end message.Position) (message.Position, error) {
+	index := make(map[message.ID]message.Position, r.End-r.Base)
+	next := message.Position(0)
 	for _, run := range r.Runs {
 		for i := range run.Entries {
 			index[run.ID(i)], next = next, next+1
 		}
 	}
-	base := int64(-1)
+	base := message.Position(-1)
 	err := scan(ctx, min(r.Base, end), end, func(m *message.Message) bool {
 		i, ours := index[m.Header.Id]
 		if ours {
-			base = stored.Offset(m) - i
+			base = message.PositionOf(m) - i
 		}
 		return !ours
 	})
@@ -86,7 +94,7 @@ func (r *Request) find(ctx context.Context, scan scanFunc, end int64) (int64, er
 
 // Deps are the parts of a partition that a Sender uses.
 type Deps struct {
-	*part.Identity
+	Partition  *part.Identity
 	Server     driver.Storage
 	Bounds     *bounds.Tracker
 	Hidden     *bounds.Hidden
@@ -150,7 +158,7 @@ type Method interface {
 	// Misindexed returns why nobody could read what is written, or nil.
 	Misindexed() error
 	// CheckLastMessage makes sure that consumers can read the batches that count as duplicates.
-	CheckLastMessage(ctx context.Context, last int64) error
+	CheckLastMessage(ctx context.Context, last message.Position) error
 }
 
 // NewSender returns a Sender with the Method for its server.
@@ -165,18 +173,34 @@ func NewSender(deps Deps, caps driver.Capabilities, queue Queue, state State) *S
 // trusting is the Method for a server that can read whatever it has acknowledged.
 type trusting struct{ s *Sender }
 
-func (trusting) MustVerify() bool                              { return false }
-func (trusting) Misindexed() error                             { return nil }
-func (trusting) CheckLastMessage(context.Context, int64) error { return nil }
+func (trusting) MustVerify() bool                                         { return false }
+func (trusting) Misindexed() error                                        { return nil }
+func (trusting) CheckLastMessage(context.Context, message.Position) error { return nil }
 
 func (t trusting) Store(ctx context.Context, r *Request) (Placement, error) {
-	return t.s.store(ctx, r, func() (driver.Receipt, error) { return t.s.Server.Send(ctx, t.s.At, t.s.Index, r.Runs...) })
+	return t.s.store(ctx, r, func() (driver.Receipt, error) {
+		return t.s.Server.Send(ctx, t.s.Partition.At, t.s.Partition.Index, r.Runs...)
+	})
+}
+
+// Store is that of the Method. It also returns ErrDisplaced.
+func (s *Sender) Store(ctx context.Context, r *Request) (Placement, error) {
+	at, err := s.Method.Store(ctx, r)
+	if err != nil || !r.Conditional {
+		return at, err
+	}
+	if at.Base != r.Base {
+		s.Bounds.ConfirmEnd(at.End)
+		s.Bounds.Checkpoint.Observe(at.End)
+		return at, ErrDisplaced
+	}
+	return Placement{r.Base, r.End}, nil // nobody has read what follows yet
 }
 
 // Prepare makes sure that no earlier send has left unsaved messages, or can still add messages
 // that count.
 func (s *Sender) Prepare(ctx context.Context) error {
-	if s.Suspension.Guard.Rejects(s.ID) {
+	if s.Suspension.Guard.Rejects(s.Partition.ID) {
 		return diskguard.ErrUnsaved
 	}
 	if !s.started {
@@ -211,11 +235,11 @@ func (s *Sender) store(ctx context.Context, r *Request, transmit func() (driver.
 //
 // An unanswered send stays in flight until resolve has settled it, and the log end offset
 // stays frozen until checkSaved.
-func (s *Sender) send(r *Request, base int64, transmit func() (driver.Receipt, error)) (receipt driver.Receipt, err error) {
+func (s *Sender) send(r *Request, base message.Position, transmit func() (driver.Receipt, error)) (receipt driver.Receipt, err error) {
 	if !s.Gate.BeginSend() {
-		return receipt, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, s.At.Name)
+		return receipt, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, s.Partition.At.Name)
 	}
-	if err := s.NotServed(); err != nil { // the preparation took longer than the deletion or the release waited
+	if err := s.Partition.NotServed(); err != nil { // the preparation took longer than the deletion or the release waited
 		s.Gate.EndSend()
 		return receipt, err
 	}
@@ -229,7 +253,7 @@ func (s *Sender) send(r *Request, base int64, transmit func() (driver.Receipt, e
 	if unanswered := driver.AsUnanswered(err); unanswered != nil {
 		last := r.Runs[len(r.Runs)-1]
 		s.fenceDue = s.Stamps
-		s.failed = unanswered.FailedSend(last.ID(len(last.Entries)-1), uint64(base+r.Count))
+		s.failed = unanswered.FailedSend(last.ID(len(last.Entries)-1), uint64(r.endFrom(base)))
 	} else {
 		s.Bounds.FreezeEnd(false)
 		s.Gate.EndSend()
@@ -239,18 +263,18 @@ func (s *Sender) send(r *Request, base int64, transmit func() (driver.Receipt, e
 
 // locate finds the offsets of an acknowledged send. It polls if the server does not return them.
 func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt, before bounds.PollStart) (at Placement, err error) {
-	base := int64(receipt.BaseOffset)
+	base := message.Position(receipt.BaseOffset)
 	if receipt.HasOffset && base >= r.Base {
-		return Placement{base, base + r.Count}, nil
+		return Placement{base, r.endFrom(base)}, nil
 	}
-	expected := r.Base + r.Count
+	expected := r.End
 	if s.Exclusive && !receipt.HasOffset && !s.sparse {
 		return Placement{r.Base, expected}, nil
 	}
 	err = s.resolve(ctx, nil, func() (err error) {
 		// The log has shrunk. A poll would not show that if this send has filled it again.
 		if receipt.HasOffset && base < before.Floor {
-			if err := s.Stored.ObserveReuse(ctx, before, base, base+r.Count); err != nil {
+			if err := s.Stored.ObserveReuse(ctx, before, base, r.endFrom(base)); err != nil {
 				return err
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -22,7 +23,7 @@ import (
 // suspended: it rejects writes, and readers do not see the unsaved messages. It resumes when
 // the server has dropped them, which takes a restart of the server.
 type Suspension struct {
-	*part.Identity
+	Partition    *part.Identity
 	Bounds       *bounds.Tracker
 	FailedWrites driver.FailedWrites // nil if the server has no such fault
 	Guard        *diskguard.Guard
@@ -37,36 +38,36 @@ func unsavedResult(unanswered *driver.Unanswered) error {
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, diskguard.ErrUnsaved)
 }
 
-func (s *Suspension) findUnsaved(ctx context.Context, known driver.FailedSend) (from int64, unsaved bool, err error) {
+func (s *Suspension) findUnsaved(ctx context.Context, known driver.FailedSend) (from message.Position, unsaved bool, err error) {
 	if s.FailedWrites == nil {
 		return 0, false, nil
 	}
-	first, unsaved, err := s.FailedWrites.Unsaved(ctx, s.At, s.Index, known)
-	return int64(first), unsaved, err
+	first, unsaved, err := s.FailedWrites.Unsaved(ctx, s.Partition.At, s.Partition.Index, known)
+	return message.Position(first), unsaved, err
 }
 
 // recordFailedSend lets the next gateway recognize the send. After an error, tryResume calls
 // it again. If the journal has failed too, the next gateway waits for the server's restart
 // anyway.
 func (s *Suspension) recordFailedSend(ctx context.Context, known driver.FailedSend) {
-	key := s.Key(metastore.KeyFailedSend)
-	if _, ok := s.Meta.Get(key); !ok {
-		_ = s.Meta.CommitInTime(ctx, journal.Change{Key: key, Value: encodeFailedSend(known)})
+	key := s.Partition.Key(metastore.KeyFailedSend)
+	if _, ok := s.Partition.Meta.Get(key); !ok {
+		_ = s.Partition.Meta.CommitInTime(ctx, journal.Change{Key: key, Value: encodeFailedSend(known)})
 	}
 }
 
 // suspend rejects writes to the partition, and hides the offsets starting at from, until
 // the server has dropped the unsaved messages.
-func (s *Suspension) suspend(from int64, known driver.FailedSend) {
-	s.Log.Error("the Iggy server failed to write a partition to its disk; the partition rejects writes until you free disk space and restart the Iggy server",
-		zap.Int64("offset", from))
+func (s *Suspension) suspend(from message.Position, known driver.FailedSend) {
+	s.Partition.Log.Error("the Iggy server failed to write a partition to its disk; the partition rejects writes until you free disk space and restart the Iggy server",
+		zap.Int64("offset", int64(from)))
 	s.Bounds.FreezeEndAt(from)
-	s.Guard.Suspend(s.ID)
-	if s.Deleted() || s.Refused() != nil { // close may have run before Suspend
-		s.Guard.Resume(s.ID)
+	s.Guard.Suspend(s.Partition.ID)
+	if s.Partition.Deleted() || s.Partition.Refused() != nil { // close may have run before Suspend
+		s.Guard.Resume(s.Partition.ID)
 	}
 	s.Tasks.Go(func(ctx context.Context) {
-		tasks.Every(ctx, diskguard.CheckInterval, func() bool { return !s.Deleted() && !s.tryResume(ctx, known) })
+		tasks.Every(ctx, diskguard.CheckInterval, func() bool { return !s.Partition.Deleted() && !s.tryResume(ctx, known) })
 	})
 }
 
@@ -80,20 +81,20 @@ func (s *Suspension) tryResume(ctx context.Context, known driver.FailedSend) boo
 		return false
 	}
 	// The key must go first, because a retry of the batch has the same message ids.
-	if s.Meta.Set(ctx, s.Key(metastore.KeyFailedSend), nil) != nil {
+	if s.Partition.Meta.Set(ctx, s.Partition.Key(metastore.KeyFailedSend), nil) != nil {
 		return false
 	}
 	s.Bounds.FreezeEnd(false)
-	s.Guard.Resume(s.ID)
-	s.Log.Info("the partition accepts writes again")
+	s.Guard.Resume(s.Partition.ID)
+	s.Partition.Log.Info("the partition accepts writes again")
 	return true
 }
 
 // Restore checks the partition if the previous gateway left it suspended.
 func (s *Suspension) Restore(ctx context.Context) error {
-	key := s.Key(metastore.KeyFailedSend)
-	value, ok := s.Meta.Get(key)
-	if !ok || s.Guard.Suspended(s.ID) {
+	key := s.Partition.Key(metastore.KeyFailedSend)
+	value, ok := s.Partition.Meta.Get(key)
+	if !ok || s.Guard.Suspended(s.Partition.ID) {
 		return nil
 	}
 	known := decodeFailedSend(value)
@@ -101,10 +102,10 @@ func (s *Suspension) Restore(ctx context.Context) error {
 	if unsaved {
 		s.suspend(from, known)
 	} else if err == nil {
-		err = s.Meta.Set(ctx, key, nil)
+		err = s.Partition.Meta.Set(ctx, key, nil)
 	}
 	if err != nil {
-		return fmt.Errorf("check partition %d of %s after a failed write: %w", s.Index, s.At.Name, err)
+		return fmt.Errorf("check partition %d of %s after a failed write: %w", s.Partition.Index, s.Partition.At.Name, err)
 	}
 	return nil
 }

@@ -58,14 +58,14 @@ func (t *tornWrites) Store(ctx context.Context, r *Request) (Placement, error) {
 		return t.sendVerified(ctx, r)
 	}
 	return t.s.store(ctx, r, func() (none driver.Receipt, err error) {
-		_, err = t.server.SendOn(ctx, t.s.verified, t.s.At, t.s.Index, r.Runs...)
+		_, err = t.server.SendOn(ctx, t.s.verified, t.s.Partition.At, t.s.Partition.Index, r.Runs...)
 		return none, err
 	})
 }
 
 // CheckLastMessage makes sure that the server finds the last message at its offset. It gives a slow
 // server some time, and the next call continues the count.
-func (t *tornWrites) CheckLastMessage(ctx context.Context, last int64) error {
+func (t *tornWrites) CheckLastMessage(ctx context.Context, last message.Position) error {
 	for polls := range part.Backoff.Attempts(ctx) {
 		found, err := t.findsLastMessage(ctx, last)
 		if found || err != nil {
@@ -84,7 +84,7 @@ func (t *tornWrites) CheckLastMessage(ctx context.Context, last int64) error {
 
 // findsLastMessage reports whether the server returns the last message, reports it as
 // unreadable, or has deleted it.
-func (t *tornWrites) findsLastMessage(ctx context.Context, last int64) (bool, error) {
+func (t *tornWrites) findsLastMessage(ctx context.Context, last message.Position) (bool, error) {
 	polled, err := t.s.Stored.PollAt(ctx, last, 1)
 	if driver.Withheld(err) || err == nil && len(polled.Messages) > 0 {
 		return true, nil
@@ -97,11 +97,11 @@ func (t *tornWrites) findsLastMessage(ctx context.Context, last int64) (bool, er
 }
 
 // markMisindexed rejects all further writes, because nobody could read them.
-func (t *tornWrites) markMisindexed(offset int64) error {
+func (t *tornWrites) markMisindexed(offset message.Position) error {
 	t.misindexed = errMisindexed
-	t.s.Log.Error("the Iggy server cannot find the messages that it stores in a segment, because it was killed or its disk was full when it wrote the first one; "+
+	t.s.Partition.Log.Error("the Iggy server cannot find the messages that it stores in a segment, because it was killed or its disk was full when it wrote the first one; "+
 		"the partition rejects writes; repair the segment as docs/operations.md describes, or copy the readable records and recreate the topic",
-		zap.Int64("offset", offset))
+		zap.Int64("offset", int64(offset)))
 	return errMisindexed
 }
 
@@ -115,7 +115,7 @@ func (t *tornWrites) sendVerified(ctx context.Context, r *Request) (Placement, e
 	for {
 		var connection uint64
 		_, err := s.send(r, v.from, func() (none driver.Receipt, err error) {
-			connection, err = t.server.SendOn(ctx, 0, s.At, s.Index, r.Runs...)
+			connection, err = t.server.SendOn(ctx, 0, s.Partition.At, s.Partition.Index, r.Runs...)
 			return none, err
 		})
 		unanswered := driver.AsUnanswered(err)
@@ -145,8 +145,8 @@ func (t *tornWrites) sendVerified(ctx context.Context, r *Request) (Placement, e
 type verifiedSend struct {
 	*tornWrites
 	messages []message.Message
-	from     int64  // the lowest offset that the batch can get
-	torn     uint64 // the connection on which the batch was last stored unreadably
+	from     message.Position // the lowest offset that the batch can get
+	torn     uint64           // the connection on which the batch was last stored unreadably
 }
 
 // check finds out what the log has of the batch.
@@ -180,13 +180,13 @@ func (v *verifiedSend) undo(ctx context.Context, found readBack, connection uint
 	case acknowledged && len(parts) > 0 && connection == v.torn, acknowledged && len(parts) == 0 && found.omitted:
 		return v.markMisindexed(v.from)
 	case acknowledged && len(parts) == 0:
-		return s.reportVanished(found.end, v.from+int64(count))
+		return s.reportVanished(found.end, v.from+message.Position(count))
 	case len(parts) == 0:
 		return nil // the send was never executed
 	}
 	v.torn, v.from = connection, parts[len(parts)-1].Next
 	s.Resent.Add(1)
-	s.Log.Warn("the Iggy server was killed during a write and cannot read a message that it has acknowledged since; the batch is sent again, and consumers skip the first copy",
-		zap.Int64("first", parts[0].First), zap.Int64("last", v.from-1))
+	s.Partition.Log.Warn("the Iggy server was killed during a write and cannot read a message that it has acknowledged since; the batch is sent again, and consumers skip the first copy",
+		zap.Int64("first", int64(parts[0].First)), zap.Int64("last", int64(v.from-1)))
 	return s.Discard(ctx, parts...)
 }

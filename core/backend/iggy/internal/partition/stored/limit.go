@@ -38,12 +38,12 @@ type limiter struct {
 
 	mu         sync.Mutex // held during a survey; nobody waits for it
 	started    bool
-	surveyed   int64 // the log end offset at the last survey
+	surveyed   message.Position // the log end offset at the last survey
 	surveyedAt time.Time
 }
 
 // limit returns how many of count messages from an offset on to poll.
-func (l *limiter) limit(ctx context.Context, log *Log, at, count int64) int64 {
+func (l *limiter) limit(ctx context.Context, log *Log, at message.Position, count int64) int64 {
 	if ceiling := l.ceiling.Load(); ceiling > 0 {
 		count = min(count, ceiling)
 	}
@@ -53,9 +53,9 @@ func (l *limiter) limit(ctx context.Context, log *Log, at, count int64) int64 {
 	if known {
 		return count
 	}
-	if count > smallCount {
+	if next := at + message.Position(count); count > smallCount {
 		log.Bounds.SeedSizes(ctx)
-		if sizes.MayBeLarge(at+count) && !l.prepare(ctx, log, at+count) {
+		if sizes.MayBeLarge(next) && !l.prepare(ctx, log, next) {
 			return smallCount
 		}
 	}
@@ -67,7 +67,7 @@ func (l *limiter) limit(ctx context.Context, log *Log, at, count int64) int64 {
 
 // prepare surveys the log if a poll up to an offset needs that. It returns false for the first poll,
 // and during another caller's survey.
-func (l *limiter) prepare(ctx context.Context, log *Log, next int64) bool {
+func (l *limiter) prepare(ctx context.Context, log *Log, next message.Position) bool {
 	if !l.mu.TryLock() {
 		return false
 	}
@@ -85,13 +85,13 @@ func (l *limiter) prepare(ctx context.Context, log *Log, next int64) bool {
 }
 
 // survey looks at the last messages of a range. If they are large, it bisects for where such messages begin.
-func (l *limiter) survey(ctx context.Context, log *Log, low, end int64) error {
+func (l *limiter) survey(ctx context.Context, log *Log, low, end message.Position) error {
 	high := max(low, end-2)
 	size, err := sizeAt(ctx, log, high)
 	if err != nil || size < largeFactor*log.Bounds.Sizes.MeanSize() {
 		return err
 	}
-	for high-low > max(1, bounds.SafePollBytes/size) {
+	for int64(high-low) > max(1, bounds.SafePollBytes/size) {
 		middle := low + (high-low)/2
 		switch found, err := sizeAt(ctx, log, middle); {
 		case err != nil:
@@ -102,14 +102,14 @@ func (l *limiter) survey(ctx context.Context, log *Log, low, end int64) error {
 			low = middle
 		}
 	}
-	l.large.Store(&bounds.Span{First: low, Next: end, Bytes: (end - low) * size})
+	l.large.Store(&bounds.Span{First: low, Next: end, Bytes: int64(end-low) * size})
 	return nil
 }
 
 // sizeAt returns the size of the larger of two messages, because one may be a transaction marker.
 // It returns 0 if the server cannot read them.
-func sizeAt(ctx context.Context, log *Log, offset int64) (size int64, err error) {
-	polled, err := log.PollAt(ctx, offset, 2)
+func sizeAt(ctx context.Context, log *Log, at message.Position) (size int64, err error) {
+	polled, err := log.PollAt(ctx, at, 2)
 	if driver.Withheld(err) {
 		return 0, nil
 	}

@@ -8,13 +8,14 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 // Shortfall is what a poll has found out about a log that has lost records.
 type Shortfall struct {
 	// From is the first lost offset. End is where the log ends now, which new messages may have
 	// moved beyond From.
-	From, End int64
+	From, End message.Position
 	// Noticed is for bounds.Lineage.Noticed.
 	Noticed uint64
 	// PartlyRestored is true if the records before From were missing too, and are back.
@@ -23,7 +24,7 @@ type Shortfall struct {
 
 // ObserveReuse handles a send that has got the offsets from base to end, although the log had
 // reached base before. It returns nil if that loss is accepted.
-func (l *Log) ObserveReuse(ctx context.Context, before bounds.PollStart, base, end int64) error {
+func (l *Log) ObserveReuse(ctx context.Context, before bounds.PollStart, base, end message.Position) error {
 	s, err := l.assess(ctx, before.Lineage, end)
 	if s.From = min(s.From, base); err == nil {
 		err = l.Loss.HandleTruncation(ctx, before, s)
@@ -35,7 +36,7 @@ func (l *Log) ObserveReuse(ctx context.Context, before bounds.PollStart, base, e
 }
 
 // observeShort is observe for a log that ends below an offset that it has reached.
-func (l *Log) observeShort(ctx context.Context, before bounds.PollStart, end int64) error {
+func (l *Log) observeShort(ctx context.Context, before bounds.PollStart, end message.Position) error {
 	known := before.Lineage
 	s, err := l.assess(ctx, known, end)
 	switch {
@@ -52,12 +53,12 @@ func (l *Log) observeShort(ctx context.Context, before bounds.PollStart, end int
 }
 
 // assess finds out where the loss of a log begins that now ends at an offset.
-func (l *Log) assess(ctx context.Context, known bounds.Lineage, end int64) (Shortfall, error) {
+func (l *Log) assess(ctx context.Context, known bounds.Lineage, end message.Position) (Shortfall, error) {
 	d := Shortfall{From: end, End: end}
 	if end == 0 || !known.First.Known() || known.Lost && known.From == 0 {
 		return d, nil
 	}
-	first, err := l.peek(ctx, iggcon.FirstPollingStrategy())
+	first, err := l.peekOne(ctx, iggcon.FirstPollingStrategy())
 	if err != nil {
 		return d, err
 	}
@@ -71,23 +72,23 @@ func (l *Log) assess(ctx context.Context, known bounds.Lineage, end int64) (Shor
 // replaced reports whether a log that began with one message is another log, now that it begins
 // with first. Retention explains a later message. A replica that has deleted less explains an earlier
 // one, if the known message still follows.
-func (l *Log) replaced(ctx context.Context, known, first bounds.Landmark, end int64) (bool, error) {
-	if !known.Known() || !first.Known() || first.Offset > known.Offset {
+func (l *Log) replaced(ctx context.Context, known, first bounds.Landmark, end message.Position) (bool, error) {
+	if !known.Known() || !first.Known() || first.Position > known.Position {
 		return false, nil
 	}
-	if first.Offset == known.Offset || end <= known.Offset {
+	if first.Position == known.Position || end <= known.Position {
 		return !known.Is(first), nil
 	}
-	present, err := l.peek(ctx, iggcon.OffsetPollingStrategy(uint64(known.Offset))) // #nosec G115 -- above first.Offset
-	return present.Offset == known.Offset && !known.Is(present), err
+	present, err := l.peekOne(ctx, iggcon.OffsetPollingStrategy(uint64(known.Position))) // #nosec G115 -- above first.Position
+	return present.Position == known.Position && !known.Is(present), err
 }
 
 // restored reports whether a log that has reached an offset again has its former records up to there.
 // A server can show a log as empty while it loads it, and an operator can put files back.
-func (l *Log) restored(ctx context.Context, known bounds.Lineage, end int64) (bool, error) {
-	if witness := known.Witness(); witness.Known() && witness.Offset < end {
-		present, err := l.peek(ctx, iggcon.OffsetPollingStrategy(uint64(witness.Offset))) // #nosec G115 -- a wrong offset only finds nothing
-		if err != nil || present.Offset == witness.Offset && present.Known() {
+func (l *Log) restored(ctx context.Context, known bounds.Lineage, end message.Position) (bool, error) {
+	if witness := known.Witness(); witness.Known() && witness.Position < end {
+		present, err := l.peekOne(ctx, iggcon.OffsetPollingStrategy(uint64(witness.Position))) // #nosec G115 -- a wrong offset only finds nothing
+		if err != nil || present.Position == witness.Position && present.Known() {
 			return witness.Is(present), err
 		}
 	}
@@ -95,17 +96,22 @@ func (l *Log) restored(ctx context.Context, known bounds.Lineage, end int64) (bo
 	if known.Noticed == 0 {
 		return false, nil
 	}
-	last, err := l.peek(ctx, iggcon.OffsetPollingStrategy(uint64(end-1))) // #nosec G115 -- above known.From
+	last, err := l.peekOne(ctx, iggcon.OffsetPollingStrategy(uint64(end-1))) // #nosec G115 -- above known.From
 	return last.Known() && last.Appended < known.Noticed, err
 }
 
-// peek returns the first message of a poll, or none if it is missing or unreadable. The response
-// does not affect the bounds.
-func (l *Log) peek(ctx context.Context, from iggcon.PollingStrategy) (bounds.Landmark, error) {
-	polled, err := l.Server.Poll(ctx, l.At, l.Index, from, 1)
+// Peek is Poll for the handling of a loss. The response does not affect the bounds.
+func (l *Log) Peek(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	polled, err := l.Server.Poll(ctx, l.Partition.At, l.Partition.Index, from, count)
+	return polled, l.PollError(err)
+}
+
+// peekOne returns the first message of a Peek, or none if it is missing or unreadable.
+func (l *Log) peekOne(ctx context.Context, from iggcon.PollingStrategy) (bounds.Landmark, error) {
+	polled, err := l.Peek(ctx, from, 1)
 	defer polled.Release()
 	if err != nil && !driver.Unreadable(err) {
-		return bounds.Landmark{}, l.PollError(err)
+		return bounds.Landmark{}, err
 	}
 	first, _ := landmarks(polled)
 	return first, nil

@@ -34,12 +34,12 @@ type Loss interface {
 	HandleRecreation(ctx context.Context, before bounds.PollStart, recreated *driver.Recreated) error
 }
 
-// Log polls the log in Iggy, including the offsets that readers do not see.
+// Log polls the log in Iggy, including the positions that readers do not see.
 //
 // Invariant: every response updates the bounds before its caller gets it. A response that shows
 // less than the log has reached, or another log, goes to Loss and never counts as the end.
 type Log struct {
-	*part.Identity
+	Partition  *part.Identity
 	Server     driver.Storage
 	Barrier    driver.Barrier // may be nil
 	StaleReads bool
@@ -51,18 +51,18 @@ type Log struct {
 }
 
 // PollAt is poll by offset.
-func (l *Log) PollAt(ctx context.Context, offset, count int64) (driver.Polled, error) {
-	return l.Poll(ctx, iggcon.OffsetPollingStrategy(uint64(offset)), uint32(count))
+func (l *Log) PollAt(ctx context.Context, at message.Position, count int64) (driver.Polled, error) {
+	return l.Poll(ctx, iggcon.OffsetPollingStrategy(uint64(at)), uint32(count))
 }
 
-// Poll reads messages, and records the log end offset that the response shows.
+// Poll reads messages, and records the log end position that the response shows.
 func (l *Log) Poll(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	backend.Waiting(ctx)
 	before := l.Bounds.BeginPoll()
 	polled, err := l.pollSince(ctx, before, from, count)
 	if l.Barrier != nil && errors.Is(err, errBehind) {
 		// Either the node lags or the log has shrunk. After a barrier, only the latter is possible.
-		if err := l.Barrier.Sync(ctx, l.At, l.Index); err != nil {
+		if err := l.Barrier.Sync(ctx, l.Partition.At, l.Partition.Index); err != nil {
 			return driver.Polled{}, l.PollError(err)
 		}
 		before.Synced = true
@@ -72,7 +72,7 @@ func (l *Log) Poll(ctx context.Context, from iggcon.PollingStrategy, count uint3
 }
 
 func (l *Log) pollSince(ctx context.Context, before bounds.PollStart, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	polled, err := l.Server.Poll(ctx, l.At, l.Index, from, count)
+	polled, err := l.Server.Poll(ctx, l.Partition.At, l.Partition.Index, from, count)
 	if recreated, ok := errors.AsType[*driver.Recreated](err); ok {
 		if err := l.Loss.HandleRecreation(ctx, before, recreated); err != nil {
 			return polled, err
@@ -89,7 +89,7 @@ func (l *Log) pollSince(ctx context.Context, before bounds.PollStart, from iggco
 	return polled, err
 }
 
-// PollEnd asks only for the log end offset.
+// PollEnd asks only for the log end position.
 func (l *Log) PollEnd(ctx context.Context) error {
 	_, err := l.Poll(ctx, iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
 	return err
@@ -98,20 +98,20 @@ func (l *Log) PollEnd(ctx context.Context) error {
 // PollError translates the server's errors to a backend's, except for unreadable messages.
 func (l *Log) PollError(err error) error {
 	if gone := part.GoneError(err); gone != nil {
-		l.Invalidate()
+		l.Partition.Invalidate()
 		return fmt.Errorf("%w: %w", gone, err)
 	}
 	if driver.Code(err) == 0 || driver.Unreadable(err) || errors.Is(err, backend.ErrUnavailable) {
 		return err
 	}
 	if !l.denied.Swap(true) {
-		l.Log.Error("Iggy rejects polls of a partition; give the gateway's user the permission to poll messages there, or see the Iggy server's log",
+		l.Partition.Log.Error("Iggy rejects polls of a partition; give the gateway's user the permission to poll messages there, or see the Iggy server's log",
 			zap.Error(err))
 	}
-	return fmt.Errorf("%w: poll partition %d of %s: %w", backend.ErrStorage, l.Index, l.At.Name, err)
+	return fmt.Errorf("%w: poll partition %d of %s: %w", backend.ErrStorage, l.Partition.Index, l.Partition.At.Name, err)
 }
 
-// observe records the log end offset that a response shows. fromStart is true if the
+// observe records the log end position that a response shows. fromStart is true if the
 // response would contain the message at offset 0. Only such a response tells an empty log
 // from a log with one message.
 func (l *Log) observe(ctx context.Context, polled driver.Polled, before bounds.PollStart, fromStart bool) error {
@@ -120,7 +120,7 @@ func (l *Log) observe(ctx context.Context, polled driver.Polled, before bounds.P
 		return l.observeFullLength(ctx, polled, before, end, certain, fromStart)
 	}
 	if l.StaleReads && !before.Synced {
-		return fmt.Errorf("%w with partition %d of %s", errBehind, l.Index, l.At.Name)
+		return fmt.Errorf("%w with partition %d of %s", errBehind, l.Partition.Index, l.Partition.At.Name)
 	}
 	if empty := polled.Current == 0 && len(polled.Messages) == 0; empty && fromStart {
 		end = 0
@@ -134,7 +134,7 @@ func (l *Log) observe(ctx context.Context, polled driver.Polled, before bounds.P
 }
 
 // observeFullLength is observe for a log that is as long as it has ever been.
-func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, before bounds.PollStart, end int64, certain, fromStart bool) error {
+func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, before bounds.PollStart, end message.Position, certain, fromStart bool) error {
 	first, last := landmarks(polled)
 	if known := before.Lineage; known.Lost {
 		if back, err := l.restored(ctx, known, before.Floor); err != nil {
@@ -166,18 +166,18 @@ func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, befor
 	return nil
 }
 
-// endOf returns the log end offset in the response to a poll that began at the given floor,
+// endOf returns the log end position in the response to a poll that began at the given floor,
 // and whether it is certain.
-func endOf(polled driver.Polled, floor int64) (end int64, certain bool) {
+func endOf(polled driver.Polled, floor message.Position) (end message.Position, certain bool) {
 	if polled.Current == 0 && len(polled.Messages) == 0 {
 		// The log has had no message, or one. A floor above 0 settles that.
 		return min(floor, 1), floor > 0
 	}
-	return int64(polled.Current) + 1, true
+	return message.Position(polled.Current) + 1, true
 }
 
-// RefreshEnd asks the server where the log ends, and returns that offset.
-func (l *Log) RefreshEnd(ctx context.Context) (int64, error) {
+// RefreshEnd asks the server where the log ends, and returns that position.
+func (l *Log) RefreshEnd(ctx context.Context) (message.Position, error) {
 	if l.Bounds.MinEnd() == 0 {
 		// A current offset of 0 means no message or one. This response tells which.
 		if _, err := l.PollAt(ctx, 0, 1); !driver.Unreadable(err) {
@@ -191,18 +191,18 @@ func (l *Log) RefreshEnd(ctx context.Context) (int64, error) {
 
 // Probe asks the server for both bounds of the log in Iggy, including records that
 // DeleteRecords hides. For a log that has lost records it returns backend.ErrStorage.
-func (l *Log) Probe(ctx context.Context) (backend.Bounds, error) {
+func (l *Log) Probe(ctx context.Context) (bounds.Extent, error) {
 	floor, began := l.Bounds.MinEnd(), time.Now()
 	polled, err := l.Poll(ctx, iggcon.FirstPollingStrategy(), 1)
 	if driver.Unreadable(err) {
 		start, err := l.findUnreadableStart(ctx)
 		if err != nil {
-			return backend.Bounds{}, err
+			return bounds.Extent{}, err
 		}
 		return l.Bounds.ObserveStart(start, 0, began), nil
 	}
 	if err != nil {
-		return backend.Bounds{}, err
+		return bounds.Extent{}, err
 	}
 	if len(polled.Messages) == 0 {
 		// It starts where it ended then. By now it may be longer.
@@ -211,12 +211,12 @@ func (l *Log) Probe(ctx context.Context) (backend.Bounds, error) {
 	}
 	first := &polled.Messages[0]
 	l.Bounds.Sizes.SampleFirst(first)
-	return l.Bounds.ObserveStart(Offset(first), message.Size(first), began), nil
+	return l.Bounds.ObserveStart(message.PositionOf(first), message.Size(first), began), nil
 }
 
 // StoredStart returns the last known start of the log in Iggy, and asks the server only if
 // there is none. It returns -1, which Kafka reads as unknown, if that fails.
-func (l *Log) StoredStart(ctx context.Context) int64 {
+func (l *Log) StoredStart(ctx context.Context) message.Position {
 	if s := l.Bounds.Snapshot(); !s.StartAt.IsZero() {
 		return s.Start
 	}
@@ -230,7 +230,7 @@ func (l *Log) StoredStart(ctx context.Context) int64 {
 // findUnreadableStart finds the start of a log whose first message the server cannot read.
 // A poll below the start means the first message, so it fails too. So does a poll of any
 // other unreadable message, but not of its neighbours.
-func (l *Log) findUnreadableStart(ctx context.Context) (int64, error) {
+func (l *Log) findUnreadableStart(ctx context.Context) (message.Position, error) {
 	// An error does not say where the log ends.
 	if err := l.PollEnd(ctx); err != nil {
 		return 0, err
@@ -263,19 +263,19 @@ func (l *Log) findUnreadableStart(ctx context.Context) (int64, error) {
 	return low, nil
 }
 
-// Readable reports whether the server has a message at the offset and can read it.
-func (l *Log) Readable(ctx context.Context, offset int64) (bool, error) {
-	polled, err := l.PollAt(ctx, offset, 1)
+// Readable reports whether the server has a message at the position and can read it.
+func (l *Log) Readable(ctx context.Context, at message.Position) (bool, error) {
+	polled, err := l.PollAt(ctx, at, 1)
 	if driver.Unreadable(err) {
 		return false, nil
 	}
-	return err == nil && len(polled.Messages) > 0 && Offset(&polled.Messages[0]) == offset, err
+	return err == nil && len(polled.Messages) > 0 && message.PositionOf(&polled.Messages[0]) == at, err
 }
 
-// SampleReadable tries high and then ever more distant offsets above low. It returns the
+// SampleReadable tries high and then ever more distant positions above low. It returns the
 // first that is readable, or -1.
-func (l *Log) SampleReadable(ctx context.Context, low, high int64) (int64, error) {
-	for at, step := high, int64(1); at > low; at, step = high-step, 2*step {
+func (l *Log) SampleReadable(ctx context.Context, low, high message.Position) (message.Position, error) {
+	for at, step := high, message.Position(1); at > low; at, step = high-step, 2*step {
 		if ok, err := l.Readable(ctx, at); err != nil || ok {
 			return at, err
 		}

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
@@ -21,8 +24,8 @@ const pollsPerFetch = 64
 // TornTail is the error of offsets that a torn or failed write may have left unreadable for
 // good, and that no readable message follows. Consumers wait before them.
 type TornTail struct {
-	Err     error
-	Offsets gaps.Range
+	Err   error
+	Range gaps.Range
 }
 
 func (t TornTail) Unwrap() error { return t.Err }
@@ -33,7 +36,7 @@ func (t TornTail) Error() string { return t.Err.Error() }
 type Damage interface {
 	Skip(r gaps.Range, cause error)
 	IsolateUnreadable(ctx context.Context, r gaps.Range, budget *int) (salvaged message.Message, ok bool, err error)
-	ExplainOmission(ctx context.Context, at, until int64, later []message.Message) (messages []message.Message, skipped bool, err error)
+	ExplainOmission(ctx context.Context, at, until message.Position, later []message.Message) (messages []message.Message, skipped bool, err error)
 }
 
 // Scanner reads ranges of a log from Iggy.
@@ -41,7 +44,7 @@ type Damage interface {
 // Invariant: it returns each message of the log once and in order, and never one that is in a
 // gap or is a late write. It passes an offset only if that is proven to be one of those.
 type Scanner struct {
-	*part.Identity
+	Partition     *part.Identity
 	Hidden        *bounds.Hidden
 	Sizes         *bounds.Sizes
 	Stored        *Log
@@ -55,16 +58,16 @@ type Scanner struct {
 // gaps, late writes and unreadable messages. next is the offset after what it has covered, so without
 // messages everything before next is a gap. It returns backend.ErrOffsetOutOfRange if the
 // log turns out to start after at.
-func (s *Scanner) Fetch(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error) {
+func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count int) (response driver.Polled, next message.Position, err error) {
 	for budget := pollsPerFetch; budget > 0; {
 		readable, gap := s.Hidden.Gaps.After(at)
 		at = min(readable, until)
-		n := min(int64(count), until-at, gap-at)
+		n := min(int64(count), int64(min(until, gap)-at))
 		if n <= 0 {
 			break
 		}
-		if salvaged, ok := s.Hidden.Gaps.FirstSalvaged(gaps.Range{First: at, Next: at + n}); ok {
-			if n = Offset(&salvaged) - at; n == 0 {
+		if salvaged, ok := s.Hidden.Gaps.FirstSalvaged(gaps.Range{First: at, Next: at + message.Position(n)}); ok {
+			if n = int64(message.PositionOf(&salvaged) - at); n == 0 {
 				return driver.Polled{Messages: s.Hidden.FenceList().Drop([]message.Message{salvaged})}, at + 1, nil
 			}
 		}
@@ -78,23 +81,23 @@ func (s *Scanner) Fetch(ctx context.Context, at, until int64, count int) (respon
 			count = int(max(1, n/4))
 			continue
 		case driver.Unreadable(err):
-			salvaged, ok, err := s.Damage.IsolateUnreadable(ctx, gaps.Range{First: at, Next: at + n}, &budget)
+			salvaged, ok, err := s.Damage.IsolateUnreadable(ctx, gaps.Range{First: at, Next: at + message.Position(n)}, &budget)
 			var tail TornTail
 			switch {
-			case errors.As(err, &tail) && tail.Offsets.First > at:
-				count = int(tail.Offsets.First - at)
+			case errors.As(err, &tail) && tail.Range.First > at:
+				count = int(tail.Range.First - at)
 			case err != nil:
 				return driver.Polled{}, at, err
-			case ok && Offset(&salvaged) == at:
+			case ok && message.PositionOf(&salvaged) == at:
 				return driver.Polled{Messages: s.Hidden.FenceList().Drop([]message.Message{salvaged})}, at + 1, nil
 			case ok:
-				count = min(count, int(Offset(&salvaged)-at))
+				count = min(count, int(message.PositionOf(&salvaged)-at))
 			}
 			continue
 		case err != nil:
 			return driver.Polled{}, at, err
 		}
-		if later := Between(polled.Messages, at, bounds.PastEnd); len(later) == 0 || Offset(&later[0]) > at {
+		if later := Between(polled.Messages, at, bounds.PastEnd); len(later) == 0 || message.PositionOf(&later[0]) > at {
 			messages, skipped, err := s.Damage.ExplainOmission(ctx, at, until, later)
 			if skipped {
 				continue
@@ -107,7 +110,7 @@ func (s *Scanner) Fetch(ctx context.Context, at, until int64, count int) (respon
 		// A poll counts messages, so after a gap it can reach discarded offsets.
 		polled.Messages = Between(polled.Messages, at, min(until, gap))
 		s.Sizes.Sample(polled.Messages)
-		next = Offset(&polled.Messages[len(polled.Messages)-1]) + 1
+		next = message.PositionOf(&polled.Messages[len(polled.Messages)-1]) + 1
 		polled.Messages = s.Hidden.FenceList().Drop(polled.Messages)
 		return polled, next, nil
 	}
@@ -117,20 +120,20 @@ func (s *Scanner) Fetch(ctx context.Context, at, until int64, count int) (respon
 // Scan visits the messages from one offset up to, but excluding, another, until visit
 // returns false. It reads from Iggy, so it includes what DeleteRecords or compaction hides. It
 // passes over gaps, and over what retention deletes meanwhile. visit may keep the messages.
-func (s *Scanner) Scan(ctx context.Context, from, to int64, visit func(*message.Message) (more bool)) error {
+func (s *Scanner) Scan(ctx context.Context, from, to message.Position, visit func(*message.Message) (more bool)) error {
 	for from < to {
 		err := s.ScanToTornTail(ctx, from, to, visit)
 		tail, torn := errors.AsType[TornTail](err)
 		if !torn {
 			return err
 		}
-		from = tail.Offsets.Next
+		from = tail.Range.Next
 	}
 	return nil
 }
 
 // ScanToTornTail is Scan, but returns a TornTail instead of passing over it.
-func (s *Scanner) ScanToTornTail(ctx context.Context, from, to int64, visit func(*message.Message) (more bool)) error {
+func (s *Scanner) ScanToTornTail(ctx context.Context, from, to message.Position, visit func(*message.Message) (more bool)) error {
 	for from < to {
 		response, next, err := s.fetchSome(ctx, from, to, int(s.Sizes.ChunkSize()))
 		switch {
@@ -152,28 +155,28 @@ func (s *Scanner) ScanToTornTail(ctx context.Context, from, to int64, visit func
 // FetchOrFail is fetch for the gateway's own reads. Without an error, next is after at. It
 // passes over a TornTail, because the writer has to read the log before it can append the
 // message that ends the wait of consumers.
-func (s *Scanner) FetchOrFail(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error) {
+func (s *Scanner) FetchOrFail(ctx context.Context, at, until message.Position, count int) (response driver.Polled, next message.Position, err error) {
 	response, next, err = s.fetchSome(ctx, at, until, count)
 	if tail, torn := errors.AsType[TornTail](err); torn {
-		return driver.Polled{}, tail.Offsets.Next, nil
+		return driver.Polled{}, tail.Range.Next, nil
 	}
 	return response, next, err
 }
 
 // fetchSome is fetch, but returns an error if it makes no progress.
-func (s *Scanner) fetchSome(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error) {
+func (s *Scanner) fetchSome(ctx context.Context, at, until message.Position, count int) (response driver.Polled, next message.Position, err error) {
 	if response, next, err = s.Fetch(ctx, at, until, count); err == nil && next == at {
-		err = fmt.Errorf("%w: offset %d of partition %d of %s cannot be read yet", backend.ErrUnavailable, at, s.Index, s.At.Name)
+		err = fmt.Errorf("%w: offset %d of partition %d of %s cannot be read yet", backend.ErrUnavailable, at, s.Partition.Index, s.Partition.At.Name)
 	}
 	return response, next, err
 }
 
 // chunksBackward splits a range into chunks for Scan, and yields the last one first. It
 // leaves out the gaps that scans find on the way.
-func (s *Scanner) chunksBackward(from, to int64) iter.Seq2[int64, int64] {
-	return func(yield func(first, next int64) bool) {
+func (s *Scanner) chunksBackward(from, to message.Position) iter.Seq2[message.Position, message.Position] {
+	return func(yield func(first, next message.Position) bool) {
 		for to = s.Hidden.Gaps.Before(to); from < to; to = s.Hidden.Gaps.Before(to) {
-			first := max(from, to-s.Sizes.ChunkSize())
+			first := max(from, to-message.Position(s.Sizes.ChunkSize()))
 			if !yield(first, to) {
 				return
 			}
@@ -183,7 +186,7 @@ func (s *Scanner) chunksBackward(from, to int64) iter.Seq2[int64, int64] {
 }
 
 // ScanBackward is Scan from the last chunk to the first. Offsets ascend within a chunk.
-func (s *Scanner) ScanBackward(ctx context.Context, from, to int64, visit func(*message.Message) (more bool)) error {
+func (s *Scanner) ScanBackward(ctx context.Context, from, to message.Position, visit func(*message.Message) (more bool)) error {
 	more := true
 	for first, next := range s.chunksBackward(from, to) {
 		err := s.Scan(ctx, first, next, func(m *message.Message) bool {
@@ -197,29 +200,71 @@ func (s *Scanner) ScanBackward(ctx context.Context, from, to int64, visit func(*
 	return nil
 }
 
-// FirstMessage returns the first readable message from offset to end, or nil.
-func (s *Scanner) FirstMessage(ctx context.Context, offset, end int64) (*message.Message, error) {
-	for offset < end {
-		response, next, err := s.FetchOrFail(ctx, offset, end, 1)
+// FirstMessage returns the first readable message from at to end, or nil.
+func (s *Scanner) FirstMessage(ctx context.Context, at, end message.Position) (*message.Message, error) {
+	for at < end {
+		response, next, err := s.FetchOrFail(ctx, at, end, 1)
 		if err != nil {
 			return nil, err
 		}
 		if len(response.Messages) > 0 {
 			return &response.Messages[0], nil
 		}
-		offset = next
+		at = next
 	}
 	return nil, nil
 }
 
-func Offset(m *message.Message) int64 { return int64(m.Header.Offset) }
+// AppendedSince returns the first position within the bounds that the server appended at a
+// time, in ms by its own clock, or later. The server's own lookup is only the starting point,
+// because its result can lie within a batch of that time, or before it.
+func (s *Scanner) AppendedSince(ctx context.Context, b bounds.Extent, ms int64) (message.Position, error) {
+	if ms <= 0 || b.Start >= b.End {
+		return b.Start, nil
+	}
+	if ms > math.MaxInt64/1000 {
+		return b.End, nil
+	}
+	micros := uint64(ms) * 1000
+	guess := b.End - 1
+	polled, err := s.Stored.Poll(ctx, iggcon.TimestampPollingStrategy(micros), 1)
+	switch {
+	case err != nil && !driver.Unreadable(err):
+		return 0, err
+	case err == nil && len(polled.Messages) > 0:
+		guess = min(max(message.PositionOf(&polled.Messages[0]), b.Start), b.End-1)
+	}
+	// low is before the time, and high is not.
+	low, high := b.Start-1, b.End
+	for next, step := guess, message.Position(1); low+1 < high; step = min(2*step, bounds.PastEnd/2) {
+		m, err := s.FirstMessage(ctx, next, high)
+		switch {
+		case err != nil:
+			return 0, err
+		case m == nil || m.Header.Timestamp >= micros:
+			high = next
+		default:
+			low = message.PositionOf(m)
+		}
+		// Move away from the guess in steps that double, then bisect.
+		switch {
+		case low < b.Start && high <= guess:
+			next = max(b.Start, high-step)
+		case high == b.End && low >= guess:
+			next = min(b.End-1, low+step)
+		default:
+			next = low + (high-low)/2
+		}
+	}
+	return high, nil
+}
 
 // Between returns the messages with offsets from first up to, but excluding, next.
-func Between(messages []message.Message, first, next int64) []message.Message {
-	for len(messages) > 0 && Offset(&messages[0]) < first {
+func Between(messages []message.Message, first, next message.Position) []message.Message {
+	for len(messages) > 0 && message.PositionOf(&messages[0]) < first {
 		messages = messages[1:]
 	}
-	for len(messages) > 0 && Offset(&messages[len(messages)-1]) >= next {
+	for len(messages) > 0 && message.PositionOf(&messages[len(messages)-1]) >= next {
 		messages = messages[:len(messages)-1]
 	}
 	return messages

@@ -47,9 +47,9 @@ type progress struct {
 }
 
 // Load restores the index from its checkpoint.
-func Load(b *bounds.Tracker, settings *Settings) *Index {
-	t := &Index{Identity: b.Identity, Settings: settings, bounds: b, following: part.NewMutex()}
-	c, aborted, exists, err := t.Meta.Transactions(t.ID)
+func Load(who *part.Identity, b *bounds.Tracker, settings *Settings) *Index {
+	t := &Index{who: who, Settings: settings, bounds: b, following: part.NewMutex()}
+	c, aborted, exists, err := t.who.Meta.Transactions(t.who.ID)
 	if !exists {
 		return t
 	}
@@ -58,14 +58,14 @@ func Load(b *bounds.Tracker, settings *Settings) *Index {
 	}
 	t.usedAt, t.saved.exists = t.Now(), true
 	// The index has forgotten the aborted records that a corrupt compaction state used to hide.
-	if _, compacted := t.Meta.Get(t.Key(metastore.KeyCompacted)); err != nil || compacted && t.bounds.Hidden.Compacted.Load() == nil {
-		t.Log.Error("ignoring the stored transactions of a partition; its whole log is read to find them", zap.Error(err))
+	if _, compacted := t.who.Meta.Get(t.who.Key(metastore.KeyCompacted)); err != nil || compacted && t.bounds.Hidden.Compacted.Load() == nil {
+		t.who.Log.Error("ignoring the stored transactions of a partition; its whole log is read to find them", zap.Error(err))
 		t.startOver()
 		return t
 	}
 	t.active, t.covered = c.Active, c.Covered
 	t.saved = progress{exists: true, active: c.Active, covered: c.Covered, unknown: true}
-	b.Checkpoint.Observe(c.Covered) // a log that ends before it has lost records
+	b.RequireOffset(c.Covered) // a log that ends before it has lost records
 	return t
 }
 
@@ -84,7 +84,7 @@ func (t *Index) Invalidation() []journal.Change {
 	if !t.saved.exists {
 		return nil
 	}
-	return []journal.Change{metastore.SetTransactions(t.ID, metastore.TransactionCheckpoint{Active: true})}
+	return []journal.Change{metastore.SetTransactions(t.who.ID, metastore.TransactionCheckpoint{Active: true})}
 }
 
 // activate stores that the log may have transactional messages from an offset on.
@@ -93,7 +93,7 @@ func (t *Index) activate(ctx context.Context, from int64) error {
 	defer t.bounds.Truncating.Unlock()
 	t.mu.Lock()
 	if !t.active {
-		t.active, t.covered = true, min(from, t.bounds.Stored().End)
+		t.active, t.covered = true, min(from, t.bounds.Visible().End)
 	}
 	t.saved.exists, t.saved.stale = true, true
 	t.mu.Unlock()
@@ -108,7 +108,7 @@ func (t *Index) Save(ctx context.Context) {
 }
 
 func (t *Index) saveLocked(ctx context.Context) error {
-	if t.Deleted() {
+	if t.who.Deleted() {
 		return backend.ErrUnknownTopic
 	}
 	t.mu.Lock()
@@ -128,17 +128,17 @@ func (t *Index) saveLocked(ctx context.Context) error {
 	t.mu.Unlock()
 
 	if before.unknown {
-		added, removed = t.Meta.DiffAborted(t.ID, aborted)
+		added, removed = t.who.Meta.DiffAborted(t.who.ID, aborted)
 	}
 	// The changes may take several commits. A checkpoint follows the aborted transactions that
 	// it covers, and a checkpoint that is invalid is replaced before they change.
-	changes := append(metastore.ChangeAborted(t.ID, added, removed), metastore.SetTransactions(t.ID, c))
+	changes := append(metastore.ChangeAborted(t.who.ID, added, removed), metastore.SetTransactions(t.who.ID, c))
 	if before.invalid {
 		changes = slices.Concat(t.Invalidation(), changes)
 	}
-	ctx, cancel := t.Meta.WithTimeout(ctx)
+	ctx, cancel := t.who.Meta.WithTimeout(ctx)
 	defer cancel()
-	err := t.Meta.CommitAll(ctx, slices.Concat(t.Meta.RequireTransactions(), changes))
+	err := t.who.Meta.CommitAll(ctx, slices.Concat(t.who.Meta.RequireTransactions(), changes))
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -172,7 +172,7 @@ func (t *Index) DeactivateIfQuiet() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.bounds.Snapshot()
-	settled := !t.sending && !s.Frozen && t.covered >= s.End && len(t.index.Open(t.ID)) == 0
+	settled := !t.sending && !s.Frozen && s.Tail.Position >= s.End && t.covered >= s.Tail.Offset && len(t.index.Open(t.who.ID)) == 0
 	if t.active && settled && t.Now().Sub(t.usedAt) > QuietTime {
 		t.active, t.saved.active, t.saved.stale = false, false, true
 	}

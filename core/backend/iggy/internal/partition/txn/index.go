@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
@@ -45,7 +46,7 @@ type Settings struct {
 //
 // Invariant: the index has applied exactly the log before covered.
 type Index struct {
-	*part.Identity
+	who *part.Identity
 	*Settings
 	bounds    *bounds.Tracker
 	following part.Mutex // held while the log is read into the index
@@ -71,7 +72,7 @@ func (t *Index) Stable() backend.Stable {
 }
 
 // StableAt is stable, and also returns the state of the bounds that it used.
-func (t *Index) StableAt() (backend.Stable, bounds.Position) {
+func (t *Index) StableAt() (backend.Stable, bounds.State) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.bounds.Snapshot()
@@ -84,13 +85,13 @@ func (t *Index) StableAt() (backend.Stable, bounds.Position) {
 
 // ObserveLoss is that of the bounds. An accepted truncation resets the index in the same step,
 // so nobody combines the new bounds with the old index.
-func (t *Index) ObserveLoss(end int64, err error) (changed bool) {
+func (t *Index) ObserveLoss(at message.Mark, err error) (changed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err == nil {
 		t.startOver()
 	}
-	return t.bounds.ObserveLoss(end, err)
+	return t.bounds.ObserveLoss(at, err)
 }
 
 // unapplied returns the offsets that CatchUp has to read.
@@ -104,7 +105,7 @@ func (t *Index) unapplied() (from, to int64, truncations int) {
 }
 
 // CatchUp reads and applies what the index lacks. It keeps its progress after an error.
-func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner) error {
+func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Format) error {
 	if from, to, _ := t.unapplied(); from >= to {
 		return nil
 	}
@@ -129,15 +130,20 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner) error {
 		return valid
 	}
 	defer t.bounds.Watchers.Wake()
-	err := log.ScanToTornTail(ctx, max(from, t.bounds.Stored().Start), to, func(m *message.Message) bool {
-		if b, ok := message.Transactional(m); ok {
-			return cover(b.BaseOffset+1, &b, t.Clock.LocalMs(m.Header.Timestamp))
+	span, err := format.Span(ctx, f, from, to)
+	if err != nil {
+		return err
+	}
+	err = log.ScanToTornTail(ctx, max(span.Start, t.bounds.Stored().Start), span.End, func(m *message.Message) bool {
+		_, next, counts := f.Offsets(m)
+		if b, ok := f.Transactional(m); ok {
+			return cover(next, &b, t.Clock.LocalMs(m.Header.Timestamp))
 		}
-		return cover(stored.Offset(m)+1, nil, 0)
+		return !counts || cover(next, nil, 0)
 	})
 	// A torn tail may become readable and hold a transaction, so the index stays before it.
 	if tail, torn := errors.AsType[stored.TornTail](err); torn {
-		to, err = tail.Offsets.First, nil
+		to, err = f.OffsetAt(ctx, tail.Range.First)
 	}
 	if err == nil && !cover(to, nil, 0) {
 		err = fmt.Errorf("%w: %w", backend.ErrUnavailable, stored.ErrTruncatedMeanwhile)
@@ -227,12 +233,12 @@ func (t *Index) Guard(w backend.TransactionalWrite) (backend.Guard, error) {
 func (t *Index) Producers() []backend.TransactionalProducer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.index.Describe(t.ID, t.Now().UnixMilli(), t.Expiration.Milliseconds())
+	return t.index.Describe(t.who.ID, t.Now().UnixMilli(), t.Expiration.Milliseconds())
 }
 
 // Open returns the open transactions. Unless active is true, the rest of the log adds none.
 func (t *Index) Open() (open []backend.TransactionalProducer, active bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.index.Open(t.ID), t.active
+	return t.index.Open(t.who.ID), t.active
 }

@@ -15,12 +15,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
-
-// MaxBatchBytes limits the messages of one batch, which have to fit in one request. It covers
-// the largest message that Iggy stores. A compressed batch that expands beyond it is rejected.
-const MaxBatchBytes = 65 << 20
 
 // appendCall is one call of Append that waits for its batches.
 type appendCall struct {
@@ -48,12 +45,27 @@ type pending struct {
 	guard     backend.Guard
 	follows   bool            // see backend.Append
 	marker    *backend.Marker // set if the batch is a transaction marker
+	imported  *importing      // set if it has its offsets already
+	displaced int             // how many of its sends were
 }
 
 // Append queues batches at their writers, and waits for their results. markers is nil, or has
 // the transaction marker that each batch stands for.
 func Append(ctx context.Context, writerOf func(context.Context, backend.Partition) (*Writer, error), batches []backend.Append, markers []backend.Marker) []backend.Appended {
-	n := len(batches)
+	return appendAll(ctx, len(batches), func(b *pending) error {
+		if markers != nil {
+			b.marker = &markers[b.index]
+		}
+		w, err := writerOf(ctx, batches[b.index].Partition)
+		if err != nil {
+			return err
+		}
+		return w.enqueue(ctx, b, &batches[b.index])
+	})
+}
+
+// appendAll calls enqueue for each of n batches, and waits for their results.
+func appendAll(ctx context.Context, n int, enqueue func(*pending) error) []backend.Appended {
 	if n == 0 {
 		return nil
 	}
@@ -61,14 +73,10 @@ func Append(ctx context.Context, writerOf func(context.Context, backend.Partitio
 	all := make([]pending, n)
 	for i := range all {
 		b := &all[i]
-		if b.call, b.index = c, i; markers != nil {
-			b.marker = &markers[i]
-		}
+		b.call, b.index = c, i
 		if err := ctx.Err(); err != nil {
 			b.fail(err)
-		} else if w, err := writerOf(ctx, batches[i].Partition); err != nil {
-			b.fail(err)
-		} else if err := w.enqueue(ctx, b, &batches[i]); err != nil {
+		} else if err := enqueue(b); err != nil {
 			b.fail(err)
 		}
 	}
@@ -83,7 +91,7 @@ func Append(ctx context.Context, writerOf func(context.Context, backend.Partitio
 
 // enqueue converts a batch to messages and queues it, once there is capacity.
 func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) error {
-	t := w.Topic()
+	t := w.Partition.Topic()
 	if t == nil {
 		return backend.ErrUnknownTopic
 	}
@@ -92,16 +100,23 @@ func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) err
 		return err
 	}
 	b.queue, b.batch, b.guard, b.follows = q, a.Batch, a.Guard, a.Follows
-	kept := a.Batch.Bytes
+	cfg := &t.Info.Config
+	if cfg.Recompress && b.imported == nil {
+		if err := w.recompress(ctx, b, cfg); err != nil {
+			return err
+		}
+	}
+	all := b.batch.Bytes
+	kept := all
 	if w.Bounds.Watchers.Len() == 0 && !w.Cache.Wants(len(kept)) {
 		kept = kept[:record.HeaderSize]
 	}
 	b.batch.Bytes, b.buffer = w.buffers.Clone(kept)
-	if t.Info.Config.LogAppendTime {
+	if cfg.LogAppendTime && b.imported == nil {
 		b.batch.SetLogAppendTime(w.Now().UnixMilli())
 	}
-	whole, limit := b.batch, t.Info.Config.MaxDecompressedBytes
-	whole.Bytes = a.Batch.Bytes
+	whole, limit := b.batch, cfg.MaxDecompressedBytes
+	whole.Bytes = all
 	err := w.convert(ctx, b, whole, limit)
 	if err != nil {
 		return err
@@ -121,14 +136,23 @@ func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) err
 	return err
 }
 
+// recompress applies the topic's compression.type.
+func (w *Writer) recompress(ctx context.Context, b *pending, cfg *topicconfig.Config) (err error) {
+	if err := w.converting.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer w.converting.Release(1)
+	b.batch, err = w.Format.Recompress(ctx, b.batch, cfg)
+	return err
+}
+
 // convert encodes a batch as the messages of a send.
 func (w *Writer) convert(ctx context.Context, b *pending, whole record.Batch, maxRecordBytes int32) (err error) {
 	if err := w.converting.Acquire(ctx, 1); err != nil {
 		return err
 	}
 	defer w.converting.Release(1)
-	limits := message.Limits{MaxRecordBytes: maxRecordBytes, MaxBytes: MaxBatchBytes, WriterEpoch: w.Stamps}
-	if b.run, b.envelopes, err = driver.EncodeBatch(ctx, w.Caps.Layout, whole, limits); errors.Is(err, message.ErrTooLarge) {
+	if b.run, b.envelopes, err = w.Format.Encode(ctx, whole, maxRecordBytes); errors.Is(err, message.ErrTooLarge) {
 		err = fmt.Errorf("%w: %w", backend.ErrTooLarge, err)
 	}
 	return err
@@ -202,7 +226,6 @@ func (b *pending) stamp(ms int64) {
 	}
 	b.stamped = true
 	b.batch.SetLogAppendTime(ms)
-	b.run.SetAppendTime(ms)
 }
 
 // Envelopes counts a topic's records that were stored in an envelope. Native clients do not

@@ -9,6 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -23,7 +24,8 @@ func keyed(t *testing.T, n int, value string) record.Batch {
 }
 
 func TestConvertReusesMemory(t *testing.T) {
-	w := &Writer{Deps: Deps{Shared: NewShared(part.Config{}, nil), Caps: faketest.Driver(&faketest.Client{}).Capabilities()}}
+	records := &format.Records{Deps: format.Deps{Layout: faketest.Driver(&faketest.Client{}).Capabilities().Layout}}
+	w := &Writer{Deps: Deps{Shared: NewShared(part.Config{}, nil), Format: records}}
 	alloctest.Constant(t, func(n int) func() {
 		b := pending{batch: keyed(t, n, strings.Repeat("v", 100))}
 		return func() {

@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
@@ -23,25 +24,27 @@ const expiryInterval = 10 * time.Minute
 // appendState is the writer's view of the log: where the next batch goes, and what its
 // producers have stored. It belongs to the writer's goroutine.
 //
-// Invariant: table covers every batch before the offset recovered, except those that tail has
+// Invariant: table covers every batch before the position recovered, except those that tail has
 // not read yet. A batch is judged only when that suffices for its verdict.
 type appendState struct {
 	*Shared
-	bounds    *bounds.Tracker
-	txns      *txn.Index
-	scanner   *stored.Scanner
-	issued    *metastore.ProducerIDs
-	checkLast func(ctx context.Context, last int64) error // recovery.Method.CheckLastMessage
+	bounds        *bounds.Tracker
+	txns          *txn.Index
+	scanner       *stored.Scanner
+	format        format.Format
+	issued        *metastore.ProducerIDs
+	checkLast     func(ctx context.Context, last message.Position) error // recovery.Method.CheckLastMessage
+	admitImported func(*request, *pending) error
 
-	// next is the expected log end offset. It is synced if the server has answered every
+	// next is the expected end of the log. It is synced if the server has answered every
 	// request since it was read.
-	next   int64
+	next   message.Mark
 	synced bool
 	// foreign is true if another client has written since our messages were last read back.
 	foreign bool
 
 	table     producerstate.Table
-	recovered int64 // -1 if table covers nothing
+	recovered message.Position // -1 if table covers nothing
 	tail      tailReader
 	expiredAt time.Time
 	// truncations is the number of accepted truncations that table reflects.
@@ -50,24 +53,24 @@ type appendState struct {
 	inherited bool
 }
 
-// sync takes over a log end offset, which was read after the given number of truncations.
-func (s *appendState) sync(end int64, truncations int) {
+// sync takes over an end of the log, which was read after the given number of truncations.
+func (s *appendState) sync(end message.Mark, truncations int) {
 	// Lost records take their producers' state with them, even if native clients have refilled the log.
-	if end < s.recovered || truncations != s.truncations {
+	if end.Position < s.recovered || truncations != s.truncations {
 		s.forgetProducers()
 		s.truncations = truncations
 	}
-	s.foreign = s.foreign || end > s.next
-	if !s.synced {
+	s.foreign = s.foreign || end.Position > s.next.Position
+	if !s.synced || s.format.Conditional() && end.Offset != s.next.Offset {
 		s.synced, s.next = true, end
 	}
 	s.advance(end) // only native clients, which have no producer state, can have written
 }
 
 // advance moves next over records that need no recovery.
-func (s *appendState) advance(end int64) {
-	if s.recovered == s.next {
-		s.recovered = end
+func (s *appendState) advance(end message.Mark) {
+	if s.recovered == s.next.Position {
+		s.recovered = end.Position
 	}
 	s.next = end
 }
@@ -89,12 +92,16 @@ func (s *appendState) forgetProducers() {
 // A verdict that depends on none of them is delivered at once.
 func (s *appendState) plan(batches []*pending) *request {
 	now := s.Now()
-	r := &request{Request: recovery.Request{Base: s.next, Foreign: s.foreign}, draft: s.table.Draft(s.next), batches: make([]*pending, 0, len(batches))}
+	r := &request{
+		Request: recovery.Request{Base: s.next.Position, Foreign: s.foreign, Conditional: s.format.Conditional()},
+		first:   s.next, next: s.next, draft: s.table.Draft(s.next.Offset), batches: make([]*pending, 0, len(batches)),
+	}
 	ms, expiration := now.UnixMilli(), s.ProducerExpiration.Milliseconds()
 	if now.Sub(s.expiredAt) > expiryInterval {
 		s.expiredAt = now
 		s.table.Expire(ms, expiration)
 	}
+	history := s.bounds.History.Get()
 	for i, b := range batches {
 		b.verdict = verdict{position: i}
 		if offset, duplicate, drafted, err := s.judge(r, b, ms, expiration); duplicate || err != nil {
@@ -107,14 +114,15 @@ func (s *appendState) plan(batches []*pending) *request {
 			continue
 		}
 		b.stamp(ms)
-		b.batch.SetBaseOffset(r.Base + r.Count)
+		b.batch.SetBaseOffset(r.next.Offset)
+		b.batch.SetLeaderEpoch(history.At(b.batch.LastOffset()))
 		if b.batch.ProducerID >= 0 {
 			r.draft.Add(&b.batch, ms, expiration)
 		}
-		r.Count += int64(b.batch.Count)
+		b.run, r.next = s.format.Place(b.run, &b.batch, r.next)
 		r.batches, r.Runs = append(r.batches, b), append(r.Runs, b.run)
 	}
-	r.Awaited = func() bool { return r.batches[0].awaited() }
+	r.End, r.Awaited = r.next.Position, func() bool { return r.batches[0].awaited() }
 	return r
 }
 
@@ -122,6 +130,9 @@ func (s *appendState) plan(batches []*pending) *request {
 // request. For a duplicate it returns the offset of the original. drafted is true if the
 // result depends on the request's earlier batches.
 func (s *appendState) judge(r *request, b *pending, now, expiration int64) (offset int64, duplicate, drafted bool, err error) {
+	if b.imported != nil {
+		return 0, false, len(r.batches) > 0, s.admitImported(r, b)
+	}
 	id := b.batch.ProducerID
 	if id < 0 && !b.transactional() && !b.batch.Control() {
 		return 0, false, false, nil
@@ -142,7 +153,7 @@ func (s *appendState) judge(r *request, b *pending, now, expiration int64) (offs
 
 // storedPart returns the messages of a batch that have the sequences of its producer's last
 // stored batch, and the offset of that one. It returns none unless they are a proper part.
-func (s *appendState) storedPart(b *pending) (messages []message.Message, base int64) {
+func (s *appendState) storedPart(b *pending) (messages []message.Message, base message.Position) {
 	if b.batch.ProducerID < 0 {
 		return nil, 0
 	}
@@ -157,15 +168,16 @@ func (s *appendState) storedPart(b *pending) (messages []message.Message, base i
 	if count := int64(len(b.run.Entries)); next > count || next-first == count {
 		return nil, 0
 	}
-	return b.run.Messages()[first:next], last.Offset
+	return b.run.Messages()[first:next], message.Position(last.Offset) // only the record format stores parts
 }
 
 // request is one send, and the batches whose results depend on it.
 type request struct {
 	recovery.Request
-	batches   []*pending // to be stored
-	dependent []*pending // duplicates or rejections, provided that batches are stored
-	draft     *producerstate.Draft
+	first, next message.Mark // where it is planned
+	batches     []*pending   // to be stored
+	dependent   []*pending   // duplicates or rejections, provided that batches are stored
+	draft       *producerstate.Draft
 }
 
 // unresolved returns the batches that have no result yet, in the order of their arrival.

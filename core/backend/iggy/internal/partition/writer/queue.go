@@ -39,7 +39,7 @@ type queue struct {
 
 	mu      sync.Mutex
 	batches []*pending
-	queries []producerQuery
+	queries []*query
 	taken   int64 // batches that have ever left the queue for a request
 	running bool
 	pushed  chan struct{} // signals a new batch to gather; it has capacity 1
@@ -49,10 +49,13 @@ type queue struct {
 	closed    bool // rejecting stays set
 }
 
-// producerQuery asks the writer for its producers. It has capacity 1.
-type producerQuery chan producerResult
+// query is a question that the writer's goroutine answers between two requests.
+type query struct {
+	answer func(context.Context) ([]backend.ProducerState, error)
+	result chan queryResult // has capacity 1
+}
 
-type producerResult struct {
+type queryResult struct {
 	producers []backend.ProducerState
 	err       error
 }
@@ -115,13 +118,13 @@ func (q *queue) push(b *pending) error {
 }
 
 // pushQuery adds a query, which the writer answers between two requests.
-func (q *queue) pushQuery(query producerQuery) error {
+func (q *queue) pushQuery(asked *query) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if err := q.admit(); err != nil {
 		return err
 	}
-	q.queries = append(q.queries, query)
+	q.queries = append(q.queries, asked)
 	return nil
 }
 
@@ -151,10 +154,10 @@ func (q *queue) withdraw(b *pending) bool {
 }
 
 // withdrawQuery removes a query, if it is still waiting.
-func (q *queue) withdrawQuery(query producerQuery) {
+func (q *queue) withdrawQuery(asked *query) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.queries = slices.DeleteFunc(q.queries, func(other producerQuery) bool { return other == query })
+	q.queries = slices.DeleteFunc(q.queries, func(other *query) bool { return other == asked })
 }
 
 // gather waits briefly for the successors of the batches that a send has just answered. A producer
@@ -189,7 +192,7 @@ func (q *queue) size() (batches, bytes int) {
 
 // take removes the batches of the next request, and all queries. If there are none of
 // either, the writer's goroutine has to end.
-func (q *queue) take() (batches []*pending, queries []producerQuery) {
+func (q *queue) take() (batches []*pending, queries []*query) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	queries, q.queries = q.queries, nil
@@ -220,8 +223,8 @@ func (q *queue) Reject(cause error) {
 		q.rejecting = cause
 	}
 	q.mu.Unlock()
-	for _, query := range queries {
-		query <- producerResult{err: cause}
+	for _, asked := range queries {
+		asked.result <- queryResult{err: cause}
 	}
 	for _, b := range batches {
 		b.fail(cause)

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
@@ -16,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// The ids of a log's messages hold the producer id, the epoch and the sequence. A writer that
+// A log's messages hold the producer id, the epoch and the sequence. A writer that
 // starts reads them from the end of the log backwards, but only until it can judge the batches
 // at hand. A producer that was writing a moment ago is therefore served after one poll, however
 // long the log is. A later batch that needs more continues the read.
@@ -53,19 +54,20 @@ func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) 
 // coverEnd adds the batches that the log has gained without the writer's knowledge. If there is
 // no producer state yet, they become the tail instead.
 func (s *appendState) coverEnd(ctx context.Context) error {
-	if s.recovered == s.next {
+	end := s.next.Position
+	if s.recovered == end {
 		return nil
 	}
 	from, expiration := max(s.bounds.Stored().Start, s.recovered), s.ProducerExpiration
-	if s.next > from {
-		if err := s.checkLast(ctx, s.next-1); err != nil {
+	if end > from {
+		if err := s.checkLast(ctx, end-1); err != nil {
 			return err
 		}
 	}
-	t := tailReader{from: from, to: s.next, oldest: s.Now().Add(-expiration), clock: s.Clock, done: from >= s.next}
+	t := tailReader{from: from, to: end, format: s.format, oldest: s.Now().Add(-expiration), clock: s.Clock, done: from >= end}
 	if s.recovered < 0 {
 		t.inherited, s.inherited = s.inherited, false
-		s.tail, s.recovered = t, s.next
+		s.tail, s.recovered = t, end
 		return nil
 	}
 	var found []foundBatch
@@ -79,7 +81,7 @@ func (s *appendState) coverEnd(ctx context.Context) error {
 	for _, b := range slices.Backward(found) {
 		s.table.Add(&b.batch, b.storedAt, expiration.Milliseconds())
 	}
-	s.recovered = s.next
+	s.recovered = end
 	return nil
 }
 
@@ -119,7 +121,8 @@ func (b *foundBatch) extend(next *foundBatch) bool {
 
 // tailReader reads batches backwards from the end of a log, a chunk at a time.
 type tailReader struct {
-	from, to int64     // the offsets that it has not read
+	from, to message.Position // what it has not read
+	format   format.Decoder
 	oldest   time.Time // the producers of earlier messages have expired
 	clock    *clock.Clock
 	// inherited is true if no message can have a producer id that this gateway has issued.
@@ -141,7 +144,7 @@ func (t *tailReader) next(ctx context.Context, s *stored.Scanner, limit *semapho
 	defer limit.Release(1)
 	after, to, size := *t, s.Hidden.Gaps.Before(t.to), s.Sizes.ChunkSize()
 	after.from = max(t.from, s.Stored.Bounds.Stored().Start)
-	after.to = max(after.from, to-min(max(t.count, size/firstChunkDivisor, 1), size))
+	after.to = max(after.from, to-message.Position(min(max(t.count, size/firstChunkDivisor, 1), size)))
 	batches, err := after.readChunk(ctx, s, after.to, to)
 	if err != nil {
 		return nil, err
@@ -166,18 +169,14 @@ func (t *tailReader) over(factor int64) bool {
 }
 
 // readChunk returns the batches in a range, oldest first.
-func (t *tailReader) readChunk(ctx context.Context, s *stored.Scanner, from, to int64) (batches []foundBatch, err error) {
+func (t *tailReader) readChunk(ctx context.Context, s *stored.Scanner, from, to message.Position) (batches []foundBatch, err error) {
 	err = s.Scan(ctx, from, to, func(m *message.Message) bool {
 		t.bytes += message.Size(m)
 		t.count++
-		id, epoch, sequence, first, ok := message.ParseID(m.Header.Id)
 		if at := time.UnixMicro(int64(m.Header.Timestamp)).Add(-t.clock.Skew()); at.Before(t.oldest) {
 			t.expired = true
-		} else if ok && message.FromGateway(m) {
-			found := foundBatch{
-				batch:    record.Batch{BaseOffset: stored.Offset(m), ProducerID: id, ProducerEpoch: epoch, BaseSequence: sequence},
-				hasFirst: first, storedAt: at.UnixMilli(),
-			}
+		} else if b, hasFirst, ok := t.format.Producer(m); ok {
+			found := foundBatch{batch: b, hasFirst: hasFirst, storedAt: at.UnixMilli()}
 			if n := len(batches); n == 0 || !batches[n-1].extend(&found) {
 				batches = append(batches, found)
 			}

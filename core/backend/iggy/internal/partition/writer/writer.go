@@ -15,16 +15,23 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// endRefreshAge is the age at which a send refreshes the log end offset first. If native
-// clients write too, the batch is searched for from that offset.
-const endRefreshAge = time.Second
+const (
+	// endRefreshAge is the age at which a send refreshes the log end offset first. If native
+	// clients write too, the batch is searched for from that offset.
+	endRefreshAge = time.Second
+	// MaxDisplacements is how often the sends of a batch may be displaced before its producer gets an
+	// error. Each leaves a copy in Iggy that does not count.
+	MaxDisplacements = 4
+)
 
 // Shared is what the writers of all partitions have in common.
 type Shared struct {
@@ -48,6 +55,7 @@ func NewShared(cfg part.Config, now func() time.Time) *Shared {
 type Deps struct {
 	recovery.Deps
 	*Shared
+	Format      format.Format
 	Caps        driver.Capabilities
 	Txns        *txn.Index
 	Envelopes   *Envelopes
@@ -61,7 +69,7 @@ type Deps struct {
 // that one is known. Batches therefore reach the log in the order of the queue.
 type Writer struct {
 	Deps
-	// Appends has the times of the writer's sends.
+	// Appends has the positions and times of the writer's sends.
 	Appends clock.Appends
 
 	queue  *queue
@@ -72,12 +80,12 @@ type Writer struct {
 // New returns a writer with an empty queue.
 func New(d Deps) *Writer {
 	w := &Writer{Deps: d, state: &appendState{
-		Shared: d.Shared, bounds: d.Bounds, txns: d.Txns, scanner: d.Scanner,
+		Shared: d.Shared, bounds: d.Bounds, txns: d.Txns, scanner: d.Scanner, format: d.Format,
 		issued: d.ProducerIDs, inherited: d.ProducerIDs != nil && d.ProducerIDs.Unused(),
 	}}
 	w.queue = newQueue(d.SendBytes, d.queued, func() bool { return d.Tasks.Go(w.run) })
 	w.sender = recovery.NewSender(d.Deps, d.Caps, w.queue, w.state)
-	w.state.checkLast = w.sender.CheckLastMessage
+	w.state.checkLast, w.state.admitImported = w.sender.CheckLastMessage, w.admitImported
 	w.state.forgetProducers()
 	return w
 }
@@ -143,11 +151,14 @@ func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 		failAll(batches, part.NotSent(err))
 		return nil
 	}
-	w.Bounds.BeginSend(r.Base)
+	w.Bounds.BeginSend(r.first.Offset)
 	defer w.Bounds.EndSend()
 	at, err := w.sender.Store(ctx, &r.Request)
 	switch {
 	case errors.Is(err, recovery.ErrResend):
+		return [][]*pending{r.unresolved()}
+	case errors.Is(err, recovery.ErrDisplaced) && r.batches[0].displaced < MaxDisplacements-1:
+		r.batches[0].displaced++
 		return [][]*pending{r.unresolved()}
 	case errors.Is(err, recovery.ErrResendEach):
 		return slices.Collect(slices.Chunk(r.unresolved(), 1))
@@ -168,7 +179,7 @@ func (w *Writer) attempt(ctx context.Context, batches []*pending) (retry [][]*pe
 // there. The end of its log reveals that, and the result is backend.ErrOutcomeUnknown or
 // backend.ErrStorage.
 func (w *Writer) prepare(ctx context.Context, batches []*pending) error {
-	switch refusal := w.NotServed(); {
+	switch refusal := w.Partition.NotServed(); {
 	case refusal != nil:
 		return refusal
 	case ctx.Err() != nil:
@@ -185,7 +196,7 @@ func (w *Writer) prepare(ctx context.Context, batches []*pending) error {
 		return part.NotSent(err)
 	}
 	w.state.sync(end, truncations)
-	if err := w.Txns.CatchUp(ctx, w.Scanner); err != nil {
+	if err := w.Txns.CatchUp(ctx, w.Scanner, w.Format); err != nil {
 		return part.NotSent(err)
 	}
 	if slices.ContainsFunc(batches, func(b *pending) bool { return b.batch.ProducerID >= 0 }) {
@@ -216,22 +227,23 @@ func (w *Writer) discardPartial(ctx context.Context, batches []*pending) (discar
 	return discarded, nil
 }
 
-// currentEnd returns a log end offset that is recent enough for a send.
-func (w *Writer) currentEnd(ctx context.Context) (int64, error) {
-	s := w.Bounds.Snapshot()
-	switch {
+// currentEnd returns an end of the log that is recent enough for a send.
+func (w *Writer) currentEnd(ctx context.Context) (_ message.Mark, err error) {
+	switch s := w.Bounds.Snapshot(); {
 	case !w.state.synced || !s.Known():
-		b, err := w.Stored.Probe(ctx)
-		return b.End, err
+		_, err = w.Stored.Probe(ctx)
 	case !w.SoleWriter && time.Since(w.Bounds.EndConfirmedAt(s)) > endRefreshAge:
-		return w.Stored.RefreshEnd(ctx)
+		_, err = w.Stored.RefreshEnd(ctx)
 	}
-	return s.End, nil
+	if err == nil {
+		err = w.Format.Refresh(ctx)
+	}
+	return w.Bounds.Snapshot().Tail, err
 }
 
 // beforeSend stores what readers must know about the records, and confirms the lease.
 func (w *Writer) beforeSend(ctx context.Context, r *request) error {
-	if err := w.Txns.BeginRequest(ctx, r.Base, slices.ContainsFunc(r.batches, (*pending).transactional)); err != nil {
+	if err := w.Txns.BeginRequest(ctx, r.first.Offset, slices.ContainsFunc(r.batches, (*pending).transactional)); err != nil {
 		return err
 	}
 	if err := w.Bounds.History.Save(ctx, w.Bounds.Visible().Start); err != nil {
@@ -246,7 +258,7 @@ func (w *Writer) beforeSend(ctx context.Context, r *request) error {
 	}
 	// Iggy accepts records from anyone. After a pause of this process, the producers may
 	// have sent these batches to the gateway that took over.
-	return w.Meta.Current(ctx)
+	return w.Partition.Meta.Current(ctx)
 }
 
 // complete publishes and acknowledges a request whose messages are stored.
@@ -255,50 +267,62 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 		w.state.Reset()
 		return err
 	}
-	r.draft.Commit(at.Base)
-	w.state.foreign = at.End > at.Base+r.Count
-	w.state.advance(at.End)
+	// Only an unconditional request can be elsewhere than planned, and its offsets move with it.
+	shift := at.Base - r.Base
+	first, next := moved(r.first, shift), moved(r.next, shift)
+	r.draft.Commit(first.Offset)
+	w.state.foreign = at.End > next.Position
+	w.state.advance(moved(next, at.End-next.Position))
 	w.Bounds.Checkpoint.Observe(at.End)
-	w.Appends.Add(at.Base, w.Now().UnixMilli())
+	w.Appends.Add(int64(at.Base), w.Now().UnixMilli())
 	start := int64(-1)
 	if w.Stored.StoredStart(ctx) >= 0 {
 		start = w.Bounds.Visible().Start
 	}
-	sent := bounds.Span{First: at.Base, Next: at.Base + r.Count}
+	sent := bounds.Span{First: first.Position, Next: next.Position}
 	for _, run := range r.Runs {
 		sent.Bytes += int64(len(run.Bytes))
 	}
-	w.Bounds.Sizes.Profile.Add(sent, start)
-	offset, batches, buffers := at.Base, make([]record.Batch, len(r.batches)), make([]*batchcache.Buffer, len(r.batches))
+	w.Bounds.Sizes.Profile.Add(sent, w.Bounds.Stored().Start)
+	batches, buffers := make([]record.Batch, len(r.batches)), make([]*batchcache.Buffer, len(r.batches))
 	for i, b := range r.batches {
-		b.batch.SetBaseOffset(offset)
-		offset += int64(b.batch.Count)
-		b.batch.SetLeaderEpoch(w.Bounds.History.Get().At(offset - 1))
+		b.batch.SetBaseOffset(b.batch.BaseOffset + int64(shift))
+		b.batch.SetLeaderEpoch(w.Bounds.History.Get().At(b.batch.LastOffset()))
 		batches[i], buffers[i] = b.batch, b.buffer
 	}
 	w.Txns.ApplyRequest(batches)
-	w.Publish(batches, at.End, buffers...)
-	first, last := r.Landmarks(at.Base)
-	w.Bounds.ObserveMessages(w.state.truncations, first, last, false)
+	w.Bounds.ConfirmEnd(at.End) // first, so that no reader gets a record past the end
+	w.Format.Appended(w.state.truncations, first, next, sent.Bytes)
+	w.Publish(batches, buffers...)
+	earliest, latest := r.Landmarks(at.Base)
+	w.Bounds.ObserveMessages(w.state.truncations, earliest, latest, false)
 	for i, b := range r.batches {
 		result := backend.Appended{BaseOffset: batches[i].BaseOffset, LogStart: start, AppendTime: -1}
 		if batches[i].LogAppendTime() {
 			result.AppendTime = batches[i].MaxTimestamp
 		}
-		w.Envelopes.add(w.Identity, w.Tasks, b.envelopes)
+		if b.imported != nil {
+			b.imported.stored++
+		}
+		w.Envelopes.add(w.Partition, w.Tasks, b.envelopes)
 		b.buffer.Release() // only readers use it from now on
 		b.resolve(result)
 	}
 	for _, b := range r.dependent {
-		b.resolve(b.verdict.shifted(r.Base, at.Base).result(start))
+		b.resolve(b.verdict.shifted(r.first.Offset, first.Offset).result(start))
 	}
 	return nil
 }
 
-// Publish makes stored batches available to readers. Their base offsets are set, and end
-// is at or after the last of them. The cache takes its own references to the buffers.
-func (w *Writer) Publish(batches []record.Batch, end int64, buffers ...*batchcache.Buffer) {
-	w.Bounds.ConfirmEnd(end) // first, so that no reader gets a record past the end
+// moved returns a mark after n more messages of one record each.
+func moved(m message.Mark, n message.Position) message.Mark {
+	m.Position, m.Offset = m.Position+n, m.Offset+int64(n)
+	return m
+}
+
+// Publish makes stored batches available to readers. Their base offsets are set, and the log end
+// offset covers them. The cache takes its own references to the buffers.
+func (w *Writer) Publish(batches []record.Batch, buffers ...*batchcache.Buffer) {
 	w.Cache.AddBatches(batches, buffers)
 	if !w.Bounds.EndSend() {
 		w.Bounds.Watchers.Wake()
@@ -308,33 +332,40 @@ func (w *Writer) Publish(batches []record.Batch, end int64, buffers ...*batchcac
 // DescribeProducers implements backend.Logs. It waits for the send in flight, and
 // reads the part of the log's tail that no batch has needed yet.
 func (w *Writer) DescribeProducers(ctx context.Context) ([]backend.ProducerState, error) {
-	query := make(producerQuery, 1)
-	if err := w.queue.pushQuery(query); err != nil {
+	return w.ask(ctx, func(ctx context.Context) ([]backend.ProducerState, error) {
+		if err := w.state.recoverProducers(ctx, func() bool { return true }); err != nil {
+			return nil, err
+		}
+		return w.state.table.Describe(w.Now().UnixMilli(), w.ProducerExpiration.Milliseconds()), nil
+	})
+}
+
+// ask has the writer's goroutine call answer when the outcome of every earlier send is known.
+func (w *Writer) ask(ctx context.Context, answer func(context.Context) ([]backend.ProducerState, error)) ([]backend.ProducerState, error) {
+	asked := &query{answer: answer, result: make(chan queryResult, 1)}
+	if err := w.queue.pushQuery(asked); err != nil {
 		return nil, err
 	}
 	select {
-	case result := <-query:
+	case result := <-asked.result:
 		return result.producers, result.err
 	case <-ctx.Done():
-		w.queue.withdrawQuery(query)
+		w.queue.withdrawQuery(asked)
 		return nil, ctx.Err()
 	}
 }
 
-// answer answers producer queries.
-func (w *Writer) answer(ctx context.Context, queries []producerQuery) {
+// answer answers queries.
+func (w *Writer) answer(ctx context.Context, queries []*query) {
 	if len(queries) == 0 {
 		return
 	}
 	err := w.prepare(ctx, nil)
-	if err == nil {
-		err = w.state.recoverProducers(ctx, func() bool { return true })
-	}
-	var producers []backend.ProducerState
-	if err == nil {
-		producers = w.state.table.Describe(w.Now().UnixMilli(), w.ProducerExpiration.Milliseconds())
-	}
-	for _, query := range queries {
-		query <- producerResult{slices.Clone(producers), err}
+	for _, asked := range queries {
+		result := queryResult{err: err}
+		if err == nil {
+			result.producers, result.err = asked.answer(ctx)
+		}
+		asked.result <- result
 	}
 }

@@ -1,0 +1,276 @@
+package format
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"sync/atomic"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/topicconfig"
+)
+
+// maxFetchMessages limits the messages of a poll, whatever their size.
+const maxFetchMessages = 10_000
+
+// Batches is the Format that stores each batch as one message, as its producer compressed it.
+//
+// Here the gateway assigns offsets, although Iggy cannot reject a writer whose knowledge of the log
+// is out of date. So each message names the position at which its writer expects it, and
+//
+//	a message counts only if it lies at that position, and no fence voids it.
+//
+// Every append is therefore conditional. A writer that knows all messages before a position also
+// knows the offset there, and only one message can get that position. The batches that count thus
+// have contiguous offsets. If another message takes the position, the whole send is displaced. Its
+// writer reads what came first, and plans again.
+//
+// The position alone would not suffice. A send that the gateway has given up can arrive late, and
+// still find its position free. It then lies behind a fence, as in the record format.
+//
+// Readers, searches and recovery share that rule, so they agree on what counts without any stored
+// index. seek.go has the searches.
+type Batches struct {
+	Deps
+	marks marks
+	// offsetSize has the bits of a float64, or 0 if nothing has been written or read.
+	offsetSize atomic.Uint64
+
+	refreshing refresher
+}
+
+func (*Batches) Recompress(ctx context.Context, b record.Batch, cfg *topicconfig.Config) (record.Batch, error) {
+	if !cfg.Recompress || b.Codec() == cfg.Codec || b.Control() {
+		return b, nil
+	}
+	converted, err := record.Recompress(ctx, b, cfg.Codec, int(cfg.MaxMessageBytes))
+	if errors.Is(err, record.ErrTooLong) {
+		err = fmt.Errorf("%w: with the topic's compression.type, the batch exceeds max.message.bytes (%d)", backend.ErrTooLarge, cfg.MaxMessageBytes)
+	}
+	return converted, err
+}
+
+func (f *Batches) Encode(_ context.Context, b record.Batch, _ int32) (*driver.Run, int, error) {
+	m, err := message.WrapBatch(b.Bytes, f.Stamps)
+	if err != nil {
+		return nil, 0, err
+	}
+	return driver.Encode(f.Layout, []message.Message{m}), 0, nil
+}
+
+func (f *Batches) Place(run *driver.Run, header *record.Batch, at message.Mark) (*driver.Run, message.Mark) {
+	messages := run.Messages()
+	if _, _, placed := message.UnwrapBatch(&messages[0]); placed {
+		// With another id, an earlier copy is never mistaken for this one.
+		defer run.Release()
+		messages[0].Header.Id = message.RandomID()
+		run = driver.Encode(f.Layout, messages)
+		messages = run.Messages()
+	}
+	message.PlaceBatch(&messages[0], at, header)
+	return run, at.After(header)
+}
+
+func (*Batches) Conditional() bool { return true }
+
+func (f *Batches) Appended(truncations int, first, next message.Mark, bytes int64) {
+	f.Bounds.ObserveTail(truncations, next, 0)
+	f.marks.addWritten(truncations, first)
+	f.sample(bytes, next.Offset-first.Offset)
+}
+
+func (*Batches) SkipHidden(_ batchcache.View, at message.Position) message.Position { return at }
+
+func (*Batches) Offsets(m *message.Message) (first, next int64, ok bool) {
+	b, _, ok := message.CountedBatch(m)
+	return b.BaseOffset, b.LastOffset() + 1, ok
+}
+
+func (*Batches) Producer(m *message.Message) (_ record.Batch, hasFirst, ok bool) {
+	b, _, ok := message.CountedBatch(m)
+	b.Bytes = nil // the caller would keep the whole response in memory
+	return b, true, ok && b.ProducerID >= 0 && !b.Control()
+}
+
+func (*Batches) Transactional(m *message.Message) (record.Batch, bool) {
+	b, _, ok := message.CountedBatch(m)
+	return b, ok && b.Transactional()
+}
+
+func (*Batches) Keys(ctx context.Context, m *message.Message, visit func(Keyed) bool) (bool, error) {
+	return eachRecord(ctx, m, math.MinInt64, func(b *record.Batch, r *record.Record) bool {
+		return visit(Keyed{Offset: b.BaseOffset + int64(r.OffsetDelta), Key: r.Key, Tombstone: r.Value == nil, Size: StoredSize(m) / int64(b.Count)})
+	})
+}
+
+func (*Batches) Times(ctx context.Context, m *message.Message, _ batchcache.View, least int64, visit func(offset, ms int64) bool) (bool, error) {
+	return eachRecord(ctx, m, least, func(b *record.Batch, r *record.Record) bool {
+		if b.LogAppendTime() {
+			return visit(b.BaseOffset+int64(r.OffsetDelta), b.MaxTimestamp)
+		}
+		return visit(b.BaseOffset+int64(r.OffsetDelta), b.BaseTimestamp+r.TimestampDelta)
+	})
+}
+
+var errStopped = errors.New("the visitor has stopped")
+
+// eachRecord visits the records of a message that counts, unless all timestamps are below least.
+func eachRecord(ctx context.Context, m *message.Message, least int64, visit func(*record.Batch, *record.Record) bool) (more bool, err error) {
+	b, _, ok := message.CountedBatch(m)
+	if !ok || b.Count <= 0 || b.MaxTimestamp < least {
+		return true, nil
+	}
+	err = b.Read(ctx, math.MaxInt32, func(r *record.Record) error {
+		if !visit(&b, r) {
+			return errStopped
+		}
+		return nil
+	})
+	if errors.Is(err, errStopped) {
+		return false, nil
+	}
+	return err == nil, undecodable(&b, err)
+}
+
+// undecodable translates the error of reading a stored batch's records.
+func undecodable(b *record.Batch, err error) error {
+	if errors.Is(err, record.ErrInvalid) {
+		return fmt.Errorf("%w: the batch at offset %d: %w", backend.ErrStorage, b.BaseOffset, err)
+	}
+	return err
+}
+
+func (f *Batches) OffsetSize() float64 {
+	if bits := f.offsetSize.Load(); bits != 0 {
+		return math.Float64frombits(bits)
+	}
+	return f.Bounds.Sizes.Mean()
+}
+
+// sample replaces OffsetSize.
+func (f *Batches) sample(bytes, offsets int64) {
+	f.offsetSize.Store(math.Float64bits(max(float64(bytes)/float64(offsets), 1)))
+}
+
+func (*Batches) SkipGaps(offset int64) (readable, until int64) { return offset, math.MaxInt64 }
+
+func (f *Batches) Located(offset int64) bool {
+	low, _ := f.marks.around(f.Bounds.Snapshot(), byOffset, offset)
+	return low.Offset == offset
+}
+
+func (f *Batches) Fetch(ctx context.Context, at, until int64, count int) (driver.Polled, int64, error) {
+	bytes := float64(count) * f.OffsetSize()
+	response, next, err := f.fetch(ctx, at, until, bytes)
+	if !errors.Is(err, backend.ErrOffsetOutOfRange) {
+		return response, next, err
+	}
+	// Iggy has deleted the first position, but the batch may be at a later one.
+	if err := f.Refresh(ctx); err != nil {
+		return driver.Polled{}, at, err
+	}
+	return f.fetch(ctx, at, until, bytes)
+}
+
+// fetch polls about that many bytes, from the batch that has an offset on.
+func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (driver.Polled, int64, error) {
+	s := f.Bounds.Snapshot()
+	if at < s.Head.Offset {
+		return driver.Polled{}, at, part.OutOfRange(at, f.Bounds.VisibleAt(s))
+	}
+	from, err := f.Locate(ctx, at)
+	if err != nil {
+		return driver.Polled{}, at, err
+	}
+	_, limit := f.marks.around(s, byOffset, until-1)
+	for from.Position < limit.Position {
+		count := min(math.Ceil(bytes/f.Bounds.Sizes.Mean()), maxFetchMessages)
+		response, next, err := f.Scanner.Fetch(ctx, from.Position, limit.Position, max(int(count), 1))
+		if err != nil || next == from.Position {
+			return driver.Polled{}, at, err
+		}
+		response.Messages = slices.DeleteFunc(response.Messages, func(m message.Message) bool { return !message.IsBatch(&m) })
+		if len(response.Messages) > 0 {
+			return f.keepBefore(s.Truncations, response, until)
+		}
+		response.Release()
+		from.Position = next
+		f.marks.addRead(s.Truncations, from) // so that no reader crosses these messages again
+	}
+	return driver.Polled{}, min(until, limit.Offset), nil
+}
+
+// keepBefore drops the batches from an offset on, and notes where the next reader will continue:
+// after the others, or before the last of them if that does not fit.
+func (f *Batches) keepBefore(truncations int, response driver.Polled, until int64) (_ driver.Polled, next int64, _ error) {
+	var first, last, end message.Mark
+	var bytes int64
+	for i := range response.Messages {
+		b, before, _ := message.CountedBatch(&response.Messages[i])
+		if b.BaseOffset >= until {
+			response.Messages = response.Messages[:i]
+			break
+		}
+		if i == 0 {
+			first = before
+		}
+		last, end, bytes = before, before.After(&b), bytes+message.Size(&response.Messages[i])
+	}
+	if len(response.Messages) == 0 { // the batches before until are unreadable for good
+		response.Release()
+		return driver.Polled{}, until, nil
+	}
+	f.marks.addRead(truncations, last)
+	f.marks.addRead(truncations, end)
+	f.sample(bytes, max(end.Offset-first.Offset, 1))
+	return response, end.Offset, nil
+}
+
+func (f *Batches) Build(ctx context.Context, messages []message.Message, want Want) (batches []batchcache.Batch, err error) {
+	var filter hiddenFilter
+	for i := range messages {
+		b, _, _ := message.CountedBatch(&messages[i])
+		visible, err := filter.apply(ctx, b, want.View)
+		if err != nil {
+			return nil, undecodable(&b, err)
+		}
+		if visible != nil {
+			bytes, buffer := f.buffers.Clone(visible)
+			b, _, _ = record.Parse(bytes)
+			b.SetLeaderEpoch(want.History.At(b.LastOffset()))
+			batches = append(batches, batchcache.Batch{Batch: b, Buffer: buffer})
+		}
+	}
+	return batches, nil
+}
+
+// hiddenFilter removes the records that compaction hides from batches. The zero value is ready for use.
+type hiddenFilter struct {
+	retainer record.Retainer
+	memory   []byte
+}
+
+// apply returns the batch itself if it has no hidden record, and nil if it has no others. A rebuilt
+// batch is valid until the next call.
+func (h *hiddenFilter) apply(ctx context.Context, b record.Batch, v batchcache.View) ([]byte, error) {
+	if v.Compacted.NextVisible(b.BaseOffset) > b.LastOffset() {
+		return nil, nil
+	}
+	if v.Compacted.Count(b.BaseOffset) == v.Compacted.Count(b.LastOffset()+1) {
+		return b.Bytes, nil
+	}
+	hidden := v.Compacted.Cursor(b.BaseOffset)
+	kept, err := h.retainer.Select(ctx, b, math.MaxInt32, func(r *record.Record) bool { return !hidden.Hides(b.BaseOffset + int64(r.OffsetDelta)) })
+	if err != nil || kept == 0 {
+		return nil, err
+	}
+	h.memory, err = h.retainer.Append(ctx, h.memory[:0], b, -1)
+	return h.memory, err
+}

@@ -1,0 +1,172 @@
+// Package format is how a partition's records lie in Iggy's messages. A [Format] is chosen once for
+// each partition, and the packages above this one do not know which it is.
+//
+//	[Records]  one uncompressed message for each record, whose position is its offset
+//	[Batches]  one message for each batch, which holds its offsets
+//
+// Package message has the bytes of both.
+package format
+
+import (
+	"context"
+	"sync"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/topicconfig"
+)
+
+// MaxBatchBytes limits the messages of one batch, which have to fit in one request. It covers
+// the largest message that Iggy stores. A compressed batch that expands beyond it is rejected.
+const MaxBatchBytes = 65 << 20
+
+// Format is that of one partition. It is safe for concurrent use.
+type Format interface {
+	Encoder
+	Locator
+	Decoder
+	Loader
+}
+
+// Encoder turns batches into messages.
+type Encoder interface {
+	// Recompress returns a producer's batch as a topic stores it: b itself, or a copy.
+	Recompress(ctx context.Context, b record.Batch, cfg *topicconfig.Config) (record.Batch, error)
+	// Encode returns the messages of a batch, which do not alias it, and how many are envelopes.
+	// Its errors are those of message.FromBatch.
+	Encode(ctx context.Context, b record.Batch, maxRecordBytes int32) (run *driver.Run, envelopes int, err error)
+	// Place prepares the messages of a batch for a send to the end of the log, at a mark. header is
+	// the batch's header as it is now. Place returns run or its replacement, and the mark after it.
+	Place(run *driver.Run, header *record.Batch, at message.Mark) (*driver.Run, message.Mark)
+	// Conditional reports whether messages count only where they were placed. If so, the messages of
+	// a send that was displaced may be followed by any others, and the writer has to read them.
+	Conditional() bool
+	// Appended notes a send of some bytes that is stored between two marks. It was planned after a
+	// number of truncations.
+	Appended(truncations int, first, next message.Mark, bytes int64)
+}
+
+// Locator translates between offsets and positions. Its methods may poll.
+type Locator interface {
+	// Refresh finds the offsets at the bounds that polls have shown.
+	Refresh(ctx context.Context) error
+	// Locate returns a mark from which a scan finds the records from an offset on. The mark's offset
+	// is lower only if its message holds earlier records too.
+	Locate(ctx context.Context, offset int64) (message.Mark, error)
+	// OffsetAt returns the offset of the first record at or after a position.
+	OffsetAt(ctx context.Context, at message.Position) (int64, error)
+	// Surviving returns the mark at the end of a log that has lost its messages from a position on.
+	// Its polls do not affect the bounds.
+	Surviving(ctx context.Context, end message.Position) (message.Mark, error)
+	// TimeFloor returns a position before which all timestamps are below ms, or 0.
+	TimeFloor(ctx context.Context, ms int64) (message.Position, error)
+	// SkipHidden returns a position from at on, before which compaction hides everything. It does not poll.
+	SkipHidden(v batchcache.View, at message.Position) message.Position
+}
+
+// Decoder reads the messages that a stored.Scanner returns.
+type Decoder interface {
+	// Offsets returns those of a message, from first up to, but excluding, next. ok is false if the
+	// message does not count. The other methods find nothing in such a message.
+	Offsets(m *message.Message) (first, next int64, ok bool)
+	// Producer returns the offsets and the producer's fields of all or part of an idempotent batch.
+	// hasFirst is true if that includes its first record.
+	Producer(m *message.Message) (b record.Batch, hasFirst, ok bool)
+	// Transactional returns all or part of a transactional batch, or a marker.
+	Transactional(m *message.Message) (b record.Batch, ok bool)
+	// Keys visits records for compaction, until visit returns false. A key is valid during the call.
+	Keys(ctx context.Context, m *message.Message, visit func(Keyed) bool) (more bool, err error)
+	// Times visits the timestamps of records, until visit returns false. It may leave out those below least.
+	Times(ctx context.Context, m *message.Message, v batchcache.View, least int64, visit func(offset, ms int64) bool) (more bool, err error)
+}
+
+// Keyed is what compaction needs of a record.
+type Keyed struct {
+	Offset    int64
+	Key       []byte
+	Tombstone bool
+	// Size is the record's share of StoredSize, rounded down.
+	Size int64
+}
+
+// Loader reads batches for consumers.
+type Loader interface {
+	// OffsetSize returns the mean bytes that an offset takes in a poll's response. It is at least 1.
+	OffsetSize() float64
+	// SkipGaps returns the first offset from the given one that is not known to lack a message, and
+	// the next one that is (math.MaxInt64 if there is none).
+	SkipGaps(offset int64) (readable, until int64)
+	// Located reports whether Fetch needs no search for an offset.
+	Located(offset int64) bool
+	// Fetch is stored.Scanner.Fetch for about count offsets. The first message may begin before at,
+	// and the last may end after until.
+	Fetch(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error)
+	// Build returns the batches of fetched messages, without the records that compaction hides. They
+	// do not alias the messages.
+	Build(ctx context.Context, messages []message.Message, want Want) ([]batchcache.Batch, error)
+}
+
+// Want describes the reader that batches are built for.
+type Want struct {
+	From    int64 // its offset
+	Room    int   // its capacity in bytes
+	View    batchcache.View
+	History epochs.History
+}
+
+// Shared is what the formats of all partitions have in common.
+type Shared struct {
+	part.Config
+	buffers  batchcache.Pool
+	batchers sync.Pool // of *message.Batcher
+}
+
+// Deps are the dependencies of a Format.
+type Deps struct {
+	*Shared
+	Bounds  *bounds.Tracker
+	Stored  *stored.Log
+	Scanner *stored.Scanner
+	Layout  driver.Layout
+	// Stamps is true if messages carry their writer's epoch.
+	Stamps bool
+}
+
+// Kind is one of the formats.
+type Kind struct {
+	Numbering bounds.Numbering
+	New       func(Deps) Format
+}
+
+// Of returns the format of a topic.
+func Of(cfg *topicconfig.Config) Kind {
+	if cfg.BatchFormat {
+		return Kind{bounds.ByMessage{}, func(d Deps) Format { return &Batches{Deps: d, refreshing: refresher{busy: part.NewMutex()}} }}
+	}
+	return Kind{bounds.ByPosition{}, func(d Deps) Format { return &Records{d} }}
+}
+
+// Span returns the positions of the messages that hold the offsets from first up to, but excluding, next.
+func Span(ctx context.Context, l Locator, first, next int64) (bounds.Extent, error) {
+	start, err := l.Locate(ctx, first)
+	if err != nil {
+		return bounds.Extent{}, err
+	}
+	end, err := l.Locate(ctx, next)
+	if end.Offset < next {
+		end.Position++
+	}
+	return bounds.Extent{Start: start.Position, End: end.Position}, err
+}
+
+// StoredSize returns the least bytes that a message takes in a segment.
+func StoredSize(m *message.Message) int64 {
+	const header = 48 // in the most compact segment format, that of Iggy 0.9
+	return int64(header + len(m.Payload) + len(m.UserHeaders))
+}

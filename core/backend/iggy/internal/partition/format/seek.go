@@ -1,0 +1,284 @@
+package format
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/bits"
+	"sync/atomic"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// The batch format has no index. Each message that counts shows the marks before and after it, so
+// a search narrows the range between two known marks with polls of one message.
+//
+// Searches do not use stored.Scanner, which skips a message that the server cannot read. That
+// message may be a batch, and a search that passed it would give its offsets to other records.
+
+const (
+	// interpolationSlack is how many more probes than a bisection a search may take. Interpolation
+	// needs about three for steady traffic, but has no bound of its own.
+	interpolationSlack = 6
+	// maxProbeCount limits the polls that cross messages which do not count.
+	maxProbeCount = 256
+	// refreshTries limits how often Refresh starts over because the log has changed.
+	refreshTries = 3
+)
+
+var errUnsettled = fmt.Errorf("%w: the log end offset is not known yet", backend.ErrUnavailable)
+
+// pollFunc is stored.Log.Poll or stored.Log.Peek.
+type pollFunc func(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error)
+
+// search is one search for the first batch after which a key is above a target.
+type search struct {
+	*Batches
+	poll   pollFunc
+	keyOf  key
+	target int64
+	// aim returns the next position to probe, from low up to, but excluding, high.
+	aim func(low, high message.Mark) message.Position
+
+	// native counts the messages of native clients from the result up to the upper limit, if no
+	// batch is among them. displaced is the earliest message there that a gateway has written.
+	native    int64
+	displaced struct {
+		at       message.Position
+		expected message.Mark
+	}
+}
+
+// between returns the mark before that batch. If there is none, it returns the mark after the last
+// batch, or else low.
+func (s *search) between(ctx context.Context, low, high message.Mark) (message.Mark, error) {
+	for low.Position < high.Position {
+		at := s.aim(low, high)
+		before, after, found, err := s.probe(ctx, at, high.Position)
+		switch {
+		case err != nil:
+			return low, err
+		case !found:
+			high.Position = at
+		case s.keyOf(after) <= s.target:
+			low = after
+		case s.keyOf(before) <= s.target:
+			return before, nil
+		default:
+			high, high.Position = before, at
+		}
+	}
+	return low, nil
+}
+
+// probe returns the marks around the first batch that counts between two positions.
+func (s *search) probe(ctx context.Context, from, until message.Position) (before, after message.Mark, found bool, err error) {
+	var native int64
+	for count := message.Position(1); from < until; {
+		polled, err := s.poll(ctx, iggcon.OffsetPollingStrategy(uint64(from)), uint32(min(count, until-from))) // #nosec G115 -- at most maxProbeCount
+		if driver.Withheld(err) && count > 1 {
+			count = 1
+			continue
+		}
+		later := stored.Between(polled.Messages, from, bounds.PastEnd)
+		if err != nil || len(later) == 0 {
+			return before, after, false, s.explainAbsence(ctx, err)
+		}
+		fences := s.Bounds.Hidden.FenceList()
+		for i := range stored.Between(later, from, until) {
+			m := &later[i]
+			switch b, expected, ok := message.UnwrapBatch(m); {
+			case !ok:
+				native++
+			case fences.Voids(m):
+			case expected.Position == message.PositionOf(m):
+				s.sample(message.Size(m), int64(b.LastOffsetDelta)+1)
+				polled.Release()
+				return expected, expected.After(&b), true, nil
+			case s.displaced.at == 0 || message.PositionOf(m) < s.displaced.at:
+				s.displaced.at, s.displaced.expected = message.PositionOf(m), expected
+			}
+		}
+		from, count = message.PositionOf(&later[len(later)-1])+1, min(2*count, maxProbeCount)
+		polled.Release()
+	}
+	s.native += native
+	return before, after, false, nil
+}
+
+// explainAbsence handles a poll before the end of the log that has returned no message. It returns
+// nil only if the log has none left.
+func (s *search) explainAbsence(ctx context.Context, err error) error {
+	if err == nil {
+		var first driver.Polled
+		if first, err = s.poll(ctx, iggcon.FirstPollingStrategy(), 1); err == nil && len(first.Messages) == 0 {
+			return nil
+		}
+	}
+	if err == nil || driver.Unreadable(err) {
+		return driver.FailedRead(s.Stored.Partition.At, s.Stored.Partition.Index)
+	}
+	return err
+}
+
+// seek finds the mark before the first batch after which a key is above a target.
+func (f *Batches) seek(ctx context.Context, state bounds.State, keyOf key, target int64, low, high message.Mark) (message.Mark, error) {
+	// Each probe has to leave at most width positions on either side, and that halves each time.
+	width := message.Position(1) << min(bits.Len64(uint64(high.Position-low.Position))+interpolationSlack, 62) // #nosec G115 -- not negative
+	s := search{Batches: f, poll: f.Stored.Poll, keyOf: keyOf, target: target, aim: func(low, high message.Mark) message.Position {
+		width /= 2
+		share := (float64(target-keyOf(low)) + 0.5) / float64(keyOf(high)-keyOf(low))
+		at := low.Position + message.Position(share*float64(high.Position-low.Position))
+		at = min(max(at, high.Position-width), low.Position+width)
+		return min(max(at, low.Position), high.Position-1)
+	}}
+	found, err := s.between(ctx, low, high)
+	if err == nil {
+		f.marks.addRead(state.Truncations, found)
+	}
+	return found, err
+}
+
+func (f *Batches) Locate(ctx context.Context, offset int64) (message.Mark, error) {
+	s := f.Bounds.Snapshot()
+	low, high := f.marks.around(s, byOffset, offset)
+	if low.Offset == offset || low == high {
+		return low, nil
+	}
+	return f.seek(ctx, s, byOffset, offset, low, high)
+}
+
+func (f *Batches) TimeFloor(ctx context.Context, ms int64) (message.Position, error) {
+	if ms <= 0 {
+		return 0, nil
+	}
+	s := f.Bounds.Snapshot()
+	low, high := f.marks.around(s, byTime, ms-1)
+	found, err := f.seek(ctx, s, byTime, ms-1, low, high)
+	return found.Position, err
+}
+
+func (f *Batches) OffsetAt(ctx context.Context, at message.Position) (int64, error) {
+	found, err := f.markAt(ctx, at, f.Bounds.Snapshot().Tail)
+	return found.Offset, err
+}
+
+// markAt returns the mark at a position, from the first batch between there and the tail.
+func (f *Batches) markAt(ctx context.Context, at message.Position, tail message.Mark) (message.Mark, error) {
+	if at == 0 {
+		return message.Mark{}, nil
+	}
+	s := search{Batches: f, poll: f.Stored.Poll}
+	mark, _, found, err := s.probe(ctx, at, tail.Position)
+	if !found {
+		mark = tail
+	}
+	mark.Position = at
+	return mark, err
+}
+
+// searchBack returns a search for the last batch. That is usually the last message, so it moves
+// away from the upper limit in growing steps before it bisects.
+func (f *Batches) searchBack(poll pollFunc) *search {
+	step := message.Position(1)
+	return &search{Batches: f, poll: poll, keyOf: byOffset, target: math.MaxInt64, aim: func(low, high message.Mark) message.Position {
+		at := max(high.Position-step, low.Position+(high.Position-low.Position)/2)
+		step = 4 * min(step, bounds.PastEnd/8)
+		return at
+	}}
+}
+
+func (f *Batches) Surviving(ctx context.Context, end message.Position) (message.Mark, error) {
+	// Not from the tail, because messages before it may have been replaced too.
+	s := f.Bounds.Snapshot()
+	last, err := f.searchBack(f.Stored.Peek).between(ctx, message.Mark{}, message.Mark{Position: end})
+	for _, known := range []message.Mark{s.Head, s.Tail} {
+		if last.Position == 0 && known.Position <= end && known.Offset > last.Offset { // all batches have expired
+			last.Offset, last.MaxTime = known.Offset, known.MaxTime
+		}
+	}
+	last.Position = end
+	return last, err
+}
+
+// refresher is the state of Refresh.
+type refresher struct {
+	busy part.Mutex
+	// followed is true once the tail has been found. From then on, this gateway has written or read
+	// every batch that a client can have seen.
+	followed atomic.Bool
+}
+
+func (f *Batches) Refresh(ctx context.Context) error {
+	if f.Bounds.Snapshot().Numbered() {
+		f.refreshing.followed.Store(true)
+		return nil
+	}
+	if err := f.refreshing.busy.Lock(ctx); err != nil {
+		return err
+	}
+	defer f.refreshing.busy.Unlock()
+	for range refreshTries {
+		s := f.Bounds.Snapshot()
+		settled, err := f.refreshTail(ctx, s)
+		if err == nil && settled {
+			f.refreshing.followed.Store(true)
+			return f.refreshHead(ctx)
+		}
+		if err == nil {
+			_, err = f.Stored.Probe(ctx) // it reports a loss
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return errUnsettled
+}
+
+// refreshTail finds the mark at the end of a snapshot. settled is false if the log has been truncated
+// since, or lacks the batch that would tell its end offset.
+func (f *Batches) refreshTail(ctx context.Context, s bounds.State) (settled bool, err error) {
+	end := s.Shown()
+	if s.Tail.Position >= end {
+		return true, nil
+	}
+	back, low := f.searchBack(f.Stored.Poll), s.Tail
+	low.Position = max(low.Position, min(s.Start, end))
+	tail, err := back.between(ctx, low, message.Mark{Position: end})
+	if err != nil {
+		return false, err
+	}
+	if tail == low && !f.refreshing.followed.Load() {
+		now, err := f.Stored.Probe(ctx)
+		if err != nil {
+			return false, err
+		}
+		// Batches after the checkpoint may have expired. A first message that was expected at the
+		// checkpoint shows that the server has only skipped positions, as it does at a restart.
+		if now.Start > s.Tail.Position && (back.displaced.at != now.Start || back.displaced.expected != s.Tail) {
+			f.Bounds.RequireMessage(s.Truncations, end)
+			return false, nil
+		}
+	}
+	tail.Position = end
+	return f.Bounds.ObserveTail(s.Truncations, tail, back.native) && f.Bounds.TruncationCount() == s.Truncations, nil
+}
+
+func (f *Batches) refreshHead(ctx context.Context) error {
+	s := f.Bounds.Snapshot()
+	if s.Head.Position == s.Start {
+		return nil
+	}
+	head, err := f.markAt(ctx, s.Start, s.Tail)
+	if err == nil {
+		f.Bounds.ObserveHead(s.Truncations, head)
+	}
+	return err
+}

@@ -1,0 +1,85 @@
+package writer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// importing is what the batches of one import share. After they are queued, it belongs to the
+// writer's goroutine.
+type importing struct {
+	source string
+	// stored is the number of leading batches that are in the log.
+	stored int
+}
+
+// Import appends batches that have their offsets, as backend.Mirrors describes. It ignores
+// in.LogStart. The partition must have the batch format.
+//
+// Each attempt checks the topic's source and the log end offset anew. Without batches, Import waits
+// for the send in flight and then makes the same checks. Unless that fails with another error than
+// backend.ErrNotMirror or backend.ErrOffsetOutOfRange, no earlier send can still count.
+func (w *Writer) Import(ctx context.Context, in backend.Import) backend.Imported {
+	var err error
+	switch {
+	case !w.Format.Conditional():
+		err = backend.ErrNotMirror
+	case len(in.Batches) > 0:
+		err = w.importBatches(ctx, &in)
+	default:
+		_, err = w.ask(ctx, func(context.Context) ([]backend.ProducerState, error) {
+			return nil, w.checkImport(in.Source, in.ExpectedEnd, w.state.next.Offset)
+		})
+	}
+	if err != nil && !errors.Is(err, backend.ErrOffsetOutOfRange) {
+		return backend.Imported{Err: err}
+	}
+	return backend.Imported{Err: err, Bounds: w.Bounds.Visible()}
+}
+
+// importBatches queues the batches, and returns the first error.
+func (w *Writer) importBatches(ctx context.Context, in *backend.Import) error {
+	shared := &importing{source: in.Source}
+	results := appendAll(ctx, len(in.Batches), func(b *pending) error {
+		b.imported, b.stamped = shared, true
+		return w.enqueue(ctx, b, &backend.Append{Batch: in.Batches[b.index]})
+	})
+	for _, result := range results {
+		if result.Err != nil {
+			return result.Err
+		}
+	}
+	return nil
+}
+
+// checkImport returns why an import cannot continue a log that ends at an offset.
+func (w *Writer) checkImport(source string, expected, end int64) error {
+	switch t := w.Partition.Topic(); {
+	case t == nil:
+		return backend.ErrUnknownTopic
+	case source == "" || t.Info.Config.MirrorSource != source:
+		return backend.ErrNotMirror
+	case expected != end:
+		return fmt.Errorf("%w: the log end offset is %d, not %d", backend.ErrOffsetOutOfRange, end, expected)
+	}
+	return nil
+}
+
+// errImportBroken is for the batches of an import that follow a failed one. They may match the log
+// end offset by chance, but the import as a whole did not.
+var errImportBroken = fmt.Errorf("%w: an earlier batch of the import was not stored", backend.ErrOffsetOutOfRange)
+
+// admitImported returns why an imported batch cannot be the next one of a request.
+func (w *Writer) admitImported(r *request, b *pending) error {
+	follows := b.imported.stored == b.index
+	if n := len(r.batches); n > 0 && r.batches[n-1].imported == b.imported {
+		follows = r.batches[n-1].index+1 == b.index
+	}
+	if !follows {
+		return errImportBroken
+	}
+	return w.checkImport(b.imported.source, b.batch.BaseOffset, r.next.Offset)
+}
