@@ -56,7 +56,7 @@ func (p program) exportApacheOffsets(ctx context.Context, l loaded, name string)
 		return err
 	}
 	defer closeLog()
-	warn(log, apacheVariables(p.environ))
+	logFindings(log, apacheVariables(p.environ))
 	offsets, warnings, err := iggy.ApacheOffsets(p.interruptible(ctx), l.Iggy, log)
 	if err != nil {
 		return fmt.Errorf("export: %w; nothing was written", err)

@@ -53,6 +53,7 @@ func showAPIs(w io.Writer, l loaded, modules []fx.Option) error {
 
 // produceOverlap describes how many Produce requests a connection can have in flight, and why.
 func produceOverlap(table *dispatch.Table) string {
+	// serialBy names the middleware that prevents overlapping, if there is one.
 	switch overlaps, serialBy := table.Overlap(kmsg.Produce.Int16()); {
 	case overlaps:
 		return fmt.Sprintf("up to %d at once", handler.MaxOverlap)

@@ -83,7 +83,7 @@ type program struct {
 func (p program) run(ctx context.Context) int {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	p.args = helpFirst(p.args)
+	p.args = rewriteHelpCommand(p.args)
 	switch r := command.Execute(ctx, p.commands(ctx), p.args); {
 	case r.Err == nil:
 		return exitOK

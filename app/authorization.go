@@ -18,6 +18,10 @@ import (
 	"github.com/iggykafka/gateway/security/plain"
 )
 
+// This file finds security settings that probably do not do what the operator expects. The
+// receiver, loaded, is the configuration after the file, the environment and the flags have been
+// read. Its field origin has the keys that the user set.
+
 // checkAuthorization rejects super users without an authorizer, because an operator who lists them
 // expects all other users to be restricted. Explicitly setting the authorizer to none is accepted.
 func (l *loaded) checkAuthorization(reject func(key, format string, args ...any)) {

@@ -14,18 +14,20 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/storedconfigs"
 )
 
-// broker returns this node's configs for DescribeConfigs, under Kafka's names. A config is marked
-// as set if the user set the key that it comes from. Keys without a Kafka equivalent are omitted,
-// because admin tools could not interpret them.
-func (l loaded) broker(topics *topicconfig.Catalog) settings.Broker {
+// brokerSettings returns this node's configs for DescribeConfigs, under Kafka's names. A config is
+// marked as set if the user set the key that it comes from. Keys without a Kafka equivalent are
+// omitted, because admin tools could not interpret them.
+func (l loaded) brokerSettings(topics *topicconfig.Catalog) settings.Broker {
 	b := brokerConfigs(l.withinOpenFiles(), func(key string) bool { _, set := l.origin[key]; return set })
 	defaults := brokerConfigs(DefaultConfig(), func(string) bool { return false }).Values
+	// DescribeConfigs lists the default of a config that is set as one of its synonyms.
 	b.Defaults = map[string]string{}
 	for name := range b.Set {
 		if value, ok := defaults[name]; ok && name != "broker.id" && name != "node.id" {
 			b.Defaults[name] = value
 		}
 	}
+	// Show the defaults of these topic configs under their broker names, such as log.retention.ms.
 	for _, name := range []string{"retention.ms", "retention.bytes", "cleanup.policy", "message.timestamp.type", "min.insync.replicas"} {
 		definition, _ := topics.Lookup(name)
 		b.Values[definition.Broker] = definition.Default

@@ -14,6 +14,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
+// This file validates the loaded configuration. A key is the dotted name of one setting. Its
+// pattern is the same name with NAME for any part that the user chooses, as in
+// listeners.NAME.listen. Package chosen has the values of storage.backend.
+
 // bounds are the minimum and maximum of a number, in its own unit: bytes, or nanoseconds for a
 // duration.
 type bounds struct{ min, max int64 }
@@ -48,13 +52,14 @@ func boundsOf(k config.Key) bounds {
 // together. choices holds the valid values of the keys that select a module, such as
 // groups.coordinator, by key pattern.
 func (l *loaded) check(choices map[string][]string, r *config.Report) {
-	keys := l.tree().Keys()
+	keys := l.keyTree().Keys()
 	unknown := normalizeChoices(keys, choices)
 	normalizeAddresses(keys, r)
 	l.validateSections(r)
 	// Skip keys that a section has rejected: its message is more specific than those below.
-	keys = slices.DeleteFunc(keys, func(k config.Key) bool { return r.Rejected(k.Name) || l.unused(k.Name) })
+	keys = slices.DeleteFunc(keys, func(k config.Key) bool { return r.Rejected(k.Name) || l.ofUnselectedBackend(k.Name) })
 	for _, k := range keys {
+		// bits is 0 unless the key is an integer or a duration. Plugins check their own ranges.
 		if n, bits := k.Int(); bits > 0 && !strings.HasPrefix(k.Name, "plugins.") {
 			if b := boundsOf(k); n < b.min || n > b.max {
 				r.Reject(k.Name, "%s is out of range; set %s to %s", k, k.FormatInt(b.min), k.FormatInt(b.max))
@@ -112,8 +117,9 @@ func (l *loaded) validateSections(r *config.Report) {
 	}
 }
 
-// unused reports whether a key is ignored because it belongs to a backend that is not selected.
-func (l *loaded) unused(key string) bool {
+// ofUnselectedBackend reports whether a key is ignored because it belongs to a backend that is not
+// selected.
+func (l *loaded) ofUnselectedBackend(key string) bool {
 	section, name, _ := strings.Cut(key, ".")
 	toIggy := l.Storage.Backend == string(chosen.Iggy)
 	return section == "storage" && name != "backend" && toIggy || section == "iggy" && !toIggy

@@ -16,6 +16,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/config"
 )
 
+// This file implements "doctor --production", which checks the loaded configuration against a
+// checklist. Each check function covers one item.
+
 // memoryFactor is the memory that a gateway needs at peak load, as a multiple of its budgets.
 const memoryFactor = 3
 
@@ -96,6 +99,7 @@ func (l loaded) checkAuthentication() (i checklistItem) {
 
 func (l loaded) checkAccess(s doctor.Setup) (i checklistItem) {
 	i.require(s.Authorizer, "there is no authorizer, so every client may do everything", "set authorization.authorizer to acls")
+	// Strangers is set if the authorizer may grant unauthenticated clients some access.
 	i.require(!s.Strangers, "clients get access without an ACL", "unset authorization.allow_if_no_acl, and remove User:ANONYMOUS from authorization.super_users")
 	i.require(l.Audit.Enabled, "the audit log is disabled", "set audit.enabled")
 	level, _ := zapcore.ParseLevel(l.Log.Level) // loading has validated it
@@ -121,10 +125,11 @@ func (l loaded) checkSecrets(s doctor.Setup) (i checklistItem) {
 		if _, err := os.Stat(f.Path); err != nil {
 			i.unchecked = fmt.Sprintf("the permissions of %s: %v", f.Key, err)
 		}
+		// Find out whether other users of this machine can read or change the file.
 		read, change := permissions.Others(f.Path)
 		i.require(!change && (!read || !f.Secret), fmt.Sprintf("%s (%s) is open to every user of this machine", f.Path, f.Key), "remove their permissions from it and its directory")
 	}
-	if slices.ContainsFunc(l.tree().Keys(), l.isPluginSecret) {
+	if slices.ContainsFunc(l.keyTree().Keys(), l.isPluginSecret) {
 		i.unchecked = "the secrets and files of plugins"
 	}
 	return i

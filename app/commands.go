@@ -38,6 +38,7 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 		configCommand(flags), apisCommand(flags), doctorCommand(ctx, flags), storageCommand(ctx, flags), p.scramCommand(ctx),
 	)
 	cli.AddCommands(root, p.environ)
+	// A signal cancels the commands that are Kafka clients. The others handle signals themselves.
 	clients := cli.Commands()
 	for _, c := range root.Commands() {
 		if slices.Contains(clients, c.Name()) {
@@ -90,6 +91,7 @@ func apisCommand(flags *configFlags) *cobra.Command {
 
 // addOffsetFileCommands adds the subcommands of offsets that open the backend themselves.
 func addOffsetFileCommands(ctx context.Context, offsets *cobra.Command, flags *configFlags) {
+	// add adds one subcommand. activity is the text of its progress line.
 	add := func(use, short, long, activity string, run func(program, context.Context, loaded, string) error) *cobra.Command {
 		c := flags.command(&cobra.Command{
 			Use: use, Short: short, Long: long + "\nStop the gateway before you run this command.",

@@ -36,7 +36,7 @@ func newConfigFlags(p program) *configFlags {
 	}
 	completing := len(p.args) > 0 && strings.HasPrefix(p.args[0], cobra.ShellCompRequestCmd)
 	scratch := loaded{Config: DefaultConfig(), plugins: f.defaults.plugins.Copy()}
-	for _, k := range scratch.tree().KeysWith(named) {
+	for _, k := range scratch.keyTree().KeysWith(named) {
 		summary, _, _ := strings.Cut(k.Help, " (default")
 		f.keys.String(k.Name, "", summary)
 		flag := f.keys.Lookup(k.Name)
@@ -78,6 +78,7 @@ func (f *configFlags) command(c *cobra.Command, run func(p program, l loaded, ar
 		if err != nil {
 			return err
 		}
+		// Adapt the defaults to the process's resource limits, and give the plugins their settings.
 		l.limits = p.limits
 		l.fitMemory()
 		p.modules = l.withPlugins(p.modules)

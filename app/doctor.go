@@ -26,6 +26,8 @@ import (
 	"github.com/iggykafka/gateway/security/ssl"
 )
 
+// doctorCommand returns the "doctor" command. It describes the loaded configuration to package
+// doctor, which runs most of the checks.
 func doctorCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 	var (
 		bootstrap  []string
@@ -60,6 +62,8 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 		if len(bootstrap) == 0 && len(l.origin) == 0 && !production { // no configuration describes a local gateway
 			bootstrap = named
 		}
+		// Collect the settings that must be equal on all gateways that use the same Iggy streams,
+		// so that inspectIggy can compare them with those stored in Iggy.
 		l.shared = &iggy.SharedSettings{Values: l.sharedValues()}
 		_ = inspect(p.modules, func(plugins wiring.Plugins) { l.shared.Values["plugins"] = sortedList(plugins.Names) }) // examine reports the error
 		setup := l.setup(bootstrap)
@@ -86,6 +90,7 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, prod
 	if setup.Local {
 		report = append(l.otherBackendSettings(), apacheVariables(p.environ)...)
 		report = slices.Concat(report, kafkaVariables(p.environ), trailingBlanks(setup.Files), l.diagnoseDependencies(ctx))
+		// Build the gateway without starting it, to find the errors that would prevent a start.
 		_, err := tableOf(l, p.modules)
 		if files := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); files != nil { // otherwise these files are read only at startup
 			err = errors.Join(err, l.cause(files))

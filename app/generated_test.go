@@ -103,7 +103,7 @@ var defaultInText = regexp.MustCompile(`\b[Dd]efault ((?:[^:;).]|\.\d)+)`)
 
 // Every key has a help text, and the default in it is the actual one.
 func TestEveryKeySaysItsDefault(t *testing.T) {
-	for _, k := range defaults().tree().Reference() {
+	for _, k := range defaults().keyTree().Reference() {
 		want, isText := k.String(), k.Kind() == config.Text
 		switch found := defaultInText.FindStringSubmatch(k.Help); {
 		case want == "":

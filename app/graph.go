@@ -64,17 +64,17 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			newRegistry,
 			func(r *prometheus.Registry) prometheus.Registerer { return r },
 			fx.Annotate(l.fallbackMetrics, fx.ParamTags(`optional:"true"`), fx.ResultTags(`name:"gateway.metrics.fallback"`)),
-			l.catalog,
-			l.broker,
-			l.store,
+			l.topicConfigCatalog,
+			l.brokerSettings,
+			l.embeddedOptions,
 			l.iggyOptions,
 		),
 		scaleout.Options(c.ScaleOut, cmp.Or(l.secrets, new(scaleout.Secrets))),
 	)
 }
 
-// catalog returns the topic configs, with the defaults that the user set.
-func (l loaded) catalog() (*topicconfig.Catalog, error) {
+// topicConfigCatalog returns the topic configs, with the defaults that the user set.
+func (l loaded) topicConfigCatalog() (*topicconfig.Catalog, error) {
 	defaults := map[string]string{}
 	if l.Message.MaxBytes != DefaultConfig().Message.MaxBytes {
 		defaults[topicconfig.MaxMessageBytes] = fmt.Sprint(l.Message.MaxBytes)
@@ -82,9 +82,9 @@ func (l loaded) catalog() (*topicconfig.Catalog, error) {
 	return topicconfig.NewCatalog(defaults)
 }
 
-// store returns the options of the embedded store that do not come from the storage section. The
-// memory backend is the embedded store on an in-memory file system.
-func (l loaded) store(log *zap.Logger) embedded.Options {
+// embeddedOptions returns the options of the embedded store that do not come from the storage
+// section. The memory backend is the embedded store on an in-memory file system.
+func (l loaded) embeddedOptions(log *zap.Logger) embedded.Options {
 	options := embedded.Options{Log: log.Named("storage"), ProducerExpiration: l.Producer.IDExpiration}
 	if l.Storage.Backend == string(chosen.Memory) {
 		options.FS, options.Volatile = vfs.NewMem(), true

@@ -37,7 +37,7 @@ const exampleIntroduction = `# Configuration for kafka-gateway: every key with i
 func addHelp(root *cobra.Command, flags *configFlags) {
 	keys := &cobra.Command{Use: "keys", Short: "Describe every configuration key"}
 	keys.SetHelpFunc(func(c *cobra.Command, _ []string) {
-		writeKeys(c.OutOrStdout(), groupKeys(flags.defaults.tree().Reference()))
+		writeKeys(c.OutOrStdout(), groupKeys(flags.defaults.keyTree().Reference()))
 	})
 	help := &cobra.Command{
 		Use: "help [COMMAND]", Short: "Show the help of a command",
@@ -77,9 +77,9 @@ func writeKeys(w io.Writer, keys keyGroups) {
 	config.WriteReference(w, keys.advanced)
 }
 
-// helpFirst turns "help topics create --partitions 3" into "topics create --partitions 3
+// rewriteHelpCommand turns "help topics create --partitions 3" into "topics create --partitions 3
 // --help", so that a whole command line can follow help.
-func helpFirst(args []string) []string {
+func rewriteHelpCommand(args []string) []string {
 	if len(args) < 2 || args[0] != "help" || strings.HasPrefix(args[1], "-") {
 		return args
 	}
@@ -91,7 +91,7 @@ func configCommand(flags *configFlags) *cobra.Command {
 		Use: "config", Short: "Validate and print the configuration",
 		Long: "Validate the configuration, and print every key with its value and its source.\nSecrets are hidden.",
 	}, func(p program, l loaded, _ []string) error {
-		return config.WriteValues(p.out, l.tree().Keys(), l.origin)
+		return config.WriteValues(p.out, l.keyTree().Keys(), l.origin)
 	})
 	wantExample, show := c.Flags().Bool("example", false, "print a configuration file with all keys and their defaults"), c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -108,5 +108,5 @@ func configCommand(flags *configFlags) *cobra.Command {
 
 func writeExample(w io.Writer, defaults loaded) {
 	fmt.Fprint(w, exampleIntroduction)
-	config.WriteExample(w, defaults.tree().Reference())
+	config.WriteExample(w, defaults.keyTree().Reference())
 }

@@ -28,7 +28,7 @@ func TestHelpKeysNamesEveryKey(t *testing.T) {
 	t.Parallel()
 	got := execute("help", "keys")
 	require.Equal(t, exitOK, got.code, got.err)
-	for _, k := range defaults().tree().Reference() {
+	for _, k := range defaults().keyTree().Reference() {
 		require.Contains(t, got.out, "\n  --"+k.Name, k.Name)
 	}
 }

@@ -15,7 +15,8 @@ var commonKeys = []string{
 	"tls.certificate", "tls.key", "authorization.authorizer", "authorization.super_users", "admin.listen", "log.level",
 }
 
-// advancedKeys match the keys that tune internals or repeat another key for one backend or listener.
+// advancedKeys are path.Match patterns for the keys that rarely need a change: those that tune
+// internals, or that repeat another key for one backend or listener.
 var advancedKeys = []string{
 	"*_timeout", "mechanisms", "budget_wait", "request_memory", "describe_partitions_max", "fetch.*", "offsets.*", "producer.*",
 	"listeners.NAME.c*", "listeners.NAME.key", "listeners.NAME.m*",

@@ -90,7 +90,7 @@ func TestFlagsOfListeners(t *testing.T) {
 	require.Equal(t, outcome{exitUsage, "", "kafka-gateway: unknown flag: --listeners.external.lisen; see kafka-gateway --help\n"}, got)
 	require.Contains(t, execute("help", "keys").out, "\n  --listeners.NAME.listen TEXT\n        The address to listen on")
 	require.Contains(t, execute("config", "--example").out, "\nlisteners:\n  # NAME:\n")
-	for _, k := range defaults().tree().Reference() {
+	for _, k := range defaults().keyTree().Reference() {
 		require.NotEmpty(t, k.Help, k.Name)
 	}
 }

@@ -42,7 +42,7 @@ func load(path string, environ []string, flags map[string]string, modules ...fx.
 		return loaded{}, err
 	}
 	l := loaded{Config: DefaultConfig(), plugins: plugins}
-	report := l.tree().Load(config.Sources{File: path, Environ: environ, Flags: flags})
+	report := l.keyTree().Load(config.Sources{File: path, Environ: environ, Flags: flags})
 	l.origin = report.Origins
 	var choices map[string][]string
 	if l.plugins.Validate(report) { // a plugin's constructors may rely on valid settings
@@ -67,9 +67,9 @@ func (l loaded) withPlugins(modules []fx.Option) []fx.Option {
 //go:embed config_docs.txt
 var docFile string
 
-// tree returns the configuration keys, with their help and parsing rules. Each key points to its
+// keyTree returns the configuration keys, with their help and parsing rules. Each key points to its
 // field in l, so setting a key changes l.
-func (l *loaded) tree() config.Tree {
+func (l *loaded) keyTree() config.Tree {
 	help := map[string]string{}
 	for line := range strings.Lines(docFile) {
 		key, text, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -79,6 +79,9 @@ func (l *loaded) tree() config.Tree {
 		endsIn := func(suffixes ...string) bool {
 			return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(k.Name, suffix) })
 		}
+		// A key's Pattern is its name with NAME for any part that the user chooses. Size accepts
+		// units such as MiB, Joined marks a string that holds a comma-separated list, Pairs a list
+		// of name=value items, and Secret hides the value in output.
 		k.Help = help[k.Pattern]
 		k.Size = k.Size || endsIn("_bytes", "_byte_rate", "_size", "memory", "budget")
 		k.Pairs = k.Name == "iggy.topic_map"

@@ -45,7 +45,7 @@ func TestExampleFileIsTheDefaults(t *testing.T) {
 	l, err := load("../config.example.yaml", nil, nil, gateway.Plugins())
 	require.NoError(t, err)
 	require.Equal(t, DefaultConfig(), l.Config)
-	for _, k := range l.tree().Keys() {
+	for _, k := range l.keyTree().Keys() {
 		require.Equal(t, "file ../config.example.yaml", l.origin[k.Name], k.Name)
 	}
 }
@@ -177,7 +177,7 @@ func TestVariablesOfOthers(t *testing.T) {
 func TestValuesReadBackAsWritten(t *testing.T) {
 	t.Parallel()
 	flags := map[string]string{}
-	for _, k := range defaults().tree().Keys() {
+	for _, k := range defaults().keyTree().Keys() {
 		flags[k.Name] = k.String()
 	}
 	l, err := load("", nil, flags)

@@ -21,7 +21,8 @@ func newRegistry() *prometheus.Registry {
 }
 
 // fallbackMetrics returns what /metrics shows while the Iggy backend has not registered these
-// metrics: until it has reached the server, and after it has lost its lease. store may be nil.
+// metrics: until it has reached the server, and after it has lost its lease (the lock in Iggy that
+// lets this gateway serve). store may be nil.
 func (l loaded) fallbackMetrics(store *iggy.Store) (prometheus.Gatherer, error) {
 	var set metric.Set
 	if store != nil {

@@ -49,6 +49,7 @@ func moduleChoices(modules []fx.Option) map[string][]string {
 	var choices map[string][]string
 	_ = inspect(modules, func(in choice.In) {
 		choices = map[string][]string{}
+		// Each item lists the Names, such as "durable" and "memory", that its Keys accept.
 		for _, words := range in.Words {
 			for _, key := range words.Keys {
 				choices[key] = words.Names

@@ -37,6 +37,7 @@ var spellings = map[string][]string{
 func normalizeChoices(keys []config.Key, ofModules map[string][]string) map[string][]error {
 	unknown := map[string][]error{}
 	for _, k := range keys {
+		// A key's Pattern is its name with NAME for any part that the user chooses.
 		choices, own := ofModules[k.Pattern], enumChoices[k.Pattern]
 		// Modules can add backends, so the built-in list may be incomplete if their graph failed.
 		if choices == nil && (ofModules != nil || k.Name != "storage.backend") {
@@ -89,6 +90,7 @@ func normalizeAddresses(keys []config.Key, r *config.Report) {
 			continue // the section validates it
 		}
 		entries := []string{k.String()}
+		// A Joined key holds a comma-separated list of addresses.
 		if k.Joined {
 			entries = strings.Split(k.String(), ",")
 		}

@@ -22,6 +22,10 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 )
 
+// This file implements "offsets export" and "offsets import", which open the backend directly while
+// no gateway runs. Package offsetfile defines the file format. Its Faults error lists the invalid
+// lines of a file.
+
 // exportOffsets writes all committed offsets to a file, or to standard output if name is empty. It
 // writes nothing until it has read them all.
 func (p program) exportOffsets(ctx context.Context, l loaded, name string) error {

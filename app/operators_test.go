@@ -34,7 +34,7 @@ func TestKafkaVariables(t *testing.T) {
 		require.Contains(t, findings[0].Text, name)
 		require.Contains(t, findings[0].Remedy, want)
 	}
-	keys := defaults().tree().Keys()
+	keys := defaults().keyTree().Keys()
 	for _, pair := range kafkaKeys {
 		require.True(t, slices.ContainsFunc(keys, func(k config.Key) bool { return k.Name == pair[1] }), pair)
 	}

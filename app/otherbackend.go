@@ -28,12 +28,12 @@ func (l loaded) backendOf(key string) (other chosen.Choice, ignored bool) {
 // selected. That usually means that the user forgot to set storage.backend.
 func (l loaded) otherBackendSettings() (findings doctor.Report) {
 	defaults := map[string]string{}
-	for _, k := range (&loaded{Config: DefaultConfig()}).tree().Keys() {
+	for _, k := range (&loaded{Config: DefaultConfig()}).keyTree().Keys() {
 		defaults[k.Name] = k.String()
 	}
 	_, explicit := l.origin["storage.backend"]
 	keys := map[chosen.Choice][]string{}
-	for _, k := range l.tree().Keys() {
+	for _, k := range l.keyTree().Keys() {
 		_, set := l.origin[k.Name]
 		// A copy of config.example.yaml sets every key, including storage.backend. So if the
 		// backend was chosen explicitly, keys that have their default value cause no warning.
@@ -53,10 +53,10 @@ func (l loaded) otherBackendSettings() (findings doctor.Report) {
 	return findings
 }
 
-func (l loaded) warnAboutOtherBackend(log *zap.Logger) { warn(log, l.otherBackendSettings()) }
+func (l loaded) warnAboutOtherBackend(log *zap.Logger) { logFindings(log, l.otherBackendSettings()) }
 
-// warn logs findings about the configuration.
-func warn(log *zap.Logger, findings doctor.Report) {
+// logFindings logs findings about the configuration.
+func logFindings(log *zap.Logger, findings doctor.Report) {
 	for _, f := range findings {
 		log.Warn(f.Text + "; " + f.Remedy)
 	}

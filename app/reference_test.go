@@ -20,7 +20,7 @@ const referencePage = "../docs/reference.md"
 
 // This runs after TestGenerated, which refreshes the keys' texts.
 func TestGeneratedReferenceOfKeys(t *testing.T) {
-	groups := groupKeys(withStandardPlugins(t).tree().Reference())
+	groups := groupKeys(withStandardPlugins(t).keyTree().Reference())
 	generatedtest.Part(t, referencePage, "common keys", keyTable(groups.common))
 	generatedtest.Part(t, referencePage, "other keys", keyTable(groups.other))
 
@@ -73,7 +73,7 @@ func TestGeneratedReferenceOfCommands(t *testing.T) {
 
 func TestKeyGroupsNameRealKeys(t *testing.T) {
 	t.Parallel()
-	keys := defaults().tree().Reference()
+	keys := defaults().keyTree().Reference()
 	for _, pattern := range slices.Concat(commonKeys, advancedKeys) {
 		require.True(t, slices.ContainsFunc(keys, func(k config.Key) bool { return matchesKey(pattern, k) }), "no key matches %s", pattern)
 	}

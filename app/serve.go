@@ -39,8 +39,8 @@ func (p program) serve(ctx context.Context, l loaded) error {
 	}
 	l.warnAboutSecurity(log)
 	l.warnAboutOtherBackend(log)
-	warn(log, apacheVariables(p.environ))
-	warn(log, kafkaVariables(p.environ))
+	logFindings(log, apacheVariables(p.environ))
+	logFindings(log, kafkaVariables(p.environ))
 	l.logLimits(log)
 	return p.runGateway(ctx, l, log)
 }
@@ -56,6 +56,9 @@ func Serve(ctx context.Context, c Config, log *zap.Logger, modules ...fx.Option)
 
 func (p program) runGateway(ctx context.Context, l loaded, log *zap.Logger) error {
 	if l.Iggy.Standby || l.ScaleOut.Enabled {
+		// Such a gateway is rebuilt when it loses its lease. Create here what must outlive a
+		// rebuild: the secrets between gateways, the settings that they compare, and the admin
+		// listener.
 		l.secrets, l.shared = new(scaleout.Secrets), new(iggy.SharedSettings)
 		endpoint := new(admin.Endpoint)
 		defer func() { _ = endpoint.Close(context.WithoutCancel(ctx)) }() // nothing is lost if that fails

@@ -230,5 +230,5 @@ func TestBrokerConfigs(t *testing.T) {
 		},
 		Defaults: map[string]string{"socket.request.max.bytes": "104857600"},
 		Set:      map[string]bool{"broker.id": true, "node.id": true, "socket.request.max.bytes": true},
-	}, l.broker(catalog))
+	}, l.brokerSettings(catalog))
 }

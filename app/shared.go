@@ -39,7 +39,7 @@ func (l loaded) iggyOptions(plugins wiring.Plugins) iggy.Options {
 // perGatewayKeys, and adds the names of the listeners.
 func (l loaded) sharedValues() map[string]string {
 	values := map[string]string{}
-	for _, k := range l.tree().Keys() {
+	for _, k := range l.keyTree().Keys() {
 		if !k.Secret && !k.Path && !slices.ContainsFunc(perGatewayKeys, func(pattern string) bool { return !k.OfPlugin() && matchesKey(pattern, k) }) {
 			values[k.Name] = k.String()
 		}

@@ -23,6 +23,8 @@ const restartDelay = time.Second
 
 var errLeaseLost = errors.New("the lease is lost")
 
+// errWrongSecret means that the controller, the gateway that coordinates the others with scale-out,
+// rejected the shared secret with which gateways authenticate each other.
 var errWrongSecret = errors.New("scale_out.secret_file: the controller has another secret; give every gateway a copy of the same file, or name the controller's in scale_out.second_secret_file")
 
 // serveWithStandbys runs one term after another, until the program has to exit. Each term has a new
@@ -47,6 +49,8 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 		if g, err = p.buildGraph(l, log); err != nil {
 			return err
 		}
+		// Tell the new store that the earlier one is closed, so that it need not wait for that
+		// store's lease to expire.
 		iggy.Succeed(g.iggy, earlier)
 	}
 }
@@ -74,6 +78,7 @@ func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *gr
 			return false, errors.Join(err, p.stop(g.app, l.shutdownTimeout()))
 		}
 	}
+	// Stopping may have to wait for a few requests to Iggy to time out.
 	if err := g.abandon(log, closeTimeout+3*l.Iggy.RequestTimeout); err != nil {
 		return false, err
 	}

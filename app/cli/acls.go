@@ -38,7 +38,7 @@ type aclRow struct {
 }
 
 // setOutcome records in r the outcome of creating or deleting the ACL. result is the text to show on
-// success. If code is an error, note returns it with a description of the ACL.
+// success. If code is an error, setOutcome returns it with a description of the ACL.
 func (r *aclRow) setOutcome(result string, code int16, message *string) error {
 	r.Result = result
 	err := responseError(code, message)
@@ -226,7 +226,7 @@ func (f *aclFlags) matches(r aclRow) bool {
 }
 
 // find returns the ACLs that match the flags, sorted.
-func (f *aclFlags) find(ctx context.Context, admin cluster) (aclRows, error) {
+func (f *aclFlags) find(ctx context.Context, admin adminClient) (aclRows, error) {
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
@@ -262,7 +262,7 @@ func aclsList(o *options) *cobra.Command {
 	f := &aclFlags{}
 	return newACLCommand(&cobra.Command{
 		Use: "list", Short: "List ACLs", Long: "List ACLs.\n\n" + aclFilterHelp, Args: none,
-		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			rows, err := f.find(ctx, admin)
 			if err != nil {
 				return nil, err
@@ -286,7 +286,7 @@ func aclsCreate(o *options) *cobra.Command {
 			}
 			return f.checkEffective()
 		},
-		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			rows, req := f.combinations(), kmsg.NewPtrCreateACLsRequest()
 			for _, r := range rows {
 				req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
@@ -320,7 +320,7 @@ func aclsDelete(o *options) *cobra.Command {
 			}
 			return nil
 		},
-		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			rows, err := f.find(ctx, admin)
 			if err != nil {
 				return nil, err

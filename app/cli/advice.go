@@ -52,10 +52,10 @@ const (
 )
 
 // unreachable returns the cause of a failed connection, with advice.
-func unreachable(addresses []string, err error, try *attempt) *Unreachable {
+func unreachable(addresses []string, err error, try *connectionAttempt) *Unreachable {
 	var op *net.OpError // a TLS alert has no exported type: it is an OpError with the Op "remote error"
 	remote := errors.As(err, &op) && op.Op == "remote error"
-	if err = simplify(err); errors.Is(err, context.DeadlineExceeded) {
+	if err = simplifyError(err); errors.Is(err, context.DeadlineExceeded) {
 		err = errors.New("no response in time")
 	}
 	return &Unreachable{addresses, err, advice(err, remote, try)}
@@ -63,7 +63,7 @@ func unreachable(addresses []string, err error, try *attempt) *Unreachable {
 
 // advice returns the most likely remedy for a connection error. remote reports that the server sent
 // a TLS alert. try holds the TLS and SASL settings that were used.
-func advice(err error, remote bool, try *attempt) string {
+func advice(err error, remote bool, try *connectionAttempt) string {
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "pass the CA that signed the server's certificate with --ca"
@@ -92,7 +92,8 @@ func advice(err error, remote bool, try *attempt) string {
 }
 
 // closedAdvice returns the advice for a connection that the server closed without a response.
-func (a *attempt) closedAdvice() string {
+func (a *connectionAttempt) closedAdvice() string {
+	// login is the SASL mechanism, and usedTLS is set if the server began a TLS handshake.
 	encrypts, usesSASL := a.tls != nil, a.connectionSettings.login != nil
 	switch {
 	case encrypts && !a.usedTLS.Load():
@@ -125,7 +126,7 @@ func mechanismAdvice(mechanisms []string) string {
 
 // supportedMechanisms gets a listener's SASL mechanisms from a handshake, without authenticating.
 // It returns nil if that fails.
-func (a *attempt) supportedMechanisms(ctx context.Context, addresses []string) []string {
+func (a *connectionAttempt) supportedMechanisms(ctx context.Context, addresses []string) []string {
 	if a.connectionSettings.login == nil {
 		return nil
 	}

@@ -43,7 +43,7 @@ func (c clusterDetails) table(t *table) {
 
 func clusterDescribe(o *options) *cobra.Command {
 	return &cobra.Command{Use: "describe", Short: "Show the cluster ID, the controller and the brokers", Args: none,
-		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			m, err := admin.Metadata(ctx)
 			if err != nil {
 				return nil, err
@@ -61,7 +61,7 @@ func clusterDescribe(o *options) *cobra.Command {
 func clusterConfigs(o *options) *cobra.Command {
 	c := &cobra.Command{Use: "configs", Short: "Show the configs of a broker", Args: none}
 	id := c.Flags().Int32("broker", -1, "node ID of the broker; -1 takes the first")
-	return o.setUpShowConfigs(c, func(ctx context.Context, admin cluster, _ []string) (configResource, error) {
+	return o.setUpShowConfigs(c, func(ctx context.Context, admin adminClient, _ []string) (configResource, error) {
 		return findBroker(ctx, admin, *id)
 	})
 }
@@ -72,7 +72,7 @@ func clusterAlter(o *options) *cobra.Command {
 		Example: "  kafka-gateway cluster alter --set log.retention.ms=30d",
 	}
 	id := c.Flags().Int32("broker", -1, "node ID of the broker; -1 changes the default for all brokers")
-	return o.setUpAlterConfigs(c, func(ctx context.Context, admin cluster, _ []string) (configResource, error) {
+	return o.setUpAlterConfigs(c, func(ctx context.Context, admin adminClient, _ []string) (configResource, error) {
 		if *id == -1 {
 			return configResource{kmsg.ConfigResourceTypeBroker, "", "cluster"}, nil
 		}
@@ -82,7 +82,7 @@ func clusterAlter(o *options) *cobra.Command {
 
 // findBroker checks that the broker with an ID exists, and returns it as a config resource. The ID
 // −1 selects the first broker.
-func findBroker(ctx context.Context, admin cluster, id int32) (configResource, error) {
+func findBroker(ctx context.Context, admin adminClient, id int32) (configResource, error) {
 	brokers, err := admin.ListBrokers(ctx)
 	if err != nil {
 		return configResource{}, err

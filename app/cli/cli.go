@@ -82,7 +82,7 @@ func AddCommands(root *cobra.Command, environ []string) {
 	for _, c := range commands(o) {
 		root.AddCommand(c)
 		for _, leaf := range append(slices.Clip(c.Commands()), c) {
-			o.conditions.addTo(leaf)
+			o.existenceFlags.addTo(leaf)
 			o.addCompletion(leaf)
 		}
 		if c.Name() == "migrate" { // it has flags for two clusters
@@ -109,6 +109,7 @@ func AddCommands(root *cobra.Command, environ []string) {
 	})
 }
 
+// addFlags adds the flags that every client command has.
 func (o *options) addFlags(flags *pflag.FlagSet, timeoutUsage string) {
 	flags.StringSliceVarP(&o.bootstrap, "bootstrap", "b", nil,
 		"broker addresses (alias: --bootstrap-server; default: bootstrap.servers in --command-config, "+BootstrapVar+", or "+DefaultBootstrap+")")
@@ -134,8 +135,8 @@ func (o *options) addresses(p clientProperties) []string {
 	case o.bootstrap != nil:
 		return o.bootstrap
 	case named != nil:
-		if o.running != nil && o.fromEnv != nil && !slices.Equal(named, o.fromEnv) {
-			fmt.Fprintf(o.running.ErrOrStderr(), "kafka-gateway: warning: using %s from --command-config, not %s\n", Printable(list(named)), BootstrapVar)
+		if o.runningCommand != nil && o.fromEnv != nil && !slices.Equal(named, o.fromEnv) {
+			fmt.Fprintf(o.runningCommand.ErrOrStderr(), "kafka-gateway: warning: using %s from --command-config, not %s\n", Printable(list(named)), BootstrapVar)
 		}
 		return named
 	case o.fromEnv != nil:
@@ -146,32 +147,32 @@ func (o *options) addresses(p clientProperties) []string {
 
 // options are the flags that all commands have.
 type options struct {
-	program    string // the binary's name, for hints
-	conditions conditions
-	regex      bool           // --regex: the arguments are patterns
-	bootstrap  []string       // nil unless the flag is given
-	fromEnv    []string       // the bootstrap addresses from the environment
-	running    *cobra.Command // the command being run; nil during shell completion
-	connection Connection
-	json       bool
-	timeout    time.Duration
-	wrapConn   func(net.Conn) net.Conn // may be nil
+	program        string         // the binary's name, for hints
+	existenceFlags existenceFlags // --if-exists and --if-not-exists
+	regex          bool           // --regex: the arguments are patterns
+	bootstrap      []string       // nil unless the flag is given
+	fromEnv        []string       // the bootstrap addresses from the environment
+	runningCommand *cobra.Command // the command being run; nil during shell completion
+	connection     Connection
+	json           bool
+	timeout        time.Duration
+	wrapConn       func(net.Conn) net.Conn // if set, wraps each connection, above any TLS
 }
 
 // action is the body of a command. It sends requests to the cluster and returns the result to
 // print. A result that is returned together with an error is printed too.
-type action func(ctx context.Context, admin cluster, args []string) (result, error)
+type action func(ctx context.Context, admin adminClient, args []string) (result, error)
 
 // runE returns a RunE that connects, runs the action within --timeout and prints its result.
 func (o *options) runE(work action) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
-		o.running = c
+		o.runningCommand = c
 		ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
 		defer cancel()
 		progress := terminal.StartProgress(c.ErrOrStderr(), "waiting for the cluster")
 		found, err := o.runAction(ctx, work, args)
 		progress.Stop()
-		err = o.explain(c, err)
+		err = o.explainError(c, err)
 		if found != nil {
 			err = errors.Join(o.print(c.OutOrStdout(), found), err)
 			o.printNotes(c.ErrOrStderr(), found)
@@ -181,8 +182,7 @@ func (o *options) runE(work action) func(*cobra.Command, []string) error {
 }
 
 // runAction connects and runs the action. It retries while the group coordinator is not ready, and
-// applies
-// --if-exists and --if-not-exists to the result.
+// applies --if-exists and --if-not-exists to the result.
 func (o *options) runAction(ctx context.Context, work action, args []string) (result, error) {
 	admin, err := o.connect(ctx)
 	if err != nil {
@@ -190,43 +190,43 @@ func (o *options) runAction(ctx context.Context, work action, args []string) (re
 	}
 	defer admin.Close()
 	found, err := work(ctx, admin, args)
-	for found == nil && coordinatorNotReady(err) && pause(ctx) {
+	for found == nil && coordinatorNotReady(err) && pauseBeforeRetry(ctx) {
 		found, err = work(ctx, admin, args)
 	}
-	return o.conditions.apply(found, err)
+	return o.existenceFlags.apply(found, err)
 }
 
 // connect returns a client with the given options, within --timeout.
-func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (cluster, error) {
+func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (adminClient, error) {
 	if o.timeout <= 0 {
-		return cluster{}, UsageError{errors.New("--timeout must be above 0")}
+		return adminClient{}, UsageError{errors.New("--timeout must be above 0")}
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	try, err := o.connection.newAttempt()
 	if err != nil {
-		return cluster{}, err
+		return adminClient{}, err
 	}
 	// Only top-level commands, such as produce and consume, have flags that replace properties.
-	if o.running != nil && o.running.Parent() == o.running.Root() {
-		try.properties.warnAboutIgnored(o.running)
+	if o.runningCommand != nil && o.runningCommand.Parent() == o.runningCommand.Root() {
+		try.properties.warnAboutIgnored(o.runningCommand)
 	}
 	client, err := try.connect(ctx, o.addresses(try.properties), o.wrapConn, opts...)
 	if err != nil {
-		return cluster{}, err
+		return adminClient{}, err
 	}
-	admin := cluster{kadm.NewClient(client), client}
+	admin := adminClient{kadm.NewClient(client), client}
 	admin.SetTimeoutMillis(int32(min(o.timeout, time.Hour).Milliseconds()))
 	return admin, nil
 }
 
-// explain rewrites an error of the Kafka client as a message for the user. It covers interruptions,
-// timeouts and authorization failures.
-func (o *options) explain(c *cobra.Command, err error) error {
+// explainError rewrites an error of the Kafka client as a message for the user. It covers
+// interruptions, timeouts and authorization failures.
+func (o *options) explainError(c *cobra.Command, err error) error {
 	if err == nil || errors.As(err, new(*Unreachable)) || errors.As(err, new(UsageError)) {
 		return err
 	}
-	switch err = simplify(err); {
+	switch err = simplifyError(err); {
 	case c.Context().Err() == context.Canceled:
 		return errInterrupted
 	case errors.Is(err, context.DeadlineExceeded):
@@ -251,8 +251,10 @@ func coordinatorNotReady(err error) bool {
 	return errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.CoordinatorLoadInProgress)
 }
 
-// pause waits before a retry. It returns false if ctx ends first.
-func pause(ctx context.Context) bool { return backoff.Sleep(ctx, 500*time.Millisecond) == nil }
+// pauseBeforeRetry waits before a retry. It returns false if ctx ends first.
+func pauseBeforeRetry(ctx context.Context) bool {
+	return backoff.Sleep(ctx, 500*time.Millisecond) == nil
+}
 
 // errInterrupted means that a signal arrived before the response.
 var errInterrupted = errors.New("interrupted")
@@ -270,6 +272,7 @@ func Connect(ctx context.Context, addresses []string, how Connection) (*kgo.Clie
 	return connect(ctx, addresses, how, nil)
 }
 
+// connect is Connect with a wrapper for each connection, which may be nil, and client options.
 func connect(ctx context.Context, addresses []string, how Connection, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
 	try, err := how.newAttempt()
 	if err != nil {
@@ -279,7 +282,7 @@ func connect(ctx context.Context, addresses []string, how Connection, wrapConn f
 }
 
 // newClient returns a client that has not connected yet.
-func (a *attempt) newClient(addresses []string, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
+func (a *connectionAttempt) newClient(addresses []string, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
 	addresses, err := seedAddresses(addresses, a.tls != nil)
 	if err != nil {
 		return nil, UsageError{fmt.Errorf("--bootstrap: %w", err)}
@@ -294,7 +297,8 @@ func (a *attempt) newClient(addresses []string, wrapConn func(net.Conn) net.Conn
 	return client, nil
 }
 
-func (a *attempt) connect(ctx context.Context, addresses []string, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
+// connect returns a client once a broker has responded.
+func (a *connectionAttempt) connect(ctx context.Context, addresses []string, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
 	client, err := a.newClient(addresses, wrapConn, opts...)
 	if err != nil {
 		return nil, err

@@ -12,12 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// cluster is the admin client that commands use. It wraps kadm, which fails a whole request if
+// adminClient is the admin client that commands use. It wraps kadm, which fails a whole request if
 // authorization is denied for one resource, without identifying it. The methods here add the
 // requested names to such an error. Those that describe several resources set the error on each
 // denied one, as kadm does for other errors. A request without names, which means all resources,
 // still fails as a whole.
-type cluster struct {
+type adminClient struct {
 	*kadm.Client
 	raw *kgo.Client
 }
@@ -33,9 +33,9 @@ func nameInDenial(err error, names ...string) error {
 		return err
 	}
 	if len(names) == 0 {
-		return simplify(err)
+		return simplifyError(err)
 	}
-	return fmt.Errorf("%s: %w", list(names), simplify(err))
+	return fmt.Errorf("%s: %w", list(names), simplifyError(err))
 }
 
 // list joins up to maxNamesInError names, and adds the number of the remaining ones.
@@ -54,7 +54,7 @@ func requestEach[T any](ctx context.Context, names []string, request func(contex
 		response, err := request(ctx, name)
 		switch {
 		case denied(err):
-			onDenied(name, simplify(err))
+			onDenied(name, simplifyError(err))
 		case err != nil:
 			return err
 		default:
@@ -66,7 +66,7 @@ func requestEach[T any](ctx context.Context, names []string, request func(contex
 
 // ListTopicsWithInternal wraps the kadm method. It sets Err on each topic that the user is not
 // authorized to describe, instead of failing as a whole.
-func (c cluster) ListTopicsWithInternal(ctx context.Context, topics ...string) (kadm.TopicDetails, error) {
+func (c adminClient) ListTopicsWithInternal(ctx context.Context, topics ...string) (kadm.TopicDetails, error) {
 	found, err := c.Client.ListTopicsWithInternal(ctx, topics...)
 	if !denied(err) || len(topics) == 0 {
 		return found, nameInDenial(err)
@@ -79,7 +79,7 @@ func (c cluster) ListTopicsWithInternal(ctx context.Context, topics ...string) (
 
 // DescribeTopicConfigs wraps the kadm method. It sets Err on each topic whose configs the user is
 // not authorized to describe, instead of failing as a whole.
-func (c cluster) DescribeTopicConfigs(ctx context.Context, topics ...string) (kadm.ResourceConfigs, error) {
+func (c adminClient) DescribeTopicConfigs(ctx context.Context, topics ...string) (kadm.ResourceConfigs, error) {
 	found, err := c.Client.DescribeTopicConfigs(ctx, topics...)
 	if !denied(err) || len(topics) == 0 {
 		return found, nameInDenial(err)
@@ -93,7 +93,7 @@ func (c cluster) DescribeTopicConfigs(ctx context.Context, topics ...string) (ka
 
 // Lag wraps the kadm method. It sets DescribeErr on a group if the user is not authorized to
 // describe the group or its topics, instead of failing as a whole.
-func (c cluster) Lag(ctx context.Context, groups ...string) (kadm.DescribedGroupLags, error) {
+func (c adminClient) Lag(ctx context.Context, groups ...string) (kadm.DescribedGroupLags, error) {
 	found, err := c.Client.Lag(ctx, groups...)
 	if !denied(err) || len(groups) == 0 {
 		return found, nameInDenial(err)
@@ -112,22 +112,22 @@ func (c cluster) Lag(ctx context.Context, groups ...string) (kadm.DescribedGroup
 // The following methods wrap kadm's, and add the requested names to authorization errors. Callers
 // of other kadm methods use nameInDenial themselves.
 
-func (c cluster) ListStartOffsets(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+func (c adminClient) ListStartOffsets(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := c.Client.ListStartOffsets(ctx, topics...)
 	return listed, nameInDenial(err, topics...)
 }
 
-func (c cluster) ListEndOffsets(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+func (c adminClient) ListEndOffsets(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := c.Client.ListEndOffsets(ctx, topics...)
 	return listed, nameInDenial(err, topics...)
 }
 
-func (c cluster) ListOffsetsAfterMilli(ctx context.Context, ms int64, topics ...string) (kadm.ListedOffsets, error) {
+func (c adminClient) ListOffsetsAfterMilli(ctx context.Context, ms int64, topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := c.Client.ListOffsetsAfterMilli(ctx, ms, topics...)
 	return listed, nameInDenial(err, topics...)
 }
 
-func (c cluster) FetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
+func (c adminClient) FetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
 	fetched, err := c.Client.FetchOffsets(ctx, group)
 	return fetched, nameInDenial(err, group)
 }

@@ -14,19 +14,19 @@ import (
 const completionTimeout = 2 * time.Second
 
 // lister returns the names of one kind of resource.
-type lister func(context.Context, cluster) ([]string, error)
+type lister func(context.Context, adminClient) ([]string, error)
 
 // listers are keyed by the placeholder in a command's usage line.
 var listers = map[string]lister{
-	"TOPIC": func(ctx context.Context, admin cluster) ([]string, error) {
+	"TOPIC": func(ctx context.Context, admin adminClient) ([]string, error) {
 		found, err := admin.ListTopics(ctx)
 		return found.Names(), err
 	},
-	"GROUP": func(ctx context.Context, admin cluster) ([]string, error) {
+	"GROUP": func(ctx context.Context, admin adminClient) ([]string, error) {
 		found, err := admin.ListGroups(ctx)
 		return found.Groups(), err
 	},
-	"TRANSACTIONAL_ID": func(ctx context.Context, admin cluster) ([]string, error) {
+	"TRANSACTIONAL_ID": func(ctx context.Context, admin adminClient) ([]string, error) {
 		found, err := admin.ListTransactions(ctx, nil, nil)
 		return found.TransactionalIDs(), err
 	},

@@ -8,13 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// conditions holds the flags --if-exists and --if-not-exists. They turn a "does not exist" or
+// existenceFlags holds the flags --if-exists and --if-not-exists. They turn a "does not exist" or
 // "already exists" error into a normal result, so that a script can be run twice. They are applied
 // to the cluster's response, because checking beforehand would race with other clients.
-type conditions struct{ ifExists, ifNotExists bool }
+type existenceFlags struct{ ifExists, ifNotExists bool }
 
 // addTo adds --if-exists or --if-not-exists to c, if it is a command that supports one.
-func (k *conditions) addTo(c *cobra.Command) {
+func (k *existenceFlags) addTo(c *cobra.Command) {
 	switch nameOf(c) {
 	case "topics create", "users create":
 		c.Flags().BoolVar(&k.ifNotExists, "if-not-exists", false, "leave what already exists unchanged, instead of failing")
@@ -25,7 +25,7 @@ func (k *conditions) addTo(c *cobra.Command) {
 
 // resultInsteadOf returns the result to report instead of an error, or "" if the flags do not cover the
 // error.
-func (k conditions) resultInsteadOf(err error) string {
+func (k existenceFlags) resultInsteadOf(err error) string {
 	is := func(targets ...error) bool {
 		return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 	}
@@ -40,7 +40,7 @@ func (k conditions) resultInsteadOf(err error) string {
 
 // apply replaces the errors that the flags cover with normal results, in the outcome of a command
 // that changes resources (a [changeReport]). It returns any other result and error unchanged.
-func (k conditions) apply(found result, err error) (result, error) {
+func (k existenceFlags) apply(found result, err error) (result, error) {
 	d, ok := found.(changeReport)
 	if !ok || !slices.ContainsFunc(d, func(c change) bool { return k.resultInsteadOf(c.err) != "" }) {
 		return found, err

@@ -21,10 +21,10 @@ type configResource struct {
 	name, label string
 }
 
-// configTarget returns the resource that a command's arguments name.
-type configTarget func(ctx context.Context, admin cluster, args []string) (configResource, error)
+// configTarget is a function that returns the resource that a command's arguments name.
+type configTarget func(ctx context.Context, admin adminClient, args []string) (configResource, error)
 
-func groupTarget(_ context.Context, _ cluster, args []string) (configResource, error) {
+func groupTarget(_ context.Context, _ adminClient, args []string) (configResource, error) {
 	return configResource{kmsg.ConfigResourceTypeGroupConfig, args[0], args[0]}, nil
 }
 
@@ -46,7 +46,7 @@ func (rows configRows) table(t *table) {
 // setUpShowConfigs makes c print the configs of a resource.
 func (o *options) setUpShowConfigs(c *cobra.Command, target configTarget) *cobra.Command {
 	all := c.Flags().Bool("all", false, "also show the configs that have their default")
-	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		resource, err := target(ctx, admin, args)
 		if err != nil {
 			return nil, err
@@ -78,7 +78,7 @@ func (o *options) setUpAlterConfigs(c *cobra.Command, target configTarget) *cobr
 	set := c.Flags().StringArray("set", nil, "config to set, as NAME=VALUE; may be repeated")
 	unset := c.Flags().StringArray("unset", nil, "config to reset to its default; may be repeated")
 	dryRun := c.Flags().Bool("dry-run", false, "validate the request without changing anything")
-	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if len(*set)+len(*unset) == 0 {
 			return nil, UsageError{errors.New(nameOf(c) + " needs --set or --unset")}
 		}
@@ -114,12 +114,12 @@ func (o *options) setUpAlterConfigs(c *cobra.Command, target configTarget) *cobr
 }
 
 func groupsConfigs(o *options) *cobra.Command {
-	return o.setUpShowConfigs(&cobra.Command{Use: "configs GROUP", Short: "Show the configs of a group", Args: one("group")}, groupTarget)
+	return o.setUpShowConfigs(&cobra.Command{Use: "configs GROUP", Short: "Show the configs of a group", Args: requireOneName("group")}, groupTarget)
 }
 
 func groupsAlter(o *options) *cobra.Command {
 	return o.setUpAlterConfigs(&cobra.Command{
-		Use: "alter GROUP", Short: "Change the configs of a group, which need not exist", Args: one("group"),
+		Use: "alter GROUP", Short: "Change the configs of a group, which need not exist", Args: requireOneName("group"),
 		Example: "  kafka-gateway groups alter jobs --set share.auto.offset.reset=earliest",
 	}, groupTarget)
 }

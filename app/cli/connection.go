@@ -68,8 +68,9 @@ const (
 	mechanismOAuth  = "OAUTHBEARER"
 )
 
-// attempt is one attempt to connect to a cluster. It records what is needed to explain a failure.
-type attempt struct {
+// connectionAttempt is one attempt to connect to a cluster. It records what is needed to explain a
+// failure.
+type connectionAttempt struct {
 	Connection
 	connectionSettings
 	usedTLS atomic.Bool // a server responded with a TLS handshake, even if the connection failed later
@@ -77,12 +78,12 @@ type attempt struct {
 
 // newAttempt reads the connection's files and prepares an attempt. It returns the same errors as
 // [Connection.Settle].
-func (c Connection) newAttempt() (*attempt, error) {
+func (c Connection) newAttempt() (*connectionAttempt, error) {
 	s, err := c.resolve()
 	if err != nil {
 		return nil, err
 	}
-	a := &attempt{Connection: c, connectionSettings: s}
+	a := &connectionAttempt{Connection: c, connectionSettings: s}
 	if s.tls == nil {
 		return a, nil
 	}
@@ -98,7 +99,7 @@ func (c Connection) newAttempt() (*attempt, error) {
 }
 
 // options returns the options of a client. If wrapConn is not nil, it sees each connection's plaintext.
-func (a *attempt) options(wrapConn func(net.Conn) net.Conn) (opts []kgo.Opt) {
+func (a *connectionAttempt) options(wrapConn func(net.Conn) net.Conn) (opts []kgo.Opt) {
 	switch {
 	case wrapConn != nil:
 		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -117,7 +118,7 @@ func (a *attempt) options(wrapConn func(net.Conn) net.Conn) (opts []kgo.Opt) {
 	return opts
 }
 
-func (a *attempt) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (a *connectionAttempt) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	tcp := &net.Dialer{Timeout: dialTimeout}
 	if a.tls == nil {
 		return tcp.DialContext(ctx, network, address)

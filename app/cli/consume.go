@@ -26,7 +26,7 @@ type consumer struct {
 	partitions    []int32
 	limit         int64 // --num; 0 means no limit
 	readCommitted bool
-	outages       outages
+	outages       outageTracker
 	registry      registryFlags
 }
 
@@ -39,7 +39,7 @@ func consume(o *options) *cobra.Command {
 			"  kafka-gateway consume orders -o -10 --json\n" +
 			"  kafka-gateway consume orders -o @-2h:@-1h\n" +
 			"  kafka-gateway consume orders --group billing -n 100",
-		RunE: func(c *cobra.Command, topics []string) error { return escaped(o.explain(c, k.run(c, topics))) },
+		RunE: func(c *cobra.Command, topics []string) error { return escaped(o.explainError(c, k.run(c, topics))) },
 	}
 	f := c.Flags()
 	f.VarP(&k.offsets, "offset", "o", "where to start and stop (default: start); in a group, committed offsets take precedence")
@@ -55,7 +55,7 @@ func consume(o *options) *cobra.Command {
 }
 
 func (k *consumer) run(c *cobra.Command, topics []string) error {
-	k.running = c
+	k.runningCommand = c
 	switch {
 	case k.limit < 0:
 		return UsageError{errors.New("--num must not be negative")}
@@ -81,6 +81,7 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	brokenPipe := make(chan os.Signal, 1)
 	signal.Notify(brokenPipe, syscall.SIGPIPE)
 	defer signal.Stop(brokenPipe)
+	// left holds the offsets that remain to be read, or nil if --offset gives no end.
 	admin, left, err := k.start(c.Context(), topics)
 	if err != nil {
 		return err
@@ -96,6 +97,7 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	}
 	progress := terminal.StartProgress(status, "consuming")
 	defer progress.Stop()
+	// progress.Above wraps a writer so that its output does not garble the progress line.
 	decoder := newSchemaDecoder(registry, k.format, progress.Above(notes))
 	err = k.poll(c.Context(), admin, left, progress.Above(notes), func(records []*kgo.Record) error {
 		for _, r := range records {
@@ -119,7 +121,7 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 
 // start returns a client that is consuming the topics. If --offset gives an end, it also returns
 // the offsets that remain to be read in each partition; otherwise that result is nil.
-func (k *consumer) start(ctx context.Context, topics []string) (cluster, remaining, error) {
+func (k *consumer) start(ctx context.Context, topics []string) (adminClient, unreadRanges, error) {
 	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(k.isolation()), kgo.ConsumeStartOffset(k.offsets.offset()), kgo.WithHooks(&k.outages)}
 	if k.offsets.absolute { // otherwise an offset past the end would read from the start
 		opts = append(opts, kgo.ConsumeResetOffset(k.offsets.offset()))
@@ -150,7 +152,7 @@ func (k *consumer) isolation() kgo.IsolationLevel {
 // assign makes the client consume the topics. With an end or with --partitions, it looks up the
 // start offsets and assigns each partition directly. It returns the offsets that remain to be read,
 // or nil if there is no end.
-func (k *consumer) assign(ctx context.Context, admin cluster, topics []string) (remaining, error) {
+func (k *consumer) assign(ctx context.Context, admin adminClient, topics []string) (unreadRanges, error) {
 	topics, err := k.topicNames(ctx, admin, topics)
 	if err != nil {
 		return nil, err
@@ -187,7 +189,7 @@ const idleCheck = 500 * time.Millisecond
 
 // poll passes records to show until --num or the end of every partition in left is reached. A
 // record's offset is marked for commit only after the record has been shown. Warnings go to notes.
-func (k *consumer) poll(ctx context.Context, admin cluster, left remaining, notes io.Writer, show func([]*kgo.Record) error) error {
+func (k *consumer) poll(ctx context.Context, admin adminClient, left unreadRanges, notes io.Writer, show func([]*kgo.Record) error) error {
 	var shown int64
 	for ctx.Err() == nil && (left == nil || len(left) > 0) && (k.limit == 0 || shown < k.limit) {
 		wait, cancel := context.WithTimeout(ctx, idleCheck)
@@ -200,6 +202,7 @@ func (k *consumer) poll(ctx context.Context, admin cluster, left remaining, note
 				break
 			}
 			consumed = append(consumed, r)
+			// take advances the partition's position, and reports whether r is within --offset.
 			if left.take(admin.raw, r) && !r.Attrs.IsControl() {
 				records = append(records, r)
 				shown++
@@ -213,6 +216,7 @@ func (k *consumer) poll(ctx context.Context, admin cluster, left remaining, note
 		if err := firstFatalError(fetches, notes); err != nil {
 			return err
 		}
+		// The last offsets of a range may hold no records, for example after compaction.
 		if len(consumed) == 0 && left != nil {
 			if err := k.skipGaps(ctx, admin, left); err != nil {
 				return err
@@ -233,7 +237,7 @@ func firstFatalError(fetches kgo.Fetches, notes io.Writer) error {
 		case f.Topic == "":
 			return f.Err
 		default:
-			return fmt.Errorf("%s/%d: %w", f.Topic, f.Partition, simplify(f.Err))
+			return fmt.Errorf("%s/%d: %w", f.Topic, f.Partition, simplifyError(f.Err))
 		}
 	}
 	return nil

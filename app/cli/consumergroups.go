@@ -15,8 +15,8 @@ import (
 
 // describeByType describes a consumer (KIP-848), share or streams group, none of which
 // DescribeGroups covers, by trying each type's own API. It returns nil if the group does not exist.
-func describeByType(ctx context.Context, admin cluster, name string) (*groupDetails, error) {
-	for _, try := range []func(context.Context, cluster, string) (*groupDetails, error){describeConsumerGroup, describeShareGroup, describeStreamsGroup} {
+func describeByType(ctx context.Context, admin adminClient, name string) (*groupDetails, error) {
+	for _, try := range []func(context.Context, adminClient, string) (*groupDetails, error){describeConsumerGroup, describeShareGroup, describeStreamsGroup} {
 		if full, err := try(ctx, admin, name); full != nil || err != nil {
 			return full, err
 		}
@@ -25,7 +25,7 @@ func describeByType(ctx context.Context, admin cluster, name string) (*groupDeta
 }
 
 // supportsAPI reports whether the cluster supports an API. It returns true if ApiVersions fails.
-func supportsAPI(ctx context.Context, admin cluster, api kmsg.Key) bool {
+func supportsAPI(ctx context.Context, admin adminClient, api kmsg.Key) bool {
 	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, admin.raw)
 	return err != nil || slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == api.Int16() })
 }
@@ -37,7 +37,7 @@ func hasOtherType(err error) bool {
 
 // describeConsumerGroup describes a group that uses the consumer group protocol
 // (KIP-848). It returns nil for any other group.
-func describeConsumerGroup(ctx context.Context, admin cluster, name string) (*groupDetails, error) {
+func describeConsumerGroup(ctx context.Context, admin adminClient, name string) (*groupDetails, error) {
 	if !supportsAPI(ctx, admin, kmsg.ConsumerGroupDescribe) {
 		return nil, nil
 	}
@@ -65,7 +65,7 @@ func describeConsumerGroup(ctx context.Context, admin cluster, name string) (*gr
 // withLag returns a description of a group that has only its lag filled in. It covers every
 // partition of the assigned topics, and of the topics in which the group has committed offsets. The
 // caller adds the state and the members.
-func withLag(ctx context.Context, admin cluster, name string, assigned []string) (*groupDetails, error) {
+func withLag(ctx context.Context, admin adminClient, name string, assigned []string) (*groupDetails, error) {
 	committed, err := admin.FetchOffsets(ctx, name)
 	if err != nil {
 		return nil, err

@@ -97,7 +97,8 @@ func (d *delivery) completed(r *inputRecord, err error) error {
 	index := b.reported
 	b.reported++
 	switch {
-	case b.record == unset, b.record == 0:
+	// b.record is the index of the record that the broker blamed, if it named one.
+	case b.record == unspecified, b.record == 0:
 		return b.batchError()
 	case b.record == index:
 		return fmt.Errorf("%v was not produced: %w; the other records of its batch, from %v on, were not produced either", r.location, b.cause, b.first)
@@ -123,7 +124,7 @@ func (b *failedBatch) batchError() error {
 // explain builds the failedBatch for r, the first record that failed. It replaces franz-go's
 // generic error with the broker's reason or with advice, where there is any.
 func (d *delivery) explain(r *inputRecord, err error) *failedBatch {
-	b := &failedBatch{rejection: rejection{record: unset}, partition: r.Partition, first: r.location, cause: simplify(err)}
+	b := &failedBatch{rejection: rejection{record: unspecified}, partition: r.Partition, first: r.location, cause: simplifyError(err)}
 	var found rejection
 	var byBroker bool
 	code, hasCode := errors.AsType[*kerr.Error](err)

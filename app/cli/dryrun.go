@@ -20,7 +20,7 @@ func addDryRun(c *cobra.Command, dryRun *bool) {
 	c.Flags().BoolVar(dryRun, "dry-run", false, "show what would be deleted, and change nothing")
 }
 
-func planTopicDeletion(ctx context.Context, admin cluster, topics []string) (result, error) {
+func planTopicDeletion(ctx context.Context, admin adminClient, topics []string) (result, error) {
 	found, err := admin.ListTopicsWithInternal(ctx, topics...)
 	if err != nil {
 		return nil, err
@@ -34,7 +34,7 @@ func planTopicDeletion(ctx context.Context, admin cluster, topics []string) (res
 
 // planTrim predicts the result of "topics trim", which deletes the records before an offset. If
 // before is −1, it deletes all records.
-func planTrim(ctx context.Context, admin cluster, topic string, partitions []int32, before int64) (result, error) {
+func planTrim(ctx context.Context, admin adminClient, topic string, partitions []int32, before int64) (result, error) {
 	starts, ends, err := offsetBounds(ctx, admin, []string{topic})
 	if err != nil {
 		return nil, err
@@ -62,14 +62,14 @@ func planTrim(ctx context.Context, admin cluster, topic string, partitions []int
 }
 
 // allowsDeletion reports false if the topic's cleanup.policy is known to forbid trimming.
-func allowsDeletion(ctx context.Context, admin cluster, topic string) bool {
+func allowsDeletion(ctx context.Context, admin adminClient, topic string) bool {
 	described, err := admin.DescribeTopicConfigs(ctx, topic)
 	return err != nil || len(described) == 0 || !slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
 		return c.Key == "cleanup.policy" && !strings.Contains(c.MaybeValue(), "delete")
 	})
 }
 
-func planGroupDeletion(ctx context.Context, admin cluster, groups []string) (result, error) {
+func planGroupDeletion(ctx context.Context, admin adminClient, groups []string) (result, error) {
 	listed, err := admin.ListGroups(ctx)
 	if err != nil {
 		return nil, err

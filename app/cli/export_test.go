@@ -10,7 +10,7 @@ import (
 
 // Lag returns the lag as groups describe requests it.
 func Lag(ctx context.Context, client *kgo.Client, groups ...string) (kadm.DescribedGroupLags, error) {
-	return cluster{kadm.NewClient(client), client}.Lag(ctx, groups...)
+	return adminClient{kadm.NewClient(client), client}.Lag(ctx, groups...)
 }
 
 // Who describes the identity of a client.

@@ -43,7 +43,7 @@ var groupStates = []string{"Unknown", "PreparingRebalance", "CompletingRebalance
 func groupsList(o *options) *cobra.Command {
 	var states []string
 	c := &cobra.Command{Use: "list", Short: "List all groups", Args: none,
-		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (_ result, err error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (_ result, err error) {
 			for i := range states { // a broker lists nothing for a state that is misspelled
 				if states[i], err = parse.Enum(states[i], groupStates...); err != nil {
 					return nil, UsageError{fmt.Errorf("--state: %w", err)}
@@ -54,9 +54,10 @@ func groupsList(o *options) *cobra.Command {
 			for _, g := range found.Sorted() {
 				rows = append(rows, groupRow{g.Group, g.GroupType, g.ProtocolType, g.State})
 			}
-			// With the memory coordinator, add a note that groups without members are not listed.
+			// A gateway with the memory coordinator deletes a group when its last member leaves.
+			// Add a note that such groups are not listed.
 			if forgets, _ := forgetsGroups(ctx, admin); forgets && (len(states) == 0 || slices.Contains(states, "Empty")) {
-				return annotated{rows, stoppedGroupsNote}, err
+				return resultWithNote{rows, stoppedGroupsNote}, err
 			}
 			return rows, err
 		})}
@@ -101,7 +102,7 @@ type lagRow struct {
 
 // setError records why a partition's lag is unknown. A deleted topic does not fail the command.
 func (l *lagRow) setError(err error) {
-	l.Error = simplify(err).Error()
+	l.Error = simplifyError(err).Error()
 	l.failed = errors.As(err, new(*kerr.Error)) && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID)
 }
 
@@ -156,7 +157,7 @@ func groupsDescribe(o *options) *cobra.Command {
 		}
 		return requireNames("group, or --all")(c, args)
 	}
-	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if all {
 			return o.describeAllGroups(ctx, admin)
 		}
@@ -168,7 +169,7 @@ func groupsDescribe(o *options) *cobra.Command {
 
 // describeGroups describes the named groups, of any type, with their lag. It returns the groups
 // that it could describe together with the errors of the others.
-func describeGroups(ctx context.Context, admin cluster, names []string) (result, error) {
+func describeGroups(ctx context.Context, admin adminClient, names []string) (result, error) {
 	if len(names) == 0 { // to kadm, that means all groups
 		return groupDetailsList{}, nil
 	}
@@ -179,6 +180,7 @@ func describeGroups(ctx context.Context, admin cluster, names []string) (result,
 	full, failed := groupDetailsList{}, error(nil)
 	for _, g := range lags.Sorted() {
 		if noClassicGroup(g) {
+			// Try the APIs for consumer, share and streams groups.
 			switch found, err := describeByType(ctx, admin, g.Group); {
 			case found != nil:
 				full = append(full, *found)
@@ -190,7 +192,7 @@ func describeGroups(ctx context.Context, admin cluster, names []string) (result,
 			}
 		}
 		if err := cmp.Or(g.DescribeErr, g.FetchErr); err != nil {
-			failed = errors.Join(failed, fmt.Errorf("%s: %w", g.Group, simplify(err)))
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", g.Group, simplifyError(err)))
 			continue
 		}
 		full = append(full, describeClassicGroup(g))
@@ -211,7 +213,7 @@ func noClassicGroup(g kadm.DescribedGroupLag) bool {
 // withCommittedOffsets builds the description of a group from its committed offsets alone. It is
 // for groups that the coordinator does not know: with the memory coordinator, only the offsets
 // remain after the last member leaves. If there are none, it sets the error GROUP_ID_NOT_FOUND.
-func withCommittedOffsets(ctx context.Context, admin cluster, g kadm.DescribedGroupLag) kadm.DescribedGroupLag {
+func withCommittedOffsets(ctx context.Context, admin adminClient, g kadm.DescribedGroupLag) kadm.DescribedGroupLag {
 	committed, err := admin.FetchOffsets(ctx, g.Group)
 	if err != nil || len(committed) == 0 {
 		g.DescribeErr = cmp.Or[error](err, kerr.GroupIDNotFound)
@@ -270,7 +272,7 @@ func describeClassicGroup(g kadm.DescribedGroupLag) groupDetails {
 func groupsDelete(o *options) *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{Use: "delete GROUP...", Short: "Delete groups that have no members, with their committed offsets", Args: requireNames("group"),
-		RunE: o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			if dryRun {
 				return planGroupDeletion(ctx, admin, args)
 			}
@@ -296,8 +298,8 @@ func groupsDelete(o *options) *cobra.Command {
 func groupsForget(o *options) *cobra.Command {
 	var from []string
 	var dryRun bool
-	c := &cobra.Command{Use: "forget GROUP --topic TOPIC", Short: "Delete a group's committed offsets for the given topics", Args: one("group"),
-		RunE: o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c := &cobra.Command{Use: "forget GROUP --topic TOPIC", Short: "Delete a group's committed offsets for the given topics", Args: requireOneName("group"),
+		RunE: o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			if len(from) == 0 {
 				return nil, UsageError{errors.New("groups forget needs --topic")}
 			}

@@ -35,8 +35,9 @@ var (
 	errOnlyCR = errors.New(`the lines end in CR alone; convert them with tr '\r' '\n', or write the whole input as one record with -f '%v'`)
 )
 
-// unset marks a numeric field of a record, such as its partition, that the input did not specify.
-const unset = -1
+// unspecified marks a numeric field of a record, such as its partition, that the input did not
+// specify.
+const unspecified = -1
 
 // inputRecord is a record that was read from the input, with its position for error messages.
 type inputRecord struct {
@@ -44,22 +45,22 @@ type inputRecord struct {
 	location
 	// warning is a warning about input that is valid but may not be what the user meant.
 	warning string
-	// keyOrigin and valueOrigin are set if the input was written by "consume --json" with a schema
-	// registry, and tell how that command decoded the key and the value.
-	keyOrigin, valueOrigin origin
+	// keyDecodeInfo and valueDecodeInfo are set if the input was written by "consume --json" with a
+	// schema registry, and tell how that command decoded the key and the value.
+	keyDecodeInfo, valueDecodeInfo decodeInfo
 }
 
-// origin tells how "consume --json" decoded a key or a value. It is read back from JSON fields such
-// as value_schema, value_error and value_warning; see [decoding]. The "produce" command uses it to
-// avoid writing decoded or incomplete text in place of the original bytes.
-type origin struct {
+// decodeInfo tells how "consume --json" decoded a key or a value. It is read back from JSON fields
+// such as value_schema, value_error and value_warning; see [decoding]. The "produce" command uses
+// it to avoid writing decoded or incomplete text in place of the original bytes.
+type decodeInfo struct {
 	schema           *schemas.Schema // nil unless the field was decoded
 	failure, warning string          // why decoding failed, and why it was incomplete
 }
 
 func newInputRecord(number int) *inputRecord {
 	return &inputRecord{
-		Record:   kgo.Record{Partition: unset, Offset: unset, LeaderEpoch: unset, ProducerID: unset, ProducerEpoch: unset},
+		Record:   kgo.Record{Partition: unspecified, Offset: unspecified, LeaderEpoch: unspecified, ProducerID: unspecified, ProducerEpoch: unspecified},
 		location: location{number: number},
 	}
 }

@@ -42,10 +42,10 @@ func (c *inputCheck) check(r *inputRecord) error {
 	if r.Topic != "" && r.Topic != c.topic {
 		c.warn(r, "topic", "names another topic, which is ignored: all records go to "+c.topic)
 	}
-	if r.Offset != unset {
+	if r.Offset != unspecified {
 		c.warn(r, "offset", "has an offset, which is ignored: the broker assigns offsets")
 	}
-	if r.LeaderEpoch != unset || r.ProducerID != unset || r.ProducerEpoch != unset {
+	if r.LeaderEpoch != unspecified || r.ProducerID != unspecified || r.ProducerEpoch != unspecified {
 		c.warn(r, "epoch", "has a leader epoch, a producer ID or a producer epoch, which is ignored: the broker assigns them")
 	}
 	if len(r.Headers) > maxInputHeaders {

@@ -71,17 +71,17 @@ func decodeRecord(text []byte, r *inputRecord) error {
 		case "headers":
 			return d.headers(&r.Headers)
 		case "key_schema":
-			return d.schema(name, &r.keyOrigin.schema)
+			return d.schema(name, &r.keyDecodeInfo.schema)
 		case "value_schema":
-			return d.schema(name, &r.valueOrigin.schema)
+			return d.schema(name, &r.valueDecodeInfo.schema)
 		case "key_error":
-			return d.text(name, &r.keyOrigin.failure)
+			return d.text(name, &r.keyDecodeInfo.failure)
 		case "value_error":
-			return d.text(name, &r.valueOrigin.failure)
+			return d.text(name, &r.valueDecodeInfo.failure)
 		case "key_warning":
-			return d.text(name, &r.keyOrigin.warning)
+			return d.text(name, &r.keyDecodeInfo.warning)
 		case "value_warning":
-			return d.text(name, &r.valueOrigin.warning)
+			return d.text(name, &r.valueDecodeInfo.warning)
 		case "key_schema_id", "value_schema_id":
 			return fmt.Errorf("kcat has decoded the record (%s); run it without -s", name)
 		case "tstype":

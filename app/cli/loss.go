@@ -29,9 +29,9 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 			"is one. A later loss stops the partition again. Without --execute, the command only\n" +
 			"shows what is lost.",
 		Example: "  kafka-gateway topics accept-loss orders --partition 3\n  kafka-gateway topics accept-loss orders --partition 3 --execute",
-		Args:    one("topic"),
+		Args:    requireOneName("topic"),
 	}
-	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if !c.Flags().Changed("partition") {
 			return nil, UsageError{errors.New("topics accept-loss needs --partition")}
 		}
@@ -45,7 +45,7 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 			d.add(name, "is served again: "+lost, nil)
 		default:
 			d.add(name, "would be served again: "+lost, nil)
-			return annotated{d, "nothing was changed; add --execute to accept the loss"}, nil
+			return resultWithNote{d, "nothing was changed; add --execute to accept the loss"}, nil
 		}
 		return d.outcome()
 	})
@@ -58,7 +58,7 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 // loss. Kafka has no request for this, so the gateway reuses ElectLeaders: a preferred election
 // only returns the description, as an error message, and an unclean election also accepts the loss.
 // accept selects the unclean election.
-func resolveLoss(ctx context.Context, admin cluster, topic string, partition int32, accept bool) (string, error) {
+func resolveLoss(ctx context.Context, admin adminClient, topic string, partition int32, accept bool) (string, error) {
 	// A Kafka broker would really elect a leader, so send the request only for a failed partition.
 	if failed, err := storageFailed(ctx, admin, topic, partition); !failed {
 		return "", err
@@ -90,7 +90,7 @@ func resolveLoss(ctx context.Context, admin cluster, topic string, partition int
 }
 
 // storageFailed reports whether requests for a partition get KAFKA_STORAGE_ERROR.
-func storageFailed(ctx context.Context, admin cluster, topic string, partition int32) (bool, error) {
+func storageFailed(ctx context.Context, admin adminClient, topic string, partition int32) (bool, error) {
 	ends, err := admin.ListEndOffsets(ctx, topic)
 	switch end, ok := ends.Lookup(topic, partition); {
 	case !ok:

@@ -76,7 +76,8 @@ func (o *migrateOptions) addSelection(c *cobra.Command, byDefault string) {
 	}
 }
 
-// addOffsets adds the flag that chooses the mode of a new migration.
+// addOffsets adds the flag that chooses the mode of a new migration: whether records keep their
+// offsets on the target, or get new ones that consumers' offsets are translated to.
 func (o *migrateOptions) addOffsets(c *cobra.Command) {
 	c.Flags().Var(command.Enum((*string)(&o.Offsets), string(migrate.Same), string(migrate.Translated)), "offsets",
 		"the `mode`: same keeps each record's offset, translated lets the target assign them (default: that of earlier runs, or translated)")
@@ -236,9 +237,9 @@ func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d disp
 	return work(c.Context(), m, d)
 }
 
-// connectSource connects to the source. If a run that follows resumes a replica, it returns a client
-// even though the source is unreachable. The run then waits for the source, and so notices a
-// promotion, which it would miss if a service manager kept restarting it.
+// connectSource connects to the source. With --follow, if the target already has mirrors from an
+// earlier run, it returns a client even if the source is unreachable. The run then waits for the
+// source, and so notices a promotion, which it would miss if a service manager kept restarting it.
 func (o *migrateOptions) connectSource(ctx context.Context, follow bool, d display) (*kgo.Client, error) {
 	source, err := o.from.connect(ctx, o.Timeout)
 	if err == nil || !follow || errors.As(err, new(UsageError)) || !o.hasReplica(ctx) {
@@ -252,7 +253,8 @@ func (o *migrateOptions) connectSource(ctx context.Context, follow bool, d displ
 	return try.newClient(o.from.addresses, nil, kgo.ClientID(migrateClientID))
 }
 
-// hasReplica reports whether the target is known to have a migration with the same offsets.
+// hasReplica reports whether the target is known to have mirrors from an earlier run with --offsets
+// same.
 func (o *migrateOptions) hasReplica(ctx context.Context) bool {
 	target, err := o.to.connect(ctx, o.Timeout)
 	if err != nil {

@@ -94,6 +94,8 @@ func migrateStatus(o *migrateOptions) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
+				// Diverged means that clients still used the source after the target was opened to
+				// producers.
 				if status.Diverged {
 					err = errors.New("the source has received records or commits that the promoted topics lack")
 				} else if step != "" {
@@ -115,6 +117,7 @@ func migrateStatus(o *migrateOptions) *cobra.Command {
 	return c
 }
 
+// addObserve adds the --observe flag, and binds it to watch.
 func addObserve(c *cobra.Command, watch *time.Duration) {
 	c.Flags().DurationVar(watch, "observe", 2*time.Second, "how long to watch the source for clients that still write")
 }

@@ -36,11 +36,11 @@ func (m *timeFlag) String() string {
 	return m.UTC().Format("2006-01-02T15:04:05.999Z07:00")
 }
 
-// annotate adds a note to a result that shows how the time was parsed. It adds none if the flag is
-// unset or holds a special timestamp.
-func (m *timeFlag) annotate(r result) result {
+// withTimeNote adds a note to a result that shows how the time was parsed. It adds none if the flag
+// is unset or holds a special timestamp.
+func (m *timeFlag) withTimeNote(r result) result {
 	if m.UnixMilli() < 0 {
 		return r
 	}
-	return annotated{r, "offsets are for the time " + m.String()}
+	return resultWithNote{r, "offsets are for the time " + m.String()}
 }

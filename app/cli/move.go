@@ -23,7 +23,7 @@ func topicsMove(o *options) *cobra.Command {
 	to := c.Flags().Int32Slice("to", nil, "node ID of the gateway; on Kafka, those of all replicas")
 	cancel := c.Flags().Bool("cancel", false, "remove the assignment")
 	c.MarkFlagsMutuallyExclusive("to", "cancel")
-	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if len(*to) == 0 && !*cancel {
 			return nil, UsageError{errors.New("topics move needs --to or --cancel")}
 		}
@@ -54,7 +54,7 @@ func topicsMove(o *options) *cobra.Command {
 // planMove builds the request that assigns the partitions in args to the given brokers, or cancels
 // their assignment if replicas is nil. It refuses to change the number of replicas, because on a
 // Kafka cluster a shorter list would delete the other replicas.
-func planMove(ctx context.Context, admin cluster, args []string, replicas []int32) (req kadm.AlterPartitionAssignmentsReq, _ error) {
+func planMove(ctx context.Context, admin adminClient, args []string, replicas []int32) (req kadm.AlterPartitionAssignmentsReq, _ error) {
 	found, err := existingTopics(ctx, admin, topicsOf(args)...)
 	if err != nil {
 		return nil, err

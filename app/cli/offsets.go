@@ -55,7 +55,7 @@ func (p *position) String() string { return cmp.Or(p.word, p.timeFlag.String()) 
 func offsetsList(o *options) *cobra.Command {
 	at := position{word: "latest"}
 	c := &cobra.Command{Use: "list [TOPIC...]", Short: "List one offset per partition for the given topics, or for all topics", Args: cobra.ArbitraryArgs,
-		RunE: o.runE(o.onTopics(offsetRows{}, func(ctx context.Context, admin cluster, args []string) (result, error) {
+		RunE: o.runE(o.onTopics(offsetRows{}, func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			found, err := existingTopics(ctx, admin, args...)
 			if err != nil {
 				return nil, err
@@ -70,7 +70,7 @@ func offsetsList(o *options) *cobra.Command {
 			rows, failed := offsetRows{}, error(nil)
 			listed.Each(func(l kadm.ListedOffset) {
 				if l.Err != nil {
-					failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", l.Topic, l.Partition, simplify(l.Err)))
+					failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", l.Topic, l.Partition, simplifyError(l.Err)))
 					return
 				}
 				rows = append(rows, offsetRow{l.Topic, l.Partition, l.Offset, l.Timestamp})
@@ -78,7 +78,7 @@ func offsetsList(o *options) *cobra.Command {
 			slices.SortFunc(rows, func(a, b offsetRow) int {
 				return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 			})
-			return at.annotate(rows), failed
+			return at.withTimeNote(rows), failed
 		}))}
 	o.addRegex(c)
 	c.Flags().Var(&at, "at", "offset to list: earliest, latest, max-timestamp, or a time ("+timeForms+")")
@@ -86,7 +86,7 @@ func offsetsList(o *options) *cobra.Command {
 }
 
 // list returns the offset at the position for each partition of the topics.
-func (p *position) list(ctx context.Context, admin cluster, topics []string) (kadm.ListedOffsets, error) {
+func (p *position) list(ctx context.Context, admin adminClient, topics []string) (kadm.ListedOffsets, error) {
 	switch p.word {
 	case "earliest":
 		return admin.ListStartOffsets(ctx, topics...)
@@ -100,7 +100,7 @@ func (p *position) list(ctx context.Context, admin cluster, topics []string) (ka
 }
 
 // existingTopics returns the named topics, or all topics without names. A missing topic is an error.
-func existingTopics(ctx context.Context, admin cluster, names ...string) (kadm.TopicDetails, error) {
+func existingTopics(ctx context.Context, admin adminClient, names ...string) (kadm.TopicDetails, error) {
 	list := admin.ListTopics // without the internal ones
 	if len(names) > 0 {
 		list = admin.ListTopicsWithInternal
@@ -108,7 +108,7 @@ func existingTopics(ctx context.Context, admin cluster, names ...string) (kadm.T
 	found, err := list(ctx, names...)
 	for _, topic := range found.Sorted() {
 		if topic.Err != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", topic.Topic, simplify(topic.Err)))
+			err = errors.Join(err, fmt.Errorf("%s: %w", topic.Topic, simplifyError(topic.Err)))
 		}
 	}
 	return found, err

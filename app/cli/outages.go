@@ -14,30 +14,30 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// outages is a client hook that tracks which brokers are unreachable. The client retries
+// outageTracker is a client hook that tracks which brokers are unreachable. The client retries
 // silently, so a lost broker would otherwise look like an idle topic. A closed connection is
 // not an outage: brokers close idle ones, and the client reconnects.
-type outages struct {
+type outageTracker struct {
 	mu       sync.Mutex
 	down     map[string]bool // by address
 	messages []string
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
-func (o *outages) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+func (o *outageTracker) OnBrokerConnect(broker kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
 	if !errors.Is(err, context.Canceled) && !errors.Is(err, kgo.ErrClientClosed) {
 		o.observe(broker, err)
 	}
 }
 
 // OnBrokerRead implements kgo.HookBrokerRead. It detects a broker that has stopped responding.
-func (o *outages) OnBrokerRead(broker kgo.BrokerMetadata, _ int16, _ int, _, _ time.Duration, err error) {
+func (o *outageTracker) OnBrokerRead(broker kgo.BrokerMetadata, _ int16, _ int, _, _ time.Duration, err error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		o.observe(broker, errors.New("no response in time"))
 	}
 }
 
-func (o *outages) observe(broker kgo.BrokerMetadata, err error) {
+func (o *outageTracker) observe(broker kgo.BrokerMetadata, err error) {
 	if broker.NodeID < 0 { // a bootstrap address, which need not be a live broker
 		return
 	}
@@ -50,7 +50,7 @@ func (o *outages) observe(broker kgo.BrokerMetadata, err error) {
 			o.down = map[string]bool{}
 		}
 		o.down[address] = true
-		o.messages = append(o.messages, fmt.Sprintf("warning: lost the broker at %s: %v; retrying", address, simplify(err)))
+		o.messages = append(o.messages, fmt.Sprintf("warning: lost the broker at %s: %v; retrying", address, simplifyError(err)))
 	case err == nil && o.down[address]:
 		delete(o.down, address)
 		o.messages = append(o.messages, "note: reconnected to the broker at "+address)
@@ -58,7 +58,7 @@ func (o *outages) observe(broker kgo.BrokerMetadata, err error) {
 }
 
 // report prints the changes since the last call.
-func (o *outages) report(w io.Writer) {
+func (o *outageTracker) report(w io.Writer) {
 	o.mu.Lock()
 	messages := o.messages
 	o.messages = nil

@@ -20,13 +20,13 @@ type topicPartitioner struct{ kgo.TopicBackupPartitioner }
 
 // RequiresConsistency reports whether r must go to its partition even if that is unavailable.
 func (p topicPartitioner) RequiresConsistency(r *kgo.Record) bool {
-	return r.Partition != unset || p.TopicBackupPartitioner.RequiresConsistency(r)
+	return r.Partition != unspecified || p.TopicBackupPartitioner.RequiresConsistency(r)
 }
 
 // PartitionByBackup returns the partition for r. "Backup" is franz-go's term for the number of
 // records buffered for each partition.
 func (p topicPartitioner) PartitionByBackup(r *kgo.Record, n int, backup kgo.TopicBackupIter) int {
-	if r.Partition != unset {
+	if r.Partition != unspecified {
 		return int(r.Partition)
 	}
 	return p.TopicBackupPartitioner.PartitionByBackup(r, n, backup)

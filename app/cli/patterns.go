@@ -15,8 +15,8 @@ func (o *options) addRegex(c *cobra.Command) {
 	c.Flags().BoolVarP(&o.regex, "regex", "r", false, "treat each argument as a regular expression that must match a whole name")
 }
 
-// matching returns the names that match any pattern as a whole, and the patterns without a match.
-func matching(patterns, names []string) (matched, unmatched []string, err error) {
+// matchNames returns the names that match any pattern as a whole, and the patterns without a match.
+func matchNames(patterns, names []string) (matched, unmatched []string, err error) {
 	for _, pattern := range patterns {
 		re, err := regexp.Compile(pattern)
 		if err != nil {
@@ -40,7 +40,7 @@ func matching(patterns, names []string) (matched, unmatched []string, err error)
 // topicNames returns the topics that a command's arguments select: the arguments themselves or,
 // with --regex, the matching topics other than internal ones. A pattern without a match is probably
 // a mistake, so it is an error unless --if-exists is set.
-func (o *options) topicNames(ctx context.Context, admin cluster, args []string) ([]string, error) {
+func (o *options) topicNames(ctx context.Context, admin adminClient, args []string) ([]string, error) {
 	if !o.regex || len(args) == 0 {
 		return args, nil
 	}
@@ -48,8 +48,8 @@ func (o *options) topicNames(ctx context.Context, admin cluster, args []string) 
 	if err != nil {
 		return nil, err
 	}
-	matched, unmatched, err := matching(args, all.Names())
-	if len(unmatched) > 0 && !o.conditions.ifExists {
+	matched, unmatched, err := matchNames(args, all.Names())
+	if len(unmatched) > 0 && !o.existenceFlags.ifExists {
 		return nil, fmt.Errorf("no topic matches %s; a pattern must match a whole name, and .* stands for any characters", list(unmatched))
 	}
 	return matched, err
@@ -59,7 +59,7 @@ func (o *options) topicNames(ctx context.Context, admin cluster, args []string) 
 // patterns match no topic, it returns the result empty without calling work, because kadm would
 // take an empty list to mean all topics.
 func (o *options) onTopics(empty result, work action) action {
-	return func(ctx context.Context, admin cluster, args []string) (result, error) {
+	return func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		topics, err := o.topicNames(ctx, admin, args)
 		switch {
 		case err != nil:
@@ -74,22 +74,22 @@ func (o *options) onTopics(empty result, work action) action {
 // setUpTopicChange sets up c to call change for the selected topics, and adds the flags --regex,
 // --dry-run and --execute. A pattern can match more than its author expects, so with --regex the
 // command only shows its plan unless --execute is set.
-func (o *options) setUpTopicChange(c *cobra.Command, change func(ctx context.Context, admin cluster, topics []string, dryRun bool) (result, error)) {
+func (o *options) setUpTopicChange(c *cobra.Command, change func(ctx context.Context, admin adminClient, topics []string, dryRun bool) (result, error)) {
 	var dryRun, execute bool
 	o.addRegex(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be done, and change nothing")
 	c.Flags().BoolVar(&execute, "execute", false, "with --regex, change the matching topics instead of listing them")
-	c.RunE = o.runE(o.onTopics(changeReport{}, func(ctx context.Context, admin cluster, topics []string) (result, error) {
+	c.RunE = o.runE(o.onTopics(changeReport{}, func(ctx context.Context, admin adminClient, topics []string) (result, error) {
 		switch {
 		case dryRun && execute:
 			return nil, UsageError{errors.New("--dry-run and --execute exclude each other")}
 		case dryRun || execute || !o.regex:
 			return change(ctx, admin, topics, dryRun)
 		}
-		planned, err := o.conditions.apply(change(ctx, admin, topics, true))
+		planned, err := o.existenceFlags.apply(change(ctx, admin, topics, true))
 		if planned == nil {
 			return nil, err
 		}
-		return annotated{planned, "nothing was changed; add --execute to apply this to the topics that match"}, err
+		return resultWithNote{planned, "nothing was changed; add --execute to apply this to the topics that match"}, err
 	}))
 }

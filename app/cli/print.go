@@ -102,7 +102,7 @@ type change struct {
 // add adds the outcome for a resource: result if err is nil, and otherwise a failure.
 func (d *changeReport) add(name, result string, err error) {
 	c := change{Name: name, Result: result}
-	if err = simplify(err); err != nil {
+	if err = simplifyError(err); err != nil {
 		c.Result, c.Error, c.err = "failed", err.Error(), err
 	}
 	*d = append(*d, c)
@@ -134,7 +134,7 @@ func (d changeReport) outcome() (result, error) {
 func withMessage(err error, text string) error {
 	var code *kerr.Error
 	if !errors.As(err, &code) || text == "" || text == code.Description || isDenial(code) && onlyRepeatsCode(text) {
-		return simplify(err)
+		return simplifyError(err)
 	}
 	return explainedError{code, text}
 }
@@ -155,9 +155,9 @@ func (e explainedError) Error() string {
 
 func (e explainedError) Unwrap() error { return e.code }
 
-// simplify removes the client library's wrapping from an error, and rewords some errors for the
+// simplifyError removes the client library's wrapping from an error, and rewords some errors for the
 // user.
-func simplify(err error) error {
+func simplifyError(err error) error {
 	var shards *kadm.ShardErrors
 	if errors.As(err, &shards) && len(shards.Errs) == 1 {
 		err = shards.Errs[0].Err
@@ -191,8 +191,8 @@ func requireNames(what string) cobra.PositionalArgs {
 	}
 }
 
-// one returns an argument check that requires exactly one name.
-func one(what string) cobra.PositionalArgs {
+// requireOneName returns an argument check that requires exactly one name.
+func requireOneName(what string) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) error {
 		if err := requireNames(what)(c, args); err != nil {
 			return err

@@ -29,7 +29,7 @@ type producer struct {
 	byKey                           bool
 	schemas                         schemaEncoder
 
-	// checkFlags derives the remaining fields from the flags.
+	// The method checkFlags derives the remaining fields from the flags.
 	extraHeaders      []kgo.RecordHeader
 	defaultKey        []byte
 	overridePartition bool
@@ -38,14 +38,14 @@ type producer struct {
 func produce(o *options) *cobra.Command {
 	p := &producer{options: o, compression: "none", maxBytes: 1 << 20}
 	c := &cobra.Command{
-		Use: "produce TOPIC", Short: "Write records from standard input to a topic", Args: one("topic"),
+		Use: "produce TOPIC", Short: "Write records from standard input to a topic", Args: requireOneName("topic"),
 		Long: "Write each line of standard input to a topic as one record, and print its offset.\n\n" + formatHelp,
 		Example: "  echo hello | kafka-gateway produce orders\n" +
 			"  echo hello | kafka-gateway produce orders -k customer-1 -H source:web\n" +
 			`  printf 'a 1\nb 2\n' | kafka-gateway produce orders -f '%k %v\n'`,
 		RunE: func(c *cobra.Command, args []string) error {
 			p.topic = args[0]
-			return escaped(o.explain(c, p.run(c)))
+			return escaped(o.explainError(c, p.run(c)))
 		},
 	}
 	f := c.Flags()
@@ -64,7 +64,7 @@ func produce(o *options) *cobra.Command {
 }
 
 func (p *producer) run(c *cobra.Command) error {
-	p.running = c
+	p.runningCommand = c
 	if err := p.checkFlags(c.Flags()); err != nil {
 		return UsageError{err}
 	}
@@ -75,6 +75,7 @@ func (p *producer) run(c *cobra.Command) error {
 	if err := p.schemas.load(c.Context(), c.Flags(), p.topic, p.timeout); err != nil {
 		return err
 	}
+	// franz-go drops the broker's error messages, so d reads them from the connections.
 	d := &delivery{rejections: &rejections{}, timeout: p.timeout, maxBytes: p.maxBytes}
 	p.wrapConn = d.rejections.watch
 	admin, err := p.connect(c.Context(), p.clientOptions()...)
@@ -94,6 +95,8 @@ func (p *producer) run(c *cobra.Command) error {
 	progress := terminal.StartProgress(status, "producing")
 	defer progress.Stop()
 	out := progress.Above(c.OutOrStdout())
+	// progress.Above wraps a writer so that its output does not garble the progress line. input
+	// warns about fields of the input that will be ignored.
 	input := &inputCheck{topic: p.topic, out: progress.Above(c.ErrOrStderr()), warned: map[string]bool{}}
 	defer input.stop()
 	d.client, d.acknowledged = admin.raw, func(r *kgo.Record) error {
@@ -104,6 +107,7 @@ func (p *producer) run(c *cobra.Command) error {
 		if err := read(r); err != nil {
 			return err
 		}
+		// A JSON record without a value is a tombstone. With --tombstone, that is no surprise.
 		if r.warning == warningNoValue && p.tombstone {
 			r.warning = ""
 		}
@@ -111,7 +115,7 @@ func (p *producer) run(c *cobra.Command) error {
 			return err
 		}
 		p.applyFlags(&r.Record)
-		if r.Partition < unset || int(r.Partition) >= partitions {
+		if r.Partition < unspecified || int(r.Partition) >= partitions {
 			return noSuchPartition(&r.Record)
 		}
 		return p.schemas.encode(r)
@@ -121,9 +125,9 @@ func (p *producer) run(c *cobra.Command) error {
 // checkFlags validates the flags, and derives what applyFlags needs from them.
 func (p *producer) checkFlags(flags *pflag.FlagSet) error {
 	switch {
-	case p.partition < unset:
+	case p.partition < unspecified:
 		return errors.New("--partition must be a partition number, or -1")
-	case p.partition != unset && p.byKey:
+	case p.partition != unspecified && p.byKey:
 		return errors.New("--partition and --partition-by-key exclude each other")
 	case p.connection.Key != "" && p.connection.Certificate == "":
 		return errors.New("--key is the private key for --cert; set the record key with -k or --record-key")
@@ -176,9 +180,10 @@ func (p *producer) clientOptions() []kgo.Opt {
 	return opts
 }
 
-// checkTopic reports a missing topic or partition before any input is read. It returns the
-// number of partitions, or math.MaxInt if the cluster has yet to create the topic.
-func (p *producer) checkTopic(ctx context.Context, admin cluster) (int, error) {
+// checkTopic reports a missing topic or partition before any input is read, and returns the number
+// of partitions. With --allow-auto-topic-creation, a failed lookup is not an error, and the result
+// is then math.MaxInt.
+func (p *producer) checkTopic(ctx context.Context, admin adminClient) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	found, err := existingTopics(ctx, admin, p.topic)

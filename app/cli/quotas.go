@@ -79,7 +79,7 @@ func (rows quotaRows) table(t *table) {
 func quotasList(o *options) *cobra.Command {
 	c := &cobra.Command{Use: "list", Aliases: []string{"describe"}, Short: "List the quotas of all or some entities", Args: none}
 	entity := addEntityFlags(c)
-	c.RunE = o.runE(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 		var filter []kadm.DescribeClientQuotaComponent
 		for kind, name := range entity {
 			match := kmsg.QuotasMatchTypeExact
@@ -127,7 +127,7 @@ func quotasAlter(o *options) *cobra.Command {
 		}
 		return nil
 	})
-	c.RunE = o.runE(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 		entry := kadm.AlterClientQuotaEntry{Ops: ops}
 		for kind, name := range entity {
 			entry.Entity = append(entry.Entity, kadm.ClientQuotaEntityComponent{Type: kind, Name: name})

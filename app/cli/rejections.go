@@ -14,7 +14,7 @@ import (
 // rejection is a broker's explanation of a failed batch.
 type rejection struct {
 	reason string
-	record int // the index in the batch of the first record at fault, or unset
+	record int // the index in the batch of the first record at fault, or unspecified (-1)
 }
 
 // rejections collects the error messages in the Produce responses for one topic, so that the
@@ -40,7 +40,7 @@ func (r *rejections) of(partition int32, code *kerr.Error) (rejection, bool) {
 }
 
 func (r *rejections) add(p kmsg.ProduceResponseTopicPartition) {
-	found := rejection{reason: orEmpty(p.ErrorMessage), record: unset}
+	found := rejection{reason: orEmpty(p.ErrorMessage), record: unspecified}
 	if len(p.ErrorRecords) > 0 && p.ErrorRecords[0].RelativeOffset >= 0 {
 		found.record = int(p.ErrorRecords[0].RelativeOffset)
 		found.reason = cmp.Or(orEmpty(p.ErrorRecords[0].ErrorMessage), found.reason)

@@ -68,9 +68,9 @@ func groupsReset(o *options) *cobra.Command {
 		Short: "Reset the committed offsets of a group with no members",
 		Long: "Reset the committed offsets of a group with no members. Give one of --to-earliest,\n" +
 			"--to-latest, --to-offset, --to-time, --by-duration and --shift-by. Without --execute,\nthe command only shows its plan.",
-		Args: one("group"),
+		Args: requireOneName("group"),
 	}
-	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if c.Flags().Changed("to-earliest") != to.earliest || c.Flags().Changed("to-latest") != to.latest {
 			return nil, UsageError{errors.New("--to-earliest=false and --to-latest=false name no position")}
 		}
@@ -81,6 +81,7 @@ func groupsReset(o *options) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
+		// With --share, treat a group that is not a share group yet as one without offsets.
 		if asShare && !share {
 			committed, share = nil, true
 		}
@@ -93,7 +94,7 @@ func groupsReset(o *options) *cobra.Command {
 		} else if execute {
 			err = commitOffsets(ctx, admin, args[0], moves)
 		}
-		return to.at.annotate(moves), err
+		return to.at.withTimeNote(moves), err
 	})
 	f := c.Flags()
 	f.StringArrayVarP(&from, "topic", "t", nil, "topic to reset, as TOPIC or TOPIC:0,1,2 for specific partitions; may be repeated (default: all partitions with committed offsets)")
@@ -112,7 +113,7 @@ func groupsReset(o *options) *cobra.Command {
 }
 
 // planReset computes the new offset of each partition, within the partition's start and end offsets.
-func planReset(ctx context.Context, admin cluster, c *cobra.Command, group string, committed kadm.OffsetResponses, from []string, to resetTarget) (resetRows, error) {
+func planReset(ctx context.Context, admin adminClient, c *cobra.Command, group string, committed kadm.OffsetResponses, from []string, to resetTarget) (resetRows, error) {
 	topics, err := partitionsToReset(ctx, admin, group, committed, from)
 	if err != nil {
 		return nil, err
@@ -135,7 +136,7 @@ func planReset(ctx context.Context, admin cluster, c *cobra.Command, group strin
 			}
 			move := resetRow{Topic: topic.Topic, Partition: p, Before: -1}
 			if at, ok := committed.Lookup(topic.Topic, p); at.Err != nil {
-				return nil, fmt.Errorf("%s/%d: %w", topic.Topic, p, simplify(at.Err))
+				return nil, fmt.Errorf("%s/%d: %w", topic.Topic, p, simplifyError(at.Err))
 			} else if ok {
 				move.Before = at.At
 			}
@@ -156,14 +157,14 @@ func offsetIn(offsets kadm.ListedOffsets, topic string, partition int32) (int64,
 		listed.Err = cmp.Or[error](offsets[topic][-1].Err, kerr.UnknownTopicOrPartition) // kadm lists a failed topic as -1
 	}
 	if listed.Err != nil {
-		return -1, fmt.Errorf("%s/%d: %w", topic, partition, simplify(listed.Err))
+		return -1, fmt.Errorf("%s/%d: %w", topic, partition, simplifyError(listed.Err))
 	}
 	return listed.Offset, nil
 }
 
 // partitionsToReset returns the partitions that --topic selects, or else all with a committed
 // offset.
-func partitionsToReset(ctx context.Context, admin cluster, group string, committed kadm.OffsetResponses, from []string) (kadm.TopicsSet, error) {
+func partitionsToReset(ctx context.Context, admin adminClient, group string, committed kadm.OffsetResponses, from []string) (kadm.TopicsSet, error) {
 	if len(from) == 0 {
 		all := committed.Offsets().TopicsSet()
 		if len(all) == 0 {
@@ -179,7 +180,7 @@ func partitionsToReset(ctx context.Context, admin cluster, group string, committ
 }
 
 // resolve returns a function that computes a partition's target offset.
-func (to resetTarget) resolve(ctx context.Context, admin cluster, c *cobra.Command, topics []string, starts, ends kadm.ListedOffsets) (func(resetRow) (int64, error), error) {
+func (to resetTarget) resolve(ctx context.Context, admin adminClient, c *cobra.Command, topics []string, starts, ends kadm.ListedOffsets) (func(resetRow) (int64, error), error) {
 	listed := func(offsets kadm.ListedOffsets) func(resetRow) (int64, error) {
 		return func(m resetRow) (int64, error) { return offsetIn(offsets, m.Topic, m.Partition) }
 	}
@@ -205,7 +206,7 @@ func (to resetTarget) resolve(ctx context.Context, admin cluster, c *cobra.Comma
 
 // commitOffsets commits the planned offsets. If the group has gained members in the meantime, the
 // coordinator rejects all of them.
-func commitOffsets(ctx context.Context, admin cluster, group string, moves resetRows) error {
+func commitOffsets(ctx context.Context, admin adminClient, group string, moves resetRows) error {
 	described, err := admin.DescribeGroups(ctx, group)
 	if err != nil {
 		return nameInDenial(err, group)
@@ -225,21 +226,21 @@ func commitOffsets(ctx context.Context, admin cluster, group string, moves reset
 	if err != nil {
 		return nameInDenial(err, group)
 	}
-	return moves.record(func(m resetRow) (bool, error) {
+	return moves.markDone(func(m resetRow) (bool, error) {
 		response, ok := responses.Lookup(m.Topic, m.Partition)
 		return ok, response.Err
 	})
 }
 
-// record sets Done on each row that the cluster has committed, and returns the errors of the
+// markDone sets Done on each row that the cluster has committed, and returns the errors of the
 // others. response looks up a row's partition in the cluster's response.
-func (rows resetRows) record(response func(resetRow) (responded bool, err error)) (failed error) {
+func (rows resetRows) markDone(response func(resetRow) (responded bool, err error)) (failed error) {
 	for i, m := range rows {
 		switch responded, err := response(m); {
 		case !responded:
 			failed = errors.Join(failed, fmt.Errorf("%s/%d: no answer", m.Topic, m.Partition))
 		case err != nil:
-			failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", m.Topic, m.Partition, simplify(err)))
+			failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", m.Topic, m.Partition, simplifyError(err)))
 		default:
 			rows[i].Done = true
 		}

@@ -78,32 +78,33 @@ func (o *options) explainDenial(c *cobra.Command, err error) error {
 	return fmt.Errorf("%w; %s", err, hint)
 }
 
-// annotated is a result with a note for standard error.
-type annotated struct {
+// resultWithNote is a result with a note for standard error.
+type resultWithNote struct {
 	result
 	note string
 }
 
 // MarshalJSON returns the result alone.
-func (a annotated) MarshalJSON() ([]byte, error) { return json.Marshal(a.result) }
+func (a resultWithNote) MarshalJSON() ([]byte, error) { return json.Marshal(a.result) }
 
 // printNotes writes the notes about a result, such as what it omits, to w.
 func (o *options) printNotes(w io.Writer, found result) {
-	if n, ok := found.(annotated); ok {
+	if n, ok := found.(resultWithNote); ok {
 		fmt.Fprintln(w, "kafka-gateway: note:", n.note)
 	}
-	if topics, _ := found.(topicDetailsList); topics.hidden() != nil {
+	if topics, _ := found.(topicDetailsList); topics.withHiddenConfigs() != nil {
 		fmt.Fprintln(w, "kafka-gateway: note:", Printable(fmt.Sprintf("configs of %s are hidden without DESCRIBE_CONFIGS on the topic; the command ran as %s %s",
-			list(topics.hidden()), o.connection.describeUser(), o.permissionsHint())))
+			list(topics.withHiddenConfigs()), o.connection.describeUser(), o.permissionsHint())))
 	}
 }
 
 // denied reports whether an error is an authorization failure.
 func denied(err error) bool {
 	var code *kerr.Error
-	return errors.As(simplify(err), &code) && isDenial(code)
+	return errors.As(simplifyError(err), &code) && isDenial(code)
 }
 
+// isDenial reports whether an error code is one of Kafka's authorization failures.
 func isDenial(code *kerr.Error) bool { return strings.HasSuffix(code.Message, "_AUTHORIZATION_FAILED") }
 
 // withoutGenericText returns an unwrapped authorization error without its generic description,

@@ -79,17 +79,17 @@ func (f *fieldEncoder) load(ctx context.Context, registry *schemas.Registry) (er
 }
 
 func (e *schemaEncoder) encode(r *inputRecord) error {
-	if err := e.key.encode(&r.Record, &r.Key, r.keyOrigin); err != nil {
+	if err := e.key.encode(&r.Record, &r.Key, r.keyDecodeInfo); err != nil {
 		return err
 	}
-	return e.value.encode(&r.Record, &r.Value, r.valueOrigin)
+	return e.value.encode(&r.Record, &r.Value, r.valueDecodeInfo)
 }
 
 // encode replaces the JSON in data, which is the record's key or value, with its serialized form. A
 // null stays null. from tells how "consume --json" decoded the field, if the input came from that
 // command. encode returns an error rather than write something other than the original record: text
 // that was decoded only in part or not at all, or decoded text with no schema to encode it.
-func (f *fieldEncoder) encode(r *kgo.Record, data *[]byte, from origin) (err error) {
+func (f *fieldEncoder) encode(r *kgo.Record, data *[]byte, from decodeInfo) (err error) {
 	const copyRaw = "copy the bytes with consume and produce without --registry"
 	switch {
 	case from.warning != "":

@@ -14,7 +14,7 @@ import (
 )
 
 // findShareGroup returns a share group (KIP-932), or nil for any other group.
-func findShareGroup(ctx context.Context, admin cluster, name string) (*kadm.DescribedShareGroup, error) {
+func findShareGroup(ctx context.Context, admin adminClient, name string) (*kadm.DescribedShareGroup, error) {
 	if !supportsAPI(ctx, admin, kmsg.ShareGroupDescribe) {
 		return nil, nil
 	}
@@ -31,7 +31,7 @@ func findShareGroup(ctx context.Context, admin cluster, name string) (*kadm.Desc
 
 // describeShareGroup describes a share group, and returns nil for a group of any other type. A
 // share group has no committed offsets, so its start offset in each partition is shown instead.
-func describeShareGroup(ctx context.Context, admin cluster, name string) (*groupDetails, error) {
+func describeShareGroup(ctx context.Context, admin adminClient, name string) (*groupDetails, error) {
 	g, err := findShareGroup(ctx, admin, name)
 	if g == nil || err != nil {
 		return nil, err
@@ -77,13 +77,13 @@ func describeShareGroup(ctx context.Context, admin cluster, name string) (*group
 	return &full, nil
 }
 
-func shareOffsets(ctx context.Context, admin cluster, group string) (kadm.ShareOffsets, error) {
+func shareOffsets(ctx context.Context, admin adminClient, group string) (kadm.ShareOffsets, error) {
 	described, err := admin.DescribeShareGroupOffsets(ctx, group)
 	return described[group].Offsets, cmp.Or(err, described[group].Err)
 }
 
 // groupOffsets returns a group's committed offsets, or its start offsets if it is a share group.
-func groupOffsets(ctx context.Context, admin cluster, group string) (_ kadm.OffsetResponses, share bool, _ error) {
+func groupOffsets(ctx context.Context, admin adminClient, group string) (_ kadm.OffsetResponses, share bool, _ error) {
 	committed, err := admin.FetchOffsets(ctx, group)
 	if err != nil {
 		return nil, false, err
@@ -99,7 +99,7 @@ func groupOffsets(ctx context.Context, admin cluster, group string) (_ kadm.Offs
 	for _, partitions := range offsets {
 		for _, o := range partitions {
 			if o.Err != nil {
-				return nil, true, fmt.Errorf("%s/%d: %w", o.Topic, o.Partition, simplify(o.Err))
+				return nil, true, fmt.Errorf("%s/%d: %w", o.Topic, o.Partition, simplifyError(o.Err))
 			}
 			starts.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}})
 		}
@@ -108,21 +108,21 @@ func groupOffsets(ctx context.Context, admin cluster, group string) (_ kadm.Offs
 }
 
 // alterShareOffsets carries out "groups reset" for a share group, by setting its start offsets.
-func alterShareOffsets(ctx context.Context, admin cluster, group string, moves resetRows) error {
+func alterShareOffsets(ctx context.Context, admin adminClient, group string, moves resetRows) error {
 	responses, err := admin.AlterShareGroupOffsets(ctx, group, moves.offsets())
 	if errors.Is(err, kerr.NonEmptyGroup) {
 		return hasMembers(group)
 	} else if err != nil {
 		return err
 	}
-	return moves.record(func(m resetRow) (bool, error) {
+	return moves.markDone(func(m resetRow) (bool, error) {
 		err, ok := responses[m.Topic][m.Partition]
 		return ok, err
 	})
 }
 
 // forgetShareOffsets deletes a share group's offsets in whole topics.
-func forgetShareOffsets(ctx context.Context, admin cluster, group string, topics []string) (result, error) {
+func forgetShareOffsets(ctx context.Context, admin adminClient, group string, topics []string) (result, error) {
 	responses, err := admin.DeleteShareGroupOffsets(ctx, group, topics...)
 	if errors.Is(err, kerr.NonEmptyGroup) {
 		return nil, hasMembers(group)

@@ -173,12 +173,12 @@ type topicPartition struct {
 // unreadRange is the range of a partition's offsets that is still to be read. end is exclusive.
 type unreadRange struct{ next, end int64 }
 
-// remaining holds the partitions that have not been read to their end. Nil means that the
+// unreadRanges holds the partitions that have not been read to their end. Nil means that the
 // consumer has no end.
-type remaining map[topicPartition]unreadRange
+type unreadRanges map[topicPartition]unreadRange
 
 // take records that r has been fetched, and reports whether it is within the range to print.
-func (left remaining) take(client *kgo.Client, r *kgo.Record) bool {
+func (left unreadRanges) take(client *kgo.Client, r *kgo.Record) bool {
 	if left == nil {
 		return true
 	}
@@ -192,7 +192,7 @@ func (left remaining) take(client *kgo.Client, r *kgo.Record) bool {
 
 // advance sets the next offset to read in a partition. If that reaches the end, it removes the
 // partition from left and stops fetching it.
-func (left remaining) advance(client *kgo.Client, at topicPartition, next int64) {
+func (left unreadRanges) advance(client *kgo.Client, at topicPartition, next int64) {
 	if end := left[at].end; next < end {
 		left[at] = unreadRange{next, end}
 		return
@@ -202,7 +202,7 @@ func (left remaining) advance(client *kgo.Client, at topicPartition, next int64)
 }
 
 // resolveRanges finds the offsets at which each chosen partition starts and currently ends.
-func (k *consumer) resolveRanges(ctx context.Context, admin cluster, found kadm.TopicDetails) (remaining, error) {
+func (k *consumer) resolveRanges(ctx context.Context, admin adminClient, found kadm.TopicDetails) (unreadRanges, error) {
 	starts, ends, err := offsetBounds(ctx, admin, found.Names())
 	if err == nil && k.readCommitted {
 		ends, err = admin.ListCommittedOffsets(ctx, found.Names()...)
@@ -217,7 +217,7 @@ func (k *consumer) resolveRanges(ctx context.Context, admin cluster, found kadm.
 	if err != nil {
 		return nil, err
 	}
-	left := remaining{}
+	left := unreadRanges{}
 	for topic, detail := range found {
 		partitions := k.partitions
 		if len(partitions) == 0 {
@@ -231,7 +231,7 @@ func (k *consumer) resolveRanges(ctx context.Context, admin cluster, found kadm.
 				return nil, fmt.Errorf("%s has no partition %d", topic, p)
 			}
 			if err := cmp.Or(start.Err, stop.Err, end.Err); err != nil {
-				return nil, fmt.Errorf("%s/%d: %w", topic, p, simplify(err))
+				return nil, fmt.Errorf("%s/%d: %w", topic, p, simplifyError(err))
 			}
 			if u := (unreadRange{k.offsets.firstOffset(start.Offset, end.Offset), min(end.Offset, stop.Offset, k.offsets.stop)}); u.next < u.end || !k.offsets.toEnd {
 				left[topicPartition{topic, p}] = u
@@ -245,13 +245,13 @@ func (k *consumer) resolveRanges(ctx context.Context, admin cluster, found kadm.
 // no record, so that the command does not wait forever for the end of its range. Compaction,
 // retention and record filters can remove the last records of a partition, and franz-go does not
 // report its position, so skipGaps finds the next record with its own Fetch requests.
-func (k *consumer) skipGaps(ctx context.Context, admin cluster, left remaining) error {
+func (k *consumer) skipGaps(ctx context.Context, admin adminClient, left unreadRanges) error {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)
 	defer cancel()
 	for at, u := range left {
 		next, err := k.nextRecord(ctx, admin, at, u)
 		if err != nil {
-			return fmt.Errorf("%s/%d: %w", at.topic, at.partition, simplify(err))
+			return fmt.Errorf("%s/%d: %w", at.topic, at.partition, simplifyError(err))
 		}
 		left.advance(admin.raw, at, next)
 		if next < u.end {
@@ -262,7 +262,7 @@ func (k *consumer) skipGaps(ctx context.Context, admin cluster, left remaining) 
 }
 
 // nextRecord returns the offset of the first unread record, or the end if there is none.
-func (k *consumer) nextRecord(ctx context.Context, admin cluster, at topicPartition, u unreadRange) (int64, error) {
+func (k *consumer) nextRecord(ctx context.Context, admin adminClient, at topicPartition, u unreadRange) (int64, error) {
 	found, err := existingTopics(ctx, admin, at.topic)
 	if err != nil {
 		return 0, err

@@ -27,7 +27,7 @@ const (
 // forgetsGroups reports whether the cluster is a gateway with the memory coordinator. That
 // coordinator never expires offsets, so it is recognized by the maximum value of
 // offsets.retention.minutes.
-func forgetsGroups(ctx context.Context, admin cluster) (bool, error) {
+func forgetsGroups(ctx context.Context, admin adminClient) (bool, error) {
 	brokers, err := admin.ListBrokers(ctx)
 	if err != nil || len(brokers) == 0 {
 		return false, err
@@ -43,7 +43,7 @@ func forgetsGroups(ctx context.Context, admin cluster) (bool, error) {
 
 // describeAllGroups implements "groups describe --all". It describes the listed groups and the
 // stopped ones.
-func (o *options) describeAllGroups(ctx context.Context, admin cluster) (result, error) {
+func (o *options) describeAllGroups(ctx context.Context, admin adminClient) (result, error) {
 	listed, err := admin.ListGroups(ctx)
 	if err != nil {
 		return nil, err
@@ -52,19 +52,20 @@ func (o *options) describeAllGroups(ctx context.Context, admin cluster) (result,
 	forgets, configErr := forgetsGroups(ctx, admin)
 	if forgets {
 		if stopped, err = o.groupsWithOffsets(ctx, admin); err != nil {
-			err = fmt.Errorf("stopped groups are missing, because %s cannot be read: %w", offsetsTopic, simplify(err))
+			err = fmt.Errorf("stopped groups are missing, because %s cannot be read: %w", offsetsTopic, simplifyError(err))
 		}
 	}
 	found, failed := describeGroups(ctx, admin, slices.Compact(slices.Sorted(slices.Values(append(stopped, listed.Groups()...)))))
 	if found != nil && configErr != nil {
-		found = annotated{found, "stopped groups are missing if groups.coordinator is memory; finding that out needs DESCRIBE_CONFIGS on the cluster"}
+		found = resultWithNote{found, "stopped groups are missing if groups.coordinator is memory; finding that out needs DESCRIBE_CONFIGS on the cluster"}
 	}
 	return found, errors.Join(failed, err)
 }
 
 // groupsWithOffsets reads the names of groups from the offsets topic. A name may occur several
 // times.
-func (o *options) groupsWithOffsets(ctx context.Context, admin cluster) (groups []string, _ error) {
+func (o *options) groupsWithOffsets(ctx context.Context, admin adminClient) (groups []string, _ error) {
+	// Read the topic from its start to its current end, as "consume --offset :end" does.
 	k := &consumer{options: o, offsets: offsetRange{toEnd: true, stop: math.MaxInt64}}
 	left, err := k.assign(ctx, admin, []string{offsetsTopic})
 	if err != nil {
@@ -76,7 +77,7 @@ func (o *options) groupsWithOffsets(ctx context.Context, admin cluster) (groups 
 			var key kmsg.OffsetCommitKey
 			if r.Value == nil {
 				delete(committed, string(r.Key))
-			} else if key.ReadFrom(r.Key) == nil && key.Version <= 1 {
+			} else if key.ReadFrom(r.Key) == nil && key.Version <= 1 { // later versions are not offset commits
 				committed[string(r.Key)] = key.Group
 			}
 		}

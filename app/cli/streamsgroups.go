@@ -21,7 +21,7 @@ func withStreamsGroups() *kversion.Versions {
 }
 
 // describeStreamsGroup describes a streams group (KIP-1071). It returns nil for any other group.
-func describeStreamsGroup(ctx context.Context, admin cluster, name string) (*groupDetails, error) {
+func describeStreamsGroup(ctx context.Context, admin adminClient, name string) (*groupDetails, error) {
 	if !supportsAPI(ctx, admin, kmsg.StreamsGroupDescribe) {
 		return nil, nil
 	}

@@ -63,7 +63,7 @@ func topicsCreate(o *options) *cobra.Command {
 		dryRun     bool
 	)
 	c := &cobra.Command{Use: "create TOPIC...", Short: "Create topics", Args: requireNames("topic"),
-		RunE: o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			configs, err := parseSettings(set)
 			if err != nil {
 				return nil, err
@@ -95,7 +95,7 @@ func topicsAlter(o *options) *cobra.Command {
 		set, unset []string
 	)
 	c := &cobra.Command{Use: "alter TOPIC...", Short: "Change topic configs or add partitions", Args: requireNames("topic")}
-	alter := func(ctx context.Context, admin cluster, args []string, dryRun bool) (result, error) {
+	alter := func(ctx context.Context, admin adminClient, args []string, dryRun bool) (result, error) {
 		values, err := parseSettings(set)
 		if err != nil {
 			return nil, err
@@ -145,7 +145,7 @@ func topicsAlter(o *options) *cobra.Command {
 func topicsDelete(o *options) *cobra.Command {
 	c := &cobra.Command{Use: "delete TOPIC...", Short: "Delete topics with their records and committed offsets", Args: requireNames("topic"),
 		Example: "  kafka-gateway topics delete orders --if-exists\n  kafka-gateway topics delete --regex 'test-.*' --execute"}
-	o.setUpTopicChange(c, func(ctx context.Context, admin cluster, args []string, dryRun bool) (result, error) {
+	o.setUpTopicChange(c, func(ctx context.Context, admin adminClient, args []string, dryRun bool) (result, error) {
 		if dryRun {
 			return planTopicDeletion(ctx, admin, args)
 		}
@@ -168,8 +168,8 @@ func topicsTrim(o *options) *cobra.Command {
 		before     int64
 		dryRun     bool
 	)
-	c := &cobra.Command{Use: "trim TOPIC --before OFFSET", Short: "Delete the records before an offset", Args: one("topic")}
-	c.RunE = o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	c := &cobra.Command{Use: "trim TOPIC --before OFFSET", Short: "Delete the records before an offset", Args: requireOneName("topic")}
+	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if !c.Flags().Changed("before") {
 			return nil, UsageError{errors.New("topics trim needs --before")}
 		}

@@ -70,7 +70,7 @@ func topicsList(o *options) *cobra.Command {
 			}
 			return none(c, args)
 		},
-		RunE: o.runE(func(ctx context.Context, admin cluster, patterns []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, patterns []string) (result, error) {
 			list := admin.ListTopics
 			if internal {
 				list = admin.ListTopicsWithInternal
@@ -80,7 +80,7 @@ func topicsList(o *options) *cobra.Command {
 				return nil, err
 			}
 			if len(patterns) > 0 {
-				matched, _, err := matching(patterns, found.Names())
+				matched, _, err := matchNames(patterns, found.Names())
 				if err != nil {
 					return nil, err
 				}
@@ -100,7 +100,7 @@ func topicsList(o *options) *cobra.Command {
 }
 
 // summarize returns a row for each topic, with its number of records and its size.
-func summarize(ctx context.Context, admin cluster, found kadm.TopicDetails) (topicRows, error) {
+func summarize(ctx context.Context, admin adminClient, found kadm.TopicDetails) (topicRows, error) {
 	starts, ends, err := offsetBounds(ctx, admin, found.Names())
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func summarize(ctx context.Context, admin cluster, found kadm.TopicDetails) (top
 }
 
 // offsetBounds returns the start and end offsets of all partitions of the topics.
-func offsetBounds(ctx context.Context, admin cluster, topics []string) (starts, ends kadm.ListedOffsets, err error) {
+func offsetBounds(ctx context.Context, admin adminClient, topics []string) (starts, ends kadm.ListedOffsets, err error) {
 	if starts, err = admin.ListStartOffsets(ctx, topics...); err != nil {
 		return nil, nil, err
 	}
@@ -138,7 +138,7 @@ func offsetBounds(ctx context.Context, admin cluster, topics []string) (starts, 
 
 // diskSizes returns the size on disk of each partition. Sizes are optional, so it returns an empty
 // map if the request fails.
-func diskSizes(ctx context.Context, admin cluster, found kadm.TopicDetails) map[string]map[int32]int64 {
+func diskSizes(ctx context.Context, admin adminClient, found kadm.TopicDetails) map[string]map[int32]int64 {
 	sizes := map[string]map[int32]int64{}
 	dirs, err := admin.DescribeAllLogDirs(ctx, found.TopicsSet())
 	if err != nil {
@@ -199,9 +199,9 @@ func (all topicDetailsList) table(t *table) {
 	}
 }
 
-// hidden returns the topics whose configs the user is not authorized to describe. The command
-// prints a note about them instead of failing.
-func (all topicDetailsList) hidden() (topics []string) {
+// withHiddenConfigs returns the topics whose configs the user is not authorized to describe. The
+// command prints a note about them instead of failing.
+func (all topicDetailsList) withHiddenConfigs() (topics []string) {
 	for _, topic := range all {
 		if topic.Configs == nil {
 			topics = append(topics, topic.Topic)
@@ -213,7 +213,7 @@ func (all topicDetailsList) hidden() (topics []string) {
 func topicsDescribe(o *options) *cobra.Command {
 	c := &cobra.Command{Use: "describe TOPIC...", Short: "Show the partitions, offsets, sizes and configs of topics",
 		Long: "Show the partitions, offsets, sizes and configs of topics.\n\n" + columnsHelp, Args: requireNames("topic"),
-		RunE: o.runE(o.onTopics(topicDetailsList{}, func(ctx context.Context, admin cluster, args []string) (result, error) {
+		RunE: o.runE(o.onTopics(topicDetailsList{}, func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			found, err := admin.ListTopicsWithInternal(ctx, args...)
 			if err != nil {
 				return nil, err
@@ -224,8 +224,8 @@ func topicsDescribe(o *options) *cobra.Command {
 					continue
 				}
 				delete(found, topic.Topic)
-				if o.conditions.resultInsteadOf(topic.Err) == "" {
-					missing = errors.Join(missing, fmt.Errorf("%s: %w", topic.Topic, simplify(topic.Err)))
+				if o.existenceFlags.resultInsteadOf(topic.Err) == "" {
+					missing = errors.Join(missing, fmt.Errorf("%s: %w", topic.Topic, simplifyError(topic.Err)))
 				}
 			}
 			switch {
@@ -241,7 +241,7 @@ func topicsDescribe(o *options) *cobra.Command {
 	return c
 }
 
-func describeTopics(ctx context.Context, admin cluster, found kadm.TopicDetails) (topicDetailsList, error) {
+func describeTopics(ctx context.Context, admin adminClient, found kadm.TopicDetails) (topicDetailsList, error) {
 	starts, ends, err := offsetBounds(ctx, admin, found.Names())
 	if err != nil {
 		return nil, err

@@ -51,7 +51,7 @@ func (rows transactionRows) table(t *table) {
 func transactionsList(o *options) *cobra.Command {
 	var states []string
 	c := &cobra.Command{Use: "list", Short: "List transactional IDs and the state of their latest transaction", Args: none,
-		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (_ result, err error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (_ result, err error) {
 			for i := range states { // a broker lists nothing for a state that is misspelled
 				if states[i], err = parse.Enum(states[i], transactionStates...); err != nil {
 					return nil, UsageError{fmt.Errorf("--state: %w", err)}
@@ -59,7 +59,7 @@ func transactionsList(o *options) *cobra.Command {
 			}
 			found, err := admin.ListTransactions(ctx, nil, states)
 			if err != nil && len(found) == 0 {
-				return nil, simplify(err)
+				return nil, simplifyError(err)
 			}
 			rows := transactionRows{}
 			for _, x := range found.Sorted() {
@@ -120,7 +120,7 @@ func transactionsDescribe(o *options) *cobra.Command {
 		Long: "Show the producer, start time and partitions of transactions.\n\n" +
 			"FIRST-OFFSET is the transaction's first record, where read_committed consumers wait.\n" +
 			`It requires READ permission on the topic and shows "-" without it.`,
-		RunE: o.runE(func(ctx context.Context, admin cluster, ids []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, ids []string) (result, error) {
 			all, failed := transactionDetailsList{}, error(nil)
 			for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 				x, err := describeTransaction(ctx, admin, id)
@@ -141,14 +141,14 @@ func transactionsDescribe(o *options) *cobra.Command {
 }
 
 // describeTransaction asks for one ID, because kadm fails a whole request if one is denied.
-func describeTransaction(ctx context.Context, admin cluster, id string) (kadm.DescribedTransaction, error) {
+func describeTransaction(ctx context.Context, admin adminClient, id string) (kadm.DescribedTransaction, error) {
 	for {
 		described, err := admin.DescribeTransactions(ctx, id)
 		var x kadm.DescribedTransaction
 		if err == nil {
 			x, err = described.On(id, func(x *kadm.DescribedTransaction) error { return x.Err })
 		}
-		if err = simplify(err); !coordinatorNotReady(err) || !pause(ctx) {
+		if err = simplifyError(err); !coordinatorNotReady(err) || !pauseBeforeRetry(ctx) {
 			return x, err
 		}
 	}
@@ -156,7 +156,7 @@ func describeTransaction(ctx context.Context, admin cluster, id string) (kadm.De
 
 // transactionPartitions lists the partitions of a transaction, each with the offset of the
 // transaction's first record if DescribeProducers returns it.
-func transactionPartitions(ctx context.Context, admin cluster, x kadm.DescribedTransaction) []transactionPartition {
+func transactionPartitions(ctx context.Context, admin adminClient, x kadm.DescribedTransaction) []transactionPartition {
 	rows := []transactionPartition{}
 	for _, topic := range x.Topics.Sorted() {
 		var one kadm.TopicsSet
@@ -180,7 +180,7 @@ func transactionsAbort(o *options) *cobra.Command {
 		Long: "Abort open transactions in all their partitions, and fence their producers, which must\n" +
 			"then be restarted. An ID without an open transaction is left alone. If the producer\n" +
 			"commits at the same moment, its commit may come first and then stands.",
-		RunE: o.runE(func(ctx context.Context, admin cluster, ids []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, ids []string) (result, error) {
 			var d changeReport
 			for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 				switch x, err := describeTransaction(ctx, admin, id); {
@@ -207,9 +207,9 @@ func transactionsAbort(o *options) *cobra.Command {
 // producer would. The coordinator then aborts the transaction in all its partitions. Writing abort
 // markers directly would not fence the producer, which could still commit the other partitions.
 //
-// Before each retry, fence describes the ID again: a fenced application often restarts at once, and
-// its next transaction must not be aborted too.
-func fenceProducer(ctx context.Context, admin cluster, x kadm.DescribedTransaction) (outcome string, err error) {
+// Before each retry, fenceProducer describes the ID again: a fenced application often restarts at
+// once, and its next transaction must not be aborted too.
+func fenceProducer(ctx context.Context, admin adminClient, x kadm.DescribedTransaction) (outcome string, err error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &x.TxnID, x.TimeoutMillis
 	for {
@@ -218,7 +218,7 @@ func fenceProducer(ctx context.Context, admin cluster, x kadm.DescribedTransacti
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
 		// Kafka returns CONCURRENT_TRANSACTIONS until it has written the markers.
-		if retry := errors.Is(err, kerr.ConcurrentTransactions) || coordinatorNotReady(err); !retry || !pause(ctx) {
+		if retry := errors.Is(err, kerr.ConcurrentTransactions) || coordinatorNotReady(err); !retry || !pauseBeforeRetry(ctx) {
 			return "aborted; its producer is fenced", err
 		}
 		switch now, err := describeTransaction(ctx, admin, x.TxnID); {

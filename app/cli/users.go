@@ -35,7 +35,7 @@ func (rows credentialRows) table(t *table) {
 
 func usersList(o *options) *cobra.Command {
 	return &cobra.Command{Use: "list", Short: "List users and their SCRAM mechanisms", Args: none,
-		RunE: o.runE(func(ctx context.Context, admin cluster, _ []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			found, err := admin.DescribeUserSCRAMs(ctx)
 			if err != nil {
 				return nil, err
@@ -56,7 +56,7 @@ var (
 )
 
 // credentialsOf returns a user's credentials, or errNoSuchUser.
-func credentialsOf(ctx context.Context, admin cluster, user string) ([]kadm.CredInfo, error) {
+func credentialsOf(ctx context.Context, admin adminClient, user string) ([]kadm.CredInfo, error) {
 	found, err := admin.DescribeUserSCRAMs(ctx, user)
 	switch u := found[user]; {
 	case err != nil:
@@ -69,7 +69,7 @@ func credentialsOf(ctx context.Context, admin cluster, user string) ([]kadm.Cred
 }
 
 // alterCredential changes one credential. A request may name each user only once.
-func alterCredential(ctx context.Context, admin cluster, user string, remove []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
+func alterCredential(ctx context.Context, admin adminClient, user string, remove []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
 	altered, err := admin.AlterUserSCRAMs(ctx, remove, set)
 	if err != nil {
 		return err
@@ -80,11 +80,11 @@ func alterCredential(ctx context.Context, admin cluster, user string, remove []k
 // passwordCommand sets up c to read a password and store it for the user in its argument. choose
 // returns the mechanisms and iteration counts of the credentials to write. verb, such as "created",
 // is shown on success.
-func passwordCommand(o *options, c *cobra.Command, verb string, choose func(context.Context, cluster, string) ([]kadm.CredInfo, error)) *cobra.Command {
+func passwordCommand(o *options, c *cobra.Command, verb string, choose func(context.Context, adminClient, string) ([]kadm.CredInfo, error)) *cobra.Command {
 	var password string
-	c.Args = one("user")
+	c.Args = requireOneName("user")
 	c.Long = c.Short + ".\nThe password is read from the terminal, or from the first line of standard input."
-	store := o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+	store := o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		user := args[0]
 		var d changeReport
 		credentials, err := choose(ctx, admin, user)
@@ -113,7 +113,7 @@ func usersCreate(o *options) *cobra.Command {
 		iterations int32
 	)
 	c := passwordCommand(o, &cobra.Command{Use: "create USER", Short: "Create a user"}, "created",
-		func(ctx context.Context, admin cluster, user string) ([]kadm.CredInfo, error) {
+		func(ctx context.Context, admin adminClient, user string) ([]kadm.CredInfo, error) {
 			switch _, err := credentialsOf(ctx, admin, user); {
 			case err == nil:
 				return nil, errUserExists
@@ -135,7 +135,7 @@ func usersUpdate(o *options) *cobra.Command {
 func usersDelete(o *options) *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{Use: "delete USER...", Short: "Delete users; their ACLs and quotas remain", Args: requireNames("user"),
-		RunE: o.runE(func(ctx context.Context, admin cluster, args []string) (result, error) {
+		RunE: o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			var d changeReport
 			for _, user := range args {
 				credentials, err := credentialsOf(ctx, admin, user)

@@ -16,6 +16,7 @@ type watchdog struct {
 }
 
 func newWatchdog(timeout time.Duration, expired func()) *watchdog {
+	// Create a stopped timer. The first record starts it.
 	w := &watchdog{timeout: timeout, timer: time.AfterFunc(time.Hour, expired)}
 	w.timer.Stop()
 	return w

@@ -53,6 +53,7 @@ func (s Setup) clients(ctx context.Context) []Finding {
 	checks.Wait()
 	findings = slices.Concat(findings, advertised, sharedAddresses(meta.Brokers), leaders(meta))
 	admin := kadm.NewClient(client)
+	// A remote gateway's backend is recognized by the names of its log directories.
 	iggy := s.Local && s.Storage == "iggy"
 	if s.wouldBeDenied() {
 		findings = append(findings, disksNotChecked)
@@ -130,6 +131,7 @@ var disksNotChecked = found("disk", Note, "free disk space was not checked, beca
 func (s Setup) wouldBeDenied() bool {
 	c := s.Connection
 	anonymous := c.User == "" && c.TokenFile == "" && c.Certificate == "" && c.CommandConfig == ""
+	// Strangers is set if the authorizer may grant unauthenticated clients some access.
 	return s.Local && s.Authorizer && !s.Strangers && anonymous
 }
 

@@ -44,7 +44,8 @@ type Setup struct {
 	Sync    bool
 	// Forgets is set if the group coordinator deletes a group when its last member leaves.
 	Forgets bool
-	// Standby is iggy.standby.
+	// Standby is set if another gateway can take over from this one (iggy.standby or
+	// scale_out.enabled).
 	Standby bool
 	// MaxConnections is the configured connection limit. Memory is the sum of all memory budgets, in
 	// bytes.

@@ -42,6 +42,7 @@ func (s Setup) storage(ctx context.Context) (findings []Finding) {
 	if s.Backend != nil {
 		findings = append(findings, s.Backend(ctx)...)
 	}
+	// Forgets is set with the memory coordinator.
 	if s.Forgets {
 		findings = append(findings, found("groups", Note, "a group is deleted when its last member leaves, so tools do not list stopped groups; committed offsets are kept",
 			"set groups.coordinator to durable to keep groups, as Kafka does"))

@@ -48,6 +48,7 @@ var standingBy = found("reachable", Note, "this gateway is a standby and follows
 
 // standbys checks the configuration of a gateway that has standbys.
 func (s Setup) standbys() (findings []Finding) {
+	// Forgets is set with the memory coordinator, which does not store groups.
 	if s.Standby && s.Forgets {
 		findings = append(findings, found("standby", Warn, "consumer groups have to rejoin after every takeover", "set groups.coordinator to durable"))
 	}

@@ -11,6 +11,7 @@ import (
 // Authorizer makes the gateway use a as its authorizer.
 func Authorizer(a security.Authorizer) fx.Option {
 	const name = "gatewaytest"
+	// A module offers an authorizer as a named candidate, and the configuration selects it by name.
 	candidate := authorizer.Candidate{Name: name, Make: func() (security.Authorizer, error) { return a, nil }}
 	return newOption(func(s *setup) {
 		s.config.Authorization.Authorizer = name

@@ -130,10 +130,13 @@ func Plugins(modules ...fx.Option) fx.Option {
 
 // Coordinator replaces the gateway's group coordinator with c. The decorators of plugins wrap it.
 func Coordinator(c coordinator.Coordinator) fx.Option {
+	// Plugins provide their decorators through package chain. Applies declares that this module
+	// applies those of the coordinator.
 	module := fx.Module("gatewaytest", chain.Applies[coordinator.Coordinator](),
 		fx.Provide(func(decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
 			return chain.Decorate(c, decorators.Links)
 		}))
+	// These are the standard modules, with this one in place of the coordinator's.
 	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend(), jsonschema.Module, schemaregistry.Module)
 }
 

@@ -59,6 +59,7 @@ func ReadPassword(ctx context.Context, in io.Reader, prompts io.Writer) (string,
 }
 
 func firstLine(from io.Reader) (string, error) {
+	// Read enough for a CRLF and one more byte, so that the caller can detect an overlong password.
 	line, err := bufio.NewReader(io.LimitReader(from, maxPassword+3)).ReadString('\n')
 	if errors.Is(err, io.EOF) {
 		err = nil

@@ -22,7 +22,8 @@ func refused(err error) backend.Appended {
 }
 
 // append writes a producer's batch. It also returns the sync that must complete before the batch is
-// acknowledged, if any. guard and follows are the fields of backend.Append.
+// acknowledged, if any. guard is the token that a transactional batch needs to be accepted. follows
+// means that an earlier batch of the same producer was still in flight.
 func (p *partition) append(b *record.Batch, guard backend.Guard, follows bool) (backend.Appended, *pendingSync) {
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -36,6 +37,7 @@ func (p *partition) append(b *record.Batch, guard backend.Guard, follows bool) (
 		return backend.Appended{BaseOffset: offset, LogStart: p.start, AppendTime: -1, Duplicate: true}, p.needsSync(p.last())
 	}
 	if err == nil {
+		// Check that the batch fits on the disk.
 		err = p.dir.space.take(int64(len(b.Bytes)))
 	}
 	if err != nil {
@@ -55,6 +57,7 @@ func (p *partition) admit(b *record.Batch, guard backend.Guard, follows bool, no
 		return 0, false, err
 	}
 	expiration := p.producerExpiration
+	// Check the sequence number. It may skip the guard.Skipped numbers of rejected batches.
 	if offset, duplicate, err = p.producers.CheckSkipping(b, guard.Skipped, now, expiration); duplicate || err != nil {
 		return offset, duplicate, err
 	}
@@ -71,7 +74,7 @@ func (p *partition) admit(b *record.Batch, guard backend.Guard, follows bool, no
 func (p *partition) appendBatch(b *record.Batch, now int64) (backend.Appended, *pendingSync) {
 	// Before the first transactional batch, mark the store so that releases without transactions
 	// refuse to open it.
-	if b.Transactional() && !p.txns.logged() {
+	if b.Transactional() && !p.txns.everUsed() {
 		if err := p.meta.raiseLayout(layoutTransactions); err != nil {
 			return refused(err), nil
 		}
@@ -114,7 +117,7 @@ func (p *partition) store(b *record.Batch, now int64) error {
 	// With Config.Sync, readers see the batch only after its sync; see runSync.
 	if !p.syncWrites {
 		g.makeVisible(g.size, g.maxTime)
-		p.end = g.next
+		p.highWatermark = g.next
 		p.watchers.Wake()
 	}
 	p.mu.Unlock()
@@ -138,8 +141,8 @@ func (p *partition) write(g *segment, b []byte) error {
 	return nil
 }
 
-// writable returns the segment for the next batch. It rolls a new one if the
-// active segment is full, too old or torn; w is held.
+// writable returns the segment for the next batch. It rolls a new one if the active segment is
+// full, is too old, or may end with the remains of a failed write (p.torn); w is held.
 func (p *partition) writable(b *record.Batch, now, maxBytes, maxMs int64) (*segment, error) {
 	g := p.last()
 	switch {
@@ -155,8 +158,8 @@ func (p *partition) writable(b *record.Batch, now, maxBytes, maxMs int64) (*segm
 
 // age returns how old a segment is for segment.ms when a batch with a timestamp
 // arrives. As in Kafka, it counts from the timestamp of the segment's first batch,
-// so that backfilled records do not share a segment with current ones. The clock
-// counts if that timestamp is missing or was in the future; w is held.
+// so that backfilled records do not share a segment with current ones. If that timestamp is missing
+// or was in the future, the time since the segment's creation counts too; w is held.
 func (p *partition) age(g *segment, timestamp, now int64) int64 {
 	if !g.firstKnown {
 		g.firstTime, g.firstKnown = -1, true
@@ -183,8 +186,9 @@ func (p *partition) roll(now int64) (*segment, error) {
 			return nil, err
 		}
 	} else if old != nil && p.topic.mirrorSource() != "" {
-		// The import into a mirror resumes at the log end offset, so it would never refill an
-		// earlier segment that a power failure had cut short. Sync the old segment first.
+		// A mirror is a copy of another cluster's topic. Copying resumes at the log end offset, so
+		// it would never refill an earlier segment that a power failure had cut short. Sync the old
+		// segment first.
 		if err := p.ensureFlusher().flush(p.next); err != nil {
 			return nil, err
 		}
@@ -215,10 +219,10 @@ func (p *partition) roll(now int64) (*segment, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if old != nil {
-		g.start = old.start + old.size
+		g.logPosition = old.logPosition + old.size
 		old.sealed = true
 		if p.syncWrites {
-			p.durable = g.base
+			p.syncedBelow = g.base
 		}
 		if old.size == 0 { // its first write failed, and the new file has just replaced it
 			p.files.drop(&old.slot)

@@ -12,7 +12,7 @@ import (
 type batch struct {
 	meta    *meta
 	changes *pebble.Batch
-	// err is the first scan error of clear. It makes commit fail.
+	// err is the first error of the method clear. The commit then fails with it.
 	err error
 	// onCommit are called after a successful commit.
 	onCommit []func()
@@ -32,7 +32,7 @@ func (b *batch) change(key, value []byte) {
 	}
 }
 
-// clearMax is how many keys clear deletes one by one.
+// clearMax is the maximum number of keys that batch.clear deletes one by one.
 const clearMax = 10_000
 
 // clear deletes the keys in [from, to). It uses point deletions unless there

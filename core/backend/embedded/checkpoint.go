@@ -5,28 +5,28 @@ package embedded
 // point. This file builds one checkpoint, and checkpointer.go schedules them. w and mu are the
 // partition's two locks.
 
-// save adds the partition's checkpoint to a metadata batch. synced means that the whole log has
-// been synced to disk.
-func (p *partition) save(b *batch, synced bool) {
+// addCheckpoint adds the partition's checkpoint to a metadata batch. synced means that the whole
+// log has been synced to disk.
+func (p *partition) addCheckpoint(b *batch, synced bool) {
 	p.w.Lock()
 	defer p.w.Unlock()
-	p.dirty = false // takeDirty has removed it from the dirty list
-	p.saveLocked(b, synced)
+	p.dirty = false // the checkpointer has already removed it from its queue
+	p.addCheckpointLocked(b, synced)
 }
 
-// saveLocked is save for a caller that holds w and checkpointer.saving. It
+// addCheckpointLocked is addCheckpoint for a caller that holds w and checkpointer.saving. It
 // returns false, and adds nothing, if the partition is unusable.
-func (p *partition) saveLocked(b *batch, synced bool) bool {
+func (p *partition) addCheckpointLocked(b *batch, synced bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.usable() != nil {
 		return false
 	}
 	for _, g := range p.segments {
-		if g.stored {
+		if g.inMetadata {
 			continue
 		}
-		n := len(g.pending)
+		n := len(g.unsavedIndex)
 		p.saveIndex(b, g)
 		if g.sealed {
 			b.set(numberKey(keySegment, p.topic.id, p.index, g.base), g.value().encode())
@@ -36,8 +36,8 @@ func (p *partition) saveLocked(b *batch, synced bool) bool {
 			defer p.mu.Unlock()
 			// Copy to a new slice, so that the entries that readers are using stay
 			// in place.
-			g.pending = append([]entry(nil), g.pending[n:]...)
-			g.stored = g.sealed && len(g.pending) == 0
+			g.unsavedIndex = append([]indexEntry(nil), g.unsavedIndex[n:]...)
+			g.inMetadata = g.sealed && len(g.unsavedIndex) == 0
 		})
 	}
 	b.set(partitionKey(keyState, p.topic.id, p.index), p.state(synced).encode())
@@ -46,9 +46,9 @@ func (p *partition) saveLocked(b *batch, synced bool) bool {
 	return true
 }
 
-// saveIndex adds the pending index entries of a segment to a batch.
+// saveIndex adds the unsaved index entries of a segment to a batch.
 func (p *partition) saveIndex(b *batch, g *segment) {
-	for _, e := range g.pending {
+	for _, e := range g.unsavedIndex {
 		b.set(numberKey(keyIndex, p.topic.id, p.index, e.offset), e.encode(g.id()))
 	}
 }
@@ -58,19 +58,20 @@ func (p *partition) saveIndex(b *batch, g *segment) {
 // records that are synced and visible to readers.
 func (p *partition) state(synced bool) partitionState {
 	v := partitionState{
-		start: p.start, next: p.next, active: -1, maxTime: -1, durable: p.durable,
+		start: p.start, next: p.next, active: -1, maxTime: -1, durable: p.syncedBelow,
 		synced: synced || p.syncWrites,
 	}
 	if g := p.last(); g != nil && !g.sealed {
 		v.active, v.size, v.maxTime, v.created = g.base, g.size, g.maxTime, g.created
 		if p.syncWrites {
-			v.next, v.size, v.maxTime = p.end, g.visible, g.visibleMaxTime
+			v.next, v.size, v.maxTime = p.highWatermark, g.visibleSize, g.visibleMaxTime
 		}
 	}
-	// Recovery, including that of earlier releases, does not reread a sealed segment that begins
-	// below durable. If such a segment is only partly synced, save its base offset instead.
+	// Recovery, including that of earlier releases, does not reread a sealed (full) segment that
+	// begins below the offset v.durable. If such a segment is only partly synced, save its base
+	// offset instead.
 	if len(p.segments) > 0 {
-		if g := p.segments[p.find(p.durable)]; g.sealed && g.holds(p.durable) {
+		if g := p.segments[p.segmentIndexFor(p.syncedBelow)]; g.sealed && g.holds(p.syncedBelow) {
 			v.durable = g.base
 		}
 	}

@@ -25,7 +25,7 @@ const checkpointBatch = 1 << 20
 
 // checkpointer tracks the work that appends leave to the background. It writes checkpoints, the
 // snapshots of a partition's state from which recovery starts (checkpoint.go), and it syncs
-// segments that have become full. The maintainer's goroutine calls it.
+// segments that have become full. The store's background goroutine, the maintainer, calls it.
 type checkpointer struct {
 	dir        *dataDir
 	meta       *meta
@@ -85,13 +85,14 @@ func (c *checkpointer) takeDirty() []*partition {
 func (c *checkpointer) save(ps []*partition, synced bool) error {
 	c.saving.Lock()
 	defer c.saving.Unlock()
+	// A buffered commit may be lost in a crash, and a durable one survives a power failure.
 	how := buffered
 	if synced {
 		how = durable
 	}
 	b := c.meta.batch()
 	for _, p := range ps {
-		if p.save(b, synced); b.changes.Len() >= checkpointBatch {
+		if p.addCheckpoint(b, synced); b.changes.Len() >= checkpointBatch {
 			if err := b.commit(how); err != nil {
 				return err
 			}
@@ -137,10 +138,10 @@ func (c *checkpointer) syncFullSegment(f *fullSegment) (retry bool) {
 		f.synced = err == nil
 	}
 	f.p.mu.Lock()
-	// Do not advance past an unsynced segment: all records below durable must be
+	// Do not advance past an unsynced segment: all records below syncedBelow must be
 	// on disk.
-	if f.synced && f.p.durable >= f.g.base {
-		f.p.durable = max(f.p.durable, f.g.next)
+	if f.synced && f.p.syncedBelow >= f.g.base {
+		f.p.syncedBelow = max(f.p.syncedBelow, f.g.next)
 	}
 	obsolete := f.p.closed || f.p.belowStart(f.g) || errors.Is(err, errSegmentDeleted)
 	f.p.mu.Unlock()
@@ -176,7 +177,7 @@ func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
 	for _, p := range ps {
 		for _, g := range p.segments {
 			// With storage.sync, a segment has invisible records if it could not be opened for its sync.
-			if p.failure == nil && (g.next > p.durable && !c.syncWrites || g.visible < g.size) {
+			if p.failure == nil && (g.next > p.syncedBelow && !c.syncWrites || g.visibleSize < g.size) {
 				work.Go(func() error { return c.files.sync(g) })
 			}
 		}

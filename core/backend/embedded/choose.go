@@ -7,7 +7,7 @@ import (
 )
 
 // chooseFiles decides, during recovery, which of the files in the directory make up a partition's
-// log, and stores their base offsets in f.files.
+// log, and stores their base offsets in f.chosenBases.
 //
 // Several files can have the same base offset, because each rewrite by compaction creates a file
 // with a higher generation number. The metadata names the current generation of each segment, and
@@ -24,7 +24,7 @@ func (f *storedPartition) chooseFiles() {
 	// exists says, by base offset, whether there is a file to use for the segment.
 	exists := map[int64]bool{}
 	for _, id := range f.present {
-		exists[id.base] = exists[id.base] || id.generation == f.compacted[id.base] && !f.obsolete[id]
+		exists[id.base] = exists[id.base] || id.generation == f.generations[id.base] && !f.obsolete[id]
 	}
 	missing := slices.DeleteFunc(f.recordedBases(), func(base int64) bool { return exists[base] })
 	// needed reports whether a file begins within the offsets of a missing segment.
@@ -38,13 +38,13 @@ func (f *storedPartition) chooseFiles() {
 		case f.obsolete[id] && (exists[id.base] || !needed(id)):
 			continue
 		case !exists[id.base]:
-			exists[id.base], f.substitute[id.base], f.compacted[id.base] = true, true, id.generation
+			exists[id.base], f.substitute[id.base], f.generations[id.base] = true, true, id.generation
 			delete(f.obsolete, id)
-		case id.generation != f.compacted[id.base]:
+		case id.generation != f.generations[id.base]:
 			f.p.dir.reportStray(f.file(id), "ignoring a segment file whose compaction generation does not match the metadata")
 			continue
 		}
-		f.files = append(f.files, id.base)
+		f.chosenBases = append(f.chosenBases, id.base)
 	}
 }
 
@@ -63,4 +63,6 @@ func (f *storedPartition) file(id segmentID) string {
 }
 
 // path returns the file of the segment with a base offset.
-func (f *storedPartition) path(base int64) string { return f.file(segmentID{base, f.compacted[base]}) }
+func (f *storedPartition) path(base int64) string {
+	return f.file(segmentID{base, f.generations[base]})
+}

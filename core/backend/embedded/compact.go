@@ -15,8 +15,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// Compaction is the section "storage.compaction": what the compaction of topics
-// with "compact" in their cleanup.policy may take.
+// Compaction is the section "storage.compaction": it limits the resources used to compact topics
+// with "compact" in their cleanup.policy.
 type Compaction struct {
 	// Interval is the interval between scans for partitions that are due for
 	// compaction under min.cleanable.dirty.ratio or max.compaction.lag.ms (default
@@ -97,6 +97,7 @@ func (c *compactor) round(ctx context.Context) {
 	}
 	slices.SortStableFunc(all, func(a, b compactionPlan) int { return cmp.Compare(b.ratio, a.ratio) })
 	for _, d := range all {
+		// Compaction copies segments, so stop if the disk is full.
 		if ctx.Err() != nil || c.disk.room() != nil {
 			return
 		}
@@ -110,7 +111,7 @@ func (c *compactor) round(ctx context.Context) {
 func (c *compactor) handleError(p *partition, err error) {
 	switch {
 	case err == nil, errors.Is(p.checkUsable(), backend.ErrUnknownTopic), errors.Is(err, context.Canceled), errors.Is(err, errSegmentDeleted):
-	case invalid(err), errors.Is(err, record.ErrInvalid):
+	case isInvalidBatch(err), errors.Is(err, record.ErrInvalid):
 		p.uncompactable = true
 		p.logger().Error("compaction disabled for partition: corrupt or invalid batch; reads continue", errorField(err))
 	case time.Since(c.loggedAt) >= time.Minute:
@@ -121,10 +122,10 @@ func (c *compactor) handleError(p *partition, err error) {
 
 // compactionPlan describes the work that is due in one partition.
 type compactionPlan struct {
-	p     *partition
-	cfg   topicconfig.Config
-	start int64 // log start offset
-	from  int64 // first dirty offset: the log is already compacted below it
+	p          *partition
+	cfg        topicconfig.Config
+	start      int64 // log start offset
+	firstDirty int64 // first dirty offset: the log is already compacted below it
 	// segments are the segments that may be rewritten, including clean ones.
 	segments []*segment
 	ratio    float64 // dirty bytes as a fraction of all bytes in segments
@@ -144,13 +145,13 @@ func (p *partition) planCompaction(cfg topicconfig.Config, now int64) (compactio
 	if p.usable() != nil || p.uncompactable {
 		return compactionPlan{}, false
 	}
-	if p.clean > p.next {
-		p.clean = 0 // the log has lost records that had been compacted
+	if p.compactedBelow > p.next {
+		p.compactedBelow = 0 // the log has lost records that had been compacted
 	}
-	d := compactionPlan{p: p, cfg: cfg, start: p.start, from: max(p.clean, p.start), stable: p.stable()}
-	work := compaction.Plan(cfg, now, d.from, func(yield func(compaction.Segment) bool) {
+	d := compactionPlan{p: p, cfg: cfg, start: p.start, firstDirty: max(p.compactedBelow, p.start), stable: p.stable()}
+	work := compaction.Plan(cfg, now, d.firstDirty, func(yield func(compaction.Segment) bool) {
 		for _, g := range p.segments[:max(len(p.segments)-1, 0)] {
-			if !g.sealed || g.visible < g.size || g.next > d.stable.LastStable ||
+			if !g.sealed || g.visibleSize < g.size || g.next > d.stable.LastStable ||
 				!yield(compaction.Segment{Next: g.next, Size: g.size, Created: g.created, MaxTime: g.lastTimestamp()}) {
 				return
 			}
@@ -158,7 +159,7 @@ func (p *partition) planCompaction(cfg topicconfig.Config, now int64) (compactio
 	})
 	if work.Due {
 		d.segments, d.ratio = slices.Clone(p.segments[:work.Segments]), work.DirtyRatio
-		if p.txns.logged() {
+		if p.txns.everUsed() {
 			d.markersIn = slices.Clone(p.segments[work.Segments:])
 		}
 	}
@@ -197,7 +198,7 @@ func (p *partition) rollStale(cfg topicconfig.Config) error {
 	return nil
 }
 
-// setClean adds to a batch the offset below which the log is compacted.
-func (p *partition) setClean(b *batch, offset int64) {
+// storeCompactedBelow adds to a batch the offset below which the log is compacted.
+func (p *partition) storeCompactedBelow(b *batch, offset int64) {
 	b.set(partitionKey(keyClean, p.topic.id, p.index), binary.BigEndian.AppendUint64(nil, uint64(offset)))
 }

@@ -17,11 +17,12 @@ import (
 // of keys is full.
 var errPassEnded = errors.New("compaction pass has ended")
 
-// index adds the keys of the dirty records to c.pass, until it accepts no more.
-func (c *rewriter) index(ctx context.Context) error {
+// indexKeys adds the keys of the dirty records to c.pass, until it accepts no more.
+func (c *rewriter) indexKeys(ctx context.Context) error {
+	// Records of aborted transactions must not supersede others. The finder identifies them.
 	c.findAborted = c.stable.AbortFinder()
 	for _, g := range c.segments {
-		if g.next <= c.from {
+		if g.next <= c.firstDirty {
 			continue
 		}
 		err := c.eachBatch(ctx, g, func(b record.Batch, _ bool) error { return c.indexBatch(ctx, b) })
@@ -36,19 +37,19 @@ func (c *rewriter) index(ctx context.Context) error {
 }
 
 func (c *rewriter) indexBatch(ctx context.Context, b record.Batch) error {
-	if b.LastOffset() < c.from || b.Control() {
+	if b.LastOffset() < c.firstDirty || b.Control() {
 		return nil
 	}
 	limit, outcome := int32(min(c.memory, math.MaxInt32)), c.outcome(b)
 	return b.Read(ctx, limit, func(r *record.Record) error {
-		if !c.pass.Index(describe(b, r, outcome)) {
+		if !c.pass.Index(toCompactionRecord(b, r, outcome)) {
 			return errPassEnded
 		}
 		return nil
 	})
 }
 
-// describe returns what the compaction policy needs to know of a record.
-func describe(b record.Batch, r *record.Record, outcome compaction.Outcome) compaction.Record {
+// toCompactionRecord returns what the compaction policy needs to know of a record.
+func toCompactionRecord(b record.Batch, r *record.Record, outcome compaction.Outcome) compaction.Record {
 	return compaction.Record{Offset: b.BaseOffset + int64(r.OffsetDelta), Key: r.Key, Tombstone: r.Value == nil, Outcome: outcome}
 }

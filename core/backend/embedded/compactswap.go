@@ -15,16 +15,16 @@ import (
 // marker and adds markers for the old files. After a crash, recovery therefore
 // finds either the old segments or the new one, and deletes the marked files.
 
-// segmentReplacer installs rewritten segments in a log, for compaction and for
-// Repair.
+// segmentReplacer installs rewritten segments in a log, for compaction and for Repair. A "group" is
+// a run of adjacent segments that one new segment replaces. w and mu are the partition's two locks.
 type segmentReplacer struct {
 	*logStorage
 	topics *topicTable
 }
 
-// successor returns an empty segment that will replace a group of adjacent segments. It has the
+// newReplacement returns an empty segment that will replace a group of adjacent segments. It has the
 // base offset of the first one, and the next generation number.
-func (r *segmentReplacer) successor(p *partition, group []*segment) *segment {
+func (r *segmentReplacer) newReplacement(p *partition, group []*segment) *segment {
 	first, last := group[0], group[len(group)-1]
 	g := &segment{base: first.base, generation: first.generation + 1, next: first.base, maxTime: -1, visibleMaxTime: -1, created: last.created}
 	g.name = r.fs.PathJoin(p.topic.dir, segmentFile(p.index, g.base, g.generation))
@@ -38,6 +38,7 @@ const syncStep = 1 << 20
 // rewrite calls fill to write the file of g, and then replaces the group with
 // g. After any error, including one from fill, it deletes the new file.
 func (r *segmentReplacer) rewrite(p *partition, group []*segment, g *segment, fill func(io.Writer) error) error {
+	// Mark the store so that releases without compaction refuse to open it.
 	if err := r.meta.raiseLayout(layoutCompacted); err != nil {
 		return err
 	}
@@ -151,14 +152,14 @@ func (p *partition) swap(at int, group []*segment, g *segment) {
 		p.files.drop(&g.slot)
 		return
 	}
-	g.pending, g.sealed, g.stored = nil, true, true
+	g.unsavedIndex, g.sealed, g.inMetadata = nil, true, true
 	g.makeVisible(g.size, g.maxTime)
 	last := group[len(group)-1]
 	// The new segment may be smaller than the group. Keep the byte positions in the log contiguous
-	// by moving the start of this segment and of all earlier ones.
-	g.start = last.start + last.size - g.size
+	// by moving the position of this segment and of all earlier ones.
+	g.logPosition = last.logPosition + last.size - g.size
 	for i, next := at-1, g; i >= 0; i-- {
-		next, p.segments[i].start = p.segments[i], next.start-p.segments[i].size
+		next, p.segments[i].logPosition = p.segments[i], next.logPosition-p.segments[i].size
 	}
 	p.segments = slices.Concat(p.segments[:at], []*segment{g}, p.segments[at+len(group):])
 	p.cursors = nil // they may point to the old segments

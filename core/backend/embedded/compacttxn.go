@@ -14,6 +14,7 @@ import (
 // failure lost a commit marker, its transaction could still be aborted after
 // its records had superseded others.
 func (c *rewriter) syncMarkers() error {
+	// markersIn lists the segments after the compacted ones, which may hold such markers.
 	if len(c.markersIn) == 0 {
 		return nil
 	}
@@ -46,6 +47,7 @@ func (c *rewriter) expireMarker(ctx context.Context, b record.Batch, last bool) 
 	case known:
 		return nil
 	}
+	// Copy the batch with all its records, and with a delete horizon.
 	if _, err := c.retain.Select(ctx, b, len(b.Bytes), func(*record.Record) bool { return true }); err != nil {
 		return err
 	}
@@ -61,7 +63,7 @@ func (c *rewriter) shrinkAbortIndex() {
 	p := c.p
 	p.w.Lock()
 	defer p.w.Unlock()
-	if !p.txns.logged() {
+	if !p.txns.everUsed() {
 		return
 	}
 	p.mu.Lock()

@@ -25,14 +25,17 @@ type rewriter struct {
 	replacer *segmentReplacer
 	memory   int64 // Compaction.Memory
 
-	now       int64           // ms since the epoch
-	producers map[int64]int64 // producer id → base offset of its last batch
-	pass      *compaction.Pass
-	retain    record.Retainer
-	throttle  *compaction.Throttle
-	// findAborted is recreated for each scan of the log.
+	now       int64            // ms since the epoch
+	producers map[int64]int64  // producer ID → base offset of its last batch
+	pass      *compaction.Pass // has the latest offset of each record key, and judges records
+	// retain copies a batch with only the selected records.
+	retain   record.Retainer
+	throttle *compaction.Throttle
+	// findAborted looks up the aborted transaction that a batch belongs to. It is recreated for
+	// each scan of the log.
 	findAborted func(producerID, offset int64) (backend.AbortedTransaction, bool)
-	markers     txnindex.Markers
+	// markers tracks which commit and abort markers no longer have any records.
+	markers txnindex.Markers
 
 	// The state of the segment that is being written.
 	out     *segment
@@ -51,19 +54,19 @@ func (c *compactor) compact(ctx context.Context, d compactionPlan) error {
 	w := &rewriter{
 		compactionPlan: d, logStorage: c.logStorage, replacer: c.replacer, memory: c.limits.Memory,
 		now:      c.clock.ms(),
-		pass:     compaction.NewPass(d.from, end, c.keyLimit),
+		pass:     compaction.NewPass(d.firstDirty, end, c.keyLimit),
 		throttle: compaction.NewThrottle(c.limits.Rate),
 	}
 	var before, after int64
 	if err := w.prepare(); err != nil {
 		return err
 	}
-	if err := w.index(ctx); err != nil {
+	if err := w.indexKeys(ctx); err != nil {
 		return err
 	}
 	if w.pass.End() < end {
 		p.logger().Info("partition's record keys exceed storage.compaction.memory; compacting in several passes",
-			zap.Int64("from", w.from), zap.Int64("to", w.pass.End()), zap.Int64("of", end))
+			zap.Int64("from", w.firstDirty), zap.Int64("to", w.pass.End()), zap.Int64("of", end))
 	}
 	w.findAborted = w.stable.AbortFinder()
 	for rest := w.segments; len(rest) > 0 && rest[0].base < w.pass.End(); {
@@ -78,11 +81,11 @@ func (c *compactor) compact(ctx context.Context, d compactionPlan) error {
 	}
 	w.shrinkAbortIndex()
 	b := c.meta.batch()
-	p.setClean(b, w.pass.End())
+	p.storeCompactedBelow(b, w.pass.End())
 	if err := b.commit(buffered); err != nil {
 		return err
 	}
-	p.clean = w.pass.End()
+	p.compactedBelow = w.pass.End()
 	p.logger().Debug("compacted", zap.Int64("to", w.pass.End()), zap.Int("keys", w.pass.Keys()), zap.Int64("bytes_before", before),
 		zap.Int64("bytes_after", after), zap.Duration("took", time.Since(began)))
 	return nil
@@ -95,7 +98,7 @@ func (c *rewriter) prepare() error {
 	p := c.p
 	for _, g := range c.segments {
 		p.mu.Lock()
-		done := g.next <= p.durable
+		done := g.next <= p.syncedBelow
 		p.mu.Unlock()
 		if done {
 			continue
@@ -104,7 +107,7 @@ func (c *rewriter) prepare() error {
 			return err
 		}
 		p.mu.Lock()
-		p.durable = max(p.durable, g.next)
+		p.syncedBelow = max(p.syncedBelow, g.next)
 		p.mu.Unlock()
 	}
 	if err := c.syncMarkers(); err != nil {
@@ -122,7 +125,7 @@ func (c *rewriter) prepare() error {
 	}
 	c.producers = p.producers.lastBatches(c.now, c.producerExpiration)
 	b := c.meta.batch()
-	if !p.saveLocked(b, false) {
+	if !p.addCheckpointLocked(b, false) {
 		return errSegmentDeleted
 	}
 	return b.commit(buffered)
@@ -173,7 +176,7 @@ func (c *rewriter) rewrite(ctx context.Context, group []*segment) (*segment, err
 	if err := c.checkSpace(group); err != nil {
 		return nil, err
 	}
-	c.out, c.changed = c.replacer.successor(c.p, group), len(group) > 1
+	c.out, c.changed = c.replacer.newReplacement(c.p, group), len(group) > 1
 	err := c.replacer.rewrite(c.p, group, c.out, func(to io.Writer) error { return c.write(ctx, group, to) })
 	if errors.Is(err, errUnchanged) {
 		return group[0], nil
@@ -181,7 +184,7 @@ func (c *rewriter) rewrite(ctx context.Context, group []*segment) (*segment, err
 	return c.out, err
 }
 
-// room returns an error if the disk has no space for a copy of the group.
+// checkSpace returns an error if the disk has no space for a copy of the group.
 func (c *rewriter) checkSpace(group []*segment) error {
 	size := uint64(sizeOf(group))
 	usage, err := c.fs.GetDiskUsage(c.dir.path)
@@ -214,6 +217,7 @@ func (c *rewriter) write(ctx context.Context, group []*segment, to io.Writer) er
 // kept even if it becomes empty, so that readers can advance past it. So is the
 // last batch of each producer, as in Kafka.
 func (c *rewriter) copy(ctx context.Context, b record.Batch, last bool) error {
+	// A commit or abort marker is obsolete once no record of its transaction is left.
 	if obsolete := c.markers.Observe(&b); obsolete && b.BaseOffset < c.pass.End() {
 		return c.expireMarker(ctx, b, last)
 	}
@@ -221,14 +225,15 @@ func (c *rewriter) copy(ctx context.Context, b record.Batch, last bool) error {
 		return c.put(ctx, b.Bytes)
 	}
 	outcome := c.outcome(b)
+	// The delete horizon is the time after which the batch's tombstones may be removed (KIP-534).
 	horizon, known := b.DeleteHorizon()
-	known = known && b.BaseOffset < c.from // in a dirty batch, the producer set it, not compaction
+	known = known && b.BaseOffset < c.firstDirty // in a dirty batch, the producer set it, not compaction
 	tombstones := false
 	kept, err := c.retain.Select(ctx, b, int(min(c.memory, math.MaxInt32)), func(r *record.Record) bool {
 		if b.BaseOffset+int64(r.OffsetDelta) < c.start {
 			return false // below the log start offset
 		}
-		verdict := c.pass.Judge(describe(b, r, outcome))
+		verdict := c.pass.Judge(toCompactionRecord(b, r, outcome))
 		if verdict == compaction.Tombstone && (!known || c.now < horizon) {
 			tombstones = true
 			return true

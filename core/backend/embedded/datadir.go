@@ -63,6 +63,8 @@ func (d *dataDir) acquire() error {
 		return nil
 	}
 	var errno syscall.Errno
+	// EAGAIN and EACCES mean that another process has the lock. An error without an errno means
+	// that this process has it.
 	taken := !errors.As(err, &errno) || errno == syscall.EAGAIN || errno == syscall.EACCES
 	if errors.As(err, new(*fs.PathError)) || !taken {
 		return d.unusable(err)
@@ -105,8 +107,9 @@ func (d *dataDir) probe() error {
 	}
 	name := d.fs.PathJoin(d.path, probeFile)
 	err := errors.Join(writeFile(d.fs, name, make([]byte, probeSize)), d.fs.Remove(name))
+	// The ballast file reserves disk space for emergencies.
 	if vfs.IsNoSpaceError(err) {
-		d.space.releaseBallast() // for the next probe
+		d.space.deleteBallastFile() // for the next probe
 	}
 	return err
 }
@@ -125,11 +128,12 @@ func (d *dataDir) describe() backend.LogDir {
 }
 
 // keepInQuarantine preserves a copy of a file in the quarantine, and returns the copy's path. If
-// the disk is full, it frees the space that ballastFile reserves, and tries again.
+// the disk is full, it deletes the ballast file, which reserves space for emergencies, and tries
+// again.
 func (d *dataDir) keepInQuarantine(path string) (string, error) {
 	kept, err := d.quarantine.keep(path)
 	if vfs.IsNoSpaceError(err) {
-		d.space.releaseBallast() // the recovery of another partition may have done so just now
+		d.space.deleteBallastFile() // the recovery of another partition may have done so just now
 		return d.quarantine.keep(path)
 	}
 	return kept, err

@@ -35,10 +35,10 @@ func (g *diskGuard) room() error {
 }
 
 // checkMetadataSpace returns an error if offset commits, group states and entries such as ACLs must be
-// rejected. These are accepted for longer than records, because records must leave metadataReserve
-// bytes free.
+// rejected. These are accepted for longer than records, which must leave metadataReserve bytes free
+// for them.
 func (g *diskGuard) checkMetadataSpace() error {
-	return cmp.Or(g.meta.failure(), g.dir.space.forMetadata())
+	return cmp.Or(g.meta.failure(), g.dir.space.checkMetadataFits())
 }
 
 // wakeIfFull wakes the background goroutine (maintainer) if the disk is full, so that it measures
@@ -55,7 +55,8 @@ func (g *diskGuard) poll() {
 	if _, err := g.dir.fs.Stat(g.dir.fs.PathJoin(g.dir.path, lockFile)); errors.Is(err, fs.ErrNotExist) {
 		g.meta.fail(fmt.Errorf("%s %w", g.dir.name, errRemoved))
 	}
-	g.dir.space.holdBallast(metadataReserve)
+	// The ballast file reserves disk space, and is deleted if another program fills the disk.
+	g.dir.space.growBallastFile(metadataReserve)
 	g.dir.space.measure()
 }
 

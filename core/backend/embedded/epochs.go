@@ -24,6 +24,10 @@ import (
 //
 // A mirror is a read-only copy of another cluster's topic (mirror.go). All of its batches have
 // epoch 0, so it needs no lookup.
+//
+// Epochs come from the clock: leaderepoch.Next returns the seconds since 2025, or the previous
+// epoch plus one if that is higher. A restored backup thus does not reuse the epochs served since
+// it was taken.
 
 // beginEpoch starts a new epoch at the end of every log. It runs after each
 // recovery, also when a running store is reopened. The epoch in memory can be
@@ -32,7 +36,7 @@ func (i *identity) beginEpoch(m *meta, topics []*topic, now clock) error {
 	var previous int64
 	v, err := m.get(plainKey(keyEpoch))
 	if err == nil && v != nil {
-		err = numbers(v, &previous)
+		err = decodeNumbers(v, &previous)
 	}
 	if err != nil {
 		return fmt.Errorf("leader epoch: %w", err)

@@ -113,6 +113,6 @@ func (s *Store) TransactionKeys() (n int) {
 
 // Durable returns the offset below which a partition's records are known to be on disk.
 func (s *Store) Durable(id backend.Partition) (offset int64) {
-	offset, _ = inspect(s, id, func(p *partition) int64 { return p.durable })
+	offset, _ = readPartitionState(s, id, func(p *partition) int64 { return p.syncedBelow })
 	return offset
 }

@@ -16,7 +16,8 @@ import (
 // the disk: the directory stays as a crash would have left it, and later writes only appear to
 // succeed. New files are then created in memory. Pebble can still be read, closed and opened again.
 //
-// Errors in writing table (.sst) files are passed on to Pebble, because it retries those.
+// Errors in creating and writing table (.sst) files are an exception. They are passed on to Pebble,
+// which retries them, and do not detach the wrapper.
 type failStopFS struct {
 	vfs.FS
 	// onError is called with a write error before Pebble sees the write succeed.

@@ -115,6 +115,7 @@ func (f *files) put(s *slot, file vfs.File, writable bool) {
 // evictUnused closes unused files, and reports whether the limit allows another; f.mu is held.
 func (f *files) evictUnused() bool {
 	limit := f.limit - int(f.ranges.open.Load())
+	// The hand may need two rounds, because the first only clears the "used" flags.
 	for tries := 2 * len(f.open); len(f.open) >= limit && tries > 0; tries-- {
 		f.hand %= len(f.open)
 		f.evict(f.open[f.hand])

@@ -73,7 +73,7 @@ func (ts timeSearch) segmentFrom(offset int64) (g *segment, next int64, err erro
 // findInSegment is findTime for one segment. Its boolean result says whether there was a match.
 func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms int64, match func(record.Batch) (backend.Found, bool, error)) (backend.Found, bool, error) {
 	ts.p.mu.Lock()
-	latest, limit, next, pending := g.visibleMaxTime, g.visible, g.next, slices.Clone(g.pending)
+	latest, limit, next, pending := g.visibleMaxTime, g.visibleSize, g.next, slices.Clone(g.unsavedIndex)
 	ts.p.mu.Unlock()
 	if limit == 0 || latest < ms {
 		return notFound, false, nil
@@ -116,9 +116,9 @@ var errStopScan = errors.New("enough")
 
 // startPosition returns the byte position in a segment at which the search for the timestamp ms begins.
 // That is the position of the last index entry before which all timestamps are smaller than ms.
-// next is the segment's end offset, and pending has its index entries that are only in memory so
-// far.
-func (ts timeSearch) startPosition(of segmentID, next, ms int64, pending []entry) (int64, error) {
+// next is the segment's end offset, and the argument pending has its index entries that are only in
+// memory so far.
+func (ts timeSearch) startPosition(of segmentID, next, ms int64, pending []indexEntry) (int64, error) {
 	var pos int64
 	err := ts.p.meta.scanRange(
 		numberKey(keyIndex, ts.p.topic.id, ts.p.index, of.base), numberKey(keyIndex, ts.p.topic.id, ts.p.index, next),

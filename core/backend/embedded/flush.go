@@ -25,10 +25,11 @@ const concurrentFlushes = 16
 // flushRetryMs is the pause after a flush.ms sync that could not open a file.
 const flushRetryMs = 1000
 
-// mirrorFlushes replaces the flush configs of a mirror (mirror.go), so that every import is synced.
+// mirrorFlushes replaces the flush configs of a mirror, a copy of another cluster's topic, so that
+// every import of copied records is synced.
 var mirrorFlushes = topicconfig.Config{FlushMessages: 1}
 
-// flusher schedules the syncs of a partition. They advance partition.durable.
+// flusher schedules the syncs of a partition. They advance partition.syncedBelow.
 type flusher struct {
 	p *partition
 
@@ -75,7 +76,7 @@ func (p *partition) needsFlush() *pendingSync {
 	// producer's retry of a batch that is still waiting for that flush.
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.durable >= f.requested {
+	if p.syncedBelow >= f.requested {
 		return nil
 	}
 	return &pendingSync{p: p, offset: f.requested}
@@ -145,17 +146,17 @@ func (f *flusher) flush(offset int64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p.mu.Lock()
-	done := p.durable >= offset
+	done := p.syncedBelow >= offset
 	p.mu.Unlock()
 	if done {
 		return nil
 	}
-	p.flushing <- struct{}{}
-	defer func() { <-p.flushing }()
+	p.flushSlots <- struct{}{}
+	defer func() { <-p.flushSlots }()
 
 	p.mu.Lock()
 	next, err := p.next, p.usable()
-	segments := slices.Clone(p.segments[p.find(p.durable):])
+	segments := slices.Clone(p.segments[p.segmentIndexFor(p.syncedBelow):])
 	p.mu.Unlock()
 	if err != nil || len(segments) == 0 {
 		return err
@@ -175,7 +176,7 @@ func (f *flusher) flush(offset int64) error {
 	f.dirSynced = last
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.durable = max(p.durable, next)
+	p.syncedBelow = max(p.syncedBelow, next)
 	return nil
 }
 

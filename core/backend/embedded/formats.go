@@ -50,8 +50,8 @@ func (m *meta) raiseLayout(version int) error {
 	defer m.layoutMu.Unlock()
 	stored, err := m.get(plainKey(keyFormat))
 	if current, _ := strconv.Atoi(string(stored)); err != nil || current >= version {
-		// A failed commit may have stored the version in memory only.
-		if err == nil && m.rejects() {
+		// If the metadata store has failed, the version that was read may be in memory only.
+		if err == nil && m.rejectsCommits() {
 			err = m.failure()
 		}
 		return err

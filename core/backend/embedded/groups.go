@@ -60,6 +60,7 @@ func (gs groupStore) page(from string) (page []savedGroup, err error) {
 		return nil, err
 	}
 	defer names.close()
+	// Merge two sorted sequences: the groups with a saved state, and those with committed offsets.
 	saved := states.First()
 	for size := 0; len(page) < groupsPage && size < groupsPageBytes; {
 		committed, ok := names.first()

@@ -74,7 +74,7 @@ func (i *identity) loadCluster(m *meta) error {
 	id := uuid.New()
 	i.cluster = base64.RawURLEncoding.EncodeToString(id[:])
 	err = m.set(plainKey(keyCluster), []byte(i.cluster), durable)
-	if failure := m.failure(); !errors.Is(failure, errDetached) { // errDetached is expected in a dry run
+	if failure := m.failure(); !errors.Is(failure, errDetached) { // Verify never writes, so it expects errDetached
 		err = cmp.Or(err, failure)
 	}
 	return err

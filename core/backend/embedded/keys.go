@@ -17,7 +17,7 @@ const (
 	keyFormat       = 'f' // → version of this layout
 	keyCluster      = 'c' // → cluster id
 	keyProducers    = 'n' // → first producer id that is not reserved
-	keyLastProcess  = 'm' // → run: the last run's boot ID, and whether it shut down cleanly
+	keyLastProcess  = 'm' // → processRecord: the last process's boot ID, and whether it shut down cleanly
 	keyEpoch        = 'p' // → leader epoch of the last start
 	keyTopic        = 't' // topic → topicValue
 	keyDeletedTopic = 'x' // topic → "": deleted, but its files may remain
@@ -26,11 +26,11 @@ const (
 	keySegment      = 'g' // topic, partition, base offset → segmentValue
 	keyCompacted    = 'l' // topic, partition, base offset → compactedValue: the segment is one that compaction wrote
 	keyClean        = 'k' // topic, partition → offset before which the log is compacted
-	keyIndex        = 'i' // topic, partition, offset → indexValue
-	keyProducer     = 'r' // topic, partition, producer id → producerValue
+	keyIndex        = 'i' // topic, partition, offset → indexEntry
+	keyProducer     = 'r' // topic, partition, producer id → see encodeProducer
 	keyTransactions = 'y' // topic, partition → txnCheckpoint
 	keyAborted      = 'a' // topic, partition, first offset → producer id and marker offset of an aborted transaction
-	keyOffset       = 'o' // length of group, group, topic, partition → offsetValue
+	keyOffset       = 'o' // length of group, group, topic, partition → see package offsetvalue
 	keyStart        = 'b' // topic, partition → log start that DeleteRecords has set
 	keyGroup        = 'u' // group → version, state
 	keyEntry        = 'e' // length of kind, kind, name → value of backend.Entries
@@ -83,6 +83,7 @@ func droppedSegment(key []byte) segmentID {
 // splitPartition returns topic and partition of a key of partitionKey or
 // numberKey.
 func splitPartition(key []byte) (uuid.UUID, int32) {
+	// The kind byte is followed by 16 bytes of topic ID and 4 of partition.
 	return uuid.UUID(key[1:17]), int32(binary.BigEndian.Uint32(key[17:21]))
 }
 

@@ -55,18 +55,19 @@ type storedPartition struct {
 	p      *partition
 	state  *partitionState
 	sealed map[int64]segmentValue // by base offset
-	// compacted has, by base offset, the generation (the number of rewrites) of each segment that
-	// compaction wrote. These segments are in sealed as well.
-	compacted map[int64]uint32
-	start     int64          // log start that DeleteRecords has set
-	txns      *txnCheckpoint // nil if the log has never had a transactional batch
+	// generations has, by base offset, the generation (the number of rewrites) of each segment that
+	// compaction wrote. The map sealed, which describes the segments that are no longer written to,
+	// has them as well.
+	generations map[int64]uint32
+	start       int64          // log start that DeleteRecords has set
+	txns        *txnCheckpoint // nil if the log has never had a transactional batch
 
 	present  []segmentID        // the files in the directory
 	obsolete map[segmentID]bool // files that are marked for deletion
-	// files has the base offsets of the files that chooseFiles has selected, in order. substitute
-	// is true for those whose generation differs from the one in the metadata.
-	files      []int64
-	substitute map[int64]bool
+	// chosenBases has the base offsets of the files that chooseFiles has selected, in order.
+	// substitute is true for those whose generation differs from the one in the metadata.
+	chosenBases []int64
+	substitute  map[int64]bool
 }
 
 // loadedKeys are the keys of a partition that a start reads, with their lengths, in the order
@@ -92,17 +93,17 @@ func (f *storedPartition) decodeKey(key, value []byte) (err error) {
 	case keyCompacted:
 		var v compactedValue
 		v, err = decodeCompacted(value)
-		f.sealed[lastNumber(key)], f.compacted[lastNumber(key)] = v.segmentValue, v.generation
+		f.sealed[lastNumber(key)], f.generations[lastNumber(key)] = v.segmentValue, v.generation
 	case keyClean:
 		if len(value) != 8 {
 			return errValue
 		}
-		f.p.clean = int64(binary.BigEndian.Uint64(value))
+		f.p.compactedBelow = int64(binary.BigEndian.Uint64(value))
 	case keyTransactions:
 		f.txns, err = decodeTxnCheckpoint(value)
 	case keyAborted:
 		a := backend.AbortedTransaction{FirstOffset: lastNumber(key)}
-		if err = numbers(value, &a.ProducerID, &a.MarkerOffset); f.txns != nil {
+		if err = decodeNumbers(value, &a.ProducerID, &a.MarkerOffset); f.txns != nil {
 			f.txns.aborted = append(f.txns.aborted, a)
 		}
 	case keyDropped:
@@ -121,7 +122,7 @@ func (l *loader) load(ctx context.Context, last processRecord) error {
 			return nil
 		}
 		if all[id] == nil {
-			all[id] = &storedPartition{p: p, sealed: map[int64]segmentValue{}, compacted: map[int64]uint32{},
+			all[id] = &storedPartition{p: p, sealed: map[int64]segmentValue{}, generations: map[int64]uint32{},
 				obsolete: map[segmentID]bool{}, substitute: map[int64]bool{}}
 		}
 		return all[id]

@@ -12,8 +12,9 @@ import (
 // are the partition's two locks.
 
 // deleteRecords advances the log start offset to before, deletes the segments that are entirely
-// below it, and returns the resulting log start offset. source is empty for a client's request. For
-// an import into a mirror (mirror.go), it names the cluster that is being copied.
+// below it, and returns the resulting log start offset. source is empty for a client's request. If
+// the topic is a mirror, a copy of another cluster's topic, only the copying may delete records,
+// and source then names that cluster.
 func (r *retention) deleteRecords(id backend.Partition, before int64, source string) (int64, error) {
 	p, start, err := r.moveStart(id, before, source)
 	if p == nil {
@@ -62,7 +63,7 @@ func (r *retention) moveStart(id backend.Partition, before int64, source string)
 func encodeStart(offset int64) []byte { return appendNumbers(nil, offset) }
 
 func decodeStart(b []byte) (offset int64, err error) {
-	return offset, numbers(b, &offset)
+	return offset, decodeNumbers(b, &offset)
 }
 
 // belowStart reports whether a whole segment is below the log start offset; mu
@@ -71,7 +72,7 @@ func (p *partition) belowStart(g *segment) bool { return g.next <= p.start }
 
 // droppable reports whether a segment may be dropped: it is not empty, and all
 // of its records are visible to readers.
-func (g *segment) droppable() bool { return g.size > 0 && g.visible == g.size }
+func (g *segment) droppable() bool { return g.size > 0 && g.visibleSize == g.size }
 
 // removeOldest removes the first n segments from the log and returns them. It
 // advances the log start offset past them, if necessary; w and mu are held.
@@ -87,7 +88,7 @@ func (p *partition) removeOldest(n int) (old []*segment) {
 	p.start = max(p.start, first)
 	p.watchers.Wake() // fetch sessions report the new start
 	// Dropped records no longer need to be synced.
-	p.durable = max(p.durable, first)
+	p.syncedBelow = max(p.syncedBelow, first)
 	p.torn = p.torn && len(p.segments) > 0
 	return old
 }

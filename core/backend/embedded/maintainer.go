@@ -33,6 +33,7 @@ func (k *maintainer) start() {
 	default:
 	}
 	k.disk.poll()
+	// Start the flush.ms timers for records that the previous process left unsynced.
 	for _, t := range k.topics.all() {
 		k.topics.scheduleFlushes(t)
 	}

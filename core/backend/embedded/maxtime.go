@@ -72,7 +72,7 @@ func (ts timeSearch) maxTimestampIn(ctx context.Context, g *segment, start int64
 		return -1, err
 	}
 	ts.p.mu.Lock()
-	limit := g.visible
+	limit := g.visibleSize
 	ts.p.mu.Unlock()
 	latest = -1
 	for h, err := range ts.p.headers(g, from.pos, limit) {

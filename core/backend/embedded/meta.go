@@ -20,7 +20,9 @@ import (
 // meta is the metadata store: a Pebble database, with its durability levels and
 // its handling of write errors.
 type meta struct {
-	db    *pebble.DB
+	db *pebble.DB
+	// Pebble writes through fs, which skips unneeded fsyncs. That wraps disk, which hides write
+	// errors from Pebble and stops all writes after the first.
 	fs    *walFS
 	disk  *failStopFS
 	cache *pebble.Cache
@@ -64,11 +66,11 @@ const (
 type access int
 
 const (
-	readOnly access = iota // nothing in the directory changes
-	written                // commits need not reach the disk
-	synced                 // every commit reaches the disk
-	volatile               // changes persist only on close
-	dryRun                 // commits succeed while recovering, and stay in memory
+	readOnly      access = iota // nothing in the directory changes
+	writeUnsynced               // commits need not reach the disk
+	writeSynced                 // every commit reaches the disk
+	volatile                    // changes persist only on close
+	dryRun                      // commits succeed while recovering, and stay in memory
 )
 
 // The memory sizes of the metadata store, in bytes. Pebble charges the memtable
@@ -92,7 +94,7 @@ const pebbleFormat = pebble.FormatColumnarBlocks
 // readOnly. freeSpace is called when the disk is full, and reports whether it
 // freed space.
 func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func() bool) (*meta, error) {
-	m := &meta{log: log, sync: how == synced, volatile: how == volatile, readOnly: how == readOnly,
+	m := &meta{log: log, sync: how == writeSynced, volatile: how == volatile, readOnly: how == readOnly,
 		cache: pebble.NewCache(memTable + blockCache)}
 	m.disk = newFailStopFS(fs, m.fail, freeSpace)
 	m.fs = &walFS{FS: m.disk}
@@ -120,7 +122,7 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func
 				m.fail(err)
 				return
 			}
-			m.fs.failed.Store(time.Now().UnixNano())
+			m.fs.lastFailure.Store(time.Now().UnixNano())
 			logged.Do(func() {
 				log.Warn("background work of the metadata store failed; will retry", zap.String("dir", dir), errorField(err))
 			})
@@ -152,11 +154,11 @@ func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
 			m.stuck.Store(true)
 			m.fail(fmt.Errorf("pebble: %v", r))
 		}
-		if m.rejects() {
+		if m.rejectsCommits() {
 			err = m.failure()
 		}
 	}()
-	if m.rejects() {
+	if m.rejectsCommits() {
 		return nil // the deferred function sets the error
 	}
 	if b.Empty() {
@@ -166,15 +168,15 @@ func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
 		_ = b.LogData(pebblefile.SyncNote(sequence), nil) // never fails
 	}
 	// pebble.Sync alone only hands the batch to the operating system. walFS performs the fsync only
-	// while its waiting count is above zero.
+	// while its count of durableCommits is above zero.
 	opts, toDisk := pebble.Sync, false
 	switch {
 	case how == buffered || m.volatile:
 		opts = pebble.NoSync
 	case how == durable || m.sync:
 		toDisk = true
-		m.fs.waiting.Add(1)
-		defer m.fs.waiting.Add(-1)
+		m.fs.durableCommits.Add(1)
+		defer m.fs.durableCommits.Add(-1)
 	}
 	if err := m.db.Apply(b, opts); err != nil {
 		return storageError(err)
@@ -253,9 +255,9 @@ func (m *meta) failure() error {
 	return nil
 }
 
-// rejects reports whether commits must fail. After a write error they do, except during recovery,
-// which may continue in memory as long as Pebble has not panicked.
-func (m *meta) rejects() bool {
+// rejectsCommits reports whether commits must fail. After a write error they do, except during
+// recovery, which may continue in memory as long as Pebble has not panicked.
+func (m *meta) rejectsCommits() bool {
 	return m.failed.Load() != nil && (!m.recovering.Load() || m.stuck.Load())
 }
 

@@ -37,15 +37,17 @@ func (o metaOpener) open() (*meta, error) {
 			return nil, o.unusable(err)
 		}
 	}
+	// On a full disk, free the space that Pebble has preallocated, so that it can open.
 	o.space.reclaimLogs(dir)
-	how := written
+	how := writeUnsynced
 	switch {
 	case o.volatile:
 		how = volatile
 	case o.sync:
-		how = synced
+		how = writeSynced
 	}
-	m, err := openMeta(dir, o.fs, how, o.log, o.space.releaseBallast)
+	// If the disk fills up, the metadata store deletes the ballast file, which reserves space for it.
+	m, err := openMeta(dir, o.fs, how, o.log, o.space.deleteBallastFile)
 	if err != nil {
 		return nil, o.unreadable(err)
 	}
@@ -124,7 +126,7 @@ func (o metaOpener) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, er
 	if !found.Exists {
 		return nil, errEmpty
 	}
-	m, err := openMeta(dir, files, readOnly, o.log, o.space.releaseBallast)
+	m, err := openMeta(dir, files, readOnly, o.log, o.space.deleteBallastFile)
 	if err != nil {
 		return nil, err
 	}

@@ -83,7 +83,7 @@ func (r metaRepair) readAllMeta(files vfs.FS) error {
 	} else if _, err := r.inspectMeta(files, dir); err != nil {
 		return err
 	}
-	m, err := openMeta(dir, files, dryRun, r.log, r.space.releaseBallast)
+	m, err := openMeta(dir, files, dryRun, r.log, r.space.deleteBallastFile)
 	if err != nil {
 		return err
 	}
@@ -141,7 +141,7 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 		return nil, err
 	}
 	mem := vfs.NewMem()
-	m, err := openMeta(r.fs.PathJoin(r.path, metaDir), mem, written, zap.NewNop(), func() bool { return false })
+	m, err := openMeta(r.fs.PathJoin(r.path, metaDir), mem, writeUnsynced, zap.NewNop(), func() bool { return false })
 	if err != nil {
 		return nil, err
 	}

@@ -43,7 +43,8 @@ func (t *topic) checkSource(source string) error {
 	return backend.ErrNotMirror
 }
 
-// WhileMirror implements mirror.Store.
+// WhileMirror implements mirror.Store. It calls change if the topic is a mirror of source, and
+// delays a promotion until change has returned.
 func (s *Store) WhileMirror(ctx context.Context, id uuid.UUID, source string, change func() error) error {
 	s.altering.RLock()
 	defer s.altering.RUnlock()
@@ -137,6 +138,7 @@ func (p *partition) importBatches(in *backend.Import) (backend.Imported, *pendin
 	for i := 0; mismatch == nil && i < len(in.Batches); i++ {
 		b := &in.Batches[i]
 		b.SetLeaderEpoch(0)
+		// Check that the disk is not full, and that the batch fits.
 		err := p.disk.room()
 		if err == nil {
 			err = p.dir.space.take(int64(len(b.Bytes)))

@@ -25,7 +25,7 @@ import (
 const maxOffsets = 256 << 20
 
 const (
-	// nearLimitDivisor sets the threshold offsetBudget.near, which is 1/nearLimitDivisor below the
+	// nearLimitDivisor sets offsetBudget.threshold, which is 1/nearLimitDivisor below the
 	// limit. Below the threshold, a commit is charged its full size, which needs no lookup. Above
 	// it, a commit is charged only the bytes that it really adds, which requires reading the values
 	// that it replaces. A group can thus update its existing offsets even when the limit is
@@ -43,28 +43,28 @@ const (
 // and when to recount. All sizes are in bytes. It is safe for concurrent use.
 type offsetBudget struct {
 	limit int64
-	// near is the value of used above which commits are charged only the bytes that they really
+	// threshold is the estimate above which commits are charged only the bytes that they really
 	// add; see nearLimitDivisor.
-	near int64
-	// used is the estimate. It is at least the real size, except that a recount can miss commits
-	// that are in flight when it begins. The real size is unknown at startup, so used starts at
-	// near, which makes the first commit trigger a recount.
-	used atomic.Int64
+	threshold int64
+	// estimate is the estimated size. It is at least the real size, except that a recount can miss
+	// commits that are in flight when it begins. The real size is unknown at startup, so the
+	// estimate starts at the threshold, which makes the first commit trigger a recount.
+	estimate atomic.Int64
 
 	mu sync.Mutex
 	// counting is true while a recount runs. mu guards it and the fields below.
 	counting bool
 	// counted is the size that the last recount found. It starts at -limit, which makes the halfway
-	// point in due zero, so that the first recount is due at once.
+	// point in recountDue zero, so that the first recount is due at once.
 	counted int64
-	// next is the earliest time of the next recount, so that a full store does not
+	// nextRecount is the earliest time of the next recount, so that a full store does not
 	// recount continuously.
-	next time.Time
+	nextRecount time.Time
 }
 
 func newOffsetBudget(limit int64) *offsetBudget {
-	r := &offsetBudget{limit: limit, near: limit - limit/nearLimitDivisor, counted: -limit}
-	r.used.Store(r.near)
+	r := &offsetBudget{limit: limit, threshold: limit - limit/nearLimitDivisor, counted: -limit}
+	r.estimate.Store(r.threshold)
 	return r
 }
 
@@ -75,7 +75,7 @@ func newOffsetBudget(limit int64) *offsetBudget {
 // The limit is higher for the offsets of a transaction that were accepted earlier, so that the
 // transaction can still commit; see backend.OffsetLimitFor.
 func (r *offsetBudget) take(ctx context.Context, size int64, growth func() (int64, error)) (bool, error) {
-	if r.add(size, r.near) {
+	if r.add(size, r.threshold) {
 		return true, nil
 	}
 	more, err := growth()
@@ -85,34 +85,35 @@ func (r *offsetBudget) take(ctx context.Context, size int64, growth func() (int6
 	return more == 0 || r.add(more, backend.OffsetLimitFor(ctx, r.limit)), nil
 }
 
-// add atomically adds n to used, unless the sum would exceed limit. It reports whether it did.
+// add atomically adds n to the estimate, unless the sum would exceed limit. It reports whether it
+// did.
 func (r *offsetBudget) add(n, limit int64) bool {
 	for {
-		used := r.used.Load()
+		used := r.estimate.Load()
 		if used+n > limit {
 			return false
 		}
-		if r.used.CompareAndSwap(used, used+n) {
+		if r.estimate.CompareAndSwap(used, used+n) {
 			return true
 		}
 	}
 }
 
-// due reports whether a recount is needed. If it returns true, the caller must call recount.
+// recountDue reports whether a recount is needed. If it returns true, the caller must call recount.
 // rejected says that the caller's commit did not fit.
 //
-// A recount is needed after a rejected commit, or when the estimate has reached near and is more
-// than halfway from the last recount's result to the limit. None is due while another runs, or
-// during the pause after it.
-func (r *offsetBudget) due(rejected bool) bool {
-	used := r.used.Load()
-	if !rejected && used < r.near {
+// A recount is needed after a rejected commit, or when the estimate has reached the threshold and
+// is more than halfway from the last recount's result to the limit. None is due while another runs,
+// or during the pause after it.
+func (r *offsetBudget) recountDue(rejected bool) bool {
+	used := r.estimate.Load()
+	if !rejected && used < r.threshold {
 		return false
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	half := max(r.counted, r.counted+(r.limit-r.counted)/2)
-	if r.counting || !rejected && used <= half || time.Now().Before(r.next) {
+	if r.counting || !rejected && used <= half || time.Now().Before(r.nextRecount) {
 		return false
 	}
 	r.counting = true
@@ -122,7 +123,7 @@ func (r *offsetBudget) due(rejected bool) bool {
 // recount calls count to measure the real size, and corrects the estimate with the result. Commits
 // continue meanwhile.
 func (r *offsetBudget) recount(count func() (int64, error)) error {
-	before, began := r.used.Load(), time.Now()
+	before, began := r.estimate.Load(), time.Now()
 	actual, err := count()
 	wait := recountPauseFactor * time.Since(began)
 	r.mu.Lock()
@@ -130,10 +131,10 @@ func (r *offsetBudget) recount(count func() (int64, error)) error {
 	if err != nil {
 		wait = max(wait, countAfterError)
 	} else {
-		r.used.Add(actual - before) // keeps the charges made during the count
+		r.estimate.Add(actual - before) // keeps the charges made during the count
 		r.counted = actual
 	}
-	r.counting, r.next = false, time.Now().Add(wait)
+	r.counting, r.nextRecount = false, time.Now().Add(wait)
 	return err
 }
 
@@ -188,7 +189,7 @@ func (o *offsetStore) admit(ctx context.Context, changes []offsetChange) error {
 	if err != nil {
 		return err
 	}
-	if o.budget.due(!fits) {
+	if o.budget.recountDue(!fits) {
 		o.recountOffsets()
 	}
 	if !fits {

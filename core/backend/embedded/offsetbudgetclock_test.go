@@ -32,7 +32,7 @@ func (r *fullRoom) commit(more int64) bool {
 	if ok {
 		r.there.Add(more)
 	}
-	if r.due(!ok) {
+	if r.recountDue(!ok) {
 		r.counts++
 		failed := r.failed
 		go func() {

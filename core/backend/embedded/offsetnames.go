@@ -14,11 +14,11 @@ import (
 //
 // An offset's key begins with the length of the group's name (see groupKey), so the metadata store
 // is sorted by name only among names of the same length. The iterator therefore keeps the next name
-// of each length, and merges those sequences. bad is the first error that it has met.
+// of each length, and merges those sequences. It records the first error that it meets.
 type offsetNames struct {
-	it    *pebble.Iterator
-	heads []string // the next name of each length, sorted
-	bad   error
+	it       *pebble.Iterator
+	heads    []string // the next name of each length, sorted
+	firstErr error
 }
 
 // newOffsetNames begins at the first name that is not before from.
@@ -51,12 +51,12 @@ func newOffsetNames(store pebble.Reader, from string) (*offsetNames, error) {
 // nameFrom returns the group of the first key at or after key.
 func (n *offsetNames) nameFrom(key []byte) (string, bool) {
 	if !n.it.SeekGE(key) {
-		n.bad = cmp.Or(n.bad, n.it.Error()) // the next seek clears it
+		n.firstErr = cmp.Or(n.firstErr, n.it.Error()) // the next seek clears it
 		return "", false
 	}
 	group, _, ok := splitOffset(n.it.Key())
-	if !ok && n.bad == nil {
-		n.bad = fmt.Errorf("key %x: %w", bytes.Clone(n.it.Key()), errValue)
+	if !ok && n.firstErr == nil {
+		n.firstErr = fmt.Errorf("key %x: %w", bytes.Clone(n.it.Key()), errValue)
 	}
 	return group, ok
 }
@@ -85,7 +85,7 @@ func (n *offsetNames) advance() {
 	}
 }
 
-func (n *offsetNames) err() error { return n.bad }
+func (n *offsetNames) err() error { return n.firstErr }
 
 func (n *offsetNames) close() { n.it.Close() }
 

@@ -45,6 +45,7 @@ func (o *offsetStore) commit(ctx context.Context, group string, commits []backen
 		}
 	}
 	changes := o.offsetChanges(group, commits)
+	// Reject the commit if the disk is full, or if the offsets would exceed their size limit.
 	if err := o.admit(ctx, changes); err != nil {
 		return err
 	}

@@ -50,13 +50,13 @@ type partition struct {
 	// disk. It maps each file name to the metadata key that marks the file for deletion.
 	undeleted map[string][]byte
 
-	mu       sync.Mutex
-	failure  error      // why the partition is offline, or nil
-	segments []*segment // by base offset; rolls append, retention trims the front, compaction replaces
-	start    int64      // log start offset
-	next     int64      // offset of the next record that is written
-	end      int64      // the high watermark: readers see the offsets below it
-	durable  int64      // records below this offset are on disk
+	mu            sync.Mutex
+	failure       error      // why the partition is offline, or nil
+	segments      []*segment // by base offset; rolls append, retention trims the front, compaction replaces
+	start         int64      // log start offset
+	next          int64      // offset of the next record that is written
+	highWatermark int64      // the high watermark: readers see the offsets below it
+	syncedBelow   int64      // records below this offset are on disk
 	// syncing is the fsync in flight, or nil. It is used only with Config.Sync.
 	syncing *runningSync
 	// watchers are woken when the log changes, for example to complete a waiting fetch. The list
@@ -65,8 +65,8 @@ type partition struct {
 	cursors  *[cursorCount]cursor // where readers will continue; nil until the first read
 	epochs   *epochCache          // nil until an epoch is looked up
 	// nextCursor is the index of the entry in cursors that is overwritten next.
-	nextCursor int
-	clean      int64 // the log is compacted below this offset; used only by the compactor
+	nextCursor     int
+	compactedBelow int64 // the log is compacted below this offset; used only by the compactor
 	// uncompactable is set if the log has a batch that compaction cannot read.
 	// Only the compactor uses it.
 	uncompactable bool
@@ -85,7 +85,9 @@ type cursor struct {
 }
 
 // bounds returns the log start offset and the high watermark; mu is held.
-func (p *partition) bounds() backend.Bounds { return backend.Bounds{Start: p.start, End: p.end} }
+func (p *partition) bounds() backend.Bounds {
+	return backend.Bounds{Start: p.start, End: p.highWatermark}
+}
 
 // logger returns a logger with the topic and partition as fields.
 func (p *partition) logger() *zap.Logger {
@@ -128,9 +130,9 @@ func (p *partition) syncFiles(segments ...*segment) error {
 	return syncTopicDir(p.fs, p.topic.dir)
 }
 
-// find returns the index of the last segment whose base is at or below an
+// segmentIndexFor returns the index of the last segment whose base is at or below an
 // offset, or 0 if there is none.
-func (p *partition) find(offset int64) int {
+func (p *partition) segmentIndexFor(offset int64) int {
 	i := sort.Search(len(p.segments), func(i int) bool { return p.segments[i].base > offset })
 	return max(i-1, 0)
 }

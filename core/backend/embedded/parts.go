@@ -28,7 +28,7 @@ type logStorage struct {
 	remover     *fileRemover
 	checkpoints *checkpointer
 	tasks       *tasks
-	flushing    chan struct{} // a semaphore for the partitions that are being flushed
+	flushSlots  chan struct{} // a semaphore for the partitions that are being flushed
 	log         *zap.Logger
 	clock       clock
 
@@ -63,8 +63,8 @@ func (s *Store) load(ctx context.Context, m *meta) error {
 	tasks.ctx, tasks.stop = context.WithCancel(context.Background())
 	storage := &logStorage{
 		dir: dir, fs: dir.fs, meta: m, files: files, disk: disk, checkpoints: checkpoints, tasks: tasks,
-		remover:  &fileRemover{fs: dir.fs, root: dir.path, meta: m, disk: disk},
-		flushing: make(chan struct{}, concurrentFlushes), log: s.log, clock: s.opts.Now,
+		remover:    &fileRemover{fs: dir.fs, root: dir.path, meta: m, disk: disk},
+		flushSlots: make(chan struct{}, concurrentFlushes), log: s.log, clock: s.opts.Now,
 		syncWrites: s.cfg.Sync, producerExpiration: s.opts.ProducerExpiration.Milliseconds(),
 	}
 	topics := newTopicTable(storage, s.configs)

@@ -24,7 +24,7 @@ type problemList struct {
 	all []Problem
 }
 
-func (p *partition) problem(path, description, action string) Problem {
+func (p *partition) newProblem(path, description, action string) Problem {
 	return Problem{Path: path, Description: fmt.Sprintf("%s: %s", p.name(), description), Action: action}
 }
 

@@ -17,6 +17,7 @@ type producers struct {
 
 func newProducers() *producers {
 	ps := &producers{dirty: map[int64]struct{}{}}
+	// The table calls these when a producer's state changes, and when it expires or is evicted.
 	ps.Changed = func(id int64) { ps.dirty[id] = struct{}{} }
 	ps.Forgot = func(id int64) { ps.forgotten = append(ps.forgotten, id) }
 	return ps
@@ -81,6 +82,7 @@ func (p *partition) loadProducers() (err error) {
 // storedProducers reads the producer state from the metadata.
 func (p *partition) storedProducers() (*producers, error) {
 	ps := newProducers()
+	// A producer with an open transaction must not expire.
 	ps.Pinned = p.inTransaction
 	prefix := partitionKey(keyProducer, p.topic.id, p.index)
 	err := p.meta.scan(prefix, func(key, value []byte) error {

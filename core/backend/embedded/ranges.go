@@ -43,7 +43,7 @@ type ranges struct {
 func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batches, ok bool) {
 	at, bounds, err := p.seek(offset)
 	g := at.segment
-	if err != nil || g == nil || at.pos < g.inherited {
+	if err != nil || g == nil || at.pos < g.sizeAtOpen {
 		return b, false
 	}
 	h, err := p.files.acquire(&g.slot, g.name, false)

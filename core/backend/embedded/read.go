@@ -43,13 +43,13 @@ func readGap(r backend.Read, bounds backend.Bounds) []byte {
 
 // readFrom returns whole batches from a position, up to the first damaged one.
 func (p *partition) readFrom(at readPosition, r backend.Read) ([]byte, error) {
-	b, err := p.readBatches(at, r, at.pos < at.segment.inherited)
+	b, err := p.readBatches(at, r, at.pos < at.segment.sizeAtOpen)
 	if err == nil || errors.Is(err, errSegmentDeleted) {
 		return b, err
 	}
 	// A header can look invalid because the preceding batch has a corrupt length.
 	// Find the position again, and check all CRCs.
-	if at.pos, err = p.locate(at, r.Offset); err != nil {
+	if at.pos, err = p.findPositionWithCRCs(at, r.Offset); err != nil {
 		return nil, err
 	}
 	if b, err = p.readBatches(at, r, true); err != nil && len(b) == 0 {

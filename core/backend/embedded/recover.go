@@ -79,7 +79,7 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*stor
 	work.SetLimit(max(2, runtime.NumCPU()))
 	var changed []*partition
 	for _, f := range all {
-		r := &recovery{storedPartition: f, clean: last.Clean, sameBoot: sameBoot}
+		r := &recovery{storedPartition: f, cleanShutdown: last.Clean, sameBoot: sameBoot}
 		work.Go(func() error {
 			if err := ctx.Err(); err != nil {
 				return err
@@ -103,8 +103,8 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*stor
 // recovery reconciles one partition's metadata with its segment files.
 type recovery struct {
 	*storedPartition
-	// clean is set if the previous process shut down cleanly.
-	clean bool
+	// cleanShutdown is set if the previous process shut down cleanly.
+	cleanShutdown bool
 	// sameBoot is set if the operating system has not rebooted since the previous process ran,
 	// so that every write is still in its file, synced or not.
 	sameBoot bool
@@ -120,26 +120,27 @@ type recovery struct {
 func (r *recovery) run() error {
 	p := r.p
 	if r.state == nil {
-		if len(r.files) == 0 && r.start == 0 {
+		if len(r.chosenBases) == 0 && r.start == 0 {
 			return nil
 		}
 		first := r.start
-		if len(r.files) > 0 {
-			first = r.files[0]
+		if len(r.chosenBases) > 0 {
+			first = r.chosenBases[0]
 		}
 		r.state = &partitionState{start: first, next: first, active: -1}
 		r.changed = true
 	}
 	st := r.state
-	p.next, p.durable = st.next, st.durable
-	if r.clean || st.synced {
-		p.durable = st.next
+	p.next, p.syncedBelow = st.next, st.durable
+	if r.cleanShutdown || st.synced {
+		p.syncedBelow = st.next
 	}
+	// Decide how much of the checkpoint to trust: step 3 of the outline above.
 	r.trustedBelow = st.durable
 	if st.active >= 0 {
 		r.trustedBelow = min(r.trustedBelow, st.active)
 	}
-	if trusted := r.clean || r.sameBoot || st.synced; trusted {
+	if trusted := r.cleanShutdown || r.sameBoot || st.synced; trusted {
 		r.trustedBelow, r.activeSize, r.activeTrusted = st.active, st.size, true
 		if st.active < 0 {
 			r.trustedBelow = st.next
@@ -149,7 +150,8 @@ func (r *recovery) run() error {
 	if err == nil {
 		err = r.finish()
 	}
-	if err == nil && p.end < r.start {
+	// r.start is the log start offset that DeleteRecords has set.
+	if err == nil && p.highWatermark < r.start {
 		err = r.skipToStart()
 	}
 	if err == nil {
@@ -167,16 +169,16 @@ func (r *recovery) run() error {
 // missing files.
 func (r *recovery) buildSegments() error {
 	p := r.p
-	lengths := make([]int64, len(r.files))
-	for i, base := range r.files {
+	lengths := make([]int64, len(r.chosenBases))
+	for i, base := range r.chosenBases {
 		info, err := r.p.fs.Stat(r.path(base))
 		if err != nil {
 			return err
 		}
 		lengths[i] = info.Size()
 	}
-	for i, base := range r.files {
-		g := &segment{base: base, generation: r.compacted[base], name: r.path(base), next: base, maxTime: -1, visibleMaxTime: -1, created: p.clock.ms()}
+	for i, base := range r.chosenBases {
+		g := &segment{base: base, generation: r.generations[base], name: r.path(base), next: base, maxTime: -1, visibleMaxTime: -1, created: p.clock.ms()}
 		prev := p.last()
 		overlaps := prev != nil && base < prev.next
 		if overlaps && prev.generation > 0 {
@@ -186,33 +188,33 @@ func (r *recovery) buildSegments() error {
 		// An empty file does not end the segment before it: a failed roll can have left it.
 		following := int64(math.MaxInt64)
 		if k := slices.IndexFunc(lengths[i+1:], func(n int64) bool { return n > 0 }); k >= 0 {
-			following = r.files[i+1+k]
+			following = r.chosenBases[i+1+k]
 		}
 		if err := r.loadSegment(g, lengths[i], following); err != nil {
 			return err
 		}
-		if g.size == 0 && (g.sealed || overlaps || i+1 < len(r.files)) {
+		if g.size == 0 && (g.sealed || overlaps || i+1 < len(r.chosenBases)) {
 			if err := r.discard(g, lengths[i]); err != nil {
 				return err
 			}
 			continue
 		}
 		if prev != nil {
-			g.start, prev.sealed = prev.start+prev.size, true
-			if prev.next < base && !(r.clean && prev.stored) {
+			g.logPosition, prev.sealed = prev.logPosition+prev.size, true
+			if prev.next < base && !(r.cleanShutdown && prev.inMetadata) {
 				r.reportGap(prev.next, base)
 			}
 		}
 		p.segments = append(p.segments, g)
-		g.inherited = g.size
+		g.sizeAtOpen = g.size
 		g.makeVisible(g.size, g.maxTime)
 	}
 	for _, base := range r.recordedBases() {
-		if base == r.state.active && !r.activeTrusted || slices.Contains(r.files, base) {
+		if base == r.state.active && !r.activeTrusted || slices.Contains(r.chosenBases, base) {
 			continue
 		}
 		r.changed = true
-		if len(p.segments) == 0 || !p.segments[p.find(base)].holds(base) {
+		if len(p.segments) == 0 || !p.segments[p.segmentIndexFor(base)].holds(base) {
 			r.reportMissing(base)
 		}
 	}
@@ -228,18 +230,18 @@ func (r *recovery) loadSegment(g *segment, length, following int64) error {
 	switch recorded := !r.substitute[g.base]; {
 	case recorded && sealed && (g.base < r.trustedBelow || g.generation > 0): // compaction syncs its output before installing it
 		g.size, g.next, g.maxTime, g.created = v.size, v.next, v.maxTime, v.created
-		g.stored = true
+		g.inMetadata = true
 	case recorded && r.activeTrusted && g.base == st.active:
 		g.size, g.next, g.maxTime, g.created = st.size, st.next, st.maxTime, st.created
 	default:
 		r.changed = true
 	}
-	g.indexed, g.sealed = g.size, g.stored || g.generation > 0
+	g.indexed, g.sealed = g.size, g.inMetadata || g.generation > 0
 	if length < g.size {
 		r.reportTruncated(g, length)
-		g.size, g.next, g.maxTime, g.indexed, g.stored = 0, g.base, -1, 0, false
+		g.size, g.next, g.maxTime, g.indexed, g.inMetadata = 0, g.base, -1, 0, false
 	}
-	if length > g.size && (!g.stored || g.next < following) {
+	if length > g.size && (!g.inMetadata || g.next < following) {
 		return r.scan(g, length, following)
 	}
 	return nil
@@ -266,11 +268,11 @@ func (r *recovery) discard(g *segment, length int64) (err error) {
 // checkpointer.
 func (r *recovery) sync() error {
 	p := r.p
-	p.unsynced = r.changed || !r.clean && !r.state.synced
+	p.unsynced = r.changed || !r.cleanShutdown && !r.state.synced
 	if !p.unsynced || len(p.segments) == 0 || p.meta.failure() != nil {
 		return nil
 	}
-	unsynced := slices.DeleteFunc(slices.Clone(p.segments), func(g *segment) bool { return g.next <= p.durable && g.stored })
+	unsynced := slices.DeleteFunc(slices.Clone(p.segments), func(g *segment) bool { return g.next <= p.syncedBelow && g.inMetadata })
 	if p.syncWrites { // readers may see only synced records
 		return p.syncFiles(unsynced...)
 	}
@@ -296,8 +298,8 @@ func (r *recovery) finish() error {
 		g.sealed = g.sealed || p.next != g.next
 		p.torn = g.sealed
 	}
-	p.durable = min(p.durable, p.next)
-	p.end, p.start = p.next, p.next
+	p.syncedBelow = min(p.syncedBelow, p.next)
+	p.highWatermark, p.start = p.next, p.next
 	if len(p.segments) > 0 {
 		p.start = p.segments[0].base
 	}
@@ -307,7 +309,7 @@ func (r *recovery) finish() error {
 		return err
 	}
 	// After a power failure, producers and index entries may be ahead of the state.
-	noPowerLoss := r.clean || r.sameBoot
+	noPowerLoss := r.cleanShutdown || r.sameBoot
 	if noPowerLoss && !r.changed && !replayed && p.next == r.state.next && p.start == r.state.start {
 		return nil
 	}
@@ -315,6 +317,7 @@ func (r *recovery) finish() error {
 	if err := p.loadProducers(); err != nil {
 		return err
 	}
+	// Forget the producers' batches that the log has lost, so that they can be sent again.
 	p.producers.Cut(p.next)
 	// Index entries beyond the trusted position may point to lost records.
 	b := p.meta.batch()
@@ -336,19 +339,19 @@ func (r *recovery) correctSegmentMetadata(b *batch) (err error) {
 	p := r.p
 	key := func(kind byte, offset int64) []byte { return numberKey(kind, p.topic.id, p.index, offset) }
 	for base := range r.sealed {
-		if !slices.ContainsFunc(p.segments, func(g *segment) bool { return g.base == base && g.stored }) {
+		if !slices.ContainsFunc(p.segments, func(g *segment) bool { return g.base == base && g.inMetadata }) {
 			b.delete(key(keySegment, base))
 			b.delete(key(keyCompacted, base))
 		}
 	}
 	for _, g := range p.segments {
 		if r.substitute[g.base] {
-			p.clean = 0
-			p.setClean(b, 0)
+			p.compactedBelow = 0
+			p.storeCompactedBelow(b, 0)
 			b.delete(droppedKey(p.topic.id, p.index, g.base, g.generation))
 			b.clear(key(keyIndex, g.base), key(keyIndex, g.next))
 		}
-		if g.generation > 0 && !g.stored {
+		if g.generation > 0 && !g.inMetadata {
 			err = errors.Join(err, p.meta.raiseLayout(layoutCompacted))
 			b.set(key(keyCompacted, g.base), compactedValue{g.value(), g.generation}.encode())
 		}
@@ -361,7 +364,7 @@ func (r *recovery) correctSegmentMetadata(b *batch) (err error) {
 // continues, empty, at that offset, so that the deleted offsets are not reused.
 func (r *recovery) skipToStart() error {
 	p := r.p
-	p.next, p.end, p.start = r.start, r.start, r.start
+	p.next, p.highWatermark, p.start = r.start, r.start, r.start
 	p.dirty = true
 	old := p.removeOldest(len(p.segments))
 	if len(old) == 0 {
@@ -374,7 +377,7 @@ func (r *recovery) skipToStart() error {
 }
 
 func (r *recovery) reportMissing(base int64) {
-	r.p.dir.report(r.p.problem(r.path(base), "the file is missing", "go on without its records"))
+	r.p.dir.report(r.p.newProblem(r.path(base), "the file is missing", "go on without its records"))
 	r.p.logger().Warn("segment file is missing and its records are unavailable; restore the file and restart the gateway to recover them",
 		zap.String("file", r.path(base)))
 }
@@ -387,7 +390,7 @@ func (r *recovery) reportGap(from, to int64) {
 // a copy taken while it was being written.
 func (r *recovery) reportTruncated(g *segment, length int64) {
 	r.changed = true
-	r.p.dir.report(r.p.problem(g.name, fmt.Sprintf("the file has %d bytes instead of %d", length, g.size), "go on with the records that it has"))
+	r.p.dir.report(r.p.newProblem(g.name, fmt.Sprintf("the file has %d bytes instead of %d", length, g.size), "go on with the records that it has"))
 	r.p.logger().Warn("segment file is shorter than recorded: serving the records that it has",
 		zap.String("file", g.name), zap.Int64("bytes", length), zap.Int64("expected_bytes", g.size))
 }

@@ -17,6 +17,7 @@ func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	}
 	defer s.abandon()
 	q, metadata := s.dir.quarantine, metaRepair{s.metaOpener()}
+	// First repair the metadata. plan returns a repaired copy in memory, or nil if it is intact.
 	repaired, err := metadata.plan()
 	if repaired != nil {
 		err = metadata.replaceMeta(repaired)
@@ -30,6 +31,7 @@ func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+	// Recovery has listed the problems. Move stray files, which belong to no log, to the quarantine.
 	for _, p := range s.dir.problems.all {
 		if p.stray {
 			if err := q.move(p.Path); err != nil {
@@ -37,7 +39,8 @@ func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
 			}
 		}
 	}
-	// The maintainer is not started, so no retention or compaction runs.
+	// Rewrite the segments with damaged batches. The background goroutines are not started, so no
+	// retention or compaction interferes.
 	report, err := checkSegments(ctx, s.dir, s.topics.all(), func(p *partition, g *segment) error { return s.replacer.repair(ctx, p, g) })
 	if err != nil {
 		return Report{}, err
@@ -50,14 +53,15 @@ func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	return report, err
 }
 
-// repair replaces a segment with a copy of its intact batches, using
-// compaction's procedure.
+// repair replaces a segment with a copy of its intact batches, in the same crash-safe way as
+// compaction replaces segments. The original is kept in the quarantine directory.
 func (r *segmentReplacer) repair(ctx context.Context, p *partition, g *segment) error {
-	if g == p.last() { // only a segment with a successor can be replaced
+	if g == p.last() { // the last segment cannot be replaced, so begin a new one first
 		if _, err := p.roll(r.clock.ms()); err != nil {
 			return err
 		}
 	}
+	// Save the partition's state to the metadata store before the segment changes.
 	r.checkpoints.markDirty(p, 0)
 	if err := r.checkpoints.save([]*partition{p}, false); err != nil {
 		return err
@@ -66,12 +70,12 @@ func (r *segmentReplacer) repair(ctx context.Context, p *partition, g *segment) 
 		return err
 	}
 	group := []*segment{g}
-	out := r.successor(p, group)
+	out := r.newReplacement(p, group)
 	return r.rewrite(p, group, out, func(w io.Writer) error { return copyIntact(ctx, p, g, out, w) })
 }
 
-// copyIntact writes the intact batches of g. If the last ones are lost, empty
-// batches take their offsets, so that the segment ends where it did.
+// copyIntact writes the intact batches of g to w, and records them in the new segment out. If the
+// last ones are lost, empty batches take their offsets, so that the segment ends where it did.
 func copyIntact(ctx context.Context, p *partition, g, out *segment, w io.Writer) error {
 	var epoch int32
 	put := func(b *record.Batch) error {
@@ -80,7 +84,7 @@ func copyIntact(ctx context.Context, p *partition, g, out *segment, w io.Writer)
 		_, err := w.Write(b.Bytes)
 		return err
 	}
-	err := p.scanSegment(ctx, g, entry{offset: g.base}, put, func(*damage) {})
+	err := p.scanSegment(ctx, g, indexEntry{offset: g.base}, put, func(*damage) {})
 	if err == nil && out.size == 0 { // epochs must not decrease along the log
 		epoch, err = p.epochAt(max(g.next, p.start))
 	}

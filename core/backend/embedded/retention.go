@@ -42,17 +42,17 @@ func (r *retention) retain(p *partition, cfg topicconfig.Config, now int64) erro
 	}
 	p.expireTransactional(now, r.producerExpiration)
 	p.mu.Lock()
-	old := p.removeOldest(p.expired(cfg, now))
+	old := p.removeOldest(p.countExpired(cfg, now))
 	p.mu.Unlock()
-	if len(old) == 0 {
+	if len(old) == 0 { // retry any deletions that failed earlier
 		return r.remover.removeDropped(p.undeleted)
 	}
 	return p.dropSegments(old)
 }
 
-// expired returns the number of leading segments that can be dropped; mu is
+// countExpired returns the number of leading segments that can be dropped; mu is
 // held.
-func (p *partition) expired(cfg topicconfig.Config, now int64) int {
+func (p *partition) countExpired(cfg topicconfig.Config, now int64) int {
 	if p.usable() != nil {
 		return 0
 	}
@@ -60,8 +60,8 @@ func (p *partition) expired(cfg topicconfig.Config, now int64) int {
 	for i, g := range p.segments {
 		old := cfg.RetentionMs >= 0 && now-g.lastTimestamp() > cfg.RetentionMs
 		large := cfg.RetentionBytes >= 0 && total-g.size >= cfg.RetentionBytes
-		// Retention does not apply to a mirror (mirror.go), whose log start offset follows its
-		// source's.
+		// Retention does not apply to a mirror, a copy of another cluster's topic. Its log start
+		// offset follows that of the original.
 		goes := cfg.Delete && cfg.MirrorSource == "" && (old || large) || p.belowStart(g)
 		if !goes || !g.droppable() {
 			return i
@@ -92,7 +92,7 @@ func (p *partition) dropSegments(old []*segment) error {
 		p.meta.fail(b.err)
 		return b.err
 	}
-	p.saveLocked(b, false) // this clears pending changes, so the batch must be committed
+	p.addCheckpointLocked(b, false) // this clears pending changes, so the batch must be committed
 	if err := b.commit(durable); err != nil {
 		return err
 	}

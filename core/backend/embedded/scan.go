@@ -24,14 +24,15 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 		return err
 	}
 	defer file.Close()
-	in := newScanner(file, g, length, entry{offset: g.next, pos: g.size}, following)
+	in := newScanner(file, g, length, indexEntry{offset: g.next, pos: g.size}, following)
 	defer in.release()
 	for {
 		b, bad, err := in.next()
 		if err != nil {
 			return err
 		}
-		if bad != nil && g.stored {
+		// bad describes the invalid bytes before b, if any. b has no Bytes at the end of the file.
+		if bad != nil && g.inMetadata {
 			return nil // it was sealed at this size; the extra bytes are not restored records
 		}
 		if bad != nil {
@@ -64,7 +65,7 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 // which leave zeroed sectors. That is impossible if the machine has not rebooted, or if the records
 // had been synced. Segments written by compaction are always synced.
 func (r *recovery) lostPages(in *scanner, g *segment, bad *damage) (bool, error) {
-	if r.sameBoot || bad.first < r.p.durable || g.generation > 0 {
+	if r.sameBoot || bad.first < r.p.syncedBelow || g.generation > 0 {
 		return false, nil
 	}
 	return in.hasZeroSector(bad)
@@ -74,7 +75,7 @@ func (r *recovery) lostPages(in *scanner, g *segment, bad *damage) (bool, error)
 // segment and to the producer and transaction state.
 func (r *recovery) add(g *segment, b *record.Batch) error {
 	g.addBatch(b)
-	g.stored, r.changed = false, true
+	g.inMetadata, r.changed = false, true
 	if b.ProducerID < 0 {
 		return nil
 	}
@@ -104,7 +105,7 @@ func (r *recovery) truncateAtDamage(g *segment, length int64, bad *damage, lost,
 		p.logger().Warn("ignoring an incomplete record batch at the end of a segment, left by an interrupted write", fields...)
 		return nil
 	}
-	p.dir.report(r.p.problem(g.name, bad.String(), "end the segment before these bytes; keep the original in "+quarantineDir))
+	p.dir.report(r.p.newProblem(g.name, bad.String(), "end the segment before these bytes; keep the original in "+quarantineDir))
 	if p.meta.failure() == nil { // a failed store changes nothing on disk; the next recovery repeats this
 		kept, err := p.dir.keepInQuarantine(g.name)
 		fields = append(fields, zap.String("copy", kept), zap.NamedError("copy_error", err))

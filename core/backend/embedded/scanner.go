@@ -37,7 +37,7 @@ func (d *damage) String() string {
 }
 
 // newScanner begins at an index entry. The caller calls release.
-func newScanner(in io.ReaderAt, g *segment, length int64, from entry, end int64) *scanner {
+func newScanner(in io.ReaderAt, g *segment, length int64, from indexEntry, end int64) *scanner {
 	return &scanner{
 		batchReader: batchReader{in: in, length: length, buf: readBuffers.Get().(*[]byte)},
 		pos:         from.pos, offset: from.offset, end: end, sparse: g.generation > 0,
@@ -50,7 +50,7 @@ func (s *scanner) next() (b record.Batch, bad *damage, err error) {
 	if s.pos >= s.length || s.offset >= s.end {
 		return b, nil, nil
 	}
-	if b, err = s.candidate(s.pos, s.sparse); invalid(err) {
+	if b, err = s.candidate(s.pos, s.sparse); isInvalidBatch(err) {
 		bad = &damage{from: s.pos, first: s.offset, next: s.end, cause: err}
 		if b, s.pos, err = s.resume(); b.Bytes != nil {
 			bad.next = b.BaseOffset
@@ -63,7 +63,7 @@ func (s *scanner) next() (b record.Batch, bad *damage, err error) {
 	return b, bad, err
 }
 
-func invalid(err error) bool { return errors.Is(err, errDamaged) || errors.Is(err, errTorn) }
+func isInvalidBatch(err error) bool { return errors.Is(err, errDamaged) || errors.Is(err, errTorn) }
 
 // maxGap bounds the offset gap that damage or compaction can leave. It rules
 // out most random bytes before their CRC is computed.
@@ -88,12 +88,12 @@ var errOffsets = fmt.Errorf("%w: offsets out of order", errDamaged)
 // position. Without one, the position is the end of the file.
 func (s *scanner) resume() (record.Batch, int64, error) {
 	h, err := s.header(s.pos)
-	if err != nil && !invalid(err) {
+	if err != nil && !isInvalidBatch(err) {
 		return record.Batch{}, 0, err
 	}
 	plausible := err == nil
 	if plausible && s.pos+h.size < s.length {
-		if b, err := s.candidate(s.pos+h.size, true); !invalid(err) {
+		if b, err := s.candidate(s.pos+h.size, true); !isInvalidBatch(err) {
 			return b, s.pos + h.size, err
 		}
 	}
@@ -115,7 +115,7 @@ func (s *scanner) resume() (record.Batch, int64, error) {
 			b, err := s.batch(pos)
 			return b, pos, err
 		}
-		if !invalid(err) {
+		if !isInvalidBatch(err) {
 			return record.Batch{}, 0, err
 		}
 	}
@@ -162,9 +162,9 @@ func (s *scanner) hasZeroSector(bad *damage) (bool, error) {
 // errLost is in the error for an offset that lies in damaged bytes.
 var errLost = errors.New("its records are unreadable")
 
-// locate is the slow path for finding the batch for an offset: it checks CRCs
+// findPositionWithCRCs is the slow path for finding the batch for an offset: it checks CRCs
 // and skips damage. With errLost, it returns the position after the damage.
-func (p *partition) locate(at readPosition, offset int64) (int64, error) {
+func (p *partition) findPositionWithCRCs(at readPosition, offset int64) (int64, error) {
 	g := at.segment
 	from, err := p.entryAt(g, max(offset, g.base))
 	if err != nil {

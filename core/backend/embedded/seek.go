@@ -29,7 +29,7 @@ type readPosition struct {
 // seek finds the batch that contains the offset, or else the first one after
 // it.
 func (p *partition) seek(offset int64) (readPosition, backend.Bounds, error) {
-	at, exact, bounds, err := p.floor(offset)
+	at, exact, bounds, err := p.seekInMemory(offset)
 	if err != nil || exact {
 		return at, bounds, err
 	}
@@ -38,7 +38,7 @@ func (p *partition) seek(offset int64) (readPosition, backend.Bounds, error) {
 		return at, bounds, err
 	}
 	if at.pos, err = p.walk(at, from, offset); err != nil && !errors.Is(err, errSegmentDeleted) {
-		at.pos, err = p.locate(at, offset)
+		at.pos, err = p.findPositionWithCRCs(at, offset)
 	}
 	if errors.Is(err, errSegmentDeleted) {
 		return p.seek(offset)
@@ -49,34 +49,34 @@ func (p *partition) seek(offset int64) (readPosition, backend.Bounds, error) {
 	return at, bounds, err
 }
 
-// floor finds the segment for an offset, using only the state in memory. exact is true if the
+// seekInMemory finds the segment for an offset, using only the state in memory. exact is true if the
 // result is final: at.pos is the position of the batch, or there is nothing to read. Otherwise the
 // caller must search the segment.
-func (p *partition) floor(offset int64) (at readPosition, exact bool, _ backend.Bounds, _ error) {
+func (p *partition) seekInMemory(offset int64) (at readPosition, exact bool, _ backend.Bounds, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err := p.usable(); err != nil {
 		return at, false, backend.Bounds{}, err
 	}
 	bounds := p.bounds()
-	if offset < p.start || offset > p.end {
+	if offset < p.start || offset > p.highWatermark {
 		return at, false, bounds, backend.ErrOffsetOutOfRange
 	}
-	if offset == p.end || len(p.segments) == 0 {
+	if offset == p.highWatermark || len(p.segments) == 0 {
 		if g := p.last(); g != nil && g.next == offset {
 			p.cacheCursor(cursor{g, offset, g.size})
 		}
 		return at, true, bounds, nil
 	}
-	i := p.find(offset)
+	i := p.segmentIndexFor(offset)
 	if offset >= p.segments[i].next {
 		i++ // the offset is in a gap after the segment
 	}
-	if i == len(p.segments) || p.segments[i].visible == 0 {
+	if i == len(p.segments) || p.segments[i].visibleSize == 0 {
 		return at, true, bounds, nil
 	}
 	g := p.segments[i]
-	at = readPosition{segment: g, limit: g.visible, next: g.next, ahead: p.readable() - (g.start + g.visible)}
+	at = readPosition{segment: g, limit: g.visibleSize, next: g.next, ahead: p.readableEnd() - (g.logPosition + g.visibleSize)}
 	if c := p.cursor(g, offset); c != nil {
 		at.pos = c.pos
 		return at, true, bounds, nil
@@ -84,12 +84,12 @@ func (p *partition) floor(offset int64) (at readPosition, exact bool, _ backend.
 	return at, offset <= g.base, bounds, nil
 }
 
-// readable returns where the records that readers may see end, as a byte position in the whole log
-// (see segment.start); mu is held.
-func (p *partition) readable() int64 {
+// readableEnd returns where the records that readers may see end, as a byte position in the whole log
+// (see segment.logPosition); mu is held.
+func (p *partition) readableEnd() int64 {
 	for i := len(p.segments) - 1; i >= 0; i-- {
-		if g := p.segments[i]; g.visible > 0 || i == 0 {
-			return g.start + g.visible
+		if g := p.segments[i]; g.visibleSize > 0 || i == 0 {
+			return g.logPosition + g.visibleSize
 		}
 	}
 	return 0
@@ -101,7 +101,7 @@ func (p *partition) cursor(g *segment, offset int64) *cursor {
 		return nil
 	}
 	for i := range p.cursors {
-		if c := &p.cursors[i]; c.segment == g && c.offset == offset && c.pos < g.visible {
+		if c := &p.cursors[i]; c.segment == g && c.offset == offset && c.pos < g.visibleSize {
 			return c
 		}
 	}
@@ -110,14 +110,14 @@ func (p *partition) cursor(g *segment, offset int64) *cursor {
 
 // entryAt returns the last index entry of a segment at or before an offset. The
 // beginning of the segment counts as one.
-func (p *partition) entryAt(g *segment, offset int64) (entry, error) {
+func (p *partition) entryAt(g *segment, offset int64) (indexEntry, error) {
 	p.mu.Lock()
-	if k := sort.Search(len(g.pending), func(k int) bool { return g.pending[k].offset > offset }); k > 0 {
+	if k := sort.Search(len(g.unsavedIndex), func(k int) bool { return g.unsavedIndex[k].offset > offset }); k > 0 {
 		defer p.mu.Unlock()
-		return g.pending[k-1], nil
+		return g.unsavedIndex[k-1], nil
 	}
 	p.mu.Unlock()
-	// All entries before the pending ones are in pebble.
+	// All earlier entries are in the metadata store.
 	e, err := p.storedEntry(g.id(), offset)
 	e.offset = max(e.offset, g.base)
 	return e, err
@@ -125,32 +125,32 @@ func (p *partition) entryAt(g *segment, offset int64) (entry, error) {
 
 // storedEntry is entryAt for the entries in the metadata. The zero entry stands
 // for the beginning of the segment.
-func (p *partition) storedEntry(of segmentID, offset int64) (entry, error) {
+func (p *partition) storedEntry(of segmentID, offset int64) (indexEntry, error) {
 	it, err := p.meta.db.NewIter(&pebble.IterOptions{
 		LowerBound: numberKey(keyIndex, p.topic.id, p.index, of.base),
 		UpperBound: numberKey(keyIndex, p.topic.id, p.index, offset+1),
 	})
 	if err != nil {
-		return entry{}, storageError(err)
+		return indexEntry{}, storageError(err)
 	}
-	var e entry
+	var e indexEntry
 	if it.Last() {
 		var found segmentID
 		// The entry may belong to another segment or generation that covers the
 		// same offsets.
 		if found, e, err = decodeIndex(it.Key(), it.Value()); found != of {
-			e = entry{}
+			e = indexEntry{}
 		}
 	}
 	if err := errors.Join(err, it.Error(), it.Close()); err != nil {
-		return entry{}, fmt.Errorf("%w: index of %s: %w", backend.ErrStorage, p.name(), err)
+		return indexEntry{}, fmt.Errorf("%w: index of %s: %w", backend.ErrStorage, p.name(), err)
 	}
 	return e, nil
 }
 
 // walk reads headers from an index entry, and returns the position of the batch
 // that contains the offset, or else of the first one after it.
-func (p *partition) walk(at readPosition, from entry, offset int64) (int64, error) {
+func (p *partition) walk(at readPosition, from indexEntry, offset int64) (int64, error) {
 	next := from.offset
 	for h, err := range p.headers(at.segment, from.pos, at.limit) {
 		switch {
@@ -180,7 +180,7 @@ func (p *partition) readError(g *segment, pos int64, err error) error {
 	if err == nil || errors.Is(err, errSegmentDeleted) {
 		return err
 	}
-	if g.logged.CompareAndSwap(false, true) {
+	if g.errorLogged.CompareAndSwap(false, true) {
 		p.logger().Error("segment file cannot be read: check the disk, then restore the file from a backup or run kafka-gateway storage repair",
 			zap.String("file", g.name), zap.Int64("byte", pos), errorField(err))
 	}

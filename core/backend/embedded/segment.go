@@ -19,40 +19,40 @@ type segment struct {
 	// generation is 0 for a file written by appends. Each rewrite increments it.
 	generation uint32
 	name       string // path
-	// start is the byte position of the segment in the whole log. Only differences between such
+	// logPosition is the byte position of the segment in the whole log. Only differences between such
 	// positions have a meaning: they give the number of bytes available to a fetch.
-	start int64
+	logPosition int64
 
-	size    int64 // valid bytes; the file may be longer, see partition.torn
-	visible int64 // bytes that readers may see
-	next    int64 // offset after the last record
-	maxTime int64 // largest timestamp, ms; −1: none
+	size        int64 // valid bytes; the file may be longer, see partition.torn
+	visibleSize int64 // bytes that readers may see
+	next        int64 // offset after the last record
+	maxTime     int64 // largest timestamp, ms; −1: none
 	// visibleMaxTime is the largest timestamp that readers may see.
 	visibleMaxTime int64
 	created        int64 // ms since the epoch
 
-	// inherited is the number of bytes that were already in the file when the store opened. Reads
+	// sizeAtOpen is the number of bytes that were already in the file when the store opened. Reads
 	// check the CRCs of those batches, which may have been damaged since they were written.
-	inherited int64
+	sizeAtOpen int64
 
 	// firstTime is the largest timestamp of the first batch, once firstKnown is set.
 	// The partition's w guards both.
 	firstTime  int64
 	firstKnown bool
 
-	pending []entry // index entries that are not in the metadata yet
-	indexed int64   // position of the last entry; the first batch needs none
-	sealed  bool    // another segment follows
-	stored  bool    // the metadata has its segmentValue
+	unsavedIndex []indexEntry // index entries that are not in the metadata yet
+	indexed      int64        // position of the last entry; the first batch needs none
+	sealed       bool         // another segment follows
+	inMetadata   bool         // the metadata has its segmentValue
 
-	slot   slot        // has its own lock
-	logged atomic.Bool // a read error has been logged
+	slot        slot        // has its own lock
+	errorLogged atomic.Bool // a read error has been logged
 }
 
 // add updates the segment's size, offsets and index for an appended batch.
 func (g *segment) add(offset, size, next, maxTime int64) {
 	if g.size-g.indexed >= indexInterval {
-		g.pending = append(g.pending, entry{offset: offset, pos: g.size, maxTime: g.maxTime})
+		g.unsavedIndex = append(g.unsavedIndex, indexEntry{offset: offset, pos: g.size, maxTime: g.maxTime})
 		g.indexed = g.size
 	}
 	g.size += size
@@ -71,7 +71,7 @@ func (g *segment) addBatch(b *record.Batch) {
 
 // makeVisible makes the first size bytes visible to readers.
 func (g *segment) makeVisible(size, maxTime int64) {
-	g.visible, g.visibleMaxTime = max(g.visible, size), max(g.visibleMaxTime, maxTime)
+	g.visibleSize, g.visibleMaxTime = max(g.visibleSize, size), max(g.visibleMaxTime, maxTime)
 }
 
 func (g *segment) value() segmentValue {

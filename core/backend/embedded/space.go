@@ -98,13 +98,13 @@ func (s *space) take(size int64) error {
 	return nil
 }
 
-// forMetadata returns an error if the disk is so full that metadata may only be deleted.
-func (s *space) forMetadata() error {
+// checkMetadataFits returns an error if the disk is so full that metadata may only be deleted.
+func (s *space) checkMetadataFits() error {
 	if !s.full.Load() {
 		return nil
 	}
 	free, _ := s.free()
-	if free < deletionReserve && s.releaseBallast() {
+	if free < deletionReserve && s.deleteBallastFile() {
 		free, _ = s.free()
 	}
 	if free < deletionReserve {
@@ -113,9 +113,9 @@ func (s *space) forMetadata() error {
 	return nil
 }
 
-// holdBallast grows ballastFile to half of the free space beyond keep bytes, up to ballastMax. The
-// file is an extra safeguard that not every file system supports, so errors are ignored.
-func (s *space) holdBallast(keep int64) {
+// growBallastFile grows ballastFile to half of the free space beyond keep bytes, up to ballastMax.
+// The file is an extra safeguard that not every file system supports, so errors are ignored.
+func (s *space) growBallastFile(keep int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	free, known := s.free()
@@ -129,8 +129,8 @@ func (s *space) holdBallast(keep int64) {
 	}
 }
 
-// releaseBallast frees the space of ballastFile and reports whether there was any.
-func (s *space) releaseBallast() bool {
+// deleteBallastFile frees the space of ballastFile and reports whether there was any.
+func (s *space) deleteBallastFile() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ballast = 0

@@ -24,17 +24,18 @@ type Store struct {
 	opts    Options
 	log     *zap.Logger
 
-	// These persist when the store is reopened.
+	// After a disk error, the store reopens itself (reopen.go). These fields persist across that.
 	dir          *dataDir
-	identity     identity
+	identity     identity // the cluster ID and the leader epoch
 	ids          producerIDs
-	ranges       ranges
-	offsetBudget *offsetBudget
-	recompressor recompressor
-	keyLimit     int // maximum number of record keys that a compaction pass indexes
+	ranges       ranges        // counts the file descriptors that fetches hold for sendfile
+	offsetBudget *offsetBudget // limits the total size of committed offsets
+	recompressor recompressor  // limits how many batches are recompressed at a time
+	keyLimit     int           // maximum number of record keys that a compaction pass indexes
 
-	// altering keeps AlterTopic, which may promote, from running during WhileMirror. It is taken
-	// before lifecycle.
+	// altering keeps AlterTopic from running during WhileMirror. AlterTopic can turn a mirror, a
+	// read-only copy of another cluster's topic, into an ordinary topic, and WhileMirror guarantees
+	// that this does not happen. The lock is taken before lifecycle.
 	altering iolock.Mutex
 
 	// lifecycle guards the fields below. Every call holds the read lock, so that Close and reopen,
@@ -44,7 +45,7 @@ type Store struct {
 	up bool // true between Start and Close
 	// reopenErr is why the store is not up after a failure.
 	reopenErr error
-	// stopSupervisor ends supervise and waits for it.
+	// stopSupervisor stops the goroutine that reopens the store after a disk error, and waits for it.
 	stopSupervisor func()
 }
 
@@ -95,7 +96,7 @@ func (s *Store) open(ctx context.Context) error {
 	if err := s.recoverState(ctx); err != nil {
 		return err
 	}
-	// On a full disk the store starts for reading, and supervise reopens it.
+	// On a full disk the store starts for reading, and reopens itself once there is space.
 	if err := s.meta.failure(); err != nil && !vfs.IsNoSpaceError(err) {
 		return s.dir.unusable(err)
 	}
@@ -134,7 +135,8 @@ func (s *Store) Close() error {
 	if s.up {
 		s.maintainer.stop()
 		err = s.shutDown()
-		s.dir.space.holdBallast(0)
+		// Reserve disk space in the ballast file, so that the next start works even on a full disk.
+		s.dir.space.growBallastFile(0)
 	}
 	s.up, s.reopenErr, s.stopSupervisor = false, nil, nil
 	if err := errors.Join(err, s.dir.lock.Close()); err != nil {
@@ -216,8 +218,8 @@ func onPartition[T any](s *Store, id backend.Partition, f func(*partition) (T, e
 	return f(p)
 }
 
-// inspect calls read with the mu of a usable partition held.
-func inspect[T any](s *Store, id backend.Partition, read func(*partition) T) (T, error) {
+// readPartitionState calls read with the mu of a usable partition held.
+func readPartitionState[T any](s *Store, id backend.Partition, read func(*partition) T) (T, error) {
 	return onPartition(s, id, func(p *partition) (zero T, _ error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()

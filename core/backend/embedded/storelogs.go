@@ -30,10 +30,11 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 		a := &batches[i]
 		p, err := s.topics.partition(a.Partition)
 		if err == nil {
+			// checkSource rejects producers if the topic is a read-only mirror.
 			err = cmp.Or(ctx.Err(), p.topic.checkSource(""))
 		}
 		if err == nil {
-			err = s.disk.room()
+			err = s.disk.room() // fails if the disk is full
 		}
 		var batch *record.Batch
 		if err == nil {
@@ -74,6 +75,7 @@ func (s *Store) appendAll(ctx context.Context, n int, write func(i int) (backend
 		}
 	}
 	if len(syncs) > 0 {
+		// The batches are written in order, so the connection's next Produce request may begin.
 		backend.Queued(ctx)
 	}
 	awaitSyncs(ctx, syncs, s.cfg.Sync)
@@ -161,7 +163,7 @@ func (s *Store) OnChange(id backend.Partition, grown <-chan struct{}, changed fu
 
 // Bounds implements backend.Logs.
 func (s *Store) Bounds(_ context.Context, id backend.Partition) (backend.Bounds, error) {
-	return inspect(s, id, (*partition).bounds)
+	return readPartitionState(s, id, (*partition).bounds)
 }
 
 // FindTime implements backend.Logs.
@@ -253,12 +255,12 @@ func (s *Store) WriteMarkers(ctx context.Context, markers []backend.Marker) []er
 
 // Stable implements backend.Transactions.
 func (s *Store) Stable(_ context.Context, id backend.Partition) (backend.Stable, error) {
-	return inspect(s, id, (*partition).stable)
+	return readPartitionState(s, id, (*partition).stable)
 }
 
 // TransactionalProducers implements backend.Transactions.
 func (s *Store) TransactionalProducers(_ context.Context, id backend.Partition) ([]backend.TransactionalProducer, error) {
-	return inspect(s, id, func(p *partition) []backend.TransactionalProducer {
+	return readPartitionState(s, id, func(p *partition) []backend.TransactionalProducer {
 		return p.txnIndex().Describe(id, p.clock.ms(), p.producerExpiration)
 	})
 }

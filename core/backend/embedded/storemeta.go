@@ -98,6 +98,7 @@ func (s *Store) GrowTopic(_ context.Context, id uuid.UUID, total int32) error {
 
 // AlterTopic implements backend.Topics.
 func (s *Store) AlterTopic(_ context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
+	// The change may turn a mirror into an ordinary topic, so wait for calls of WhileMirror.
 	s.altering.Lock()
 	defer s.altering.Unlock()
 	return s.do(func() error { return s.admin.alter(id, change) })
@@ -120,8 +121,8 @@ func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backe
 	return s.do(func() error { return s.offsets.commit(ctx, group, commits) })
 }
 
-// AdmitOffsets implements backend.OffsetLimit. The offsets count against the
-// limit until the next recount.
+// AdmitOffsets implements backend.OffsetLimit. It checks that the offsets would fit the size limit,
+// without storing them. They count against the limit until the store next measures the real size.
 func (s *Store) AdmitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
 	return s.do(func() error { return s.offsets.admit(ctx, s.offsets.offsetChanges(group, commits)) })
 }

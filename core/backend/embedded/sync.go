@@ -94,7 +94,7 @@ func (p *partition) syncTo(ctx context.Context, g *segment, size int64) error {
 // returns nil if the bytes are already synced or the partition is offline; mu
 // is held.
 func (p *partition) startSync(g *segment, size int64) *runningSync {
-	if g.visible >= size || p.failure != nil {
+	if g.visibleSize >= size || p.failure != nil {
 		return nil
 	}
 	if p.syncing == nil {
@@ -130,6 +130,6 @@ func (p *partition) runSync(g *segment, written segmentValue, run *runningSync) 
 		return
 	}
 	g.makeVisible(written.size, written.maxTime)
-	p.end = max(p.end, written.next)
+	p.highWatermark = max(p.highWatermark, written.next)
 	p.watchers.Wake()
 }

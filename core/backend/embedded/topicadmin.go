@@ -70,7 +70,8 @@ func (a *topicAdmin) create(n backend.NewTopic) (backend.Topic, error) {
 	v := topicValue{Name: n.Name, Partitions: n.Partitions, Overrides: maps.Clone(n.Overrides)}
 	t := a.topics.newTopic(uuid.New(), v)
 	epoch := a.identity.epoch
-	// A mirror (mirror.go) needs an epoch above any that its source cluster can have used.
+	// A mirror, a read-only copy of another cluster's topic, needs a leader epoch above any that
+	// its source can have used. epochAfter derives one from the clock.
 	if t.mirrorSource() != "" {
 		var err error
 		if epoch, err = a.identity.epochAfter(a.meta, 0, a.clock); err != nil {
@@ -91,7 +92,7 @@ func (a *topicAdmin) checkPartitionLimit(more int32) error {
 	if a.partitions+int(more) > partitionsMax {
 		return fmt.Errorf("%w: the limit is %d partitions across all topics", backend.ErrTooManyTopics, partitionsMax)
 	}
-	return a.disk.room()
+	return a.disk.room() // fails if the disk is full
 }
 
 func (a *topicAdmin) storeTopic(t *topic, v topicValue) error {

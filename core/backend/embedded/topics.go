@@ -24,8 +24,9 @@ type topic struct {
 	name string
 	id   uuid.UUID
 	dir  string // directory of its segment files
-	// epoch is the leader epoch. While the store is open, it changes only when a mirror is promoted
-	// to an ordinary topic (mirror.go).
+	// epoch is the leader epoch. While the store is open, it changes only for a mirror, a read-only
+	// copy of another cluster's topic: when the original's epoch rises, and when the mirror becomes
+	// an ordinary topic.
 	epoch atomic.Int32
 	// dirCreated is true once dir exists. The directory is created with the first segment.
 	dirCreated atomic.Bool

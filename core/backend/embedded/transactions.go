@@ -19,12 +19,12 @@ type transactions struct {
 	rewinds []rewindPoint
 }
 
-// logged reports whether the log has ever had a transactional batch.
-func (t *transactions) logged() bool { return t != nil && len(t.rewinds) > 0 }
+// everUsed reports whether the log has ever had a transactional batch.
+func (t *transactions) everUsed() bool { return t != nil && len(t.rewinds) > 0 }
 
 // apply records a transactional batch or a marker that is in the log.
 func (t *transactions) apply(b *record.Batch, now int64) {
-	if !t.logged() {
+	if !t.everUsed() {
 		t.rewinds = []rewindPoint{{from: b.BaseOffset}}
 	}
 	t.Apply(b, now)
@@ -65,6 +65,7 @@ func (p *partition) guardAppend(w backend.TransactionalWrite) (backend.Guard, er
 	defer p.w.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// checkSource rejects producers if the topic is a read-only mirror.
 	if err := cmp.Or(p.usable(), p.topic.checkSource("")); err != nil {
 		return backend.Guard{}, err
 	}
@@ -85,9 +86,9 @@ func (p *partition) appendMarker(m backend.Marker) (backend.Appended, *pendingSy
 		return refused(err), nil
 	}
 	if p.topic.mirrorSource() != "" {
-		// A mirror (mirror.go) rejects producers, so the transaction has no records here. Report
-		// success without writing: an error would keep the transaction open for as long as the
-		// topic is a mirror.
+		// A mirror, a copy of another cluster's topic, rejects producers, so the transaction has no
+		// records here. Report success without writing: an error would keep the transaction open
+		// for as long as the topic is a mirror.
 		return backend.Appended{}, nil
 	}
 	return p.appendBatch(&b, now)
@@ -101,7 +102,7 @@ func (p *partition) expireTransactional(now, expiration int64) {
 	p.mu.Lock()
 	expired := p.txns.Expire(now, expiration)
 	p.mu.Unlock()
-	if expired && p.txns.logged() {
+	if expired && p.txns.everUsed() {
 		p.checkpoints.markDirty(p, 0)
 	}
 }

@@ -47,7 +47,7 @@ type txnCheckpoint struct {
 func decodeTxnCheckpoint(b []byte) (*txnCheckpoint, error) {
 	n := min(len(b), 1+4*8)
 	v := &txnCheckpoint{producers: slices.Clone(b[n:])}
-	return v, numbers(b[:n], &v.next, &v.trimmed, &v.rewind.end, &v.rewind.from)
+	return v, decodeNumbers(b[:n], &v.next, &v.trimmed, &v.rewind.end, &v.rewind.from)
 }
 
 // saveTransactions adds the transaction index to the metadata batch of a checkpoint. It does
@@ -55,7 +55,7 @@ func decodeTxnCheckpoint(b []byte) (*txnCheckpoint, error) {
 // disk. The caller holds p.w and p.mu.
 func (p *partition) saveTransactions(b *batch, synced bool) {
 	t := p.txns
-	if !t.logged() {
+	if !t.everUsed() {
 		return
 	}
 	t.Trim(p.start)
@@ -77,9 +77,9 @@ func (p *partition) saveTransactions(b *batch, synced bool) {
 // failure. Later points are kept as candidates, about one for each unsynced segment, and take its
 // place as the syncs catch up. The caller holds p.w and p.mu.
 func (p *partition) advanceRewind(synced bool) rewindPoint {
-	t, durable := p.txns, p.durable
+	t, durable := p.txns, p.syncedBelow
 	if synced || p.syncWrites {
-		durable = p.end
+		durable = p.highWatermark
 	}
 	last, g := t.rewinds[len(t.rewinds)-1], p.last()
 	if last.end <= durable || g != nil && last.end < g.base {
@@ -132,7 +132,7 @@ func (r *recovery) recoverTransactions() (changed bool, _ error) {
 // replay passes the intact batches that end at or after an offset to apply, in order.
 func (r *recovery) replay(from int64, apply func(*record.Batch)) error {
 	p := r.p
-	for _, g := range p.segments[p.find(from):] {
+	for _, g := range p.segments[p.segmentIndexFor(from):] {
 		if g.next <= from {
 			continue
 		}

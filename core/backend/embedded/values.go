@@ -70,7 +70,7 @@ func decodeState(b []byte) (v partitionState, err error) {
 	if len(b) != 1+7*8+1 {
 		return v, errValue
 	}
-	err = numbers(b[:len(b)-1], &v.start, &v.next, &v.active, &v.size, &v.maxTime, &v.created, &v.durable)
+	err = decodeNumbers(b[:len(b)-1], &v.start, &v.next, &v.active, &v.size, &v.maxTime, &v.created, &v.durable)
 	v.synced = b[len(b)-1] == 1
 	return v, err
 }
@@ -88,7 +88,7 @@ func (v segmentValue) encode() []byte {
 }
 
 func decodeSegment(b []byte) (v segmentValue, err error) {
-	return v, numbers(b, &v.next, &v.size, &v.maxTime, &v.created)
+	return v, decodeNumbers(b, &v.next, &v.size, &v.maxTime, &v.created)
 }
 
 // compactedValue describes a segment that compaction wrote. It is stored only
@@ -106,7 +106,7 @@ func (v compactedValue) encode() []byte {
 
 func decodeCompacted(b []byte) (v compactedValue, err error) {
 	var generation int64
-	err = numbers(b, &v.next, &v.size, &v.maxTime, &v.created, &generation)
+	err = decodeNumbers(b, &v.next, &v.size, &v.maxTime, &v.created, &generation)
 	v.generation = uint32(generation)
 	if err == nil && (generation < 1 || generation != int64(v.generation)) {
 		err = errValue
@@ -114,9 +114,9 @@ func decodeCompacted(b []byte) (v compactedValue, err error) {
 	return v, err
 }
 
-// entry is an entry of a segment's sparse index. It points to the start of a
+// indexEntry is an entry of a segment's sparse index. It points to the start of a
 // batch.
-type entry struct {
+type indexEntry struct {
 	offset  int64 // base offset of the batch
 	pos     int64 // where it begins in the segment
 	maxTime int64 // largest timestamp of the segment before it, ms; −1: none
@@ -129,7 +129,7 @@ type segmentID struct {
 }
 
 // encode gives the value of the entry; its offset is in the key.
-func (e entry) encode(of segmentID) []byte {
+func (e indexEntry) encode(of segmentID) []byte {
 	b := appendNumbers(nil, of.base, e.pos, e.maxTime)
 	if of.generation == 0 {
 		return b
@@ -137,7 +137,7 @@ func (e entry) encode(of segmentID) []byte {
 	return binary.BigEndian.AppendUint32(b, of.generation)
 }
 
-func decodeIndex(key, b []byte) (of segmentID, e entry, err error) {
+func decodeIndex(key, b []byte) (of segmentID, e indexEntry, err error) {
 	const plain = 1 + 3*8
 	if len(key) != numberKeySize {
 		return of, e, errValue
@@ -147,7 +147,7 @@ func decodeIndex(key, b []byte) (of segmentID, e entry, err error) {
 		of.generation = binary.BigEndian.Uint32(b[plain:])
 		b = b[:plain]
 	}
-	return of, e, numbers(b, &of.base, &e.pos, &e.maxTime)
+	return of, e, decodeNumbers(b, &of.base, &e.pos, &e.maxTime)
 }
 
 // appendNumbers appends a value that consists of valueVersion and the given numbers.
@@ -159,8 +159,8 @@ func appendNumbers(b []byte, ns ...int64) []byte {
 	return b
 }
 
-// numbers decodes a value that appendNumbers has encoded into ns.
-func numbers(b []byte, ns ...*int64) error {
+// decodeNumbers decodes a value that appendNumbers has encoded into ns.
+func decodeNumbers(b []byte, ns ...*int64) error {
 	if err := format.EmbeddedValue.Check(b); err != nil {
 		return err
 	}

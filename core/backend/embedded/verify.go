@@ -33,6 +33,7 @@ func Verify(ctx context.Context, cfg Config, opts Options) (Report, error) {
 		return Report{}, err
 	}
 	defer s.abandon()
+	// If the metadata is damaged, plan returns a file system in memory with a repaired copy.
 	files, err := metaRepair{s.metaOpener()}.plan()
 	if err != nil {
 		return Report{}, err
@@ -41,7 +42,7 @@ func Verify(ctx context.Context, cfg Config, opts Options) (Report, error) {
 		files = s.dir.fs
 	}
 	// Recovery runs in memory, on the metadata as a repair would leave it.
-	m, err := openMeta(s.dir.fs.PathJoin(s.dir.path, metaDir), files, dryRun, s.log, s.dir.space.releaseBallast)
+	m, err := openMeta(s.dir.fs.PathJoin(s.dir.path, metaDir), files, dryRun, s.log, s.dir.space.deleteBallastFile)
 	if err != nil {
 		return Report{}, s.dir.unreadable(err)
 	}
@@ -82,12 +83,12 @@ func checkSegments(ctx context.Context, dir *dataDir, topics []*topic, damaged f
 			for _, g := range slices.Clone(p.segments) {
 				report.Segments++
 				found := false
-				err := p.scanSegment(ctx, g, entry{offset: g.base}, func(b *record.Batch) error {
+				err := p.scanSegment(ctx, g, indexEntry{offset: g.base}, func(b *record.Batch) error {
 					report.Records += int64(b.Count)
 					return nil
 				}, func(bad *damage) {
 					found = true
-					dir.report(p.problem(g.name, bad.String(), "rewrite the segment without these offsets; keep the original in "+quarantineDir))
+					dir.report(p.newProblem(g.name, bad.String(), "rewrite the segment without these offsets; keep the original in "+quarantineDir))
 				})
 				if err == nil && found {
 					err = damaged(p, g)
@@ -105,7 +106,7 @@ func checkSegments(ctx context.Context, dir *dataDir, topics []*topic, damaged f
 
 // scanSegment calls intact for each valid batch and damaged for each invalid
 // range of a segment, in order, beginning at an index entry.
-func (p *partition) scanSegment(ctx context.Context, g *segment, from entry, intact func(*record.Batch) error, damaged func(*damage)) error {
+func (p *partition) scanSegment(ctx context.Context, g *segment, from indexEntry, intact func(*record.Batch) error, damaged func(*damage)) error {
 	file, err := p.fs.Open(g.name)
 	if err != nil {
 		return err

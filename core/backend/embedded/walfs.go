@@ -17,11 +17,11 @@ import (
 // a commit must survive a power failure. Other files are synced as usual.
 type walFS struct {
 	vfs.FS
-	// waiting counts the in-flight commits that must reach the disk. While it is
+	// durableCommits counts the in-flight commits that must reach the disk. While it is
 	// above zero, no fsync is skipped.
-	waiting atomic.Int32
-	// failed is the time of the last background error, in Unix nanoseconds.
-	failed atomic.Int64
+	durableCommits atomic.Int32
+	// lastFailure is the time of the last background error, in Unix nanoseconds.
+	lastFailure atomic.Int64
 
 	mu sync.Mutex
 	// hasLog is set once a write-ahead log has been created. Until then, Remove
@@ -37,7 +37,7 @@ func (fs *walFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) 
 	// Pebble retries without a pause, for example on a full disk. Sleeping here is
 	// safe, because it holds no lock while it creates a table.
 	if strings.HasSuffix(name, ".sst") {
-		time.Sleep(retryPause - time.Duration(time.Now().UnixNano()-fs.failed.Load()))
+		time.Sleep(retryPause - time.Duration(time.Now().UnixNano()-fs.lastFailure.Load()))
 	}
 	f, err := fs.FS.Create(name, c)
 	return fs.wrap(name, f, err)
@@ -82,6 +82,7 @@ func (fs *walFS) wrap(name string, f vfs.File, err error) (vfs.File, error) {
 	return &walFile{File: f, fs: fs}, nil
 }
 
+// walFile is a write-ahead log. dirty is set while it has writes that have not been synced.
 type walFile struct {
 	vfs.File
 	fs    *walFS
@@ -97,7 +98,7 @@ func (f *walFile) Sync() error     { return f.sync(f.File.Sync) }
 func (f *walFile) SyncData() error { return f.sync(f.File.SyncData) }
 
 func (f *walFile) sync(sync func() error) error {
-	if f.fs.waiting.Load() == 0 {
+	if f.fs.durableCommits.Load() == 0 {
 		return nil
 	}
 	f.dirty.Store(false)

@@ -21,7 +21,7 @@ func TestTableCreationPausesAfterFailure(t *testing.T) {
 			return time.Since(began)
 		}
 		require.Zero(t, pause("1.sst"))
-		fs.failed.Store(time.Now().UnixNano())
+		fs.lastFailure.Store(time.Now().UnixNano())
 		require.Zero(t, pause("2.log"))
 		require.Equal(t, retryPause, pause("3.sst"))
 		require.Zero(t, pause("4.sst"))
