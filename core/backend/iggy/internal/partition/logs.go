@@ -195,6 +195,9 @@ func (l *Logs) update(changed catalog.Changes, open openFunc) {
 			// If they are added again, the journal has to show that groups have read other records there.
 			first, _ := search(old.Partitions, int64(t.Info.Partitions))
 			l.env.Tasks.Go(func(ctx context.Context) {
+				// A shutdown waits for this write, because its own checkpoint lacks these partitions.
+				ctx, cancel := l.env.Meta.WithTimeout(context.WithoutCancel(ctx))
+				defer cancel()
 				l.saveEnds(ctx, slices.Values(old.Partitions[first:]), (*bounds.Checkpoint).Seen)
 			})
 		}
