@@ -45,21 +45,21 @@ func (l *lone) open(ctx context.Context) (p parts, err error) {
 	if err := l.load(ctx, &p, term, usedBefore); err != nil {
 		return p, err
 	}
-	if term != nil {
+	if term.Fences() {
 		l.tasks.Go(p.logs.FenceAll)
 	}
 	return p, nil
 }
 
 // beginTerm removes what several active gateways have left. It then stores the number of this
-// owner, if it or a predecessor uses writer epochs. Otherwise it returns nil.
+// owner, if it or a predecessor uses writer epochs. Otherwise it returns fence.NoTerm.
 func (l *lone) beginTerm(ctx context.Context, meta *metastore.Store, clusterID string) (*fence.Term, error) {
 	if err := control.Retire(ctx, l.journal, l.log); err != nil {
 		return nil, err
 	}
 	last, err := protocol.ReadTerm(meta)
 	if err != nil || last == 0 && l.timedLease() == 0 {
-		return nil, err
+		return fence.NoTerm(), err
 	}
 	return fence.NewTerm(clusterID, last+1, l.timedLease() > 0), retry(ctx, func() error {
 		return meta.Commit(ctx, []journal.Change{metastore.SetNumber(metastore.KeyTerm, int64(last)+1)})
@@ -70,7 +70,7 @@ func (l *lone) beginTerm(ctx context.Context, meta *metastore.Store, clusterID s
 // journal was used before.
 func (l *lone) load(ctx context.Context, p *parts, term *fence.Term, usedBefore bool) error {
 	var newEpoch func(context.Context) (fence.Epoch, error)
-	if term != nil {
+	if term.Fences() {
 		newEpoch = func(context.Context) (fence.Epoch, error) { return term.Next(), nil }
 	}
 	held := l.holderLease(p.meta)

@@ -32,6 +32,7 @@ type Term struct {
 	journal uint64
 	first   Epoch
 	issued  atomic.Uint32
+	fences  bool
 	stamps  bool
 }
 
@@ -40,8 +41,14 @@ type Term struct {
 // may take over while it still acknowledges them. It still fences its predecessors.
 func NewTerm(clusterID string, number uint32, stamps bool) *Term {
 	sum := sha256.Sum256([]byte(clusterID))
-	return &Term{journal: binary.LittleEndian.Uint64(sum[:]), first: Epoch(number) << 32, stamps: stamps}
+	return &Term{journal: binary.LittleEndian.Uint64(sum[:]), first: Epoch(number) << 32, fences: true, stamps: stamps}
 }
+
+// NoTerm returns the term of an owner whose journal has never had fences, and who adds none.
+func NoTerm() *Term { return &Term{} }
+
+// Fences reports whether the owner fences partitions. It is false only for NoTerm.
+func (t *Term) Fences() bool { return t.fences }
 
 // First returns the epoch in which the owner begins to write each partition.
 func (t *Term) First() Epoch { return t.first }
@@ -49,16 +56,16 @@ func (t *Term) First() Epoch { return t.first }
 // Next returns a new epoch.
 func (t *Term) Next() Epoch { return t.first + Epoch(t.issued.Add(1)) }
 
-// Stamps reports whether the owner's messages carry their epoch. It is false for nil.
-func (t *Term) Stamps() bool { return t != nil && t.stamps }
+// Stamps reports whether the owner's messages carry their epoch.
+func (t *Term) Stamps() bool { return t.stamps }
 
-// Fence makes the messages of earlier epochs void from an offset on.
+// Fence makes the messages of earlier epochs void from a position on.
 type Fence struct {
-	Epoch  Epoch
-	Offset int64
+	Epoch    Epoch
+	Position message.Position
 }
 
-// List is the fences of a partition. Epochs and offsets both rise along it. It is immutable.
+// List is the fences of a partition. Epochs and positions both rise along it. It is immutable.
 type List []Fence
 
 // Latest returns the last fence, or the zero value.
@@ -69,22 +76,22 @@ func (l List) Latest() Fence {
 	return l[len(l)-1]
 }
 
-// count returns the number of fences at or before an offset.
-func (l List) count(offset int64) int {
-	return sort.Search(len(l), func(i int) bool { return l[i].Offset > offset })
+// count returns the number of fences at or before a position.
+func (l List) count(at message.Position) int {
+	return sort.Search(len(l), func(i int) bool { return l[i].Position > at })
 }
 
 // Add returns the list with a fence of a later epoch. It drops the fences that this one
-// covers, and those that apply only to offsets below the log's start.
-func (l List) Add(f Fence, logStart int64) List {
-	l = append(slices.Clip(l[:l.count(f.Offset-1)]), f)
+// covers, and those that apply only to positions below the log's start.
+func (l List) Add(f Fence, logStart message.Position) List {
+	l = append(slices.Clip(l[:l.count(f.Position-1)]), f)
 	return l[max(l.count(logStart)-1, 0):]
 }
 
-// Truncate returns the list for a log that now ends at an offset. Its latest fence is not
-// beyond that offset, so late writes stay void.
-func (l List) Truncate(end int64) List {
-	if latest := l.Latest(); latest.Offset > end {
+// Truncate returns the list for a log that now ends at a position. Its latest fence is not
+// beyond that position, so late writes stay void.
+func (l List) Truncate(end message.Position) List {
+	if latest := l.Latest(); latest.Position > end {
 		return l.Add(Fence{latest.Epoch, end}, 0)
 	}
 	return l
@@ -96,9 +103,9 @@ type Filter struct {
 	journal uint64
 }
 
-// Filter returns the filter for a list of the term's journal. A nil term has only empty lists.
+// Filter returns the filter for a list of the term's journal. NoTerm has only empty lists.
 func (t *Term) Filter(l List) Filter {
-	if t == nil {
+	if !t.Fences() {
 		return Filter{}
 	}
 	return Filter{l, t.journal}
@@ -113,7 +120,7 @@ func (f Filter) writer(of Fence) message.Writer {
 
 // Voids reports whether a polled message is a late write.
 func (f Filter) Voids(m *message.Message) bool {
-	n := f.count(int64(m.Header.Offset))
+	n := f.count(message.PositionOf(m))
 	return n > 0 && message.WrittenBefore(m, f.writer(f.List[n-1]))
 }
 
@@ -135,7 +142,7 @@ func (f Filter) Drop(messages []message.Message) []message.Message {
 	return messages[:kept]
 }
 
-// A stored list is a version byte, then two uvarints for each fence: its epoch and its offset,
+// A stored list is a version byte, then two uvarints for each fence: its epoch and its position,
 // each less that of the previous fence.
 const version = 1
 
@@ -146,7 +153,7 @@ func (l List) Encode() []byte {
 	b, last := []byte{version}, Fence{}
 	for _, f := range l {
 		b = binary.AppendUvarint(b, uint64(f.Epoch-last.Epoch))
-		b = binary.AppendUvarint(b, uint64(f.Offset-last.Offset))
+		b = binary.AppendUvarint(b, uint64(f.Position-last.Position))
 		last = f
 	}
 	return b
@@ -160,10 +167,10 @@ func Decode(b []byte) (List, error) {
 	var l List
 	for b = b[1:]; len(b) > 0; {
 		epochs, n := binary.Uvarint(b)
-		offsets, m := binary.Uvarint(b[max(n, 0):])
+		positions, m := binary.Uvarint(b[max(n, 0):])
 		last := l.Latest()
-		f := Fence{last.Epoch + Epoch(epochs), last.Offset + int64(offsets)}
-		if n <= 0 || m <= 0 || f.Epoch <= last.Epoch || offsets > uint64(math.MaxInt64-last.Offset) || offsets == 0 && len(l) > 0 {
+		f := Fence{last.Epoch + Epoch(epochs), last.Position + message.Position(positions)}
+		if n <= 0 || m <= 0 || f.Epoch <= last.Epoch || positions > uint64(math.MaxInt64-last.Position) || positions == 0 && len(l) > 0 {
 			return nil, errCorrupt
 		}
 		l, b = append(l, f), b[n+m:]

@@ -32,15 +32,15 @@ func TestListAgreesWithAllFences(t *testing.T) {
 		start := int64(0)
 		for i := range rapid.IntRange(1, 8).Draw(t, "fences") {
 			start += rapid.Int64Range(0, 2).Draw(t, "retention")
-			f := Fence{Epoch(i + 1), start + rapid.Int64Range(0, 10).Draw(t, "offset")}
-			all, list = append(all, f), list.Add(f, start)
+			f := Fence{Epoch(i + 1), message.Position(start + rapid.Int64Range(0, 10).Draw(t, "offset"))}
+			all, list = append(all, f), list.Add(f, message.Position(start))
 		}
 		list, err := Decode(list.Encode())
 		require.NoError(t, err)
 		m := written(t, Epoch(rapid.IntRange(0, 9).Draw(t, "epoch")), start+rapid.Int64Range(0, 12).Draw(t, "at"))
 		void := false
 		for _, f := range all {
-			void = void || f.Offset <= int64(m.Header.Offset) && message.WrittenBefore(&m, message.Writer{Journal: term.journal, Epoch: uint64(f.Epoch)})
+			void = void || f.Position <= message.PositionOf(&m) && message.WrittenBefore(&m, message.Writer{Journal: term.journal, Epoch: uint64(f.Epoch)})
 		}
 		require.Equal(t, void, term.Filter(list).Voids(&m))
 	})
@@ -51,7 +51,7 @@ func TestDrop(t *testing.T) {
 	native := message.Message{Header: iggcon.MessageHeader{Offset: 3}}
 	polled := []message.Message{written(t, 1, 0), written(t, 1, 1), written(t, 2, 2), native, written(t, 1, 4)}
 	want := []message.Message{polled[0], polled[2], native}
-	list := List{{Epoch: 2, Offset: 1}}
+	list := List{{Epoch: 2, Position: 1}}
 	require.Len(t, NewTerm("another cluster", 1, true).Filter(list).Drop(polled), len(polled))
 	require.Equal(t, want, term.Filter(list).Drop(polled))
 }

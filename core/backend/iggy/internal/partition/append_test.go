@@ -180,7 +180,7 @@ func TestNativesBetween(t *testing.T) {
 func TestSoleWriter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f := newWriterFakes(t, 1, soleReader)
+		f := newWriterFakes(t, 1, soleReader, withoutFences) // a late write is another writer
 		f.records.add(0, 1, natives("before")...)
 		require.Equal(t, storedAt(1), f.append(0, recordtest.Values("a")))
 		f.records.polls()

@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 )
 
 // releaseWait is how long Release waits for the sends in flight. The outcome of a slower one is
@@ -74,6 +75,7 @@ func (e *assignedEpoch) Raise(ctx context.Context, _ *metastore.Store, _ time.Ti
 // NewAssigned returns logs without partitions. deps has no Term, Epochs or ProducerIDs: the first
 // two are per partition, and any producer may have written through another gateway.
 func NewAssigned(cfg Config, deps Deps, more AssignedDeps) *Assigned {
+	deps.ProducerIDs = writer.SharedProducerIDs{}
 	return &Assigned{Logs: New(cfg, deps), deps: more, acquired: make(chan struct{}, 1), held: map[uuid.UUID]map[int32]*holding{}, unfenced: map[uuid.UUID]bool{}}
 }
 
@@ -187,9 +189,7 @@ func (a *Assigned) Release(ctx context.Context, ids []backend.Partition) {
 	for _, p := range partitions {
 		p.env.tenure.await()
 	}
-	if a.env.checkpointing.Acquire(ctx, 1) == nil { // a checkpoint of all partitions may include them
-		a.env.checkpointing.Release(1)
-	}
+	_ = a.env.checkpointing.Exclusively(ctx, func() error { return nil }) // a checkpoint of all partitions may include them
 }
 
 // checkpoint is Checkpoint for some partitions. Without it, the next leader reads more of the log.

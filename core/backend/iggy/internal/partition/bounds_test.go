@@ -103,7 +103,8 @@ func TestTruncatedLogIsRefused(t *testing.T) {
 			var whole fakeLog
 			f.records.change(0, func(l *fakeLog) { whole, l.last = *l, 4 })
 			notice(f)
-			f.part(0).expire()
+			p := f.Logs.find(f.id(0))
+			p.expire()
 			for range 2 {
 				_, err := f.Bounds(t.Context(), f.id(0))
 				require.ErrorIs(t, err, backend.ErrStorage)
@@ -112,12 +113,12 @@ func TestTruncatedLogIsRefused(t *testing.T) {
 				require.ErrorIs(t, err, backend.ErrStorage)
 				_, err = f.FindTime(t.Context(), f.id(0), 0)
 				require.ErrorIs(t, err, backend.ErrStorage)
-				_, err = f.part(0).log.Probe(t.Context())
+				_, err = p.log.Probe(t.Context())
 				require.ErrorIs(t, err, backend.ErrStorage)
 			}
 			require.Len(t, messages(f.logs, zapcore.ErrorLevel), 1, strings.Join(messages(f.logs, zapcore.ErrorLevel), "\n"))
 			f.records.change(0, func(l *fakeLog) { *l = whole })
-			b, err := f.part(0).log.Probe(t.Context())
+			b, err := p.log.Probe(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, bounds.Extent{End: 10}, b)
 		})

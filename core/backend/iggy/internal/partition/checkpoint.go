@@ -50,10 +50,10 @@ func (l *Logs) saveAll(ctx context.Context, partitions iter.Seq[*Partition]) {
 // saveEnds stores the ends and the epoch histories that the journal lacks. After an error,
 // the next call tries again.
 func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], endOf func(*bounds.Checkpoint) message.Position) {
-	if l.env.checkpointing.Acquire(ctx, 1) != nil {
-		return
-	}
-	defer l.env.checkpointing.Release(1)
+	_ = l.env.checkpointing.Exclusively(ctx, func() error { return l.commitEnds(ctx, partitions, endOf) })
+}
+
+func (l *Logs) commitEnds(ctx context.Context, partitions iter.Seq[*Partition], endOf func(*bounds.Checkpoint) message.Position) error {
 	var changes []journal.Change
 	var confirmations []func()
 	for p := range partitions {
@@ -72,7 +72,8 @@ func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], en
 			confirmations = append(confirmations, func() { p.bounds.History.MarkSaved(h) })
 		}
 	}
-	if l.env.Meta.CommitAll(ctx, changes) == nil {
+	err := l.env.Meta.CommitAll(ctx, changes)
+	if err == nil {
 		for _, confirm := range confirmations {
 			confirm()
 		}
@@ -80,6 +81,7 @@ func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], en
 	for p := range partitions {
 		p.bounds.NextInterval()
 	}
+	return err
 }
 
 // checkpointTransactions shrinks and stores the transaction indexes.

@@ -18,7 +18,7 @@ import (
 
 func TestEnds(t *testing.T) {
 	t.Parallel()
-	f := newFakes(t, func(f *fakes) { f.opts.checkpointInterval = time.Millisecond })
+	f := newFakes(t, withoutFences, func(f *fakes) { f.opts.checkpointInterval = time.Millisecond })
 	topic := f.create("t", 2)
 	at := func(i int32) *Partition {
 		p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID, Index: i})
@@ -59,7 +59,7 @@ func TestTopicsKeepTheirIDsWhileTheServerRestarts(t *testing.T) {
 	for _, asked := range []bool{true, false} {
 		t.Run(fmt.Sprint("asked ", asked), func(t *testing.T) {
 			t.Parallel()
-			f := newFakes(t, func(f *fakes) {
+			f := newFakes(t, withoutFences, func(f *fakes) {
 				if !asked {
 					f.server.Errs["Stats"] = errors.New("unauthorized")
 				}
@@ -79,7 +79,7 @@ func TestTopicsKeepTheirIDsWhileTheServerRestarts(t *testing.T) {
 // A topic made again is another one, even though Iggy gives it the same number.
 func TestTopicsMadeAgainByIggyClients(t *testing.T) {
 	t.Parallel()
-	f := newFakes(t)
+	f := newFakes(t, withoutFences)
 	first := f.create("t", 1)
 	p, err := f.partition(t.Context(), backend.Partition{Topic: first.ID})
 	require.NoError(t, err)

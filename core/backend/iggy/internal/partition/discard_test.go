@@ -19,7 +19,7 @@ import (
 // taken to end before them, and with their topic.
 func TestVoidsAreForgotten(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1, noCache, func(f *fakes) { f.cfg.AcceptTruncation = true })
+	f := newWriterFakes(t, 1, noCache, withoutFences, func(f *fakes) { f.cfg.AcceptTruncation = true })
 	p, ctx := f.part(0), context.Background()
 	voids := func() []gaps.Range {
 		ranges, err := gaps.Decode(f.journal.Pairs[metastore.PartitionKey(metastore.KeyDiscarded, f.id(0))])

@@ -1,5 +1,6 @@
-// Package partition appends to and reads from the logs of Iggy partitions. A record is a
-// message, and its Kafka offset is its Iggy offset.
+// Package partition appends to and reads from the logs of Iggy partitions. Iggy numbers messages
+// by their position, and Kafka numbers records by their offset. The two are equal only in the
+// record format.
 //
 // [Logs] is the set of all partitions. newPartition builds a [Partition] from these packages, each
 // of which depends only on those above it:
@@ -7,6 +8,7 @@
 //	part      the partition's identity, locks and errors
 //	bounds    the log start and end offsets, hidden offsets and leader epochs
 //	stored    polls and scans
+//	format    how records lie in messages
 //	txn       transactions
 //	recovery  the faults of servers, and sends of unknown outcome
 //	writer    queues, duplicate detection and the normal append

@@ -19,7 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// With a Deps.Term, a partition gets a fence (see package fence) before its first use, and
+// If its Deps.Term fences, a partition gets a fence (see package fence) before its first use, and
 // another after every unanswered send. Whatever is below a fence counts, and the writer finds
 // it there. Whatever arrives later is void, so its batch can be sent again.
 
@@ -38,8 +38,8 @@ type fencer struct {
 	loss       *recovery.Loss
 	suspension *recovery.Suspension
 	term       *fence.Term
-	barrier    driver.Barrier // may be nil
-	acquired   bool           // from another active gateway
+	barrier    driver.Barrier
+	acquired   bool // from another active gateway
 
 	ready atomic.Bool // the latest fence is of this term
 
@@ -65,9 +65,12 @@ func (f *fencer) fence(ctx context.Context, another bool) error {
 			return err
 		}
 	}
-	f.bounds.Truncating.Lock()
-	defer f.bounds.Truncating.Unlock()
-	list := f.pending.Truncate(int64(f.bounds.Stored().End))
+	return f.loss.BetweenTruncations(func() error { return f.commit(ctx) })
+}
+
+// commit stores and applies the pending list.
+func (f *fencer) commit(ctx context.Context) error {
+	list := f.pending.Truncate(f.bounds.Stored().End)
 	changes := append(f.loss.UnsavedIdentity(), journal.Change{Key: f.who.Key(metastore.KeyFences), Value: list.Encode()})
 	if err := f.who.Meta.Commit(ctx, changes); err != nil {
 		return part.NotSent(err)
@@ -88,7 +91,7 @@ func (f *fencer) planFence(ctx context.Context) error {
 		}
 	}
 	// The first fence must not lie below what a predecessor has acknowledged.
-	if f.barrier != nil && !f.ready.Load() {
+	if !f.ready.Load() {
 		if err := f.barrier.Sync(ctx, f.who.At, f.who.Index); err != nil {
 			return f.log.PollError(err)
 		}
@@ -101,7 +104,7 @@ func (f *fencer) planFence(ctx context.Context) error {
 		epoch = f.term.Next()
 	}
 	at := f.bounds.SetFencing(true)
-	f.pending = list.Add(fence.Fence{Epoch: epoch, Offset: int64(at.End)}, int64(at.Start))
+	f.pending = list.Add(fence.Fence{Epoch: epoch, Position: at.End}, at.Start)
 	return nil
 }
 

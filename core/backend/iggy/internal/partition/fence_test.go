@@ -16,7 +16,8 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-func withFences(f *fakes) { f.fenced = true }
+func withFences(f *fakes)    { f.fenced = true }
+func withoutFences(f *fakes) { f.fenced = false }
 
 // inTransit appends a batch whose send is unanswered and not stored, and whose resend fails.
 // It returns a function that stores the first send after all.
@@ -163,7 +164,7 @@ func TestPartitionIsNotServedWithoutItsFence(t *testing.T) {
 
 func TestNoFencesWithoutTerm(t *testing.T) {
 	t.Parallel()
-	f := newWriterFakes(t, 1)
+	f := newWriterFakes(t, 1, withoutFences)
 	f.writes.each = func(messages []iggcon.IggyMessage) error {
 		require.Equal(t, messages[0].UserHeaders, message.WithoutWriterEpoch(&messages[0]))
 		return nil

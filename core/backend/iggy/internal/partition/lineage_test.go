@@ -26,8 +26,9 @@ func newWrittenLog(t *testing.T, prepare ...func(*fakes)) *writerFakes {
 // pendingLoss polls the log first.
 func (f *writerFakes) pendingLoss() backend.Loss {
 	f.Helper()
-	f.part(0).expire()
-	_, _ = f.part(0).log.Probe(f.Context())
+	p := f.Logs.find(f.id(0)) // a partition that has lost records cannot get its first fence
+	p.expire()
+	_, _ = p.log.Probe(f.Context())
 	loss, err := f.Logs.PendingLoss(f.Context(), f.id(0))
 	require.NoError(f, err)
 	return loss

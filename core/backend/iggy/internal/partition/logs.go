@@ -12,7 +12,6 @@ import (
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
-	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
@@ -66,10 +65,10 @@ type Deps struct {
 	Now func() time.Time
 	// Generation is driver.Driver.Generation.
 	Generation func() uint64
-	// Term, if set, fences late writes. Lease must be timed if the term stamps.
+	// Term fences late writes, unless it is fence.NoTerm. Lease must be timed if the term stamps.
 	Term *fence.Term
-	// ProducerIDs, if set, spares new producers the search for their earlier batches.
-	ProducerIDs *metastore.ProducerIDs
+	// ProducerIDs spares new producers the search for their earlier batches.
+	ProducerIDs writer.ProducerIDs
 }
 
 // shared is what partitions are built from. Each has a copy that is bound to its tenure.
@@ -88,7 +87,7 @@ type resources struct {
 	readers       *reader.Shared
 	writers       *writer.Shared
 	txns          *txn.Settings
-	checkpointing *semaphore.Weighted // see recovery.Loss
+	checkpointing *recovery.Checkpoints
 
 	skipped atomic.Int64 // messages that could not be read
 	resent  atomic.Int64 // batches that were sent again because of a torn write
@@ -128,7 +127,7 @@ func New(cfg Config, deps Deps) *Logs {
 		readers:       reader.NewShared(cfg, deps.Cache),
 		writers:       writer.NewShared(cfg, deps.Now),
 		txns:          &txn.Settings{Now: deps.Now, Clock: cfg.Clock, Expiration: cfg.ProducerExpiration, MaxAborted: cmp.Or(cfg.MaxAborted, txn.MaxAborted)},
-		checkpointing: semaphore.NewWeighted(1),
+		checkpointing: recovery.NewCheckpoints(),
 	}
 	l := &Logs{env: env}
 	l.topics.Store(&map[uuid.UUID]*Topic{})
@@ -296,7 +295,7 @@ func (l *Logs) CompactionStateBytes() (n int64) {
 // Append implements backend.Logs. Each batch waits in its partition's queue, and batches
 // that wait together are sent together. Each partition has its own writer, so all send at once.
 func (l *Logs) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
-	return writer.Append(ctx, l.writerOf, batches, nil)
+	return writer.Append(ctx, l.writerOf, batches)
 }
 
 func (l *Logs) writerOf(ctx context.Context, id backend.Partition) (*writer.Writer, error) {

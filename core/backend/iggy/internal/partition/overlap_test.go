@@ -113,17 +113,17 @@ func TestReadersWaitForTheSendInFlight(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := newWriterFakes(t, 1)
-		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a")))
+		require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a", "a")))
 		answer := make(chan struct{})
 		f.records.next(func() { <-answer }) // the writer's poll after its send
 		call := f.overlap(recordtest.Values("b"), false)
 		synctest.Wait()
 		require.NoError(t, f.part(0).log.PollEnd(t.Context()))
 		f.records.polls()
-		readers := f.tenReaders(1)
+		readers := f.tenReaders(2)
 		close(answer)
 		readers.Wait()
-		require.Equal(t, storedAt(1), call.wait(t))
+		require.Equal(t, storedAt(2), call.wait(t))
 		require.Empty(t, f.records.polls())
 	})
 }

@@ -45,6 +45,7 @@ type Partition struct {
 // newPartition builds the parts from the bottom up, and loads their state from the journal.
 func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partition {
 	at, index, caps, t := stats.At, uint32(id.Index), &env.caps, env.tenure
+	remedy := remediesOf(caps)
 	who := &part.Identity{
 		ID: id, At: at, Index: index, Meta: env.Meta, Refused: t.refused, Invalidate: func() { env.Catalog.Invalidate(id.Topic) },
 		Log: env.Log.WithLazy(zap.String("stream", at.Stream), zap.String("topic", at.Name), zap.Uint32("partition", index)),
@@ -57,8 +58,8 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		gate: &part.Gate{Attempt: part.NewMutex()}, cache: env.Cache.NewPartition(), stats: stats, trimming: part.NewMutex(),
 	}
 	p.loss = &recovery.Loss{
-		Partition: who, Bounds: b, Txns: p.txns, Incarnations: caps.Incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
-		Checkpointing: env.checkpointing, ForgetRecords: func() { p.ForgetRecords() },
+		Partition: who, Bounds: b, Txns: p.txns, Incarnations: remedy.incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
+		Checkpoints: env.checkpointing, ForgetRecords: func() { p.ForgetRecords() },
 		Confirm: func(ctx context.Context) error {
 			who.Invalidate()
 			return env.Catalog.CheckPartition(ctx, id)
@@ -70,20 +71,20 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.loss.LoadIncarnation()
 	p.deferred.writing = part.NewMutex()
 	p.deferred.unchecked.Store(1)
-	p.log = &stored.Log{Partition: who, Server: env.Server, Barrier: caps.Barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock, Bounds: b, Loss: p.loss}
+	p.log = &stored.Log{Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock, Bounds: b, Loss: p.loss}
 	damage := &recovery.Damage{
-		Partition: who, Bounds: b, Hidden: b.Hidden, Stored: p.log, TornWrites: caps.TornWrites, SparseOffsets: caps.SparseOffsets,
+		Partition: who, Bounds: b, Hidden: b.Hidden, Stored: p.log, Salvager: remedy.salvager, SparseOffsets: caps.SparseOffsets,
 		FailedReads: env.FailedReads, Skipped: &env.skipped,
 	}
 	p.scanner = &stored.Scanner{Partition: who, Hidden: b.Hidden, Sizes: &b.Sizes, Stored: p.log, Damage: damage, MaxReplyBytes: env.cfg.MaxReplyBytes}
 	p.format = stats.kind.New(format.Deps{Shared: env.formats, Bounds: b, Stored: p.log, Scanner: p.scanner, Layout: caps.Layout, Stamps: t.term.Stamps()})
 	p.loss.Offsets = p.format
-	suspension := &recovery.Suspension{Partition: who, Bounds: b, FailedWrites: caps.FailedWrites, Guard: env.Guard, Tasks: env.Tasks}
+	suspension := &recovery.Suspension{Partition: who, Bounds: b, FailedWrites: remedy.failedWrites, Guard: env.Guard, Tasks: env.Tasks}
 	p.fencer = &fencer{
 		who: who, bounds: b, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,
-		term: t.term, barrier: caps.Barrier, acquired: t.acquired, busy: part.NewMutex(),
+		term: t.term, barrier: remedy.barrier, acquired: t.acquired, busy: part.NewMutex(),
 	}
-	p.fencer.ready.Store(t.term == nil)
+	p.fencer.ready.Store(!t.term.Fences())
 	p.Reader = reader.New(reader.Deps{
 		Partition: who, Format: p.format, Shared: env.readers, Bounds: b, Hidden: b.Hidden, Sizes: &b.Sizes, Stats: stats.Stats,
 		Stored: p.log, Scanner: p.scanner, Txns: p.txns, Cache: p.cache, Tasks: env.Tasks, PollBytes: caps.PollBytes,
@@ -92,7 +93,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Shared: env.writers, Format: p.format, Caps: *caps, Txns: p.txns, Envelopes: &stats.envelopes, Tasks: env.Tasks, ProducerIDs: env.ProducerIDs,
 		Deps: recovery.Deps{
 			Partition: who, Server: env.Server, Bounds: b, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Damage: damage, Suspension: suspension,
-			Gate: p.gate, Cache: p.cache, Fence: p.fencer.fence, Stamps: t.term.Stamps(), Exclusive: env.cfg.SoleWriter && t.term == nil, Resent: &env.resent,
+			Gate: p.gate, Cache: p.cache, Fence: p.fencer.fence, Stamps: t.term.Stamps(), Exclusive: env.cfg.SoleWriter && !t.term.Fences(), Resent: &env.resent,
 		},
 	})
 	return p

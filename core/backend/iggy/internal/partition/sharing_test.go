@@ -148,6 +148,7 @@ func TestCompressionRunsOnAllCoresDuringTheNextPoll(t *testing.T) {
 		messages := events(1500)
 		messages[300].UserHeaders, messages[600].UserHeaders = []byte("not headers"), []byte("not headers")
 		f.records.add(0, 1, messages...)
+		f.part(0).expire()
 		f.bounds(0)
 		f.part(0).assumeSize(float64(message.Size(&messages[0])))
 		f.records.polls()

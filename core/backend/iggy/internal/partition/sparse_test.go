@@ -67,7 +67,7 @@ func TestWideGap(t *testing.T) {
 // A node that lags behind does not make a log count as truncated.
 func TestStaleReadIsNoTruncation(t *testing.T) {
 	t.Parallel()
-	f := newReaderFakes(t, 1, func(f *fakes) { f.cfg.AcceptTruncation = true }, capable(func(c *driver.Capabilities) { c.StaleReads = true }))
+	f := newReaderFakes(t, 1, withoutFences, func(f *fakes) { f.cfg.AcceptTruncation = true }, capable(func(c *driver.Capabilities) { c.StaleReads = true }))
 	f.records.add(0, 1, natives(numbers(10)...)...)
 	f.bounds(0)
 	f.records.change(0, func(l *fakeLog) { l.last = 4 })
@@ -89,6 +89,7 @@ func TestPrefetchAcrossGapOmitsDiscardedRecords(t *testing.T) {
 		p := f.part(0)
 		p.hidden.Gaps.Discard(0, gaps.Range{First: 10, Next: 11})
 		p.assumeSize(10)
+		p.expire()
 		f.read(0, 1, 100)
 		synctest.Wait()
 		require.True(t, p.cache.Has(batchcache.View{}, 2))

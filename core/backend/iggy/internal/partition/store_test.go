@@ -2,7 +2,6 @@ package partition
 
 import (
 	"context"
-	"os"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -23,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reader"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
@@ -90,7 +90,7 @@ func (s withCaps) Capabilities() driver.Capabilities { return s.caps }
 func newFakes(t testing.TB, prepare ...func(*fakes)) *fakes {
 	t.Helper()
 	core, logs := observer.New(zapcore.InfoLevel)
-	f := &fakes{TB: t, server: faketest.NewServer(), journal: faketest.NewJournal(), logs: logs, fenced: os.Getenv("FENCED") != ""}
+	f := &fakes{TB: t, server: faketest.NewServer(), journal: faketest.NewJournal(), logs: logs, fenced: fencedByDefault}
 	f.cfg = testConfig{CacheBytes: 64 << 20, Config: Config{
 		SendBytes: 4 << 20, MaxReplyBytes: 128 << 20, PollInterval: 100 * time.Millisecond, Prefetches: 4,
 		RequestTimeout: 5 * time.Second, ProducerExpiration: 24 * time.Hour,
@@ -142,14 +142,14 @@ func (f *fakes) start() {
 	names, err := catalog.ParseNames("kafka", "kafka-gateway", "")
 	require.NoError(f, err)
 	topics := catalog.New(catalog.Deps{Server: server, Meta: meta, Names: names, Configs: configs, Guard: guard, Tasks: running, Log: f.opts.Log})
-	var term *fence.Term
+	term := fence.NoTerm()
 	if f.terms++; f.fenced {
 		term = fence.NewTerm("cluster", f.terms, true)
 	}
 	leaderEpochs := &epochs.Topics{}
 	logs := New(f.cfg.Config, Deps{
 		Server: server, Lease: fence.Unfenced{}, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: leaderEpochs,
-		Guard: guard, Tasks: running, Log: f.opts.Log, Now: f.opts.Now, Generation: server.Generation, Term: term,
+		Guard: guard, Tasks: running, Log: f.opts.Log, Now: f.opts.Now, Generation: server.Generation, Term: term, ProducerIDs: writer.SharedProducerIDs{},
 		FailedReads: failedreads.New(f.opts.Log),
 	})
 	f.Store = &Store{Logs: logs, Catalog: topics, Groups: metastore.NewGroups(meta, topics, metastore.DefaultMaxBytes)}

@@ -120,7 +120,7 @@ func TestTimesOutOfReach(t *testing.T) {
 
 func TestLeads(t *testing.T) {
 	t.Parallel()
-	f := newFakes(t)
+	f := newFakes(t, withoutFences)
 	topic := f.create("t", 1)
 	find := func() *Partition {
 		p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID})

@@ -3,13 +3,11 @@ package partition
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
-	"github.com/iggykafka/gateway/core/record"
 )
 
 // WriteMarkers implements backend.Transactions. A marker is queued and sent like a batch.
@@ -23,14 +21,8 @@ func (l *Logs) WriteMarkers(ctx context.Context, markers []backend.Marker) []err
 	return errs
 }
 
-func appendMarkers(ctx context.Context, writerOf func(context.Context, backend.Partition) (*writer.Writer, error), markers []backend.Marker, at time.Time) []error {
-	now, batches := at.UnixMilli(), make([]backend.Append, len(markers))
-	for i, m := range markers {
-		batches[i] = backend.Append{Partition: m.Partition, Batch: record.Marker{
-			ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit,
-		}.Batch(now)}
-	}
-	results := writer.Append(ctx, writerOf, batches, slices.Clone(markers))
+func appendMarkers(ctx context.Context, writerOf writer.Lookup, markers []backend.Marker, at time.Time) []error {
+	results := writer.AppendMarkers(ctx, writerOf, markers, at.UnixMilli())
 	errs := make([]error, len(results))
 	for i := range results {
 		errs[i] = results[i].Err

@@ -98,7 +98,7 @@ func (f *txnFakes) committed() (values []string) {
 func TestTransactionsWriteNothingToTheJournal(t *testing.T) {
 	t.Parallel()
 	f := newTxnFakes(t)
-	require.NoError(t, f.append(0, by(1, 0, "plain")).Err)
+	require.NoError(t, f.append(0, by(1, 0, "plain", "plain")).Err)
 	f.checkpoint()
 	require.Zero(t, f.journal.Keys(metastore.KeyTransactions), "a partition without transactions stores nothing")
 	before := f.commits.Load()

@@ -69,14 +69,17 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 	if err := p.Meta.Commit(ctx, append([]journal.Change{metastore.SetNumber(key, before)}, p.bounds.UnsavedLineage()...)); err != nil {
 		return err
 	}
-	p.bounds.Truncating.Lock() // a truncation in progress comes first
-	valid := p.bounds.TruncationCount() == truncations
-	deleted := p.Deleted()
-	if valid && !deleted {
+	outdated := p.loss.BetweenTruncations(func() error {
+		switch {
+		case p.Deleted():
+			return backend.ErrUnknownTopic
+		case p.bounds.TruncationCount() != truncations:
+			return backend.ErrOutcomeUnknown
+		}
 		p.hidden.Trimmed.Store(before)
-	}
-	p.bounds.Truncating.Unlock()
-	if valid && !deleted {
+		return nil
+	})
+	if outdated == nil {
 		p.cache.DropBefore(before)
 		p.bounds.Watchers.Wake()
 		return nil
@@ -84,15 +87,12 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 	// Undo the commit. If that fails, the next start or the next truncation does it.
 	err := p.Meta.Amend(ctx, func() []journal.Change {
 		switch trimmed := p.hidden.Trimmed.Load(); {
-		case deleted && !p.Meta.HasTopic(p.ID.Topic): // otherwise the topic may return
+		case errors.Is(outdated, backend.ErrUnknownTopic) && !p.Meta.HasTopic(p.ID.Topic): // otherwise the topic may return
 			return []journal.Change{{Key: key}, p.bounds.LineageChange(bounds.Lineage{})}
 		case trimmed > 0:
 			return append(p.bounds.UnsavedLineage(), metastore.SetNumber(key, trimmed))
 		}
 		return append(p.bounds.UnsavedLineage(), journal.Change{Key: key})
 	})
-	if deleted {
-		return errors.Join(backend.ErrUnknownTopic, err)
-	}
-	return errors.Join(backend.ErrOutcomeUnknown, err)
+	return errors.Join(outdated, err)
 }

@@ -75,7 +75,7 @@ func TestTornBeforeTheStart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for _, size := range []int{0, 5000} {
-			f := newWriterFakes(t, 1, noCache)
+			f := newWriterFakes(t, 1, noCache, withoutFences) // a fence polls the start again, which two torn messages hide
 			f.writes.torn = natives("killed")
 			f.writes.write(0, natives("n"))
 			f.writes.torn = natives("killed")
@@ -225,7 +225,7 @@ func TestFirstCannotBeReadBack(t *testing.T) {
 	t.Parallel()
 	for _, fault := range []fault{fine, killed} {
 		for _, ledger := range []bool{false, true} {
-			f := newWriterFakes(t, 1, noCache)
+			f := newWriterFakes(t, 1, noCache, withoutFences) // a fence would need the journal too
 			require.Equal(t, storedAt(0), f.append(0, by(1, 0, "a")))
 			f.writes.fails(otherOne, fault)
 			arrived, let := f.hold()

@@ -37,6 +37,7 @@ func TestAppendsWakeAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newReaderFakes(t, 2, soleReader)
 		f.bounds(0)
+		f.part(1)
 		f.records.polls()
 		grown, stop := f.Watch(f.ids(2))
 		f.produce(1, recordtest.Values("a"), 1)

@@ -13,7 +13,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/watch"
-	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 const (
@@ -46,10 +45,7 @@ type Tracker struct {
 	Checkpoint Checkpoint
 	stats      *Stats
 
-	// Truncating is held while a truncation is handled, and by whoever stores state that a
-	// truncation resets. The lock order is Truncating, the mutex of txn.Index, mu, History.mu.
-	Truncating iolock.Mutex
-
+	// The lock order is that of recovery.Loss, the mutex of txn.Index, mu, History.mu.
 	mu    sync.Mutex
 	state State
 	// lineage is stored in the journal. latest, the last message that is known, is not.
@@ -169,8 +165,8 @@ func (b *Tracker) KnownEnd() message.Position {
 }
 
 func (b *Tracker) knownEnd() message.Position {
-	saved, fenced := b.who.StoredNumber(metastore.KeyEnd, "log end offset"), b.Hidden.FenceList().Latest().Offset
-	return max(message.Position(max(saved, fenced)), b.Checkpoint.Seen(), b.lineage.First.end(), b.numbering.minEnd(b.reachedOffset(), b.state.Tail))
+	saved, fenced := b.who.StoredNumber(metastore.KeyEnd, "log end offset"), b.Hidden.FenceList().Latest().Position
+	return max(message.Position(saved), fenced, b.Checkpoint.Seen(), b.lineage.First.end(), b.numbering.minEnd(b.reachedOffset(), b.state.Tail))
 }
 
 // PollStart is what was known about the log when a request began.
@@ -247,22 +243,26 @@ func (b *Tracker) ObserveStart(start message.Position, firstSize int64, polledAt
 	return bounds
 }
 
-// ObserveLoss records that the log has lost records. With a nil error, the truncation is
-// accepted and the log continues at a mark. It reports whether that is news.
-func (b *Tracker) ObserveLoss(at message.Mark, err error) (changed bool) {
+// ObserveLoss records the error of a log that has lost records, and reports whether that is news.
+func (b *Tracker) ObserveLoss(refusal error) (changed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	changed = err == nil || b.state.Loss == nil
-	b.state.Loss, b.state.lossAt = err, time.Now()
-	if end := at.Position; err == nil {
-		b.state.End, b.state.floor, b.state.StartAt, b.state.endAt = end, end, time.Time{}, time.Time{}
-		b.Checkpoint.Rewind(end) // again, because another poll may have raised it
-		b.state.Truncations++
-		b.lineage, b.latest = b.lineage.Truncated(end), Landmark{}
-		b.state.Head, b.state.Tail, b.required, b.native, b.previousTail = message.Mark{}, at, 0, 0, metastore.BatchEnd{}
-		b.History.enter(at.Offset)
-	}
+	changed = b.state.Loss == nil
+	b.state.Loss, b.state.lossAt = refusal, time.Now()
 	return changed
+}
+
+// Truncate records that a loss is accepted, and that the log continues at a mark.
+func (b *Tracker) Truncate(at message.Mark) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	end := at.Position
+	b.state.End, b.state.floor, b.state.StartAt, b.state.endAt, b.state.Loss = end, end, time.Time{}, time.Time{}, nil
+	b.Checkpoint.Rewind(end) // again, because another poll may have raised it
+	b.state.Truncations++
+	b.lineage, b.latest = b.lineage.Truncated(end), Landmark{}
+	b.state.Head, b.state.Tail, b.required, b.native, b.previousTail = message.Mark{}, at, 0, 0, metastore.BatchEnd{}
+	b.History.enter(at.Offset)
 }
 
 // Hold hides from readers what is appended from now on, because it may still be discarded.

@@ -86,7 +86,7 @@ func (h *Hidden) storedDiscarded() ([]gaps.Range, error) {
 
 // Truncate limits everything to a log that has lost its records from a mark on, and returns the changes
 // for the journal. Fences are limited to length, which includes the messages written since.
-// The journal may hide more than memory does, if an earlier commit failed. Tracker.Truncating is held.
+// The journal may hide more than memory does, if an earlier commit failed. Only recovery.Loss calls it.
 func (h *Hidden) Truncate(at message.Mark, length message.Position) (changes []journal.Change) {
 	key, trimmed, end := h.who.Key(metastore.KeyStart), h.Trimmed.Load(), at.Offset
 	if stored, _ := h.who.Meta.Number(key); max(trimmed, stored) > end {
@@ -96,7 +96,7 @@ func (h *Hidden) Truncate(at message.Mark, length message.Position) (changes []j
 	if stored, _ := h.storedDiscarded(); h.Gaps.Truncate(at.Position) || gaps.ReachPast(stored, at.Position) {
 		changes = append(changes, h.DiscardedChange()...)
 	}
-	if list := h.FenceList().Truncate(int64(length)); len(list) > 0 {
+	if list := h.FenceList().Truncate(length); len(list) > 0 {
 		h.Fences.Store(&list)
 		changes = append(changes, journal.Change{Key: h.who.Key(metastore.KeyFences), Value: list.Encode()})
 	}

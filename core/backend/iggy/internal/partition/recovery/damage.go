@@ -23,18 +23,22 @@ import (
 // errOmitted is why an offset is skipped that the server omits without an error.
 var errOmitted = errors.New("the server omits it from its responses")
 
+// Salvager is the part of driver.TornWrites that readers use.
+type Salvager interface {
+	Salvage(ctx context.Context, t driver.Topic, partition uint32, offset, logStart uint64) (m message.Message, found bool, err error)
+}
+
 // Damage deals with offsets that the server cannot read, or omits from its responses.
 //
 // Invariant: it declares an offset missing only if a later message is readable. Anything else
 // may still appear, so readers wait before it: that is a stored.TornTail.
 type Damage struct {
-	Partition *part.Identity
-	Bounds    *bounds.Tracker
-	Hidden    *bounds.Hidden
-	Stored    *stored.Log
-	// TornWrites, which may be nil, and SparseOffsets are the server's capabilities.
-	TornWrites    driver.TornWrites
-	SparseOffsets bool
+	Partition     *part.Identity
+	Bounds        *bounds.Tracker
+	Hidden        *bounds.Hidden
+	Stored        *stored.Log
+	Salvager      Salvager
+	SparseOffsets bool // the server's capability
 	// FailedReads gets the failed reads that the server does not report as such.
 	FailedReads *failedreads.Recorder
 	Skipped     *atomic.Int64 // counts messages
@@ -226,9 +230,6 @@ func (d *Damage) failedRead(at message.Position) error {
 // salvage returns the message at an offset that polls reject, if the driver can find it.
 // An error says nothing about the message.
 func (d *Damage) salvage(ctx context.Context, offset message.Position) (m message.Message, ok bool, err error) {
-	if d.TornWrites == nil {
-		return m, false, nil
-	}
-	m, ok, err = d.TornWrites.Salvage(ctx, d.Partition.At, d.Partition.Index, uint64(offset), uint64(d.Bounds.Stored().Start))
+	m, ok, err = d.Salvager.Salvage(ctx, d.Partition.At, d.Partition.Index, uint64(offset), uint64(d.Bounds.Stored().Start))
 	return m, ok, d.Stored.PollError(err)
 }

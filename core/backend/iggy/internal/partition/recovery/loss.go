@@ -27,48 +27,94 @@ import (
 // Invariant: an offset that a client has seen never gets another record, unless the operator has
 // accepted that loss or set iggy.accept_truncation. Until then, every use of the partition fails,
 // however long the log grows again. The journal says so to later leaders.
+//
+// Loss alone truncates. Whatever stores state that a truncation resets must not overlap one: see
+// BetweenTruncations, Checkpoints and txn.Index.BetweenCheckpoints. The locks are taken in the order
+// recreating, truncating, that of txn.Index, that of Checkpoints.
 type Loss struct {
 	Partition        *part.Identity
 	Bounds           *bounds.Tracker
 	Txns             *txn.Index
 	Offsets          format.Locator
-	Incarnations     driver.Incarnations // may be nil
+	Incarnations     driver.Incarnations
 	AcceptTruncation bool
-	// Checkpointing is held while end offsets are stored, and while a truncation is
-	// accepted. An end offset from before a truncation must not be stored after it.
-	Checkpointing *semaphore.Weighted
-	RaiseEpoch    func(context.Context) error
+	Checkpoints      *Checkpoints
+	RaiseEpoch       func(context.Context) error
 	// Confirm returns nil if the topic's name has not passed to another topic.
 	Confirm       func(context.Context) error
 	ForgetRecords func() // drops what is cached about the log's content
 
-	recreating iolock.Mutex // held while a new incarnation is handled, before Bounds.Truncating
+	recreating iolock.Mutex // held while a new incarnation is handled
+	truncating iolock.Mutex
+}
+
+// Checkpoints orders the checkpoints of all partitions with their accepted truncations. An end
+// offset from before a truncation must not be stored after it.
+type Checkpoints struct{ busy *semaphore.Weighted }
+
+// NewCheckpoints returns those of a gateway.
+func NewCheckpoints() *Checkpoints { return &Checkpoints{semaphore.NewWeighted(1)} }
+
+// Exclusively calls do when no other such call is in progress, unless ctx ends first.
+func (c *Checkpoints) Exclusively(ctx context.Context, do func() error) error {
+	if err := c.busy.Acquire(ctx, 1); err != nil {
+		return errors.Join(backend.ErrUnavailable, err)
+	}
+	defer c.busy.Release(1)
+	return do()
+}
+
+// BetweenTruncations calls do after any truncation in progress, and before the next. do must not poll.
+func (r *Loss) BetweenTruncations(do func() error) error {
+	r.truncating.Lock()
+	defer r.truncating.Unlock()
+	return do()
+}
+
+// pausePartition is BetweenTruncations, and keeps the transaction index from being stored.
+func (r *Loss) pausePartition(do func() error) error {
+	return r.BetweenTruncations(func() error { return r.Txns.BetweenCheckpoints(do) })
+}
+
+// pauseAll is pausePartition, and keeps log end offsets from being stored.
+func (r *Loss) pauseAll(ctx context.Context, do func() error) error {
+	return r.pausePartition(func() error { return r.Checkpoints.Exclusively(ctx, do) })
 }
 
 // HandleTruncation handles a log that lacks records that it has had. It acts once, however many
 // polls have seen that. Unless the loss is accepted, it returns a backend.ErrStorage, which every
 // use of the partition then gets.
 func (r *Loss) HandleTruncation(ctx context.Context, before bounds.PollStart, s stored.Shortfall) error {
-	accepting := r.AcceptTruncation || consentFor(ctx, r.Partition.ID) != nil
-	if accepting {
-		if err := r.Confirm(ctx); err != nil {
+	if !r.AcceptTruncation && consentFor(ctx, r.Partition.ID) == nil {
+		return r.pausePartition(func() error {
+			if err := r.checkCurrent(before); err != nil {
+				return err
+			}
+			defer r.saveLoss(ctx)
+			return r.truncate(ctx, before, s)
+		})
+	}
+	if err := r.Confirm(ctx); err != nil {
+		return err
+	}
+	return r.pauseAll(ctx, func() error {
+		if err := r.checkCurrent(before); err != nil {
 			return err
 		}
-	}
-	r.Bounds.Truncating.Lock()
-	defer r.Bounds.Truncating.Unlock()
-	if accepting {
-		if err := r.Checkpointing.Acquire(ctx, 1); err != nil {
-			return errors.Join(backend.ErrUnavailable, err)
-		}
-		defer r.Checkpointing.Release(1)
-	}
+		return r.truncate(ctx, before, s)
+	})
+}
+
+// checkCurrent returns why a poll says nothing about the log as it is now, or nil.
+func (r *Loss) checkCurrent(before bounds.PollStart) error {
 	if r.Bounds.TruncationCount() != before.Truncations || before.Lineage.Lost && !r.Bounds.Lineage().Lost {
 		return stored.ErrTruncatedMeanwhile
 	}
-	if err := r.Partition.NotServed(); err != nil { // the poll may have reached a new topic of the same name
-		return err
-	}
+	return r.Partition.NotServed() // the poll may have reached a new topic of the same name
+}
+
+// truncate accepts a loss, or refuses the partition.
+func (r *Loss) truncate(ctx context.Context, before bounds.PollStart, s stored.Shortfall) error {
 	r.Bounds.Checkpoint.Observe(before.Floor)
 	if s.From < r.Bounds.KnownEnd() {
 		if s.PartlyRestored {
@@ -83,24 +129,27 @@ func (r *Loss) HandleTruncation(ctx context.Context, before bounds.PollStart, s 
 	if err == nil {
 		err = r.fenceReaders(ctx, s.From)
 	}
-	changed := r.Txns.ObserveLoss(at, err)
-	if changed {
-		r.ForgetRecords()
-		r.Partition.Invalidate()
+	if err != nil {
+		if r.Bounds.ObserveLoss(err) {
+			r.forget()
+			r.Partition.Log.Error("a partition is not served", zap.Error(err))
+		}
+		return err
 	}
-	if changed && err != nil {
-		r.Partition.Log.Error("a partition is not served", zap.Error(err))
-	}
-	if !accepting {
-		r.saveLoss(ctx)
-	}
-	if err == nil && s.From < s.End {
+	r.Txns.Truncate(at)
+	r.forget()
+	if s.From < s.End {
 		return stored.ErrTruncatedMeanwhile // the next poll finds the new messages
 	}
-	return err
+	return nil
 }
 
-// saveLoss stores a loss that the journal lacks; Truncating is held. After an error, the next poll
+func (r *Loss) forget() {
+	r.ForgetRecords()
+	r.Partition.Invalidate()
+}
+
+// saveLoss stores a loss that the journal lacks; truncating is held. After an error, the next poll
 // or checkpoint tries again.
 func (r *Loss) saveLoss(ctx context.Context) {
 	if r.Bounds.UnsavedLineage() == nil {
@@ -108,30 +157,25 @@ func (r *Loss) saveLoss(ctx context.Context) {
 	}
 	ctx, cancel := r.Partition.Meta.WithTimeout(ctx)
 	defer cancel()
-	if r.Checkpointing.Acquire(ctx, 1) == nil {
-		defer r.Checkpointing.Release(1)
+	_ = r.Checkpoints.Exclusively(ctx, func() error {
 		end := r.Bounds.KnownEnd()
-		_ = r.Partition.Meta.Commit(ctx, append(slices.Concat(r.Bounds.UnsavedLineage(), r.Bounds.UnsavedTail(end)), r.Bounds.EndChange(end)))
-	}
+		return r.Partition.Meta.Commit(ctx, append(slices.Concat(r.Bounds.UnsavedLineage(), r.Bounds.UnsavedTail(end)), r.Bounds.EndChange(end)))
+	})
 }
 
 // HandleRestoration ends the refusal of a log whose lost records are back. It returns
 // stored.ErrTruncatedMeanwhile, so that the caller polls again.
 func (r *Loss) HandleRestoration(ctx context.Context, before bounds.PollStart) error {
-	r.Bounds.Truncating.Lock()
-	defer r.Bounds.Truncating.Unlock()
-	if err := r.Checkpointing.Acquire(ctx, 1); err != nil {
-		return errors.Join(backend.ErrUnavailable, err)
-	}
-	defer r.Checkpointing.Release(1)
-	if known := r.Bounds.Lineage(); known == before.Lineage {
-		if err := r.Partition.Meta.CommitInTime(ctx, r.Bounds.LineageChange(known.Restored())); err != nil {
-			return part.NotSent(err)
+	return r.pauseAll(ctx, func() error {
+		if known := r.Bounds.Lineage(); known == before.Lineage {
+			if err := r.Partition.Meta.CommitInTime(ctx, r.Bounds.LineageChange(known.Restored())); err != nil {
+				return part.NotSent(err)
+			}
+			r.Bounds.MarkRestored()
+			r.Partition.Log.Info("a partition is served again, because its records are back")
 		}
-		r.Bounds.MarkRestored()
-		r.Partition.Log.Info("a partition is served again, because its records are back")
-	}
-	return stored.ErrTruncatedMeanwhile
+		return stored.ErrTruncatedMeanwhile
+	})
 }
 
 // CheckLoss compares what is left of a log, up to a mark, with its known end. If records are missing,
@@ -213,7 +257,7 @@ func consentFor(ctx context.Context, id backend.Partition) *consent {
 }
 
 // fenceReaders raises the topic's epoch if clients may have seen offsets at or after end,
-// which a truncation is about to give to other records. Checkpointing is held.
+// which a truncation is about to give to other records. It runs within pauseAll.
 func (r *Loss) fenceReaders(ctx context.Context, end message.Position) error {
 	if r.Bounds.Stored().End <= end {
 		return nil
@@ -246,17 +290,13 @@ func (r *Loss) HandleRecreation(ctx context.Context, before bounds.PollStart, re
 // poll finds the partition recreated again. The locks keep a fence or a checkpoint from storing
 // the former incarnation afterwards.
 func (r *Loss) switchIncarnation(ctx context.Context, incarnation uint64) error {
-	r.Bounds.Truncating.Lock()
-	defer r.Bounds.Truncating.Unlock()
-	if err := r.Checkpointing.Acquire(ctx, 1); err != nil {
-		return errors.Join(backend.ErrUnavailable, err)
-	}
-	defer r.Checkpointing.Release(1)
-	if err := r.Partition.Meta.Commit(ctx, []journal.Change{r.incarnationChange(incarnation)}); err != nil {
-		return part.NotSent(err)
-	}
-	r.Incarnations.SetIncarnation(r.Partition.At, r.Partition.Index, incarnation)
-	return nil
+	return r.pauseAll(ctx, func() error {
+		if err := r.Partition.Meta.Commit(ctx, []journal.Change{r.incarnationChange(incarnation)}); err != nil {
+			return part.NotSent(err)
+		}
+		r.Incarnations.SetIncarnation(r.Partition.At, r.Partition.Index, incarnation)
+		return nil
+	})
 }
 
 func (r *Loss) storedIncarnation() uint64 {
@@ -265,7 +305,7 @@ func (r *Loss) storedIncarnation() uint64 {
 
 // LoadIncarnation makes the driver keep to the stored incarnation.
 func (r *Loss) LoadIncarnation() {
-	if r.Incarnations != nil && r.storedIncarnation() != 0 {
+	if r.storedIncarnation() != 0 {
 		r.Incarnations.SetIncarnation(r.Partition.At, r.Partition.Index, r.storedIncarnation())
 	}
 }
@@ -275,11 +315,11 @@ func (r *Loss) incarnationChange(incarnation uint64) journal.Change {
 }
 
 // UnsavedIdentity returns the changes that let later leaders recognize the log, unless the journal
-// has them. Truncating or Checkpointing is held.
+// has them. It is called within BetweenTruncations or Checkpoints.Exclusively.
 func (r *Loss) UnsavedIdentity() []journal.Change {
 	changes := r.Bounds.UnsavedLineage()
-	if r.Incarnations == nil || r.storedIncarnation() != 0 {
-		return changes
+	if current := r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index); current != 0 && r.storedIncarnation() == 0 {
+		changes = append(changes, r.incarnationChange(current))
 	}
-	return append(changes, r.incarnationChange(r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index)))
+	return changes
 }

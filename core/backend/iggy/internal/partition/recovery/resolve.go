@@ -221,7 +221,7 @@ func (s *Sender) FinishFence(ctx context.Context) {
 // next owner would then put its fence at the start, and hide every record. A stored fence
 // proves how far the log has reached, as a checkpoint does some seconds later.
 func (s *Sender) FenceFirstRecords(ctx context.Context, end message.Position) error {
-	if !s.Stamps || s.Hidden.FenceList().Latest().Offset >= int64(min(end, provenEnd)) {
+	if !s.Stamps || s.Hidden.FenceList().Latest().Position >= min(end, provenEnd) {
 		return nil
 	}
 	s.Bounds.ConfirmEnd(end)

@@ -137,6 +137,8 @@ type Sender struct {
 	queue  Queue
 	state  State
 	sparse bool // driver.Capabilities.SparseOffsets
+	// servesUnsaved is true for a server with driver.FailedWrites.
+	servesUnsaved bool
 
 	started bool // the log has been checked for unsaved messages
 	// fenceDue is true if an unanswered send can still add messages that count.
@@ -163,7 +165,7 @@ type Method interface {
 
 // NewSender returns a Sender with the Method for its server.
 func NewSender(deps Deps, caps driver.Capabilities, queue Queue, state State) *Sender {
-	s := &Sender{Deps: deps, queue: queue, state: state, sparse: caps.SparseOffsets}
+	s := &Sender{Deps: deps, queue: queue, state: state, sparse: caps.SparseOffsets, servesUnsaved: caps.FailedWrites != nil}
 	if s.Method = (trusting{s}); caps.TornWrites != nil {
 		s.Method = &tornWrites{s: s, server: caps.TornWrites}
 	}
@@ -243,7 +245,7 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 		s.Gate.EndSend()
 		return receipt, err
 	}
-	s.Bounds.FreezeEnd(s.Suspension.FailedWrites != nil)
+	s.Bounds.FreezeEnd(s.servesUnsaved)
 	if s.Stamps {
 		for _, run := range r.Runs {
 			run.Stamp(s.Hidden.FenceList().Writer())

@@ -25,7 +25,7 @@ import (
 type Suspension struct {
 	Partition    *part.Identity
 	Bounds       *bounds.Tracker
-	FailedWrites driver.FailedWrites // nil if the server has no such fault
+	FailedWrites driver.FailedWrites
 	Guard        *diskguard.Guard
 	Tasks        *tasks.Group
 }
@@ -39,9 +39,6 @@ func unsavedResult(unanswered *driver.Unanswered) error {
 }
 
 func (s *Suspension) findUnsaved(ctx context.Context, known driver.FailedSend) (from message.Position, unsaved bool, err error) {
-	if s.FailedWrites == nil {
-		return 0, false, nil
-	}
 	first, unsaved, err := s.FailedWrites.Unsaved(ctx, s.Partition.At, s.Partition.Index, known)
 	return message.Position(first), unsaved, err
 }

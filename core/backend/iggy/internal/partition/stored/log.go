@@ -41,7 +41,7 @@ type Loss interface {
 type Log struct {
 	Partition  *part.Identity
 	Server     driver.Storage
-	Barrier    driver.Barrier // may be nil
+	Barrier    driver.Barrier
 	StaleReads bool
 	Clock      *clock.Clock // may be nil
 	Bounds     *bounds.Tracker
@@ -60,7 +60,7 @@ func (l *Log) Poll(ctx context.Context, from iggcon.PollingStrategy, count uint3
 	backend.Waiting(ctx)
 	before := l.Bounds.BeginPoll()
 	polled, err := l.pollSince(ctx, before, from, count)
-	if l.Barrier != nil && errors.Is(err, errBehind) {
+	if errors.Is(err, errBehind) {
 		// Either the node lags or the log has shrunk. After a barrier, only the latter is possible.
 		if err := l.Barrier.Sync(ctx, l.Partition.At, l.Partition.Index); err != nil {
 			return driver.Polled{}, l.PollError(err)

@@ -18,9 +18,6 @@ import (
 // A partition's transaction index is stored in the journal at an interval. After a start, an
 // active partition applies the log from that checkpoint on. If the log has lost records, or
 // the checkpoint is corrupt, it applies the whole log.
-//
-// bounds.Tracker.Truncating orders the checkpoints of a partition with each other and with
-// truncations.
 
 const (
 	// MaxAborted is the number of aborted transactions in all logs at which no further
@@ -87,10 +84,18 @@ func (t *Index) Invalidation() []journal.Change {
 	return []journal.Change{metastore.SetTransactions(t.who.ID, metastore.TransactionCheckpoint{Active: true})}
 }
 
+// BetweenCheckpoints calls do while no checkpoint is being stored. One from before a truncation must
+// not be stored after it.
+func (t *Index) BetweenCheckpoints(do func() error) error {
+	t.saving.Lock()
+	defer t.saving.Unlock()
+	return do()
+}
+
 // activate stores that the log may have transactional messages from an offset on.
 func (t *Index) activate(ctx context.Context, from int64) error {
-	t.bounds.Truncating.Lock()
-	defer t.bounds.Truncating.Unlock()
+	t.saving.Lock()
+	defer t.saving.Unlock()
 	t.mu.Lock()
 	if !t.active {
 		t.active, t.covered = true, min(from, t.bounds.Visible().End)
@@ -102,8 +107,8 @@ func (t *Index) activate(ctx context.Context, from int64) error {
 
 // Save stores the index, if it has changed. After an error, the next call tries again.
 func (t *Index) Save(ctx context.Context) {
-	t.bounds.Truncating.Lock()
-	defer t.bounds.Truncating.Unlock()
+	t.saving.Lock()
+	defer t.saving.Unlock()
 	_ = t.saveLocked(ctx)
 }
 
@@ -167,8 +172,8 @@ func (t *Index) NeedsRefresh() bool {
 
 // DeactivateIfQuiet ends the activity of a partition that has had no transaction for a while.
 func (t *Index) DeactivateIfQuiet() {
-	t.bounds.Truncating.Lock()
-	defer t.bounds.Truncating.Unlock()
+	t.saving.Lock()
+	defer t.saving.Unlock()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.bounds.Snapshot()

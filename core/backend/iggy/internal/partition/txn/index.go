@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 // The log is the truth about transactions, and the index follows it. The writer applies what
@@ -49,7 +50,8 @@ type Index struct {
 	who *part.Identity
 	*Settings
 	bounds    *bounds.Tracker
-	following part.Mutex // held while the log is read into the index
+	following part.Mutex   // held while the log is read into the index
+	saving    iolock.Mutex // held while a checkpoint is stored
 
 	mu    sync.Mutex // guards the rest
 	index txnindex.Index
@@ -83,15 +85,13 @@ func (t *Index) StableAt() (backend.Stable, bounds.State) {
 	return stable, s
 }
 
-// ObserveLoss is that of the bounds. An accepted truncation resets the index in the same step,
-// so nobody combines the new bounds with the old index.
-func (t *Index) ObserveLoss(at message.Mark, err error) (changed bool) {
+// Truncate is that of the bounds. It resets the index in the same step, so nobody combines the new
+// bounds with the old index.
+func (t *Index) Truncate(at message.Mark) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if err == nil {
-		t.startOver()
-	}
-	return t.bounds.ObserveLoss(at, err)
+	t.startOver()
+	t.bounds.Truncate(at)
 }
 
 // unapplied returns the offsets that CatchUp has to read.

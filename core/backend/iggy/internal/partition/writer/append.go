@@ -49,19 +49,31 @@ type pending struct {
 	displaced int             // how many of its sends were
 }
 
-// Append queues batches at their writers, and waits for their results. markers is nil, or has
-// the transaction marker that each batch stands for.
-func Append(ctx context.Context, writerOf func(context.Context, backend.Partition) (*Writer, error), batches []backend.Append, markers []backend.Marker) []backend.Appended {
-	return appendAll(ctx, len(batches), func(b *pending) error {
-		if markers != nil {
-			b.marker = &markers[b.index]
-		}
-		w, err := writerOf(ctx, batches[b.index].Partition)
-		if err != nil {
-			return err
-		}
-		return w.enqueue(ctx, b, &batches[b.index])
+// Lookup returns the writer of a partition.
+type Lookup func(context.Context, backend.Partition) (*Writer, error)
+
+// Append queues batches at their writers, and waits for their results.
+func Append(ctx context.Context, writerOf Lookup, batches []backend.Append) []backend.Appended {
+	return appendAll(ctx, len(batches), func(b *pending) error { return writerOf.enqueue(ctx, b, &batches[b.index]) })
+}
+
+// AppendMarkers is Append for transaction markers, which get a timestamp in ms.
+func AppendMarkers(ctx context.Context, writerOf Lookup, markers []backend.Marker, ms int64) []backend.Appended {
+	return appendAll(ctx, len(markers), func(b *pending) error {
+		m := markers[b.index]
+		b.marker = &m
+		return writerOf.enqueue(ctx, b, &backend.Append{Partition: m.Partition, Batch: record.Marker{
+			ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit,
+		}.Batch(ms)})
 	})
+}
+
+func (writerOf Lookup) enqueue(ctx context.Context, b *pending, a *backend.Append) error {
+	w, err := writerOf(ctx, a.Partition)
+	if err != nil {
+		return err
+	}
+	return w.enqueue(ctx, b, a)
 }
 
 // appendAll calls enqueue for each of n batches, and waits for their results.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
@@ -32,7 +31,7 @@ type appendState struct {
 	txns          *txn.Index
 	scanner       *stored.Scanner
 	format        format.Format
-	issued        *metastore.ProducerIDs
+	issued        ProducerIDs
 	checkLast     func(ctx context.Context, last message.Position) error // recovery.Method.CheckLastMessage
 	admitImported func(*request, *pending) error
 

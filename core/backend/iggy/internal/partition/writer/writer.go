@@ -13,7 +13,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -60,8 +59,20 @@ type Deps struct {
 	Txns        *txn.Index
 	Envelopes   *Envelopes
 	Tasks       *tasks.Group
-	ProducerIDs *metastore.ProducerIDs // may be nil
+	ProducerIDs ProducerIDs
 }
+
+// ProducerIDs is what a Writer needs of a *metastore.ProducerIDs.
+type ProducerIDs interface {
+	Unused() bool
+	Issued(id int64) bool
+}
+
+// SharedProducerIDs are those of a gateway whose producers may have written through another one.
+type SharedProducerIDs struct{}
+
+func (SharedProducerIDs) Unused() bool      { return false }
+func (SharedProducerIDs) Issued(int64) bool { return false }
 
 // Writer sends a partition's queued batches. Its goroutine runs while there is work.
 //
@@ -81,7 +92,7 @@ type Writer struct {
 func New(d Deps) *Writer {
 	w := &Writer{Deps: d, state: &appendState{
 		Shared: d.Shared, bounds: d.Bounds, txns: d.Txns, scanner: d.Scanner, format: d.Format,
-		issued: d.ProducerIDs, inherited: d.ProducerIDs != nil && d.ProducerIDs.Unused(),
+		issued: d.ProducerIDs, inherited: d.ProducerIDs.Unused(),
 	}}
 	w.queue = newQueue(d.SendBytes, d.queued, func() bool { return d.Tasks.Go(w.run) })
 	w.sender = recovery.NewSender(d.Deps, d.Caps, w.queue, w.state)

@@ -1,0 +1,56 @@
+package partition
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// remedies are the optional capabilities that a partition calls on every server. None is nil.
+type remedies struct {
+	barrier      driver.Barrier
+	incarnations driver.Incarnations
+	failedWrites driver.FailedWrites
+	salvager     recovery.Salvager
+}
+
+func remediesOf(caps *driver.Capabilities) remedies {
+	none := noRemedy{staleReads: caps.StaleReads}
+	return remedies{
+		barrier: orElse[driver.Barrier](caps.Barrier, none), incarnations: orElse[driver.Incarnations](caps.Incarnations, none),
+		failedWrites: orElse[driver.FailedWrites](caps.FailedWrites, none), salvager: orElse[recovery.Salvager](caps.TornWrites, none),
+	}
+}
+
+func orElse[T any](capability, fallback T) T {
+	if any(capability) == nil {
+		return fallback
+	}
+	return capability
+}
+
+// noRemedy stands for each capability that a server lacks.
+type noRemedy struct{ staleReads bool }
+
+func (n noRemedy) Sync(context.Context, driver.Topic, uint32) error {
+	if n.staleReads {
+		return fmt.Errorf("%w: the Iggy server may not have caught up", backend.ErrUnavailable)
+	}
+	return nil
+}
+
+func (noRemedy) Incarnation(driver.Topic, uint32) uint64     { return 0 }
+func (noRemedy) SetIncarnation(driver.Topic, uint32, uint64) {}
+func (noRemedy) TopicChangeUnsaved(error) bool               { return false }
+
+func (noRemedy) Unsaved(context.Context, driver.Topic, uint32, driver.FailedSend) (uint64, bool, error) {
+	return 0, false, nil
+}
+
+func (noRemedy) Salvage(context.Context, driver.Topic, uint32, uint64, uint64) (message.Message, bool, error) {
+	return message.Message{}, false, nil
+}
