@@ -13,17 +13,21 @@ import (
 // The last checkpoint of a store no longer includes such a partition.
 func TestEndOfARemovedPartitionIsStoredDuringShutdown(t *testing.T) {
 	t.Parallel()
-	f := newFakes(t)
+	f := newFakes(t, withoutFences)
 	topic := f.create("t", 2)
 	p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID, Index: 1})
 	require.NoError(t, err)
 	p.bounds.Checkpoint.Observe(7)
 
-	require.NoError(t, f.env.checkpointing.Acquire(t.Context(), 1))
+	held := make(chan struct{})
 	go func() {
-		<-f.env.Tasks.Context().Done()
-		f.env.checkpointing.Release(1)
+		_ = f.env.checkpointing.Exclusively(t.Context(), func() error {
+			close(held)
+			<-f.env.Tasks.Context().Done()
+			return nil
+		})
 	}()
+	<-held
 	shrunk := *p.Topic()
 	shrunk.Info.Partitions = 1
 	f.Logs.Update(catalog.Changes{topic.ID: &shrunk})
