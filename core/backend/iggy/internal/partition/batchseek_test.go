@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"bytes"
 	"context"
 	"math"
 	"math/rand/v2"
@@ -156,6 +157,14 @@ func TestBatchFormatAgainstAModel(t *testing.T) {
 				}
 			}
 			disturb()
+			var offsets []int64
+			for _, b := range f.decodeNatively() {
+				for offset := b.BaseOffset; offset <= b.LastOffset() && offset < int64(len(times)); offset++ { // a late send may be last
+					offsets = append(offsets, offset)
+				}
+				require.True(rt, b.BaseOffset >= int64(len(times)) || !bytes.Contains(b.Bytes, []byte("late")))
+			}
+			require.True(rt, len(offsets) == len(times) && slices.IsSorted(offsets))
 			from := rapid.IntRange(0, len(times)).Draw(rt, "from")
 			got := f.consume(0, int64(from), rapid.IntRange(1, 500).Draw(rt, "bytes"))
 			require.Len(rt, got, len(times)-from)
@@ -174,6 +183,17 @@ func TestBatchFormatAgainstAModel(t *testing.T) {
 			}
 		})
 	})
+}
+
+// decodeNatively follows the steps in message/README.md, which need no journal.
+func (f *txnFakes) decodeNatively() (batches []record.Batch) {
+	for at := range f.length() {
+		m := f.message(at)
+		if b, _, ok := message.CountedBatch(&m); ok {
+			batches = append(slices.DeleteFunc(batches, func(earlier record.Batch) bool { return earlier.BaseOffset >= b.BaseOffset }), b)
+		}
+	}
+	return batches
 }
 
 // bubbled lets the fakes fail and clean up one run of a property.
