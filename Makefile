@@ -103,6 +103,7 @@ IGGY_0_8 = $(call program,$(IGGY_SERVER))
 IGGY_0_9 = $(call program,$(IGGY_SERVER_0_9))
 IGGY_0_10 = $(call program,$(IGGY_SERVER_0_10))
 
+# The run on the fake of 0.9 skips the conformance tests, which name their versions themselves.
 # Tests run in their packages' directories, where a relative path would skip them.
 SERVERS = IGGY_SERVER=$(or $(IGGY_0_8),$(IGGY_SERVER)) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10)
 
@@ -114,7 +115,7 @@ test-iggy: ## tests against the real Iggy servers that IGGY_SERVER (0.8), IGGY_S
 	$(if $(IGGY_SERVER_0_10),$(if $(IGGY_0_10),,$(error IGGY_SERVER_0_10: $(IGGY_SERVER_0_10) is not a program)))
 	$(if $(IGGY_0_8),IGGY_TEST_VERSION=0.8 IGGY_SERVER=$(IGGY_0_8) IGGY_SERVER_0_9= IGGY_SERVER_0_10= $(TEST) $(IGGY_TESTS))
 	$(if $(IGGY_0_9),IGGY_TEST_VERSION=0.9 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10= $(TEST) $(IGGY_TESTS))
-	$(if $(IGGY_0_9),IGGY_TEST_VERSION=0.9 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9=no-iggy-server IGGY_SERVER_0_10= $(TEST) ./core/backend/iggy)
+	$(if $(IGGY_0_9),IGGY_TEST_VERSION=0.9 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9=no-iggy-server IGGY_SERVER_0_10= $(TEST) -skip '^TestConform' ./core/backend/iggy)
 	$(if $(IGGY_0_10),IGGY_TEST_VERSION=0.10 IGGY_SERVER=no-iggy-server IGGY_SERVER_0_9= IGGY_SERVER_0_10=$(IGGY_0_10) $(TEST) $(IGGY_TESTS))
 	KAFKA_GATEWAY_TEST_GATEWAYS=3 IGGY_SERVER=$(or $(IGGY_0_8),no-iggy-server) IGGY_SERVER_0_9=$(IGGY_0_9) IGGY_SERVER_0_10=$(IGGY_0_10) \
 		$(TEST) -run '^Test(Franz|Transactions|Admin)$$/^iggy' ./clienttest/franz

@@ -1,6 +1,7 @@
 package backendtest
 
 import (
+	"maps"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,6 +36,8 @@ type Setup struct {
 	Verbatim bool
 	// KeepsProducers: the state of idempotent producers outlives Reopen and Crash.
 	KeepsProducers bool
+	// FixedConfigs are the overrides that the backend adds to every new topic, and never removes.
+	FixedConfigs map[string]string
 }
 
 // Conform runs the suite that every backend passes. open makes an empty
@@ -156,6 +159,15 @@ func (h *harness) create(name string, partitions int32, configs ...string) backe
 	topic, err := h.Backend.CreateTopic(h.Context(), backend.NewTopic{Name: name, Partitions: partitions, Overrides: overrides})
 	require.NoError(h, err)
 	return topic
+}
+
+// requireOverrides checks that a topic has exactly these overrides, besides FixedConfigs.
+func (h *harness) requireOverrides(topic backend.Topic, want map[string]string) {
+	h.Helper()
+	all := map[string]string{}
+	maps.Copy(all, want)
+	maps.Copy(all, h.FixedConfigs)
+	require.Equal(h, all, maps.Collect(maps.All(topic.Overrides)))
 }
 
 // log makes a topic of one partition.

@@ -90,7 +90,7 @@ func survive(h *harness, again func() backend.Backend) {
 		require.NoError(h, err)
 		require.Equal(h, topic.ID, got.ID)
 		require.EqualValues(h, 4, got.Partitions)
-		require.Equal(h, map[string]string{"retention.ms": "-1"}, got.Overrides)
+		h.requireOverrides(got, map[string]string{"retention.ms": "-1"})
 		_, err = h.Backend.Topic(ctx, "gone")
 		require.ErrorIs(h, err, backend.ErrUnknownTopic)
 		require.Equal(h, want, values(h.readAll(at(0))))

@@ -25,7 +25,7 @@ func createTopics(h *harness) {
 		require.Equal(h, name, topic.Name)
 		require.NotEqual(h, uuid.Nil, topic.ID)
 		require.EqualValues(h, 3, topic.Partitions)
-		require.Equal(h, map[string]string{"retention.ms": "1000"}, topic.Overrides)
+		h.requireOverrides(topic, map[string]string{"retention.ms": "1000"})
 		require.EqualValues(h, 1000, topic.Config.RetentionMs)
 		made = append(made, topic)
 	}
@@ -51,7 +51,7 @@ func createTopics(h *harness) {
 
 func topicConfigs(h *harness) {
 	plain := h.create("plain", 1)
-	require.Empty(h, plain.Overrides)
+	h.requireOverrides(plain, nil)
 	require.True(h, plain.Config.Delete)
 	require.False(h, plain.Config.Compact)
 	require.EqualValues(h, 604800000, plain.Config.RetentionMs)
@@ -99,7 +99,7 @@ func alterTopics(h *harness) {
 	work.Wait()
 	got, err := h.Backend.Topic(ctx, "t")
 	require.NoError(h, err)
-	require.Equal(h, map[string]string{"retention.ms": "8", "max.message.bytes": "2000"}, got.Overrides)
+	h.requireOverrides(got, map[string]string{"retention.ms": "8", "max.message.bytes": "2000"})
 	require.EqualValues(h, 8, got.Config.RetentionMs)
 
 	refused := errors.New("refused")
@@ -109,7 +109,7 @@ func alterTopics(h *harness) {
 	require.NoError(h, err)
 	got, err = h.Backend.Topic(ctx, "t")
 	require.NoError(h, err)
-	require.Empty(h, got.Overrides)
+	h.requireOverrides(got, nil)
 	require.EqualValues(h, 604800000, got.Config.RetentionMs)
 	err = h.Backend.AlterTopic(ctx, uuid.New(), func(map[string]string) (map[string]string, error) { return nil, nil })
 	require.ErrorIs(h, err, backend.ErrUnknownTopic)

@@ -35,7 +35,8 @@ func conformOn(t *testing.T, cluster func(testing.TB) iggytest.Cluster) {
 	backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
 		c := cluster(t)
 		_, fake := c.(*iggytest.FakeNodes)
-		b := newBox(t, seeds{address: c.Address()}, func(cfg *Config) {
+		format := iggytest.FormatFor(t, iggytest.VersionOf(c))
+		b := newBox(t, seeds{address: c.Address()}, withFormat(format), func(cfg *Config) {
 			cfg.Connections = client.Connections{Send: 1, Poll: 1, Admin: 1}
 			if !fake {
 				cfg.RequestTimeout = 10 * time.Second // a node that stays away counts for four times as long
@@ -80,7 +81,9 @@ func conformOn(t *testing.T, cluster func(testing.TB) iggytest.Cluster) {
 			require.Eventually(t, b.statisticsAreCurrent, soon, 10*time.Millisecond)
 			b.retain()
 		}
-		return backendtest.Setup{Backend: b.store, Reopen: reopen, Crash: crash, Retain: retain, Compact: b.compact, KeepsProducers: true}
+		setup := b.setup()
+		setup.Reopen, setup.Crash, setup.Retain = reopen, crash, retain
+		return setup
 	})
 }
 

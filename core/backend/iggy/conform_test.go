@@ -3,7 +3,6 @@ package iggy
 import (
 	"context"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -167,24 +166,56 @@ func (b *box) crash() backend.Backend {
 	return ways[b.crashes%len(ways)]()
 }
 
+// withFormat sets the format of new topics.
+func withFormat(format iggytest.Format) func(*Config) {
+	return func(cfg *Config) { cfg.Format = string(format) }
+}
+
+// TestConform runs each case in both formats on server 0.9, and in one of them on later versions.
 func TestConform(t *testing.T) {
 	t.Parallel()
-	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
-		if !strings.HasPrefix(t.Name(), "TestConform/"+string(iggytest.V08)) {
-			tier.Long(t)
-		}
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V08}, func(t *testing.T, start iggytest.Start) {
 		backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
-			b := newBox(t, start(t, iggytest.NoFsync()))
-			setup := backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: b.crash, Retain: b.retain, Compact: b.compact, KeepsProducers: true}
-			if v := iggytest.VersionOf(b.server); v == iggytest.V09Release || v == iggytest.V010 {
-				setup.Crash = b.killGateway // the suite does not allow the offset gap that a crash of this server leaves
-			}
-			if _, hasFiles := b.server.(*iggytest.Process); hasFiles {
-				setup.Backup = b.backup
-			}
-			return setup
+			return startConforming(t, start(t, iggytest.NoFsync()), iggytest.RecordFormat)
 		})
 	})
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+		tier.Long(t)
+		for _, format := range iggytest.Formats(iggytest.V09) {
+			t.Run(string(format), func(t *testing.T) {
+				backendtest.Conform(t, func(t testing.TB) backendtest.Setup { return startConforming(t, start(t, iggytest.NoFsync()), format) })
+			})
+		}
+	})
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V09Release, iggytest.V010}, func(t *testing.T, start iggytest.Start) {
+		tier.Long(t)
+		backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
+			server := start(t, iggytest.NoFsync())
+			return startConforming(t, server, iggytest.FormatFor(t, iggytest.VersionOf(server)))
+		})
+	})
+}
+
+// setup describes the store to the conformance suite.
+func (b *box) setup() backendtest.Setup {
+	setup := backendtest.Setup{Backend: b.store, Reopen: b.reopen, Crash: b.crash, Retain: b.retain, Compact: b.compact, KeepsProducers: true}
+	if b.cfg.Format == topicconfig.FormatBatch {
+		setup.Verbatim, setup.FixedConfigs = true, map[string]string{topicconfig.Format: topicconfig.FormatBatch}
+	}
+	return setup
+}
+
+// startConforming starts a store for one case of the conformance suite.
+func startConforming(t testing.TB, server iggytest.Server, format iggytest.Format) backendtest.Setup {
+	b := newBox(t, server, withFormat(format))
+	setup := b.setup()
+	if v := iggytest.VersionOf(server); v == iggytest.V09Release || v == iggytest.V010 {
+		setup.Crash = b.killGateway // the suite does not allow the offset gap that a crash of this server leaves
+	}
+	if _, hasFiles := server.(*iggytest.Process); hasFiles {
+		setup.Backup = b.backup
+	}
+	return setup
 }
 
 // backup copies the data of the stopped real server. Each restore takes a minute.

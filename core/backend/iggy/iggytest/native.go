@@ -186,12 +186,23 @@ func (n *Native) Send(stream, topic string, partition uint32, payloads ...string
 		messages[i].Payload = []byte(payload)
 		binary.LittleEndian.PutUint64(messages[i].ID[:], uint64(i)+1)
 	}
+	return n.SendMessages(stream, topic, partition, messages...)
+}
+
+// SendMessages is Send for messages with their own IDs and headers.
+func (n *Native) SendMessages(stream, topic string, partition uint32, messages ...wiretest.Message) error {
 	return n.change(wiretest.SendMessages, wiretest.SendBody(stream, topic, partition, messages...))
 }
 
 // Poll returns up to count messages from an offset on.
 func (n *Native) Poll(stream, topic string, partition uint32, offset uint64, count uint32) (wiretest.Polled, error) {
 	reply, err := n.call(wiretest.PollMessages, wiretest.PollBody(stream, topic, partition, wiretest.ByOffset, offset, count))
+	return wiretest.ParsePolled(reply), err
+}
+
+// PollLast returns the last count messages.
+func (n *Native) PollLast(stream, topic string, partition, count uint32) (wiretest.Polled, error) {
+	reply, err := n.call(wiretest.PollMessages, wiretest.PollBody(stream, topic, partition, wiretest.FromLast, 0, count))
 	return wiretest.ParsePolled(reply), err
 }
 

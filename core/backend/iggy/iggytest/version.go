@@ -51,10 +51,13 @@ func (v Version) newConn(socket net.Conn) *vsrtest.Conn {
 }
 
 // DefaultVersion is the version of a server that is started without At: the value of
-// IGGY_TEST_VERSION, or V08.
+// IGGY_TEST_VERSION, or else the oldest version that has the forced format.
 func DefaultVersion() Version {
 	if v := os.Getenv("IGGY_TEST_VERSION"); v != "" {
 		return Version(v)
+	}
+	if ForcedFormat() == BatchFormat {
+		return V09
 	}
 	return V08
 }
