@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,17 +20,28 @@ import (
 	"go.uber.org/goleak"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/test/sim"
 )
 
 var (
 	first   = flag.Uint64("first", 1, "the first seed")
-	seeds   = flag.Uint64("seeds", 3, "the number of seeds; the first three have one mode each")
+	seeds   = flag.Uint64("seeds", 3, "the number of seeds; the first three have one mode each, and the second the batch format")
 	workers = flag.Int("workers", runtime.GOMAXPROCS(0), "how many seeds run at once")
 	saveIn  = flag.String("save", "", "the directory for the logs and histories of failed seeds (default: a temporary one)")
 	debug   = flag.Bool("debug", false, "also log the clients, and the gateways at debug level")
 	child   = flag.Bool("child", false, "run the first seed in this process, and log to standard output")
 )
+
+// forcedFormat is the flag -format. If it is empty, each seed draws its own.
+var forcedFormat = iggytest.ForcedFormat()
+
+func forceFormat(text string) error {
+	if forcedFormat = iggytest.Format(text); !slices.Contains([]iggytest.Format{"", iggytest.RecordFormat, iggytest.BatchFormat}, forcedFormat) {
+		return errors.New("not a format")
+	}
+	return nil
+}
 
 const (
 	logFile     = "log"
@@ -40,6 +52,7 @@ const (
 var totals struct{ seeds, faults, failures, cpu atomic.Int64 }
 
 func TestMain(m *testing.M) {
+	flag.Func("format", "record or batch, for all seeds (default: IGGY_TEST_FORMAT, or each seed draws its own)", forceFormat)
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
 		if totals.seeds.Load() > 0 {
 			fmt.Printf("%d seeds, %d faults, %d failures in %v of CPU time\n",
@@ -72,7 +85,7 @@ func runChild(t *testing.T, seed uint64) error {
 	if err != nil {
 		return err
 	}
-	log, state, err := runProcess(t, os.Args[0], seed, dir)
+	log, state, err := runProcess(t, os.Args[0], seed, forcedFormat, dir)
 	if state == nil {
 		return err
 	}
@@ -96,9 +109,9 @@ func runChild(t *testing.T, seed uint64) error {
 }
 
 // runProcess runs one seed with a binary of this package. The state is nil if it could not start.
-func runProcess(t *testing.T, binary string, seed uint64, dir string) (log []byte, _ *os.ProcessState, _ error) {
+func runProcess(t *testing.T, binary string, seed uint64, format iggytest.Format, dir string) (log []byte, _ *os.ProcessState, _ error) {
 	command := exec.CommandContext(t.Context(), binary, "-test.run=^TestSeeds$", "-test.timeout=15m", "-child",
-		fmt.Sprint("-first=", seed), fmt.Sprint("-debug=", *debug), "-save="+dir)
+		fmt.Sprint("-first=", seed), "-format="+string(format), fmt.Sprint("-debug=", *debug), "-save="+dir)
 	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=all")
 	log, err := command.CombinedOutput()
 	return log, command.ProcessState, err

@@ -20,6 +20,9 @@ func both(a, b func(plan) bool) func(plan) bool { return func(p plan) bool { ret
 
 func uncached(p plan) bool { return onIggy(p) && p.CacheBytes == 0 }
 
+// misread matches the anomalies of a log whose readers and writers disagree on which batches count.
+const misread = "lost: |duplicated: |reordered: |skipped: |conflict: |aborted read: "
+
 var mutants = []mutant{
 	{
 		"partition handed over before its revocation", "coordinator/consumer/reconcile.go",
@@ -44,7 +47,7 @@ var mutants = []mutant{
 	{
 		"timestamps from Iggy are the append time", "core/backend/iggy/message/decode.go",
 		"if m.Header.OriginTimestamp == 0 {", "if m.Header.Timestamp != 0 {",
-		uncached, "altered: ",
+		both(recordFormat, uncached), "altered: ",
 	},
 	{
 		"DeleteRecords not stored in Iggy", "core/backend/iggy/internal/partition/trim.go",
@@ -85,7 +88,22 @@ var mutants = []mutant{
 	{
 		"late writes visible", "core/backend/iggy/internal/fence/fence.go",
 		"return n > 0 && message.WrittenBefore(", "return n < 0 && message.WrittenBefore(",
-		func(p plan) bool { return p.Gateways > 1 }, "duplicated: |reordered: |skipped: |aborted read: ",
+		func(p plan) bool { return p.Gateways > 1 && recordFormat(p) }, "duplicated: |reordered: |skipped: |aborted read: ",
+	},
+	{
+		"a late batch counts at its expected position", "core/backend/iggy/internal/fence/fence.go",
+		"return n > 0 && message.WrittenBefore(", "return n < 0 && message.WrittenBefore(",
+		both(batchFormat, fenced), misread,
+	},
+	{
+		"a batch counts off its expected position", "core/backend/iggy/message/wholebatch.go",
+		"ok && before.Position == PositionOf(m)", "ok && before.Position <= PositionOf(m)",
+		both(batchFormat, uncached), misread,
+	},
+	{
+		"a displaced batch is acknowledged", "core/backend/iggy/internal/partition/recovery/send.go",
+		"if at.Base != r.Base {", "if at.Base < r.Base {",
+		batchFormat, misread,
 	},
 	{
 		"coordinators refuse requests on a slow disk", "internal/feature/coordinators/gate.go",

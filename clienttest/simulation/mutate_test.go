@@ -45,10 +45,10 @@ func (m mutant) build(t *testing.T) (binary string) {
 	return binary
 }
 
-// seeds returns the first seeds that can find the mutant.
+// seeds returns the first seeds that can find the mutant. They draw their own formats.
 func (m mutant) seeds() (suitable []uint64) {
 	for seed := *first; len(suitable) < *budget && seed < *first+10_000; seed++ {
-		if m.needs(newPlan(seed)) {
+		if m.needs(newPlan(seed, "")) {
 			suitable = append(suitable, seed)
 		}
 	}
@@ -75,7 +75,7 @@ func TestMutantsAreFound(t *testing.T) {
 			t.Parallel()
 			binary, finding := m.build(t), regexp.MustCompile("("+m.finding+").{0,120}")
 			for i, seed := range m.seeds() {
-				log, _, err := runProcess(t, binary, seed, t.TempDir())
+				log, _, err := runProcess(t, binary, seed, "", t.TempDir())
 				if err == nil {
 					continue
 				}

@@ -17,6 +17,7 @@ type plan struct {
 	Mode            sim.Mode
 	Gateways        int
 	Iggy            iggytest.Version
+	Format          iggytest.Format
 	IggySkew        time.Duration
 	Cluster         bool
 	Coordinator     string
@@ -31,9 +32,12 @@ type plan struct {
 	// CompactJournal makes the journal compact itself often, and times some faults to hit that.
 	CompactJournal bool
 	Extras         []string
+	// In the batch format, Codec is the producers' compression, and TopicCodec the topic's compression.type.
+	Codec, TopicCodec string
 }
 
-func newPlan(seed uint64) plan {
+// newPlan draws the format too, unless one is forced. The batch format excludes the embedded store and Iggy 0.8.
+func newPlan(seed uint64, forced iggytest.Format) plan {
 	random := rand.New(rand.NewPCG(seed, seed))
 	p := plan{
 		Mode:        pick(random, sim.Single, sim.Standby, sim.Active, sim.Active),
@@ -51,11 +55,12 @@ func newPlan(seed uint64) plan {
 	if random.IntN(16) == 0 { // rarely, because longer faults cost more CPU time
 		p.Lease = app.DefaultConfig().Iggy.LeaseTime
 	}
-	if p.Mode == sim.Single && random.IntN(2) == 0 {
+	if p.Mode == sim.Single && random.IntN(2) == 0 && forced != iggytest.BatchFormat {
 		p.Embedded, p.Sync, p.Iggy, p.Cluster, p.CacheBytes = true, random.IntN(3) > 0, "", false, 0
 	}
 	if onIggy(p) {
 		p.IggySkew = drawSkew(seed)
+		p.drawFormat(seed, forced)
 	}
 	p.CompactJournal = onIggy(p) && random.IntN(3) == 0
 	for _, e := range extras {

@@ -56,10 +56,10 @@ type run struct {
 }
 
 func simulate(t *testing.T, seed uint64, dir string) {
-	p := newPlan(seed)
+	p := newPlan(seed, forcedFormat)
 	fmt.Printf("seed %d: %+v\n", seed, p)
 	spec := sim.Spec{
-		Mode: p.Mode, Gateways: p.Gateways, Iggy: p.Iggy, IggySkew: p.IggySkew, Cluster: p.Cluster, Embedded: p.Embedded,
+		Mode: p.Mode, Gateways: p.Gateways, Iggy: p.Iggy, Format: p.Format, IggySkew: p.IggySkew, Cluster: p.Cluster, Embedded: p.Embedded,
 		Seed: seed, Latency: p.Latency, Jitter: p.Jitter, Configure: p.configure, Log: os.Stdout,
 	}
 	if p.CompactJournal {
@@ -88,6 +88,9 @@ func simulate(t *testing.T, seed uint64, dir string) {
 		Brokers: r.Brokers(), Topic: topic, Transactions: true, Copiers: p.Copiers, Compaction: p.Compaction,
 		Varied: true, Pause: clientPause, Options: options,
 	}
+	if batchFormat(p) {
+		p.compress(&config)
+	}
 	r.workload = history.Start(t, config)
 	defer r.saveHistory(dir)
 	for _, e := range extras {
@@ -106,6 +109,9 @@ func simulate(t *testing.T, seed uint64, dir string) {
 		r.idle.finish(t)
 	}
 	verify(t)
+	if batchFormat(p) {
+		r.requireCompressedBatches()
+	}
 	if p.Embedded && !p.Sync {
 		r.loseUnsyncedWrites(config)
 	}

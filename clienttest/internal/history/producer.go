@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -37,8 +38,10 @@ type producer struct {
 	topic     string
 	recorder  *recorder
 	newClient func(...kgo.Opt) *kgo.Client
-	varied    bool
 	sequence  int
+
+	varied, uncompressed bool
+	padding              int
 }
 
 // send produces the next record, and calls done with the result after recording it.
@@ -47,6 +50,9 @@ func (p *producer) send(client *kgo.Client, done func(error)) Value {
 	record := &kgo.Record{Partition: partition, Key: key(partition, value), Value: []byte(value.String()), Timestamp: time.Now()}
 	if p.varied {
 		vary(record, value)
+	}
+	if p.padding > 0 {
+		record.Headers = append(record.Headers, kgo.RecordHeader{Key: "padding", Value: bytes.Repeat([]byte{'.'}, p.padding)})
 	}
 	content := contentOf(value, record)
 	p.sequence++
@@ -66,7 +72,11 @@ func (p *producer) send(client *kgo.Client, done func(error)) Value {
 func (p *producer) runIdempotent(ctx context.Context) {
 	var inFlight sync.WaitGroup
 	defer inFlight.Wait()
-	client := p.newClient(kgo.StopProducerOnDataLossDetected())
+	options := []kgo.Opt{kgo.StopProducerOnDataLossDetected()}
+	if p.uncompressed {
+		options = append(options, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	}
+	client := p.newClient(options...)
 	defer client.Close()
 
 	// The producer stops at its first failure, which the records behind it would only repeat.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -97,9 +98,9 @@ func (w *Workload) StartReader(partition int32) {
 	})
 }
 
-// EarlyKey returns the key of a stored record near the start of a partition.
+// EarlyKey returns the key of a stored record near the start of a partition. Its batch is not compressed.
 func (w *Workload) EarlyKey(partition int32) string {
-	stored := w.recorder.acknowledged(partition)
+	stored := slices.DeleteFunc(w.recorder.acknowledged(partition), func(r Record) bool { return r.Producer != w.uncompressed })
 	return string(key(partition, stored[min(len(stored)/2, 100)].Value))
 }
 

@@ -44,6 +44,10 @@ type Config struct {
 	Compaction bool
 	// Varied gives records headers, and timestamps that are out of order.
 	Varied bool
+	// Padding is the length of a header that compresses well. franz-go compresses a batch only if that makes it smaller.
+	Padding int
+	// TopicConfigs are those of Topic.
+	TopicConfigs map[string]*string
 	// Python is an interpreter that has confluent-kafka. It adds librdkafka's producers and copiers.
 	Python string
 	// Java is a command that takes a source file, with the libraries of Kafka's tools on its class path.
@@ -65,6 +69,8 @@ type Workload struct {
 
 	input     topic
 	producers int
+	// uncompressed is the ID of a producer whose keys can be found in stored batches.
+	uncompressed int
 	// starters each start producers, and return when those have tried their first batches.
 	starters []func()
 	copies   []copyJob
@@ -77,7 +83,7 @@ func Start(t testing.TB, config Config) *Workload {
 	w := &Workload{config: config, recorder: newRecorder(config.Pause)}
 	w.ctx, w.stop = context.WithCancel(context.Background())
 	t.Cleanup(w.shutDown)
-	w.input = w.createTopic(t, config.Topic, partitions, nil)
+	w.input = w.createTopic(t, config.Topic, partitions, config.TopicConfigs)
 
 	// Topics come first, because they are slow to create under load.
 	if config.Copiers {
@@ -96,8 +102,11 @@ func Start(t testing.TB, config Config) *Workload {
 	if config.Copiers {
 		w.startCopiers()
 	}
-	for range producers {
+	for i := range producers {
 		p := w.newProducer("idempotent")
+		if i == 0 {
+			p.uncompressed, w.uncompressed = true, p.id
+		}
 		w.run(p.name, p.runIdempotent)
 		if config.Transactions {
 			p := w.newProducer("transactional")
@@ -247,7 +256,10 @@ func (w *Workload) shutDown() {
 func (w *Workload) newProducer(kind string) *producer {
 	id := w.producers
 	w.producers++
-	return &producer{id: id, name: fmt.Sprint(kind, " producer ", id), topic: w.config.Topic, recorder: w.recorder, newClient: w.newClient, varied: w.config.Varied}
+	return &producer{
+		id: id, name: fmt.Sprint(kind, " producer ", id), topic: w.config.Topic, recorder: w.recorder, newClient: w.newClient,
+		varied: w.config.Varied, padding: w.config.Padding,
+	}
 }
 
 // clientOptions make a client notice a fault soon and retry often.

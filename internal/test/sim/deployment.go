@@ -50,6 +50,8 @@ type Spec struct {
 	Mode     Mode
 	Gateways int
 	Iggy     iggytest.Version
+	// Format is that of new topics. The default is the record format.
+	Format iggytest.Format
 	// IggySkew is how far the fake's clock is ahead.
 	IggySkew time.Duration
 	// Cluster gives Iggy three nodes.
@@ -116,6 +118,7 @@ func New(t testing.TB, spec Spec) *Deployment {
 	c := &d.config
 	options := []iggytest.Option{iggytest.At(cmp.Or(spec.Iggy, iggytest.DefaultVersion())), iggytest.On(d.Network.Process(IggyIP)), iggytest.Skew(spec.IggySkew)}
 	c.Storage.Backend, c.Iggy.Username, c.Iggy.Password = string(chosen.Iggy), iggytest.Username, iggytest.Password
+	c.Iggy.Format = cmp.Or(string(spec.Format), c.Iggy.Format)
 	switch {
 	case spec.Embedded:
 		c.Storage.Backend, c.Storage.Dir = string(chosen.Embedded), "/data"
