@@ -25,8 +25,9 @@ type Storage struct {
 	Name string
 	// folder is for the embedded store; where it is "" the files are in memory.
 	folder string
-	// address, token and stream are for an Iggy server.
+	// address, token, stream and format are for an Iggy server.
 	address, token, stream string
+	format                 iggytest.Format
 	// others are the addresses of the gateways that run beside the one that a test knows; see package several.
 	// They are separated by spaces, which keeps Storage comparable.
 	others string
@@ -61,19 +62,32 @@ func localStorage(t testing.TB) Storage {
 }
 
 func fakeStorage(t testing.TB) Storage {
-	server := iggytest.StandIn(t)
-	return Storage{Name: iggy, address: server.Address(), token: iggytest.Token(t, server), stream: "kafka", others: reserveOthers(t)}
+	return storageOn(t, iggytest.StandIn(t), "kafka")
+}
+
+// storageOn chooses the format by the test's name.
+func storageOn(t testing.TB, server iggytest.Addressed, stream string) Storage {
+	return Storage{
+		Name: iggy, address: server.Address(), token: iggytest.Token(t, server), stream: stream,
+		format: iggytest.FormatFor(t, iggytest.VersionOf(server)), others: reserveOthers(t),
+	}
 }
 
 // IggyStorage returns new streams in the package's shared real server of a version, or skips the test.
 func IggyStorage(t *testing.T, version iggytest.Version) Storage {
 	server := iggytest.SharedAt(t, version)
-	return Storage{Name: iggy, address: server.Address(), token: iggytest.Token(t, server), stream: server.Stream(), others: reserveOthers(t)}
+	return storageOn(t, server, server.Stream())
+}
+
+// InRecordFormat returns the storage for a test that depends on Iggy's record format.
+func (s Storage) InRecordFormat() Storage {
+	s.format = iggytest.RecordFormat
+	return s
 }
 
 // KeepsBatches says that record batches are stored as their producers made them, compression and producer id
-// included. In Iggy a record is a message, and batches are made of messages when they are asked for.
-func (s Storage) KeepsBatches() bool { return s.Name != iggy }
+// included. In Iggy's record format, batches are rebuilt from messages when they are read.
+func (s Storage) KeepsBatches() bool { return s.Name != iggy || s.format == iggytest.BatchFormat }
 
 // Others returns the addresses of the gateways that run beside the one that a test knows, in the order of their
 // node IDs. There are none unless KAFKA_GATEWAY_TEST_GATEWAYS asks for them.
@@ -96,7 +110,7 @@ func (s Storage) configure(c *app.Config) {
 	switch {
 	case s.Name == iggy:
 		c.Storage.Backend = "iggy"
-		c.Iggy.Address, c.Iggy.Token = s.address, s.token
+		c.Iggy.Address, c.Iggy.Token, c.Iggy.Format = s.address, s.token, string(s.format)
 		c.Iggy.Stream, c.Iggy.InternalStream = s.stream, s.stream+"-gateway"
 		c.Iggy.RequestTimeout = patience // one server for all tests of a package is busy
 	case s.folder != "":
@@ -107,10 +121,10 @@ func (s Storage) configure(c *app.Config) {
 // Flags are configure for the program.
 func (s Storage) Flags() []string {
 	if s.Name == iggy {
-		return []string{
+		return append([]string{
 			"--storage.backend=iggy", "--iggy.address=" + s.address, "--iggy.token=" + s.token,
 			"--iggy.stream=" + s.stream, "--iggy.internal_stream=" + s.stream + "-gateway",
-		}
+		}, s.format.Flags()...)
 	}
 	return []string{"--storage.dir=" + s.folder}
 }

@@ -64,6 +64,7 @@ func goldenFiles(t *testing.T) {
 				return
 			}
 			clienttest.EachStorage(t, func(t *testing.T, s clienttest.Storage) {
+				s = s.InRecordFormat() // the files show the topics' configs
 				g := newGolden(t, version, s.Start(t, durable))
 				g.storage = s
 				g.run(t, version, func(file string) bool {
@@ -87,6 +88,7 @@ func differences(t *testing.T) {
 	for i, version := range versions() {
 		t.Run(version, func(t *testing.T) {
 			clienttest.EachStorage(t, func(t *testing.T, s clienttest.Storage) {
+				s = s.InRecordFormat()
 				folder := filepath.Join("gateway", version)
 				if !s.KeepsBatches() {
 					folder = "iggy"

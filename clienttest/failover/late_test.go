@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
@@ -49,10 +49,11 @@ func testLateWrite(t *testing.T, server iggytest.Server) {
 	produce([]string{successor.addr}, "after")
 
 	s.link(former).deliver()
-	admin := kadm.NewClient(newClient(t, []string{successor.addr}))
+	native := iggytest.NewNative(server, nil)
+	defer native.Close()
 	await(t, "the late write to reach Iggy", func() bool {
-		ends, err := admin.ListEndOffsets(ctx, topic)
-		return err == nil && ends[topic][0].Offset == 3
+		polled, err := native.Poll(app.DefaultConfig().Iggy.Stream, topic, 0, 0, 10)
+		return err == nil && len(polled.Messages) == 3
 	})
 	former.resume()
 	produce(s.brokers(), "last")

@@ -40,7 +40,12 @@ func versions(all ...iggytest.Version) []iggytest.Version {
 
 // linkFlags log in with a token, because a real server that hashes passwords can stall for longer than the lease.
 func linkFlags(t *testing.T, server iggytest.Server) []string {
-	return []string{"--iggy.connect_timeout=30s", "--iggy.token", iggytest.Token(t, server)}
+	return append(formatFlags(t, server), "--iggy.connect_timeout=30s", "--iggy.token", iggytest.Token(t, server))
+}
+
+// formatFlags choose the format of topics by the test's name.
+func formatFlags(t *testing.T, server iggytest.Addressed) []string {
+	return iggytest.FormatFor(t, iggytest.VersionOf(server)).Flags()
 }
 
 // startLinked starts a pair that reaches a single server through proxies.

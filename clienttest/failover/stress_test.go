@@ -75,7 +75,7 @@ func startAloneOnCluster(t *testing.T, c iggytest.Cluster) *scene {
 }
 
 func clusterFlags(t *testing.T, c iggytest.Cluster) []string {
-	return []string{"--iggy.lease_time", clusterLease.String(), "--iggy.request_timeout=2s", "--iggy.token", iggytest.Token(t, c)}
+	return append(formatFlags(t, c), "--iggy.lease_time", clusterLease.String(), "--iggy.request_timeout=2s", "--iggy.token", iggytest.Token(t, c))
 }
 
 // stressCluster adds the faults of a cluster to those of its gateways.

@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -61,7 +62,7 @@ func TestHistoryWithMovingPrimaries(t *testing.T) {
 		}}
 	}
 	flags := append(iggyFlags(c.Address()), "--iggy.request_timeout=1s", "--iggy.lease_time", endlessLease.String())
-	startLone(t, append(flags, loneFlags...)...).check(delaySend(c.Storage),
+	startLone(t, slices.Concat(flags, formatFlags(t, c), loneFlags)...).check(delaySend(c.Storage),
 		onLeader("kill -9", iggytest.Node.Kill, iggytest.Node.Start),
 		onLeader("cut off from its peers", iggytest.Node.CutOff, iggytest.Node.Rejoin))
 }
