@@ -88,7 +88,7 @@ func runDataPath(ctx context.Context, args []string, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, *limit)
 	defer cancel()
 	if *kafka != "" {
-		if err := d.warmUpKafka(ctx, *kafka); err != nil {
+		if err := d.warmUpKafka(ctx, *kafka, d.rows(false)); err != nil {
 			return err
 		}
 	}
@@ -100,13 +100,13 @@ func runDataPath(ctx context.Context, args []string, out io.Writer) error {
 	return nil
 }
 
-func (d *dataPath) warmUpKafka(ctx context.Context, address string) (err error) {
+func (d *dataPath) warmUpKafka(ctx context.Context, address string, rows []dataPathRow) (err error) {
 	if d.kafka, err = newTarget(kafkaName, address, "", cli.Connection{}); err != nil {
 		return err
 	}
 	d.kafka.find()
 	for i := 0; i < d.warmup && err == nil; i++ {
-		err = d.round(ctx, fmt.Sprint("warm-up ", i+1), d.rows(false), []*target{d.kafka}, 0, discard)
+		err = d.round(ctx, fmt.Sprint("warm-up ", i+1), rows, []*target{d.kafka}, 0, discard)
 	}
 	return err
 }
@@ -162,7 +162,11 @@ func (d dataPath) compare(ctx context.Context, rows []dataPathRow, iggy string, 
 		defer s.stop()
 		s.iggyPID, targets = d.iggy.pid, append(targets, s.target)
 	}
-	targets = append(targets, references...)
+	return d.runRounds(ctx, rows, append(targets, references...), rep)
+}
+
+// runRounds runs an unreported round with little load, and then the reported ones.
+func (d dataPath) runRounds(ctx context.Context, rows []dataPathRow, targets []*target, rep *report) error {
 	light := d
 	light.bytes, light.networkBytes, light.evict, light.duration = d.bytes/8, d.networkBytes/8, d.evict/8, d.duration/8
 	err := light.round(ctx, "warm-up", rows, targets, 0, discard)

@@ -22,13 +22,7 @@ func (d dataPath) print(out io.Writer, rep *report) {
 	for _, r := range rows {
 		values[r.Figure] = r.Values
 		fmt.Fprintf(tab, "%s\t%s", r.Figure, r.Unit)
-		for _, name := range targets {
-			if v, ok := r.Median[name]; ok {
-				fmt.Fprint(tab, "\t", short(v))
-			} else {
-				fmt.Fprint(tab, "\t–")
-			}
-		}
+		r.printMedians(tab, targets)
 		fmt.Fprintf(tab, "\t%s\n", ratioText(ratios(r.Values[gatewayName], r.Values[baselineName])))
 	}
 
@@ -59,6 +53,17 @@ func (d dataPath) print(out io.Writer, rep *report) {
 				line(r.Figure+", to one group", func(name string) []float64 { return ratios(r.Values[name], values[oneGroupZstd+rest][name]) })
 			}
 			to(", to Kafka", r.Values[kafkaName])
+		}
+	}
+}
+
+// printMedians writes a tab and a cell for each target.
+func (r row) printMedians(tab io.Writer, targets []string) {
+	for _, name := range targets {
+		if v, ok := r.Median[name]; ok {
+			fmt.Fprint(tab, "\t", short(v))
+		} else {
+			fmt.Fprint(tab, "\t–")
 		}
 	}
 }

@@ -6,6 +6,7 @@
 //	go run ./bench -only throughput -ca ca.pem -user u -password-file p 127.0.0.1:9092 ssl://127.0.0.1:9093 sasl_ssl://127.0.0.1:9094
 //	go run ./bench -only throughput -scrape http://127.0.0.1:9644/metrics 127.0.0.1:9092
 //	go run ./bench datapath -iggy iggy-server -gateway bin/kafka-gateway -kafka 127.0.0.1:19092
+//	go run ./bench formats -iggy iggy-server -gateway bin/kafka-gateway -kafka 127.0.0.1:19092
 //	go run ./bench scaleout -iggy iggy-server -gateway bin/kafka-gateway
 //
 // With two or three addresses every measurement alternates between them, round by
@@ -95,6 +96,9 @@ func run(ctx context.Context, args []string) error {
 	if len(args) > 0 && args[0] == dataPathCommand {
 		return runDataPath(ctx, args[1:], os.Stdout)
 	}
+	if len(args) > 0 && args[0] == formatsCommand {
+		return runFormats(ctx, args[1:], os.Stdout)
+	}
 	if len(args) > 0 && args[0] == copyCommand {
 		return runCopyRelay(ctx, args[1:])
 	}
@@ -104,7 +108,7 @@ func run(ctx context.Context, args []string) error {
 	o := defaults()
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.Usage = func() {
-		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench datapath [flags]\n       bench scaleout [flags]\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
+		fmt.Fprintf(flags.Output(), "usage: bench [flags] ADDRESS [ADDRESS [ADDRESS]]\n       bench datapath [flags]\n       bench formats [flags]\n       bench scaleout [flags]\n\nmeasurements: %s\n\n", strings.Join(names(), " "))
 		flags.PrintDefaults()
 	}
 	only := flags.String("only", "", "comma-separated measurements to run (default: all except sparse, readback, transactions, queue, converge, flood, native and startup)")

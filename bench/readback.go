@@ -33,7 +33,7 @@ func uncachedJSON(ctx context.Context, t *target, o options, consume func(w work
 	}
 	defer topic.drop(ctx)
 	events, bytes := jsonEvents(o.bytes, o.records)
-	w := workload{topic: topic.name, batch: o.batch, acks: acksAll, codec: kgo.ZstdCompression(), value: func(i int64) []byte { return events[i] }}
+	w := zstdWorkload(topic.name, o.batch, events)
 	produced, stored, err := fill(ctx, t, topic, franzClient{}, w, int64(len(events)), 1)
 	if err != nil {
 		return err
@@ -45,6 +45,10 @@ func uncachedJSON(ctx context.Context, t *target, o options, consume func(w work
 	defer filler.drop(ctx)
 	t.awaitIdle(ctx)
 	return consume(w, stored, bytes, produced)
+}
+
+func zstdWorkload(topic string, batch int, values [][]byte) workload {
+	return workload{topic: topic, batch: batch, acks: acksAll, codec: kgo.ZstdCompression(), value: func(i int64) []byte { return values[i] }}
 }
 
 // evictCache fills a gateway's batch cache with another topic, which the caller drops. That topic

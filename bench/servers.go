@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -140,11 +141,13 @@ func (s *iggyServer) reachable() error {
 }
 
 // startGateway starts a gateway with streams of its own on the Iggy server at an address.
-func startGateway(ctx context.Context, name, binary, iggy string) (*localServer, error) {
+// The flags override bench's own.
+func startGateway(ctx context.Context, name, binary, iggy string, flags ...string) (*localServer, error) {
 	s, err := newLocalServer(name, binary)
 	if err != nil {
 		return nil, err
 	}
+	s.cmd.Args = append(s.cmd.Args, flags...)
 	return s, s.runGateway(ctx, iggy, newTopicName())
 }
 
@@ -153,7 +156,7 @@ func internalStream(stream string) string { return stream + "-internal" }
 
 // runGateway is run for a gateway.
 func (s *localServer) runGateway(ctx context.Context, iggy, stream string) error {
-	s.cmd.Args = append(s.cmd.Args, "--listen", s.addr, "--admin.listen", "", "--groups.initial_rebalance_delay", "0s",
+	s.cmd.Args = slices.Insert(s.cmd.Args, 1, "--listen", s.addr, "--admin.listen", "", "--groups.initial_rebalance_delay", "0s",
 		"--storage.backend", "iggy", "--iggy.address", iggy, "--iggy.username", "iggy", "--iggy.password", "iggy",
 		"--iggy.stream", stream, "--iggy.internal_stream", internalStream(stream))
 	return s.run(ctx, func() error {

@@ -21,6 +21,7 @@ type target struct {
 	pid     int         // 0 when its process is not found on this machine
 	iggyPID int         // of the Iggy server behind a gateway; 0 if there is none on this machine
 	iggy    *iggyServer // set when it is an Iggy server, under its own SDK
+	data    string      // directory with its records; "": unknown
 	scrape  string      // URL of metrics that are read meanwhile; "": none
 }
 

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/app/gatewaytest"
+)
+
+// The rows work on little load, with the embedded store as their only target.
+func TestFormatRows(t *testing.T) {
+	d := dataPath{options: defaults()}
+	d.partition, d.bytes, d.evict = 4, 256<<10, 1
+	on := &target{name: embeddedName, data: t.TempDir()}
+	on.addr = gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) { c.Storage.Backend, c.Storage.Dir = "embedded", on.data }))
+	got := map[string]float64{}
+	for _, row := range formatRows {
+		require.NoError(t, row.run(d, t.Context(), on, func(figure, _ string, v float64) { got[figure] = v }), row.name)
+	}
+	for _, figure := range []string{"produce zstd 1 MB", "read uncached zstd 1 MB", "produce zstd 16 KiB", "produce 100 B acks=all"} {
+		require.Positive(t, got[figure], figure)
+	}
+	require.InDelta(t, 0.2, got["disk for zstd 1 MB"], 0.15, "the records are stored compressed")
+}
+
+func TestFileGrowthIgnoresDeletions(t *testing.T) {
+	dir := t.TempDir()
+	write := func(name string, size int) {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), make([]byte, size), 0o600))
+	}
+	write("deleted", 1000)
+	write("grown", 10)
+	before := fileSizesIn(dir)
+	require.NoError(t, os.Remove(filepath.Join(dir, "deleted")))
+	write("grown", 30)
+	write("new", 5)
+	require.EqualValues(t, 25, fileSizesIn(dir).growthSince(before))
+}
+
+func TestFormatRatios(t *testing.T) {
+	rep := newReport(nil, 1)
+	for name, v := range map[string]float64{batchName: 60, recordName: 20, baselineName: 25, kafkaName: 120} {
+		rep.sink(&target{name: name})("read", "MB/s", v)
+	}
+	var out bytes.Buffer
+	dataPath{iggy: &localServer{target: &target{}}}.printFormats(&out, rep)
+	require.Regexp(t, `read +MB/s +60.00 +20.00 +25.00 +– +120 +3.00 +– +0.50 +0.80`, out.String())
+}
+
+func TestFormatsArguments(t *testing.T) {
+	for want, args := range map[string][]string{
+		"requires -iggy": {"-gateway", "g"},
+		"be positive":    {"-gateway", "g", "-iggy", "i", "-rounds", "0"},
+		"is not one of":  {"-only", "nonsense"},
+	} {
+		require.ErrorContains(t, run(t.Context(), append([]string{formatsCommand}, args...)), want)
+	}
+}
