@@ -70,7 +70,7 @@ func (l loaded) warnAboutUnusedSections(log *zap.Logger) {
 	if !reflect.DeepEqual(l.SASL, defaults.SASL) && !l.Admin.BasicAuth && !slices.ContainsFunc(all, l.usesSASL) {
 		log.Warn("the sasl section is not used: give a listener the protocol SASL_SSL or SASL_PLAINTEXT")
 	}
-	if l.Admin.Certificate != "" { // the admin listener uses these two
+	if l.Admin.Certificate != "" { // with TLS, the admin listener uses these two settings
 		defaults.TLS.MinVersion, defaults.TLS.ExpiryWarning = l.TLS.MinVersion, l.TLS.ExpiryWarning
 	}
 	if l.TLS != defaults.TLS && !slices.ContainsFunc(all, encrypted) {
@@ -84,6 +84,7 @@ func (l loaded) warnAboutUnusedSections(log *zap.Logger) {
 
 // warnAboutMissingUsers logs a warning if the gateway requires authentication but has no users yet.
 func (l loaded) warnAboutMissingUsers(ctx context.Context, log *zap.Logger, users security.ScramCredentials) {
+	// elsewhere is true if clients can authenticate without a user in the gateway's own store.
 	elsewhere := l.SASL.OAuthBearer.JWKS != ""
 	switch l.SASL.Plain.Passwords {
 	case plain.Scram:

@@ -20,7 +20,7 @@ import (
 func (l loaded) brokerSettings(topics *topicconfig.Catalog) settings.Broker {
 	b := brokerConfigs(l.withinOpenFiles(), func(key string) bool { _, set := l.origin[key]; return set })
 	defaults := brokerConfigs(DefaultConfig(), func(string) bool { return false }).Values
-	// DescribeConfigs lists the default of a config that is set as one of its synonyms.
+	// For a config that the user set, DescribeConfigs also lists the default value, as a synonym.
 	b.Defaults = map[string]string{}
 	for name := range b.Set {
 		if value, ok := defaults[name]; ok && name != "broker.id" && name != "node.id" {

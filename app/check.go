@@ -16,7 +16,7 @@ import (
 
 // This file validates the loaded configuration. A key is the dotted name of one setting. Its
 // pattern is the same name with NAME for any part that the user chooses, as in
-// listeners.NAME.listen. Package chosen has the values of storage.backend.
+// listeners.NAME.listen. The package named "chosen" defines the values of storage.backend.
 
 // bounds are the minimum and maximum of a number, in its own unit: bytes, or nanoseconds for a
 // duration.
@@ -27,7 +27,7 @@ const maxDuration = int64(100 * 365 * 24 * time.Hour)
 
 // boundsOf returns the valid range of a numeric key. Most such keys are size limits or timeouts,
 // which cannot work with zero. Zero is therefore rejected instead of meaning "no limit", unless the
-// field has the tag option zero.
+// field's struct tag has the option "zero", as in koanf:"node_id,zero".
 func boundsOf(k config.Key) bounds {
 	b := bounds{1, math.MaxInt64}
 	if k.Zero {
@@ -53,7 +53,7 @@ func boundsOf(k config.Key) bounds {
 // groups.coordinator, by key pattern.
 func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	keys := l.keyTree().Keys()
-	unknown := normalizeChoices(keys, choices)
+	unknown := normalizeChoices(keys, choices) // by key, the errors for values that are not among its choices
 	normalizeAddresses(keys, r)
 	l.validateSections(r)
 	// Skip keys that a section has rejected: its message is more specific than those below.

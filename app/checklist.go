@@ -19,7 +19,8 @@ import (
 // This file implements "doctor --production", which checks the loaded configuration against a
 // checklist. Each check function covers one item.
 
-// memoryFactor is the memory that a gateway needs at peak load, as a multiple of its budgets.
+// memoryFactor is the memory that a gateway needs at peak load, as a multiple of the sum of
+// memory_budget and groups.memory_budget.
 const memoryFactor = 3
 
 // checklist returns the findings for the checklist of docs/production.md, in its order. report has
@@ -54,7 +55,8 @@ func (i *checklistItem) require(holds bool, problem, remedy string) {
 	}
 }
 
-// findings returns the item's failures, or else what was not checked, or else the text passed.
+// findings returns the item's failures, or else what was not checked, or else an OK finding.
+// passed is the text of that OK finding.
 func (i checklistItem) findings(name, passed string) doctor.Report {
 	switch {
 	case i.failures != nil:

@@ -96,7 +96,7 @@ func addOffsetFileCommands(ctx context.Context, offsets *cobra.Command, flags *c
 		c := flags.command(&cobra.Command{
 			Use: use, Short: short, Long: long + "\nStop the gateway before you run this command.",
 			Args:             func(c *cobra.Command, args []string) error { return command.NoArgs(c, args[min(len(args), 1):]) },
-			PersistentPreRun: func(*cobra.Command, []string) {}, // withStore handles signals itself
+			PersistentPreRun: func(*cobra.Command, []string) {}, // run handles signals itself
 		}, func(p program, l loaded, args []string) error {
 			file := ""
 			if len(args) > 0 && args[0] != "-" {
@@ -127,7 +127,8 @@ func addOffsetFileCommands(ctx context.Context, offsets *cobra.Command, flags *c
 	offsets.Short = "List partition offsets; export and import committed offsets"
 }
 
-// interruptible returns a context that is also canceled by a signal. The caller cancels ctx.
+// interruptible returns a context that is also canceled by a signal. The caller must cancel ctx
+// eventually, to end the goroutine that waits for the signal.
 func (p program) interruptible(ctx context.Context) context.Context {
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {

@@ -55,12 +55,14 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 		if selfTest {
 			return p.selfTest(p.interruptible(ctx), l, json)
 		}
-		named, err := connection.Brokers()
+		fromProperties, err := connection.Brokers()
 		if err != nil {
 			return err
 		}
-		if len(bootstrap) == 0 && len(l.origin) == 0 && !production { // no configuration describes a local gateway
-			bootstrap = named
+		// l.origin lists the configuration keys that are set. If none is, there is no local gateway
+		// to check.
+		if len(bootstrap) == 0 && len(l.origin) == 0 && !production {
+			bootstrap = fromProperties
 		}
 		// Collect the settings that must be equal on all gateways that use the same Iggy streams,
 		// so that inspectIggy can compare them with those stored in Iggy.
@@ -68,7 +70,7 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 		_ = inspect(p.modules, func(plugins wiring.Plugins) { l.shared.Values["plugins"] = sortedList(plugins.Names) }) // examine reports the error
 		setup := l.setup(bootstrap)
 		if setup.Connection = connection; setup.Local {
-			setup.Bootstrap = named
+			setup.Bootstrap = fromProperties
 		}
 		return p.examine(p.interruptible(ctx), l, setup, production, json)
 	})
@@ -134,6 +136,10 @@ func (p program) printReport(report doctor.Report, json bool) error {
 
 // setup describes the gateway for doctor. With bootstrap addresses, the cluster is remote and
 // nothing else is known about it. Otherwise the configuration describes a local gateway.
+//
+// Strangers means that unauthenticated clients may have some access, and Forgets that a group is
+// deleted when its last member leaves. OtherFiles counts the file descriptors that are needed
+// besides those of client connections.
 func (l loaded) setup(bootstrap []string) doctor.Setup {
 	if len(bootstrap) > 0 {
 		return doctor.Setup{Bootstrap: bootstrap}
@@ -163,7 +169,8 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 	return s
 }
 
-// listeners converts the configured listeners to doctor's type.
+// listeners converts the configured listeners to doctor's type. Its field Plain means that a
+// SASL mechanism sends the password or token itself.
 func (l loaded) listeners() (all []doctor.Listener) {
 	for _, at := range l.Server.All() {
 		offered := at.Mechanisms
@@ -175,7 +182,7 @@ func (l loaded) listeners() (all []doctor.Listener) {
 			Plain: len(offered) == 0 || slices.Contains(offered, "PLAIN") || slices.Contains(offered, "OAUTHBEARER"),
 		}
 		if listener.Encrypted() {
-			var ends ssl.Ends
+			var ends ssl.Ends // the expiry times of the listener's certificates
 			ends, listener.Err = l.TLS.Ends(at)
 			listener.Certificate, listener.Expires, listener.ClientCA = ends.Certificate, ends.Expires, ends.ClientCA
 			listener.ExpiredIssuer = ends.ExpiredIssuer

@@ -13,8 +13,8 @@ import (
 )
 
 // This file helps users who replace a Kafka container with the gateway and keep its KAFKA_*
-// environment variables. The gateway ignores those variables, so it warns about each one and names
-// the configuration key to use instead.
+// environment variables. The gateway ignores those variables, so it warns about those that are
+// broker settings, and names the configuration key to use instead if there is one.
 
 // kafkaKeys pairs a pattern for Kafka's broker settings with the equivalent key of the gateway. It
 // omits the settings that brokerConfigs already maps, and includes some that only Bitnami's image

@@ -51,7 +51,9 @@ func normalizeChoices(keys []config.Key, ofModules map[string][]string) map[stri
 		for i, value := range values {
 			if standard, err := parse.Enum(value, all...); err == nil {
 				values[i] = standard
-			} else if choices != nil && (value != "" || own != nil) { // modules know whether a value is required
+			} else if choices != nil && (value != "" || own != nil) {
+				// An empty value is not rejected here for a key that selects a module, because
+				// only the modules know whether a value is required.
 				unknown[k.Name] = append(unknown[k.Name], err)
 			}
 		}

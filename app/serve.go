@@ -39,6 +39,7 @@ func (p program) serve(ctx context.Context, l loaded) error {
 	}
 	l.warnAboutSecurity(log)
 	l.warnAboutOtherBackend(log)
+	// Warn about environment variables meant for Apache Iggy's own gateway or for a Kafka broker.
 	logFindings(log, apacheVariables(p.environ))
 	logFindings(log, kafkaVariables(p.environ))
 	l.logLimits(log)
@@ -47,8 +48,9 @@ func (p program) serve(ctx context.Context, l loaded) error {
 
 // Serve runs a gateway until ctx ends, and then shuts it down gracefully. With iggy.standby or
 // scale_out.enabled, a gateway may serve only while it holds a lease in Iggy. If it loses the
-// lease, Serve restarts it as the command does, which an fx.App with [Options] cannot. Serve leaves
-// signals, the standard log and the Go runtime alone, so one process can call it several times.
+// lease, Serve restarts the gateway, as the kafka-gateway program does. An fx.App built with
+// [Options] cannot restart itself. Serve leaves signals, the standard log and the Go runtime alone,
+// so one process can call it several times.
 func Serve(ctx context.Context, c Config, log *zap.Logger, modules ...fx.Option) error {
 	l := loaded{Config: c, limits: resources.Limits{OpenFiles: resources.OpenFiles()}}
 	return program{out: io.Discard, modules: modules}.runGateway(ctx, l, log)

@@ -28,7 +28,8 @@ var errLeaseLost = errors.New("the lease is lost")
 var errWrongSecret = errors.New("scale_out.secret_file: the controller has another secret; give every gateway a copy of the same file, or name the controller's in scale_out.second_secret_file")
 
 // serveWithStandbys runs one term after another, until the program has to exit. Each term has a new
-// fx application, so a gateway that loses its lease keeps no connection and no cached state.
+// graph, which is the gateway's fx application, so a gateway that loses its lease keeps no
+// connection and no cached state. g is the graph of the first term.
 func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logger, g *graph) error {
 	if l.Groups.Coordinator == "memory" {
 		log.Warn("consumer groups have to rejoin after every takeover; set groups.coordinator to durable to keep them")
@@ -37,7 +38,7 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 		again, err := p.serveTerm(ctx, l, log, g)
 		served = served || errors.Is(err, errLeaseLost)
 		// A wrong secret is fatal only if this gateway has never served. Otherwise, keep retrying.
-		if served && errors.Is(err, errWrongSecret) { // the next graph reads the file again
+		if served && errors.Is(err, errWrongSecret) { // the next term reads the secret file again
 			again = true
 			time.Sleep(restartDelay)
 		}

@@ -89,7 +89,7 @@ const (
 	Off  Switch = "false"
 )
 
-// Or returns auto if s is [Auto] or empty, and s otherwise.
+// Or returns its argument if s is [Auto] or empty, and s otherwise.
 func (s Switch) Or(auto Switch) Switch {
 	if s == Auto || s == "" {
 		return auto

@@ -164,7 +164,8 @@ func (c *Catalog) Find(name string) (Topic, bool) {
 }
 
 // ConsumerBill tells DescribeConsumers how to compute and limit the size of a response before it is
-// built. Its fields have the same meaning as those of [Bill].
+// built. As in [Bill], Price returns the bytes that one group adds, Limit is the maximum of their
+// sum, and Reserve is called with that sum before anything is copied.
 type ConsumerBill struct {
 	Limit   int64
 	Price   func(ConsumerLengths) int64

@@ -156,7 +156,8 @@ type HeartbeatRequest struct {
 	MemberID   string
 	InstanceID *string
 	Generation int32 // in a consumer group, the member epoch
-	// Commit is read only by CheckCommit, and only for a consumer group. It may be nil.
+	// Commit describes the offsets that are being committed, and may be nil. Only CheckCommit
+	// reads it, and only for a consumer group.
 	Commit *Commit
 }
 
@@ -186,8 +187,8 @@ type CommitChecker interface {
 // Describer implements DescribeGroups.
 type Describer interface {
 	// Describe returns one description for each distinct ID, in order of first appearance.
-	// It first applies each group's expired timeouts and computes its size with b.Price. It
-	// copies the descriptions only if their total size is within b.Limit.
+	// It first applies each group's expired timeouts, and calls b.Price for the group's size
+	// in bytes. It copies the descriptions only if their total size is within b.Limit.
 	//
 	// Describe returns ErrTooLarge and no descriptions if the total exceeds b.Limit, even
 	// if that is because a group grew during the call. It returns an error from b.Reserve

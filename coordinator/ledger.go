@@ -9,9 +9,9 @@ import (
 // Its errors are specific to the implementation, so callers distinguish only between
 // success and failure.
 type Ledger interface {
-	// EachGroup calls each once for every group that has saved state, committed offsets or
-	// both, in order of group name. state is nil for a group without saved state. If each
-	// returns an error, EachGroup stops and returns that error.
+	// EachGroup calls a function once for every group that has saved state, committed offsets
+	// or both, in order of group name. state is nil for a group without saved state. If the
+	// function returns an error, EachGroup stops and returns that error.
 	EachGroup(ctx context.Context, each func(group string, state []byte) error) error
 	// SaveGroup replaces a group's saved state, or deletes it if state is nil. The write is
 	// atomic: after a crash, either the old state or the new one is stored. state must not

@@ -20,6 +20,7 @@ import (
 // This file has the "acls" commands. They share one set of flags, which describe the ACLs to create
 // or filter the existing ones. Filtering is done here, on the full list from the cluster.
 
+// acls returns the command "acls", which only holds subcommands.
 func acls(o *options) *cobra.Command {
 	return family("acls", "List, create and delete ACLs", aclsList(o), aclsCreate(o), aclsDelete(o))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// clusterCommands returns the "cluster" command, which only holds subcommands.
 func clusterCommands(o *options) *cobra.Command {
 	return family("cluster", "Describe the cluster, and show or change broker configs", clusterDescribe(o), clusterConfigs(o), clusterAlter(o))
 }

@@ -96,7 +96,9 @@ func AddCommands(root *cobra.Command, environ []string) {
 			c.Aliases = append(c.Aliases, singular) // as in rpk
 		}
 		flags := c.PersistentFlags()
-		if c.Name() == "offsets" { // its other subcommands open the store and are not clients
+		if c.Name() == "offsets" {
+			// Only "offsets list" gets the flags. The subcommands that are added later open the
+			// store directly and are not Kafka clients.
 			flags = c.Commands()[0].Flags()
 		}
 		o.addFlags(flags, "timeout for the whole command")
@@ -207,7 +209,8 @@ func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (adminClient, er
 	if err != nil {
 		return adminClient{}, err
 	}
-	// Only top-level commands, such as produce and consume, have flags that replace properties.
+	// Warn about --command-config properties that are ignored in favor of a flag, such as group.id.
+	// Only top-level commands, such as produce and consume, have such flags.
 	if o.runningCommand != nil && o.runningCommand.Parent() == o.runningCommand.Root() {
 		try.properties.warnAboutIgnored(o.runningCommand)
 	}

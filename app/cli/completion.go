@@ -32,8 +32,8 @@ var listers = map[string]lister{
 	},
 }
 
-// shellSafe matches the names that are offered. Any client can choose a group's name, and
-// completion scripts pass names through the shell's expansions.
+// shellSafe matches the names that are safe to offer as completions. Any client can choose a
+// group's name, and completion scripts pass names through the shell's expansions.
 var shellSafe = regexp.MustCompile(`^[\pL\pN_.][\pL\pN_.@+/:-]*$`)
 
 // addCompletion adds shell completion of names from the cluster to a command. It covers flags such
@@ -61,8 +61,8 @@ func (o *options) addCompletion(c *cobra.Command) {
 	}
 }
 
-// complete returns the names with a prefix that are not given yet. It reports no errors, which
-// would garble the line that the user is typing.
+// complete returns the names that begin with prefix, except those already given as arguments. It
+// reports no errors, which would garble the line that the user is typing.
 func (o *options) complete(ctx context.Context, list lister, prefix string, given []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, min(o.timeout, completionTimeout))
 	defer cancel()

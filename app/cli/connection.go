@@ -30,8 +30,8 @@ import (
 // unauthenticated plaintext connection. Secrets are read from files, because every user of a
 // machine can see a command line.
 type Connection struct {
-	// TLS enables encryption. CA is a PEM file with the CA certificates to trust instead of the
-	// system's. Certificate and Key are the PEM files of a client certificate.
+	// TLS enables encryption. CA is a PEM or JKS file with the CA certificates to trust instead of
+	// the system's. Certificate and Key are the PEM files of a client certificate.
 	TLS                  bool
 	CA, Certificate, Key string
 	// User is the SASL user, whose password is in PasswordFile. Mechanism is PLAIN, SCRAM-SHA-256 or

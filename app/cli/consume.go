@@ -39,6 +39,7 @@ func consume(o *options) *cobra.Command {
 			"  kafka-gateway consume orders -o -10 --json\n" +
 			"  kafka-gateway consume orders -o @-2h:@-1h\n" +
 			"  kafka-gateway consume orders --group billing -n 100",
+		// The function escaped escapes the control characters in an error's message.
 		RunE: func(c *cobra.Command, topics []string) error { return escaped(o.explainError(c, k.run(c, topics))) },
 	}
 	f := c.Flags()
@@ -149,9 +150,9 @@ func (k *consumer) isolation() kgo.IsolationLevel {
 	return kgo.ReadUncommitted()
 }
 
-// assign makes the client consume the topics. With an end or with --partitions, it looks up the
-// start offsets and assigns each partition directly. It returns the offsets that remain to be read,
-// or nil if there is no end.
+// assign makes the client consume the topics. If --offset gives an end or --partitions is set, it
+// looks up the start offsets and assigns each partition directly. It returns the offsets that
+// remain to be read, or nil if there is no end.
 func (k *consumer) assign(ctx context.Context, admin adminClient, topics []string) (unreadRanges, error) {
 	topics, err := k.topicNames(ctx, admin, topics)
 	if err != nil {
@@ -183,8 +184,8 @@ func (k *consumer) assign(ctx context.Context, admin adminClient, topics []strin
 	return left, nil
 }
 
-// idleCheck is how long a consumer with an end waits for records before it checks whether
-// there are any left.
+// idleCheck is how long one poll waits for records. If none arrive and --offset gives an end,
+// the consumer then checks whether any are left.
 const idleCheck = 500 * time.Millisecond
 
 // poll passes records to show until --num or the end of every partition in left is reached. A

@@ -43,7 +43,8 @@ type failedBatch struct {
 func (d *delivery) run(ctx context.Context, read readRecord) error {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	// An idempotent producer retries forever when it does not know the outcome.
+	// An idempotent producer retries forever when it does not know the outcome. The watchdog ends
+	// the command if records are in flight and none is acknowledged within the timeout.
 	watch := newWatchdog(d.timeout, func() { fail(context.DeadlineExceeded) })
 	ended := make(chan error, 1)
 	go func() { // a read cannot be interrupted, so nothing waits for this goroutine after a failure

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
+// groups returns the "groups" command, which only holds subcommands.
 func groups(o *options) *cobra.Command {
 	return family("groups", "List, describe, configure, reset and delete groups",
 		groupsList(o), groupsDescribe(o), groupsReset(o), groupsDelete(o), groupsForget(o), groupsConfigs(o), groupsAlter(o))
@@ -91,7 +92,7 @@ type memberRow struct {
 type lagRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Committed int64  `json:"committed"` // −1: nothing
+	Committed int64  `json:"committed"` // −1: no committed offset
 	Start     int64  `json:"start"`     // −1: unknown
 	End       int64  `json:"end"`       // −1: unknown
 	Lag       int64  `json:"lag"`       // −1: unknown

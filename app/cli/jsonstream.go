@@ -13,7 +13,7 @@ const expectedJSON = `--format json expects objects such as {"key":"k","value":"
 
 // jsonReader reads records from JSON objects, which may span lines and may be in arrays.
 func jsonReader(in io.Reader) readRecord {
-	stream := sync.OnceValue(func() *objectStream { // created on first use, because textOf blocks
+	stream := sync.OnceValue(func() *objectStream { // created on first use, because textOf waits for the first byte
 		return &objectStream{in: bufio.NewReader(textOf(in)), line: 1}
 	})
 	return func(r *inputRecord) error {

@@ -63,7 +63,8 @@ func resolveLoss(ctx context.Context, admin adminClient, topic string, partition
 	if failed, err := storageFailed(ctx, admin, topic, partition); !failed {
 		return "", err
 	}
-	// lost is the error with which the gateway's response reports a loss.
+	// lost is the error with which the gateway's response reports a loss. It is nil for an unclean
+	// election, which succeeds and has the description as its message.
 	how, lost := kadm.ElectPreferredReplica, error(kerr.PreferredLeaderNotAvailable)
 	if accept {
 		how, lost = kadm.ElectLiveReplica, nil

@@ -42,6 +42,7 @@ type migrateOptions struct {
 // migration returns the "migrate" command with its subcommands.
 func migration() *cobra.Command {
 	o := &migrateOptions{from: side{flag: "from", name: "source"}, to: side{flag: "to", name: "target"}}
+	// family returns a command that only holds subcommands.
 	c := family("migrate", "Copy a Kafka cluster or a gateway to another",
 		migratePlan(o), migrateRun(o), migrateStatus(o), migrateVerify(o), migrateFinish(o), migratePromote(o), migrateTranslate(o))
 	c.Long = "Copy topics, records, committed offsets, ACLs and quotas from one cluster to another.\n" +
@@ -203,7 +204,7 @@ func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateActio
 	if found != nil {
 		err = errors.Join((&options{json: o.json}).print(c.OutOrStdout(), found), err)
 	}
-	return escaped(err)
+	return escaped(err) // escapes control characters in the message
 }
 
 // connectAndDo opens the clients that the action needs, runs it, and closes them.

@@ -45,7 +45,7 @@ func migrateTranslate(o *migrateOptions) *cobra.Command {
 			}
 			offsets, spark, err := parseSourceOffsets(text)
 			if err != nil {
-				return escaped(UsageError{err})
+				return escaped(UsageError{err}) // escapes control characters in the message
 			}
 			return o.do(c, "reading the offset map", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {
 				if err := m.Translate(ctx, offsets); err != nil {

@@ -36,7 +36,7 @@ func (m *timeFlag) String() string {
 	return m.UTC().Format("2006-01-02T15:04:05.999Z07:00")
 }
 
-// withTimeNote adds a note to a result that shows how the time was parsed. It adds none if the flag
+// withTimeNote returns r with a note that shows how the time was parsed. It adds none if the flag
 // is unset or holds a special timestamp.
 func (m *timeFlag) withTimeNote(r result) result {
 	if m.UnixMilli() < 0 {

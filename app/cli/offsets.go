@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
+// offsets returns the "offsets" command, which only holds subcommands.
 func offsets(o *options) *cobra.Command {
 	return family("offsets", "Show topic offsets", offsetsList(o))
 }
@@ -94,12 +95,13 @@ func (p *position) list(ctx context.Context, admin adminClient, topics []string)
 		return admin.ListEndOffsets(ctx, topics...)
 	case "max-timestamp":
 		listed, err := admin.ListMaxTimestampOffsets(ctx, topics...)
-		return listed, nameInDenial(err, topics...)
+		return listed, nameInDenial(err, topics...) // adds the topics to an authorization error
 	}
 	return admin.ListOffsetsAfterMilli(ctx, p.UnixMilli(), topics...)
 }
 
-// existingTopics returns the named topics, or all topics without names. A missing topic is an error.
+// existingTopics returns the named topics, or all topics if names is empty. A missing topic is an
+// error.
 func existingTopics(ctx context.Context, admin adminClient, names ...string) (kadm.TopicDetails, error) {
 	list := admin.ListTopics // without the internal ones
 	if len(names) > 0 {

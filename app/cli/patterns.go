@@ -56,8 +56,8 @@ func (o *options) topicNames(ctx context.Context, admin adminClient, args []stri
 }
 
 // onTopics wraps an action so that it gets the selected topic names as its arguments. If the
-// patterns match no topic, it returns the result empty without calling work, because kadm would
-// take an empty list to mean all topics.
+// patterns match no topic, work is not called and the parameter named empty is the result, because
+// kadm would take an empty list to mean all topics.
 func (o *options) onTopics(empty result, work action) action {
 	return func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		topics, err := o.topicNames(ctx, admin, args)
@@ -86,6 +86,7 @@ func (o *options) setUpTopicChange(c *cobra.Command, change func(ctx context.Con
 		case dryRun || execute || !o.regex:
 			return change(ctx, admin, topics, dryRun)
 		}
+		// apply turns the errors that --if-exists or --if-not-exists covers into normal results.
 		planned, err := o.existenceFlags.apply(change(ctx, admin, topics, true))
 		if planned == nil {
 			return nil, err

@@ -57,8 +57,8 @@ func (o *options) print(w io.Writer, found result) error {
 }
 
 // Printable escapes the characters that would move a terminal's cursor, change its
-// colours or reverse the direction of a line, as in \x1b or \u202e. Clients choose names,
-// and servers choose error messages.
+// colours or reverse the direction of a line, as in \x1b or \u202e. The output may contain
+// such characters, because names come from other clients and error messages from servers.
 func Printable(text string) string { return escape.Text(text) }
 
 // WriteJSON writes a value as indented JSON. Control and invisible characters are written as JSON

@@ -45,6 +45,7 @@ func produce(o *options) *cobra.Command {
 			`  printf 'a 1\nb 2\n' | kafka-gateway produce orders -f '%k %v\n'`,
 		RunE: func(c *cobra.Command, args []string) error {
 			p.topic = args[0]
+			// escaped escapes the control characters in the error's message.
 			return escaped(o.explainError(c, p.run(c)))
 		},
 	}
@@ -75,7 +76,7 @@ func (p *producer) run(c *cobra.Command) error {
 	if err := p.schemas.load(c.Context(), c.Flags(), p.topic, p.timeout); err != nil {
 		return err
 	}
-	// franz-go drops the broker's error messages, so d reads them from the connections.
+	// franz-go drops the broker's error messages, so d.rejections reads them from the connections.
 	d := &delivery{rejections: &rejections{}, timeout: p.timeout, maxBytes: p.maxBytes}
 	p.wrapConn = d.rejections.watch
 	admin, err := p.connect(c.Context(), p.clientOptions()...)
@@ -94,9 +95,9 @@ func (p *producer) run(c *cobra.Command) error {
 	}
 	progress := terminal.StartProgress(status, "producing")
 	defer progress.Stop()
+	// progress.Above wraps a writer so that its output does not garble the progress line.
 	out := progress.Above(c.OutOrStdout())
-	// progress.Above wraps a writer so that its output does not garble the progress line. input
-	// warns about fields of the input that will be ignored.
+	// An inputCheck warns about fields of the input that will be ignored.
 	input := &inputCheck{topic: p.topic, out: progress.Above(c.ErrOrStderr()), warned: map[string]bool{}}
 	defer input.stop()
 	d.client, d.acknowledged = admin.raw, func(r *kgo.Record) error {

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
+// quotas returns the command "quotas", which only holds subcommands.
 func quotas(o *options) *cobra.Command {
 	return family("quotas", "List and alter client quotas", quotasList(o), quotasAlter(o))
 }

@@ -39,6 +39,7 @@ type jsonRecord struct {
 	KeyBase64 []byte  `json:"key_base64,omitempty"`
 	jsonValue
 	Headers []jsonHeader `json:"headers"`
+	// The embedded fields give the schemas of the key and the value, and any decoding problems.
 	decoding
 }
 

@@ -107,8 +107,9 @@ func denied(err error) bool {
 // isDenial reports whether an error code is one of Kafka's authorization failures.
 func isDenial(code *kerr.Error) bool { return strings.HasSuffix(code.Message, "_AUTHORIZATION_FAILED") }
 
-// withoutGenericText returns an unwrapped authorization error without its generic description,
-// which only repeats the code. It returns false for any other error.
+// withoutGenericText removes the generic description, which only repeats the code, from an
+// authorization error. It returns false for any other error, and for one that is wrapped in
+// anything but a kadm.AuthError.
 func withoutGenericText(err error) (error, bool) {
 	if auth, ok := err.(*kadm.AuthError); ok {
 		err = auth.Err

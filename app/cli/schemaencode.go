@@ -86,22 +86,24 @@ func (e *schemaEncoder) encode(r *inputRecord) error {
 }
 
 // encode replaces the JSON in data, which is the record's key or value, with its serialized form. A
-// null stays null. from tells how "consume --json" decoded the field, if the input came from that
-// command. encode returns an error rather than write something other than the original record: text
-// that was decoded only in part or not at all, or decoded text with no schema to encode it.
-func (f *fieldEncoder) encode(r *kgo.Record, data *[]byte, from decodeInfo) (err error) {
+// null stays null. If the input came from "consume --json", info tells how that command
+// decoded the field. encode returns an error rather than write something other than the original
+// record: text that was decoded only in part or not at all, or decoded text with no schema to
+// encode it.
+func (f *fieldEncoder) encode(r *kgo.Record, data *[]byte, info decodeInfo) (err error) {
 	const copyRaw = "copy the bytes with consume and produce without --registry"
 	switch {
-	case from.warning != "":
-		return fmt.Errorf("the %s was not decoded in full (%s); %s, or remove %[1]s_warning to accept that", f.name, from.warning, copyRaw)
-	case from.failure != "" && (f.encoder != nil || *data == nil): // kcat prints null for it
-		return fmt.Errorf("the %s could not be decoded (%s); %s", f.name, from.failure, copyRaw)
-	case f.encoder == nil && from.schema != nil:
+	case info.warning != "":
+		return fmt.Errorf("the %s was not decoded in full (%s); %s, or remove %[1]s_warning to accept that", f.name, info.warning, copyRaw)
+	// The input may come from kcat, which prints null for a field that it cannot decode.
+	case info.failure != "" && (f.encoder != nil || *data == nil):
+		return fmt.Errorf("the %s could not be decoded (%s); %s", f.name, info.failure, copyRaw)
+	case f.encoder == nil && info.schema != nil:
 		return fmt.Errorf("the %s was decoded from a schema; encode it with --registry and --%[1]s-subject, or %s", f.name, copyRaw)
 	case f.encoder == nil || *data == nil:
 		return nil
 	}
-	if *data, err = f.encoder.EncodeAs(*data, *cmp.Or(from.schema, &schemas.Schema{})); errors.Is(err, schemas.ErrOtherType) {
+	if *data, err = f.encoder.EncodeAs(*data, *cmp.Or(info.schema, &schemas.Schema{})); errors.Is(err, schemas.ErrOtherType) {
 		return fmt.Errorf("the %s does not match subject %s: %w; remove %[1]s_schema to convert it", f.name, f.subject, err)
 	} else if err != nil {
 		return fmt.Errorf("the %s does not match subject %s: %w", f.name, f.subject, err)

@@ -205,7 +205,7 @@ func (left unreadRanges) advance(client *kgo.Client, at topicPartition, next int
 func (k *consumer) resolveRanges(ctx context.Context, admin adminClient, found kadm.TopicDetails) (unreadRanges, error) {
 	starts, ends, err := offsetBounds(ctx, admin, found.Names())
 	if err == nil && k.readCommitted {
-		ends, err = admin.ListCommittedOffsets(ctx, found.Names()...)
+		ends, err = admin.ListCommittedOffsets(ctx, found.Names()...) // the last stable offsets
 	}
 	if err == nil && !k.offsets.at.IsZero() {
 		starts, err = admin.ListOffsetsAfterMilli(ctx, k.offsets.at.UnixMilli(), found.Names()...)

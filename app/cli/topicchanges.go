@@ -135,7 +135,7 @@ func topicsAlter(o *options) *cobra.Command {
 		}
 		return d.outcome()
 	}
-	o.setUpTopicChange(c, alter)
+	o.setUpTopicChange(c, alter) // makes c run alter, and adds --regex, --dry-run and --execute
 	c.Flags().Int32VarP(&partitions, "partitions", "p", 0, "new total number of partitions")
 	c.Flags().StringArrayVar(&set, "set", nil, "topic config to set, as NAME=VALUE; may be repeated")
 	c.Flags().StringArrayVar(&unset, "unset", nil, "topic config to reset to its default; may be repeated")

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// topics returns the "topics" command. family builds a command that only holds subcommands.
 func topics(o *options) *cobra.Command {
 	return family("topics", "List, describe, create, alter, move, delete and trim topics",
 		topicsList(o), topicsDescribe(o), topicsCreate(o), topicsAlter(o), topicsDelete(o), topicsTrim(o), topicsMove(o), topicsAcceptLoss(o))
@@ -56,8 +57,8 @@ func formatSize(n int64) string {
 	return humanize.IBytes(uint64(n))
 }
 
-// columnsHelp is the help for two columns. No Kafka request returns the number of records, and
-// sizes need an additional permission.
+// columnsHelp explains the columns RECORDS and SIZE. RECORDS is computed from offsets, because no
+// Kafka request returns the number of records.
 const columnsHelp = "RECORDS counts offsets, so it includes records that compaction has removed.\n" +
 	"SIZE requires DESCRIBE permission on the cluster and shows \"-\" without it."
 
@@ -68,7 +69,7 @@ func topicsList(o *options) *cobra.Command {
 			if o.regex {
 				return nil
 			}
-			return none(c, args)
+			return none(c, args) // rejects any argument
 		},
 		RunE: o.runE(func(ctx context.Context, admin adminClient, patterns []string) (result, error) {
 			list := admin.ListTopics
@@ -224,7 +225,7 @@ func topicsDescribe(o *options) *cobra.Command {
 					continue
 				}
 				delete(found, topic.Topic)
-				if o.existenceFlags.resultInsteadOf(topic.Err) == "" {
+				if o.existenceFlags.resultInsteadOf(topic.Err) == "" { // --if-exists does not excuse the error
 					missing = errors.Join(missing, fmt.Errorf("%s: %w", topic.Topic, simplifyError(topic.Err)))
 				}
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
+// transactions returns the "transactions" command, which only holds subcommands.
 func transactions(o *options) *cobra.Command {
 	return family("transactions", "List, describe and abort transactions",
 		transactionsList(o), transactionsDescribe(o), transactionsAbort(o))

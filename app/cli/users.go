@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/terminal"
 )
 
+// users returns the "users" command, which only holds subcommands.
 func users(o *options) *cobra.Command {
 	return family("users", "List, create, update and delete SCRAM users", usersList(o), usersCreate(o), usersUpdate(o), usersDelete(o))
 }

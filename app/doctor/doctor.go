@@ -122,7 +122,7 @@ func Examine(ctx context.Context, s Setup) Report {
 	switch checked := s.listenerFor(); {
 	case len(s.Bootstrap) > 0:
 		r = append(r, s.clients(ctx)...)
-	case s.following(ctx):
+	case s.following(ctx): // this gateway is a standby, which accepts no Kafka connections
 		r = append(r, standingBy)
 	case len(s.Listeners) > 0 && !s.Connection.Given() && !checked.fits(s.Connection):
 		r = append(r, s.checkPortOnly(ctx, checked))

@@ -17,7 +17,7 @@ type Listener struct {
 	Listen string
 	// Advertise is the host or host:port that is advertised to clients. If empty, Listen is used.
 	Advertise string
-	Protocol  string // "SASL_SSL"
+	Protocol  string // such as "SASL_SSL"
 	// Plain is set if the listener offers a SASL mechanism that reveals the password or token to an
 	// eavesdropper.
 	Plain bool
@@ -46,7 +46,8 @@ func (l Listener) Encrypted() bool { return strings.HasSuffix(l.Protocol, "SSL")
 func (l Listener) usesSASL() bool { return strings.HasPrefix(l.Protocol, "SASL") }
 
 // canAuthenticate reports whether the listener uses SASL, client certificates or a plugin's
-// protocol. The console applies the same rule to its sensitive pages.
+// protocol. The console, the web interface on the admin listener, applies the same rule when it
+// decides whether to show sensitive pages.
 func (l Listener) canAuthenticate() bool {
 	return l.ClientCA != "" || l.Protocol != "PLAINTEXT" && l.Protocol != "SSL"
 }
@@ -78,7 +79,8 @@ func (l Listener) fits(c cli.Connection) bool {
 	return l.Encrypted() == encrypted && l.usesSASL() == login
 }
 
-// listenerFor returns the listener that matches the connection, or else the first one.
+// listenerFor returns the listener that matches the connection, or else the first one. With
+// --command-config, it always returns the first.
 func (s Setup) listenerFor() Listener {
 	for _, l := range s.Listeners {
 		if s.Connection.CommandConfig == "" && l.fits(s.Connection) {

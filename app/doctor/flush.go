@@ -38,7 +38,8 @@ func flushOnIggy(ctx context.Context, admin *kadm.Client, topics []string) []Fin
 			"on Iggy 0.9 or later, create the topics with these configs or with iggy.durability: fsync; then remove these topic configs")}
 }
 
-// asksForFlush reports whether c sets flush.messages or flush.ms below Kafka's default, which is never.
+// asksForFlush reports whether c sets flush.messages or flush.ms below Kafka's default,
+// math.MaxInt64, which means never to flush.
 func asksForFlush(c kadm.Config) bool {
 	n, err := strconv.ParseInt(strings.TrimSpace(c.MaybeValue()), 10, 64)
 	return (c.Key == "flush.messages" || c.Key == "flush.ms") && err == nil && n < math.MaxInt64

@@ -60,7 +60,7 @@ func Start(t testing.TB, opts ...fx.Option) (addr string) {
 		}
 	}
 	var srv *server.Server
-	var second struct {
+	var optional struct {
 		fx.In
 		Admin *admin.Listener `optional:"true"`
 	}
@@ -68,7 +68,7 @@ func Start(t testing.TB, opts ...fx.Option) (addr string) {
 		app.Options(s.config, zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))),
 		s.plugins,
 		fx.Options(s.modules...),
-		fx.Populate(&srv, &second),
+		fx.Populate(&srv, &optional),
 	)
 	if err != nil {
 		t.Fatalf("gatewaytest: the gateway does not fit together: %v", err)
@@ -86,10 +86,10 @@ func Start(t testing.TB, opts ...fx.Option) (addr string) {
 		}
 	})
 	if s.adminTo != nil {
-		if second.Admin == nil {
+		if optional.Admin == nil {
 			t.Fatalf("gatewaytest: the gateway is composed without gateway.Admin()")
 		}
-		*s.adminTo = second.Admin.URL()
+		*s.adminTo = optional.Admin.URL()
 	}
 	for _, to := range s.listenersTo {
 		for _, b := range srv.Bound() {
@@ -150,8 +150,8 @@ func Admin(url *string) fx.Option {
 }
 
 // Listener adds a listener and stores its address in addr. It uses a free port of 127.0.0.1 unless
-// c has an address. Start still returns the address of the listener named "default", which a Config
-// can remove.
+// c has an address. Start still returns the address of the listener named "default", unless a Config
+// removes that listener.
 //
 //	var secure string
 //	plain := gatewaytest.Start(t, gatewaytest.Listener("secure", server.ListenerConfig{Protocol: "SASL_PLAINTEXT"}, &secure))

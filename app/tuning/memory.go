@@ -20,7 +20,7 @@ func memoryLimit(cgroup memlimit.Provider) (undo func()) {
 	if debug.SetMemoryLimit(-1) != math.MaxInt64 {
 		return func() {}
 	}
-	// Set honours GOMEMLIMIT=off. It changes nothing if it fails, as it does without cgroups.
+	// memlimit.Set honours GOMEMLIMIT=off. If it fails, as without cgroups, nothing changes.
 	set := func() { _, _ = memlimit.Set(memlimit.WithProvider(cgroup)) }
 	set()
 	stop := tasks.Repeat(limitPollInterval, set)

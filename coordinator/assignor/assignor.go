@@ -42,7 +42,7 @@ type Member struct {
 	Topics []int
 }
 
-// Subscribes reports whether the member subscribes to the topic with an index.
+// Subscribes reports whether the member subscribes to the topic at an index of Group.Topics.
 func (m *Member) Subscribes(topic int) bool {
 	_, ok := slices.BinarySearch(m.Topics, topic)
 	return ok

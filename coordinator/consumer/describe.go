@@ -74,6 +74,7 @@ func (g *Group) ConsumerLengths() coordinator.ConsumerLengths {
 		return l
 	}
 	l.State, l.Assignor, l.Members = s.State(), s.assignor(), len(s.Members)
+	// Add takes a length and how often it occurs. sub.members members share one subscription.
 	for _, sub := range s.subscriptions {
 		l.Strings.Add(len(sub.pattern), sub.members)
 		l.Arrays.Add(len(sub.names), sub.members)

@@ -77,6 +77,7 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 		if code := s.reserveForProfile(m, &p, r.Catalog); code != coordinator.None {
 			return responseOf(s.RefuseGrowth(code))
 		}
+		// The sender replaces a static member that has another ID or is classic (it has protocols).
 		if !isNew && (m.ID != p.ID || m.protocols != nil) {
 			s.resetStaticMember(m, coordinator.JoinEpoch)
 		}

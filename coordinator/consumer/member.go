@@ -31,7 +31,7 @@ type member struct {
 	held   []partition // sorted; the partitions that it is assigned or has yet to revoke
 	target []partition // sorted; the partitions that the assignor wants it to have
 
-	matchedCatalog uint64    // the catalog version that the pattern was matched against
+	matchedCatalog uint64    // the version of the topic list that its topic regex was matched against
 	rematchAt      time.Time // when to match again, because ACLs may have changed
 
 	index int // in state.Members; valid only after state.indexMembers

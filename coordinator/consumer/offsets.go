@@ -6,7 +6,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// checkCommit reports whether offsets may be committed. A member with an older epoch
+// checkCommit returns None if offsets may be committed. r identifies the sender of the commit, and
+// r.Generation is the member epoch that it sent. With an older epoch than its current one, a member
 // may commit the partitions that it has held since that epoch (KIP-1251).
 func (s *state) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coordinator.Code {
 	if r.Generation < 0 && s.Idle() { // a non-member commits to a group without members

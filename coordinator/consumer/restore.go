@@ -73,8 +73,9 @@ func (s *state) restoreMember(r *codec.Reader, subscriptions []*subscription, no
 	s.addToRoster(m)
 }
 
-// restoreTopic reads one topic, with the target member and the holder of each partition. Members
-// are stored as their index plus 1, and 0 means none.
+// restoreTopic reads one topic, with a slot for each partition: the member that should get the
+// partition (target) and the one that has it now (holder). Members are stored as their index plus
+// 1, and 0 means none. Slots beyond count are deleted partitions that have not been revoked yet.
 func (s *state) restoreTopic(r *codec.Reader) {
 	name, id := r.Text(), r.TopicID()
 	count, slots := r.Int32(), r.Count()

@@ -24,9 +24,10 @@ type state struct {
 	classicMembers int
 	protocols      counts // how many classic members support each protocol
 	protocol       string // the protocol in the most recent JoinGroup response
-	issuedIDs      issuedIDs
+	// issuedIDs remembers some of the member IDs that were sent with MEMBER_ID_REQUIRED.
+	issuedIDs issuedIDs
 
-	subscriptions map[string]*subscription // by key
+	subscriptions map[string]*subscription // by subscription.key
 	subscribed    counts                   // how many distinct subscriptions include each topic name
 
 	topics         []*topic          // sorted by name, then by ID
@@ -38,7 +39,8 @@ type state struct {
 	rosterBytes int64 // what the members count towards groups.max_roster_bytes
 }
 
-// newState returns a group without members.
+// newState returns the state of a group without members. env.Keep is set if groups are saved and
+// outlive their members.
 func (g *Group) newState() *state {
 	roster := machine.NewRoster[*member](g.id, coordinator.TypeConsumer, machine.Env{
 		Config: g.env.Config, Persistent: g.env.Keep, FirstEpoch: g.env.FirstEpoch, Reserve: g.env.Reserve,

@@ -20,8 +20,8 @@ func (s *suite) consumers() coordinator.ConsumerGroups {
 	return groups
 }
 
-// consumerHeartbeat sends a ConsumerGroupHeartbeat with every field set to the group "g",
-// subscribing to a topic with two partitions. owned lists the partitions that the member reports.
+// consumerHeartbeat sends a full ConsumerGroupHeartbeat to the group "g". It subscribes to a topic
+// with two partitions. owned lists the partitions that the member reports.
 func (s *suite) consumerHeartbeat(member string, epoch int32, owned ...int32) coordinator.ConsumerHeartbeatResult {
 	topic := coordinator.Topic{Name: "t", ID: uuid.UUID{1}, Partitions: 2}
 	r := coordinator.ConsumerHeartbeatRequest{

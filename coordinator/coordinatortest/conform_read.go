@@ -13,7 +13,8 @@ import (
 // Each rule is a subtest of Conform, and uses the helpers in conform.go. Time is virtual:
 // s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
 // in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
-// sessions last 10s and the initial rebalance delay is 3s.
+// sessions last 10s and the initial rebalance delay is 3s. s.traits describes the coordinator under
+// test: with StableOnly, it reports the protocol and metadata only for a stable group.
 
 // readRules covers DescribeGroups and ListGroups.
 func readRules() rules {
@@ -117,6 +118,7 @@ func readRules() rules {
 			require.Equal(s, []int64{20}, reserved, "Reserve must be called once, with the total size")
 			want := coordinator.Lengths{Group: "g", State: coordinator.Stable, ProtocolType: "consumer", Protocol: "range", Members: 2}
 			for _, m := range []coordinator.JoinResult{a, b} {
+				// Add(n, 1) counts one value of n bytes.
 				want.MemberIDs.Add(len(m.MemberID), 1)
 				want.InstanceIDs.Add(-1, 1) // one null value
 				want.ClientIDs.Add(len(s.reportedClientID("a")), 1)

@@ -12,6 +12,9 @@ import (
 // s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
 // in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
 // sessions last 10s and the initial rebalance delay is 3s.
+//
+// In this file, the string "s" is the static member's instance ID, and "ps" is its assignment. "pa"
+// is the assignment of the dynamic member.
 
 // staticRules covers static membership (KIP-345 and KIP-814).
 func staticRules() rules {

@@ -12,7 +12,8 @@ import (
 // Each rule is a subtest of Conform, and uses the helpers in conform.go. Time is virtual:
 // s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
 // in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
-// sessions last 10s and the initial rebalance delay is 3s.
+// sessions last 10s and the initial rebalance delay is 3s. The arguments of s.sync after the member
+// are pairs of a member ID and its assignment. s.stablePair assigns "pa" and "pb".
 
 // syncRules covers SyncGroup and its deadline.
 func syncRules() rules {

@@ -7,9 +7,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Fake is a scripted [coordinator.Coordinator]: each method calls the function field of the
-// same name. The zero Fake is usable; a nil function behaves like a coordinator that has no
-// groups and accepts none:
+// Fake is a scripted [coordinator.Coordinator]: each method calls its function field, such
+// as JoinFunc for Join. The zero Fake is usable; a nil function behaves like a coordinator that
+// has no groups and accepts none:
 //
 //   - Join, Sync, Heartbeat, Leave and CheckCommit: NotCoordinator. The result of Join names
 //     the member id of the request.

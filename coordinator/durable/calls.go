@@ -7,6 +7,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
+// This file passes each call on to c.host, which runs the groups in memory. Most calls first check
+// that the groups have been loaded from the store.
+
 // loadInProgress is the error code returned until the groups are loaded.
 const loadInProgress = coordinator.CoordinatorLoadInProgress
 
@@ -55,7 +58,7 @@ func (c *Coordinator) CheckCommit(ctx context.Context, r coordinator.HeartbeatRe
 }
 
 // Describe describes groups; see [coordinator.Describer]. It waits until they
-// are loaded.
+// are loaded. b computes and limits the size of the response.
 func (c *Coordinator) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
 	if err := c.awaitLoad(ctx); err != nil {
 		return nil, err
@@ -119,7 +122,7 @@ func (c *Coordinator) PersistsGroups() bool { return true }
 
 // SubscribedTopics implements [coordinator.Subscriptions]. It waits until the groups are loaded.
 func (c *Coordinator) SubscribedTopics(ctx context.Context, group string) []string {
-	_ = c.awaitLoad(ctx) // without groups, the host knows no topics
+	_ = c.awaitLoad(ctx) // if the wait fails, a group that is not loaded has no topics
 	return c.host.SubscribedTopics(ctx, group)
 }
 

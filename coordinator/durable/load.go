@@ -17,7 +17,8 @@ var loadRetries = backoff.Policy{First: 500 * time.Millisecond, Max: 5 * time.Se
 
 // load loads all groups, retrying indefinitely. It returns false if the
 // coordinator stops first, or a group is in a newer format. After the first
-// attempt, firstAttempt receives Start's result.
+// attempt, it sends the result that Start should return to firstAttempt: the
+// error for a newer format, and nil in every other case.
 func (c *Coordinator) load(firstAttempt chan<- error) bool {
 	began := c.clock.Now()
 	for try := 0; ; try++ {

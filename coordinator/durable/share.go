@@ -10,8 +10,8 @@ import (
 
 var _ coordinator.ShareGroups = (*Coordinator)(nil)
 
-// UseSharePartitions tells the coordinator where share offsets are, so that it can delete an empty
-// share group without any before the retention time has passed.
+// UseSharePartitions tells the coordinator where share offsets are, so that it can delete a share
+// group that has neither members nor offsets before the retention time has passed.
 func (c *Coordinator) UseSharePartitions(p coordinator.SharePartitions) { c.shares.Store(&p) }
 
 // shareOffsetsLookup returns a function that reports whether a group may have share offsets. That

@@ -36,6 +36,8 @@
 //	                 ▲     ▲                          │                              │
 //	  last member ───┘     └── join, leave, expiry ───┴──────────────────────────────┘
 //
+// When its last member leaves, a group starts over with the initial delay.
+//
 // Timeouts are applied only inside Step and Tick; [Group.Next] returns when one may be due. A
 // deadline has passed as soon as it is not after now, regardless of when the last Tick ran.
 //

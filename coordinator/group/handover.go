@@ -16,8 +16,8 @@ type Handover struct {
 	EmptySince   time.Time
 }
 
-// HandoverMember is a member that uses the classic protocol. It shares its bytes
-// with the group that it comes from.
+// HandoverMember is a member that uses the classic protocol. Protocols and Assignment
+// are not copies: they share memory with the group that the member comes from.
 type HandoverMember struct {
 	MemberID                         string
 	InstanceID                       *string
@@ -35,7 +35,7 @@ func (g *Group) Export() Handover {
 		h.ProtocolType = g.protocolType
 	}
 	for _, m := range g.members {
-		if m.firstJoinDeadline.IsZero() {
+		if m.firstJoinDeadline.IsZero() { // the member has completed a join
 			h.Members = append(h.Members, HandoverMember{
 				MemberID: m.id, InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost,
 				SessionTimeout: m.sessionTimeout, RebalanceTimeout: m.rebalanceTimeout, Protocols: m.protocols, Assignment: m.assignment,

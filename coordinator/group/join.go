@@ -14,8 +14,8 @@ import (
 //	a string too long to be encoded in a response     INVALID_REQUEST
 //	over max_protocols or max_member_bytes            INVALID_REQUEST
 //
-// It needs no group, so that none is created for an invalid request. A step with [Join] makes
-// the same check.
+// It needs no group, so that none is created for an invalid request. [Group.Step] repeats
+// the check when it applies a [Join].
 func CheckJoin(cfg *coordinator.Config, r coordinator.JoinRequest) coordinator.Code {
 	if r.Group == "" || len(r.Group) > codec.MaxString {
 		return coordinator.InvalidGroupID
@@ -60,8 +60,9 @@ func CheckJoin(cfg *coordinator.Config, r coordinator.JoinRequest) coordinator.C
 //	instance id of another member, or unknown            FENCED_INSTANCE_ID, UNKNOWN_MEMBER_ID
 //	member id unknown, or known                          UNKNOWN_MEMBER_ID, or joins again
 //
-// A pending ID that comes with an instance ID is treated as unknown, because only dynamic
-// members get pending IDs. (Kafka returns UNKNOWN_SERVER_ERROR.)
+// A pending ID is a member ID that was issued with MEMBER_ID_REQUIRED and has not joined yet. One
+// that comes with an instance ID is treated as unknown, because only dynamic members get pending
+// IDs. (Kafka returns UNKNOWN_SERVER_ERROR.)
 func (e Join) apply(g *Group, now time.Time) {
 	r := e.Request
 	if code := CheckJoin(g.cfg, r); code != coordinator.None {

@@ -11,7 +11,7 @@ import (
 
 // Usage is what a group counts towards the limits for all groups.
 type Usage struct {
-	Members int   // including pending IDs
+	Members int   // including pending IDs; see pendingSize
 	Bytes   int64 // estimated memory, never far below the real use
 }
 
@@ -43,7 +43,7 @@ func (g *Group) currentSums() sums {
 func (g *Group) Lengths() coordinator.Lengths {
 	protocol, ok := g.reportedProtocol()
 	s := g.currentSums()
-	if !ok {
+	if !ok { // the description shows empty metadata for each member
 		s.metadata = coordinator.Sum{}
 		s.metadata.Add(0, len(g.members))
 	}
@@ -71,11 +71,11 @@ func (g *Group) Usage() Usage {
 	return Usage{Members: len(g.members) + len(g.pendingIDs), Bytes: groupBytes + int64(len(g.id)) + g.bytes}
 }
 
-// addToSums adds a member to all sums (times = 1) or subtracts it (times = −1). Every value
-// derived from the members is updated here; a test compares them with a recount after every
+// addToSums adds a member to all sums (times = 1) or subtracts it (times = −1). It updates every
+// total that is derived from the members; a test compares these with a recount after every
 // step.
 func (g *Group) addToSums(m *member, times int) {
-	instance := -1
+	instance := -1 // the length that stands for null
 	if m.instance != nil {
 		instance = len(*m.instance)
 	}

@@ -13,7 +13,7 @@ import (
 type member struct {
 	id         string
 	instance   *string // nil: a dynamic member
-	clientID   string  // both "" unless identities are retained
+	clientID   string  // both "" unless the configuration retains them (RetainClientIdentity)
 	clientHost string
 
 	sessionTimeout    time.Duration

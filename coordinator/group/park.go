@@ -14,7 +14,6 @@ import (
 // only on the member. A member may have several parked calls, if its client repeats a request
 // on a new connection, and all get the same response. Kafka never responds to the earlier
 // ones.
-
 func (g *Group) parkJoin(m *member, c Call) {
 	m.joins = append(m.joins, c)
 	g.park(m, c)

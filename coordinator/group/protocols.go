@@ -24,7 +24,7 @@ func (g *Group) countSupport(m *member, times int) {
 }
 
 // hasCommonProtocol reports whether every member other than caller, which may be nil, supports
-// some protocol of the list. Kafka also counts the caller's previous list, so there even a
+// some protocol of the list. Kafka also counts the caller's previous list, so in Kafka even a
 // sole member cannot switch protocols.
 //
 // Every join passes this check, so the members always have a protocol in common.

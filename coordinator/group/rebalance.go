@@ -8,8 +8,8 @@ import (
 )
 
 // startRebalance starts a rebalance with its join phase, in which all members must rejoin.
-// caller, which may be nil, already counts as joined. The deadline is the longest rebalance
-// timeout of the current members, and does not change if members come or go.
+// caller is the member whose JoinGroup caused it, or nil, and already counts as joined. The deadline
+// is the longest rebalance timeout of the current members, and does not change if members come or go.
 //
 // If the leader has not synced yet, the interrupted generation never gets assignments, and the
 // members that wait for one are told to rejoin. If the group was stable, it keeps reporting
@@ -38,7 +38,7 @@ func (g *Group) startRebalance(now time.Time, caller *member, why reason) {
 //	preparing, all have joined, no pending IDs    complete
 //	preparing, first generation, delay over       extend the delay, or complete
 //	preparing, join deadline passed               complete without the missing members
-//	completing, stable, sync deadline passed      rebalance without the missing members
+//	completing or stable, sync deadline passed    rebalance without the missing members
 //
 // In a group's first generation, the initial delay runs to its end even if all members have
 // joined, because it waits for members that are not known yet.

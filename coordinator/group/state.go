@@ -25,7 +25,7 @@ type Group struct {
 	protocol     string // the selected one; kept through later rebalances
 	leader       *member
 
-	members         []*member            // by member id
+	members         []*member            // sorted by member id
 	byInstance      map[string]*member   // the static ones
 	pendingIDs      map[string]time.Time // IDs given to clients that have not joined with them yet, and when they expire
 	protocolSupport map[string]int       // for each protocol name, the number of members that list it
@@ -57,7 +57,7 @@ type Group struct {
 	rebalances uint32   // the number of completed rebalances
 	history    []record // the most recent of them, oldest first
 
-	sums        *sums // nil: no members
+	sums        *sums // the total sizes of the members' fields, for DescribeGroups; nil without members
 	rosterBytes int64 // upper bound for the size of the leader's member list
 	bytes       int64 // memory held by members and pending IDs
 }

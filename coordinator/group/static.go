@@ -25,7 +25,8 @@ func (g *Group) replaceStatic(now time.Time, e Join, m *member) {
 		g.markUnsaved(Changed)
 		g.respondJoin(e.Call, g.replacementResult(m, oldLeaderID, e.Request.CanSkipAssignment))
 	default:
-		// While completing, the leader may already be assigning partitions to the old ID.
+		// Either the group would now select another protocol, or it is in CompletingRebalance, where
+		// the leader may already be assigning partitions to the old ID.
 		g.startRebalance(now, m, memberReplaced)
 		g.markJoined(now, e, m)
 	}

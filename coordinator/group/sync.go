@@ -65,7 +65,7 @@ func (g *Group) acceptAssignments(now time.Time, e Sync) {
 	for _, a := range e.Request.Assignments {
 		data[a.MemberID] = a.Data
 	}
-	var size int64 // nothing is stored yet: join completion cleared it
+	var size int64 // all of these bytes are new, because completeJoin cleared the old assignments
 	for _, m := range g.members {
 		size += int64(len(data[m.id]))
 	}

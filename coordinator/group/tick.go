@@ -19,8 +19,8 @@ func (g *Group) tick(now time.Time) {
 	g.advancePhase(now)
 }
 
-// AllExpired reports whether every member's session has run out. In a group without members, that
-// applies to its pending member IDs. It changes nothing.
+// AllExpired reports whether every member's session has run out. For a group without members, it
+// reports whether every pending member ID has expired. It changes nothing.
 func (g *Group) AllExpired(now time.Time) bool {
 	for _, expiry := range g.pendingIDs {
 		if len(g.members) == 0 && !passed(expiry, now) {

@@ -42,9 +42,9 @@ func (d *Replay) Until(at time.Duration) []string {
 	return d.collect()
 }
 
-// Submit advances the time to at, and sends the event ev to the group id in a new goroutine. name
-// identifies the call in the output. It returns all responses that have arrived since the last
-// call.
+// Submit advances the time to at, and sends the event ev to the group with the given ID in a new
+// goroutine. The call appears in the output under the given name. Submit returns all responses
+// that have arrived since the last Submit or Until.
 func (d *Replay) Submit(at time.Duration, name, id string, ev any) []string {
 	before := d.Until(at)
 	if e, ok := ev.(Disconnect); ok {
@@ -69,6 +69,7 @@ func (d *Replay) call(ctx context.Context, id string, ev any) []string {
 	case Tick: // a request that names the group and changes nothing
 		d.c.Leave(ctx, id, nil)
 	case Describe:
+		// Price gives each group's size in bytes. With a size of 0, the limit is never reached.
 		unlimitedSize := coordinator.Bill{Limit: 1, Price: func(coordinator.Lengths) int64 { return 0 }}
 		described, err := d.c.Describe(ctx, e.Groups, unlimitedSize)
 		require.NoError(d.t, err)

@@ -60,7 +60,7 @@ func (c *Host) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHear
 	h := consumer.Heartbeat{Request: r, SessionTimeout: session}
 	result, saved := c.heartbeat(&h)
 	if result.Code == coordinator.CoordinatorNotAvailable {
-		c.sweepExpired()
+		c.sweepExpired() // frees the capacity that expired members of all groups still hold
 		result, saved = c.heartbeat(&h)
 	}
 	if result.Code != coordinator.None {
@@ -116,6 +116,7 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group,
 	id, joins := h.Request.Group, h.Request.Epoch == coordinator.JoinEpoch
 	e := c.lockGroup(id)
 	if e == nil && !joins {
+		// The group does not exist. A temporary empty one supplies the response.
 		response, _ := c.newMachine(id).Heartbeat(c.clock.Now(), *h)
 		return nil, nil, response.ConsumerHeartbeatResult
 	} else if e == nil {
@@ -123,7 +124,7 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group,
 			return nil, nil, consumerRefusal(machine.Refuse(coordinator.CoordinatorNotAvailable, tooManyGroups))
 		}
 	}
-	c.tickShareOrStreams(e)
+	c.tickShareOrStreams(e) // if such a group has expired, its ID becomes free for a consumer group
 	g, ok := e.machine.(*consumer.Group)
 	if !ok {
 		c.unlockUnchanged(e)

@@ -13,6 +13,7 @@ import (
 // b.Price computes the size of one group from the lengths of its fields.
 func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
 	sizeOf := func(e *entry) int64 {
+		// consumer.Group is the state machine of classic groups too.
 		if g, ok := e.machine.(*consumer.Group); ok {
 			return b.Price(g.Lengths())
 		}
@@ -25,12 +26,13 @@ func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) (
 
 // cachedDescription is what Describe shows of a stable classic group. Monitoring tools
 // describe all groups repeatedly, and locking each one and reading its members is dominated by
-// CPU cache misses. It is immutable, and shares its strings and bytes with the members.
+// CPU cache misses. The value is immutable, and shares its strings and bytes with the members.
 //
-// An entry drops it at every Join, which may replace a static member, and whenever the group's
-// size, state or rebalance count changes. Nothing else changes the description of a stable group.
+// The group's entry in the host holds the value. It drops it at every Join, which may replace a
+// static member, and whenever the group's size, state or rebalance count changes. Nothing else
+// changes the description of a stable group.
 type cachedDescription struct {
-	until       time.Time // no deadline of the group passes earlier
+	until       time.Time // the value expires then; no timeout of the group passes earlier
 	lengths     coordinator.Lengths
 	description coordinator.Description
 }

@@ -12,7 +12,8 @@ func WithDowntime(d Downtime) Option { return func(h *Host) { h.downtime = d } }
 
 func noDowntime() time.Duration { return 0 }
 
-// lockEntry locks an entry, and postpones its timeouts by the downtime since it was last locked.
+// lockEntry locks a group's entry, and postpones the group's timeouts by the downtime that has
+// accumulated since the entry was last locked.
 func (c *Host) lockEntry(e *entry) {
 	e.mu.Lock()
 	if total := c.downtime(); total > e.downtime {

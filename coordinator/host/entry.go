@@ -27,8 +27,8 @@ type entry struct {
 	saves     *saveQueue                       // nil while there is nothing to save
 	stopTimer func() bool                      // stops the timer; nil if none is running
 	wakeAt    time.Time                        // when the timer fires
-	// downtime is the value of Host.downtime by which the group's timeouts have already been
-	// postponed.
+	// downtime is how much of the coordinator's total [Downtime] has already been added to the
+	// group's timeouts.
 	downtime time.Duration
 }
 
@@ -203,8 +203,8 @@ func (c *Host) tickAndUnlock(e *entry) {
 	c.finishAndUnlock(e, before, group.Usage{}, e.machine.Tick(c.clock.Now()))
 }
 
-// pendingCall is the handle for a call. It holds either the response, or the channel on which that
-// will arrive.
+// pendingCall is the handle for a call. It holds either the response, or the channel on which the
+// response will arrive.
 type pendingCall struct {
 	ready  bool
 	effect group.Effect

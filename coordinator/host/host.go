@@ -20,8 +20,9 @@
 //
 // The total numbers of groups, members and bytes are atomic counters. The most that a request
 // can add is reserved before the group sees it, so the limits hold exactly, however many
-// groups grow at once. Before a request fails with COORDINATOR_NOT_AVAILABLE, the expired
-// members of all groups are removed (a "sweep"), at most once a second, and the request is retried.
+// groups grow at once. A request that would exceed a limit fails with COORDINATOR_NOT_AVAILABLE.
+// Before it does, the expired members of all groups are removed (a "sweep"), at most once a second,
+// and the request is retried.
 package host
 
 import (
@@ -54,7 +55,7 @@ type Host struct {
 	mu         sync.RWMutex
 	groups     map[string]*entry
 	mapChanges uint64   // counts insertions into groups and deletions from it
-	order      []*entry // by id, or nil; see [Host.sorted]
+	order      []*entry // sorted by id, or nil; see [Host.sorted]
 }
 
 var _ coordinator.Coordinator = (*Host)(nil)

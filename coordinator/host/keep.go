@@ -77,7 +77,8 @@ func (c *Host) Restore(id string, state []byte) error {
 	if err != nil {
 		g, _ = c.restore(id, nil)
 	}
-	// Add the group to the totals, as a change from a group that does not exist.
+	// Add the group to the totals, as a change from a group that does not exist. A Mark is a
+	// summary of what a group contributes to them.
 	before := group.Mark{State: coordinator.Dead, Rebalances: g.Mark().Rebalances}
 	c.totals.commitReservation(group.Usage{}, before, g.Mark())
 	c.mu.Lock()

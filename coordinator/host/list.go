@@ -77,8 +77,8 @@ func (c *Host) List(_ context.Context, f coordinator.Filter) []coordinator.Listi
 	return out
 }
 
-// list builds the listing of all groups. It releases the map's lock first, and then locks one
-// group at a time.
+// list builds the listing of all groups. It locks one group at a time, and meanwhile does not
+// hold c.mu, which guards the map of groups.
 func (c *Host) list() []coordinator.Listing {
 	changes := c.listings.changes.Load()
 	entries := c.sorted()

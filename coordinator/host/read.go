@@ -15,8 +15,8 @@ import (
 // A describer measures and copies groups for one of the describe APIs. D is that API's description of
 // a group. Sizes are in bytes.
 type describer[D any] interface {
-	// size applies the group's timeouts and returns the size of its description. e is its
-	// entry, unlocked, or nil.
+	// size applies the group's timeouts and returns the size of its description. e is the
+	// host's entry for the group, unlocked, or nil if there is none.
 	size(id string, e *entry) int64
 	// copyWithin measures the group again, and copies it unless its size exceeds limit.
 	copyWithin(id string, e *entry, limit int64) (D, int64)
@@ -67,6 +67,7 @@ func (f lockingDescriber[D]) size(id string, e *entry) int64 {
 		return f.sizeOf(&entry{id: id, machine: f.host.newMachine(id)})
 	}
 	before := e.stats()
+	// Tick runs now, before sizeOf. Only the handling of its effects is deferred.
 	defer f.host.finishAndUnlock(e, before, group.Usage{}, e.machine.Tick(f.host.clock.Now()))
 	return f.sizeOf(e)
 }

@@ -13,7 +13,8 @@ import (
 // This file saves persistent groups. A group with unsaved changes has one goroutine, which writes
 // one state at a time. A response that depends on a change is held until that write has finished.
 // A "step" is the handling of one request or timeout by the group's state machine, and an "effect"
-// is a response. An "idle" group has no members. See [Kept] for the guarantees.
+// is a response. An "entry" is one group in the host, with its state machine and its lock. An
+// "idle" group has no members. See [Kept] for the guarantees.
 
 // saveQueue is the save queue of one entry. The entry's lock guards it.
 type saveQueue struct {
@@ -204,7 +205,8 @@ func (c *Host) onSaved(e *entry, s *save) {
 		e.respond(eff)
 	}
 	c.finishAndUnlock(e, before, group.Usage{}, nil)
-	// Respond only after the release, so that a caller that lists groups next does not see this one.
+	// Respond only after finishAndUnlock has recorded the deletion, so that a caller that lists
+	// groups next does not see this one.
 	for _, ch := range s.removals {
 		ch <- code // never blocks: the channel is buffered
 	}

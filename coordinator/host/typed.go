@@ -48,6 +48,7 @@ func classicOf(m machine.Machine) *group.Group {
 	return nil
 }
 
+// machineEnv converts the host's [consumer.Env], in which Keep means that groups are persistent.
 func (c *Host) machineEnv() machine.Env {
 	return machine.Env{Config: c.env.Config, Persistent: c.env.Keep, FirstEpoch: c.env.FirstEpoch, Reserve: c.env.Reserve}
 }
@@ -74,8 +75,8 @@ func (c *Host) restore(id string, snapshot []byte) (machine.Machine, error) {
 }
 
 // replace gives a locked entry a new state machine. before is the group's stats from the start of
-// the request. replace returns it adjusted for the new machine, so that comparing it with the
-// stats afterwards still updates the totals correctly.
+// the request. replace returns those stats adjusted for the new machine, so that comparing them
+// with the stats afterwards still updates the totals correctly.
 func (e *entry) replace(next machine.Machine, before group.Mark) group.Mark {
 	before.Rebalances -= e.stats().Rebalances // the new machine counts from 0
 	e.machine = next
@@ -139,7 +140,7 @@ func awaitSave(ctx context.Context, saved <-chan bool, epoch int32) machine.Outc
 	}
 	select {
 	case ok := <-saved:
-		// A member that has left is gone, whether or not that is stored yet.
+		// A negative epoch means that the member is leaving, which succeeds even if the save fails.
 		if !ok && epoch >= 0 {
 			return machine.Refuse(coordinator.CoordinatorNotAvailable, "The group's state could not be saved.")
 		}
@@ -214,8 +215,8 @@ func noMembers(id string) machine.Outcome {
 	return machine.Refuse(coordinator.UnknownMemberID, "Group %s has no members.", id)
 }
 
-// absentBytes is the size of a description of a group that has another type or does
-// not exist, without its ID.
+// absentBytes is the size of the description of a group that has another type or does
+// not exist. It excludes the group ID.
 const absentBytes = 256
 
 // describeAs describes groups within the size limit in b. For a group whose state machine has the
@@ -229,7 +230,7 @@ func describeAs[M machine.Machine, D any](
 		if g, ok := e.machine.(M); ok && !g.Empty() {
 			return size(g)
 		}
-		return absentBytes + 2*int64(len(e.id)) // it is repeated in the error message
+		return absentBytes + 2*int64(len(e.id)) // the ID is repeated in the error message
 	}
 	copyOf := func(e *entry) D {
 		if g, ok := e.machine.(M); ok && !g.Empty() {

@@ -46,8 +46,8 @@ func New(cfg coordinator.Config, opts ...Option) *Coordinator {
 // and no clock.
 //
 // The range leaves out the low epochs of groups that started at 1. It also leaves headroom
-// below 2^24: librdkafka 2.16 reads the member ID of a response up to the next zero byte,
-// which is the first byte of the epoch.
+// below 2^24: librdkafka 2.16 reads the member ID of a response up to the next zero byte.
+// The epoch follows the member ID, so its first (highest) byte must stay zero.
 func randomEpoch() int32 {
 	const lowest, limit = 100_000, 10_000_000
 	return lowest + rand.Int32N(limit-lowest) // #nosec G404 -- an epoch is not a secret

@@ -10,7 +10,7 @@ import (
 
 // Module provides the memory coordinator, regardless of groups.coordinator. It needs a
 // coordinator.Config. The gateway's fx options must provide exactly one coordinator, so to use
-// another, replace this module with its module.
+// another coordinator, replace this module with the one that provides it.
 var Module = fx.Module("memory", fx.Provide(func(cfg coordinator.Config, plugins host.Plugins) (coordinator.Coordinator, error) {
 	options, err := plugins.Options(cfg)
 	if err != nil {

@@ -32,7 +32,7 @@ type Coordinator interface {
 	CommitOffsets(ctx context.Context, r OffsetsRequest) Code
 	// DropPending durably removes a group's pending offsets from all transactions: those of
 	// the given partitions, or all if nil. It reports whether there were any. Call it before
-	// deleting the committed offsets, which a transaction may be about to store.
+	// deleting the committed offsets, or a committing transaction could store them again.
 	DropPending(ctx context.Context, group string, partitions []Partition) (dropped bool, code Code)
 	// End commits or aborts the transaction, and returns the identity for the next one.
 	// None means that the decision is durable and will be carried out.

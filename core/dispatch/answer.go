@@ -154,7 +154,7 @@ func (a *Answer) write(r *route, placeholder *partPlaceholder, head wire.Header,
 			// any varint.
 			end = len(binary.AppendUvarint(b[:at-1], uint64(a.memory.sizeOf(part))+1)) // #nosec G115 -- a length
 		} else {
-			binary.BigEndian.PutUint32(b[at-4:], uint32(a.memory.sizeOf(part))) // #nosec G115 -- what is longer is above every max_frame_size
+			binary.BigEndian.PutUint32(b[at-4:], uint32(a.memory.sizeOf(part))) // #nosec G115 -- a part that overflows exceeds any max_frame_size
 		}
 		a.pieces = append(a.pieces, b[from:end:end], part)
 		from = at + len(placeholder)

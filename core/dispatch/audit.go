@@ -21,7 +21,7 @@ func (t *Table) Audits(key int16) bool {
 // serveAudited serves an admin request and records its changes. It does so even if the handler
 // fails or panics, because otherwise a client could hide a change by disconnecting.
 func (r *route) serveAudited(ctx context.Context, from *Caller, call handler.Call, req kmsg.Request) (resp kmsg.Response, err error) {
-	// Middleware may modify the request, so it is read first.
+	// Middleware may modify the request, so the requested changes are listed first.
 	requested, err := changes.Requested(req, func(bytes int64) error { return call.Reserve(ctx, bytes) })
 	if err != nil {
 		return nil, err

@@ -135,11 +135,11 @@ func (c *Caller) setClientID(id []byte) {
 }
 
 // Dispatch handles one request, given the payload of its frame, and returns the
-// encoded response in buffers from pool. The response must be released before
-// the caller's next request. It is nil if the request expects none.
+// encoded response in buffers from pool. The response is nil if the request
+// expects none. It must be released before the same [Caller] is used again.
 //
 // The request's body may be modified, and is not used after Dispatch returns.
-// lease is the request's share of the gateway's memory budget; the caller releases it once the
+// lease is the request's share of the gateway's memory budget; the server releases it once the
 // response is written. ctx is canceled when the client disconnects.
 //
 // The error is an *Error and means that the connection has to close.
@@ -274,8 +274,8 @@ func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call ha
 		ctx = d.values(ctx)
 	}
 	// With several gateways, a backend may have to ask another gateway whether its metadata is
-	// current. Any reply from after the request's arrival will do, so with the arrival time in the
-	// context it asks at most once for each request.
+	// current. Any answer obtained after this request arrived is recent enough. The context carries
+	// the arrival time, so that the backend asks at most once for each request.
 	if d.forwarder != nil {
 		ctx = arrival.Now(ctx)
 	}

@@ -3,8 +3,8 @@
 // validates and decodes the body, calls the handler and encodes the result.
 //
 // What the dispatcher needs to know about an API is in its handler's Spec,
-// collected once into a [Table]. The main exception is roles.go: for handlers
-// that do not say so, it lists which gateway of a cluster serves each API.
+// collected once into a [Table]. The main exception is roles.go: it lists which
+// gateway of a cluster serves an API if its handler does not declare that.
 // Concerns of every API, such as panics, metrics, the memory budget and
 // [Middleware], are each handled in one place around the handler call.
 //

@@ -68,8 +68,8 @@ func (m responseBuilder) setError(to reflect.Value) bool {
 	return true
 }
 
-// fillLists fills the slice fields of a response struct. Each mirrors the request's
-// slice of the same name, and any request slice whose name the response lacks.
+// fillLists fills the slice fields of a response struct. Each gets an entry for every entry in the
+// request's slice of the same name, and in any request slice whose name the response lacks.
 func (m responseBuilder) fillLists(from, to reflect.Value) error {
 	for target, list := range to.Fields() {
 		if list.Kind() != reflect.Slice || target.Type.Elem().Kind() != reflect.Struct {
@@ -86,8 +86,8 @@ func (m responseBuilder) fillLists(from, to reflect.Value) error {
 	return nil
 }
 
-// appendEntries appends one entry to the response slice to for each entry of the request slice
-// from, after reserving memory for them. If an entry has no error code field, the error goes into
+// appendEntries appends one entry to a response slice (to) for each entry of a request slice
+// (from), after reserving memory for them. If an entry has no error code field, the error goes into
 // its nested lists.
 func (m responseBuilder) appendEntries(from, to reflect.Value) error {
 	// An entry takes memory twice: as a struct, and in the encoded response.

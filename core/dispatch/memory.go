@@ -18,7 +18,7 @@ import (
 const bufferCharge = 2
 
 // memory tracks the memory of one call, and implements handler.Memory. Each
-// Caller reuses one.
+// [Caller] has one, and reuses it for each of its requests.
 type memory struct {
 	lease    *guard.Lease
 	pool     *wire.Pool

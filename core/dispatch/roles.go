@@ -10,7 +10,7 @@ import (
 
 // A handler's role says which gateway of a cluster must handle its requests: the controller, the
 // coordinator, or any gateway. These lists give the role of a handler that declares none. Plugins
-// that were written before handler.Spec.Role existed rely on them. New APIs are never added.
+// that were written before handler.Spec.Role existed rely on them. Do not add new APIs here.
 var (
 	undeclaredController = []kmsg.Key{
 		kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreatePartitions, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,

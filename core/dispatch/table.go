@@ -17,8 +17,10 @@ import (
 // Middleware wraps the handler of every API, for cross-cutting concerns such as
 // authorization. The wrapper's Handle is called in place of the handler's; its
 // Spec and NewRequest are not used. An error that it returns closes the
-// connection. A connection then handles one request at a time, unless the wrapper implements
-// [handler.Overlapping].
+// connection.
+//
+// With a wrapper in place, a connection handles one request at a time, unless the
+// wrapper implements [handler.Overlapping].
 type Middleware func(handler.Handler) handler.Handler
 
 // Table holds the handlers by API key. It is validated when it is created, and

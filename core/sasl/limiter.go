@@ -12,7 +12,7 @@ import (
 
 // This file protects against password guessing and against floods of authentication attempts. Its
 // limits are semaphores, whose permits are called slots. An "account" is a user name as claimed
-// from one IP address.
+// from one IP address. A "token" is one SASL message from a client.
 
 const (
 	// The numbers of failure slots; see limiter.
@@ -35,10 +35,11 @@ const (
 //
 // The slots are taken in this order:
 //
-//  1. One of the account, so that guesses at one user leave slots for the address's others.
-//  2. One of the address. Users that have authenticated from it before have a separate set,
+//  1. A slot of the account, so that guesses at one user leave slots for the address's other users.
+//  2. A slot of the address. Users that have authenticated from it before have a separate set,
 //     which guesses at other names cannot use up.
-//  3. For other users at an address that keeps failing, one shared by all such addresses.
+//  3. If the address keeps failing and the user has not authenticated from it before, one of the
+//     slots that all such addresses share.
 type limiter struct {
 	delay, maxDelay time.Duration // sasl.failure_delay and sasl.max_failure_delay
 	seed            maphash.Seed

@@ -21,8 +21,8 @@ const (
 	maxVersionsRequests = 2
 	// maxTokensPerExchange is the maximum number of tokens in one exchange.
 	maxTokensPerExchange = 8
-	// stepTimeout bounds the processing of one token, including the wait for the limiter, which
-	// bounds concurrent and failed attempts.
+	// stepTimeout bounds the processing of one token, including the wait for the limiter. The
+	// limiter restricts the number of concurrent and of failed authentication attempts.
 	stepTimeout = 10 * time.Second
 	// minReauthInterval is the minimum time between the starts of two
 	// re-authentications on a connection, as in Kafka.
@@ -92,7 +92,7 @@ type session struct {
 	account        account       // the client's address and the user name in its first token
 	tokens         int           // number of tokens received
 	elapsed        time.Duration // time spent on them, for the metrics
-	pendingFailure *Refused      // a failure that is reported after the client replies to its challenge
+	pendingFailure *Refused      // a failure to report once the client replies to Refused.Answer
 
 	// failedWithinLimit is set if the failure came from an address with few other attempts in
 	// progress or recently failed.
@@ -253,8 +253,8 @@ func (s *session) Authenticate(ctx context.Context, token []byte) handler.Authen
 	if len(token) > s.sasl.cfg.MaxTokenSize {
 		return s.failAndClose("", errTokenSize, refused)
 	}
-	// The previous response was an error challenge. Whatever the client replied, report the
-	// failure.
+	// If the previous response was an error challenge (Refused.Answer), report the failure,
+	// whatever the client replied.
 	if s.pendingFailure != nil {
 		return s.failWithResponse(ctx, s.pendingFailure)
 	}
@@ -317,7 +317,7 @@ func (s *session) handleError(ctx context.Context, err error) handler.Authentica
 	default:
 		why = &Refused{Cause: err}
 	}
-	if why.Answer != nil {
+	if why.Answer != nil { // the mechanism first reports the failure in a token, and expects a reply
 		s.pendingFailure = why
 		return handler.Authenticated{Token: why.Answer}
 	}

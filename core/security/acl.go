@@ -10,7 +10,7 @@ import (
 type ACL struct {
 	Type    kmsg.ACLResourceType
 	Pattern kmsg.ACLResourcePatternType // literal or prefixed
-	Name    string                      // "*" with a literal pattern means all of the type
+	Name    string                      // "*" with a literal pattern matches every resource of the type
 	// Principal is "Type:name"; "User:*" means everybody.
 	Principal string
 	// Host is an address, or "*" for all.
@@ -19,8 +19,9 @@ type ACL struct {
 	Permission kmsg.ACLPermissionType
 }
 
-// ACLFilter chooses ACLs. A nil text matches any, and so do the values "any" of
-// the types; a pattern "match" takes every ACL that concerns the resource Name.
+// ACLFilter selects ACLs. A nil string field matches every value, as does an enum field set to ANY.
+// The pattern type MATCH selects every ACL that applies to the resource called Name, including
+// prefixed and wildcard ACLs.
 type ACLFilter struct {
 	Type       kmsg.ACLResourceType
 	Pattern    kmsg.ACLResourcePatternType
@@ -31,20 +32,22 @@ type ACLFilter struct {
 	Permission kmsg.ACLPermissionType
 }
 
-// ACLs is an authorizer's list of ACLs, as the keys 29 to 31 manage it. An error
-// of type *kerr.Error becomes that code, with the error's text; any other is the
-// backend's and goes through errcode. ACLs that were created are in force when
-// the call returns, and so are deletions.
+// ACLs manages an authorizer's ACLs for the APIs DescribeAcls, CreateAcls and DeleteAcls. If a
+// method returns a *[Refusal] or a *kerr.Error, the client receives its code and message. Any other
+// error is treated as a backend error, which package errcode maps to a Kafka error code. Creations
+// and deletions are in effect when the call returns.
 type ACLs interface {
-	// DescribeACLs returns the ACLs that a filter chooses, sorted.
+	// DescribeACLs returns the ACLs that match the filter, sorted.
 	DescribeACLs(ctx context.Context, filter ACLFilter) ([]ACL, error)
-	// CreateACLs adds ACLs, one error each; one that exists already is no error.
+	// CreateACLs adds ACLs and returns one error per ACL, nil for success. Adding an ACL that
+	// already exists succeeds.
 	CreateACLs(ctx context.Context, acls []ACL) []error
-	// DeleteACLs removes what each filter chooses, and returns it.
+	// DeleteACLs removes the ACLs that match the filters, and returns one result per filter.
 	DeleteACLs(ctx context.Context, filters []ACLFilter) []DeletedACLs
 }
 
-// DeletedACLs is what one filter chose. Err fails the filter as a whole.
+// DeletedACLs is the result for one filter of DeleteACLs: the ACLs that it matched, or in Err the
+// reason why the whole filter failed.
 type DeletedACLs struct {
 	ACLs []ACL
 	Err  error

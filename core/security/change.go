@@ -10,8 +10,8 @@ type Change struct {
 	// Details describe the change, such as "retention.ms=1000".
 	Details []string
 	Outcome Outcome
-	// Errors are the distinct Kafka error codes of the change. A change that was made has
-	// some if it failed for some of its partitions.
+	// Errors are the distinct Kafka error codes of the change. Even with the outcome ChangeMade,
+	// there are errors if the change failed for some of its partitions.
 	Errors []int16
 }
 

@@ -5,36 +5,43 @@ import (
 	"time"
 )
 
-// longWait is after how long a wait a queue is too long for a suspect's to be served in order:
-// little less than the 10 s that a login, and the most impatient client, wait. In a queue that is
-// shorter everybody has a turn.
+// longWait is how long the oldest waiter must have waited before [Queue.Give] may serve the newest
+// one instead. It is a little less than 10 s, the timeout of an authentication step and the
+// shortest timeout among clients. With shorter waits, every waiter is served before it times out.
 const longWait = 8 * time.Second
 
-// Queue is where those of one address wait for its places. It is safe for concurrent use.
+// Queue is a counting semaphore whose waiters are served by [Rank], and normally in order of
+// arrival within a rank. It limits concurrent TLS handshake steps or authentication checks,
+// typically those of one IP address or account. It is safe for concurrent use.
 type Queue struct{ line *Line[Rank] }
 
-// Rank says who goes first.
+// Rank is the priority of a waiter in a [Queue]. Lower values are served first. The constants are
+// named for the progress of a TLS handshake, which acquires a slot for each of its steps. Package
+// sasl uses Begun and Before simply as high and normal priority.
 type Rank uint8
 
 const (
-	Begun  Rank = iota // who had a turn already
-	Before             // who had none
-	Often              // who had so many that it seems to come for nothing but turns
+	Begun  Rank = iota // the handshake has begun: it has held a slot already
+	Before             // the handshake has not begun: it waits for its first slot
+	Often              // the handshake has taken far more slots than a normal one needs
 )
 
-// NewQueue has so many places.
+// NewQueue returns a Queue with the given number of slots.
 func NewQueue(places int) *Queue { return &Queue{NewLine[Rank](places)} }
 
-// Take waits for a place, before all of higher ranks. The error is that of ctx, which ended before; else Give has to
-// follow.
+// Take acquires a slot, waiting if none is free. It returns ctx.Err() if ctx is done first. If it
+// returns nil, the caller must call Give.
 func (q *Queue) Take(ctx context.Context, rank Rank) error { return q.line.Take(ctx, rank) }
 
-// Give gives a place to the next. Of a suspect that is the newest, once the oldest has waited
-// long: its queue may be longer than anybody waits, and in the order of arrival every place
-// would go to who gives up, those behind it who meant no harm among them.
+// Give releases a slot and hands it to the oldest waiter of the lowest rank, if there is one.
+//
+// Set suspect if the queue may be flooded, as that of a throttled address may be (see [Suspects]).
+// The slot then goes to the newest waiter of that rank instead, if the oldest has waited for more
+// than longWait and the rank is not Often. In a flooded queue, strict order of arrival would give
+// every slot to a client that is about to time out, so legitimate clients would never get through.
 func (q *Queue) Give(suspect bool) {
 	q.line.Give(func(waiting []Waiting[Rank]) int {
-		oldest, newest := 0, 0 // of the first rank that waits
+		oldest, newest := 0, 0 // indexes in waiting; only the lowest rank is considered
 		for i, w := range waiting {
 			switch first := waiting[oldest].Who; {
 			case w.Who < first:

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// QuotaKind is what a quota bounds.
+// QuotaKind identifies what a quota limits.
 type QuotaKind uint8
 
-// The kinds, with Kafka's names of their quotas.
+// The kinds of quota, each with Kafka's name for it and its unit.
 const (
 	NoQuota          QuotaKind = iota
 	ProducedBytes              // producer_byte_rate, in bytes a second
@@ -20,7 +20,7 @@ const (
 // QuotaKinds are all kinds but NoQuota.
 var QuotaKinds = []QuotaKind{ProducedBytes, FetchedBytes, RequestTime, PartitionChanges}
 
-// ConnectionRateQuota is Kafka's name of the quota that addresses have.
+// ConnectionRateQuota is Kafka's name for the quota on new connections from an IP address.
 const ConnectionRateQuota = "connection_creation_rate"
 
 // String is Kafka's name of the quota; "" for NoQuota.
@@ -38,32 +38,33 @@ func (k QuotaKind) String() string {
 	return ""
 }
 
-// Quotas keeps account of what clients use (KIP-13, KIP-124, KIP-219). It is
-// asked for every request, from many goroutines at once, and does not block. Every
-// implementation passes securitytest.Bounds, and one that is a [QuotaList] the whole of
-// securitytest.Quotas.
+// Quotas tracks clients' usage against their quotas (KIP-13, KIP-124, KIP-219). It is called for
+// every request, from many goroutines at once, and must not block. Every implementation must pass
+// securitytest.Bounds. One that also implements [QuotaList] must pass all of securitytest.Quotas.
 type Quotas interface {
-	// Use charges what a client has used: bytes, or seconds of RequestTime. It
-	// returns for how long the client is to be throttled, in whole milliseconds, zero
-	// for not at all. A negative amount gives back what was charged and not used.
+	// Use records a client's usage. amount is in bytes, in seconds for RequestTime, or in
+	// partitions for PartitionChanges. Use returns how long to throttle the client, rounded to
+	// whole milliseconds, or zero for no throttling. A negative amount refunds usage that was
+	// recorded in advance but did not occur.
 	Use(who Requester, kind QuotaKind, amount float64) time.Duration
-	// TryUse is Use for what may be refused: of a client that is over its quota
-	// already it charges nothing, and returns for how long that is so; else it charges
-	// and returns zero.
+	// TryUse is like Use for an operation that can be rejected. If the client is already over its
+	// quota, TryUse records nothing and returns how long the client must wait. Otherwise it records
+	// the usage and returns zero.
 	TryUse(who Requester, kind QuotaKind, amount float64) time.Duration
-	// Most is how much a client may use at once and, having used nothing before, not
-	// be over its quota: +Inf where no quota matches.
+	// Most returns the burst size: the largest amount that an idle client can use at once without
+	// exceeding its quota. It returns +Inf if no quota applies.
 	Most(who Requester, kind QuotaKind) float64
-	// ConnectionRate is how many connections a second an address may make, 0 for
-	// any number (connection_creation_rate of the entity ip, KIP-612).
+	// ConnectionRate returns how many connections per second an IP address may open, or 0 for no
+	// limit. This is the connection_creation_rate quota of the entity type "ip" (KIP-612).
 	ConnectionRate(host string) float64
 }
 
-// QuotaEntity is who a quota is for: a value for one or two of the types "user"
-// and "client-id", or for "ip". A nil value is the type's default.
+// QuotaEntity identifies the clients to which a quota applies. It maps entity types to names. The
+// types are "user", "client-id" or both, or else "ip" alone. A nil name means the default entity of
+// that type.
 type QuotaEntity map[string]*string
 
-// QuotaValues are the quotas of one entity, by Kafka's names.
+// QuotaValues holds the quotas of one entity, keyed by Kafka's quota names.
 type QuotaValues map[string]float64
 
 // QuotaEntry is one entity that has quotas.
@@ -78,20 +79,21 @@ type QuotaChange struct {
 	Values map[string]*float64
 }
 
-// QuotaFilter chooses entities by one type. With Any a type with any value, nil
-// included, is chosen; else only Value, where nil is the default.
+// QuotaFilter matches entities that have the entity type Type. If Any is set, every name matches,
+// including the default. Otherwise the name must equal Value, where nil means the default entity.
 type QuotaFilter struct {
 	Type  string
 	Value *string
 	Any   bool
 }
 
-// QuotaList is the list of quotas, as the keys 48 and 49 manage it (KIP-546). An
-// error of type *kerr.Error becomes that code, with the error's text.
+// QuotaList manages quotas for the APIs DescribeClientQuotas and AlterClientQuotas (KIP-546). If a
+// method returns a *[Refusal] or a *kerr.Error, the client receives its code and message.
 type QuotaList interface {
-	// DescribeQuotas returns the entities that have all the types of the filters;
-	// with strict, no other type. Sorted.
+	// DescribeQuotas returns the entities that match every filter, sorted. If strict is set, it
+	// omits entities that also have a type that no filter names.
 	DescribeQuotas(ctx context.Context, filters []QuotaFilter, strict bool) ([]QuotaEntry, error)
-	// AlterQuotas makes changes, one error each. With validateOnly it only looks.
+	// AlterQuotas applies the changes and returns one error per change, nil for success. If
+	// validateOnly is set, it validates the changes without applying them.
 	AlterQuotas(ctx context.Context, changes []QuotaChange, validateOnly bool) []error
 }

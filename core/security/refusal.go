@@ -8,22 +8,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Refusal is an error that is told to a client: Kafka's code, and a text.
+// Refusal is an error that is meant to be returned to a client: a Kafka error code and a message.
 type Refusal struct {
 	Code *kerr.Error
 	Text string
 }
 
-// Refuse returns a Refusal.
+// Refuse returns a Refusal with the given code and a message formatted by [Text].
 func Refuse(code *kerr.Error, format string, args ...any) *Refusal {
 	return &Refusal{code, Text(format, args...)}
 }
 
-// MaxText is how long the text of a refusal may be, in bytes. Texts quote what clients
-// sent, and strings on the wire have 32767 bytes at most where their length takes 16 bits.
+// MaxText is the maximum length of a Refusal's message, in bytes. A limit is needed because
+// messages quote client input, and a protocol string with a 16-bit length holds at most 32767
+// bytes.
 const MaxText = 4 << 10
 
-// Text formats the text of a refusal. A longer one is cut, at a character.
+// Text formats the message of a Refusal. A message longer than MaxText is truncated at a character
+// boundary and ends with an ellipsis.
 func Text(format string, args ...any) string {
 	text := fmt.Sprintf(format, args...)
 	if len(text) <= MaxText {
@@ -39,8 +41,9 @@ func (r *Refusal) Error() string { return r.Text }
 // Unwrap returns the code.
 func (r *Refusal) Unwrap() error { return r.Code }
 
-// Refused returns the code and the text of an error that is told to a client as it
-// is: a Refusal, or a code of Kafka's alone.
+// Refused returns the Kafka error code and the message to send to a client, if err is or wraps a
+// *Refusal or a *kerr.Error. For a *kerr.Error, the message is the standard description of the
+// code. For any other error, ok is false.
 func Refused(err error) (code int16, text string, ok bool) {
 	var refusal *Refusal
 	var kafka *kerr.Error

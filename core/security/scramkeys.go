@@ -8,17 +8,17 @@ import (
 	"hash"
 )
 
-// The bounds of a credential's iterations, as Kafka has them.
+// The limits of a credential's iteration count, as in Kafka.
 const (
 	MinScramIterations = 4096
 	MaxScramIterations = 16384
 )
 
-// ScramMechanisms are the mechanisms, by number.
+// ScramMechanisms lists the numbers of the supported mechanisms.
 var ScramMechanisms = []int8{ScramSHA256, ScramSHA512}
 
-// ScramName is the name of a mechanism in SASL: "SCRAM-SHA-256". It is empty for a
-// number that is none.
+// ScramName returns the SASL name of a mechanism, such as "SCRAM-SHA-256", or "" for an unknown
+// mechanism.
 func ScramName(mechanism int8) string {
 	switch mechanism {
 	case ScramSHA256:
@@ -29,7 +29,7 @@ func ScramName(mechanism int8) string {
 	return ""
 }
 
-// ScramHash is the hash function of a mechanism, nil for a number that is none.
+// ScramHash returns the hash function of a mechanism, or nil for an unknown mechanism.
 func ScramHash(mechanism int8) func() hash.Hash {
 	switch mechanism {
 	case ScramSHA256:
@@ -40,10 +40,10 @@ func ScramHash(mechanism int8) func() hash.Hash {
 	return nil
 }
 
-// NewScramCredential makes a credential of a salted password (RFC 5802, 3), which
-// is what clients of AlterUserScramCredentials send. The salt is kept, the salted
-// password is not. It panics for a mechanism that does not exist, and a salted
-// password without bytes is nobody's.
+// NewScramCredential derives a credential from a salted password (RFC 5802, section 3), which is
+// what clients send in AlterUserScramCredentials. The credential retains salt but not
+// saltedPassword. It panics for an unknown mechanism. It does not check saltedPassword: an empty
+// one corresponds to no real password, and the caller should reject it.
 func NewScramCredential(mechanism int8, saltedPassword, salt []byte, iterations int32) ScramCredential {
 	h := ScramHash(mechanism)
 	stored := h()
@@ -62,17 +62,18 @@ func scramMAC(h func() hash.Hash, key []byte, text string) []byte {
 	return mac.Sum(nil)
 }
 
-// ScramShape is what of a credential is shown to everybody who begins a login.
+// ScramShape is the iteration count and salt format of a credential. Any client that starts a SCRAM
+// exchange can see them in the server's first message.
 type ScramShape struct {
 	Iterations int32
 	SaltLength int // bytes
-	// SaltIsText says that all of the salt are lower-case letters and digits, as
-	// Kafka's own tools make it.
+	// SaltIsText is true if the salt consists only of lower-case letters and digits, like the salts
+	// that Kafka's own tools generate.
 	SaltIsText bool
 }
 
-// KafkaScramShape is that of a credential that kafka-configs makes when it is told
-// nothing but the password.
+// KafkaScramShape is the shape of a credential that kafka-configs creates when it is given only a
+// password.
 var KafkaScramShape = ScramShape{Iterations: MinScramIterations, SaltLength: 26, SaltIsText: true}
 
 // Shape returns the shape of a credential.
@@ -83,29 +84,30 @@ func (c ScramCredential) Shape() ScramShape {
 	return ScramShape{c.Iterations, len(c.Salt), text}
 }
 
-// ScramShapes is what [ScramCredentials] may tell besides: how most credentials of
-// a mechanism look. A login of a user that does not exist looks like that.
+// ScramShapes is an optional interface of a [ScramCredentials] that reports the most common shape
+// among the credentials of a mechanism. A user that does not exist gets a fake credential of that
+// shape, so that clients cannot tell whether a user exists.
 type ScramShapes interface {
 	TypicalScramShape(mechanism int8) ScramShape
 }
 
-// ScramFakes is what [ScramCredentials] may have besides: a secret of any length, the
-// same after a restart, that the credentials of users are made from who do not exist.
-// Without it their salts change with a restart, and those of users do not. Nil stands
-// for none.
+// ScramFakes is an optional interface of a [ScramCredentials] that supplies the secret from which
+// the fake credentials of nonexistent users are derived. The secret may have any length, and must
+// stay the same across restarts. Without it, fake salts change at each restart while real ones do
+// not, which reveals which users exist. ScramFakeSecret returns nil if there is no secret.
 type ScramFakes interface {
 	ScramFakeSecret() []byte
 }
 
-// MaxScramName is the longest name of a user, in bytes. What a client says first when it
-// logs in has room for few more.
+// MaxScramName is the maximum length of a user name, in bytes. The name has to fit in the client's
+// first SCRAM message, whose size is limited.
 const MaxScramName = 4096
 
-// MaxScramSalt is the longest salt of a credential, in bytes. Kafka's tools make 26.
+// MaxScramSalt is the maximum length of a salt, in bytes. Kafka's tools generate 26 bytes.
 const MaxScramSalt = 1024
 
-// String hides the credential from whoever prints it.
+// String returns a placeholder, so that printing a credential does not reveal its keys.
 func (ScramCredential) String() string { return "SCRAM credential" }
 
-// GoString hides the credential from whoever prints it.
+// GoString does the same as String for the %#v format.
 func (ScramCredential) GoString() string { return "SCRAM credential" }

@@ -1,11 +1,13 @@
-// Package security is the contract between the gateway and whatever decides who
-// its clients are and what they may do: principals, authorizers, ACLs, SCRAM
-// credentials, quotas, and the record of what was refused. It holds values and
-// interfaces; the rooms below security/ implement them, and securitytest there
-// has a suite for each.
+// Package security defines the interfaces between the gateway and the components that authenticate
+// and authorize its clients: principals, authorizers, ACLs, SCRAM credentials, quotas and the audit
+// log. The packages under the repository's top-level security/ directory implement them, and
+// security/securitytest has conformance tests for implementations.
 //
-// Operations, resource types, permissions and patterns are the codec's own types
-// (kmsg.ACLOperation and its kin), which are Kafka's numbers.
+// The package also has the limiters that keep unauthenticated clients from using up the CPU: see
+// [Turns], [Suspects] and [Queue].
+//
+// Operations, resource types, permissions and patterns use the types of franz-go's kmsg package,
+// such as kmsg.ACLOperation, whose values are those of the Kafka protocol.
 package security
 
 import (
@@ -17,18 +19,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ErrUnavailable marks errors of logins after which nobody knows whether the client proved
-// who it is.
+// ErrUnavailable marks an authentication error that leaves it unknown whether the credentials are
+// valid, for example because the check timed out.
 var ErrUnavailable = errors.New("credentials could not be verified")
 
-// UserType is the type of every principal that Kafka itself knows.
+// UserType is the principal type of users, the only type that Kafka itself defines.
 const UserType = "User"
 
-// Principal is who a client is: "User:alice".
+// Principal is the identity of a client, such as "User:alice".
 type Principal struct{ Type, Name string }
 
-// Anonymous is a client that has not said who it is: every client of a PLAINTEXT
-// listener, and one of an SSL listener that shows no certificate.
+// Anonymous is the principal of an unauthenticated client, such as any client of a PLAINTEXT
+// listener, or a client of an SSL listener that presents no certificate.
 var Anonymous = User("ANONYMOUS")
 
 // User returns the principal of a user name.
@@ -37,7 +39,7 @@ func User(name string) Principal { return Principal{UserType, name} }
 // String returns "Type:name", as ACLs and logs write it.
 func (p Principal) String() string { return p.Type + ":" + p.Name }
 
-// ParsePrincipal reads "Type:name". The name may hold colons.
+// ParsePrincipal parses "Type:name". The name may contain colons.
 func ParsePrincipal(s string) (Principal, error) {
 	kind, name, found := strings.Cut(s, ":")
 	if !found || kind == "" || name == "" {
@@ -46,19 +48,21 @@ func ParsePrincipal(s string) (Principal, error) {
 	return Principal{kind, name}, nil
 }
 
-// Requester is who asks, for one request.
+// Requester identifies the client that sent a request.
 type Requester struct {
 	Principal Principal
-	// Host is the address without a slash: "10.0.0.7", as ACLs name hosts.
+	// Host is the client's IP address as ACLs write it, such as "10.0.0.7": without the leading
+	// slash that Kafka shows elsewhere.
 	Host string
-	// Listener is the name of the listener that the request came to.
+	// Listener is the name of the listener that received the request.
 	Listener string
-	// ClientID is what the request's header says, of any length and content.
+	// ClientID is the client ID from the request header. It is not validated, so it can have any
+	// length and content.
 	ClientID string
 }
 
-// Resource is something that can be allowed or denied. A cluster has the name
-// ClusterName.
+// Resource is the object of an operation, such as a topic or a group. The cluster resource has the
+// name ClusterName.
 type Resource struct {
 	Type kmsg.ACLResourceType
 	Name string
@@ -70,32 +74,32 @@ const ClusterName = "kafka-cluster"
 // Cluster is the cluster as a resource.
 var Cluster = Resource{kmsg.ACLResourceTypeCluster, ClusterName}
 
-// Authorizer decides what principals may do. It is asked several times for most
-// requests, from many goroutines at once: it answers from memory wherever it can,
-// and never yes because it could not find out. Every implementation passes
-// securitytest.Authorizers.
+// Authorizer decides what principals may do. It is called several times for most requests, from
+// many goroutines at once, so it should answer from memory wherever it can. If it cannot determine
+// the answer, it must deny access. Every implementation must pass securitytest.Authorizers.
 type Authorizer interface {
 	// Authorize reports whether who may do op on the resource.
 	Authorize(ctx context.Context, who Requester, op kmsg.ACLOperation, on Resource) bool
-	// AuthorizeAny reports whether who may do op on at least one resource of a
-	// type that could exist (KIP-679).
+	// AuthorizeAny reports whether who may do op on at least one resource of the given type,
+	// whether or not that resource exists (KIP-679).
 	AuthorizeAny(ctx context.Context, who Requester, op kmsg.ACLOperation, on kmsg.ACLResourceType) bool
 }
 
-// Audit records what was refused, for operators: one line each, so many of a kind
-// and no more, without secrets. Its methods do not block and keep nothing that
-// they are given.
+// Audit records failed authentications, denied operations and rejected connections for operators.
+// It writes one line per event, limits the rate of each kind of line, and never logs secrets. Its
+// methods must not block or retain their arguments.
 type Audit interface {
-	// LoginRefused tells of a failed login. why is for the operator, and may say
-	// more than the client was told. One that is ErrUnavailable says that the login
-	// could not be checked, which is no refusal. mechanism is one that the listener
-	// offers, or "unknown".
+	// LoginRefused records a failed authentication. why is for the operator, and may contain more
+	// detail than the client received. If why matches ErrUnavailable, the credentials were not
+	// rejected but could not be checked. mechanism is a SASL mechanism that the listener offers, or
+	// "unknown".
 	LoginRefused(who Requester, mechanism, user string, why error)
-	// Denied tells of an operation that an authorizer denied to a request of an
-	// API key.
+	// Denied records an operation that an authorizer denied. key is the API key of the request.
 	Denied(who Requester, key kmsg.Key, op kmsg.ACLOperation, on Resource)
-	// ConnectionRefused tells of a connection that the gateway ended before its first
-	// request was served: a TLS handshake that failed, a limit that was reached, a request
-	// before the login. Those that hang up by themselves are not told of. The client's id is empty where no request has told it.
+	// ConnectionRefused records a connection that the gateway closed before the client had
+	// authenticated or, without SASL, sent its first request. Causes include a failed TLS
+	// handshake, a connection limit, and a request that is not allowed before authentication. It is
+	// not called for clients that disconnect by themselves. who.ClientID is empty if no request has
+	// supplied one.
 	ConnectionRefused(who Requester, why error)
 }

@@ -9,41 +9,51 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
-// Suspects are the addresses whose connections mostly come to nothing: they shake hands and neither log in nor make a request. They
-// have a lane of their own in front of the [Turns], and all of them together get a sixteenth of the time there. It is safe for concurrent
-// use.
+// Suspects detects and throttles IP addresses whose connection attempts mostly fail: the clients
+// start a TLS handshake, but never authenticate or send a request. Such an address is called a
+// suspect, and a connection attempt is called an [Opening].
+//
+// A suspect's handshake must acquire a slot here before it waits for a slot of [Turns]. The slot
+// here is released only after a delay ([SuspectRest]), so that all suspects together get about a
+// sixteenth of the capacity of Turns. Suspects is safe for concurrent use.
 type Suspects struct {
-	lane  Places
+	lane  Places // the slots that all suspects share; as many as Turns has
 	began time.Time
 
 	mu    sync.Mutex
-	known *simplelru.LRU[netip.Addr, *openings]
+	known *simplelru.LRU[netip.Addr, *openings] // by source address, whether throttled or not
 }
 
 const (
-	// suspectRest is how long suspects rest after a turn, in times of what that took, and longestRest at most.
+	// suspectRest is the delay before a suspect's slot is released, as a multiple of the time that
+	// its work took. longestRest caps the delay.
 	suspectRest = 15
 	longestRest = time.Second
-	// suspectAfter is how many openings have to be lost before their address is a suspect.
+	// suspectAfter is the minimum number of failed attempts that makes an address a suspect.
 	suspectAfter = 8
-	// knownOpenings is of how many addresses openings are remembered, about 200 bytes each. Of more the oldest are forgotten.
+	// knownOpenings is the maximum number of addresses tracked, at about 200 bytes each. Beyond it,
+	// the least recently used address is evicted.
 	knownOpenings = 16 << 10
-	// halveOpenings is after what time what is remembered counts half.
+	// halveOpenings is the interval at which an address's counts of good and lost attempts are
+	// halved.
 	halveOpenings = time.Minute
-	// mostOpenings bounds the counts, so that an address is forgotten a few minutes after its last opening: both are halved then.
+	// mostOpenings caps those counts: if either exceeds it, both are halved. They therefore decay
+	// to zero within a few minutes of the last attempt.
 	mostOpenings = 64
-	// keptWaiting is how long a client may have to wait before it is no fault of its own that it leaves.
+	// keptWaiting is how long the server may keep a client waiting. If the client disconnects after
+	// a longer wait, the attempt does not count as failed.
 	keptWaiting = 2 * time.Second
 )
 
-// openings is what became of the connections of an address lately.
+// openings counts the recent connection attempts of one address.
 type openings struct {
-	good, lost int
-	halved     time.Time
-	// Of those that wait for their client the young ones, in this second or the one before, are not held against the address.
+	good, lost int       // attempts that succeeded and that failed
+	halved     time.Time // start of the current halveOpenings interval
+	// waiting is the number of attempts in which the server is waiting for the client. They count
+	// as failed, except for those in young, whose wait began in the current or the previous second.
 	waiting int
-	young   [2]int
-	second  int64 // since Suspects began
+	young   [2]int // indexed by the parity of the second in which the wait began
+	second  int64  // value of Suspects.second when young was last brought up to date
 }
 
 func newSuspects(places int) *Suspects {
@@ -51,11 +61,13 @@ func newSuspects(places int) *Suspects {
 	return &Suspects{lane: make(Places, places), began: time.Now(), known: known}
 }
 
-// Take waits for a place in the lane, in the order of arrival, and comes before [Turns.Take]. The error is that of ctx, which ended
-// before; else Give has to follow.
+// Take acquires one of the suspects' slots, waiting in order of arrival. Call it before
+// [Turns.Take]. It returns ctx.Err() if ctx is done first. If it returns nil, the caller must call
+// Give.
 func (s *Suspects) Take(ctx context.Context) error { return s.lane.Take(ctx) }
 
-// Give gives the place back, after a rest where the turn used a processor.
+// Give releases the slot after a delay of SuspectRest(used), without blocking. used is how long the
+// caller held its slot of [Turns]. If used is zero, the slot is released immediately.
 func (s *Suspects) Give(used time.Duration) {
 	if used <= 0 {
 		s.lane.Give()
@@ -64,12 +76,14 @@ func (s *Suspects) Give(used time.Duration) {
 	time.AfterFunc(SuspectRest(used), s.lane.Give)
 }
 
-// SuspectRest is how long suspects have to wait when one of them has used a processor, or whatever they share. A flood of
-// them takes a sixteenth of it then. More than that clients which work do feel, where there are few processors.
+// SuspectRest returns how long a suspect's slot stays unavailable after work that took used: 15
+// times as long, and at most a second. This limits a flood from suspects to about a sixteenth of
+// the time. A larger share noticeably slows established clients on a machine with few CPUs.
 func SuspectRest(used time.Duration) time.Duration { return min(suspectRest*used, longestRest) }
 
-// Has reports whether a source ([SourceOf]) is a suspect: eight of its openings or more, and more than half of them, were lost, or
-// have been waiting for their client for a second or two.
+// Has reports whether a source address (see [SourceOf]) is a suspect: at least eight of its recent
+// attempts have failed, and more have failed than succeeded. An unfinished attempt counts as failed
+// once the server has been waiting for the client for one to two seconds.
 func (s *Suspects) Has(source netip.Addr) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,10 +95,11 @@ func (s *Suspects) Has(source netip.Addr) bool {
 	return lost >= suspectAfter && lost > o.good
 }
 
-// second is how many there were since s began. The caller holds mu.
+// second returns the number of whole seconds since s was created. The caller holds mu.
 func (s *Suspects) second() int64 { return int64(time.Since(s.began) / time.Second) }
 
-// of returns the openings of a source, as of now. The caller holds mu.
+// of returns the counts of a source address, and creates them if necessary. It first applies the
+// halvings that are due and clears the expired entries of young. The caller holds mu.
 func (s *Suspects) of(source netip.Addr) *openings {
 	now, second := time.Now(), s.second()
 	o, known := s.known.Get(source)
@@ -118,25 +133,27 @@ func (o *openings) bound() {
 	}
 }
 
-// Opening is one connection of a stranger, from the beginning of what it costs until it is known what becomes of it: Good, Lost, Left or
-// Void. Whatever comes after that does nothing. It is safe for concurrent use.
+// Opening tracks one connection attempt of an unauthenticated client, from the start of its
+// handshake until the outcome is known. The first call of Good, Lost, Left or Void records the
+// outcome; after that, all methods do nothing. An Opening is safe for concurrent use.
 type Opening struct {
 	suspects *Suspects
 	source   netip.Addr
 
-	// Guarded by the suspects' mu.
-	over    bool
-	waits   bool // for its client
-	second  int64
-	working time.Time // since when the client waits, if it is not the other way round
+	// Guarded by suspects.mu.
+	over    bool      // the outcome has been recorded
+	waits   bool      // the server is waiting for the client
+	second  int64     // if waits is true: the value of Suspects.second when that wait began
+	working time.Time // if waits is false: when the client began to wait for the server
 }
 
-// Opens begins an opening of a source ([SourceOf]), whose client waits.
+// Opens starts tracking a connection attempt from a source address (see [SourceOf]). Initially, the
+// client is waiting for the server.
 func (s *Suspects) Opens(source netip.Addr) *Opening {
 	return &Opening{suspects: s, source: source, working: time.Now()}
 }
 
-// Waits notes that the connection waits for its client from now on.
+// Waits records that the server is now waiting for the client.
 func (o *Opening) Waits() {
 	o.suspects.mu.Lock()
 	defer o.suspects.mu.Unlock()
@@ -149,7 +166,7 @@ func (o *Opening) Waits() {
 	of.young[of.second&1]++
 }
 
-// Works notes that the client has done its part, and waits.
+// Works records that the client has sent its data and is now waiting for the server.
 func (o *Opening) Works() {
 	o.suspects.mu.Lock()
 	defer o.suspects.mu.Unlock()
@@ -159,7 +176,9 @@ func (o *Opening) Works() {
 	o.works(o.suspects.of(o.source))
 }
 
-// works is Works of an opening that waits. There may be none left in of, when the source had been forgotten meanwhile.
+// works ends the server's wait for the client. The caller holds suspects.mu and has checked
+// o.waits. The counts are clamped at zero because the address may have been evicted, and its counts
+// recreated, during the wait.
 func (o *Opening) works(of *openings) {
 	o.waits, o.working = false, time.Now()
 	of.waiting = max(0, of.waiting-1)
@@ -168,13 +187,15 @@ func (o *Opening) works(of *openings) {
 	}
 }
 
-// Good notes that the client went on to its first request, and to its login where there is one.
+// Good records a success: the client has sent its first request and, if the listener requires it,
+// has authenticated.
 func (o *Opening) Good() { o.ends(func(of *openings) { of.good++ }) }
 
-// Lost notes that the client did something wrong.
+// Lost records a failure that the client caused, such as an invalid handshake or request.
 func (o *Opening) Lost() { o.ends(func(of *openings) { of.lost++ }) }
 
-// Left notes that the client went away, or that its time was over. That is lost, too, unless it had been kept waiting.
+// Left records that the client disconnected or timed out. This counts as a failure, unless the
+// client had been waiting for the server for longer than keptWaiting.
 func (o *Opening) Left() {
 	o.ends(func(of *openings) {
 		if o.waits || time.Since(o.working) <= keptWaiting {
@@ -183,10 +204,12 @@ func (o *Opening) Left() {
 	})
 }
 
-// Void notes that the connection ended through no fault of the client.
+// Void ends the attempt without counting it as a success or a failure, for example because the
+// server is shutting down.
 func (o *Opening) Void() { o.ends(func(*openings) {}) }
 
-// ends has the opening counted, once.
+// ends finishes the attempt and calls count to update the address's counts. Only the first call has
+// an effect.
 func (o *Opening) ends(count func(*openings)) {
 	o.suspects.mu.Lock()
 	defer o.suspects.mu.Unlock()

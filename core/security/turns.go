@@ -7,12 +7,14 @@ import (
 	"time"
 )
 
-// Places bound how many are at something at once, by the room in the channel: make(Places, 2). They are safe for concurrent use.
+// Places is a counting semaphore. The capacity of the channel is the number of slots, so
+// make(Places, 2) allows two holders at once. It is safe for concurrent use.
 type Places chan struct{}
 
-// Take waits for a place, in the order of arrival. The error is that of ctx, which ended before; else Give has to follow.
+// Take acquires a slot, waiting if none is free. Waiters are served in order of arrival. It returns
+// ctx.Err() if ctx is done first. If it returns nil, the caller must call Give.
 func (p Places) Take(ctx context.Context) error {
-	if err := ctx.Err(); err != nil { // select may not look at it
+	if err := ctx.Err(); err != nil { // if both cases are ready, select picks one at random
 		return err
 	}
 	select {
@@ -23,34 +25,38 @@ func (p Places) Take(ctx context.Context) error {
 	}
 }
 
-// Give gives a place back.
+// Give releases a slot.
 func (p Places) Give() { <-p }
 
-// Turns are places at the processors for what costs them long and strangers can ask for without an end: handshakes of TLS, checks
-// of passwords. All of that together gets no more than there are places, so that clients which are in keep the rest. Who has to wait
-// for something else should not have a place meanwhile. It is safe for concurrent use.
+// Turns is a semaphore for the CPU-intensive work that unauthenticated clients can cause without
+// limit: TLS handshakes and password checks. All such work shares its slots, which leaves the
+// remaining CPUs to established clients. A caller should not hold a slot while it waits for
+// something else, such as the network. Turns is safe for concurrent use.
 type Turns struct {
 	Places
-	// Suspects are who has to wait in a lane of their own first.
+	// Suspects tracks the throttled addresses. Their handshakes must acquire one of its slots
+	// before they wait for a slot here.
 	Suspects *Suspects
 
-	yield     func() // the processor
+	yield     func() // gives up the CPU; tests replace it
 	began     time.Time
-	nextYield atomic.Int64 // in nanoseconds since began
+	nextYield atomic.Int64 // earliest time of the next yield, in nanoseconds since began
 }
 
-// NewTurns has places for half of the goroutines that may run at once.
+// NewTurns returns a Turns with GOMAXPROCS/2 slots, and at least one.
 func NewTurns() *Turns { return TurnsOf(max(1, runtime.GOMAXPROCS(0)/2)) }
 
-// TurnsOf has that many places.
+// TurnsOf returns a Turns with the given number of slots.
 func TurnsOf(places int) *Turns {
 	return &Turns{Places: make(Places, places), Suspects: newSuspects(places), yield: yield, began: time.Now()}
 }
 
-// Yield lets whoever waits for this processor go first; who has a place calls it every few hundred microseconds. Else a request that
-// comes meanwhile can wait until the system takes the processor away, which is after milliseconds.
+// Yield lets other goroutines and threads that are waiting for this CPU run. The holder of a slot
+// should call it every few hundred microseconds. Otherwise a request that arrives meanwhile may
+// have to wait milliseconds, until the holder is preempted.
 //
-// It does nothing for as long again as the last one took: on a machine that is busy throughout, a place gives away half of its time at most.
+// After each yield, calls by any holder do nothing for as long as that yield took. So even on a
+// constantly busy machine, a holder spends at most about half of its time yielding.
 func (t *Turns) Yield() {
 	before := time.Since(t.began)
 	if int64(before) < t.nextYield.Load() {
@@ -61,8 +67,8 @@ func (t *Turns) Yield() {
 	t.nextYield.Store(int64(after + (after - before)))
 }
 
-// Most is how many places there are.
+// Most returns the total number of slots.
 func (t *Turns) Most() int { return cap(t.Places) }
 
-// Taken is how many of them are taken.
+// Taken returns the number of slots in use.
 func (t *Turns) Taken() int { return len(t.Places) }

@@ -96,7 +96,7 @@ func (a adder) add(ctx context.Context, call handler.Call, version int16, topics
 			if allowed {
 				var err error
 				p, _, err = topics.Partition(ctx, t.Topic, index)
-				code = errcode.Offsets(err)
+				code = errcode.Offsets(err) // the same codes as in OffsetCommit
 			}
 			*codes[len(partitions)] = code
 			partitions = append(partitions, transaction.Partition(p))

@@ -1,6 +1,6 @@
 // Package alterreplicalogdirs handles AlterReplicaLogDirs (key 34), versions 1 to 2 (KIP-113):
 // it moves partitions to other directories of the broker. The gateway has one directory, which
-// already holds every partition, so nothing ever moves. Version 2 is flexible; the layout is
+// already holds every partition, so nothing ever moves. Version 2 is flexible; the versions are
 // otherwise the same.
 package alterreplicalogdirs
 
@@ -90,7 +90,7 @@ func denied(req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsRespo
 	return resp
 }
 
-// cost returns the memory needed for the response.
+// cost returns the memory needed for the response, in bytes.
 func cost(req *kmsg.AlterReplicaLogDirsRequest) int64 {
 	partitions := 0
 	for i := range req.Dirs {
@@ -104,6 +104,6 @@ func cost(req *kmsg.AlterReplicaLogDirsRequest) int64 {
 // partitionKey identifies a partition. The response has one entry for it even if the request
 // names it under several directories; the last directory wins.
 type partitionKey struct {
-	topic     int
+	topic     int // the topic's index in the response
 	partition int32
 }

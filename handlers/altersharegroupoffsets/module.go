@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-// Module adds the handler to the gateway. It is hidden while share groups are off.
+// Module adds the handler to the gateway. The API is not advertised if share groups are off.
 var Module = fx.Module("altersharegroupoffsets", fx.Provide(
 	func(service optional.Dep[*share.Service], b backend.Backend, c coordinator.Coordinator) handler.Out {
 		return handler.Out{Handler: newHandler(shareapi.NewOffsets(service.Value, c, b))}

@@ -52,7 +52,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 	if err != nil {
 		return nil, err
 	}
-	topics := groupapi.Topics{}
+	topics := groupapi.Topics{} // caches which topics the caller may describe
 	// A group is not described if a member is assigned a topic that the caller may not describe.
 	hidden := func(m coordinator.ConsumerMember) bool {
 		return topics.Denied(ctx, call, m.Assignment) || topics.Denied(ctx, call, m.Target)

@@ -61,7 +61,7 @@ func (s *size) budget(call handler.Call) coordinator.ConsumerBill {
 			return n
 		},
 		Reserve: func(ctx context.Context, sum int64) error {
-			s.wire = base // the coordinator measures the groups again while it copies them
+			s.wire = base // Price adds each group again while the coordinator copies it
 			return call.Reserve(ctx, base+sum+s.memory)
 		},
 	}

@@ -88,7 +88,8 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 	return response(result), nil
 }
 
-// describable returns the topics that the caller may describe.
+// describable returns the topics that the caller may describe. call.Access is nil if there is no
+// authorizer, and call.Shown checks a permission without auditing a denial.
 func describable(ctx context.Context, call handler.Call, topics []string) []string {
 	if call.Access == nil {
 		return topics

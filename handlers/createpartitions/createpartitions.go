@@ -1,6 +1,6 @@
 // Package createpartitions handles CreatePartitions (key 37), versions 0 to 3 (KIP-195): it
 // raises the number of partitions of topics. Existing records and offsets stay where they are.
-// Version 2 is flexible; version 3 is the same.
+// Version 2 is flexible; version 3 has the same fields, and may get THROTTLING_QUOTA_EXCEEDED.
 //
 // The whole request fails if its timeout is not positive, or if it adds more partitions than
 // one request may. Otherwise each topic succeeds or fails independently. With validate_only,

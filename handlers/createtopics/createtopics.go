@@ -1,9 +1,9 @@
 // Package createtopics handles CreateTopics (key 19), versions 2 to 7.
 //
 // Version 4 lets a client leave the number of partitions and the replication factor to the
-// broker with −1 (KIP-464); it is accepted at every version. Version 5 (KIP-525) shows the
-// partitions, replication factor and configs of the new topic in the response, version 7
-// (KIP-516) its id.
+// broker with −1 (KIP-464); this handler accepts −1 at every version. Version 5 (KIP-525)
+// shows the partitions, replication factor and configs of the new topic in the response,
+// version 7 (KIP-516) its id.
 //
 // The whole request fails if its timeout is not positive, or if it creates more partitions
 // than one request may. Otherwise each topic succeeds or fails independently. With
@@ -44,6 +44,8 @@ type creator struct {
 }
 
 // strictSince is the first version whose clients understand THROTTLING_QUOTA_EXCEEDED (KIP-599).
+// From this version on, a topic that exceeds the client's quota is rejected. In earlier versions
+// it is created, and the client is throttled afterwards.
 const strictSince = 6
 
 // createdCost is the memory in bytes that the configs of a new topic take in the response, as

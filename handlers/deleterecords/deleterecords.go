@@ -103,7 +103,7 @@ func (d deleter) deleteFromPartition(ctx context.Context, topics *topicadmin.Fin
 	}
 	p, found, err := topics.Partition(ctx, topic, index)
 	if err == nil {
-		err = d.leaders.Check(p)
+		err = d.leaders.Check(p) // fails unless this gateway leads the partition
 	}
 	switch {
 	case err != nil:

@@ -74,12 +74,13 @@ func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []
 	// out collects the entries for the response, and at maps a topic ID to its index in out.
 	out, at := items[:0], map[uuid.UUID]int{}
 	for _, it := range items {
-		if _, ok := it.identity(); !ok {
+		if _, ok := it.identity(); !ok { // it has both a name and an ID, or neither
 			out = append(out, it)
 			continue
 		}
-		// This entry discards the leftover state of a topic that has disappeared. There is no topic
-		// name for an ACL to match, so it requires DELETE on the cluster.
+		// keptID recognizes a special name that asks to discard the state that the gateway has kept
+		// for a topic that disappeared from the storage. There is no topic name for an ACL to
+		// match, so such an entry requires DELETE on the cluster.
 		if _, ok := d.keptID(it); ok {
 			if it.failure.OK() && !may.onCluster(ctx) {
 				it.failure = topicadmin.TopicDenied

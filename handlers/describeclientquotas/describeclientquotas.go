@@ -57,6 +57,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *request
 			return refuse(err), nil
 		}
 	}
+	// encoded.At selects the wire layout, which is flexible from version 1 on.
 	if err := budget.Reserve(ctx, call, "DescribeClientQuotas", responseSize(entries, encoded.At(req.Version, 1)), memoryOf(entries)); err != nil {
 		return nil, err
 	}

@@ -130,7 +130,8 @@ func (s server) topic(ctx context.Context, req *kmsg.DescribeConfigsRequest, nam
 	}
 	configs := configsOf(req, s.Catalog.Entries(topic.Overrides))
 	for i := range configs {
-		// Tools such as MirrorMaker 2 do not copy read-only configs, and Kafka would refuse this one.
+		// Kafka would refuse topicconfig.Format (iggy.format), which only this gateway has. Marking
+		// it read-only keeps tools such as MirrorMaker 2 from copying it.
 		configs[i].ReadOnly = topic.Internal || configs[i].Name == topicconfig.Format
 	}
 	return resource{configs: configs}

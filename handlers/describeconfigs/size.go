@@ -10,7 +10,7 @@ import (
 // length prefix.
 type sizer struct {
 	version int16
-	layout  encoded.Layout
+	layout  encoded.Layout // how this version encodes lengths: fixed-width or flexible
 	sum     int64
 }
 

@@ -54,9 +54,9 @@ func (s *sizer) addDenied(ids []string) error {
 	return nil
 }
 
-// budget returns the size limit and the callbacks for the coordinator. It calls Price to get each
-// group's encoded size, and Reserve with their sum. The coordinator counts only groups, so Limit
-// excludes the rest of the response.
+// budget returns the size limit and two callbacks. The coordinator calls Price to get each group's
+// encoded size in bytes, and Reserve with their sum. It counts only groups, so Limit excludes the
+// rest of the response.
 func (s *sizer) budget() coordinator.Bill {
 	return coordinator.Bill{
 		Limit: int64(s.call.MaxFrame) - s.base,

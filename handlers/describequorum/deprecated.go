@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 )
 
-// New returns the handler for a gateway that is the only one.
+// New returns the handler for a cluster that consists of a single gateway.
 //
 // Deprecated: Use [NewHandler].
 func New(node *settings.Node, now func() time.Time) handler.Handler {

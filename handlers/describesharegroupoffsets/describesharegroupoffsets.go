@@ -82,6 +82,7 @@ func (d describer) topicsOf(ctx context.Context, call handler.Call, g kmsg.Descr
 	shown := false
 	for i, o := range offsets {
 		if i == 0 || offsets[i-1].Topic != o.Topic {
+			// Shown is like Allowed, but does not audit a denial.
 			if shown = call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, o.Topic); shown {
 				topics = append(topics, topicRequest{Topic: o.Topic})
 			}

@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-// Module adds the handler to the gateway. It is hidden while share groups are off.
+// Module adds the handler to the gateway. The API is not advertised while share groups are off.
 var Module = fx.Module("describesharegroupoffsets", fx.Provide(func(service optional.Dep[*share.Service], b backend.Backend) handler.Out {
 	return handler.Out{Handler: newHandler(service.Value, b)}
 }))

@@ -44,7 +44,7 @@ func checks() []handler.Check {
 	named.When = "topics are named"
 	all := handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic", When: "the request asks for all"}
 	operations := handler.AsksOperations(kmsg.ACLResourceTypeTopic, "each topic that may be described")
-	operations.When = ""
+	operations.When = "" // always: this API reports authorized operations without being asked
 	return []handler.Check{named, all, operations}
 }
 
@@ -112,8 +112,8 @@ type page struct {
 }
 
 // named fills the page with the named topics, which are sorted. Topics that the caller may not
-// describe are appended at the end, all of them from the cursor on. They do not count against
-// the limit, and the next cursor never names one.
+// describe are appended at the end, even if the page is full, unless they sort before the
+// request's cursor. They do not count against the limit, and the next cursor never names one.
 func (p *page) named(ctx context.Context, names []string) {
 	full := false
 	var denied []string

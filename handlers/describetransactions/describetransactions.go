@@ -87,6 +87,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 			break
 		}
 	}
+	// If the loop ended early, Reserve fails because size exceeds max_frame_size.
 	if err := budget.Reserve(ctx, call, "DescribeTransactions", size, size); err != nil {
 		return nil, err
 	}

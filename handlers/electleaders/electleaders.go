@@ -123,9 +123,9 @@ func describe(loss backend.Loss) string {
 	return fmt.Sprintf("the records at offsets %d to %d are lost, and new records get offsets from %d on", loss.From, loss.To-1, loss.From)
 }
 
-// all handles a request for all partitions. It lists every topic without partitions and changes
-// nothing, because a loss is accepted only for a partition that the request names. In v0, which has
-// no top-level error code, a backend error closes the connection.
+// all handles a request for all partitions. It lists every topic, each with an empty partition
+// list. It changes nothing, because a loss is accepted only for a partition that the request names.
+// In v0, which has no top-level error code, a backend error closes the connection.
 func (e elector) all(ctx context.Context, call handler.Call, version int16) (*kmsg.ElectLeadersResponse, error) {
 	topics, err := e.topics.AllTopics(ctx)
 	switch {
@@ -157,7 +157,7 @@ const topicMemory = 64
 // including the header but not the frame's length prefix.
 func responseSize(version int16, topics []backend.Topic) int64 {
 	l := encoded.At(version, 2)                             // flexible from v2 on
-	sum := l.Header() + 4 + l.Array(len(topics)) + l.Tags() // throttle time
+	sum := l.Header() + 4 + l.Array(len(topics)) + l.Tags() // the 4 bytes are the throttle time
 	if version >= 1 {
 		sum += 2 // error code
 	}

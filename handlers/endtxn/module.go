@@ -9,7 +9,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-// Module adds the handler to the gateway, and declares transaction.version.
+// Module adds the handler to the gateway, and declares Kafka's feature transaction.version if
+// there is a transaction coordinator.
 var Module = fx.Module("endtxn", fx.Provide(features, func(txns optional.Dep[transaction.Coordinator]) handler.Out {
 	return handler.Out{Handler: New(txns.Value)}
 }))

@@ -24,7 +24,7 @@ func (fs *fetchState) await(ctx context.Context, wait time.Duration) error {
 	if fs.poll(ctx) || wait <= 0 {
 		return ctx.Err()
 	}
-	// parked also ends when the gateway starts to shut down.
+	// Park returns a context that ends with ctx, and also when the gateway starts to shut down.
 	parked, stop := fs.call.Park(ctx)
 	defer stop()
 	grown, sessionWake, unwatch := fs.watchGrowth()
@@ -105,7 +105,7 @@ func (fs *fetchState) poll(ctx context.Context) bool {
 			continue
 		}
 		err := e.countErr
-		// A session's partition has nothing to read, so ask the store to report its next change.
+		// If a session's partition has nothing to read, ask the store to report its next change.
 		// Then count again, to catch an append that came just before the watch began.
 		if err == nil && e.available == 0 && e.inSession != nil && fs.session.watch(e.inSession, e.partition, fs.store, fs.callbacks) {
 			err = fs.count(ctx, e)

@@ -47,7 +47,7 @@ func (s *sessionSize) addPartitions(n int) {
 	s.bytes += n * bytesPerPartition
 }
 
-// slot is a session in the cache. The cache's mutex guards its variable fields.
+// slot is a session in the cache. The cache's mutex guards the fields from epoch on.
 type slot struct {
 	id      int32
 	owner   security.Principal

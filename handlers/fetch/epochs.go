@@ -71,7 +71,7 @@ func (fs *fetchState) checkEpochs(ctx context.Context, e *entry) {
 		if err := fs.findDivergence(ctx, e); err != nil {
 			fs.fail(e, err)
 		}
-		fs.failed = fs.failed || e.diverging != nil
+		fs.failed = fs.failed || e.diverging != nil // like an error, this ends the wait
 		return
 	default:
 		return

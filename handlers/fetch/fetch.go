@@ -102,7 +102,8 @@ type fetcher struct {
 }
 
 // fetch handles one request. It takes the partitions from the client's fetch session if there is
-// one, and otherwise from the request, and then calls serve.
+// one, and otherwise from the request, and then calls serve. Each partition to serve becomes an
+// "entry": fs.plan creates the entries from the request, and fs.resolve looks up their topics.
 func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, err error) {
 	// If a wrapper hides the store's transactions, look for them in the request's context.
 	if f.txns == nil {

@@ -25,6 +25,8 @@ func (fs *fetchState) addPending(ctx context.Context) {
 
 // addEntry adds an entry for a partition of the session, unless it has one.
 func (fs *fetchState) addEntry(p *sessionPartition) {
+	// fetch is the number of this request in the session. p.fetch and t.fetch are the numbers of
+	// the last requests that added p and t. t is nil if the client has removed p from the session.
 	t, fetch := p.topic, fs.session.fetches
 	if t == nil || p.fetch == fetch {
 		return
@@ -84,6 +86,7 @@ func (fs *fetchState) updateSession(incremental bool) {
 	s.reported = nil
 	for i := range fs.entries {
 		e := &fs.entries[i]
+		// now holds the partition's current offsets, and p.known those that the client was last told.
 		p, now := e.inSession, fs.offsets(e)
 		if e.code != 0 {
 			p.unwatch()

@@ -65,6 +65,8 @@ func (fs *fetchState) findLastStable(ctx context.Context) {
 	}
 	for i := range fs.entries {
 		e := &fs.entries[i]
+		// With read_committed, countCommitted has seen every partition except those that are not read
+		// because the client's position has diverged from the log (e.diverging).
 		if e.code != 0 || fs.readCommitted && e.diverging == nil {
 			continue
 		}

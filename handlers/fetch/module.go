@@ -13,8 +13,9 @@ import (
 )
 
 // Module adds the handler to the gateway. It registers the metrics of fetch sessions if a
-// prometheus.Registerer is provided. Supplying share.BuiltinFetch allows share groups: they
-// are off without this handler, because ShareFetch would bypass the rules of its replacement.
+// prometheus.Registerer is provided. It also supplies share.BuiltinFetch, without which share
+// groups are off. If a plugin replaces this handler, ShareFetch would otherwise let clients read
+// records without the rules that the plugin applies to Fetch.
 var Module = fx.Module("fetch", fx.Provide(provide), fx.Supply(share.BuiltinFetch{Present: true}))
 
 type params struct {

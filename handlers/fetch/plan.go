@@ -59,7 +59,7 @@ type entry struct {
 
 	code      int16
 	available int64 // bytes that can be read, as far as they were counted
-	countErr  error // of the last count
+	countErr  error // the error from the last attempt to count those bytes
 	bounds    backend.Bounds
 	records   []byte
 	// stable is the latest snapshot of the partition's transaction state. For read_committed, it is
@@ -183,7 +183,7 @@ var errDenied = errors.New("not allowed to read the topic")
 
 // lookUp finds a topic that the caller may read. A request by name is authorized before the
 // lookup. A request by ID is looked up first, because the authorizer needs the name; topic IDs
-// are not secret.
+// are not secret. client is false for a broker's request, which is not authorized by topic.
 func (fs *fetchState) lookUp(ctx context.Context, key topicKey, client bool) (topic backend.Topic, err error) {
 	topic.Name = key.name
 	if usesTopicIDs(fs.req) {
@@ -250,6 +250,7 @@ const hintsVersion = 16
 
 // respond adds the entries to the response.
 func (fs *fetchState) respond(resp *kmsg.FetchResponse) {
+	// hints collects the current leaders of partitions that the client must fetch elsewhere.
 	hints := fs.leaders.Hints(fs.call.Listener.Name)
 	out := make([]kmsg.FetchResponseTopic, 0, len(fs.topics))
 	for i := range fs.entries {

@@ -91,8 +91,8 @@ func (r *partitionRead) run(ctx context.Context, logs backend.Logs) {
 func (r *partitionRead) size() int { return cmp.Or(r.rangeSize, len(r.records)) }
 
 // fill reads the entries, up to the size limits of the request and of each partition. If there is
-// not enough memory for the first batch, it keeps no records and returns that batch's size as
-// needed. Otherwise needed is 0.
+// not enough memory for the first batch, it keeps no records and returns that batch's size in
+// bytes. Otherwise it returns 0.
 func (fs *fetchState) fill(ctx context.Context, s space) (needed int, err error) {
 	entries := fs.entries
 	// Read concurrently if the store supports it. Continue one by one with the remaining entries
@@ -126,7 +126,8 @@ func (fs *fetchState) fill(ctx context.Context, s space) (needed int, err error)
 }
 
 // fillConcurrently gives each entry a slice of the buffer, in request order, and then reads the entries
-// concurrently. rest holds the entries for which no room was left. needed and err are as for fill.
+// concurrently. It returns the entries for which no room was left. The results needed and err are
+// as for fill.
 func (fs *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []entry, needed int, err error) {
 	var reads []partitionRead
 	rest = fs.entries
@@ -159,7 +160,7 @@ func (fs *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []en
 }
 
 // accept stores the result of a read in its entry, and subtracts the records from s. For
-// read_committed, it first drops the records from the last stable offset on. needed and err are as
+// read_committed, it first drops the records from the last stable offset on. Its results are as
 // for fill.
 func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (needed int, err error) {
 	e, records := r.entry, r.records
@@ -182,7 +183,7 @@ func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (n
 	}
 	records = fs.markGap(ctx, s, e, records)
 	// The first batch may be larger than its slice of the buffer. Charge the excess to the memory
-	// budget, at twice its size like any buffer.
+	// budget, at twice its size like any buffer (see handler.Memory.Buffer).
 	if more := len(records) - r.request.MaxBytes; more > 0 {
 		switch reserved, err := s.memory.TryReserve(ctx, 2*int64(more)); {
 		case err != nil:

@@ -13,9 +13,9 @@ import (
 // middleware or a plugin could conflict with the session.
 
 // wrapped reports whether another handler or a dispatch.Middleware wraps this handler. Such a
-// wrapper may not know about sessions, and may decide what to hide from the topics named in the
-// request. An incremental response also has topics that the request does not name, and the wrapper
-// would miss those.
+// wrapper may not know about sessions, and may look only at the topics named in the request when it
+// decides what to hide. An incremental response also has topics that the request does not name, and
+// the wrapper would miss those. call.Served is the outermost handler, which the dispatcher calls.
 func (f fetcher) wrapped(call handler.Call) bool {
 	return call.Served != nil && !f.self.is(call.Served)
 }
@@ -32,7 +32,7 @@ var fingerprintSeed = maphash.MakeSeed()
 
 // saveFingerprint records what the client sent, before any middleware runs.
 func saveFingerprint(ctx context.Context, req *kmsg.FetchRequest) context.Context {
-	if req.SessionEpoch == finalEpoch {
+	if req.SessionEpoch == finalEpoch { // the client wants no session
 		return ctx
 	}
 	return context.WithValue(ctx, fingerprintKey{}, fingerprint(req))

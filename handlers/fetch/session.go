@@ -185,7 +185,7 @@ func (s *session) retract() {
 	}
 }
 
-// interrupt ends the wait of the request that has the session.
+// interrupt marks the session as closed, and ends the wait of the request that is using it.
 func (s *session) interrupt() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -23,6 +23,7 @@ func split(ctx context.Context, memory handler.ElasticMemory, batch []byte, offs
 		return batch
 	}
 	var reserved int64
+	// Shorten makes the new batch end at the offset of its last record, not where the original ends.
 	// The rewriter reports the total memory that it needs so far, so reserve only the increase.
 	rewriter := record.Rewriter{Limit: maxSplitBytes, Shorten: true, Reserve: func(total int64) error {
 		if total > reserved {

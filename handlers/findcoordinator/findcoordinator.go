@@ -77,7 +77,7 @@ type finder struct {
 func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	// The deprecated New and NewTransactional leave dependencies unset, and f.fallback then finds
-	// them in the request's context. After NewHandler, it returns the zero value.
+	// them in the request's context. In a handler from NewHandler, f.fallback finds nothing.
 	deps := f.fallback(ctx)
 	f.hasTransactions = f.hasTransactions || deps.Coordinator != nil
 	if f.gateways == nil {
@@ -152,8 +152,8 @@ func (f finder) result(at handler.Listener, version int16, keyType int8) kmsg.Fi
 	default:
 		return refusal(topicadmin.Refuse(kerr.InvalidRequest, "Only consumer groups and transactional IDs (key types 0 and 1) have a coordinator here."))
 	}
-	// The controller is the coordinator. It is unreachable if there is none, or if it lacks the
-	// listener on which the client connected.
+	// The controller is the coordinator. No coordinator is available if the cluster has no
+	// controller, or if the controller lacks the listener on which the client connected.
 	c := topology.Snapshot(f.gateways, f.node.ID, at)
 	b, reachable := c.Broker(c.Controller)
 	if !reachable {

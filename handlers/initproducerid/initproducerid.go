@@ -107,5 +107,6 @@ func (p producers) assign(ctx context.Context, call handler.Call, req *kmsg.Init
 	if errors.Is(err, backend.ErrNotController) {
 		err = backend.ErrUnavailable // a non-transactional producer cannot act on NOT_COORDINATOR
 	}
+	// errcode.Offsets suits this API too: it maps backend errors to a coordinator's error codes.
 	return transaction.Producer{ID: id}, errcode.Offsets(err)
 }

@@ -3,9 +3,11 @@
 //
 // KIP-518 (v4) adds the state and a filter over it, KIP-848 (v5) the type, such as "classic"
 // or "share", and a filter over it. A filter that names a value not in use here matches
-// nothing, and is no error. Listing does not expire members, because it names no group. The
-// coordinator decides whether to list a group that has only committed offsets: one that stores its
-// groups lists it as Empty, and the in-memory one omits it.
+// nothing, and is no error. A request that names a group first removes its expired members.
+// ListGroups names no group, so it removes none.
+//
+// The coordinator decides whether to list a group that has only committed offsets: one that stores
+// its groups lists it as Empty, and the in-memory one omits it.
 //
 // # Size
 //

@@ -94,6 +94,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 		if len(t.Partitions) == 0 {
 			continue
 		}
+		// Slot returns the topic's element of resp.Topics, and appends one if there is none yet.
 		out := lists.Slot(&resp.Topics, at, t.Topic, kmsg.ListOffsetsResponseTopic{Topic: t.Topic})
 		allowed := topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationDescribe, t.Topic)
 		for j := range t.Partitions {

@@ -69,8 +69,8 @@ func newFilter(ctx context.Context, call handler.Call, req *kmsg.ListTransaction
 	if f.pattern, _ = regexp.Compile("()" + *pattern); f.pattern == nil {
 		return f, false, nil
 	}
-	// The pattern must match the whole ID. With the longest match, comparing it to the ID tests
-	// that.
+	// The pattern must match the whole ID. Longest lets the matches method test that by comparing
+	// the matched text with the ID.
 	f.pattern.Longest()
 	return f, true, nil
 }

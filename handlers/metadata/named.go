@@ -132,7 +132,8 @@ type creation struct {
 	clusterChecked, clusterAllowed bool
 }
 
-// mayCreate reports whether the caller may create a topic.
+// mayCreate reports whether the caller may create a topic. ShownCluster checks the cluster-wide
+// permission without auditing a denial, because the topic's own ACLs may still allow the creation.
 func (c *creation) mayCreate(ctx context.Context, name string) bool {
 	if !c.clusterChecked {
 		c.clusterChecked, c.clusterAllowed = true, c.call.ShownCluster(ctx, kmsg.ACLOperationCreate)

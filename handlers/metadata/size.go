@@ -72,7 +72,7 @@ func (p *plan) topicsSize(l encoded.Layout) int64 {
 		}
 		sum += l.Array(int(t.partitions)) + int64(t.partitions)*partitionSize(p.version, l, t.replicas)
 		if p.multiGateway {
-			sum += 4 * int64(t.partitions) // an offline replica
+			sum += 4 * int64(t.partitions) // each partition may list one offline replica
 		}
 	}
 	return sum

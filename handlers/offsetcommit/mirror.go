@@ -33,8 +33,8 @@ func (c committer) markCopied(ctx context.Context, commit *backend.Commit, topic
 
 // storeCode converts the store's error to the code for all commits of the request.
 func storeCode(err error) int16 {
-	// A mirror was promoted to an ordinary topic after markCopied checked it. Return a retriable
-	// code: on the retry, markCopied rejects only that topic.
+	// ErrNotMirror means that a mirror was promoted to an ordinary topic after markCopied checked
+	// it. Return a retriable code: on the retry, markCopied rejects only that topic.
 	if errors.Is(err, backend.ErrNotMirror) {
 		return kerr.CoordinatorLoadInProgress.Code
 	}

@@ -59,14 +59,16 @@ type committer struct {
 	limits settings.Offsets
 }
 
-// commit runs the checks in this order: the group ID, the topic and partition (group and topic
-// each with their ACL), group membership, and metadata size. Each check rejects the partitions
-// that fail it, and passes the rest on.
+// commit runs the checks in this order: the group's ACL and ID, the topic's ACL, the existence
+// of the topic and partition, group membership, and metadata size. Each check rejects the
+// partitions that fail it, and passes the rest on.
 func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, error) {
 	partitions := lists.Sum(req.Topics, func(t kmsg.OffsetCommitRequestTopic) int { return len(t.Partitions) })
 	if err := call.Reserve(ctx, cost(req, partitions)); err != nil {
 		return nil, err
 	}
+	// b holds the commits that have passed the checks so far. b.refuse and b.keep set the error
+	// codes in resp of those that they reject.
 	resp, b := c.resolve(ctx, call, req, partitions)
 	if len(b.commits) == 0 {
 		return resp, nil // as in Kafka, the group's membership is then not checked

@@ -69,7 +69,7 @@ func (t subscribedTopics) mark(metadata []byte) bool {
 // coordinator knows. Its results are those of deleter.checkGroup.
 func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (subscribedFunc, int16, error) {
 	groups, ok := coordinator.As[coordinator.ConsumerGroups](d.groups)
-	// A plugin has wrapped the coordinator and hides the subscriptions, so refuse to be safe.
+	// If a plugin wraps the coordinator and hides the subscriptions, no deletion is safe.
 	if !ok {
 		return nil, kerr.NonEmptyGroup.Code, nil
 	}
@@ -95,7 +95,7 @@ func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, r
 // deleter.checkGroup.
 func (d deleter) streamsSubscriptions(ctx context.Context, req *kmsg.OffsetDeleteRequest) (subscribedFunc, int16, error) {
 	groups, ok := coordinator.As[coordinator.Subscriptions](d.groups)
-	// A plugin has wrapped the coordinator and hides the subscriptions, so refuse to be safe.
+	// If a plugin wraps the coordinator and hides the subscriptions, no deletion is safe.
 	if !ok {
 		return nil, kerr.NonEmptyGroup.Code, nil
 	}

@@ -86,8 +86,8 @@ type fetcher struct {
 }
 
 func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchResponse, error) {
-	// The deprecated New has no coordinators, and f.fallback then finds them in the request's
-	// context. After NewHandler, it returns the zero value.
+	// A handler from the deprecated New has no coordinators, so f.fallback finds them in the
+	// request's context. In a handler from NewHandler, f.fallback returns the zero value.
 	deps := f.fallback(ctx)
 	q := query{store: f.Store, call: call, version: req.Version, groups: cmp.Or(f.Groups, deps.Groups)}
 	if req.RequireStable {
@@ -129,7 +129,7 @@ func onlyGroup(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 }
 
 // fillSingle copies a group's result into the fields that versions before v8 use. v1 has no
-// group-level error code, so there every partition carries the error.
+// group-level error code, so in v1 every partition carries the error.
 func fillSingle(resp *kmsg.OffsetFetchResponse, req *kmsg.OffsetFetchRequest, group *kmsg.OffsetFetchResponseGroup) {
 	topics := group.Topics
 	if group.ErrorCode != 0 {

@@ -18,7 +18,8 @@ import (
 )
 
 // This file validates each partition of a Produce request before its batch is appended: the topic,
-// the client's permission, the leadership, the batch header and finally the records.
+// the client's permission, the leadership, the batch header and finally the records. An entry is
+// one partition of the request, together with its outcome.
 
 // maxRecordErrors limits the invalid records listed in one response. Each takes about 200 bytes,
 // and a batch can hold millions.
@@ -35,7 +36,7 @@ type checker struct {
 	req        *kmsg.ProduceRequest
 	now        int64 // current time in Unix milliseconds
 	errorsLeft int   // how many more invalid records the response may list
-	reserved   int64 // decoder memory that the request has reserved
+	reserved   int64 // bytes that the request has reserved for decompression
 
 	// txnDenial, unless empty, is why the request may not use a transaction. It applies to
 	// every partition.

@@ -149,7 +149,7 @@ func (o order) observe(
 		ctx = context.WithValue(ctx, originalBatchesKey{}, batches)
 	}
 	resp, err := next.Handle(ctx, call, req)
-	call.AwaitTurn()
+	call.AwaitTurn() // wait for the connection's earlier requests, to record results in request order
 	if produced, ok := resp.(*kmsg.ProduceResponse); ok && produced != nil && err == nil && (hasErrors(produced) || hasRefusals()) {
 		err = o.recordResults(batches, produced)
 	}
@@ -263,10 +263,11 @@ func (o order) hasRefusals(entries []entry) bool {
 	return false
 }
 
-// enforce is step 2 of the outline. It fails each valid batch that would overtake a refused one. It
-// also sets entry.follows if the producer's previous batch is still in progress, and entry.skipped
-// if the batch may skip the sequences of batches that failed permanently. txns may be nil, because
-// all transactional batches have then already failed validation.
+// enforce is step 2 at the top of this file. entries are the partitions of the request. It fails
+// each valid batch that would overtake a refused one. It also sets entry.follows if the producer's
+// previous batch is still in progress, and entry.skipped if the batch may skip the sequences of
+// batches that failed permanently. txns may be nil: it is then never used, because all
+// transactional batches have already failed validation.
 func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, txns transaction.Describer, entries []entry) {
 	refused := o.hasRefusals(entries)
 	if !refused && call.Overlap == nil {
@@ -281,6 +282,8 @@ func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.Produce
 		keyIn := func(scope uint64) sequenceKey { return sequenceKey{scope, e.index, e.batch.ProducerID} }
 		scopes := append([]uint64{o.scope(call.Principal, e.topic.Topic, e.topic.TopicID)},
 			renamed[renamedBatchID{e.index, e.batch.ProducerID, spanOf(e.batch)}]...)
+		// Claimed reports whether an unfinished earlier request of the connection has a batch that
+		// ends just before this sequence number.
 		e.follows = call.Overlap != nil && slices.ContainsFunc(scopes, func(scope uint64) bool {
 			return call.Overlap.Claimed(o.claim(keyIn(scope), e.batch.ProducerEpoch, e.batch.BaseSequence))
 		})

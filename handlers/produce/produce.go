@@ -77,8 +77,8 @@ func newHandler(params Params, fallback txnapi.Fallback, refused *refusals) hand
 	if logs, ok := backend.As[backend.Transactions](store); ok {
 		p.txns = transactions{params.Transactions, logs}
 	}
-	// outermost runs outside all middleware, so that order also sees the batches which middleware
-	// refuses. self is the handler that this function returns.
+	// outermost runs outside all middleware, so that the producer ordering check (order.go) also
+	// sees the batches which middleware refuses. self is the handler that this function returns.
 	var self handler.Handler
 	outermost := func(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler) (kmsg.Response, error) {
 		if next == self { // there is no middleware
@@ -226,10 +226,10 @@ type entry struct {
 	index   int32
 	records []byte
 	id      uuid.UUID  // the topic's ID, once the topic is found
-	term    leaderTerm // the leader epoch when it was checked; set only if several gateways are active
+	term    leaderTerm // the leader epoch when the batch was checked; set only if several gateways are active
 	batch   record.Batch
 	guard   backend.Guard // the store's permission to append a transactional batch
-	skipped int32         // how many sequences of failed batches the batch may skip; see order.go
+	skipped int32         // how many sequence numbers of failed batches it may skip; see order.go
 	follows bool          // the producer's previous batch is still in progress; see overlap.go
 
 	code         int16
@@ -244,8 +244,8 @@ func (e *entry) fail(code *kerr.Error, format string, args ...any) {
 	e.code, e.message = code.Code, fmt.Sprintf(format, args...)
 }
 
-// partitionSet holds the partitions of a request, each once. If the request repeats a partition, the
-// last entry wins. Topics and partitions are in order of first appearance.
+// partitionSet holds the partitions of a request, each once. If the request repeats a partition, its
+// last occurrence wins. Topics and partitions are in order of first appearance.
 type partitionSet struct {
 	entries []entry
 	topics  []kmsg.ProduceResponseTopic

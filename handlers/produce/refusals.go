@@ -23,7 +23,8 @@ const (
 )
 
 // sequenceKey identifies the sequence numbers of one producer in one partition. It includes
-// the principal, because a batch can be refused before it is authorized.
+// the principal, because a batch can be refused before it is authorized, and one client must not
+// be able to block the producer of another.
 type sequenceKey struct {
 	scope      uint64 // hash of the principal and the topic's name or ID
 	partition  int32

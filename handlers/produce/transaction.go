@@ -85,6 +85,7 @@ func (t transactions) admit(ctx context.Context, req *kmsg.ProduceRequest, entri
 }
 
 // guard gets the entry's backend.Guard from the store, or sets the entry's error code.
+// e.skipped counts the sequence numbers of rejected batches that this batch may skip; see order.go.
 func (t transactions) guard(ctx context.Context, version int16, e *entry) {
 	var err error
 	e.guard, err = t.logs.GuardAppend(ctx, backend.TransactionalWrite{

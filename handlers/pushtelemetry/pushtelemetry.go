@@ -59,7 +59,8 @@ func (r receiver) record(ctx context.Context, call handler.Call, req *kmsg.PushT
 	}
 	limit := expansion * int(r.store.Config().MaxBytes)
 	if memory := compressed.Memory(); memory > 0 {
-		// The buffer may have been grown to twice what it holds.
+		// memory is the decoder's own, and is 0 without compression. The output buffer may
+		// grow to twice what it holds.
 		if err := call.Reserve(ctx, memory+2*int64(limit)); err != nil {
 			return err
 		}

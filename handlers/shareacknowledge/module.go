@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-// Module adds the handler to the gateway. It is hidden while share groups are off.
+// Module adds the handler to the gateway. ApiVersions omits the API if share groups are off.
 var Module = fx.Module("shareacknowledge", fx.Provide(func(service optional.Dep[*share.Service], b backend.Backend) handler.Out {
 	return handler.Out{Handler: newHandler(service.Value, b)}
 }))

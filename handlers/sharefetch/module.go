@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/share"
 )
 
-// Module adds the handler to the gateway. It is hidden while share groups are off.
+// Module adds the handler to the gateway. ApiVersions omits the API if share groups are off.
 var Module = fx.Module("sharefetch", fx.Provide(func(p params) handler.Out {
 	return handler.Out{Handler: newHandler(p.Service, p.Backend, p.Limits)}
 }))

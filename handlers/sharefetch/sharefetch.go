@@ -129,6 +129,7 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFe
 		out.addAcknowledged(a.partition, a.Wait(ctx))
 	}
 	resp.AcquisitionLockTimeoutMillis, resp.Topics = groupapi.Millis(f.service.LockDuration(member.Group)), out.topics
+	// Tell the client the leaders of the partitions that this gateway does not lead.
 	nameLeaders(resp, f.leaders.Hints(call.Listener.Name))
 	return resp, nil
 }

@@ -42,7 +42,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Sh
 		return nil, err
 	}
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
-	// ids are the groups to describe, and refused are the finished error entries of the others.
+	// Split returns the IDs of the groups to describe, and an error entry for each of the others.
 	ids, refused := groupapi.Split(ctx, call, req.GroupIDs, d.groups != nil, refuse)
 	resp.Groups = refused
 	if len(ids) == 0 {

@@ -11,7 +11,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-// Module adds the handler to the gateway, and declares the feature share.version.
+// Module adds the handler to the gateway. If share groups are enabled, it also declares the
+// feature share.version.
 var Module = fx.Module("sharegroupheartbeat", fx.Provide(
 	func(c coordinator.Coordinator, b backend.Backend, partitions optional.Dep[coordinator.SharePartitions]) (handler.Out, feature.Out) {
 		var features feature.Out

@@ -63,6 +63,7 @@ func response(version int16, result *coordinator.StreamsHeartbeatResult, creatio
 	if a := result.Assignment; a != nil {
 		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = lists.Map(a.Active, taskIDs), lists.Map(a.Standby, taskIDs), lists.Map(a.Warmup, taskIDs)
 	}
+	// convert is lists.Map, except that nil stays nil: a null list means "unchanged".
 	resp.PartitionsByUserEndpoint = convert(result.Endpoints, endpointPartitions)
 	return resp
 }

@@ -82,7 +82,7 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 }
 
 // checkTopology checks what the coordinator cannot: topic names, ACLs and regular
-// expressions. The order is Kafka's.
+// expressions. The order is Kafka's. sent is the request's topology, and t its converted form.
 func checkTopology(ctx context.Context, call handler.Call, sent *kmsg.StreamsGroupHeartbeatRequestTopology, t *coordinator.Topology) topicadmin.Fault {
 	if t == nil {
 		return topicadmin.Fault{}

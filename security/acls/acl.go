@@ -39,8 +39,8 @@ func principalOf(acl security.ACL) security.Principal {
 func check(acl security.ACL) error {
 	invalid := func(format string, args ...any) error { return security.Refuse(kerr.InvalidRequest, format, args...) }
 	isCluster := acl.Type == kmsg.ACLResourceTypeCluster
-	// In each of these enums, the values below the valid ones (UNKNOWN, ANY, MATCH) are only for
-	// filters.
+	// In each of these enums, the lowest values are UNKNOWN, ANY and, for patterns, MATCH. An ACL
+	// cannot have them.
 	switch t := knownOrZero(acl.Type, kmsg.ACLResourceTypeUser); {
 	case isCluster && acl.Name != security.ClusterName:
 		return invalid("The only valid name for the CLUSTER resource is %s", security.ClusterName)

@@ -95,8 +95,8 @@ func (r *resources) link(names map[string]*pattern) {
 	}
 }
 
-// longestPrefix returns the first pattern in p's chain of nextShorter links that is
-// a prefix of name, or nil.
+// longestPrefix follows the nextShorter links from p, and returns the first pattern
+// that is a prefix of name, which may be p itself. It returns nil if there is none.
 func longestPrefix(p *pattern, name string) *pattern {
 	for p != nil && !strings.HasPrefix(name, p.name) {
 		p = p.nextShorter

@@ -41,7 +41,8 @@ type List struct {
 	// change, including the write to the backend.
 	reloader *entrysync.Reader
 	mu       sync.RWMutex
-	acls     map[security.ACL]struct{} // guarded by mu
+	// acls is replaced with both mu and the reloader's lock held. Reading it takes either.
+	acls map[security.ACL]struct{}
 }
 
 // New returns a list that is not loaded yet.

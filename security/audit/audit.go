@@ -75,6 +75,7 @@ func (a *Audit) LoginRefused(who security.Requester, mechanism, user string, why
 		message = "a login was refused"
 		a.refusedLogins.WithLabelValues(mechanism).Inc()
 	}
+	// If the rate limiter has suppressed earlier lines, more is a log field with their number.
 	more, ok := a.logins.allow(who.Host)
 	if !ok {
 		return

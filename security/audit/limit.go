@@ -21,7 +21,7 @@ const maxSources = 4096
 // lineLimiter rate limits the lines of one event type.
 type lineLimiter struct {
 	suppressedTotal prometheus.Counter // counts the suppressed lines
-	perSource       int                // lines per minute from one IP address
+	perSource       int                // lines per minute from one IPv4 address or IPv6 /64 network
 
 	mu         sync.Mutex
 	all        *rate.Limiter
@@ -47,7 +47,7 @@ func perMinute(n int) *rate.Limiter {
 }
 
 // allow reports whether a line may be logged now. If lines were suppressed
-// before it, more has a field with their number.
+// before it, allow also returns a log field with their number.
 func (k *lineLimiter) allow(host string) (more []zap.Field, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

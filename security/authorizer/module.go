@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
-// Out registers a candidate.
+// Out adds an authorizer to those that authorization.authorizer can select.
 type Out struct {
 	fx.Out
 	Candidate Candidate `group:"gateway.authorizers"`

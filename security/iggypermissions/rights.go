@@ -73,7 +73,7 @@ func newGrants(user iggcon.UserInfoDetails, places iggy.Places) *grants {
 	g.addStreams(p.Streams, places)
 	g.onEveryTopic, g.onSomeTopic = g.global, g.global
 	// A right that the user has on every stream of the gateway applies to all topics, provided that
-	// all of those streams exist.
+	// none of those streams has yet to be created (places.Missing).
 	if common := all; len(places.Streams) > 0 && !places.Missing {
 		for _, name := range places.Streams {
 			common &= g.streams[name]

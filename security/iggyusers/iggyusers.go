@@ -40,7 +40,7 @@ import (
 const (
 	// maxCached bounds the number of cached passwords, at about 200 bytes each
 	// plus the user name. The least recently used one is evicted, and is checked
-	// again when it returns.
+	// again at its user's next login.
 	maxCached = 10_000
 	// maxWaiting bounds the checks that are queued for the server. Further ones fail at once. The
 	// gateway runs at most sasl.max_logins authentications at a time, and a long queue here would
@@ -175,8 +175,8 @@ func (p *Passwords) checkWithServer(ctx context.Context, user, password string, 
 }
 
 // updateCache updates the cache with the result of a check. A correct password
-// expires CacheTime after the check began. A wrong one, or that of an inactive
-// user, is evicted.
+// expires CacheTime after the check began. A cached password is evicted if the
+// server now rejects it, or if its user is inactive.
 func (p *Passwords) updateCache(user string, hash passwordcache.Digest, began time.Time, err error) {
 	switch {
 	case err == nil && p.cfg.CacheTime > 0:

@@ -35,7 +35,7 @@ var errKey = fmt.Errorf("%w: the token's signing key is not in the JWKS", jwkset
 
 // Keys holds the public keys with which token signatures are verified. They come from a JSON Web
 // Key Set (JWKS, RFC 7517) in a file or at a URL, which is reloaded periodically. It is safe for
-// concurrent use, and implements jwkset.Storage for readers.
+// concurrent use, and implements jwkset.Storage for key lookups.
 type Keys struct {
 	jwkset.Storage
 	source   source
@@ -165,7 +165,8 @@ func (k *Keys) KeyRead(ctx context.Context, id string) (jwkset.JWK, error) {
 }
 
 // reloadIfDue reloads the set, unless that was done within minReloadInterval.
-// If a reload is in flight, it waits for that instead, or until ctx is done.
+// If a reload is in flight and the previous one succeeded, it waits for that
+// reload to end, or until ctx is done.
 func (k *Keys) reloadIfDue(ctx context.Context) {
 	if !k.loading.TryAcquire(1) {
 		// Another reload is in flight. Do not wait for it if the last one failed: each waiting
@@ -250,7 +251,7 @@ func parseSet(raw []byte) ([]jwkset.JWK, error) {
 
 // parseKey reads one entry of a key set, and reports whether it is a public key.
 func parseKey(raw json.RawMessage) (jwkset.JWK, bool) {
-	// Verification needs the key material alone. These fields shadow the X.509
+	// Verification needs only the key material. These fields shadow the X.509
 	// parameters, which issuers often get wrong and jwkset would reject the key for.
 	var entry struct {
 		jwkset.JWKMarshal

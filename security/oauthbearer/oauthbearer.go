@@ -52,7 +52,8 @@ func (m *Mechanism) Ready() error {
 // Begin implements sasl.Mechanism.
 func (m *Mechanism) Begin(security.Requester) sasl.Exchange { return &exchange{tokens: m.tokens} }
 
-// exchange is one authentication, which has a single message.
+// exchange is one authentication, which has a single message. Package sasl handles the client's
+// reply to an error challenge.
 type exchange struct {
 	tokens   *Tokens
 	finished bool

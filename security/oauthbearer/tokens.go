@@ -119,7 +119,7 @@ func (t *Tokens) parse(ctx context.Context, token string, tokenClaims jwt.MapCla
 	keyUnknown := func(err error) bool {
 		return errors.Is(err, jwt.ErrTokenUnverifiable) || unnamed && errors.Is(err, jwt.ErrTokenSignatureInvalid)
 	}
-	loads := t.keys.loads.Load()
+	loads := t.keys.loads.Load() // how often the keys have been replaced so far
 	parsed, err := t.parser.ParseWithClaims(token, tokenClaims, keyOf)
 	// Reload the keys, and try again if they were replaced. For a token that names its key,
 	// Keys.KeyRead has already done that.

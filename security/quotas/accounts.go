@@ -12,7 +12,8 @@ import (
 // An account records the recent usage of one client, or of all clients that share a quota. Clients
 // choose their own client IDs, so the number of accounts is limited (quotas.max_accounts). Beyond
 // the limit, new clients are charged to one overflow account for each user and, if those run out
-// too, to an account that they all share.
+// too, to an account that they all share. The accounts are divided into shards, and each shard has
+// its own overflow and shared accounts.
 
 const (
 	// shards is the number of independently locked maps of accounts.
@@ -59,7 +60,7 @@ type account struct {
 	mu     sync.Mutex
 	quota  float64 // the quota in effect at the last use
 	rate   rate    // for all kinds but PartitionChanges
-	bucket bucket  // for PartitionChanges
+	bucket bucket  // for PartitionChanges, which is Kafka's controller_mutation_rate
 }
 
 func newAccounts(w windows, limit int) *accounts {

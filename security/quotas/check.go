@@ -15,7 +15,7 @@ import (
 // set, they must also be integers that do not exceed it.
 type valueRange struct {
 	max      float64 // 0: unbounded, and fractions are allowed
-	typeName string  // the Kafka type whose maximum that is, for messages
+	typeName string  // the Kafka type whose largest value is max, for messages
 }
 
 var (

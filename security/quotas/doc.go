@@ -18,9 +18,10 @@
 //  8. default client ID
 //  9. the gateway's configuration
 //
-// Clients that match the same quota under the same name share one account, so a
-// user's quota covers all of that user's connections together. The default user
-// quota is not shared: each user gets a separate account.
+// Usage is counted in accounts. Clients share one account if the same quota
+// applies to them and they have the same user, client ID or both, whichever the
+// quota is set for. So a user's quota covers all of that user's connections
+// together, while the default user quota gives each user a separate account.
 //
 // # Throttling
 //
@@ -30,12 +31,13 @@
 // requests are not rejected. Responses carry the throttle time, and the
 // connection is not read for that long (KIP-219). The delay for request time is
 // at most one window. Partition changes use a token bucket instead, so that
-// they can be rejected; it holds the quota of all windows together.
+// they can be rejected; the bucket's capacity is the quota times the length of
+// all windows together.
 //
 // # Memory
 //
-// Clients choose their client IDs, so the number of accounts is bounded. An
-// account with no usage in any window is removed, which has no visible effect.
-// At the limit, a user's new clients share one account, separate from those of
-// other users.
+// Clients choose their client IDs, and could create any number of accounts, so
+// quotas.max_accounts limits them. An account with no usage in any window is
+// removed, which has no visible effect. At the limit, a user's new clients share
+// one account, separate from those of other users.
 package quotas

@@ -22,9 +22,9 @@ type index struct {
 }
 
 // levels are the quotas of one kind, such as produced bytes, in Kafka's order of precedence (see
-// the package comment). "any" in a field's name stands for Kafka's default entity: userAnyClient
-// has the quotas for a named user with the default client ID. configured is the fallback from the
-// gateway's configuration.
+// the package comment). In field names, anyUser and anyClient stand for Kafka's default entities:
+// userAnyClient has the quotas for a named user with the default client ID. The field configured is
+// the fallback from the gateway's configuration.
 type levels struct {
 	hasAny bool // at least one quota is set
 
@@ -143,7 +143,7 @@ func (l *levels) add(e security.QuotaEntity, quota float64) {
 	}
 }
 
-// connectionRate returns the quota of an address, 0 for none.
+// connectionRate returns the quota of an address in new connections per second, 0 for none.
 func (ix *index) connectionRate(host string) float64 {
 	if len(ix.addresses) > 0 {
 		if addr, err := netip.ParseAddr(host); err == nil {

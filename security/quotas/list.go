@@ -64,7 +64,7 @@ func compareNames(a, b *string) int {
 	return strings.Compare(*a, *b)
 }
 
-// compare orders entities: by their types, then by their values, defaults first.
+// compare orders entities: by their types, then by their names, defaults first.
 func compare(a, b security.QuotaEntity) int {
 	kinds := slices.Sorted(maps.Keys(a))
 	order := slices.Compare(kinds, slices.Sorted(maps.Keys(b)))
@@ -79,6 +79,7 @@ func compare(a, b security.QuotaEntity) int {
 // exceed quotas.max_quotas is rejected. If the outcome of the write is unknown,
 // the changes take effect once a reload shows that they were stored.
 func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange, validateOnly bool) []error {
+	// Lock brings q.list up to date, and keeps reloads from changing it until Unlock.
 	if err := q.reloader.Lock(ctx); err != nil {
 		return slices.Repeat([]error{err}, len(changes))
 	}

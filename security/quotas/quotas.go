@@ -19,7 +19,7 @@ import (
 type Quotas struct {
 	config  Config
 	entries backend.Entries // the backend's key-value store for metadata
-	// createdAt is when q was created. Accounts measure time from it.
+	// createdAt is when New was called. The accounts below measure time from it.
 	createdAt time.Time
 	windows   windows
 	// index serves the lookups of clients' quotas.

@@ -82,7 +82,7 @@ func quotaDescribe(t *testing.T, open func() QuotaKeeper) {
 }
 
 // quotaAlter checks setting and removing quotas, validate-only requests, and that an invalid change
-// does not affect the others in its request.
+// does not affect the others in its request. [SetQuota] with the value 0 removes a quota.
 func quotaAlter(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	alice := Entity("user", "alice")

@@ -23,10 +23,12 @@ type QuotaKeeper interface {
 }
 
 // Quotas is the conformance suite for quota managers whose quotas can be listed
-// and changed. It includes [Bounds], which is the suite for all others. open
-// returns a loaded manager that stores its quotas in entries, which outlive it.
-// It runs in a synctest bubble, and must not start a goroutine that outlives
-// the test. The manager must use eleven windows of one second.
+// and changed. It includes [Bounds], which applies to every quota manager.
+//
+// open returns a manager that has loaded its quotas from entries, and stores
+// changes there. A test may open a second manager on the same entries. open
+// runs in a synctest bubble, and must not start a goroutine that outlives the
+// test. The manager must measure rates over eleven windows of one second.
 func Quotas(t *testing.T, open func(t *testing.T, entries backend.Entries) QuotaKeeper) {
 	for name, test := range map[string]func(t *testing.T, open func() QuotaKeeper){
 		"NoQuotaSet":         quotaUnset,

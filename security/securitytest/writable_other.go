@@ -4,6 +4,6 @@ package securitytest
 
 import "syscall"
 
-// writable cannot be determined on this platform, so every connection counts as
-// full.
+// writable always reports that a write to the socket would block, because this
+// platform cannot tell whether the send buffer is full.
 func writable(syscall.RawConn) bool { return false }

@@ -15,7 +15,7 @@ type conn struct {
 // closeNotifyTimeout is how long Close waits to send the close_notify alert.
 const closeNotifyTimeout = 10 * time.Millisecond
 
-// Close sends close_notify if it can do so without waiting for the client, and closes
+// Close sends close_notify if it can do so within closeNotifyTimeout, and closes
 // the connection. A write in flight fails.
 func (c *conn) Close() error {
 	timeout := time.AfterFunc(closeNotifyTimeout, func() { c.tcp.Close() })

@@ -32,7 +32,7 @@ type material struct {
 	chain       []*x509.Certificate // of certificate, leaf first
 	expiry      time.Time           // the earliest expiry in the chain; zero without a certificate
 	clientPool  *x509.CertPool      // nil without client_ca
-	clientCAs   []Authority         // the client CAs without those that were renewed, by expiry
+	clientCAs   []Authority         // sorted by expiry; omits a CA whose renewal is in the file too
 	warnings    []string
 	// expiredIssuer is the warning about an expired CA certificate in the chain that clients may
 	// not need. The field expiry ignores that certificate.

@@ -12,7 +12,8 @@ import (
 
 // This file parses the PEM files of a listener. Most of it recognizes common mistakes, such as
 // swapped files or an encrypted key, to give an error that says how to fix them. A setting
-// (config.go) is a file's path together with the configuration key that set it.
+// (config.go) is a file's path together with the configuration key that set it. So in
+// f.key.key, the first key is the private key's file, and the second is its configuration key.
 
 // Descriptions of a file's content, for error messages.
 const (

@@ -84,11 +84,12 @@ func (p *Protocols) ServerConfig(l server.NamedListener) (*tls.Config, io.Closer
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: current}, opened, nil
 }
 
-// sourceKey is the set of paths by which listeners share a source, whichever
-// configuration keys set them. Errors name the keys of the first listener.
+// sourceKey identifies a source by its file paths. Listeners with the same paths share one source,
+// whichever configuration keys set them. Its errors name the configuration keys of the first listener.
 type sourceKey struct{ certFile, key, clientCA string }
 
-// source returns the shared source for files, and opens it on first use.
+// source returns the shared source that watches and reloads the files f, and opens it on first use.
+// certFile is the listener's certificate file, even if f has only the client CAs.
 func (p *Protocols) source(certFile string, f files) (*source, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,7 +151,7 @@ func (t *transport) config() *tls.Config {
 		ClientCAs:    clientCAs.clientPool,
 		ClientAuth:   t.auth,
 		MinVersion:   versions[t.protocols.cfg.MinVersion],
-		// Small initial records do not help: responses are large, or useless to a
+		// Small initial TLS records do not help: responses are large, or useless to a
 		// client until they are complete.
 		DynamicRecordSizingDisabled: true,
 	}}
@@ -198,7 +199,7 @@ func (m mapping) nameOrExplain(distinguished string) (string, error) {
 	return name, nil
 }
 
-// undecryptableRecord is the text of the error for a record that cannot be decrypted;
+// undecryptableRecord is the text of the error for a TLS record that cannot be decrypted;
 // crypto/tls does not export its type. OpenSSL clients cause it in TLS 1.3, by
 // rejecting the certificate with an alert that is not yet encrypted.
 const undecryptableRecord = "local error: tls: bad record MAC"

@@ -110,7 +110,9 @@ func (s *Store) readFile() error {
 		return err
 	}
 	s.warnAboutPermissions()
-	seen := shapes{} // counts iteration counts and salt formats, which fake credentials imitate
+	// Count how often each iteration count and salt format occurs. SCRAM answers an unknown user
+	// with a fake credential, which imitates the most common ones.
+	seen := shapes{}
 	for key, c := range fixed {
 		seen.add(key.mechanism, c)
 	}

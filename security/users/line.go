@@ -47,8 +47,8 @@ var errFormat = errors.New("is not name:MECHANISM$iterations:salt$storedkey:serv
 
 // parseLine parses a line of the users file. Errors never quote the line.
 func parseLine(line string) (id, security.ScramCredential, error) {
-	// The name may contain anything, so search from the end: the credential has no
-	// "-" after its mechanism.
+	// The name may itself contain ":SCRAM-SHA-", so search from the end. The last match is
+	// the mechanism, because the numbers and base64 text after it contain no "-".
 	at := strings.LastIndex(line, ":SCRAM-SHA-")
 	if at < 0 {
 		return id{}, security.ScramCredential{}, errFormat

@@ -17,8 +17,8 @@ type Out struct {
 }
 
 // Module provides security.ScramCredentials: those of an [Out] if there is one,
-// and otherwise a [Store], which requires a [Config], a backend.Backend and a
-// logger.
+// and otherwise a [Store], which takes an optional [Config]. Module requires a
+// backend.Backend and a logger.
 var Module = fx.Module("users", fx.Provide(provide))
 
 type params struct {

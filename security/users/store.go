@@ -47,8 +47,8 @@ type Store struct {
 	fixed     map[id]security.ScramCredential // from the file
 	fileUsers map[string]bool                 // the users of the file
 	shapes    shapes                          // counts the iteration counts and salt formats in stored
-	// fixedShapes does the same for the file's credentials. Fake credentials imitate the most
-	// common iteration count and salt format.
+	// fixedShapes does the same for the file's credentials. SCRAM answers an unknown user with a
+	// fake credential, which imitates the most common iteration count and salt format.
 	fixedShapes shapes
 	// fakeSecret is the secret from which the fake salts of unknown users are derived; see fakes.go.
 	fakeSecret []byte
@@ -157,8 +157,8 @@ func (s *Store) put(key id, c *security.ScramCredential) {
 }
 
 // ScramCredential implements security.ScramCredentials. If another gateway has changed the stored
-// credentials and the change cannot be loaded, those in memory may have been revoked. Only the
-// users in the users file are found until a reload succeeds.
+// credentials and the change cannot be loaded, those in memory may have been revoked. In that case,
+// only the users in the users file are found until a reload succeeds.
 func (s *Store) ScramCredential(user string, mechanism int8) (security.ScramCredential, bool) {
 	current := s.reloader.Await(context.Background()) == nil
 	s.mu.RLock()

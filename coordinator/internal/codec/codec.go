@@ -1,5 +1,6 @@
-// Package codec encodes the values in the snapshots of all types of groups. Numbers are unsigned
-// varints. Strings and lists start with their length. It also reads the consumer protocol.
+// Package codec encodes the values in the snapshots (the saved state) of all types of groups.
+// Numbers are unsigned varints. Strings and lists start with their length. The package also reads
+// Kafka's ConsumerProtocol formats; see [Embedded].
 package codec
 
 import (

@@ -34,7 +34,7 @@ type Core struct {
 	// [Core.State]. Share and streams groups use it, because their states differ.
 	StateOverride func() coordinator.State
 
-	FirstEpoch      int32 // from Env.FirstEpoch, or 0; a lower epoch is from an earlier group
+	FirstEpoch      int32 // from Env.FirstEpoch, or 0; lower epochs are from an earlier group with this ID
 	Epoch           int32
 	AssignmentEpoch int32
 
@@ -93,8 +93,8 @@ func (c *Core) BumpEpoch(now time.Time, reason string) {
 	}
 }
 
-// A group with more than largeGroup members and partitions computes at most one
-// target assignment per assignmentInterval, so that many joins share the work
+// If a group's members and partitions together number more than largeGroup, it computes
+// at most one target assignment per assignmentInterval, so that many joins share the work
 // (KIP-1263). A failed assignor is retried at the same rate.
 const (
 	largeGroup         = 1000
@@ -123,8 +123,8 @@ func (c *Core) AssignmentFailed(now time.Time) { c.DelayAssignment(now.Add(assig
 func (c *Core) DelayAssignment(until time.Time) { c.nextAssignment = until }
 
 // FinishRequest must be called at the end of every request or tick. If a rebalance has just completed,
-// FinishRequest adds it to the history, with the name that assignor returns. It reports whether the
-// group has just lost its last member, so that the caller can free memory.
+// FinishRequest adds it to the history, with the name that the assignor callback returns. It reports
+// whether the group has just lost its last member, so that the caller can free memory.
 func (c *Core) FinishRequest(now time.Time, assignor func() string) (emptied bool) {
 	c.SetAllowance(c.Usage())
 	if c.Idle() {

@@ -41,7 +41,7 @@ func (i *Identity) TextSize() int {
 	return len(i.ID) + len(i.Instance) + len(i.Rack) + len(i.ClientID) + len(i.ClientHost)
 }
 
-// IsBlank reports whether a field of a request is set, but only to white space.
+// IsBlank reports whether a field of a request is not null, but is empty or only white space.
 func IsBlank(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 
 // ValueOr returns *p, or fallback if p is nil.

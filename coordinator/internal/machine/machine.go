@@ -64,7 +64,7 @@ type Machine interface {
 	Revision() uint64
 	// MarkSaved records that the snapshot of a revision is stored.
 	MarkSaved(revision uint64)
-	// Unsaved returns the kind of change that needs saving since the last call.
+	// Unsaved reports what kind of change, if any, has occurred since the last call and must be saved.
 	Unsaved() group.Unsaved
 	// Spoiled reports whether there is such a change. Unlike Unsaved, it does not clear it.
 	Spoiled() bool

@@ -114,7 +114,8 @@ func (r *Roster[M]) ExpireMembers(now time.Time, remove func(M)) bool {
 	return true
 }
 
-// Postpone implements [Machine]. The time of the next timeout stays, because it is only a lower bound.
+// Postpone implements [Machine]. It need not change r.due, which is only a lower bound for the next
+// timeout.
 func (r *Roster[M]) Postpone(d time.Duration) {
 	for _, entry := range r.Members {
 		m := entry.AsMember()
@@ -132,13 +133,13 @@ func (r *Roster[M]) AllExpired(now time.Time) bool {
 }
 
 // ResumeMember validates a member that was read from a snapshot, starts its timeouts, and counts it
-// if it has reached its target assignment. Errors are recorded in from. The caller then adds the
-// member with [Roster.AddMember].
-func (r *Roster[M]) ResumeMember(from *codec.Reader, entry M, now time.Time) {
+// as reconciled if it has reached its target assignment. Errors are recorded in reader. The caller
+// then adds the member with [Roster.AddMember].
+func (r *Roster[M]) ResumeMember(reader *codec.Reader, entry M, now time.Time) {
 	who, m := entry.AsIdentity(), entry.AsMember()
 	_, taken := r.ByInstance[who.Instance]
-	from.Require(r.Idle() || r.Members[r.MemberCount-1].AsIdentity().ID < who.ID, "members are out of order")
-	from.Require(!taken, "members share an instance ID")
+	reader.Require(r.Idle() || r.Members[r.MemberCount-1].AsIdentity().ID < who.ID, "members are out of order")
+	reader.Require(!taken, "members share an instance ID")
 	r.RenewSession(m, now.Add(who.SessionTimeout))
 	if m.Progress == Revoking {
 		r.StartRebalanceTimeout(m, now.Add(who.RebalanceTimeout))

@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// simpleAssign returns a target for each member, by the rules of Kafka's simple assignor.
+// simpleAssign returns each member's target assignment, by the rules of Kafka's simple assignor.
 // If all members subscribe to the same topics, all partitions form one pool. Otherwise
 // each topic is a pool of its own, for the members that subscribe to it.
 func simpleAssign(members []*member, topics []coordinator.Topic) []assignment {
@@ -77,7 +77,7 @@ func (p pool) partitionNumbers(a assignment) (numbers []int) {
 	return numbers
 }
 
-// assignment is the inverse of numbers. It sorts its argument.
+// assignment is the inverse of partitionNumbers. It sorts its argument.
 func (p pool) assignment(numbers []int) (a assignment) {
 	slices.Sort(numbers)
 	for _, n := range numbers {

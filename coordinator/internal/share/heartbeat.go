@@ -103,7 +103,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 	// epoch is old, or it has sent its subscription, as clients do after an error.
 	send := r.Epoch != m.Epoch || r.Topics != nil
 	if !g.IsReconciled(&m.Member) {
-		// Give the member its target. It revokes nothing, so it needs no rebalance timeout.
+		// Give the member its target. Nothing has to be revoked, so the rebalance timeout is 0.
 		send = g.Reconcile(&m.Member, holdings{g, m}, 0, now) || send
 		m.PreviousEpoch = r.Epoch
 	}
@@ -171,7 +171,8 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string, _ coo
 // be nil. It reports whether one was created, deleted or resized. If the update would exceed a
 // memory limit, it is skipped, and a later heartbeat tries again.
 func (g *Group) refreshTopics(catalog *coordinator.Catalog) (changed bool) {
-	// Concurrent requests may arrive with an older catalog.
+	// Concurrent requests may arrive with an older catalog. The current one is applied again only if
+	// a subscription has changed since (g.unresolved).
 	if catalog == nil || catalog.Version < g.catalogVersion || catalog.Version == g.catalogVersion && !g.unresolved {
 		return false
 	}

@@ -21,6 +21,9 @@ import (
 //	  subscribed topics    list of names
 //	  epoch + 2, previous epoch, progress (always 0)
 //	  assignment, target   each a list, by name, of: name, ID, list of partitions
+//
+// Adding 2 keeps a member's epoch from being negative. Progress is a [machine.Progress], which is
+// always Settled in a share group. The target is what the assignor has chosen for the member.
 func (g *Group) Snapshot() []byte {
 	b := codec.AppendNumber(g.AppendHeader(make([]byte, 0, 64+g.Bytes/4)), len(g.topics))
 	for _, t := range g.topics {

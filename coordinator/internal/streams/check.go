@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
 )
 
-// Check rejects a heartbeat that no group would accept. It needs no group, so that none
-// is created or locked for an invalid request. The messages are Kafka's.
+// Check rejects a heartbeat that no group would accept. It is called before the group is
+// looked up, so that no group is created or locked for an invalid request. The messages are Kafka's.
 func Check(cfg *coordinator.Config, r coordinator.StreamsHeartbeatRequest, s Settings) (Heartbeat, machine.Outcome) {
 	h := Heartbeat{Request: r, Settings: s}
 	if problem := validateFields(r); problem != "" {

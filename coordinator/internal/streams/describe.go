@@ -14,7 +14,7 @@ import (
 func (g *Group) Describe() coordinator.StreamsDescription {
 	d := coordinator.StreamsDescription{
 		Group: g.ID, Type: g.Type, State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch, Assignor: assignorName,
-		Topology: g.plan.layout.Topology,
+		Topology: g.plan.layout.Topology, // with the partition counts of the internal topics, if they are known
 	}
 	for _, m := range g.Members {
 		d.Members = append(d.Members, coordinator.StreamsMember{
@@ -27,7 +27,8 @@ func (g *Group) Describe() coordinator.StreamsDescription {
 	return d
 }
 
-// The size of a description's parts in bytes, in memory and encoded, without their strings.
+// The size of a description's parts in bytes, in memory and encoded, without their strings. An
+// entry is an item in a list of the topology, a list of tasks, a client tag or a task offset.
 const (
 	describedGroup  = 1024
 	describedMember = 1024
@@ -47,6 +48,7 @@ func (g *Group) DescriptionSize() int64 {
 		n := len(m.held) + len(m.target.Active) + len(m.target.Standby)
 		// Each subtopology has up to four lists: active and standby, in the assignment and the target.
 		lists := min(n, 4*len(spec.Subtopologies))
+		// m.pairs counts the member's client tags and task offsets.
 		tasks, entries, text = tasks+n, entries+lists+m.pairs(), text+lists*longestID+m.textSize()
 	}
 	return int64(describedGroup + len(g.ID) + g.MemberCount*describedMember + entries*describedEntry + tasks*describedTask + text)

@@ -8,11 +8,12 @@
 //
 // Two rules hold at all times, including for tasks that are being revoked:
 //
-//   - At most one member has a task as an active task.
-//   - At most one member of a process has a task, because they share a state directory.
+//   - Each task is active on at most one member.
+//   - No two members of one process (an application instance) have the same task, in any
+//     role, because they share a state directory.
 //
-// A task changes its role on one member without being revoked first, so that the member
-// keeps the task's state.
+// A task that stays on its member changes its role (active or standby) without being
+// revoked first, so that the member keeps the task's state.
 package streams
 
 import (
@@ -32,10 +33,10 @@ const assignorName = "sticky"
 // is larger than the part's encoded size, so the total also bounds the size of a snapshot.
 const (
 	memberBytes    = 768
-	entryBytes     = 256 // a topic, config or subtopology, in the topology and its layout
+	entryBytes     = 256 // a topic, config or subtopology, in the topology and its derived data
 	pairBytes      = 48  // a tag or a task offset
-	taskBytes      = 256 // one active or standby copy of a task, in a target and on up to two members
-	partitionBytes = 8   // a copy of a source partition, in the list of endpoints
+	taskBytes      = 256 // an active or standby task, in the target assignment and on two members
+	partitionBytes = 8   // one mention of a source partition in the list of endpoints
 )
 
 // Group is one streams group.
@@ -92,6 +93,7 @@ func (g *Group) finish(now time.Time) {
 	if g.Idle() || g.Core.State() == coordinator.Stable {
 		g.setPlanBytes(g.plan.bytes)
 	}
+	// FinishRequest reports whether the group has just lost its last member.
 	if g.FinishRequest(now, func() string { return assignorName }) {
 		g.shutdownBy, g.holders = "", map[task][]*member{}
 	}

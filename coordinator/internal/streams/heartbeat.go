@@ -18,8 +18,8 @@ type Settings struct {
 	SessionTimeout     time.Duration
 	InitialDelay       time.Duration // before the first assignment of a group that was empty
 	AssignmentInterval time.Duration // between two assignments
-	Standbys           int
-	Tags               []string // the client tags over which standby tasks are spread
+	Standbys           int           // the number of standby replicas of each stateful task
+	Tags               []string      // the client tags over which standby tasks are spread
 }
 
 // Heartbeat is a request that has passed [Check].
@@ -70,7 +70,8 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	result.MemberID, result.Epoch, result.EndpointEpoch = m.ID, m.Epoch, g.endpointEpoch
 	result.Statuses = g.statuses(m, delay)
 	// Topics are created with the member's permissions, so a member with an older topology
-	// must not create those of the current one.
+	// must not create those of the current one. layout is the result of checking the group's
+	// topology against the topics that exist.
 	if !g.isStale(m) {
 		result.MissingTopics = g.plan.layout.Missing
 	}
@@ -118,6 +119,8 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 	}
 	next, planReason := g.nextPlan(h)
 	p := g.profileOf(m, h)
+	// growth is what the heartbeat adds to the group's members and memory. roster is what it adds
+	// to the bytes of member and instance IDs, which groups.max_roster_bytes limits.
 	growth, roster := group.Usage{Members: 1, Bytes: p.size()}, p.rosterSize()
 	if m != nil {
 		if refusal := next.checkTasks(m, r.Owned); refusal.Code != coordinator.None {
@@ -130,7 +133,7 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 		return nil, g.RefuseGrowth(coordinator.GroupMaxSizeReached)
 	}
 	code := g.ReserveGrowth(growth)
-	if code != coordinator.None { // the offsets are only hints, so drop them before refusing the member
+	if code != coordinator.None { // task offsets are only hints, so try without them before refusing
 		growth.Bytes -= p.dropOffsets()
 		code = g.ReserveGrowth(growth)
 	}

@@ -86,7 +86,7 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string) {
 		m.profile = p
 		return m, ""
 	default:
-		if m.ID != p.ID {
+		if m.ID != p.ID { // a static member has rejoined under a new member ID
 			g.resetStaticMember(m, coordinator.JoinEpoch)
 		}
 		if m.process != p.process || m.Rack != p.Rack || m.topologyEpoch != p.topologyEpoch || !slices.Equal(m.tags, p.tags) {
@@ -140,5 +140,5 @@ func (g *Group) addToTotals(m *member, n int) {
 	}
 }
 
-// endpointsChanged makes every member fetch the list of endpoints again.
+// endpointsChanged makes every member fetch the endpoints for interactive queries again.
 func (g *Group) endpointsChanged() { g.endpointEpoch = g.endpointEpoch%math.MaxInt32 + 1 }

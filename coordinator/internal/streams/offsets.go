@@ -18,8 +18,9 @@ func (g *Group) Step(now time.Time, event group.Event) []group.Effect {
 	return machine.RefuseClassic(event)
 }
 
-// checkCommit reports whether offsets may be committed. A member with an older epoch may
-// commit the partitions of the active tasks that it has held since that epoch (KIP-1251).
+// checkCommit returns None if offsets may be committed. r.Generation is the member epoch that
+// the client sent. A member that sends an older epoch may commit the partitions of the active
+// tasks that it has held since that epoch (KIP-1251).
 func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coordinator.Code {
 	if r.Generation < 0 && g.Idle() { // a non-member commits to a group without members
 		g.NonMemberCommit = now

@@ -21,7 +21,7 @@ type plan struct {
 	standbys int                          // the number of standby replicas of each stateful task
 	tags     []string                     // the client tag keys over which standby tasks are spread
 
-	layout  topology.Layout
+	layout  topology.Layout     // the number of tasks of each subtopology, or why there are none
 	readers map[uuid.UUID][]int // the subtopologies that read a topic
 	tasks   int                 // the total number of tasks
 	bytes   int64               // the estimated memory of the plan and its tasks
@@ -74,8 +74,8 @@ func findTopics(t *topology.Topology, catalog *coordinator.Catalog) map[string]c
 	return topics
 }
 
-// assign computes the target assignment if it is outdated. If that is delayed, it
-// returns the name of the delay.
+// assign computes the target assignment if it is outdated. If that has to wait, it returns the name
+// of the delay that has not ended yet. Otherwise it returns "".
 func (g *Group) assign(now time.Time, interval time.Duration) (delay string) {
 	switch {
 	case g.Epoch == g.AssignmentEpoch:

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
 )
 
-// Restore decodes a streams group; [Group.Snapshot] describes the format. from is positioned after
-// the type's name in the snapshot. The caller must check from.Err.
+// Restore decodes a streams group; [Group.Snapshot] describes the format. The reader "from" is
+// positioned after the name of the group type in the snapshot. The caller must check from.Err.
 func Restore(id string, env machine.Env, from *codec.Reader, now time.Time) *Group {
 	g, r := New(id, env), reader{from}
 	g.ReadEpochs(from)
@@ -51,7 +51,8 @@ func (g *Group) restoreMember(r reader, now time.Time) {
 	for _, t := range r.tasks(subtopologies) {
 		h := holding{assigned: r.role(), revoking: r.role(), epoch: r.Int32()}
 		r.Require(h.assigned != h.revoking && (h.revoking == none || m.Progress == machine.Revoking), "a task has impossible roles")
-		// A task is active on at most one member, and at most one member of a process has it.
+		// A task is active on at most one member, and no two members of one process have the same
+		// task. blocked checks the second rule for any role, and the first for the active role.
 		r.Require(!g.blocked(m, t, standby) && !(h.has(active) && g.blocked(m, t, active)), "members share a task")
 		g.setHolding(m, t, h)
 	}

@@ -31,7 +31,10 @@ import (
 //	                   lists, in order, of: subtopology index, partition
 //	  for each held task: assigned role, revoked role (0 none, 1 active, 2 standby), epoch
 //
-// A signed number is stored plus 2³¹.
+// A signed number is stored plus 2³¹, and a member's epoch plus 2, so that neither is negative.
+// A member's target tasks are those that the assignor has chosen for it, and its held tasks are
+// those that it is assigned now or has yet to revoke. Its progress is its stage in moving from the
+// held tasks to the target; see [machine.Progress].
 func (g *Group) Snapshot() []byte {
 	w := writer(g.AppendHeader(nil))
 	p := g.plan

@@ -74,7 +74,8 @@ func (g *Group) dropDuplicateTasks(m *member) {
 // keeps the rest of its assignment, and gets the given epoch.
 func (g *Group) resetStaticMember(m *member, epoch int32) {
 	for t, h := range m.held {
-		// With the group's first epoch, commits with any epoch of this group are accepted.
+		// A commit with an older epoch than the task's is rejected. Setting the task's epoch to the
+		// group's first one lets the member commit with any epoch of this group.
 		g.setHolding(m, t, holding{assigned: h.assigned, epoch: g.FirstEpoch})
 	}
 	m.StopRebalanceTimeout()

@@ -11,8 +11,8 @@ import (
 )
 
 // This file saves the state changes of a transactional ID, and carries out commits and aborts. A
-// transaction is "decided", or prepared, once it is known whether it commits or aborts. The caller
-// of every method here must hold the entry's lock.
+// transaction is "decided", or prepared, once it is known whether it commits or aborts. An entry
+// holds the state of one transactional ID, and the caller of every method here must hold its lock.
 
 // transition makes next the entry's state, after checking the limits, and saves it. If next is a
 // decided transaction, transition also tries to complete it.

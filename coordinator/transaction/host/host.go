@@ -13,7 +13,8 @@
 // transaction does not have to back off. If a step after the first fails, End still
 // succeeds and the host retries in the background.
 //
-// Each ID has its own lock, which is held across I/O. The shared lock never is.
+// Each ID has its own lock, which is held across I/O. The lock of the table of all
+// IDs never is.
 package host
 
 import (
@@ -66,7 +67,8 @@ type Host struct {
 	expiredEarly atomic.Uint64
 	// started is when the states were loaded. It is set before loaded.
 	started time.Time
-	// epochsUnchecked is set while loaded states have not been compared with the partitions' epochs.
+	// epochsUnchecked is set until the producer epochs in the loaded states have been compared with
+	// those that the partitions have seen.
 	epochsUnchecked bool
 
 	tasks   *tasks.Group
@@ -114,7 +116,7 @@ func (h *Host) Start(ctx context.Context) error {
 // TakeOver replaces Start when this gateway becomes the coordinator for several gateways, so that
 // partitions may be on other machines. It loads the states, but waits for no partition.
 // Transactions that are open in a partition but in no state are ended in the background, while
-// requests are served. Until that is done, Add checks each partition that it adds for them.
+// requests are served. Until that is done, Add looks for them in each partition that it adds.
 func (h *Host) TakeOver(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lifecycleTimeout)
 	defer cancel()
@@ -192,8 +194,8 @@ func (h *Host) load(ctx context.Context) error {
 	return nil
 }
 
-// Stop ends the background work and saves the completions that were deferred, so that the
-// next start does not repeat their markers.
+// Stop ends the background work and saves the completions that are not saved yet (step 4), so
+// that the next start does not write their markers again.
 func (h *Host) Stop(ctx context.Context) error {
 	h.tasks.Stop()
 

@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
 )
 
-// idleIDs orders the entries that have no unfinished transaction by their last use, oldest
-// first. The zero value is empty. It is not safe for concurrent use.
+// idleIDs orders the transactional IDs that have no unfinished transaction by their last use,
+// oldest first. The zero value is empty. It is not safe for concurrent use.
 type idleIDs struct {
 	// unused holds the IDs that have never begun a transaction, and used those that have completed
 	// one.
@@ -73,11 +73,12 @@ func lockFirst(ids *list.List, qualifies func(idleSince time.Time) bool) *entry 
 	return nil
 }
 
-// evictIdle expires idle IDs until the new ID of a locked entry is within MaxIDs. Some
+// evictIdle expires idle IDs until MaxIDs has room for e, the locked entry of a new ID. Some
 // applications, such as Flink, take a new ID for each transaction, and would otherwise block all
 // new applications until their IDs expire.
 //
-// A completed ID stays for MaxTimeout, because its producer may still repeat the commit.
+// An ID that has completed a transaction stays for MaxTimeout, because its producer may still
+// repeat the commit.
 func (h *Host) evictIdle(ctx context.Context, e *entry) transaction.Code {
 	for {
 		oldest, full := h.table.lockEvictable(time.Now().Add(-h.cfg.MaxTimeout))

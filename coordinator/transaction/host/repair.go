@@ -12,9 +12,9 @@ import (
 )
 
 // This file repairs two inconsistencies that lost writes can leave between the coordinator's states
-// and the partitions. A state is "outdated" if a partition has seen a higher epoch of its producer.
-// A transaction is an "orphan" if it is open in a partition, but no state includes it, so that
-// nothing would ever end it.
+// (one for each transactional ID) and the partitions. A state is "outdated" if a partition has seen
+// a higher epoch of its producer. A transaction is an "orphan" if it is open in a partition, but no
+// state includes it, so that nothing would ever end it.
 
 // repair undoes the effects of lost writes, until the host stops. The states and each
 // partition can lose their latest writes independently, as in a power failure. A partition
@@ -27,7 +27,7 @@ func (h *Host) repair() {
 			h.logRepairError(err)
 		}
 		if backoff.Sleep(h.ctx, repairInterval) == nil {
-			h.logRepairError(h.attemptRecovery())
+			h.logRepairError(h.attemptRecovery()) // calls endOrphans
 		}
 	}
 }

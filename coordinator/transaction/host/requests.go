@@ -26,7 +26,7 @@ func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction
 	}
 	producer := transaction.NoProducer()
 	code := h.serve(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
-		if e.state.Load() == nil {
+		if e.state.Load() == nil { // a new ID; at transactions.max_ids, an idle one must make room
 			if code := h.evictIdle(ctx, e); code != transaction.None {
 				return code
 			}
@@ -228,7 +228,8 @@ func (h *Host) Pending(group string) (map[transaction.Partition]bool, transactio
 func validID(id string) bool { return id != "" && len(id) <= MaxIDLength }
 
 // serve does the work that all requests share. It validates the ID, locks its entry, finishes any
-// outstanding save, and then calls request with the locked entry.
+// outstanding save, tries to complete a transaction whose outcome is decided, and then calls request
+// with the locked entry.
 func (h *Host) serve(ctx context.Context, id string, request func(context.Context, *entry) transaction.Code) transaction.Code {
 	switch {
 	case !validID(id):

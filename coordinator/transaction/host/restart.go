@@ -84,6 +84,7 @@ func (h *Host) checkStaleInput(e *entry, r transaction.OffsetsRequest, committed
 	//     conflict. This producer's consumer may have read the same records, unless it requires
 	//     stable offsets.
 	unknown := e.inputStatus == inputUnknown
+	// With true as its second argument, partitions considers only transactions loaded at the restart.
 	pending := h.pending.partitions(r.Group, !unknown)
 	for _, o := range r.Offsets {
 		if pending[o.Partition] || unknown && committed[o.Partition].Time > h.started.UnixMilli() {

@@ -22,8 +22,8 @@ func refused(err error) backend.Appended {
 }
 
 // append writes a producer's batch. It also returns the sync that must complete before the batch is
-// acknowledged, if any. guard is the token that a transactional batch needs to be accepted. follows
-// means that an earlier batch of the same producer was still in flight.
+// acknowledged, if any. guard holds the token that a transactional batch needs to be accepted. The
+// argument follows is true if an earlier batch of the same producer was still in flight.
 func (p *partition) append(b *record.Batch, guard backend.Guard, follows bool) (backend.Appended, *pendingSync) {
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -57,7 +57,8 @@ func (p *partition) admit(b *record.Batch, guard backend.Guard, follows bool, no
 		return 0, false, err
 	}
 	expiration := p.producerExpiration
-	// Check the sequence number. It may skip the guard.Skipped numbers of rejected batches.
+	// Check the sequence number. A gap of guard.Skipped numbers before it is allowed: they belong
+	// to batches that were rejected in earlier transactions.
 	if offset, duplicate, err = p.producers.CheckSkipping(b, guard.Skipped, now, expiration); duplicate || err != nil {
 		return offset, duplicate, err
 	}

@@ -19,8 +19,8 @@ const (
 	checkpointBytes    = 64 << 20
 )
 
-// checkpointBatch is how large a batch of checkpoints grows before it is
-// committed.
+// checkpointBatch is how large a batch of checkpoints grows, in bytes, before it
+// is committed.
 const checkpointBatch = 1 << 20
 
 // checkpointer tracks the work that appends leave to the background. It writes checkpoints, the
@@ -34,7 +34,7 @@ type checkpointer struct {
 	syncWrites bool
 
 	// saving is held from building a checkpoint until it is committed. It is taken
-	// before topicTable.committing and before a partition's w.
+	// before topicTable.committing and before a partition's write lock, w.
 	saving sync.Mutex
 
 	unsaved atomic.Int64 // bytes appended since the last checkpoint

@@ -10,8 +10,8 @@ import (
 // log, and stores their base offsets in f.chosenBases.
 //
 // Several files can have the same base offset, because each rewrite by compaction creates a file
-// with a higher generation number. The metadata names the current generation of each segment, and
-// normally that file is chosen.
+// with a higher generation number. The metadata store names the current generation of each segment,
+// and normally that file is chosen.
 //
 // In a backup of a running store, however, compaction may have replaced segments between the
 // copying of the metadata and of the files. If the named file is missing, another generation is
@@ -21,7 +21,7 @@ func (f *storedPartition) chooseFiles() {
 	slices.SortFunc(f.present, func(a, b segmentID) int {
 		return cmp.Or(cmp.Compare(a.base, b.base), cmp.Compare(a.generation, b.generation))
 	})
-	// exists says, by base offset, whether there is a file to use for the segment.
+	// The map exists says, by base offset, whether there is a file to use for the segment.
 	exists := map[int64]bool{}
 	for _, id := range f.present {
 		exists[id.base] = exists[id.base] || id.generation == f.generations[id.base] && !f.obsolete[id]

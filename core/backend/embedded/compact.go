@@ -198,7 +198,7 @@ func (p *partition) rollStale(cfg topicconfig.Config) error {
 	return nil
 }
 
-// storeCompactedBelow adds to a batch the offset below which the log is compacted.
+// storeCompactedBelow adds to a metadata batch the offset below which the log is compacted.
 func (p *partition) storeCompactedBelow(b *batch, offset int64) {
 	b.set(partitionKey(keyClean, p.topic.id, p.index), binary.BigEndian.AppendUint64(nil, uint64(offset)))
 }

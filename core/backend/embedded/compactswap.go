@@ -17,6 +17,7 @@ import (
 
 // segmentReplacer installs rewritten segments in a log, for compaction and for Repair. A "group" is
 // a run of adjacent segments that one new segment replaces. w and mu are the partition's two locks.
+// The type batch is a set of metadata changes that commit atomically, not a record batch.
 type segmentReplacer struct {
 	*logStorage
 	topics *topicTable
@@ -38,7 +39,7 @@ const syncStep = 1 << 20
 // rewrite calls fill to write the file of g, and then replaces the group with
 // g. After any error, including one from fill, it deletes the new file.
 func (r *segmentReplacer) rewrite(p *partition, group []*segment, g *segment, fill func(io.Writer) error) error {
-	// Mark the store so that releases without compaction refuse to open it.
+	// Raise the store's format version, so that releases without compaction refuse to open it.
 	if err := r.meta.raiseLayout(layoutCompacted); err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (r *segmentReplacer) write(p *partition, g *segment, fill func(io.Writer) e
 // change durably commits what fn adds to a batch. It returns errSegmentDeleted if the
 // topic has been deleted.
 func (r *segmentReplacer) change(p *partition, fn func(*batch)) error {
-	r.topics.committing.RLock() // no key may outlive the topic
+	r.topics.committing.RLock() // so that no metadata is written for a deleted topic
 	defer r.topics.committing.RUnlock()
 	if _, err := r.topics.get(p.topic.id); err != nil {
 		return errSegmentDeleted
@@ -120,9 +121,9 @@ func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) er
 	return nil
 }
 
-// position returns the index of a group's first segment, or −1 if the partition
-// is unusable or the log no longer has the whole group before its last segment;
-// mu is held.
+// position returns the index of a group's first segment; mu is held. It returns
+// −1 if the partition is unusable, if part of the group is no longer in the log,
+// or if the group includes the log's last segment.
 func (p *partition) position(group []*segment) int {
 	at := slices.Index(p.segments, group[0])
 	if p.usable() != nil || at < 0 || len(p.segments)-at <= len(group) || !slices.Equal(p.segments[at:at+len(group)], group) {

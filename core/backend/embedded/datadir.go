@@ -40,7 +40,7 @@ type dataDir struct {
 	lock       io.Closer
 	space      *space
 	quarantine quarantine
-	// problems collects what recovery finds for Verify; otherwise it is nil.
+	// problems collects what recovery finds for Verify or Repair. It is nil in a running gateway.
 	problems *problemList
 }
 
@@ -133,7 +133,8 @@ func (d *dataDir) describe() backend.LogDir {
 func (d *dataDir) keepInQuarantine(path string) (string, error) {
 	kept, err := d.quarantine.keep(path)
 	if vfs.IsNoSpaceError(err) {
-		d.space.deleteBallastFile() // the recovery of another partition may have done so just now
+		// Retry even if the file is already gone: another partition's recovery may have just deleted it.
+		d.space.deleteBallastFile()
 		return d.quarantine.keep(path)
 	}
 	return kept, err

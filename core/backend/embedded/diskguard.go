@@ -35,8 +35,8 @@ func (g *diskGuard) room() error {
 }
 
 // checkMetadataSpace returns an error if offset commits, group states and entries such as ACLs must be
-// rejected. These are accepted for longer than records, which must leave metadataReserve bytes free
-// for them.
+// rejected. They are still accepted when the disk is too full for records, because records must
+// leave metadataReserve bytes free for them.
 func (g *diskGuard) checkMetadataSpace() error {
 	return cmp.Or(g.meta.failure(), g.dir.space.checkMetadataFits())
 }

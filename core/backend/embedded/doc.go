@@ -16,7 +16,7 @@
 // # Layout
 //
 //	LOCK                                    held by the owner
-//	RESERVE                                 holds disk space for metadata; see space
+//	RESERVE                                 holds disk space for metadata; see the type space
 //	quarantine/                             files that recovery or Repair has set aside
 //	meta/                                   the metadata: a Pebble database
 //	topics/<id>/<partition>-<base>.log      a segment: a sequence of record batches
@@ -29,7 +29,7 @@
 // The segments are the source of truth for records. Pebble holds state that can
 // be rebuilt from them: a sparse index, producer state, and the position up to
 // which each partition is known to be valid. Checkpoints write that state in the
-// background, for many appends at once; recover.go explains how a start uses it.
+// background, for many appends at once; recover.go explains how it is used at startup.
 //
 // Other state exists only in Pebble: topics, committed offsets, group states,
 // the log start offsets set by DeleteRecords (a segment is deleted once it is
@@ -37,9 +37,9 @@
 //
 // # Structure
 //
-// Store only manages the life cycle and passes calls on; parts.go builds the rest, and no part
-// refers back to it. Locks are taken in this order: Store.lifecycle, topicAdmin.mu,
-// checkpointer.saving, topicTable.committing, and then a partition's w and mu.
+// Store only manages the life cycle and passes calls on to its components, which parts.go builds.
+// No component refers back to Store. Locks are taken in this order: Store.lifecycle, topicAdmin.mu,
+// checkpointer.saving, topicTable.committing, and then a partition's w and mu. The main types are:
 //
 //	metadata    meta, metaOpener, topicTable, topicAdmin, offsetStore, groupStore, entryStore
 //	logs        partition, flusher, timeSearch, files, checkpointer

@@ -15,7 +15,7 @@ import (
 //
 // Each start of the store raises the leader epoch of all topics, because it cannot tell whether the
 // directory was restored, was repaired or lost its last writes. The topics share one stored epoch,
-// so that costs one write however many partitions there are. A new topic also gets the current
+// so raising it takes one write however many partitions there are. A new topic also gets the current
 // epoch instead of 0, because clients may remember the epoch of a deleted topic with the same name.
 //
 // There is no separate history of epochs. Each batch has the epoch in which it was appended, and
@@ -68,7 +68,8 @@ func (i *identity) epochAfter(m *meta, previous int32, now clock) (int32, error)
 	return epoch, i.storeEpoch(m)
 }
 
-// beginEpoch starts an epoch at the end of each log. Nothing is appended meanwhile.
+// beginEpoch starts an epoch at the end of each log, and records that offset in the partition's
+// epochStart. Nothing is appended meanwhile.
 func (t *topic) beginEpoch(epoch int32) {
 	t.epoch.Store(epoch)
 	for _, p := range *t.partitions.Load() {

@@ -138,7 +138,8 @@ func (fs *failStopFS) Rename(old, name string) error {
 	return fs.detachOnError(fs.try(func() error { return fs.FS.Rename(old, name) }))
 }
 
-// MkdirAll limits the mode, because pebble would let every user read the credentials.
+// MkdirAll restricts the permissions to dirMode. With Pebble's own, every user could read the
+// credentials that are kept in the metadata store.
 func (fs *failStopFS) MkdirAll(dir string, perm os.FileMode) error {
 	if fs.detached.Load() {
 		return nil

@@ -57,8 +57,8 @@ func (ts timeSearch) findTime(ctx context.Context, start, ms int64, match func(r
 	}
 }
 
-// segmentFrom returns the first segment that ends after an offset, and its end
-// offset.
+// segmentFrom returns the first segment that ends after an offset, and that
+// segment's end offset. The segment is nil if there is none.
 func (ts timeSearch) segmentFrom(offset int64) (g *segment, next int64, err error) {
 	ts.p.mu.Lock()
 	defer ts.p.mu.Unlock()
@@ -73,12 +73,12 @@ func (ts timeSearch) segmentFrom(offset int64) (g *segment, next int64, err erro
 // findInSegment is findTime for one segment. Its boolean result says whether there was a match.
 func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms int64, match func(record.Batch) (backend.Found, bool, error)) (backend.Found, bool, error) {
 	ts.p.mu.Lock()
-	latest, limit, next, pending := g.visibleMaxTime, g.visibleSize, g.next, slices.Clone(g.unsavedIndex)
+	latest, limit, next, unsaved := g.visibleMaxTime, g.visibleSize, g.next, slices.Clone(g.unsavedIndex)
 	ts.p.mu.Unlock()
 	if limit == 0 || latest < ms {
 		return notFound, false, nil
 	}
-	from, err := ts.startPosition(g.id(), next, ms, pending)
+	from, err := ts.startPosition(g.id(), next, ms, unsaved)
 	if err != nil {
 		return notFound, false, err
 	}
@@ -116,15 +116,15 @@ var errStopScan = errors.New("enough")
 
 // startPosition returns the byte position in a segment at which the search for the timestamp ms begins.
 // That is the position of the last index entry before which all timestamps are smaller than ms.
-// next is the segment's end offset, and the argument pending has its index entries that are only in
-// memory so far.
-func (ts timeSearch) startPosition(of segmentID, next, ms int64, pending []indexEntry) (int64, error) {
+// next is the segment's end offset. unsaved holds the segment's index entries that are not yet in the
+// metadata store.
+func (ts timeSearch) startPosition(id segmentID, next, ms int64, unsaved []indexEntry) (int64, error) {
 	var pos int64
 	err := ts.p.meta.scanRange(
-		numberKey(keyIndex, ts.p.topic.id, ts.p.index, of.base), numberKey(keyIndex, ts.p.topic.id, ts.p.index, next),
+		numberKey(keyIndex, ts.p.topic.id, ts.p.index, id.base), numberKey(keyIndex, ts.p.topic.id, ts.p.index, next),
 		func(key, value []byte) error {
 			found, e, err := decodeIndex(key, value)
-			if err == nil && (e.maxTime >= ms || found != of) {
+			if err == nil && (e.maxTime >= ms || found != id) {
 				return errStopScan
 			}
 			pos = e.pos
@@ -133,7 +133,7 @@ func (ts timeSearch) startPosition(of segmentID, next, ms int64, pending []index
 	if errors.Is(err, errStopScan) {
 		return pos, nil
 	}
-	for _, e := range pending {
+	for _, e := range unsaved {
 		if err != nil || e.maxTime >= ms {
 			break
 		}

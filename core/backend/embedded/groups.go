@@ -16,7 +16,7 @@ const (
 	groupsPageBytes = 1 << 20
 )
 
-// groupStore keeps the states of groups in the metadata.
+// groupStore keeps the states of groups in the metadata store, a Pebble database.
 type groupStore struct {
 	meta *meta
 	disk *diskGuard
@@ -28,7 +28,7 @@ type savedGroup struct {
 	state []byte // nil: none was saved
 }
 
-// save stores a group's state, or deletes it if that is nil.
+// save stores a group's state, or deletes the stored one if state is nil.
 func (gs groupStore) save(group string, state []byte) error {
 	if state == nil {
 		return gs.meta.set(groupStateKey(group), nil, acknowledged)
@@ -43,19 +43,19 @@ func (gs groupStore) save(group string, state []byte) error {
 	return gs.meta.set(groupStateKey(group), append(value, state...), acknowledged)
 }
 
-// page returns the next page of groups in name order, beginning at from. It
-// reads saved states and committed offsets from one snapshot.
-func (gs groupStore) page(from string) (page []savedGroup, err error) {
+// page returns the next page of groups in name order, beginning at the name start.
+// It reads saved states and committed offsets from one Pebble snapshot.
+func (gs groupStore) page(start string) (page []savedGroup, err error) {
 	snapshot := gs.meta.db.NewSnapshot()
 	defer snapshot.Close()
 	states, err := snapshot.NewIter(&pebble.IterOptions{
-		LowerBound: groupStateKey(from), UpperBound: plainKey(keyGroup + 1),
+		LowerBound: groupStateKey(start), UpperBound: plainKey(keyGroup + 1),
 	})
 	if err != nil {
 		return nil, storageError(err)
 	}
 	defer states.Close()
-	names, err := newOffsetNames(snapshot, from)
+	names, err := newOffsetNames(snapshot, start)
 	if err != nil {
 		return nil, err
 	}

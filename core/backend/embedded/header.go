@@ -26,7 +26,7 @@ var errDamaged = errors.New("corrupt segment: expected a record batch")
 func parseHeader(b []byte) (header, error) {
 	h := header{
 		base:    int64(binary.BigEndian.Uint64(b)),
-		size:    int64(int32(binary.BigEndian.Uint32(b[8:]))) + 12,
+		size:    int64(int32(binary.BigEndian.Uint32(b[8:]))) + 12, // 12: base offset and length
 		maxTime: int64(binary.BigEndian.Uint64(b[35:])),
 		epoch:   int32(binary.BigEndian.Uint32(b[12:])),
 	}

@@ -74,7 +74,9 @@ func (i *identity) loadCluster(m *meta) error {
 	id := uuid.New()
 	i.cluster = base64.RawURLEncoding.EncodeToString(id[:])
 	err = m.set(plainKey(keyCluster), []byte(i.cluster), durable)
-	if failure := m.failure(); !errors.Is(failure, errDetached) { // Verify never writes, so it expects errDetached
+	// During recovery, set succeeds in memory even after a disk error, so check for one. errDetached
+	// is not a disk error: it means that writes are kept in memory on purpose, as Verify does.
+	if failure := m.failure(); !errors.Is(failure, errDetached) {
 		err = cmp.Or(err, failure)
 	}
 	return err

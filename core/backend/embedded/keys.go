@@ -12,9 +12,9 @@ import (
 // These are the kinds of keys in the metadata store, a Pebble database. The first byte of a key is
 // its kind. Each comment below lists the rest of the key and, after the arrow, the value. "topic"
 // is the 16-byte topic ID. Numbers are big-endian, so that keys sort in numeric order. values.go
-// has the encodings of most values.
+// has the encodings of most values. A segment's "generation" counts the rewrites of its file.
 const (
-	keyFormat       = 'f' // → version of this layout
+	keyFormat       = 'f' // → version of the store's format
 	keyCluster      = 'c' // → cluster id
 	keyProducers    = 'n' // → first producer id that is not reserved
 	keyLastProcess  = 'm' // → processRecord: the last process's boot ID, and whether it shut down cleanly
@@ -99,7 +99,8 @@ func offsetKey(group string, p backend.Partition) []byte {
 	return binary.BigEndian.AppendUint32(key, uint32(p.Index))
 }
 
-// entryKey is the key of an entry, or with an empty name the prefix of a kind.
+// entryKey returns the key of a backend.Entries value, such as an ACL. kind is the entry's kind,
+// not the key's first byte. With an empty name, the key is the prefix of all entries of that kind.
 func entryKey(kind, name string) []byte {
 	key := binary.BigEndian.AppendUint32([]byte{keyEntry}, uint32(len(kind)))
 	return append(append(key, kind...), name...)

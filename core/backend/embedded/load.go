@@ -20,8 +20,8 @@ type loader struct {
 	bootID   func() string
 
 	// unrecovered is set if a partition could not be read after a possible power failure. This
-	// start is then recorded without a boot ID, so that the next start checks for lost writes
-	// again.
+	// start is then recorded without the operating system's boot ID, so that the next start checks
+	// for lost writes again.
 	unrecovered bool
 }
 
@@ -56,8 +56,8 @@ type storedPartition struct {
 	state  *partitionState
 	sealed map[int64]segmentValue // by base offset
 	// generations has, by base offset, the generation (the number of rewrites) of each segment that
-	// compaction wrote. The map sealed, which describes the segments that are no longer written to,
-	// has them as well.
+	// compaction wrote. These segments are also in the field sealed, which describes all segments
+	// that are no longer written to.
 	generations map[int64]uint32
 	start       int64          // log start that DeleteRecords has set
 	txns        *txnCheckpoint // nil if the log has never had a transactional batch
@@ -113,7 +113,7 @@ func (f *storedPartition) decodeKey(key, value []byte) (err error) {
 }
 
 // load reads the metadata of all partitions, deletes obsolete files, and
-// recovers each partition.
+// recovers each partition. last describes the process that opened the store before this one.
 func (l *loader) load(ctx context.Context, last processRecord) error {
 	all := map[backend.Partition]*storedPartition{}
 	at := func(id backend.Partition) *storedPartition {
@@ -129,6 +129,7 @@ func (l *loader) load(ctx context.Context, last processRecord) error {
 	}
 	for _, k := range loadedKeys {
 		err := l.meta.scan(plainKey(k.kind), func(key, value []byte) error {
+			// The key that marks a file for deletion may end in a 4-byte generation.
 			if len(key) != k.size && (k.kind != keyDropped || len(key) != k.size+4) {
 				return errValue
 			}

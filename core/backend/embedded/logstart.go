@@ -8,13 +8,13 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// This file advances a partition's log start offset, for DeleteRecords and for retention. w and mu
-// are the partition's two locks.
+// This file advances a partition's log start offset, for DeleteRecords and for retention. A
+// partition has two locks: w serializes writes, and mu guards the state that readers use.
 
 // deleteRecords advances the log start offset to before, deletes the segments that are entirely
 // below it, and returns the resulting log start offset. source is empty for a client's request. If
-// the topic is a mirror, a copy of another cluster's topic, only the copying may delete records,
-// and source then names that cluster.
+// the topic is a mirror, a copy of another cluster's topic, clients may not delete records. The
+// task that copies the topic may, and passes that cluster as source.
 func (r *retention) deleteRecords(id backend.Partition, before int64, source string) (int64, error) {
 	p, start, err := r.moveStart(id, before, source)
 	if p == nil {
@@ -29,7 +29,7 @@ func (r *retention) deleteRecords(id backend.Partition, before int64, source str
 // moveStart advances and stores the log start offset, and returns it, or −1
 // with an error. It returns the partition only if the offset has changed.
 func (r *retention) moveStart(id backend.Partition, before int64, source string) (_ *partition, start int64, _ error) {
-	// Keep the topic from being deleted, which would leave the key written below behind.
+	// Block the topic's deletion, which could otherwise miss the metadata key that is written below.
 	r.topics.committing.RLock()
 	defer r.topics.committing.RUnlock()
 	p, err := r.topics.partition(id)

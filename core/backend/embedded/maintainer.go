@@ -69,7 +69,7 @@ func (k *maintainer) run() {
 		}
 		k.checkpoints.syncFullSegments()
 		err := k.checkpoints.save(k.checkpoints.takeDirty(), false)
-		if err != nil && k.meta.failure() == nil { // meta.fail has logged a failed store
+		if err != nil && k.meta.failure() == nil { // a failure of the metadata store is already logged
 			k.log.Warn("checkpoint failed; recovery at the next start will take longer", errorField(err))
 		}
 	}

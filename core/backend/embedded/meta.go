@@ -21,8 +21,8 @@ import (
 // its handling of write errors.
 type meta struct {
 	db *pebble.DB
-	// Pebble writes through fs, which skips unneeded fsyncs. That wraps disk, which hides write
-	// errors from Pebble and stops all writes after the first.
+	// Pebble writes through fs, which skips unneeded fsyncs. fs in turn writes through the field
+	// disk, which hides write errors from Pebble and stops all writes after the first error.
 	fs    *walFS
 	disk  *failStopFS
 	cache *pebble.Cache
@@ -47,7 +47,7 @@ type meta struct {
 	// the write-ahead log and resets it to 0. The note lets the next start distinguish damage from
 	// writes lost in a power failure; see pebblefile.SyncNote.
 	lastSynced atomic.Uint64
-	// layoutMu serializes changes of the layout version.
+	// layoutMu serializes changes of the version of the on-disk format; see raiseLayout.
 	layoutMu sync.Mutex
 	// stuck is set after a panic in Pebble, which may never release its locks.
 	stuck atomic.Bool
@@ -67,8 +67,8 @@ type access int
 
 const (
 	readOnly      access = iota // nothing in the directory changes
-	writeUnsynced               // commits need not reach the disk
-	writeSynced                 // every commit reaches the disk
+	writeUnsynced               // only durable commits are synced to disk
+	writeSynced                 // acknowledged commits are synced too
 	volatile                    // changes persist only on close
 	dryRun                      // commits succeed while recovering, and stay in memory
 )
@@ -99,7 +99,7 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func
 	m.disk = newFailStopFS(fs, m.fail, freeSpace)
 	m.fs = &walFS{FS: m.disk}
 	if how == dryRun {
-		m.fail(errDetached)
+		m.fail(errDetached) // start as a failed store, whose writes stay in memory
 	}
 	opts := &pebble.Options{
 		FS:                 m.fs,
@@ -168,7 +168,7 @@ func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
 		_ = b.LogData(pebblefile.SyncNote(sequence), nil) // never fails
 	}
 	// pebble.Sync alone only hands the batch to the operating system. walFS performs the fsync only
-	// while its count of durableCommits is above zero.
+	// while its counter durableCommits is above zero.
 	opts, toDisk := pebble.Sync, false
 	switch {
 	case how == buffered || m.volatile:

@@ -22,7 +22,7 @@ var errEmpty = errors.New("store is empty")
 type metaOpener struct {
 	*dataDir
 	bootID         func() string
-	sync, volatile bool
+	sync, volatile bool // storage.sync is on; the store is in memory and has no write-ahead log
 }
 
 // open checks the metadata, and then opens or creates it.

@@ -153,9 +153,9 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 	return mem, errors.Join(err, m.close())
 }
 
-// keepLogStart saves the log start offset in a partition's checkpoint, which is stored under
-// stateKey and is about to be dropped. It copies the offset to the partition's keyStart, unless
-// that has a higher one, so that deleted records do not reappear.
+// keepLogStart preserves the log start offset of a partition whose checkpoint, stored under
+// stateKey, is about to be dropped. It copies the offset from the checkpoint to the partition's
+// keyStart, unless that has a higher one, so that deleted records do not reappear.
 func keepLogStart(values map[string][]byte, stateKey []byte) {
 	state, err := decodeState(values[string(stateKey)])
 	key := string(append(plainKey(keyStart), stateKey[1:]...))
@@ -239,8 +239,8 @@ func recoveredName(id uuid.UUID) string { return "recovered-" + id.String() }
 // repair can be run again.
 func (r metaRepair) replaceMeta(repaired vfs.FS) error {
 	dir, replacement := r.fs.PathJoin(r.path, metaDir), r.fs.PathJoin(r.path, newMetaDir)
-	// An earlier repair was interrupted after it had moved the old metadata away. Its replacement
-	// is complete and is the only copy, so move it into place before reusing the name.
+	// If an earlier repair was interrupted after it had moved the old metadata away, its replacement
+	// is complete and is the only copy. Move it into place before reusing the name.
 	if !exists(r.fs, dir) && exists(r.fs, replacement) {
 		if err := r.fs.Rename(replacement, dir); err != nil {
 			return err

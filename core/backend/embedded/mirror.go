@@ -54,7 +54,8 @@ func (s *Store) WhileMirror(ctx context.Context, id uuid.UUID, source string, ch
 	return change()
 }
 
-// RaiseEpoch implements mirror.Store. The whole log stays in epoch 0.
+// RaiseEpoch implements mirror.Store. It raises the mirror's leader epoch above sourceEpoch. The
+// batches of a mirror all have epoch 0, and this does not change them.
 func (s *Store) RaiseEpoch(id uuid.UUID, source string, sourceEpoch int32) error {
 	return s.do(func() error {
 		a := s.admin
@@ -119,8 +120,8 @@ func (s *Store) Import(ctx context.Context, imports []backend.Import) []backend.
 
 // importBatches appends the batches of one import, provided that the log ends where the import
 // expects. It also returns the sync that the caller must wait for, if any. There can be one even if
-// the log ends elsewhere and nothing is written: the importer resumes from the log end offset in
-// the result, so the records before that offset must be on disk.
+// the log ends at another offset and nothing is written: the importer resumes from the log end
+// offset in the result, so the records before that offset must be on disk.
 func (p *partition) importBatches(in *backend.Import) (backend.Imported, *pendingSync) {
 	p.w.Lock()
 	defer p.w.Unlock()

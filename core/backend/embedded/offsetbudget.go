@@ -25,8 +25,8 @@ import (
 const maxOffsets = 256 << 20
 
 const (
-	// nearLimitDivisor sets offsetBudget.threshold, which is 1/nearLimitDivisor below the
-	// limit. Below the threshold, a commit is charged its full size, which needs no lookup. Above
+	// nearLimitDivisor sets offsetBudget.threshold, which is limit - limit/nearLimitDivisor.
+	// Below the threshold, a commit is charged its full size, which needs no lookup. Above
 	// it, a commit is charged only the bytes that it really adds, which requires reading the values
 	// that it replaces. A group can thus update its existing offsets even when the limit is
 	// reached.

@@ -51,7 +51,7 @@ func newOffsetNames(store pebble.Reader, from string) (*offsetNames, error) {
 // nameFrom returns the group of the first key at or after key.
 func (n *offsetNames) nameFrom(key []byte) (string, bool) {
 	if !n.it.SeekGE(key) {
-		n.firstErr = cmp.Or(n.firstErr, n.it.Error()) // the next seek clears it
+		n.firstErr = cmp.Or(n.firstErr, n.it.Error()) // the next seek would clear the iterator's error
 		return "", false
 	}
 	group, _, ok := splitOffset(n.it.Key())

@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/offsetvalue"
 )
 
-// offsetStore keeps the committed offsets in the metadata.
+// offsetStore keeps the committed offsets in the metadata store, a Pebble database.
 type offsetStore struct {
 	meta   *meta
 	topics *topicTable
@@ -18,8 +18,8 @@ type offsetStore struct {
 	tasks  *tasks
 	log    *zap.Logger
 
-	// groupLocks keep a group's offsets from expiring while they are committed.
-	// They are taken after topicTable.committing.
+	// groupLocks keep a group's offsets from expiring during a commit.
+	// These locks are taken after the lock topicTable.committing.
 	groupLocks *groupLocks
 	// budget limits the total size of the committed offsets.
 	budget *offsetBudget

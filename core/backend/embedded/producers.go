@@ -8,7 +8,7 @@ import (
 )
 
 // producers is a partition's idempotent producer state, with the changes that
-// the next checkpoint must write. The partition's w guards it.
+// the next checkpoint must write. The partition's write lock, w, guards it.
 type producers struct {
 	producerstate.Table
 	forgotten []int64 // IDs whose keys the next checkpoint deletes
@@ -23,7 +23,7 @@ func newProducers() *producers {
 	return ps
 }
 
-// saveProducers adds what has changed to a batch; w is held.
+// saveProducers adds what has changed to a batch of metadata writes; w is held.
 func (p *partition) saveProducers(b *batch) {
 	ps := p.producers
 	if ps == nil {
@@ -55,7 +55,7 @@ func encodeProducer(p *producerstate.Producer) []byte {
 }
 
 func decodeProducer(id int64, b []byte) (*producerstate.Producer, error) {
-	const head, each = 11, 16
+	const head, each = 11, 16 // bytes before the recent batches, and for each of them
 	if len(b) < head+each || (len(b)-head)%each != 0 || len(b) > head+producerstate.Window*each || b[0] != valueVersion {
 		return nil, errValue
 	}

@@ -13,12 +13,12 @@ import (
 )
 
 // This file serves large fetches without copying the records into memory. It returns a range: a
-// file descriptor of its own for a segment, with a position and a length, which the connection
-// sends with sendfile. Whenever a range is not possible or not worthwhile, the Fetch handler falls
-// back to Store.Read.
+// position and a length in a segment file, with a separate file descriptor. The connection sends
+// those bytes with sendfile. Whenever a range is not possible or not worthwhile, the Fetch handler
+// falls back to Store.Read.
 
 const (
-	// minRange is the smallest read for which a range is cheaper than a copy.
+	// minRange is the smallest read, in bytes, for which a range is cheaper than a copy.
 	minRange = 128 << 10
 	// minRangeBatch is the smallest average batch size for which a range is cheaper, because
 	// checking each batch header takes a system call.

@@ -41,7 +41,8 @@ func readGap(r backend.Read, bounds backend.Bounds) []byte {
 	return emptyBatch(r.Offset, bounds.End, -1).Bytes
 }
 
-// readFrom returns whole batches from a position, up to the first damaged one.
+// readFrom returns whole batches from a position, up to the first damaged one. It checks their CRCs
+// if the position was already in the file when the store opened (sizeAtOpen).
 func (p *partition) readFrom(at readPosition, r backend.Read) ([]byte, error) {
 	b, err := p.readBatches(at, r, at.pos < at.segment.sizeAtOpen)
 	if err == nil || errors.Is(err, errSegmentDeleted) {
@@ -97,6 +98,7 @@ func (p *partition) readBatches(at readPosition, r backend.Read, checkCRC bool) 
 
 // startsWith reports whether a batch can be the first of a read at an offset. It must contain the
 // offset, or else follow a gap: one before the segment, or one that compaction has left in it.
+// A segment's generation is above 0 once it has been rewritten.
 func (at readPosition) startsWith(h header, offset int64) bool {
 	return h.last >= offset && (at.segment.generation > 0 || h.base <= max(offset, at.segment.base))
 }

@@ -33,9 +33,9 @@ import (
 //   - A file that holds records is never truncated or overwritten. After a torn
 //     write, the segment ends at its last valid batch and appends go to a new
 //     file, so leftover bytes cannot turn into records later.
-//   - A file that holds records is deleted only after its deletion marker is
-//     durable, and the marker only after the file's removal is durable. So a
-//     deleted segment cannot come back, and a lost one is noticed.
+//   - A file that holds records is deleted only after a deletion marker for it
+//     is durable in Pebble. The marker is deleted only after the file's removal is
+//     durable. So a deleted segment cannot come back, and a lost one is noticed.
 //   - Before recovery ends a segment in front of intact batches, it preserves the
 //     file in quarantine/.
 //   - Recovery itself can be interrupted at any point and repeated. If the
@@ -101,6 +101,11 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*stor
 }
 
 // recovery reconciles one partition's metadata with its segment files.
+//
+// The embedded storedPartition is the input. Its field state is the checkpoint, in which active is
+// the base offset of the active segment, or −1. chosenBases has the base offsets of the files to
+// use. A segment is "sealed" once it takes no more appends, and its "generation" counts its
+// rewrites by compaction. substitute marks the files of another generation than the metadata names.
 type recovery struct {
 	*storedPartition
 	// cleanShutdown is set if the previous process shut down cleanly.

@@ -19,15 +19,15 @@ type fileRemover struct {
 	disk *diskGuard
 }
 
-// removeDropped deletes the files of dropped segments. markers maps their names
-// to the keys of their deletion markers. It syncs the directories before it
-// deletes those keys, because an unmarked file that reappeared after a power
+// removeDropped deletes the files of dropped segments. markers maps the file
+// names to the keys of their deletion markers. The directories are synced before
+// those keys are deleted, because an unmarked file that reappeared after a power
 // failure would be read as records. Files that need a retry stay in the map.
 func (r *fileRemover) removeDropped(markers map[string][]byte) error {
 	if len(markers) == 0 {
 		return nil
 	}
-	// After a failed commit, the metadata on disk may still need these files.
+	// After a failed metadata write, the metadata on disk may still need these files.
 	if err := r.meta.failure(); err != nil {
 		return err
 	}

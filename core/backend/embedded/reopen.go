@@ -46,7 +46,8 @@ func (s *Store) Healthy(context.Context) error {
 	return backend.ErrUnavailable
 }
 
-// supervise reopens the store whenever it has failed and the disk works again.
+// supervise reopens the store whenever it has failed and the disk works again. It does not if
+// the data directory was removed or the metadata is damaged.
 func (s *Store) supervise(ctx context.Context) {
 	retries := backoff.Policy{First: reopenInterval, Max: reopenIntervalMax}
 	for failures := 0; backoff.Sleep(ctx, retries.Delay(failures+1)) == nil; {

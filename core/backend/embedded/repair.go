@@ -15,9 +15,9 @@ func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	defer s.abandon()
+	defer s.abandon() // closes whatever is still open, and unlocks the directory
 	q, metadata := s.dir.quarantine, metaRepair{s.metaOpener()}
-	// First repair the metadata. plan returns a repaired copy in memory, or nil if it is intact.
+	// First repair the metadata. If it is damaged, plan returns a repaired copy in memory.
 	repaired, err := metadata.plan()
 	if repaired != nil {
 		err = metadata.replaceMeta(repaired)
@@ -49,7 +49,7 @@ func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
 		report.Quarantine = q.dir
 	}
 	err = s.shutDown()
-	s.meta = nil
+	s.meta = nil // so that abandon does not close it again
 	return report, err
 }
 

@@ -36,7 +36,7 @@ func (r *retention) retain(p *partition, cfg topicconfig.Config, now int64) erro
 	defer p.w.Unlock()
 	if p.producers != nil && p.producers.Len() > 0 {
 		p.producers.Expire(now, r.producerExpiration)
-		if len(p.producers.forgotten) > 0 {
+		if len(p.producers.forgotten) > 0 { // expired producers, which the next checkpoint deletes
 			r.checkpoints.markDirty(p, 0)
 		}
 	}
@@ -71,9 +71,10 @@ func (p *partition) countExpired(cfg topicconfig.Config, now int64) int {
 	return len(p.segments)
 }
 
-// dropSegments deletes segments that removeOldest has removed from the log; w is
-// held. It first replaces their metadata with deletion markers, so that a crash
-// can leave extra files, which are marked, but never missing ones.
+// dropSegments deletes segments that removeOldest has removed from the log; w, the
+// partition's write lock, is held. It first replaces their metadata with keys that
+// mark the files for deletion, so that a crash can leave extra files, which are
+// marked, but never missing ones.
 func (p *partition) dropSegments(old []*segment) error {
 	id := p.topic.id
 	b := p.meta.batch()

@@ -33,7 +33,9 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 		}
 		// bad describes the invalid bytes before b, if any. b has no Bytes at the end of the file.
 		if bad != nil && g.inMetadata {
-			return nil // it was sealed at this size; the extra bytes are not restored records
+			// The metadata says that the segment was sealed at this size. Valid batches beyond
+			// it could come from a restored file, but invalid bytes are ignored.
+			return nil
 		}
 		if bad != nil {
 			lost, err := r.lostPages(in, g, bad)
@@ -50,8 +52,8 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 			}
 		}
 		if b.Bytes == nil {
-			// Remaining bytes are from a failed write, after which a new segment
-			// was rolled.
+			// If bytes remain, they are from a failed write, after which a new
+			// segment was rolled.
 			g.sealed = g.sealed || g.size < length
 			return nil
 		}
@@ -109,7 +111,8 @@ func (r *recovery) truncateAtDamage(g *segment, length int64, bad *damage, lost,
 	if p.meta.failure() == nil { // a failed store changes nothing on disk; the next recovery repeats this
 		kept, err := p.dir.keepInQuarantine(g.name)
 		fields = append(fields, zap.String("copy", kept), zap.NamedError("copy_error", err))
-		// Once the shorter size is stored, retention can delete the only copy of the intact batches.
+		// If the copy failed, the shorter size must not be stored: retention could then delete the
+		// only file that has the intact batches.
 		if intactFollows && err != nil {
 			if !vfs.IsNoSpaceError(err) {
 				return err

@@ -159,11 +159,12 @@ func (s *scanner) hasZeroSector(bad *damage) (bool, error) {
 	return false, nil
 }
 
-// errLost is in the error for an offset that lies in damaged bytes.
+// errLost is wrapped by the error for an offset that lies in damaged bytes.
 var errLost = errors.New("its records are unreadable")
 
 // findPositionWithCRCs is the slow path for finding the batch for an offset: it checks CRCs
-// and skips damage. With errLost, it returns the position after the damage.
+// and skips damage. If the offset lies in damaged bytes, it returns errLost together with
+// the position after them.
 func (p *partition) findPositionWithCRCs(at readPosition, offset int64) (int64, error) {
 	g := at.segment
 	from, err := p.entryAt(g, max(offset, g.base))

@@ -167,7 +167,7 @@ func (p *partition) walk(at readPosition, from indexEntry, offset int64) (int64,
 }
 
 // follows reports whether a batch is valid where the offset next is expected.
-// Only compaction leaves gaps.
+// Only a segment that compaction has rewritten (generation > 0) may have gaps.
 func (at readPosition) follows(h header, next int64) bool {
 	return h.last < at.next && (h.base == next || h.base > next && at.segment.generation > 0)
 }
@@ -175,7 +175,7 @@ func (at readPosition) follows(h header, next int64) bool {
 func (p *partition) name() string { return fmt.Sprintf("topic %s partition %d", p.topic.name, p.index) }
 
 // readError wraps a failed read in backend.ErrStorage, and logs the first one
-// of each segment. It returns nil and errSegmentDeleted unchanged.
+// of each segment. If err is nil or errSegmentDeleted, it is returned unchanged.
 func (p *partition) readError(g *segment, pos int64, err error) error {
 	if err == nil || errors.Is(err, errSegmentDeleted) {
 		return err

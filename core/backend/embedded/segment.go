@@ -36,16 +36,16 @@ type segment struct {
 	sizeAtOpen int64
 
 	// firstTime is the largest timestamp of the first batch, once firstKnown is set.
-	// The partition's w guards both.
+	// The partition's write lock, w, guards both.
 	firstTime  int64
 	firstKnown bool
 
 	unsavedIndex []indexEntry // index entries that are not in the metadata yet
 	indexed      int64        // position of the last entry; the first batch needs none
-	sealed       bool         // another segment follows
+	sealed       bool         // it gets no more appends; they go to a later segment
 	inMetadata   bool         // the metadata has its segmentValue
 
-	slot        slot        // has its own lock
+	slot        slot        // holds the open file, if any; has its own lock
 	errorLogged atomic.Bool // a read error has been logged
 }
 

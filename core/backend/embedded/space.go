@@ -44,7 +44,7 @@ type space struct {
 	full      atomic.Bool // less than metadataReserve is free
 
 	mu      sync.Mutex
-	ballast int64 // bytes allocated to ballastFile since the start
+	ballast int64 // bytes that this process has allocated to ballastFile; 0 once it is deleted
 }
 
 // free returns the free disk space in bytes. If that is unknown, it returns
@@ -129,7 +129,7 @@ func (s *space) growBallastFile(keep int64) {
 	}
 }
 
-// deleteBallastFile frees the space of ballastFile and reports whether there was any.
+// deleteBallastFile deletes ballastFile to free its space, and reports whether it did.
 func (s *space) deleteBallastFile() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -42,7 +42,7 @@ type Store struct {
 	// which take the write lock, wait for the calls in flight.
 	lifecycle sync.RWMutex
 	components
-	up bool // true between Start and Close
+	up bool // true between Start and Close, except during a reopen or after a failed one
 	// reopenErr is why the store is not up after a failure.
 	reopenErr error
 	// stopSupervisor stops the goroutine that reopens the store after a disk error, and waits for it.

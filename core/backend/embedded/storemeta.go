@@ -15,7 +15,7 @@ import (
 
 // This file has the methods of Store for everything but records: topics, committed offsets, groups
 // and entries such as ACLs. The helpers do, call and enter (store.go) keep the store open during a
-// call.
+// call, by read-locking s.lifecycle. After enter, the caller must unlock it.
 
 var (
 	_ backend.TopicDefaults = (*Store)(nil)
@@ -98,7 +98,8 @@ func (s *Store) GrowTopic(_ context.Context, id uuid.UUID, total int32) error {
 
 // AlterTopic implements backend.Topics.
 func (s *Store) AlterTopic(_ context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
-	// The change may turn a mirror into an ordinary topic, so wait for calls of WhileMirror.
+	// The change may turn a mirror, a read-only copy of another cluster's topic, into an ordinary
+	// topic. So wait for calls of WhileMirror, which rely on the topic staying a mirror.
 	s.altering.Lock()
 	defer s.altering.Unlock()
 	return s.do(func() error { return s.admin.alter(id, change) })
@@ -116,7 +117,8 @@ func (s *Store) AlterTopicDefaults(_ context.Context, change func(topicconfig.De
 }
 
 // CommitOffsets implements backend.Offsets. At the limit on committed offsets, it returns
-// backend.ErrTooLarge for a partition that is new to the group, and for longer metadata.
+// backend.ErrTooLarge for a partition that is new to the group, and for metadata that is longer
+// than the stored metadata.
 func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
 	return s.do(func() error { return s.offsets.commit(ctx, group, commits) })
 }

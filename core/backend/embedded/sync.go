@@ -51,14 +51,14 @@ func awaitSyncs(ctx context.Context, syncs []*pendingSync, syncWrites bool) {
 		awaitFlushes(syncs)
 		return
 	}
-	for _, w := range syncs {
-		w.p.mu.Lock()
-		w.p.startSync(w.g, w.size)
-		w.p.mu.Unlock()
+	for _, s := range syncs {
+		s.p.mu.Lock()
+		s.p.startSync(s.g, s.size)
+		s.p.mu.Unlock()
 	}
-	for _, w := range syncs {
-		if err := w.p.syncTo(ctx, w.g, w.size); err != nil {
-			*w.result = refused(err)
+	for _, s := range syncs {
+		if err := s.p.syncTo(ctx, s.g, s.size); err != nil {
+			*s.result = refused(err)
 		}
 	}
 }
@@ -94,6 +94,7 @@ func (p *partition) syncTo(ctx context.Context, g *segment, size int64) error {
 // returns nil if the bytes are already synced or the partition is offline; mu
 // is held.
 func (p *partition) startSync(g *segment, size int64) *runningSync {
+	// With storage.sync, the bytes that are visible to readers are those that are synced.
 	if g.visibleSize >= size || p.failure != nil {
 		return nil
 	}

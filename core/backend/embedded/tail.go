@@ -49,8 +49,8 @@ func (t *batchReader) bytes(pos, n int64) ([]byte, error) {
 			grown := make([]byte, n)
 			t.buf = &grown
 		}
-		// A short read succeeds if the requested bytes precede the unreadable
-		// sector.
+		// This reads ahead to fill the buffer. An error, such as an unreadable sector, is ignored
+		// if the n requested bytes were read before it.
 		got, err := t.in.ReadAt((*t.buf)[:min(int64(len(*t.buf)), t.length-pos)], pos)
 		if t.at, t.buffered = pos, int64(got); t.buffered < n {
 			return nil, err

@@ -150,7 +150,8 @@ func (a *topicAdmin) alter(id uuid.UUID, change func(map[string]string) (map[str
 		if err := topicconfig.CheckMirrorChange(info.Overrides, overrides); err != nil {
 			return &backend.ConfigError{Name: topicconfig.MirrorSource, Reason: err.Error()}
 		}
-		// It is accepted on a full disk, because it may lower the retention.
+		// The change is accepted even on a full disk, because it may lower the retention.
+		// wakeIfFull then has retention applied at once.
 		defer a.disk.wakeIfFull()
 		v := topicValue{Name: t.name, Partitions: info.Partitions, Overrides: maps.Clone(overrides)}
 		// The only change of the source that the check above allows is its removal, which turns a
@@ -183,7 +184,7 @@ func (a *topicAdmin) alterDefaults(change func(topicconfig.Defaults) (topicconfi
 	if err != nil {
 		return err
 	}
-	// It is accepted on a full disk, because it may lower the retention.
+	// The change is accepted even on a full disk, because it may lower the retention.
 	defer a.disk.wakeIfFull()
 	if err := a.meta.set(entryKey(topicdefaults.Kind, topicdefaults.Name), value, durable); err != nil {
 		return err

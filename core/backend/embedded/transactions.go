@@ -30,7 +30,7 @@ func (t *transactions) apply(b *record.Batch, now int64) {
 	t.Apply(b, now)
 }
 
-// ensureTransactions returns the partition's state, and creates it if necessary; w and
+// ensureTransactions returns the partition's transaction index, and creates it if necessary; w and
 // mu are held.
 func (p *partition) ensureTransactions() *transactions {
 	if p.txns == nil {

@@ -25,10 +25,10 @@ import (
 //     records whose transactions the index has dropped, or ends before the rewind point, or has
 //     other versions of compacted segments. Recovery reads the whole log.
 
-// rewindPoint says how far back recovery must read to find all open transactions. If the log still
-// reaches the offset end, then every transaction that is open at its end began at or after the
-// offset from. A point is created from the log end offset (end) and the first offset of the oldest
-// open transaction (from) at one moment.
+// rewindPoint says how far back recovery must read to find all open transactions. It records two
+// offsets at one moment: the log end offset ("end"), and the first offset of the oldest open
+// transaction ("from"). If the recovered log still reaches "end", then every transaction that is
+// open in it began at or after "from".
 type rewindPoint struct{ end, from int64 }
 
 // txnCheckpoint is a partition's transaction index as it is saved in the metadata store.
@@ -52,7 +52,7 @@ func decodeTxnCheckpoint(b []byte) (*txnCheckpoint, error) {
 
 // saveTransactions adds the transaction index to the metadata batch of a checkpoint. It does
 // nothing if the log has never had a transactional batch. synced means that the whole log is on
-// disk. The caller holds p.w and p.mu.
+// disk. The caller holds both of the partition's locks, p.w and p.mu.
 func (p *partition) saveTransactions(b *batch, synced bool) {
 	t := p.txns
 	if !t.everUsed() {
@@ -107,6 +107,7 @@ func (r *recovery) recoverTransactions() (changed bool, _ error) {
 	if saved == nil {
 		return false, nil
 	}
+	// Raise the store's format version, so that releases without transactions refuse to open it.
 	if err := p.meta.raiseLayout(layoutTransactions); err != nil {
 		return false, err
 	}
@@ -115,7 +116,8 @@ func (r *recovery) recoverTransactions() (changed bool, _ error) {
 		return false, err
 	}
 	rewind, now := rewindPoint{saved.rewind.end, min(saved.rewind.from, p.next)}, p.clock.ms()
-	// replayAll is the third case in the comment at the top of this file.
+	// replayAll is the third case in the comment at the top of this file. r.substitute lists the
+	// compacted segments whose file is of another version than the metadata says.
 	replayAll := p.next < rewind.end || p.start < saved.trimmed || len(r.substitute) > 0
 	if replayAll {
 		rewind = rewindPoint{from: p.start}

@@ -51,10 +51,10 @@ type partitionState struct {
 	start   int64 // log start
 	next    int64 // offset after the last record
 	active  int64 // base offset of the active segment; −1: none
-	size    int64 // its length in bytes up to next
+	size    int64 // the active segment's length in bytes, up to next
 	maxTime int64 // its largest timestamp, ms; −1: none
 	created int64 // its creation time, ms
-	durable int64 // records below this offset are on disk; never inside a sealed segment
+	durable int64 // records below this offset are on disk; never inside a segment before active
 	synced  bool  // the whole log up to next is on disk
 }
 

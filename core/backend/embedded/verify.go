@@ -32,7 +32,7 @@ func Verify(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	defer s.abandon()
+	defer s.abandon() // closes and unlocks the store without saving anything
 	// If the metadata is damaged, plan returns a file system in memory with a repaired copy.
 	files, err := metaRepair{s.metaOpener()}.plan()
 	if err != nil {

@@ -34,8 +34,9 @@ type walFS struct {
 const retryPause = 200 * time.Millisecond
 
 func (fs *walFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	// Pebble retries without a pause, for example on a full disk. Sleeping here is
-	// safe, because it holds no lock while it creates a table.
+	// Pebble retries failed background work without a pause, for example on a full
+	// disk, so wait until retryPause has passed since the last failure. Sleeping here
+	// is safe, because Pebble holds no lock while it creates a table.
 	if strings.HasSuffix(name, ".sst") {
 		time.Sleep(retryPause - time.Duration(time.Now().UnixNano()-fs.lastFailure.Load()))
 	}

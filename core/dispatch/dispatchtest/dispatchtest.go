@@ -75,6 +75,7 @@ func DescribeGroups(fn Func[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsRes
 }
 
 // Produce serves versions 3 to 11 of API 0, and sends no response for acks=0.
+// As each partition's base offset, it returns the size of its records in bytes.
 func Produce() handler.Handler {
 	shape := guard.Body(9, guard.String().Nullable(), guard.Int16(), guard.Int32(),
 		guard.Array[kmsg.ProduceRequestTopic](guard.String(),

@@ -14,7 +14,7 @@ import (
 )
 
 // Scenarios runs the files in testdata, with [Commands], against the handler
-// that newHandler returns for an empty list.
+// that newHandler returns for an empty list of ACLs.
 func Scenarios(t *testing.T, newHandler func(security.ACLs) handler.Handler) {
 	t.Helper()
 	handlertest.Scenarios(t, "testdata", func(t *testing.T) handlertest.Env {

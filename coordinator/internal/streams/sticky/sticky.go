@@ -2,9 +2,9 @@
 //
 //  1. The numbers of active tasks of any two members differ by at most one.
 //  2. An active task stays with its member, or else goes to one that has its state.
-//  3. No process gets two copies of a task, so there may be fewer standby tasks than
-//     configured.
-//  4. The copies of a task go to processes whose tags differ.
+//  3. No process gets two copies (active or standby) of a task, so there may be fewer
+//     standby tasks than configured.
+//  4. The copies of a task go to processes whose client tags, such as a zone, differ.
 //  5. A standby task goes to a member that has its state, unless that member has its
 //     share of tasks, or else to the process with the fewest tasks per member.
 package sticky

@@ -74,9 +74,9 @@ func check(s coordinator.Subtopology) error {
 }
 
 // sort orders the subtopologies topologically, in t.order. A repartition topic gets its partition
-// count from the subtopologies that write to it, so those come before its readers. In a loop, a
-// subtopology is taken as soon as the count of at least one of its inputs is known. sort fails if
-// some repartition topic can get no count.
+// count from the subtopologies that write to it, so those come before its readers. If the topology
+// has a cycle, a subtopology in it is taken once the count of at least one of its inputs is known.
+// sort fails if some repartition topic can get no count.
 func (t *Topology) sort() error {
 	subtopologies := t.spec.Subtopologies
 	known := map[string]bool{} // repartition topics with a partition count

@@ -33,8 +33,8 @@ type Committed struct {
 }
 
 // SupersededBy reports whether the partition's committed offset was sent after this one.
-// As in Kafka, the offset that was sent last wins, whenever its transaction ends. The rule
-// also makes it safe to complete a transaction twice.
+// As in Kafka, the offset that was sent last wins, no matter when its transaction ends. The
+// rule also makes it safe to complete a transaction twice.
 //
 // The comparison with Replaces keeps a clock that was set back, or two commits within one
 // millisecond, from dropping the offset.
@@ -82,7 +82,7 @@ func (s *State) CommitOffsets(now time.Time, r transaction.OffsetsRequest, commi
 }
 
 // DropOffsets removes a group's pending offsets for the selected partitions. The group stays
-// in the transaction. It returns s if there are none.
+// in the transaction. If there are no such offsets, DropOffsets returns s itself.
 func (s *State) DropOffsets(id string, selected func(transaction.Partition) bool) *State {
 	if s == nil {
 		return nil

@@ -11,9 +11,10 @@ import (
 )
 
 // The stored form of a state. Numbers are signed varints, strings and lists start with
-// their length, and times are in ms since the epoch.
+// their length, and times are in ms since the epoch. A producer is an ID and a producer epoch.
 //
-//	version (1 byte), phase, producer, previous, next ID, timeout in ms, started, updated
+//	version (1 byte), phase, producer, previous producer, next producer ID
+//	timeout in ms, time started, time updated
 //	partitions: topic ID (16 bytes), index
 //	groups: ID, offsets: partition, offset, leader epoch, metadata, time, replaced offset and time
 const version = 1

@@ -15,8 +15,8 @@ func (s *State) End(env Env, r transaction.EndRequest) (*State, transaction.Code
 		prepared, complete = transaction.PrepareCommit, transaction.CompleteCommit
 	}
 	// Detect a retry of a request that has already completed. With transaction version 2
-	// (BumpEpoch), ending a transaction bumps the epoch, so the retry has the previous one. With
-	// older versions, the retry has the current epoch.
+	// (BumpEpoch), ending a transaction bumps the epoch, so the retry has the epoch from before the
+	// bump (s.Previous). With older versions, the retry has the current epoch.
 	retry := s.complete() && !r.BumpEpoch && r.Producer == s.Producer ||
 		s.complete() && r.BumpEpoch && s.bumped() && r.Producer == s.Previous
 	switch code := s.Check(r.Producer); {
@@ -93,7 +93,7 @@ func (s *State) Complete(now time.Time) *State {
 
 // OrphanMarker examines a transaction that is open in a partition. It returns the marker to
 // write, and true, if the coordinator would never end it. That happens when the store has
-// lost a marker or the coordinator's state, as it can in a power failure.
+// lost a marker or the coordinator's state, as it can in a power failure. s may be nil.
 func (s *State) OrphanMarker(p transaction.Producer, partition transaction.Partition) (Marker, bool) {
 	if s.Open() && s.Has(partition) && (p == s.Producer || p == s.Previous) {
 		return Marker{}, false

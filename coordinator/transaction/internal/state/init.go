@@ -16,13 +16,13 @@ func (s *State) Init(env Env, r transaction.InitRequest) (*State, transaction.Co
 	}
 	switch {
 	case s == nil: // an unknown transactional ID gets the new producer ID
-	case s.Prepared():
+	case s.Prepared(): // a commit or abort is being completed
 		return s, transaction.ConcurrentTransactions
 	case !newInstance && r.Current == s.Previous:
 		next.Producer = s.Producer // the epoch was already bumped for this producer
 	case !newInstance && r.Current != s.Producer:
 		return s, transaction.ProducerFenced
-	case s.Phase == transaction.Ongoing:
+	case s.Phase == transaction.Ongoing: // the argument true makes the abort bump the epoch
 		return s.prepare(env, transaction.PrepareAbort, true), transaction.ConcurrentTransactions
 	case !s.NeedsProducerID(): // the epochs are not exhausted, so the producer ID stays
 		next.Producer = transaction.Producer{ID: s.Producer.ID, Epoch: s.Producer.Epoch + 1}

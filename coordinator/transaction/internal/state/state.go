@@ -22,8 +22,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 )
 
-// lastEpoch is the highest epoch that a producer gets. The one above it is reserved
-// for the markers that fence this one.
+// lastEpoch is the highest epoch that a producer gets. The next epoch is reserved
+// for the transaction markers that fence a producer with lastEpoch.
 const lastEpoch = math.MaxInt16 - 1
 
 // State is everything that is stored about a transactional ID.

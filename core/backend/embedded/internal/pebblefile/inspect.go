@@ -40,7 +40,7 @@ type Gap struct {
 	Offset int
 	// Closed means that the end-of-file marker follows.
 	Closed bool
-	later  [][]byte
+	later  [][]byte // the intact records after the gap
 }
 
 // Err reports the gap as damage.
@@ -87,7 +87,7 @@ func Inspect(fs vfs.FS, path string) (Findings, error) {
 		if log, findings.Gap, err = d.inspect(file); err != nil {
 			return Findings{}, err
 		}
-		for _, record := range log.records[:log.before] {
+		for _, record := range log.records[:log.before] { // those before the first invalid byte
 			h, _ := batchrepr.ReadHeader(record)
 			if uint64(h.SeqNum) > next {
 				return Findings{}, fmt.Errorf("the database is %w: commits that precede %s are missing", ErrDamaged, file.name)
@@ -109,13 +109,14 @@ func (d directory) inspect(file numbered) (logContent, *Gap, error) {
 	}
 	l := logFile{data, uint32(file.number)}
 	c := l.read()
-	if c.invalid < 0 {
+	if c.invalid < 0 { // the log has no invalid chunk
 		return c, nil, nil
 	}
+	// A bit in a sector of zeros does not count, because that sector was probably never written.
 	if bit := l.flippedBit(c.invalid); bit >= 0 && !l.unwritten(c.invalid, bit) {
 		return c, nil, fmt.Errorf("%s is %w: a bit of byte %d is flipped", file.name, ErrDamaged, bit/8)
 	}
-	if !c.resumes() {
+	if !c.resumes() { // nothing valid follows: a torn final write
 		return c, nil, nil
 	}
 	return c, &Gap{File: file.name, Offset: c.invalid, Closed: c.closed, later: c.records[c.before:]}, nil

@@ -21,7 +21,8 @@ const (
 	sectorSize     = 512
 )
 
-// The position of a chunk in its record. In a write-ahead log, the type is 4 higher.
+// The part of its record that a chunk holds. In a manifest, this is the chunk's type. In a
+// write-ahead log, the type is 4 higher.
 const (
 	wholeChunk = iota + 1
 	firstChunk
@@ -62,19 +63,20 @@ func (l logFile) span(pos int) []byte {
 	return l.data[pos:min(pos-pos%blockSize+blockSize, len(l.data))]
 }
 
-// chunk returns the chunk that b begins with, or nil. It may be of an older log.
-func (l logFile) chunk(b []byte) (chunk []byte, position int) {
+// chunk returns the chunk that b begins with, or nil, and which part of its record it holds. The
+// chunk may be of an older log.
+func (l logFile) chunk(b []byte) (chunk []byte, part int) {
 	if len(b) < l.header() {
 		return nil, 0
 	}
 	size := l.header() + int(binary.LittleEndian.Uint16(b[4:]))
-	if position = int(b[6]); l.number != 0 {
-		position -= lastChunk
+	if part = int(b[6]); l.number != 0 {
+		part -= lastChunk
 	}
-	if position < wholeChunk || position > lastChunk || size > len(b) || binary.LittleEndian.Uint32(b) != checksum(b[6:size]) {
+	if part < wholeChunk || part > lastChunk || size > len(b) || binary.LittleEndian.Uint32(b) != checksum(b[6:size]) {
 		return nil, 0
 	}
-	return b[:size], position
+	return b[:size], part
 }
 
 // owns reports whether a chunk is valid and belongs to this log, not to an earlier use of the file.
@@ -95,16 +97,16 @@ func (l logFile) read() logContent {
 	var record []byte // nil unless the chunks of a record have been valid so far
 	for pos := 0; pos < len(l.data) && !c.closed; {
 		b := l.span(pos)
-		chunk, position := l.chunk(b)
+		chunk, part := l.chunk(b)
 		switch {
 		case l.owns(chunk):
-			if position == wholeChunk || position == firstChunk {
+			if part == wholeChunk || part == firstChunk {
 				record = []byte{}
 			}
 			if record != nil {
 				record = append(record, chunk[l.header():]...)
 			}
-			if record != nil && (position == wholeChunk || position == lastChunk) {
+			if record != nil && (part == wholeChunk || part == lastChunk) {
 				c.records, record = append(c.records, record), nil
 			}
 			pos += len(chunk)
@@ -155,9 +157,9 @@ func (l logFile) flippedBit(pos int) int {
 	return -1
 }
 
-// unwritten reports whether a bit of the chunk at pos lies in a sector that is all zeros, and so
-// was probably never written. If the missing end of a torn chunk had only one bit set, the chunk
-// would otherwise be mistaken for one with a flipped bit.
+// unwritten reports whether the given bit, a result of flippedBit(pos), lies in a sector that is
+// all zeros from pos on, and so was probably never written. Without this check, a torn chunk whose
+// missing end had only one bit set would be mistaken for a chunk with a flipped bit.
 func (l logFile) unwritten(pos, bit int) bool {
 	start := bit / 8 / sectorSize * sectorSize
 	return zero(l.data[max(start, pos):min(start+sectorSize, len(l.data))])

@@ -62,7 +62,7 @@ func Salvage(fs vfs.FS, path string) (map[string][]byte, error) {
 }
 
 // each reads the manifest, the tables and the current write-ahead logs, corrects
-// flipped bits, and passes on each file and each intact operation.
+// flipped bits, and calls file for each file and visit for each intact operation.
 func (d directory) each(file func(name string, data []byte, changed bool), visit func(operation)) error {
 	readLog := func(f numbered) ([][]byte, error) {
 		data, err := d.read(f.name)
@@ -98,7 +98,8 @@ func (d directory) each(file func(name string, data []byte, changed bool), visit
 	return nil
 }
 
-// correct undoes flipped bits up to the first other damage, and reports whether it did.
+// correct undoes flipped bits until it reaches damage of another kind, and reports whether it
+// changed anything.
 func (l logFile) correct() (changed bool) {
 	for {
 		pos := l.read().invalid
