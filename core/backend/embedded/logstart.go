@@ -63,7 +63,8 @@ func (r *retention) moveStart(id backend.Partition, before int64, source string)
 func encodeStart(offset int64) []byte { return appendNumbers(nil, offset) }
 
 func decodeStart(b []byte) (offset int64, err error) {
-	return offset, decodeNumbers(b, &offset)
+	err = decodeNumbers(b, &offset)
+	return offset, err
 }
 
 // belowStart reports whether a whole segment is below the log start offset; mu

@@ -88,7 +88,8 @@ func (v segmentValue) encode() []byte {
 }
 
 func decodeSegment(b []byte) (v segmentValue, err error) {
-	return v, decodeNumbers(b, &v.next, &v.size, &v.maxTime, &v.created)
+	err = decodeNumbers(b, &v.next, &v.size, &v.maxTime, &v.created)
+	return v, err
 }
 
 // compactedValue describes a segment that compaction wrote. It is stored only
@@ -147,7 +148,8 @@ func decodeIndex(key, b []byte) (of segmentID, e indexEntry, err error) {
 		of.generation = binary.BigEndian.Uint32(b[plain:])
 		b = b[:plain]
 	}
-	return of, e, decodeNumbers(b, &of.base, &e.pos, &e.maxTime)
+	err = decodeNumbers(b, &of.base, &e.pos, &e.maxTime)
+	return of, e, err
 }
 
 // appendNumbers appends a value that consists of valueVersion and the given numbers.
