@@ -107,7 +107,7 @@ var mutants = []mutant{
 	},
 	{
 		"coordinators refuse requests on a slow disk", "internal/feature/coordinators/gate.go",
-		"g.roles.AwaitCoordinating(ctx)", "g.roles.Coordinating()",
+		"g.roles.AwaitCoordinating(ctx)", "ctx == nil",
 		both(active, singleServer), "OffsetFetch refused",
 	},
 	{

@@ -34,6 +34,16 @@ func (g gate) wrap(next handler.Handler) handler.Handler {
 	return next
 }
 
+// await reports whether the coordinators serve. It parks a request that has to wait for that.
+func (g gate) await(ctx context.Context, call handler.Call) bool {
+	if g.roles.Coordinating() {
+		return true
+	}
+	ctx, end := call.Park(ctx)
+	defer end()
+	return g.roles.AwaitCoordinating(ctx)
+}
+
 type gated struct {
 	handler.Handler
 	gate
@@ -42,7 +52,7 @@ type gated struct {
 
 func (g *gated) Handle(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
 	idempotent, _ := req.(*kmsg.InitProducerIDRequest) // without a transactional ID, it needs no coordinator
-	if idempotent != nil && idempotent.TransactionalID == nil || g.promoted.Load() && g.roles.AwaitCoordinating(ctx) {
+	if idempotent != nil && idempotent.TransactionalID == nil || g.promoted.Load() && g.await(ctx, call) {
 		return g.Handler.Handle(ctx, call, req)
 	}
 	code := kerr.NotCoordinator.Code
