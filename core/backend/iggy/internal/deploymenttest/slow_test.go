@@ -176,11 +176,7 @@ func slowsInProportion(t *testing.T, c *cluster, mode sim.Mode, slow slowness, d
 	slowProduce, slowCommit := c.roundTrips(controller, partitions, delay, 9)
 	t.Logf("round trips: %d and %d for Produce, %d and %d for a commit; %d transactions", produce, slowProduce, commit, slowCommit, committed.Load()-before)
 	require.LessOrEqual(t, slowProduce, 2*produce)
-	pings := 0
-	if commit > 1 { // Iggy 0.8 needs pings even on a busy connection, and a slow one holds up each of two writes
-		pings = 2
-	}
-	require.LessOrEqual(t, slowCommit, 2*commit+pings)
+	require.LessOrEqual(t, slowCommit, 2*commit)
 	stop()
 	require.Greater(t, committed.Load(), before+1)
 	require.Zero(t, losses.Load())

@@ -41,6 +41,7 @@ type Response struct {
 // requests, and a cluster drops some. Iggy 0.8 keeps their order, but by default uses Nagle's
 // algorithm, so a second response waits 40 ms for the delayed ACK of the first. A goroutine
 // reads all the time, so an idle connection notices at once that the server has closed it.
+// The one exception is pingAhead.
 type Conn struct {
 	socket   net.Conn
 	joined   *bufio.Writer // of socket; nil until it is needed
@@ -54,6 +55,8 @@ type Conn struct {
 
 	awaited   atomic.Pointer[exchange]
 	responses chan Response
+	// pingsAhead counts the responses that precede the awaited one.
+	pingsAhead atomic.Int32
 
 	closing sync.Once
 	cause   error         // valid once closed is closed
@@ -149,6 +152,15 @@ func (c *Conn) exchange(e *exchange) (Response, error) {
 	}
 }
 
+// pingAhead sends a ping, and lets the next request follow before the response. The server must
+// respond in order.
+func (c *Conn) pingAhead() {
+	c.pingsAhead.Add(1)
+	if _, err := c.socket.Write(c.protocol.Ping()); err != nil {
+		c.close(fmt.Errorf("writing to the Iggy server: %w", err))
+	}
+}
+
 // write returns false only if no byte can have reached the server.
 func (c *Conn) write(e *exchange) (started bool, err error) {
 	if len(e.payload) == 0 {
@@ -185,7 +197,11 @@ func (c *Conn) read() error {
 		if header.BodySize > c.maxReply {
 			return fmt.Errorf("%w: %d bytes", driver.ErrReplyTooLarge, header.BodySize)
 		}
-		if e := c.awaited.Load(); e != nil && e.number == header.Number {
+		if c.pingsAhead.Load() > 0 {
+			if c.pingsAhead.Add(-1); header != (Header{}) {
+				err = fmt.Errorf("the Iggy server responded to a ping with status %d", header.Status)
+			}
+		} else if e := c.awaited.Load(); e != nil && e.number == header.Number {
 			err = c.deliver(in, e, raw, header)
 		} else if err = c.protocol.Unsolicited(raw); err == nil {
 			_, err = io.CopyN(io.Discard, in, header.BodySize)

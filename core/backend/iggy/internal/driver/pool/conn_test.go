@@ -3,6 +3,7 @@ package pool
 import (
 	"bytes"
 	"io"
+	"net"
 	"strings"
 	"testing"
 
@@ -25,4 +26,30 @@ func TestReadBody(t *testing.T) {
 	}
 	_, err := readBody(strings.NewReader("abc"), nil, 1<<40)
 	require.Error(t, err)
+}
+
+// The server responds only once it has both the ping and the request.
+func TestPingAhead(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct{ pong, err string }{
+		"the ping succeeds": {pong: ".\x00\x00\x00"},
+		"the ping fails":    {pong: ".\x00\x07\x00", err: "responded to a ping"},
+	} {
+		near, far := net.Pipe()
+		c := newConn(near, new(toy), new(toySession), 0)
+		go func() {
+			both := make([]byte, 8)
+			_, _ = io.ReadFull(far, both)
+			_, _ = far.Write(append([]byte(test.pong), both[4:]...))
+		}()
+		c.pingAhead()
+		frame := request('a')
+		if response, err := c.RoundTrip(frame); test.err != "" {
+			require.ErrorContains(t, err, test.err, name)
+		} else {
+			require.NoError(t, err, name)
+			require.Equal(t, frame, response.Header, name)
+		}
+		c.shutdown()
+	}
 }

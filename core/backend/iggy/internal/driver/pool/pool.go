@@ -51,7 +51,7 @@ type Options struct {
 	Priority bool
 	// LoginsBlock extends the timeouts of requests while one of the pool's logins runs.
 	LoginsBlock bool
-	// OnlyPingsCount is true if the server takes no other request for a heartbeat.
+	// OnlyPingsCount is true if the server takes no other request for a heartbeat. It must respond in order.
 	OnlyPingsCount bool
 	// Diagnose optionally looks for a wrong setting behind a failure to connect at startup.
 	// It returns a better error, or the given one.

@@ -25,6 +25,8 @@ const (
 	// pingInterval is how long a connection is idle before a ping. A server that verifies heartbeats
 	// may drop a client after 6 s.
 	pingInterval = 2 * time.Second
+	// slowRequest is the time of a request beside which the 40 ms that Conn.pingAhead can cost are small.
+	slowRequest = 200 * time.Millisecond
 )
 
 // worker is a connection slot. It maintains one connection and executes calls on it.
@@ -45,6 +47,7 @@ type worker struct {
 
 	session  Session // nil if the next connection needs a new one
 	failures int
+	took     time.Duration // the last round trip
 }
 
 func (w *worker) run(ctx context.Context) {
@@ -162,7 +165,11 @@ func (w *worker) serve(ctx context.Context, c *Conn, allowed <-chan struct{}) {
 			pings.postpone()
 		case <-pings.C:
 			began := time.Now()
-			_, _ = w.execute(c, timer, &Request{Frame: p.protocol.Ping(), Name: NamePing})
+			if w.lane == Priority && pings.required && w.took >= slowRequest && c.pingsAhead.Load() == 0 {
+				c.pingAhead() // if the server hangs, the next request or ping times out
+			} else {
+				_, _ = w.execute(c, timer, &Request{Frame: p.protocol.Ping(), Name: NamePing})
+			}
 			pings.sent(began)
 		case <-c.closed:
 		case <-ctx.Done():
@@ -247,7 +254,8 @@ func (w *worker) roundTrip(c *Conn, timer *watchdog, r *Request, e *exchange) (R
 	response, err := c.exchange(e)
 	timer.disarm()
 	end := p.timeouts.now()
-	p.opts.Metrics.Observe(r.Name, end-start)
+	w.took = end - start
+	p.opts.Metrics.Observe(r.Name, w.took)
 	if err == nil {
 		p.state.responded(end)
 	} else if errors.Is(err, transport.ErrTimeout) {
