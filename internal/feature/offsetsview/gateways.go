@@ -1,6 +1,8 @@
 package offsetsview
 
 import (
+	"context"
+
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/topology"
@@ -28,8 +30,18 @@ func (v *View) joinGateways() (overrides []backend.Backend) {
 	return overrides
 }
 
-// leads reports whether this gateway serves the view's partition.
-func (v *View) leads() bool { return topology.IsController(v.gateways) }
+// checkLeadership returns an error unless this gateway serves the view's partition. The view is in
+// memory, so it would not show the commits of a successor. The backend rules those out before it
+// returns any offsets, and may wait for its lease to do so.
+func (v *View) checkLeadership(ctx context.Context) (err error) {
+	if !topology.IsController(v.gateways) {
+		return backend.ErrNotLeader
+	}
+	if v.failsOver {
+		_, err = v.Backend.FetchOffsets(ctx, "", []backend.Partition{partition})
+	}
+	return err
+}
 
 func leader(inner backend.Gateways, p backend.Partition) backend.Leader {
 	if p == partition {

@@ -24,8 +24,8 @@ func (v *View) open(ctx context.Context, p backend.Partition, offset int64) (sta
 	if p.Index != 0 {
 		return state{}, backend.ErrUnknownPartition
 	}
-	if !v.leads() {
-		return state{}, backend.ErrNotLeader
+	if err := v.checkLeadership(ctx); err != nil {
+		return state{}, err
 	}
 	for attempt := 0; ; attempt++ {
 		s := v.log.open()

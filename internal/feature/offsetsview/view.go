@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
@@ -42,6 +43,7 @@ type View struct {
 	logger       *zap.Logger
 	capabilities []backend.Backend
 	gateways     backend.Gateways // nil for a single gateway
+	failsOver    bool             // another gateway may take this one's place
 
 	log        log
 	positions  positions
@@ -61,6 +63,8 @@ func New(inner backend.Backend, logger *zap.Logger, now func() time.Time) *View 
 		log:       log{now: now, segmentBytes: defaultSegmentBytes},
 		positions: positions{byGroup: map[string]backend.CommittedOffset{}},
 	}
+	remote, ok := backend.As[roles.Remote](inner)
+	v.failsOver = ok && remote.FailsOver()
 	v.capabilities = slices.Concat(v.overrides(), v.joinGateways(), []backend.Backend{inner})
 	return v
 }

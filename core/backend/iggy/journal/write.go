@@ -42,6 +42,9 @@ func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 		sent := len(left)
 		receipt, err := l.send(ctx, j.id, left)
 		smooth = attempt == 0 && err == nil
+		if err != nil {
+			j.held.Doubt()
+		}
 		if err == nil && receipt.HasOffset && receipt.BaseOffset == l.next {
 			// The entries directly follow what was read, so the log need not be polled.
 			if err := l.takeOwn(left); err != nil {
@@ -178,9 +181,7 @@ func (j *Journal) write(ctx context.Context, es ...*entry) error {
 		switch {
 		case errors.Is(err, errShort):
 			j.short = true
-			if j.opts.Grace > 0 { // a longer one may be among the lost records
-				j.held.Proposing(j.opts.Grace)
-			}
+			j.held.Doubt()
 		case err == nil:
 			j.wrote = time.Now()
 			j.useStoredGrace(j.log)

@@ -32,7 +32,7 @@ func Usable(d time.Duration) time.Duration { return d - d/10 }
 
 // Lease is safe for concurrent use.
 type Lease struct {
-	duration           time.Duration
+	duration, usual    time.Duration
 	grace              atomic.Int64
 	granted, confirmed moment
 	advanced           notify.Signal
@@ -40,7 +40,7 @@ type Lease struct {
 
 // New returns a lease that has not been granted.
 func New(duration, grace time.Duration) *Lease {
-	l := &Lease{duration: duration}
+	l := &Lease{duration: duration, usual: grace}
 	l.grace.Store(int64(grace))
 	return l
 }
@@ -52,6 +52,10 @@ func (l *Lease) Proposing(grace time.Duration) { l.grace.Store(int64(min(grace, 
 // Stored is called when the journal's last record is the holder's own, and the journal has that grace.
 // One goroutine calls Proposing and Stored.
 func (l *Lease) Stored(grace time.Duration) { l.grace.Store(int64(grace)) }
+
+// Doubt is called, by the same goroutine, after any sign that the server has restarted. It may have lost
+// the record with a longer grace, so the usual one applies until Stored is called again.
+func (l *Lease) Doubt() { l.Proposing(l.usual) }
 
 func (l *Lease) graceInUse() time.Duration { return time.Duration(l.grace.Load()) }
 
