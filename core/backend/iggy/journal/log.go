@@ -66,6 +66,8 @@ type topicLog struct {
 	next   uint64
 	// tail is the id of the message before next; zero when it cannot be read.
 	tail iggcon.MessageID
+	// written is the time of the last valid record that was polled, by the later of its writer's clock and the server's.
+	written time.Time
 	// limit bounds the messages of the next poll.
 	limit uint64
 	// found is the last offset that a poll from that offset returned.
@@ -374,6 +376,9 @@ func (l *topicLog) take(m *iggcon.IggyMessage, seen func(iggcon.MessageID, *reco
 	}
 	if err != nil {
 		return l.damaged(m.Header.Offset, err)
+	}
+	if valid {
+		l.written = time.UnixMicro(int64(max(m.Header.OriginTimestamp, m.Header.Timestamp))) // #nosec G115 -- any value will do
 	}
 	if valid && seen != nil {
 		seen(m.Header.Id, &r)

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
 // ErrNoJournal is returned by Read if no gateway has used the stream yet.
@@ -28,7 +30,8 @@ func Read(ctx context.Context, server driver.Storage, stream string) (View, erro
 			return nil, fmt.Errorf("journal in stream %s: %w", stream, err)
 		}
 		if l.state.marked {
-			if _, ok := l.state.terms(); !ok || l.state.released { // for SlowWrite
+			// SlowWrite is only about an owner that still writes.
+			if _, ok := l.state.terms(); !ok || l.state.released || time.Since(l.written) > lease.SlowMemory {
 				l.state.content.pairs.Set(graceKey, nil)
 			}
 			return l.state.content, nil
