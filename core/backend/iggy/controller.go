@@ -68,12 +68,12 @@ func (c *controller) inOffice() bool { return c.coordinating.Load() && c.journal
 // start serves the members, and then reads the topics. Their leases cannot wait for that.
 func (c *controller) start(ctx context.Context) error {
 	own := c.journal.Load()
+	c.member.Promote(own) // before any write, which may be slow
 	meta, clusterID, err := c.openAsHolder(ctx, own)
 	if err != nil {
 		return c.journalError(err)
 	}
 	c.clusterID = clusterID
-	c.member.Promote(own)
 	scaleOut := c.opts.ScaleOut
 	c.control, err = control.Start(ctx, control.Config{NodeID: scaleOut.NodeID, Incarnation: c.id, LeaseTime: c.cfg.leaseTime()},
 		control.Deps{Journal: own, Peers: scaleOut.Peers, Log: c.log, Now: c.opts.Now, Clients: c.server.Capabilities().Peers})

@@ -72,12 +72,11 @@ func (j *Journal) attempt(ctx context.Context) error {
 		j.opts.Log.Warn("the gateway's journal ends with records that the Iggy server cannot return; if they were acknowledged, the last changes to committed offsets, groups, configs, users or ACLs are lost",
 			zap.String("topic", l.at.Name), zap.Uint64("from", l.hole), zap.Uint64("records", l.next-l.hole))
 	}
-	if !l.state.owns(j.id) {
+	for lost := l.state.lost; !l.state.owns(j.id); {
 		wait := j.await
 		if j.opts.Standby {
 			wait = j.standBy
 		}
-		lost := l.state.lost
 		if err := wait(ctx, l); err != nil {
 			return err
 		}
@@ -90,12 +89,15 @@ func (j *Journal) attempt(ctx context.Context) error {
 		j.log, j.inherited = l, max(j.inherited, l.state.version)
 		claimed := time.Now()
 		if err := j.claim(ctx, l); err != nil {
-			if j.opts.PeerAddress != "" && errors.As(err, new(*OwnedError)) { // a member's lease cannot wait for the replay
-				j.noteOwner(l.state, claimed)
+			if j.opts.PeerAddress != "" && errors.As(err, new(*OwnedError)) { // a member's lease cannot wait for a replay
+				if j.noteOwner(l.state, claimed); l.skips == 0 {
+					continue
+				}
 			}
 			return err
 		}
 		j.held.Grant(claimed)
+		j.opts.Follower.claimed(l.state.content, claimed)
 	}
 	j.log = l
 	if err := j.newest(ctx, l); err != nil {

@@ -240,10 +240,8 @@ func (l *topicLog) end(ctx context.Context) (uint64, error) {
 
 func (l *topicLog) poll(ctx context.Context, offset uint64, count uint64) (driver.Polled, error) {
 	p, err := l.server.Poll(ctx, l.at, 0, iggcon.OffsetPollingStrategy(offset), uint32(count))
-	if err == nil && l.follower != nil {
-		l.follower.polled.Store(new(time.Now()))
-	}
 	if err == nil {
+		l.follower.responded()
 		err = l.checkFresh(offset, p)
 	}
 	if err == nil && len(p.Messages) > 0 && p.Messages[0].Header.Offset == offset {

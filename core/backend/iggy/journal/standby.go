@@ -64,6 +64,20 @@ func (f *Follower) Lag() time.Duration {
 	return 0
 }
 
+// responded resets Lag. f may be nil.
+func (f *Follower) responded() {
+	if f != nil {
+		f.polled.Store(new(time.Now()))
+	}
+}
+
+// claimed records a valid claim, which proves that the standby had read everything when it was sent.
+func (f *Follower) claimed(content *live, at time.Time) {
+	if last := f.last.Load(); last != nil {
+		f.last.Store(&sighting{last.holder, last.owner, at, content})
+	}
+}
+
 // Scan returns the pairs with a prefix, and a time up to which they include every change. That
 // time is zero before the standby has read the journal.
 func (f *Follower) Scan(prefix string) (iter.Seq2[string, []byte], time.Time) {

@@ -18,6 +18,7 @@ func (j *Journal) awaitSaved(ctx context.Context, l *topicLog, known driver.Fail
 	if j.caps.FailedWrites == nil {
 		return nil
 	}
+	l.follower.responded() // the check takes five polls, and follows a successful request
 	reported := false
 	for attempt := 0; ; attempt++ {
 		from, unsaved, err := j.caps.FailedWrites.Unsaved(ctx, l.at, 0, known)
@@ -29,6 +30,7 @@ func (j *Journal) awaitSaved(ctx context.Context, l *topicLog, known driver.Fail
 			defer j.opts.Unsaved.Store(false)
 		}
 		if !unsaved && !errors.Is(err, backend.ErrUnavailable) && ctx.Err() == nil {
+			l.follower.responded()
 			return nil // the caller's next poll reports any other error
 		}
 		if err := pause(ctx, attempt); err != nil {

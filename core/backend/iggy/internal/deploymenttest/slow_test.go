@@ -236,17 +236,31 @@ func TestSlowStartAndTakeover(t *testing.T) {
 
 // The member that does not take over gets no lease during the long grace, and the successor's first writes.
 func TestMembersOutlastASlowTakeover(t *testing.T) {
-	const write = 2 * time.Second
-	simulateEach(t, map[string]time.Duration{"early": 0, "midway": write / 3, "late": write * 2 / 3}, func(t *testing.T, c *cluster, phase time.Duration) {
-		controller, _ := c.deploy(sim.Active)
-		second, third := c.all()[1].store(), c.all()[2].store()
-		defer slowWrites(c, write)()
-		time.Sleep(lease + phase)
-		controller.Kill()
-		c.Await("the successor", func() bool { return c.Controller() != nil })
-		require.True(t, hasLease(second))
-		require.True(t, hasLease(third))
-	}, inMode(sim.Active))
+	for name, test := range map[string]struct {
+		slow    slowness
+		delay   time.Duration
+		version iggytest.Version
+		acls    bool // the members also have to keep reading the journal
+	}{
+		"writes": {slowWrites, 2 * time.Second, iggytest.V09, true}, "responses": {slowResponses, time.Second, iggytest.V09, true},
+		"responses of 0.8": {slowResponses, time.Second, iggytest.V08, false},
+	} {
+		phases := map[string]time.Duration{name + "/early": 0, name + "/midway": 700 * time.Millisecond, name + "/late": 1400 * time.Millisecond}
+		simulateEach(t, phases, func(t *testing.T, c *cluster, phase time.Duration) {
+			controller, _ := c.deploy(sim.Active)
+			second, third := c.all()[1].store(), c.all()[2].store()
+			if test.acls {
+				require.NoError(t, controller.store().ChangeEntries(t.Context(), format.KindACL, map[string][]byte{"name": []byte("{}")}))
+			}
+			defer test.slow(c, test.delay)()
+			time.Sleep(lease + phase)
+			controller.Kill()
+			c.Await("the successor", func() bool { return c.Controller() != nil })
+			time.Sleep(lease)
+			require.True(t, hasLease(second))
+			require.True(t, hasLease(third))
+		}, inMode(sim.Active), on(test.version))
+	}
 }
 
 // reset refuses all connections between the gateways for a time.

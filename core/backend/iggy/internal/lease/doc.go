@@ -19,6 +19,10 @@
 // within the shorter grace after a confirmation, which is any evidence that no successor had begun
 // to take over at some moment. Between the two times, requests wait for the next confirmation.
 //
+// The exception is a member that the journal still lists. It waits for up to another duration, because
+// a takeover can be that slow. It acts again only after a grant, or once it holds a journal that lists
+// it. Either proves that it has not been removed.
+//
 // For an iggy.lease_time of L, the journal's lease lasts L and a member's 2L. The grace is L/8, and
 // at least half a second. A holder asks for a confirmation three times in each grace.
 //
@@ -60,5 +64,7 @@
 // # What time cannot cover
 //
 // An Iggy server that restarts may have lost the end of the journal, with a claim or a grace. See
-// [Connected] for the holder's side, and [Truncated] for the standby's.
+// [Connected] for the holder's side, and [Truncated] for the standby's. The holder also returns to its
+// usual grace when a write fails. If it sees no failure, and its successor has not read the lost records,
+// it answers from memory until its grace is over.
 package lease

@@ -8,6 +8,8 @@ const (
 	// A slow poll adds at most this fraction of the lease's duration to the owner's silence, because
 	// the owner has probably waited for the server too.
 	maxPollShare = 20
+	// It may add this fraction of the grace, because an owner with a long one expects slow responses.
+	maxPollGraceShare = 4
 )
 
 // Owner is what a standby has read of the journal's owner.
@@ -93,7 +95,7 @@ func (s *Standby) Polled(now, since time.Time, owner Owner, result PollResult) S
 	case owner.Last != s.owner.Last:
 		s.silence, s.leasedUntil = silence{}, time.Time{}
 	case result == Complete:
-		s.length += min(now.Sub(since), owner.Duration/maxPollShare+PollInterval)
+		s.length += min(now.Sub(since), max(owner.Duration/maxPollShare, owner.Grace/maxPollGraceShare)+PollInterval)
 	default:
 		s.outage = true
 	}

@@ -36,6 +36,10 @@ type lease struct {
 	cancel context.CancelCauseFunc
 	ending sync.Once
 
+	// listed is when the journal was last known to have the member, and delisted is true once it has lost it.
+	listed   atomic.Pointer[time.Time]
+	delisted atomic.Bool
+
 	// own replaces the granted leases, or is nil.
 	own atomic.Pointer[metastore.Journal]
 	// granting ends when own is set, or with the lease.
@@ -58,15 +62,39 @@ func (l *lease) current(ctx context.Context) (err error) {
 		err = l.Await(ctx, l.granting.Done())
 	}
 	own := l.own.Load() // before the check, because a promotion can end the lease
+	if own == nil && l.lapsed() {
+		err = leases.ErrUnconfirmed
+	}
 	if ended := l.check(); ended != nil || own == nil {
 		return cmp.Or(ended, err)
 	}
 	return (*own).Current(ctx)
 }
 
-// check ends a granted lease that has run out, and returns why the lease has ended.
+// lapsed reports whether the last grant has run out. The member does not act then.
+func (l *lease) lapsed() bool { return l.begun() && !l.Lasts() }
+
+// observe records whether the journal had the member at some moment after a time.
+func (l *lease) observe(at time.Time, listed bool) {
+	if listed {
+		l.listed.Store(&at)
+		l.Confirm(at)
+	} else if l.listed.Load() != nil { // otherwise the journal may be from before it joined
+		l.delisted.Store(true)
+	}
+}
+
+// renewable reports whether a lapsed lease is worth keeping. A controller soon revokes a member
+// that it does not renew. If the journal has had the member well after the last grant, and has not
+// lost it, a slow takeover is the likely reason.
+func (l *lease) renewable() bool {
+	at := l.listed.Load()
+	return at != nil && !l.delisted.Load() && at.Sub(l.Granted()) > 2*l.grace && l.GrantedWithin(2*l.duration)
+}
+
+// check ends a granted lease that has run out for good, and returns why the lease has ended.
 func (l *lease) check() error {
-	if !l.promoted() && l.begun() && !l.Lasts() {
+	if !l.promoted() && l.lapsed() && !l.renewable() {
 		l.end(errExpired)
 	}
 	if l.live.Err() != nil {

@@ -40,3 +40,35 @@ func TestPromotionConfirmsOnlyAListedMember(t *testing.T) {
 		})
 	}
 }
+
+// A controller may remove a member once its grant has run out, whatever the member has read.
+func TestLapsedLeaseServesNothingUntilItIsRenewed(t *testing.T) {
+	t.Parallel()
+	const duration, grace = time.Minute, time.Second
+	for name, test := range map[string]struct {
+		listedFor, lapsedFor time.Duration
+		delisted, renewed    bool
+	}{
+		"a slow takeover":            {listedFor: duration, renewed: true},
+		"a takeover that never ends": {listedFor: 2 * duration, lapsedFor: duration},
+		"it is revoked":              {listedFor: duration, delisted: true},
+		"it cannot read the journal": {listedFor: grace},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, began := newLease(duration, grace, zap.NewNop()), time.Now()
+			defer l.end(errClosed)
+			require.NoError(t, l.begin(began))
+			for time.Since(began) < duration+test.lapsedFor {
+				if time.Sleep(grace / 2); time.Since(began) <= test.listedFor {
+					l.observe(time.Now(), true)
+				}
+			}
+			if test.delisted {
+				l.observe(time.Now(), false)
+			}
+			require.ErrorIs(t, l.current(t.Context()), backend.ErrUnavailable, name)
+			require.Equal(t, test.renewed, l.extend(time.Now()) == nil, name)
+			require.Equal(t, test.renewed, l.current(t.Context()) == nil, name)
+		})
+	}
+}

@@ -15,8 +15,8 @@ var _ journal.Deployment = (*Member)(nil)
 
 // Observe implements journal.Deployment. The journal confirms the lease while no controller responds.
 func (m *Member) Observe(content journal.View, at time.Time) {
-	if m.lease.begun() && m.listedIn(content) {
-		m.lease.Confirm(at)
+	if m.lease.begun() {
+		m.lease.observe(at, m.listedIn(content))
 	}
 }
 
