@@ -71,8 +71,8 @@ var mutants = []mutant{
 	},
 	{
 		"journal compaction drops aborted transactions", "core/backend/iggy/journal/generation.go",
-		"j.copy(ctx, next, j.content.snapshot())",
-		`j.copy(ctx, next, func(m *pairs.Map) *pairs.Map { for key := range m.Clone().Scan("a/") { m.Set(key, nil) }; return m }(j.content.snapshot()))`,
+		"j.copy(ctx, next, j.content.snapshot(), between)",
+		`j.copy(ctx, next, func(m *pairs.Map) *pairs.Map { for key := range m.Clone().Scan("a/") { m.Set(key, nil) }; return m }(j.content.snapshot()), between)`,
 		func(p plan) bool { return p.CompactJournal }, "aborted read: ",
 	},
 	{

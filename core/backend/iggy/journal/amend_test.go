@@ -137,6 +137,7 @@ func TestLargeValues(t *testing.T) {
 			require.NoError(t, j.Commit(t.Context(), []Change{{"large", value}}))
 			set(t, j, fmt.Sprint("small", i), "x")
 		}
+		synctest.Wait() // commits do not wait for the cut
 		require.NotContains(t, s.names(), "state-1", "the log was cut")
 		require.NoError(t, j.Close())
 		got := reopen(t, s)

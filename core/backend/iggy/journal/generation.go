@@ -19,7 +19,7 @@ const (
 	// growth is the maximum ratio of log size to content size, above the floors.
 	growth = 4
 	// slowPostponement is how many times larger the log may grow while writes are slow, because
-	// commits wait for the ten writes of a cut.
+	// commits take turns with the writes of a cut.
 	slowPostponement = 4
 	// chunkSize is the approximate size of the content in one message.
 	chunkSize = 1 << 20
@@ -47,23 +47,26 @@ func (j *Journal) cutDue() bool {
 // cut compacts the log into a new generation that starts with the current
 // content. Each step is durable before the next:
 //
-//  1. the new topic gets the content, and a record of its size and checksum
+//  1. the new topic gets the content, a record of its size and checksum, and then
+//     what has changed meanwhile
 //  2. the old topic is sealed with the new one's number: the new one is now
 //     authoritative, and later writes to the old one are ignored
 //  3. the new topic gets its mark
 //  4. the old topic is deleted
 //
-// Commits wait meanwhile. After an error the old generation stays in use,
-// unless the journal is lost.
-func (j *Journal) cut(ctx context.Context) error {
-	next, err := j.fill(ctx)
+// If serving is true, queued commits go to the old topic between the writes of the content, and
+// to the new one along with the mark. Otherwise they wait. After an error the old generation
+// stays in use, unless the journal is lost.
+func (j *Journal) cut(ctx context.Context, serving bool) error {
+	between := j.keepLease
+	if serving {
+		between = j.serve
+	}
+	next, err := j.fill(ctx, between)
 	if err != nil {
 		return err
 	}
-	if err = j.keepLease(ctx); err == nil {
-		err = j.grant(ctx, j.log, newEntry(record{kind: kindSeal, number: next.state.number}))
-	}
-	if err != nil {
+	if err := j.grant(ctx, j.log, newEntry(record{kind: kindSeal, number: next.state.number})); err != nil {
 		j.discard(next)
 		switch {
 		case errors.Is(err, errShort):
@@ -73,11 +76,19 @@ func (j *Journal) cut(ctx context.Context) error {
 		}
 		return err
 	}
-	for attempt := 0; !next.state.marked; attempt++ {
-		err := j.grant(ctx, next, newEntry(record{kind: kindMark}))
+	old := j.log
+	next.state.content = j.content
+	j.log, j.short = next, false
+	if serving {
+		if err := j.store(ctx, j.take(), newEntry(record{kind: kindMark})); j.short || j.isLost() {
+			return err
+		}
+	}
+	for attempt := 0; !j.log.state.marked; attempt++ {
+		err := j.grant(ctx, j.log, newEntry(record{kind: kindMark}))
 		switch {
 		case errors.Is(err, errShort):
-			j.adopt(next)
+			j.discard(old)
 			j.short = true
 			return err
 		case final(err):
@@ -87,27 +98,32 @@ func (j *Journal) cut(ctx context.Context) error {
 			return err
 		}
 	}
-	old := j.log
-	j.adopt(next)
-	j.opts.Log.Info("journal compacted", zap.String("stream", j.opts.Stream), zap.String("topic", next.at.Name),
-		zap.Int64("records_before", old.state.records), zap.Int64("records", next.state.records))
+	j.discard(old)
+	j.wrote = time.Now()
+	j.opts.Log.Info("journal compacted", zap.String("stream", j.opts.Stream), zap.String("topic", j.log.at.Name),
+		zap.Int64("records_before", old.state.records), zap.Int64("records", j.log.state.records))
 	return nil
 }
 
-// adopt switches to a new generation.
-func (j *Journal) adopt(next *topicLog) {
-	j.discard(j.log)
-	next.state.content = j.content
-	j.log, j.short, j.wrote = next, false, time.Now()
-}
-
-// fill creates a generation that has the content and lacks only its mark.
-func (j *Journal) fill(ctx context.Context) (*topicLog, error) {
-	next, err := j.begin(ctx)
+// fill creates a generation that has the content and lacks only its mark. Between its writes it calls
+// between, which may change the content. Those changes follow in one record, so that a log that loses
+// its end still has each commit entirely or not at all. If they do not fit, it returns backend.ErrTooLarge.
+func (j *Journal) fill(ctx context.Context, between func(context.Context) error) (*topicLog, error) {
+	next, err := j.begin(ctx, between)
 	if err != nil {
 		return nil, err
 	}
-	if err := j.copy(ctx, next, j.content.snapshot()); err != nil {
+	changed := j.content.track()
+	err = j.copy(ctx, next, j.content.snapshot(), between)
+	if err == nil {
+		err = between(ctx)
+	}
+	if changes := changed(); err == nil && len(changes) > 0 {
+		if err = CheckSize(changes); err == nil {
+			err = j.append(ctx, next, newEntry(record{kind: kindChanges, changes: appendChanges(nil, changes)}))
+		}
+	}
+	if err != nil {
 		j.discard(next)
 		return nil, err
 	}
@@ -116,7 +132,7 @@ func (j *Journal) fill(ctx context.Context) (*topicLog, error) {
 
 // begin creates the topic. Numbers are never reused, so a former owner's late
 // request cannot affect a live generation.
-func (j *Journal) begin(ctx context.Context) (*topicLog, error) {
+func (j *Journal) begin(ctx context.Context, between func(context.Context) error) (*topicLog, error) {
 	for {
 		j.highest++
 		next := newTopicLog(j.server, j.opts.Stream, j.highest, j.opts.Log)
@@ -126,7 +142,7 @@ func (j *Journal) begin(ctx context.Context) (*topicLog, error) {
 			continue
 		}
 		if err == nil {
-			err = j.keepLease(ctx)
+			err = between(ctx)
 		}
 		if err == nil {
 			err = j.append(ctx, next, newEntry(record{kind: kindBegin, number: j.highest,
@@ -141,11 +157,11 @@ func (j *Journal) begin(ctx context.Context) (*topicLog, error) {
 }
 
 // copy writes the pairs in messages of bounded size, and then the record that completes them.
-func (j *Journal) copy(ctx context.Context, to *topicLog, content *pairs.Map) error {
+func (j *Journal) copy(ctx context.Context, to *topicLog, content *pairs.Map, between func(context.Context) error) error {
 	var chunk []Change
 	size := 0
 	flush := func() error {
-		err := j.keepLease(ctx)
+		err := between(ctx)
 		if err == nil && len(chunk) > 0 {
 			err = j.append(ctx, to, newEntry(record{kind: kindChanges, changes: appendChanges(make([]byte, 0, size), chunk)}))
 		}
@@ -164,7 +180,7 @@ func (j *Journal) copy(ctx context.Context, to *topicLog, content *pairs.Map) er
 	if err := flush(); err != nil {
 		return err
 	}
-	if err := j.keepLease(ctx); err != nil {
+	if err := between(ctx); err != nil {
 		return err
 	}
 	return j.append(ctx, to, newEntry(record{kind: kindComplete, pairs: uint64(content.Len()), sum: sum(content)}))
@@ -223,7 +239,7 @@ func (j *Journal) heal(ctx context.Context, es []*entry) error {
 		}
 	}
 	j.log, j.short = l, false
-	if err := j.cut(ctx); err != nil {
+	if err := j.cut(ctx, false); err != nil {
 		j.short = true
 		return err
 	}

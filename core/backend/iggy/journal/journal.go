@@ -146,9 +146,10 @@ type Journal struct {
 	retryDelete time.Time
 	standby     lease.Standby
 	pace        lease.Pace
-	slow        bool // slow writes have been logged
-	short       bool // the server has lost the end of the log
-	inherited   byte // the highest version of an earlier owner's lease
+	unwatch     func() // ends the current watch
+	slow        bool   // slow writes have been logged
+	short       bool   // the server has lost the end of the log
+	inherited   byte   // the highest version of an earlier owner's lease
 }
 
 // commit is a call of Commit.

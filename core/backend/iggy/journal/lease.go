@@ -171,7 +171,7 @@ func (j *Journal) grant(ctx context.Context, l *topicLog, es ...*entry) error {
 }
 
 // keepLease renews a timed lease, if that is due, between the steps of a cut. Standbys still follow
-// the old generation. The terms stay as they are, because the new generation has a copy of them.
+// the old generation.
 func (j *Journal) keepLease(ctx context.Context) error {
 	if j.opts.LeaseTime == 0 || !j.renewDue() {
 		return nil

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"iter"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
@@ -29,7 +31,8 @@ func sum(content *pairs.Map) uint32 {
 type live struct {
 	mu      sync.RWMutex
 	pairs   *pairs.Map
-	watcher func([]Change) // may be nil
+	watcher func([]Change)    // may be nil
+	changed map[string][]byte // since track; otherwise nil
 }
 
 func newLive() *live { return &live{pairs: pairs.New()} }
@@ -45,6 +48,9 @@ func (l *live) apply(list []byte) {
 		key, value := d.change()
 		c := Change{Key: string(key), Value: bytes.Clone(value)}
 		l.pairs.Set(c.Key, c.Value)
+		if l.changed != nil {
+			l.changed[c.Key] = c.Value
+		}
 		if l.watcher != nil {
 			applied = append(applied, c)
 		}
@@ -66,6 +72,23 @@ func (l *live) watch(watcher func([]Change)) {
 		all = append(all, Change{key, value})
 	}
 	watcher(all)
+}
+
+// track returns a function that ends the tracking, and returns the last change of each key since this call.
+func (l *live) track() func() []Change {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	changed := map[string][]byte{}
+	l.changed = changed
+	return func() (changes []Change) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.changed = nil
+		for _, key := range slices.Sorted(maps.Keys(changed)) {
+			changes = append(changes, Change{key, changed[key]})
+		}
+		return changes
+	}
 }
 
 // size returns the number of pairs and the bytes of their keys and values.

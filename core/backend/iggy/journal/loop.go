@@ -41,7 +41,8 @@ func (j *Journal) run() {
 
 // step does any due work and reports whether to run again immediately.
 func (j *Journal) step(ctx context.Context) bool {
-	defer j.watch()()
+	j.unwatch = j.watch()
+	defer func() { j.unwatch() }()
 	if j.log.obsolete && !j.short && j.Err() == nil && j.cutDue() {
 		j.tryCut(ctx)
 	}
@@ -67,9 +68,32 @@ func (j *Journal) step(ctx context.Context) bool {
 
 // tryCut is cut, and delays the next one if it fails.
 func (j *Journal) tryCut(ctx context.Context) {
-	if err := j.cut(ctx); err != nil {
+	err := j.cut(ctx, !j.log.obsolete && !j.log.misread)
+	if errors.Is(err, backend.ErrTooLarge) { // the commits have outrun it
+		err = j.cut(ctx, false)
+	}
+	if err != nil {
 		j.retryCut = time.Now().Add(retryAfter)
 	}
+}
+
+var errRepaired = errors.New("the journal was repaired during a cut")
+
+// serve is keepLease, and also writes the queued commits. It fails if that has needed a repair,
+// which is a cut of its own.
+func (j *Journal) serve(ctx context.Context) (err error) {
+	j.unwatch() // the cut has made progress
+	j.unwatch = j.watch()
+	old := j.log
+	if j.opts.LeaseTime > 0 && j.renewDue() {
+		err = j.renew(ctx)
+	} else {
+		err = j.store(ctx, j.take())
+	}
+	if err == nil && j.log != old {
+		return errRepaired
+	}
+	return err
 }
 
 var errVoidable = errors.New("the journal ends with unreadable records, and has not been rewritten yet")

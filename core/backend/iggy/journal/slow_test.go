@@ -3,6 +3,8 @@ package journal
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -121,6 +123,67 @@ func TestSlowWritesAreReported(t *testing.T) {
 		require.Equal(t, 1, logged.FilterMessageSnippet("storage is fast again").Len())
 		require.NoError(t, j.Close())
 		require.Zero(t, stored(), "nobody writes any more")
+	})
+}
+
+func TestSlowWritesOfACrashedOwnerAreForgotten(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		j, disk := openOnDisk(t, s, func(o *Options) { o.StoreSlowWrites = true })
+		disk.delay.Store(int64(time.Second))
+		time.Sleep(time.Minute)
+		j.drop() // it writes no more
+		j.lose(errClosed)
+		for _, want := range []time.Duration{time.Second, 0} {
+			view, err := Read(t.Context(), disk, testStream)
+			require.NoError(t, err)
+			require.Equal(t, want, SlowWrite(view))
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
+// Keys are set, changed and deleted at every step of several cuts.
+func TestCutKeepsConcurrentCommits(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		j, disk := openOnDisk(t, s, withGrace, func(o *Options) { o.FloorRecords = 1 })
+		disk.delay.Store(int64(slowWriteTime))
+		time.Sleep(testLease)
+		for i := range 300 {
+			require.NoError(t, j.Commit(t.Context(), []Change{{fmt.Sprint(i % 7), fmt.Append(nil, i)}, {Key: fmt.Sprint((i + 3) % 7)}}))
+			stored, err := Read(t.Context(), disk, testStream)
+			require.NoError(t, err)
+			require.Equal(t, maps.Collect(j.Scan("")), maps.Collect(stored.Scan("")))
+		}
+		require.NotContains(t, s.names(), topicName(1))
+		require.NotContains(t, s.names(), topicName(2))
+		require.NoError(t, j.Close())
+	})
+}
+
+// The changes during a cut do not fit into one record.
+func TestCutThatCommitsOutrun(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		j, disk := openOnDisk(t, s, func(o *Options) { o.FloorRecords = 1 })
+		disk.delay.Store(int64(10 * time.Millisecond))
+		for !slices.Contains(s.names(), topicName(2)) {
+			set(t, j, "small", "x")
+			synctest.Wait()
+		}
+		value := make([]byte, MaxCommit/2)
+		for i := range 3 { // the first precedes the copy
+			require.NoError(t, j.Commit(t.Context(), []Change{{fmt.Sprint(i), value}}))
+		}
+		time.Sleep(time.Second)
+		require.NotContains(t, s.names(), topicName(1))
+		require.Contains(t, s.names(), topicName(3), "the second attempt")
+		require.NoError(t, j.Close())
+		require.Len(t, reopen(t, s), 4)
 	})
 }
 

@@ -125,7 +125,7 @@ func eachOf(t *testing.T, versions []iggytest.Version, test func(*testing.T, *cl
 // prepare returns a gateway that is not started.
 func (c *cluster) prepare(modules ...sim.Module) *node {
 	n := &node{Gateway: c.Add(), t: c.t, cluster: c}
-	n.Modules = append(modules, fx.Invoke(func(b backend.Backend, registry *prometheus.Registry) {
+	n.Modules = append(append(n.Modules, modules...), fx.Invoke(func(b backend.Backend, registry *prometheus.Registry) {
 		n.latest.Store(&parts{b, registry})
 	}))
 	c.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,11 +16,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/internal/common/format"
 	"github.com/iggykafka/gateway/internal/test/sim"
 )
 
@@ -138,20 +143,74 @@ func (c *cluster) roundTrips(controller *node, partitions []backend.Partition, d
 	return produce, commit
 }
 
-func TestServiceSlowsInProportion(t *testing.T) {
+// eachSlowness runs a test for each kind of slow storage, on Iggy 0.8 and 0.9.
+func eachSlowness(t *testing.T, mode sim.Mode, test func(*testing.T, *cluster, slowness, time.Duration), options ...option) {
 	for name, slow := range map[string]struct {
 		apply slowness
 		delay time.Duration
 	}{
 		"writes of 1.3 s": {slowWrites, 1300 * time.Millisecond}, "writes of 2 s": {slowWrites, 2 * time.Second}, "responses of 1 s": {slowResponses, time.Second},
 	} {
-		for _, mode := range []sim.Mode{sim.Single, sim.Standby, sim.Active} {
-			for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
-				t.Run(fmt.Sprintf("%s/%s/%s", name, mode, version), func(t *testing.T) {
-					simulate(t, func(t *testing.T, c *cluster) { slowsInProportion(t, c, mode, slow.apply, slow.delay) }, inMode(mode), on(version), durable)
-				})
-			}
+		for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
+			t.Run(fmt.Sprintf("%s/%s/%s", name, mode, version), func(t *testing.T) {
+				simulate(t, func(t *testing.T, c *cluster) { test(t, c, slow.apply, slow.delay) }, append(options, inMode(mode), on(version))...)
+			})
 		}
+	}
+}
+
+func TestServiceSlowsInProportion(t *testing.T) {
+	for _, mode := range []sim.Mode{sim.Single, sim.Standby, sim.Active} {
+		eachSlowness(t, mode, func(t *testing.T, c *cluster, slow slowness, delay time.Duration) {
+			slowsInProportion(t, c, mode, slow, delay)
+		}, durable)
+	}
+}
+
+func compactEarly(s *sim.Spec) {
+	s.Modules = append(s.Modules, fx.Decorate(func(o iggy.Options) iggy.Options {
+		o.JournalFloorRecords = 1
+		return o
+	}))
+}
+
+func TestCommitsContinueWhileTheJournalIsCompacted(t *testing.T) {
+	eachSlowness(t, sim.Single, func(t *testing.T, c *cluster, slow slowness, delay time.Duration) {
+		commitDuringCompaction(t, c, sim.Single, slow, delay)
+	}, compactEarly)
+	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
+		t.Run("active/"+string(version), func(t *testing.T) {
+			simulate(t, func(t *testing.T, c *cluster) { commitDuringCompaction(t, c, sim.Active, slowResponses, time.Second) },
+				compactEarly, inMode(sim.Active), on(version))
+		})
+	}
+}
+
+func commitDuringCompaction(t *testing.T, c *cluster, mode sim.Mode, slow slowness, delay time.Duration) {
+	controller, partitions := c.deploy(mode)
+	store, native := controller.store(), controller.native()
+	defer slow(c, delay)()
+	time.Sleep(2 * lease) // it adapts within three renewals
+	var writers sync.WaitGroup
+	var compacted atomic.Bool
+	for writer := range 100 {
+		writers.Go(func() {
+			for !compacted.Load() {
+				time.Sleep(time.Duration(writer) * 23 * time.Millisecond)
+				assert.NoError(t, store.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: partitions[0]}}))
+				assert.NoError(t, set(t, store, "key", fmt.Sprint(writer)), "a member's commit")
+			}
+		})
+	}
+	for ; !compacted.Load(); time.Sleep(time.Second) {
+		topics, err := native.Topics(t.Context(), internalStream)
+		assert.NoError(t, err)
+		compacted.Store(t.Failed() || !slices.ContainsFunc(topics, func(t driver.TopicInfo) bool { return t.Name == journalTopic }))
+	}
+	writers.Wait()
+	time.Sleep(2 * lease) // the members read the new generation
+	for _, n := range c.all() {
+		require.NotContains(t, n.Warnings(), "lost its")
 	}
 }
 
