@@ -60,7 +60,7 @@ func kafka44() []Definition {
 		define("compression.lz4.level", int32s, "9", between(1, 17), "compression.lz4.level").
 			shown("Compression level for lz4."),
 		define("compression.type", text, "producer", oneOf("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"), "compression.type").
-			effective("Codec of the stored batches, in the embedded store; producer keeps the codec of each batch."),
+			effective("Codec of the stored batches, unless Iggy stores single records; producer keeps the codec of each batch."),
 		define("compression.zstd.level", int32s, "3", between(-131072, 22), "compression.zstd.level").
 			shown("Compression level for zstd."),
 		define("delete.retention.ms", int64s, "86400000", atLeast(0), "log.cleaner.delete.retention.ms").

@@ -3,6 +3,7 @@ package iggy
 import (
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -62,29 +63,35 @@ func perTopic(name, help string) *prometheus.Desc {
 var (
 	hiddenRecords   = perTopic("hidden_records", "Records that compaction, retention or DeleteRecords hide from Kafka clients, and that Iggy still stores and shows to native clients.")
 	hiddenBytes     = perTopic("hidden_bytes", "Estimated disk space of the hidden records.")
+	nativeMessages  = perTopic("native_messages", "Messages that native clients have written to a topic with iggy.format=batch. Kafka clients do not get them.")
 	envelopeRecords = perTopic("envelope_records_total", "Records stored in a binary envelope, because their key or headers do not fit Iggy's user headers. Native clients do not get their value as the payload.")
 )
 
-// topicCollector reports the topics that have hidden records, or have got records in an envelope.
+// topicCollector reports the topics that have hidden records, unexpected native messages, or envelopes.
 type topicCollector struct{ logs *partition.Logs }
 
 func (topicCollector) Describe(descs chan<- *prometheus.Desc) {
 	descs <- hiddenRecords
 	descs <- hiddenBytes
+	descs <- nativeMessages
 	descs <- envelopeRecords
 }
 
 func (c topicCollector) Collect(metrics chan<- prometheus.Metric) {
 	for t := range c.logs.Topics() {
-		var hidden int64
+		var records, hidden float64 // hidden counts messages
 		for _, p := range t.Partitions {
-			hidden += p.Hidden()
+			n := float64(p.Hidden())
+			records, hidden = records+n, hidden+n/p.OffsetsPerMessage()
 		}
 		// Offset gaps count as hidden, and the totals may be a little older or newer.
 		messages, bytes := t.Totals()
-		if hidden = min(hidden, messages); hidden > 0 {
-			metrics <- prometheus.MustNewConstMetric(hiddenRecords, prometheus.GaugeValue, float64(hidden), t.Info.Name)
-			metrics <- prometheus.MustNewConstMetric(hiddenBytes, prometheus.GaugeValue, float64(bytes)*float64(hidden)/float64(messages), t.Info.Name)
+		if stored := min(hidden, float64(messages)); stored > 0 {
+			metrics <- prometheus.MustNewConstMetric(hiddenRecords, prometheus.GaugeValue, math.Round(records*stored/hidden), t.Info.Name)
+			metrics <- prometheus.MustNewConstMetric(hiddenBytes, prometheus.GaugeValue, float64(bytes)*stored/float64(messages), t.Info.Name)
+		}
+		if n := t.NativeMessages(); n > 0 {
+			metrics <- prometheus.MustNewConstMetric(nativeMessages, prometheus.GaugeValue, float64(n), t.Info.Name)
 		}
 		if n := t.Envelopes(); n > 0 {
 			metrics <- prometheus.MustNewConstMetric(envelopeRecords, prometheus.CounterValue, float64(n), t.Info.Name)

@@ -84,6 +84,10 @@ func (r *offsetReader) readTopic(ctx context.Context, at driver.Topic, partition
 		r.warnings = append(r.warnings, fmt.Sprintf("the offsets in topic %q of stream %q were left out, because it has no Kafka name: %v", at.Name, at.Stream, err))
 		return nil
 	}
+	if batches, err := catalog.HoldsBatches(ctx, r.server, at); batches || err != nil {
+		r.warnings = append(r.warnings, fmt.Sprintf("the offsets in topic %q were left out, because it has iggy.format=batch, where Apache's gateway counts batches instead of records", name))
+		return err
+	}
 	for _, group := range groups {
 		for partition := range partitions {
 			stored, ok, err := r.groups.Offset(ctx, at, partition, group)

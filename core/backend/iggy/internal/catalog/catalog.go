@@ -106,13 +106,15 @@ type Catalog struct {
 	hidden  map[driver.Topic]error // why Kafka clients do not see these topics
 	// created is the topic that CreateTopic has just created, during the refresh that follows.
 	created driver.Topic
+	// sampled has the results of HoldsBatches until a refresh stores them, which can take several attempts.
+	sampled map[uuid.UUID]bool
 	// reviewAt is when review is due.
 	reviewAt time.Time
 }
 
 // New returns an empty catalog. Load fills it.
 func New(deps Deps) *Catalog {
-	c := &Catalog{deps: deps, admin: semaphore.NewWeighted(1)}
+	c := &Catalog{deps: deps, admin: semaphore.NewWeighted(1), sampled: map[uuid.UUID]bool{}}
 	c.Reader = newReader(deps.Server, deps.Tasks, func(ctx context.Context) error {
 		if err := c.lock(ctx); err != nil {
 			return err

@@ -1,11 +1,16 @@
 package catalog
 
 import (
+	"context"
 	"fmt"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -35,6 +40,41 @@ func (c *Catalog) NewTopicFormat(overrides map[string]string) (string, error) {
 		return "", &backend.ConfigError{Name: topicconfig.Format, Reason: err.Error()}
 	}
 	return topicconfig.FormatBatch, nil
+}
+
+// recoverFormat returns the changes that store the format of a new topic that CreateTopic has not
+// announced. It is usually a native client's, but the journal that had its format may also be lost,
+// or belong to another deployment. An error means that the topic cannot be served now.
+func (c *Catalog) recoverFormat(ctx context.Context, at driver.Topic, id uuid.UUID) ([]journal.Change, error) {
+	if _, done := c.sampled[id]; !done {
+		batches, err := HoldsBatches(ctx, c.deps.Server, at)
+		if err != nil {
+			return nil, err
+		}
+		c.sampled[id] = batches
+	}
+	if !c.sampled[id] {
+		return nil, nil
+	}
+	if err := c.checkBatchFormat(); err != nil {
+		return nil, fmt.Errorf("it has the batch format, and %w", err)
+	}
+	return append(c.deps.Meta.RaiseVersion(topicconfig.FormatBatch), metastore.SetFormat(id, topicconfig.FormatBatch)), nil
+}
+
+// finishSampling names the topics whose format a refresh has recovered, before they are published.
+func (c *Catalog) finishSampling(topics []*Topic) {
+	var names []string
+	for _, t := range topics {
+		if c.sampled[t.Info.ID] {
+			names = append(names, t.Info.Name)
+		}
+	}
+	clear(c.sampled)
+	if names != nil {
+		c.deps.Log.Warn("some topics that the internal stream did not know have the batch format, and are served in it; if the internal stream was lost, restore it, or consumers can get aborted, hidden and unacknowledged records",
+			zap.Strings("topics", names))
+	}
 }
 
 // checkBatchFormat returns why no topic can be created in the batch format now. Standbys write

@@ -63,7 +63,7 @@ func (e entry) asKept(slot metastore.Slot) (metastore.Slot, entry) {
 }
 
 // identify sets the entries of a survey, and the changes that store them. It removes the listings
-// whose identity is ambiguous.
+// whose identity is ambiguous, or whose format is unknown.
 func (c *Catalog) identify(ctx context.Context, s *survey) error {
 	m := newMatcher(ctx, c.deps.Server, c.entries)
 	matches, err := m.match(s.found)
@@ -96,6 +96,12 @@ func (c *Catalog) identify(ctx context.Context, s *survey) error {
 			if err != nil {
 				return err
 			}
+			if adopted == nil {
+				if adopted, err = c.recoverFormat(ctx, f.At, e.ID); err != nil {
+					s.hidden[driver.Topic{Stream: f.At.Stream, Name: f.At.Name}] = err // until a refresh succeeds
+					continue
+				}
+			}
 			s.changes = append(s.changes, adopted...)
 		}
 		// Without the run id, a recreated topic could be mistaken for the old one, or the
@@ -105,6 +111,9 @@ func (c *Catalog) identify(ctx context.Context, s *survey) error {
 		}
 		e.Created, e.Name, e.KeptFrom = f.created, f.At.Name, ""
 		moved[f.Slot] = e
+	}
+	if err := ctx.Err(); err != nil {
+		return err
 	}
 	s.found = slices.DeleteFunc(s.found, func(f found) bool { return s.hidden[driver.Topic{Stream: f.At.Stream, Name: f.At.Name}] != nil })
 	if len(moved) > 0 {

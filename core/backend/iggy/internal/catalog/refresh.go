@@ -71,6 +71,7 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 			delete(changes, e.ID)
 		}
 	}
+	c.finishSampling(topics)
 	for i, t := range topics {
 		t.totals.Store(new(s.found[i].totals))
 		c.changeEntry(t.Slot, func(e *entry) { e.deleted, e.altered, e.reported = false, false, false })

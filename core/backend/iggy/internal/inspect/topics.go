@@ -6,17 +6,20 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/google/uuid"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // survey holds the topics that CheckTopics names.
-type survey struct{ unmanaged, hidden, enveloped []string }
+type survey struct{ unmanaged, hidden, enveloped, native, misread []string }
 
 // CheckTopics names the topics whose retention and compaction the gateway does not apply, and
 // those that look different to native clients: Iggy stores records that Kafka clients do not
@@ -34,6 +37,14 @@ func (i Inspector) CheckTopics(ctx context.Context) {
 	if found.hidden != nil {
 		i.note("records that compaction, retention or DeleteRecords hide from Kafka clients are still on Iggy's disk and visible to native clients; docs/iggy.md says when they are deleted",
 			zap.String("hidden", strings.Join(found.hidden, ", ")))
+	}
+	if found.native != nil {
+		i.warn("native clients have written to topics with iggy.format=batch, where Kafka clients do not get their messages, and producers may have to retry; send those messages to a topic with iggy.format=record",
+			list("native_messages", found.native))
+	}
+	if found.misread != nil {
+		i.warn("some topics hold messages in the batch format, which this gateway skips, because it first saw them without those; use only the internal stream that created them",
+			list("topics_with_batches", found.misread))
 	}
 	if found.enveloped != nil {
 		i.note("native Iggy clients get a binary envelope instead of the value of some records, which had an empty or long key, or an empty, long or repeated header; Kafka clients are not affected, and docs/iggy.md tells native clients how to decode it",
@@ -73,46 +84,82 @@ func (i Inspector) surveyTopics(ctx context.Context) (found survey, err error) {
 			}
 			// A topic without an entry has the zero id, under which nothing is stored.
 			id := entries[metastore.Slot{Stream: stream, Number: t.Id}].ID
-			if _, managed := view.Get(metastore.TopicKey(metastore.KeyManaged, id)); !managed {
-				found.unmanaged = append(found.unmanaged, name)
-			}
-			if _, ok := view.Get(metastore.TopicKey(metastore.KeyEnvelopes, id)); ok {
-				found.enveloped = append(found.enveloped, name)
-			}
-			count, err := i.countHidden(ctx, view, at, backend.Partition{Topic: id})
-			if err != nil {
+			if err := i.surveyTopic(ctx, view, &found, topic{name, at, id}); err != nil {
 				return survey{}, err
-			}
-			if count = min(count, t.MessagesCount); count > 0 {
-				size := float64(t.Size) * float64(count) / float64(t.MessagesCount) / (1 << 20)
-				found.hidden = append(found.hidden, fmt.Sprintf("%s: %d of %d records or about %.1f MiB", name, count, t.MessagesCount, size))
 			}
 		}
 	}
 	return found, nil
 }
 
-// countHidden returns how many stored messages of a topic are hidden.
-func (i Inspector) countHidden(ctx context.Context, view journal.View, at driver.Topic, p backend.Partition) (count uint64, err error) {
-	if !hasKeys(view, metastore.TopicKey(metastore.KeyStart, p.Topic)) && !hasKeys(view, metastore.TopicKey(metastore.KeyCompacted, p.Topic)) {
-		return 0, nil
-	}
-	details, err := i.Server.Topic(ctx, at)
+// topic is one that Kafka clients see.
+type topic struct {
+	name string
+	at   driver.Topic
+	id   uuid.UUID
+}
+
+// surveyTopic adds a topic to the lists that it belongs in.
+func (i Inspector) surveyTopic(ctx context.Context, view journal.View, found *survey, t topic) error {
+	format, err := metastore.ReadFormat(view, t.id)
 	if err != nil {
-		return 0, err
+		return err
 	}
+	if _, managed := view.Get(metastore.TopicKey(metastore.KeyManaged, t.id)); !managed {
+		found.unmanaged = append(found.unmanaged, t.name)
+		if format == "" && t.id != uuid.Nil {
+			if batches, _ := catalog.HoldsBatches(ctx, i.Server, t.at); batches { // an unreadable topic is no finding
+				found.misread = append(found.misread, t.name)
+			}
+		}
+	}
+	if _, ok := view.Get(metastore.TopicKey(metastore.KeyEnvelopes, t.id)); ok {
+		found.enveloped = append(found.enveloped, t.name)
+	}
+	if n := metastore.NativeMessages(view, t.id); n > 0 {
+		found.native = append(found.native, fmt.Sprintf("%s: %d", t.name, n))
+	}
+	hidden, err := i.describeHidden(ctx, view, t, format)
+	if hidden != "" {
+		found.hidden = append(found.hidden, hidden)
+	}
+	return err
+}
+
+// describeHidden says how many stored records of a topic are hidden. It returns "" for none.
+func (i Inspector) describeHidden(ctx context.Context, view journal.View, t topic, format string) (string, error) {
+	if !hasKeys(view, metastore.TopicKey(metastore.KeyStart, t.id)) && !hasKeys(view, metastore.TopicKey(metastore.KeyCompacted, t.id)) {
+		return "", nil
+	}
+	details, err := i.Server.Topic(ctx, t.at)
+	if err != nil {
+		return "", err
+	}
+	var hidden, records int64
 	for _, d := range details.Partitions {
 		if d.MessagesCount == 0 {
 			continue
 		}
-		p.Index = int32(d.Id)
+		first, next := int64(d.CurrentOffset+1-d.MessagesCount), int64(d.CurrentOffset+1)
+		if format == topicconfig.FormatBatch { // Iggy's numbers count batches
+			sample, err := catalog.SamplePartition(ctx, i.Server, t.at, d)
+			if err != nil {
+				return "", err
+			}
+			first, next = sample.First, sample.Next
+		}
+		p := backend.Partition{Topic: t.id, Index: int32(d.Id)}
 		// The gateway ignores corrupt values too.
 		deleted, _ := metastore.ReadNumber(view, metastore.PartitionKey(metastore.KeyStart, p))
 		stored, _ := view.Get(metastore.PartitionKey(metastore.KeyCompacted, p))
 		state, _ := cleaner.Decode(stored)
-		count += uint64(state.Hidden(deleted, int64(d.CurrentOffset+1-d.MessagesCount)))
+		hidden, records = hidden+min(state.Hidden(deleted, first), next-first), records+next-first
 	}
-	return count, nil
+	if hidden == 0 {
+		return "", nil
+	}
+	size := float64(details.Size) * float64(hidden) / float64(records) / (1 << 20)
+	return fmt.Sprintf("%s: %d of %d records or about %.1f MiB", t.name, hidden, records, size), nil
 }
 
 func hasKeys(view journal.View, prefix string) bool {

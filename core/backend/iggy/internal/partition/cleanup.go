@@ -29,6 +29,12 @@ func (p *Partition) Hidden() int64 {
 	return p.hidden.Compacted.Load().Hidden(p.hidden.Trimmed.Load(), s.Head.Offset)
 }
 
+// OffsetsPerMessage returns how many offsets a stored message holds on average. It sends no request.
+func (p *Partition) OffsetsPerMessage() float64 {
+	s := p.bounds.Snapshot()
+	return max(1, float64(s.Tail.Offset-s.Head.Offset)/float64(max(s.Tail.Position-s.Head.Position, 1)))
+}
+
 // ForCleaner returns the partition as the cleaner uses it.
 func (p *Partition) ForCleaner() cleaner.Log { return cleanerLog{p} }
 
