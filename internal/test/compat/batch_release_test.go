@@ -1,9 +1,11 @@
-//go:build clients
+//go:build clients && unix
 
 package compat_test
 
 import (
+	"os/exec"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -47,12 +49,26 @@ func TestRelease040RunsUntilTheFirstBatchTopic(t *testing.T) {
 		c = connect(t, s.address())
 		c.createTopic("batch", 1, nil)
 		require.Equal(t, []string{"record", "batch"}, []string{*c.describeFormat("plain").Value, *c.describeFormat("batch").Value})
+		c.produce("batch", 0, recordtest.Values("a", "b"))
 		s.stop(t)
+		before := dumpStreams(t, iggy, dataStream)
 		for _, coordinator := range []string{"memory", "durable"} {
 			refused := old.launch(t, append(iggyFlags(iggy), "--groups.coordinator="+coordinator)...)
 			require.Empty(t, refused.ready)
 			require.Contains(t, refused.log.String(), newerVersion)
 		}
+		for _, command := range [][]string{{"offsets", "export"}, {"doctor"}} {
+			result := old.try(t, append(command, iggyFlags(iggy)...)...)
+			require.Contains(t, result.stdout+result.stderr, newerVersion, command)
+		}
+		require.Equal(t, before, dumpStreams(t, iggy, dataStream))
+
+		// A new internal stream gets the marker when a gateway finds the batches.
+		afresh := append(iggyFlags(iggy), "--iggy.internal_stream=afresh")
+		s = current().serve(t, afresh...)
+		require.Len(t, connect(t, s.address()).fetch("batch", 0, 0), 2)
+		s.stop(t)
+		require.Contains(t, old.launch(t, afresh...).log.String(), newerVersion)
 	})
 }
 
@@ -60,16 +76,29 @@ func TestRelease040RunsUntilTheFirstBatchTopic(t *testing.T) {
 func TestStandbyOfRelease040StopsAtTheFirstBatchTopic(t *testing.T) {
 	withRelease040(t, func(t *testing.T, old program, iggy iggytest.Server) {
 		flags := append(iggyFlags(iggy), "--iggy.standby=true", "--listen=127.0.0.1:0", "--admin.listen=")
-		c := connect(t, current().serve(t, flags...).address())
-		standby := new(outputtest.Buffer)
-		cmd := old.command(t, flags)
-		cmd.Stderr = standby
-		require.NoError(t, cmd.Start())
-		require.Eventually(t, func() bool { return strings.Contains(standby.String(), "standing by") }, timeout, 20*time.Millisecond)
+		active := current().serve(t, flags...)
+		c := connect(t, active.address())
+		standBy := func() (*exec.Cmd, *outputtest.Buffer) {
+			cmd, log := old.command(t, flags), new(outputtest.Buffer)
+			cmd.Stderr = log
+			require.NoError(t, cmd.Start())
+			require.Eventually(t, func() bool { return strings.Contains(log.String(), "standing by") }, timeout, 20*time.Millisecond)
+			return cmd, log
+		}
+		running, runningLog := standBy()
+		paused, pausedLog := standBy()
+		require.NoError(t, paused.Process.Signal(syscall.SIGSTOP))
 		c.createTopic("batch", 1, batchFormat)
-		require.Error(t, cmd.Wait())
-		require.Contains(t, standby.String(), newerVersion)
-		c.createTopic("later", 1, nil)
+		require.Error(t, running.Wait())
+		require.Contains(t, runningLog.String(), newerVersion)
+		c.produce("batch", 0, recordtest.Values("a", "b"))
+
+		// This one finds the lease released, and must still not take over.
+		active.stop(t)
+		require.NoError(t, paused.Process.Signal(syscall.SIGCONT))
+		require.Error(t, paused.Wait())
+		require.Contains(t, pausedLog.String(), newerVersion)
+		require.Len(t, connect(t, current().serve(t, flags...).address()).fetch("batch", 0, 0), 2)
 	})
 }
 

@@ -14,15 +14,10 @@ import (
 
 var batchFormat = map[string]string{topicconfig.Format: topicconfig.FormatBatch}
 
-// recordIggyBatch records a journal that has had a topic in the batch format.
+// recordIggyBatch is recordIggyStandby in the batch format.
 func recordIggyBatch(t *testing.T, p program, fixture string) {
 	server := iggytest.Real(t, recordedOn(fixture))
-	s := startPopulated(t, p, fixture, iggyFlags(server))
-	c := connect(t, s.address())
-	c.createTopic("batches", 1, batchFormat)
-	_, err := c.admin.DeleteTopic(t.Context(), "batches")
-	require.NoError(t, err)
-	s.stop(t)
+	populateFeatures(t, p, fixture, append(iggyFlags(server), "--iggy.format=batch", "--iggy.standby=true", "--iggy.lease_time=3s"))
 	recordServer(t, p, fixture, server)
 }
 
