@@ -138,7 +138,7 @@ func (im importer) admit(ctx context.Context, call handler.Call, p *mirror.Impor
 		who := security.Requester{Principal: call.Principal, Host: strings.TrimPrefix(call.Host, "/"), Listener: call.Listener.Name, ClientID: call.ClientID}
 		im.audit.Imported(who, topic.Name, p.Source)
 	}
-	return in, im.raiseEpoch(p)
+	return in, im.raiseEpoch(ctx, in, p.SourceEpoch)
 }
 
 // checkGuards refuses a topic whose imports would bypass a plugin.
@@ -156,15 +156,15 @@ func (im importer) checkGuards(topic string) error {
 // this cluster never sees the epoch go back. The gateway derives new epochs from its clock
 // (leaderepoch.Next), and never lowers them. So it refuses a source epoch that is over an hour
 // ahead of that clock: the later epochs of all topics would have to be higher still.
-func (im importer) raiseEpoch(p *mirror.Import) error {
+func (im importer) raiseEpoch(ctx context.Context, in backend.Import, sourceEpoch int32) error {
 	store, ok := backend.As[mirror.Store](im.topics)
 	switch {
-	case !ok || p.SourceEpoch <= 0:
+	case !ok || sourceEpoch <= 0:
 		return nil
-	case p.SourceEpoch > leaderepoch.Next(0, time.Now().Add(time.Hour)):
+	case sourceEpoch > leaderepoch.Next(0, time.Now().Add(time.Hour)):
 		return refusal{kerr.PolicyViolation, "the source's leader epoch is over an hour ahead of the target's clock"}
 	}
-	return store.RaiseEpoch(p.TopicID, p.Source, p.SourceEpoch)
+	return store.RaiseEpoch(ctx, in.Partition, in.Source, sourceEpoch)
 }
 
 // parseBatches validates an import's batches. It corrects a header's largest timestamp, as Produce

@@ -10,6 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/common/mirror"
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/feature/importguard"
 )
 
@@ -20,6 +22,7 @@ type params struct {
 	Guards    importguard.In
 	Groups    coordinator.Coordinator     `optional:"true"`
 	Shares    coordinator.SharePartitions `optional:"true"`
+	Peers     *peer.Node                  `optional:"true"`
 	Audit     security.Audit              `optional:"true"`
 }
 
@@ -38,6 +41,10 @@ func provide(p params) handler.Out {
 	}
 	im.mirrors, _ = backend.As[backend.Mirrors](p.Backend)
 	im.audit, _ = p.Audit.(audit)
-	p.Lifecycle.Append(fx.StartHook(func() { im.readers.started = time.Now() }))
+	if gateways := roles.Of(p.Backend); gateways != nil {
+		im.readers.serve(gateways, p.Peers)
+	} else {
+		p.Lifecycle.Append(fx.StartHook(func() { im.readers.started = time.Now() }))
+	}
 	return handler.Out{Handler: im.handler()}
 }

@@ -6,6 +6,9 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/roles"
+	"github.com/iggykafka/gateway/internal/common/router"
 )
 
 // An import also copies the source's log start offset, which deletes older records from the mirror
@@ -13,9 +16,12 @@ import (
 // gateway is still consuming. Only active groups count, so an abandoned group cannot keep records
 // forever.
 
-// rejoinTime is how long group members are given to rejoin after the gateway starts. During that
-// time, a group without members may still count as active.
+// rejoinTime is how long group members are given to rejoin after the gateway starts, or becomes the
+// controller. During that time, a group without members may still count as active.
 const rejoinTime = time.Minute
+
+// askTimeout bounds a call to the controller. If that fails, a later import moves the log start offset.
+const askTimeout = 5 * time.Second
 
 // readerStore is what readers needs of a backend.
 type readerStore interface {
@@ -28,7 +34,36 @@ type readers struct {
 	store   readerStore
 	groups  coordinator.Lister          // may be nil
 	shares  coordinator.SharePartitions // may be nil
-	started time.Time
+	started time.Time                   // when the groups could begin to join
+	// route reaches the controller, which has the groups of several active gateways. Its Roles are
+	// nil if this is the only one.
+	route router.Router
+}
+
+// lowestCall is readers.lowestCommits on the controller.
+const lowestCall peer.Method[[]backend.Partition, map[backend.Partition]int64] = "importrecords.LowestCommits"
+
+// serve makes the controller find the readers for all of several active gateways.
+func (r *readers) serve(gateways roles.Roles, peers *peer.Node) {
+	r.route = router.Router{Roles: gateways, Peers: peers, Timeout: askTimeout}
+	gateways.OnPromotion(func(context.Context) error {
+		r.started = time.Now()
+		return nil
+	})
+	lowestCall.Handle(peers, func(ctx context.Context, ps []backend.Partition) (map[backend.Partition]int64, error) {
+		if !gateways.Coordinating() {
+			return nil, backend.ErrNotController
+		}
+		return r.lowestCommits(ctx, ps)
+	})
+}
+
+// ask runs lowestCommits where the groups are.
+func (r *readers) ask(ctx context.Context, ps []backend.Partition) (map[backend.Partition]int64, error) {
+	if roles.Coordinates(r.route.Roles) {
+		return r.lowestCommits(ctx, ps)
+	}
+	return router.Send(ctx, r.route, r.route.Roles.Membership().Controller, lowestCall, ps)
 }
 
 // limitLogStarts lowers each import's log start offset to the lowest offset that an active group
@@ -44,7 +79,7 @@ func (r *readers) limitLogStarts(ctx context.Context, imports []backend.Import) 
 	if len(moving) == 0 {
 		return
 	}
-	lowest, err := r.lowestCommits(ctx, moving)
+	lowest, err := r.ask(ctx, moving)
 	for i := range imports {
 		in := &imports[i]
 		if offset, ok := lowest[in.Partition]; err != nil {

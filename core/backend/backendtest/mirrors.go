@@ -23,6 +23,12 @@ func (h *harness) mirrors() backend.Mirrors {
 	if !ok {
 		h.Skip("this backend has no mirrors")
 	}
+	if formats, ok := backend.As[backend.TopicFormats](h.Backend); ok {
+		_, err := formats.NewTopicFormat(map[string]string{topicconfig.MirrorSource: source})
+		if errors.As(err, new(*backend.ConfigError)) {
+			h.Skip(err)
+		}
+	}
 	return mirrors
 }
 
@@ -241,8 +247,10 @@ func mirrorEpochs(h *harness) {
 	requireEnd(4, before)
 	h.requireEpochs(p, []int32{0, 0, 0, 0, promoted})
 	if h.Crash != nil {
-		h.Backend = h.Crash()
-		require.Greater(h, h.epochs().LeaderEpoch(p.Topic), promoted)
+		running := h.Backend
+		if h.Backend = h.Crash(); h.Backend != running { // otherwise only its server has crashed
+			require.Greater(h, h.epochs().LeaderEpoch(p.Topic), promoted)
+		}
 		requireEnd(4, before)
 	}
 }

@@ -56,10 +56,10 @@ func (s *Store) WhileMirror(ctx context.Context, id uuid.UUID, source string, ch
 
 // RaiseEpoch implements mirror.Store. It raises the mirror's leader epoch above sourceEpoch. The
 // batches of a mirror all have epoch 0, and this does not change them.
-func (s *Store) RaiseEpoch(id uuid.UUID, source string, sourceEpoch int32) error {
+func (s *Store) RaiseEpoch(_ context.Context, p backend.Partition, source string, sourceEpoch int32) error {
 	return s.do(func() error {
 		a := s.admin
-		return a.changeTopic(id, func(t *topic) error {
+		return a.changeTopic(p.Topic, func(t *topic) error {
 			if err := t.checkSource(source); err != nil || t.epoch.Load() > sourceEpoch {
 				return err
 			}

@@ -74,6 +74,9 @@ func (s *Store) CreateTopic(ctx context.Context, n backend.NewTopic) (created ba
 		created, err = c.CreateTopic(ctx, n)
 		return err
 	})
+	if err == nil {
+		s.mirrors.announce(ctx, created.ID)
+	}
 	return created, err
 }
 
@@ -84,12 +87,16 @@ func (s *Store) DeleteTopic(ctx context.Context, id uuid.UUID) error {
 
 // GrowTopic implements backend.Topics.
 func (s *Store) GrowTopic(ctx context.Context, id uuid.UUID, total int32) error {
-	return s.changeTopics(ctx, func(c *catalog.Catalog) error { return c.GrowTopic(ctx, id, total) })
+	err := s.changeTopics(ctx, func(c *catalog.Catalog) error { return c.GrowTopic(ctx, id, total) })
+	if err == nil {
+		s.mirrors.announce(ctx, id)
+	}
+	return err
 }
 
 // AlterTopic implements backend.Topics.
 func (s *Store) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
-	return s.changeTopics(ctx, func(c *catalog.Catalog) error { return c.AlterTopic(ctx, id, change) })
+	return s.mirrors.alterTopic(ctx, id, change)
 }
 
 func (s *Store) partition(ctx context.Context, id backend.Partition) (*partition.Partition, error) {
@@ -195,6 +202,9 @@ func (s *Store) FindMaxTime(ctx context.Context, id backend.Partition) (backend.
 // no longer see them.
 func (s *Store) DeleteRecords(ctx context.Context, id backend.Partition, before int64) (int64, error) {
 	p, err := s.partition(ctx, id)
+	if err == nil {
+		err = p.CheckWritable()
+	}
 	if err != nil {
 		return -1, err
 	}
@@ -225,7 +235,7 @@ func (s *Store) EpochAt(ctx context.Context, id backend.Partition, offset int64)
 
 // EpochEnd implements backend.LeaderEpochs.
 func (s *Store) EpochEnd(ctx context.Context, id backend.Partition, epoch int32) (backend.EpochEnd, error) {
-	p, err := s.partition(ctx, id)
+	p, err := s.mirrors.upToDate(ctx, id)
 	if err != nil {
 		return backend.EpochEnd{}, err
 	}
@@ -238,7 +248,7 @@ func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backe
 	if err != nil {
 		return err
 	}
-	return o.groups.CommitOffsets(ctx, group, commits)
+	return s.mirrors.whileMirrors(ctx, sourcesOf(commits), func() error { return o.groups.CommitOffsets(ctx, group, commits) })
 }
 
 // FetchOffsets implements backend.Offsets.

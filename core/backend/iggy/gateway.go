@@ -72,6 +72,7 @@ func (g *gateway) open(ctx context.Context) (parts, error) {
 	defer cancel()
 	refreshCall.Handle(g.peers, g.controller.refreshTopics)
 	drainCall.Handle(g.peers, g.drain)
+	settleCall.Handle(g.peers, g.settle)
 	g.tasks.Go(func(ctx context.Context) {
 		if err := g.standBy(ctx); ctx.Err() == nil {
 			g.fail(err)

@@ -26,6 +26,7 @@ type Store struct {
 	mode mode
 	// Start sets the parts. They may be used once state is not stateNew.
 	parts
+	mirrors
 
 	state     atomic.Int32
 	closeOnce sync.Once
@@ -74,10 +75,12 @@ const (
 func New(cfg Config, configs Resolver, opts Options) *Store {
 	cfg.Standby = cfg.Standby || opts.ScaleOut != nil
 	e := newEnvironment(cfg, configs, opts.withDefaults())
+	s := &Store{environment: e, mode: &lone{environment: e}}
 	if opts.ScaleOut != nil {
-		return &Store{environment: e, mode: newGateway(e)}
+		s.mode = newGateway(e)
 	}
-	return &Store{environment: e, mode: &lone{environment: e}}
+	s.mirrors = newMirrors(s)
+	return s
 }
 
 // Start connects, takes ownership of the internal stream and reads the topics. Its error is

@@ -34,7 +34,7 @@ type Import struct {
 	// new log end offset or the commit of a group with members. It never moves back, so 0 leaves
 	// it alone.
 	LogStart int64
-	// SourceEpoch is the source's leader epoch, or 0. The topic's rises above it, even if
+	// SourceEpoch is the source's leader epoch, or 0. The partition's rises above it, even if
 	// ExpectedEnd does not match.
 	SourceEpoch int32
 	// Batches begin at ExpectedEnd and are contiguous. They may be empty.

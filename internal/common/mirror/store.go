@@ -15,8 +15,9 @@ type Store interface {
 	// WhileMirror calls change, and holds back the topic's promotion until that has returned.
 	// change must not call AlterTopic.
 	WhileMirror(ctx context.Context, topic uuid.UUID, source string, change func() error) error
-	// RaiseEpoch durably raises the topic's leader epoch above that of its source, unless it is above.
-	RaiseEpoch(topic uuid.UUID, source string, sourceEpoch int32) error
+	// RaiseEpoch durably raises a partition's leader epoch above that of its source, unless it is
+	// above. It may raise those of the topic's other partitions too.
+	RaiseEpoch(ctx context.Context, p backend.Partition, source string, sourceEpoch int32) error
 }
 
 // Fenced calls change, unless tags have a [Mark] whose condition fails.

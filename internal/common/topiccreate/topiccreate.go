@@ -122,7 +122,7 @@ func (c *Creator) configs(t *kmsg.CreateTopicsRequestTopic) (map[string]string, 
 		return nil, topicadmin.Refuse(kerr.InvalidConfig, "%v", err)
 	}
 	if _, ok := backend.As[backend.Mirrors](c.topics); !ok && overrides[topicconfig.MirrorSource] != "" {
-		return nil, topicadmin.Refuse(kerr.InvalidConfig, "This storage backend does not support mirror topics (%s). The embedded store does.", topicconfig.MirrorSource)
+		return nil, topicadmin.Refuse(kerr.InvalidConfig, "This storage backend does not support mirror topics (%s).", topicconfig.MirrorSource)
 	}
 	if formats, ok := backend.As[backend.TopicFormats](c.topics); ok {
 		format, err := formats.NewTopicFormat(overrides)

@@ -50,8 +50,13 @@ func (r *run) maintainMirrors(ctx context.Context, s *survey) error {
 func (r *run) raiseEpochs(ctx context.Context, s *survey) {
 	var imports []cluster.Import
 	for _, t := range s.topics {
-		if s.same && t.obstacle == "" && t.state != nil && t.exists() && !t.promoted() && t.source.Epoch >= t.target.Epoch {
-			imports = append(imports, cluster.Import{Ref: t.targetRef(cluster.Partition{Topic: t.name}), Source: t.mirror, SourceEpoch: t.source.Epoch})
+		if !s.same || t.obstacle != "" || t.state == nil || t.promoted() {
+			continue
+		}
+		for _, name := range t.source.Partitions() { // among several gateways, each has its own epoch
+			if epoch := t.source.Epochs[name.Index]; int(name.Index) < len(t.target.Epochs) && epoch >= t.target.Epochs[name.Index] {
+				imports = append(imports, cluster.Import{Ref: t.targetRef(name), Source: t.mirror, SourceEpoch: epoch})
+			}
 		}
 	}
 	for i, got := range r.target.Import(ctx, imports) {

@@ -52,7 +52,7 @@ func (p *pair) promoteDuring(d *delay) {
 func TestPromotionFencesNewPartitions(t *testing.T) {
 	t.Parallel()
 	d := newDelay()
-	target := start(t, plugin.New("delay", plugin.Around(holdBack[*kmsg.CreatePartitionsRequest, *kmsg.CreatePartitionsResponse](d))))
+	target := startTarget(t, plugin.New("delay", plugin.Around(holdBack[*kmsg.CreatePartitionsRequest, *kmsg.CreatePartitionsResponse](d))))
 	p := ordersBetween(t, start(t), target).same()
 	grow := func(side *migratetest.Side, total int) {
 		grown, err := side.Admin.UpdatePartitions(t.Context(), total, "orders")
@@ -70,7 +70,7 @@ func TestPromotionFencesNewPartitions(t *testing.T) {
 func TestPromotionFencesShareGroups(t *testing.T) {
 	t.Parallel()
 	d := newDelay()
-	target := start(t, plugin.New("delay", plugin.Around(holdBack[*kmsg.AlterShareGroupOffsetsRequest, *kmsg.AlterShareGroupOffsetsResponse](d))))
+	target := startTarget(t, plugin.New("delay", plugin.Around(holdBack[*kmsg.AlterShareGroupOffsetsRequest, *kmsg.AlterShareGroupOffsetsResponse](d))))
 	p := ordersBetween(t, start(t), target).same()
 	moveTo := func(side *migratetest.Side, offset int64) {
 		altered, err := side.Admin.AlterShareGroupOffsets(t.Context(), "workers", kadm.Offsets{"orders": {0: {Topic: "orders", At: offset}}})
@@ -120,7 +120,7 @@ func raisingEpochs(by *atomic.Int32) gatewaytest.Option {
 func TestConsumerWithALaterEpochOfTheSource(t *testing.T) {
 	t.Parallel()
 	var by atomic.Int32
-	p := ordersBetween(t, start(t, raisingEpochs(&by)), start(t)).same()
+	p := ordersBetween(t, start(t, raisingEpochs(&by)), startTarget(t)).same()
 	epochOn := func(side *migratetest.Side) int32 {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), side.Client.SeedBrokers()[0])
 		require.NoError(t, err)

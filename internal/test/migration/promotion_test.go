@@ -68,7 +68,7 @@ func TestAdviceForAGroupThatIsBehindInAPromotedTopic(t *testing.T) {
 }
 
 func TestPromoteReportsTheCommits(t *testing.T) {
-	p := orders(t).same()
+	p := sameOrders(t)
 	p.source.Create(t, "refunds", 1)
 	p.source.Commit(t, "billing", "orders", 0, 4)
 	p.source.Commit(t, "audit", "refunds", 0, 0)
@@ -98,7 +98,7 @@ func TestPromoteEndsARunThatIsStarting(t *testing.T) {
 			return nil, errors.New("outage")
 		}
 		return next(ctx)
-	}))), start(t)).same()
+	}))), startTarget(t)).same()
 	p.source.Create(t, "refunds", 1)
 	p.run()
 	p.source.Client.Close() // so that only the run is refused

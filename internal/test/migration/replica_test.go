@@ -149,7 +149,7 @@ func TestPromoteNamesARecreatedTopic(t *testing.T) {
 }
 
 func TestRunThatEndsCopiesTheCommitsOfABusySource(t *testing.T) {
-	p := orders(t).same()
+	p := sameOrders(t)
 	p.source.Create(t, "live", 2)
 	p.source.Commit(t, "billing", "orders", 0, 4)
 	p.source.KeepProducing(t, "live")
@@ -169,7 +169,7 @@ func TestPromoteEndsARunThatWaitsForTheSource(t *testing.T) {
 			return nil, errors.New("outage")
 		}
 		return next(ctx)
-	}))), start(t)).same()
+	}))), startTarget(t)).same()
 	wait, _ := p.follow()
 	p.awaitReadiness(http.StatusOK)
 	down.Store(true)
@@ -188,7 +188,7 @@ func TestPromoteEndsARunThatWaitsForTheSource(t *testing.T) {
 func TestReplicaRetriesAStoppedPartition(t *testing.T) {
 	t.Parallel()
 	broken := always()
-	p := ordersBetween(t, start(t, whileOn(broken, "value 5", func(*plugin.Record) error { return errors.New("broken") })), start(t)).same()
+	p := ordersBetween(t, start(t, whileOn(broken, "value 5", func(*plugin.Record) error { return errors.New("broken") })), startTarget(t)).same()
 	p.options.Timeout = time.Second
 	wait, stop := p.follow()
 	migratetest.Await(t, "the error", func() bool { _, body := p.get("/readyz"); return strings.Contains(body, "orders/0: stopped") })

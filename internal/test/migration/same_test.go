@@ -1,8 +1,12 @@
 package migration
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"hash/crc32"
+	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
 	"github.com/iggykafka/gateway/plugin"
@@ -23,9 +28,26 @@ func (p *pair) same() *pair {
 	return p
 }
 
-// mirrored is orders with the same offsets, after a run. The group billing is at offset 4.
+// startTarget starts a gateway for mirrors. The test's name chooses the embedded store or the fake
+// Iggy, unless KAFKA_GATEWAY_TEST_TARGET is "embedded" or "iggy".
+func startTarget(t *testing.T, opts ...gatewaytest.Option) *migratetest.Side {
+	byName := []string{"embedded", "iggy"}[crc32.ChecksumIEEE([]byte(t.Name()))%2]
+	backend := cmp.Or(os.Getenv("KAFKA_GATEWAY_TEST_TARGET"), byName)
+	if t.Log("target:", backend); backend == "iggy" {
+		opts = append(opts, onIggy(t))
+	}
+	return start(t, opts...)
+}
+
+// sameOrders is orders with the same offsets.
+func sameOrders(t *testing.T, opts ...gatewaytest.Option) *pair {
+	t.Parallel()
+	return ordersBetween(t, start(t, opts...), startTarget(t, opts...)).same()
+}
+
+// mirrored is sameOrders after a run. The group billing is at offset 4.
 func mirrored(t *testing.T, opts ...gatewaytest.Option) *pair {
-	p := orders(t, opts...).same()
+	p := sameOrders(t, opts...)
 	p.source.Commit(t, "billing", "orders", 0, 4)
 	require.Empty(t, p.run().Findings)
 	return p
@@ -43,9 +65,13 @@ func join(t *testing.T, side *migratetest.Side, group string) (leave func()) {
 }
 
 func TestSameOffsets(t *testing.T) {
-	eachBackend(t, func(t *testing.T, source *migratetest.Side) {
+	eachBackend(t, func(t *testing.T, target *migratetest.Side) {
+		source := start(t)
+		if strings.HasSuffix(t.Name(), "embedded") { // each backend is a source once
+			source = start(t, onIggy(t))
+		}
 		migratetest.FillShop(t, source)
-		p := newPair(t, source, start(t)).same()
+		p := newPair(t, source, target).same()
 		require.False(t, migrate.HasErrors(p.plan().Findings))
 		require.Equal(t, len(migratetest.ShopGroups), p.run().Groups)
 		for _, topic := range migratetest.ShopTopics {
@@ -94,8 +120,10 @@ func TestAMigrationHasOneMode(t *testing.T) {
 
 func TestSameOffsetsNeverFallBack(t *testing.T) {
 	t.Parallel()
-	p := ordersBetween(t, start(t), start(t, onIggy(t))).same()
-	_, err := p.try()
+	p := ordersBetween(t, start(t), start(t, gatewaytest.Iggy(iggytest.StandIn(t, iggytest.At(iggytest.V08)).Address(), "kafka"))).same()
+	_, err := with(p, p.target.Client, func(m *migrate.Migration) (*migrate.Plan, error) { return m.Plan(t.Context(), false) })
+	require.ErrorContains(t, err, "needs Iggy 0.9 or later")
+	_, err = p.try()
 	require.ErrorContains(t, err, "--offsets same needs a gateway")
 	topics, err := p.target.Admin.ListTopics(t.Context())
 	require.NoError(t, err)
@@ -122,7 +150,7 @@ func TestCopyOfAMirror(t *testing.T) {
 // at once, or after the promotion.
 func TestMirrorKillAtEveryStep(t *testing.T) {
 	t.Parallel()
-	target := start(t)
+	target := startTarget(t)
 	scene := scenes(t, target)
 	for _, finish := range []bool{false, true} {
 		for at, more := 1, true; more; at++ {
@@ -164,7 +192,7 @@ func TestMirrorKillAtEveryStep(t *testing.T) {
 }
 
 func TestTwoRunsImportAtOnce(t *testing.T) {
-	p := orders(t).same()
+	p := sameOrders(t)
 	p.source.Create(t, "live", 2)
 	stopProducing := p.source.KeepProducing(t, "live")
 	var runs sync.WaitGroup
@@ -184,7 +212,7 @@ func TestTwoRunsImportAtOnce(t *testing.T) {
 func TestMirrorOfATruncatedSource(t *testing.T) {
 	t.Parallel()
 	var on atomic.Bool
-	p := ordersBetween(t, start(t, whileOn(&on, "value 9", func(r *plugin.Record) error { r.Value = []byte("new"); return nil })), start(t)).same()
+	p := ordersBetween(t, start(t, whileOn(&on, "value 9", func(r *plugin.Record) error { r.Value = []byte("new"); return nil })), startTarget(t)).same()
 	p.run()
 	on.Store(true)
 	p.source.Produce(t, migratetest.Numbered("orders", 0, 10, 5)...)
@@ -197,7 +225,7 @@ func TestMirrorOfATruncatedSource(t *testing.T) {
 
 func TestStaleMirror(t *testing.T) {
 	t.Parallel()
-	p := newPair(t, start(t, whileOn(always(), "", hide)), start(t)).same()
+	p := newPair(t, start(t, whileOn(always(), "", hide)), startTarget(t)).same()
 	p.source.Create(t, "orders", 1, "cleanup.policy=compact", "delete.retention.ms=1")
 	p.source.Produce(t, migratetest.Numbered("orders", 0, 0, 3)...)
 	require.Empty(t, p.run().Findings)
@@ -212,7 +240,7 @@ func TestVerifyComparesOffsets(t *testing.T) {
 	t.Parallel()
 	for policy, want := range map[string]string{"delete": "offset 8 is missing on the target", "compact": "no later record replaces it"} {
 		var on atomic.Bool
-		p := ordersBetween(t, start(t), start(t, whileOn(&on, "value 8", hide)), "cleanup.policy="+policy).same()
+		p := ordersBetween(t, start(t), startTarget(t, whileOn(&on, "value 8", hide)), "cleanup.policy="+policy).same()
 		p.run()
 		on.Store(true)
 		verified, err := p.verify()

@@ -32,65 +32,69 @@ import (
 // Both clusters number their producers from 0, so the first new record would be taken for a
 // duplicate if the copy had kept its producer.
 func TestProducersWaitForThePromotion(t *testing.T) {
-	refused := make(chan struct{})
-	noteRefusal := sync.OnceFunc(func() { close(refused) })
-	g := start(t, gatewaytest.Config(func(c *app.Config) { c.Mirror.ExemptPlugins = []string{"watcher"} }),
-		plugin.New("watcher", plugin.Around(func(ctx context.Context, _ handler.Call, _ *kmsg.ProduceRequest, next plugin.Next[*kmsg.ProduceResponse]) (*kmsg.ProduceResponse, error) {
-			resp, err := next(ctx)
-			if err == nil && resp.Topics[0].Partitions[0].ErrorCode == kerr.NotEnoughReplicas.Code {
-				noteRefusal()
-			}
-			return resp, err
-		})))
-	g.create("t")
-	g.fill("t", 10, 3)
+	eachBackend(t, func(t *testing.T, store fx.Option) {
+		refused := make(chan struct{})
+		noteRefusal := sync.OnceFunc(func() { close(refused) })
+		g := start(t, store, gatewaytest.Config(func(c *app.Config) { c.Mirror.ExemptPlugins = []string{"watcher"} }),
+			plugin.New("watcher", plugin.Around(func(ctx context.Context, _ handler.Call, _ *kmsg.ProduceRequest, next plugin.Next[*kmsg.ProduceResponse]) (*kmsg.ProduceResponse, error) {
+				resp, err := next(ctx)
+				if err == nil && resp.Topics[0].Partitions[0].ErrorCode == kerr.NotEnoughReplicas.Code {
+					noteRefusal()
+				}
+				return resp, err
+			})))
+		g.create("t")
+		g.fill("t", 10, 3)
 
-	producer := g.connect(kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
-	var results kgo.FirstErrPromise
-	for i := range 3 {
-		producer.Produce(t.Context(), &kgo.Record{Topic: "t", Value: fmt.Append(nil, 10+i)}, results.Promise())
-	}
-	<-refused
-	require.NoError(t, g.alter("t", mirror.Promote()))
-	require.NoError(t, results.Err())
+		producer := g.connect(kgo.MetadataMinAge(10*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
+		var results kgo.FirstErrPromise
+		for i := range 3 {
+			producer.Produce(t.Context(), &kgo.Record{Topic: "t", Value: fmt.Append(nil, 10+i)}, results.Promise())
+		}
+		<-refused
+		require.NoError(t, g.alter("t", mirror.Promote()))
+		require.NoError(t, results.Err())
 
-	for i, r := range g.poll(g.connect(kgo.ConsumeTopics("t")), 4) {
-		require.Equal(t, []int64{3, 10, 11, 12}[i], r.Offset)
-		require.Equal(t, fmt.Sprint(r.Offset), string(r.Value))
-	}
+		for i, r := range g.poll(g.connect(kgo.ConsumeTopics("t")), 4) {
+			require.Equal(t, []int64{3, 10, 11, 12}[i], r.Offset)
+			require.Equal(t, fmt.Sprint(r.Offset), string(r.Value))
+		}
+	})
 }
 
 func TestPromotionFencesRecordsCommitsAndConfigs(t *testing.T) {
-	g := start(t)
-	g.create("t")
-	g.fill("t", 10, 3)
-	retention := func(ms string) change { return change{Name: "retention.ms", Value: &ms} }
-	require.NoError(t, g.copyCommit("g", "t", source, 10))
-	require.NoError(t, g.alter("t", mirror.KeepSource(source), retention("-1")))
+	eachBackend(t, func(t *testing.T, store fx.Option) {
+		g := start(t, store)
+		g.create("t")
+		g.fill("t", 10, 3)
+		retention := func(ms string) change { return change{Name: "retention.ms", Value: &ms} }
+		require.NoError(t, g.copyCommit("g", "t", source, 10))
+		require.NoError(t, g.alter("t", mirror.KeepSource(source), retention("-1")))
 
-	require.ErrorIs(t, g.copyCommit("g", "t", source, 11), kerr.OffsetOutOfRange)
-	require.ErrorIs(t, g.copyCommit("g", "t", "other", 5), kerr.InvalidTopicException)
-	require.ErrorIs(t, g.alter("t", mirror.KeepSource("other"), retention("1")), kerr.InvalidConfig)
-	replaced, err := g.admin.AlterTopicConfigsState(t.Context(), nil, "t")
-	require.NoError(t, err)
-	require.ErrorIs(t, replaced[0].Err, kerr.InvalidConfig, "AlterConfigs does not promote by omission")
-	deleted, err := g.admin.DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 5}}})
-	require.NoError(t, err)
-	require.ErrorIs(t, deleted["t"][0].Err, kerr.PolicyViolation)
-	require.Equal(t, map[string]string{mirror.SourceConfig: source, "retention.ms": "-1"}, g.configs("t", mirror.SourceConfig, "retention.ms"))
+		require.ErrorIs(t, g.copyCommit("g", "t", source, 11), kerr.OffsetOutOfRange)
+		require.ErrorIs(t, g.copyCommit("g", "t", "other", 5), kerr.InvalidTopicException)
+		require.ErrorIs(t, g.alter("t", mirror.KeepSource("other"), retention("1")), kerr.InvalidConfig)
+		replaced, err := g.admin.AlterTopicConfigsState(t.Context(), nil, "t")
+		require.NoError(t, err)
+		require.ErrorIs(t, replaced[0].Err, kerr.InvalidConfig, "AlterConfigs does not promote by omission")
+		deleted, err := g.admin.DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 5}}})
+		require.NoError(t, err)
+		require.ErrorIs(t, deleted["t"][0].Err, kerr.PolicyViolation)
+		require.Equal(t, map[string]string{mirror.SourceConfig: source, "retention.ms": "-1"}, g.configs("t", mirror.SourceConfig, "retention.ms"))
 
-	for range 2 {
-		require.NoError(t, g.alter("t", mirror.Promote()))
-	}
-	require.Equal(t, kerr.InvalidTopicException.Code, g.send("t", 10, 10, g.covering(10, 11, 10)).ErrorCode)
-	require.ErrorIs(t, g.copyCommit("g", "t", source, 5), kerr.InvalidTopicException)
-	require.ErrorIs(t, g.alter("t", mirror.KeepSource(source), retention("1")), kerr.InvalidConfig)
+		for range 2 {
+			require.NoError(t, g.alter("t", mirror.Promote()))
+		}
+		require.Equal(t, kerr.InvalidTopicException.Code, g.send("t", 10, 10, g.covering(10, 11, 10)).ErrorCode)
+		require.ErrorIs(t, g.copyCommit("g", "t", source, 5), kerr.InvalidTopicException)
+		require.ErrorIs(t, g.alter("t", mirror.KeepSource(source), retention("1")), kerr.InvalidConfig)
 
-	require.Equal(t, map[string]string{"retention.ms": "-1"}, g.configs("t", mirror.SourceConfig, "retention.ms"))
-	commits, err := g.admin.FetchOffsets(t.Context(), "g")
-	require.NoError(t, err)
-	require.EqualValues(t, 10, commits["t"][0].At)
-	require.EqualValues(t, -1, commits["t"][0].LeaderEpoch)
+		require.Equal(t, map[string]string{"retention.ms": "-1"}, g.configs("t", mirror.SourceConfig, "retention.ms"))
+		commits, err := g.admin.FetchOffsets(t.Context(), "g")
+		require.NoError(t, err)
+		require.EqualValues(t, 10, commits["t"][0].At)
+		require.EqualValues(t, -1, commits["t"][0].LeaderEpoch)
+	})
 }
 
 // configs returns those of the named configs that DescribeConfigs lists.
@@ -109,64 +113,70 @@ func (g *target) configs(topic string, names ...string) map[string]string {
 func TestLogStartStaysAtTheCommitOfAnActiveGroup(t *testing.T) {
 	for _, coordinator := range []string{"memory", "durable"} {
 		t.Run(coordinator, func(t *testing.T) {
-			g := start(t, gatewaytest.Config(func(c *app.Config) { c.Groups.Coordinator = coordinator }))
-			g.create("t")
-			g.fill("t", 10, 2, 4, 6)
-			require.NoError(t, g.copyCommit("idle", "t", source, 1))
-			member := g.connect(kgo.ConsumerGroup("active"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
-			records := g.poll(member, 3)
+			eachBackend(t, func(t *testing.T, store fx.Option) {
+				g := start(t, store, gatewaytest.Config(func(c *app.Config) { c.Groups.Coordinator = coordinator }))
+				g.create("t")
+				g.fill("t", 10, 2, 4, 6)
+				require.NoError(t, g.copyCommit("idle", "t", source, 1))
+				member := g.connect(kgo.ConsumerGroup("active"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+				records := g.poll(member, 3)
 
-			for _, r := range records[:2] {
-				require.NoError(t, member.CommitRecords(t.Context(), r))
-				require.Equal(t, mirror.ImportResult{LogStart: r.Offset + 1, End: 10}, g.send("t", 10, 8, nil))
-			}
-			require.ErrorIs(t, g.copyCommit("active", "t", source, 9), kerr.UnknownMemberID)
-			member.Close()
-			require.Equal(t, mirror.ImportResult{LogStart: 8, End: 10}, g.send("t", 10, 8, nil))
+				for _, r := range records[:2] {
+					require.NoError(t, member.CommitRecords(t.Context(), r))
+					require.Equal(t, mirror.ImportResult{LogStart: r.Offset + 1, End: 10}, g.send("t", 10, 8, nil))
+				}
+				require.ErrorIs(t, g.copyCommit("active", "t", source, 9), kerr.UnknownMemberID)
+				member.Close()
+				require.Equal(t, mirror.ImportResult{LogStart: 8, End: 10}, g.send("t", 10, 8, nil))
+			})
 		})
 	}
 }
 
 func TestConsumersWithAnEpochOfTheSource(t *testing.T) {
-	g := start(t)
-	g.create("t")
-	g.fill("t", 10, 2, 4, 6)
-	require.NoError(t, g.alter("t", mirror.Promote()))
-	for range 5 {
-		require.NoError(t, g.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
-	}
-	for offset, next := range map[int64]int64{3: 4, 7: 10, 10: 10} {
-		require.Equal(t, next, g.poll(g.connect(at("t", kgo.NewOffset().At(offset).WithEpoch(7))), 1)[0].Offset)
-	}
+	eachBackend(t, func(t *testing.T, store fx.Option) {
+		g := start(t, store)
+		g.create("t")
+		g.fill("t", 10, 2, 4, 6)
+		require.NoError(t, g.alter("t", mirror.Promote()))
+		for range 5 {
+			require.NoError(t, g.client.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+		}
+		for offset, next := range map[int64]int64{3: 4, 7: 10, 10: 10} {
+			require.Equal(t, next, g.poll(g.connect(at("t", kgo.NewOffset().At(offset).WithEpoch(7))), 1)[0].Offset)
+		}
 
-	var lost *kgo.ErrDataLoss
-	require.ErrorAs(t, g.connect(at("t", kgo.NewOffset().At(12).WithEpoch(7))).PollFetches(t.Context()).Err(), &lost)
-	require.EqualValues(t, 10, lost.ResetTo)
+		var lost *kgo.ErrDataLoss
+		require.ErrorAs(t, g.connect(at("t", kgo.NewOffset().At(12).WithEpoch(7))).PollFetches(t.Context()).Err(), &lost)
+		require.EqualValues(t, 10, lost.ResetTo)
+	})
 }
 
 // A response never ends in an empty batch, which would leave librdkafka's position short of the end.
 func TestFetchEndsWithARecordOrAMarker(t *testing.T) {
-	g := start(t)
-	g.create("t")
-	g.fill("t", 1<<32, 2, 5)
-	fetch := func(offset int64, isolation int8) (last record.Batch) {
-		req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		p.FetchOffset, p.PartitionMaxBytes, req.IsolationLevel = offset, 1<<20, isolation
-		req.Topics = []kmsg.FetchRequestTopic{{TopicID: g.ids["t"], Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-		resp, err := req.RequestWith(t.Context(), g.client.SeedBrokers()[0])
-		require.NoError(t, err)
-		for rest := resp.Topics[0].Partitions[0].RecordBatches; len(rest) > 0; {
-			last, rest, err = record.Parse(rest)
+	eachBackend(t, func(t *testing.T, store fx.Option) {
+		g := start(t, store)
+		g.create("t")
+		g.fill("t", 1<<32, 2, 5)
+		fetch := func(offset int64, isolation int8) (last record.Batch) {
+			req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+			p.FetchOffset, p.PartitionMaxBytes, req.IsolationLevel = offset, 1<<20, isolation
+			req.Topics = []kmsg.FetchRequestTopic{{TopicID: g.ids["t"], Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+			resp, err := req.RequestWith(t.Context(), g.client.SeedBrokers()[0])
 			require.NoError(t, err)
+			for rest := resp.Topics[0].Partitions[0].RecordBatches; len(rest) > 0; {
+				last, rest, err = record.Parse(rest)
+				require.NoError(t, err)
+			}
+			return last
 		}
-		return last
-	}
-	for isolation := range int8(2) {
-		require.EqualValues(t, 5, fetch(0, isolation).LastOffset())
-		marker := fetch(6, isolation)
-		require.True(t, marker.Control())
-		require.EqualValues(t, 1<<32-1, marker.LastOffset())
-	}
+		for isolation := range int8(2) {
+			require.EqualValues(t, 5, fetch(0, isolation).LastOffset())
+			marker := fetch(6, isolation)
+			require.True(t, marker.Control())
+			require.EqualValues(t, 1<<32-1, marker.LastOffset())
+		}
+	})
 }
 
 func TestImportsDoNotBypassPlugins(t *testing.T) {
@@ -240,9 +250,8 @@ func TestOtherClientsDoNotSeeTheAPI(t *testing.T) {
 	require.False(t, advertises(t, g.connect(), "apache-kafka-java"))
 }
 
-func TestIggyRefusesMirrors(t *testing.T) {
-	g := start(t, gatewaytest.Iggy(iggytest.StandIn(t).Address(), "mirrors"))
-	require.False(t, advertises(t, g.client, mirror.Software))
+func TestIggy08RefusesMirrors(t *testing.T) {
+	g := start(t, gatewaytest.Iggy(iggytest.StandIn(t, iggytest.At(iggytest.V08)).Address(), "mirrors"))
 	configs := map[string]*string{mirror.SourceConfig: new(source)}
 	for _, create := range []func(context.Context, int32, int16, map[string]*string, ...string) (kadm.CreateTopicResponses, error){
 		g.admin.ValidateCreateTopics, g.admin.CreateTopics,
@@ -250,7 +259,7 @@ func TestIggyRefusesMirrors(t *testing.T) {
 		created, err := create(t.Context(), 1, -1, configs, "t")
 		require.NoError(t, err)
 		require.ErrorIs(t, created["t"].Err, kerr.InvalidConfig)
-		require.Contains(t, created["t"].ErrMessage, "does not support mirror topics")
+		require.Contains(t, created["t"].ErrMessage, "needs Iggy 0.9 or later")
 	}
 	_, err := g.admin.CreateTopic(t.Context(), 1, -1, nil, "t")
 	require.NoError(t, err)

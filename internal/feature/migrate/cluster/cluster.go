@@ -45,9 +45,8 @@ type Topic struct {
 	Name     string
 	ID       TopicID
 	Internal bool
-	Leaders  []int32 // by partition
-	// Epoch is the highest leader epoch of the partitions.
-	Epoch int32
+	// Leaders and their Epochs are by partition.
+	Leaders, Epochs []int32
 }
 
 // Partitions returns the topic's partitions in order.
@@ -259,10 +258,10 @@ func (c *Cluster) metadata(ctx context.Context, names []string) (Metadata, error
 		if err != nil {
 			return m, fmt.Errorf("%s: %w", *t.Topic, err)
 		}
-		topic := Topic{Name: *t.Topic, ID: t.TopicID, Internal: t.IsInternal, Leaders: make([]int32, len(t.Partitions))}
+		topic := Topic{Name: *t.Topic, ID: t.TopicID, Internal: t.IsInternal, Leaders: make([]int32, len(t.Partitions)), Epochs: make([]int32, len(t.Partitions))}
 		for _, p := range t.Partitions {
 			if p.Partition >= 0 && int(p.Partition) < len(topic.Leaders) {
-				topic.Leaders[p.Partition], topic.Epoch = p.Leader, max(topic.Epoch, p.LeaderEpoch)
+				topic.Leaders[p.Partition], topic.Epochs[p.Partition] = p.Leader, p.LeaderEpoch
 			}
 		}
 		m.Topics[topic.Name], c.topics[topic.Name] = topic, topic

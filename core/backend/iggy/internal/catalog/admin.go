@@ -130,7 +130,7 @@ func (c *Catalog) settingsOf(n backend.NewTopic) driver.TopicSettings {
 	}
 	if _, set := n.Overrides[segmentBytes]; set {
 		settings.SegmentSize = uint64(config.SegmentBytes)
-	} else if config.Compact && settings.MaxSize == driver.Unlimited {
+	} else if (config.Compact || config.MirrorSource != "") && settings.MaxSize == driver.Unlimited {
 		settings.SegmentSize = uint64(min(config.SegmentBytes, compactedSegmentSize))
 	}
 	return settings
@@ -263,6 +263,9 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 	overrides, managed, err := t.alteration(change)
 	if err != nil {
 		return err
+	}
+	if err := topicconfig.CheckMirrorChange(t.Info.Overrides, overrides); err != nil {
+		return &backend.ConfigError{Name: topicconfig.MirrorSource, Reason: err.Error()}
 	}
 	if overrides, err = topicconfig.KeepFormat(t.Info.Overrides, overrides); err != nil {
 		return &backend.ConfigError{Name: topicconfig.Format, Reason: err.Error()}

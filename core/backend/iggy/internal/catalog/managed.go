@@ -17,8 +17,8 @@ import (
 
 var cleanupConfigs = []string{cleanupPolicy, retentionMs, retentionBytes}
 
-// compactedSegmentSize is the segment size of a compacted topic without segment.bytes. Disk
-// space is freed by the segment, and Iggy's default is 1 GiB.
+// compactedSegmentSize is the segment size of a compacted topic or a mirror without segment.bytes.
+// Disk space is freed by the segment, and Iggy's default is 1 GiB.
 const compactedSegmentSize = 128 << 20
 
 // alteration applies a client's change to a topic's overrides. It returns the new overrides,
@@ -54,7 +54,7 @@ func (t *Topic) alteration(change func(map[string]string) (map[string]string, er
 func (t *Topic) Limits() retention.Limits {
 	config := t.Info.Config
 	switch {
-	case !t.Managed || !config.Delete:
+	case !t.Managed || !config.Delete || config.MirrorSource != "":
 		return retention.Limits{Ms: -1, Bytes: -1}
 	case t.Retention.MaxSize == 0: // a native client has asked for the server's default
 		return retention.Limits{Ms: config.RetentionMs, Bytes: -1}

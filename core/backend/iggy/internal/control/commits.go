@@ -102,7 +102,7 @@ func (c *Controller) raiseEpoch(ctx context.Context, r protocol.PartitionsReques
 		}
 		highest, err := readCounters(c.Journal)
 		for p, a := range named {
-			a.Epoch = leaderepoch.Next(a.Epoch, c.Now())
+			a.Epoch = leaderepoch.Next(max(a.Epoch, r.Above), c.Now())
 			highest.epoch = max(highest.epoch, a.Epoch)
 			changes = append(changes, a.Set(p))
 		}

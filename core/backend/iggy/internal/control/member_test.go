@@ -160,10 +160,12 @@ func TestRaiseEpoch(t *testing.T) {
 	m := newMembership(t)
 	want, foreign := owned(m.member, m.own.Topic)[m.own], m.member.View().Leader(m.foreign)
 	want.Epoch = firstEpoch + 1
-	require.NoError(t, m.member.RaiseEpoch(t.Context(), m.own))
+	require.NoError(t, m.member.RaiseEpoch(t.Context(), m.own, 0))
 	require.Equal(t, want, owned(m.member, m.own.Topic)[m.own], "the term stays")
 	require.Equal(t, string(epochs.History{{Epoch: firstEpoch + 1}}.Encode()), get(m.journal, metastore.KeyEpoch))
+	require.NoError(t, m.member.RaiseEpoch(t.Context(), m.own, firstEpoch+10))
+	require.EqualValues(t, firstEpoch+11, m.member.View().Leader(m.own).Epoch)
 
-	require.ErrorIs(t, m.member.RaiseEpoch(t.Context(), m.foreign), backend.ErrNotLeader)
+	require.ErrorIs(t, m.member.RaiseEpoch(t.Context(), m.foreign, 0), backend.ErrNotLeader)
 	require.Equal(t, foreign, m.member.View().Leader(m.foreign))
 }

@@ -83,9 +83,9 @@ func (t *Topics) Begin(ctx context.Context, meta *metastore.Store, now time.Time
 	return t.raise(ctx, meta, leaderepoch.Next(stored, now), topics)
 }
 
-// Raise moves one topic to a later epoch. Calls must not overlap.
-func (t *Topics) Raise(ctx context.Context, meta *metastore.Store, now time.Time, topic uuid.UUID) error {
-	return t.raise(ctx, meta, leaderepoch.Next(t.Of(topic), now), []uuid.UUID{topic})
+// Raise moves one topic to a later epoch, which also exceeds above. Calls must not overlap.
+func (t *Topics) Raise(ctx context.Context, meta *metastore.Store, now time.Time, topic uuid.UUID, above int32) error {
+	return t.raise(ctx, meta, leaderepoch.Next(max(t.Of(topic), above), now), []uuid.UUID{topic})
 }
 
 // raise stores the epoch before any client can see it.

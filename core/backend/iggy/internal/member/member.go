@@ -181,25 +181,26 @@ func (m *Member) Released(ctx context.Context, partitions []backend.Partition) e
 				terms[p] = a.Term
 			}
 		}
-		if err := m.changePartitions(ctx, protocol.Released, terms); err != nil {
+		if err := m.changePartitions(ctx, protocol.Released, terms, 0); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// RaiseEpoch gives one of the member's partitions a higher leader epoch, in the same term.
-func (m *Member) RaiseEpoch(ctx context.Context, p backend.Partition) error {
+// RaiseEpoch gives one of the member's partitions a higher leader epoch, in the same term. The
+// epoch also exceeds above.
+func (m *Member) RaiseEpoch(ctx context.Context, p backend.Partition, above int32) error {
 	a, ok := m.View().own(p)
 	if !ok {
 		return backend.ErrNotLeader
 	}
-	return m.changePartitions(ctx, protocol.RaiseEpoch, map[backend.Partition]uint32{p: a.Term})
+	return m.changePartitions(ctx, protocol.RaiseEpoch, map[backend.Partition]uint32{p: a.Term}, above)
 }
 
-func (m *Member) changePartitions(ctx context.Context, method peer.Method[protocol.PartitionsRequest, protocol.Position], terms map[backend.Partition]uint32) error {
+func (m *Member) changePartitions(ctx context.Context, method peer.Method[protocol.PartitionsRequest, protocol.Position], terms map[backend.Partition]uint32, above int32) error {
 	return insist(ctx, m.writer, method, func(h protocol.Header) protocol.PartitionsRequest {
-		return protocol.PartitionsRequest{Header: h, Terms: terms}
+		return protocol.PartitionsRequest{Header: h, Terms: terms, Above: above}
 	})
 }
 

@@ -35,8 +35,9 @@ type Assignment struct {
 // AssignedDeps are what Assigned needs besides Deps.
 type AssignedDeps struct {
 	ClusterID string
-	// RaiseEpoch returns when Set has been called with a higher epoch of the partition.
-	RaiseEpoch func(context.Context, backend.Partition) error
+	// RaiseEpoch returns when Set has been called with a higher epoch of the partition, which also
+	// exceeds above.
+	RaiseEpoch func(ctx context.Context, p backend.Partition, above int32) error
 }
 
 // Assigned is the Logs of one of several gateways. They have only the partitions that it leads.
@@ -63,13 +64,13 @@ type holding struct {
 // assignedEpoch is the Epochs of one partition. A new epoch arrives with the assignment.
 type assignedEpoch struct {
 	atomic.Int32
-	raise func(context.Context) error
+	raise func(ctx context.Context, above int32) error
 }
 
 func (e *assignedEpoch) Of(uuid.UUID) int32 { return e.Load() }
 
-func (e *assignedEpoch) Raise(ctx context.Context, _ *metastore.Store, _ time.Time, _ uuid.UUID) error {
-	return e.raise(ctx)
+func (e *assignedEpoch) Raise(ctx context.Context, _ *metastore.Store, _ time.Time, _ uuid.UUID, above int32) error {
+	return e.raise(ctx, above)
 }
 
 // NewAssigned returns logs without partitions. deps has no Term, Epochs or ProducerIDs: the first
@@ -90,8 +91,8 @@ func (a *Assigned) Set(changed catalog.Changes, assignments map[uuid.UUID]map[in
 			h := a.held[topic][index]
 			if h == nil || h.Term != assignment.Term {
 				h = &holding{term: fence.NewTerm(a.deps.ClusterID, assignment.Term, true)}
-				h.epoch.raise = func(ctx context.Context) error {
-					return a.deps.RaiseEpoch(ctx, backend.Partition{Topic: topic, Index: index})
+				h.epoch.raise = func(ctx context.Context, above int32) error {
+					return a.deps.RaiseEpoch(ctx, backend.Partition{Topic: topic, Index: index}, above)
 				}
 			}
 			h.Assignment, held[index] = assignment, h

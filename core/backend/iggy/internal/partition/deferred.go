@@ -50,7 +50,7 @@ func (p *Partition) writeDeferredMarkers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	own := func(context.Context, backend.Partition) (*writer.Writer, error) { return p.Writer, nil }
+	own := func(context.Context, backend.Partition) (*writer.Writer, error) { return p.Writer, p.CheckWritable() }
 	for _, err := range appendMarkers(ctx, own, markers, p.env.Now()) {
 		switch {
 		case errors.As(err, new(recovery.LossError)):

@@ -44,7 +44,7 @@ type Catalog interface {
 // Epochs holds the leader epochs. *epochs.Topics has one for each topic.
 type Epochs interface {
 	Of(topic uuid.UUID) int32
-	Raise(ctx context.Context, meta *metastore.Store, now time.Time, topic uuid.UUID) error
+	Raise(ctx context.Context, meta *metastore.Store, now time.Time, topic uuid.UUID, above int32) error
 }
 
 // Deps are the dependencies of Logs.
@@ -167,7 +167,7 @@ func (l *Logs) update(changed catalog.Changes, open openFunc) {
 		var tracked []*bounds.Tracker
 		for i := range described.Info.Partitions {
 			if p := open(backend.Partition{Topic: id, Index: i}, find(existing, int64(i)), t.stats); p != nil {
-				p.SetTopic(described)
+				p.setTopic(described)
 				t.Partitions, tracked = append(t.Partitions, p), append(tracked, p.bounds)
 			}
 		}
@@ -242,6 +242,9 @@ func (l *Logs) Get(ctx context.Context, id backend.Partition) (*Partition, error
 	if err := p.fencer.fence(ctx, false); err != nil {
 		return nil, cmp.Or(p.NotServed(), err)
 	}
+	if err := p.completeTransition(ctx); err != nil {
+		return nil, cmp.Or(p.NotServed(), err)
+	}
 	if err := p.writeDeferredMarkers(ctx); err != nil {
 		return nil, cmp.Or(p.NotServed(), err)
 	}
@@ -303,7 +306,7 @@ func (l *Logs) writerOf(ctx context.Context, id backend.Partition) (*writer.Writ
 	if err != nil {
 		return nil, err
 	}
-	return p.Writer, nil
+	return p.Writer, p.CheckWritable()
 }
 
 // Envelopes returns the number of records that this process has stored in an envelope.

@@ -40,6 +40,7 @@ type Partition struct {
 
 	trimming part.Mutex // held while DeleteRecords moves the log start offset
 	deferred deferredMarkers
+	mirror   mirrorState
 }
 
 // newPartition builds the parts from the bottom up, and loads their state from the journal.
@@ -64,12 +65,10 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 			who.Invalidate()
 			return env.Catalog.CheckPartition(ctx, id)
 		},
-		RaiseEpoch: func(ctx context.Context) error {
-			return t.During(ctx, func(ctx context.Context) error { return t.epochs.Raise(ctx, env.Meta, env.Now(), id.Topic) })
-		},
+		RaiseEpoch: func(ctx context.Context) error { return env.raiseEpoch(ctx, id, 0) },
 	}
 	p.loss.LoadIncarnation()
-	p.deferred.writing = part.NewMutex()
+	p.deferred.writing, p.mirror.busy = part.NewMutex(), part.NewMutex()
 	p.deferred.unchecked.Store(1)
 	p.log = &stored.Log{Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock, Bounds: b, Loss: p.loss}
 	damage := &recovery.Damage{

@@ -43,6 +43,14 @@ func (t *tenure) open(env *shared, id backend.Partition, stats *topicStats) *Par
 	return newPartition(&own, id, stats)
 }
 
+// raiseEpoch gives a partition a higher leader epoch, which also exceeds above. It runs within
+// checkpointing.Exclusively.
+func (env *shared) raiseEpoch(ctx context.Context, id backend.Partition, above int32) error {
+	return env.tenure.During(ctx, func(ctx context.Context) error {
+		return env.tenure.epochs.Raise(ctx, env.Meta, env.Now(), id.Topic, above)
+	})
+}
+
 // refuse makes new requests fail. The first cause stays.
 func (t *tenure) refuse(cause error) { t.refusal.CompareAndSwap(nil, &cause) }
 

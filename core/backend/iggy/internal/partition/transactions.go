@@ -25,7 +25,9 @@ func appendMarkers(ctx context.Context, writerOf writer.Lookup, markers []backen
 	results := writer.AppendMarkers(ctx, writerOf, markers, at.UnixMilli())
 	errs := make([]error, len(results))
 	for i := range results {
-		errs[i] = results[i].Err
+		if err := results[i].Err; !errors.Is(err, backend.ErrMirror) { // a mirror has no records of a transaction
+			errs[i] = err
+		}
 	}
 	return errs
 }
@@ -51,6 +53,9 @@ func (p *Partition) Stable(ctx context.Context) (backend.Stable, error) {
 
 // GuardAppend implements backend.Transactions.
 func (p *Partition) GuardAppend(ctx context.Context, w backend.TransactionalWrite) (backend.Guard, error) {
+	if err := p.CheckWritable(); err != nil {
+		return backend.Guard{}, err
+	}
 	if err := p.followLog(ctx); err != nil {
 		return backend.Guard{}, err
 	}

@@ -114,6 +114,8 @@ type AnnounceRequest struct {
 type PartitionsRequest struct {
 	Header
 	Terms map[backend.Partition]uint32
+	// Above is an epoch that the new ones of RaiseEpoch have to exceed.
+	Above int32
 }
 
 // CommitRequest has commits that are each made or refused as a whole.

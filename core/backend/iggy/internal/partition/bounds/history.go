@@ -20,6 +20,8 @@ type History struct {
 	who *part.Identity
 	// Current returns the partition's leader epoch.
 	Current func() int32
+	// importing is true for a mirror, which enters no epoch. It is cleared under mu.
+	importing atomic.Bool
 
 	mu    sync.Mutex
 	list  epochs.History
@@ -42,9 +44,23 @@ func loadHistory(who *part.Identity, current func() int32) *History {
 func (e *History) enter(end int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if epoch := e.Current(); epoch > e.list.Latest().Epoch {
+	if epoch := e.Current(); epoch > e.list.Latest().Epoch && !e.Importing() {
 		e.list = e.list.Begin(epoch, end)
 	}
+}
+
+// BeginImports keeps the whole log in epoch 0, until EndImports.
+func (e *History) BeginImports() { e.importing.Store(true) }
+
+// Importing reports whether the log is between BeginImports and EndImports.
+func (e *History) Importing() bool { return e.importing.Load() }
+
+// EndImports begins the current epoch at the end of the imported records.
+func (e *History) EndImports(end int64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.list = e.list.Begin(e.Current(), end)
+	e.importing.Store(false)
 }
 
 func (e *History) Get() epochs.History {

@@ -99,7 +99,9 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 				native++
 			case fences.Voids(m):
 			case expected.Position == message.PositionOf(m):
-				s.sample(message.Size(m), int64(b.LastOffsetDelta)+1)
+				if b.Count > 0 { // an imported gap says nothing about the size of records
+					s.sample(message.Size(m), int64(b.LastOffsetDelta)+1)
+				}
 				polled.Release()
 				return expected, expected.After(&b), true, nil
 			case s.displaced.at == 0 || message.PositionOf(m) < s.displaced.at:

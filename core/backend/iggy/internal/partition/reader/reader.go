@@ -168,7 +168,7 @@ func (p *Reader) EpochAt(ctx context.Context, offset int64) (int32, error) {
 	if err != nil {
 		return -1, err
 	}
-	if offset == b.End {
+	if offset == b.End && !p.Bounds.History.Importing() {
 		return p.Bounds.History.Current(), nil
 	}
 	return p.Bounds.History.Get().At(offset), nil

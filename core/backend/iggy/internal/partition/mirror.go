@@ -1,0 +1,183 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/internal/common/leaderepoch"
+)
+
+// A partition of a mirror topic takes only imports, and all of its records are in leader epoch 0.
+// Becoming a mirror and being promoted are transitions, which the partition completes before it
+// serves another request. Neither is stored: a partition that is opened again gets a new leader
+// epoch and a fence anyway.
+
+// mirrorWorkers is the number of partitions that one call imports into or settles at a time.
+const mirrorWorkers = 32
+
+// mirrorState is what a partition knows about being a mirror.
+type mirrorState struct {
+	// pending is the transition to complete, or nil.
+	pending atomic.Pointer[transition]
+	// busy is held while a transition is completed, and while an import moves the log start offset.
+	busy part.Mutex
+}
+
+// transition is the opening of a mirror, or its promotion.
+type transition struct {
+	promotes bool
+	// above is what the leader epoch has to exceed.
+	above int32
+}
+
+// setTopic replaces the partition's topic, and notes a transition.
+func (p *Partition) setTopic(t *catalog.Topic) {
+	wasMirror := p.source() != ""
+	p.SetTopic(t) // first, so that no import begins once a promotion is pending
+	switch isMirror := p.source() != ""; {
+	case isMirror && !wasMirror:
+		p.bounds.History.BeginImports()
+		p.mirror.pending.Store(&transition{above: leaderepoch.Next(0, p.env.Now()) - 1})
+	case wasMirror && !isMirror:
+		p.mirror.pending.Store(&transition{promotes: true, above: p.bounds.History.Current()})
+	}
+}
+
+// completeTransition does the pending transition, if there is one.
+func (p *Partition) completeTransition(ctx context.Context) error {
+	if p.mirror.pending.Load() == nil {
+		return nil
+	}
+	if err := p.mirror.busy.Lock(ctx); err != nil {
+		return err
+	}
+	defer p.mirror.busy.Unlock()
+	t := p.mirror.pending.Load()
+	if t == nil {
+		return nil
+	}
+	if t.promotes {
+		if err := p.drainImports(ctx); err != nil {
+			return err
+		}
+	}
+	if err := p.raiseEpoch(ctx, t.above); err != nil {
+		return err
+	}
+	if t.promotes {
+		p.bounds.History.EndImports(p.CachedBounds().End)
+	}
+	p.mirror.pending.CompareAndSwap(t, nil)
+	return nil
+}
+
+// drainImports returns when no import into a promoted partition can take effect any more.
+func (p *Partition) drainImports(ctx context.Context) error {
+	if _, err := p.log.Probe(ctx); err != nil { // with the caller's consent to a loss, which the writer lacks
+		return err
+	}
+	// The writer refuses this import once it knows the outcome of all earlier ones.
+	if got := p.Writer.Import(ctx, backend.Import{Partition: p.ID}); !errors.Is(got.Err, backend.ErrNotMirror) {
+		return part.NotSent(got.Err)
+	}
+	return p.trimming.Await(ctx)
+}
+
+// raiseEpoch makes the leader epoch exceed another. Where a topic's partitions share one epoch,
+// the first of them raises it.
+func (p *Partition) raiseEpoch(ctx context.Context, above int32) error {
+	return p.env.checkpointing.Exclusively(ctx, func() error {
+		if p.bounds.History.Current() > above {
+			return nil
+		}
+		return part.NotSent(p.env.raiseEpoch(ctx, p.ID, above))
+	})
+}
+
+// source returns the source of the partition's topic, or "" if that is not a mirror.
+func (p *Partition) source() string {
+	if t := p.Topic(); t != nil {
+		return t.Info.Config.MirrorSource
+	}
+	return ""
+}
+
+// RaiseEpoch implements mirror.Store.
+func (p *Partition) RaiseEpoch(ctx context.Context, source string, sourceEpoch int32) error {
+	if source == "" || source != p.source() {
+		return backend.ErrNotMirror
+	}
+	return p.raiseEpoch(ctx, sourceEpoch)
+}
+
+// CheckWritable returns backend.ErrMirror if the partition takes only imports.
+func (p *Partition) CheckWritable() error {
+	if p.bounds.History.Importing() { // unlike the topic, it shows whether a promotion is complete
+		return backend.ErrMirror
+	}
+	return nil
+}
+
+// Import implements backend.Mirrors. It writes to several partitions at once.
+func (l *Logs) Import(ctx context.Context, imports []backend.Import) []backend.Imported {
+	results, byPartition := make([]backend.Imported, len(imports)), map[backend.Partition][]int{}
+	for i, in := range imports {
+		byPartition[in.Partition] = append(byPartition[in.Partition], i)
+	}
+	var workers errgroup.Group
+	workers.SetLimit(mirrorWorkers)
+	for _, indexes := range byPartition {
+		workers.Go(func() error {
+			for _, i := range indexes {
+				results[i] = l.importOne(ctx, imports[i])
+			}
+			return nil
+		})
+	}
+	_ = workers.Wait()
+	return results
+}
+
+func (l *Logs) importOne(ctx context.Context, in backend.Import) backend.Imported {
+	p, err := l.Get(ctx, in.Partition)
+	if err != nil {
+		return backend.Imported{Err: err}
+	}
+	got := p.Writer.Import(ctx, in)
+	before := min(in.LogStart, got.Bounds.End)
+	if got.Err != nil || before <= got.Bounds.Start {
+		return got
+	}
+	if got.Err = p.mirror.busy.Lock(ctx); got.Err != nil {
+		return got
+	}
+	defer p.mirror.busy.Unlock()
+	if p.source() == in.Source { // otherwise it was promoted after the batches were stored
+		got.Bounds.Start, got.Err = p.DeleteRecords(ctx, before)
+	}
+	return got
+}
+
+// Settle completes the transitions of partitions whose topic has become a mirror, or has been
+// promoted. It fails if this gateway does not lead them, or has not seen that change.
+func (l *Logs) Settle(ctx context.Context, ids []backend.Partition, mirrored bool) error {
+	workers, ctx := errgroup.WithContext(ctx)
+	workers.SetLimit(mirrorWorkers)
+	for _, id := range ids {
+		workers.Go(func() error {
+			p, err := l.Get(ctx, id)
+			if err == nil && p.bounds.History.Importing() != mirrored {
+				return fmt.Errorf("%w: the change has not reached the leader of partition %d", backend.ErrUnavailable, id.Index)
+			}
+			return err
+		})
+	}
+	return workers.Wait()
+}
