@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 )
 
@@ -15,8 +16,8 @@ const (
 )
 
 // estimate returns the bytes that the rest of a topic will take on the target. The source's size says
-// little about that, because Iggy does not compress.
-func (p *planner) estimate(ctx context.Context, t *topic) (int64, error) {
+// little about that, because Iggy's record format does not compress.
+func (p *planner) estimate(ctx context.Context, t *topic, format string) (int64, error) {
 	partitions, total := t.source.Partitions(), p.survey.lag(t)
 	part := max(1, (total+samples-1)/samples)
 	var bytes, measured float64
@@ -24,7 +25,7 @@ func (p *planner) estimate(ctx context.Context, t *topic) (int64, error) {
 	for _, name := range partitions {
 		offset, bounds := p.survey.next(t, name)+skip, p.survey.from[name]
 		for ; offset < bounds.End; offset += part {
-			size, offsets, err := p.sample(ctx, cluster.Read{Ref: t.sourceRef(name), Offset: offset}, min(offset+part, bounds.Stable))
+			size, offsets, err := p.sample(ctx, cluster.Read{Ref: t.sourceRef(name), Offset: offset}, min(offset+part, bounds.Stable), format)
 			if err != nil {
 				return 0, err
 			}
@@ -38,7 +39,7 @@ func (p *planner) estimate(ctx context.Context, t *topic) (int64, error) {
 }
 
 // sample returns the size on the target of the first records before end, and how many offsets they span.
-func (p *planner) sample(ctx context.Context, from cluster.Read, end int64) (size int, offsets int64, err error) {
+func (p *planner) sample(ctx context.Context, from cluster.Read, end int64, format string) (size int, offsets int64, err error) {
 	var (
 		b     record.Builder
 		count int32
@@ -55,7 +56,7 @@ func (p *planner) sample(ctx context.Context, from cluster.Read, end int64) (siz
 		count, size = count+1, size+iggySize(r)
 		return true
 	})
-	if count > 0 && !p.profile.iggy {
+	if count > 0 && format != topicconfig.FormatRecord {
 		size = len(b.Finish(-1))
 	}
 	return size, offsets, err

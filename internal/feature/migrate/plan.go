@@ -37,6 +37,8 @@ type PlannedTopic struct {
 	TargetBytes int64 `json:"target_bytes"`
 	// Configs are the target's overrides after finish.
 	Configs map[string]string `json:"configs"`
+	// Format is the topic's iggy.format on the target. It is empty unless that is on Iggy.
+	Format string `json:"iggy_format,omitempty"`
 }
 
 // PlannedGroup is a group of the source.
@@ -125,10 +127,34 @@ func (p *planner) topics(ctx context.Context, plan *Plan) error {
 			p.findings.add(Warning, name, "not copied, because its name begins with %s; name it in --topics to copy it", systemPrefix)
 		}
 	}
-	if p.profile.iggy && len(plan.Topics) > 0 {
-		p.findings.add(Warning, "topics", "Iggy stores records uncompressed, and retention.ms counts from the time of the copy")
+	for _, t := range plan.Topics {
+		if t.Format != "" {
+			p.findings.add(Warning, "topics", "%s", formatNotes[t.Format])
+		}
 	}
 	return nil
+}
+
+// formatNotes say what differs on Iggy, for each iggy.format.
+var formatNotes = map[string]string{
+	topicconfig.FormatRecord: "Iggy stores records uncompressed, and retention.ms counts from the time of the copy",
+	topicconfig.FormatBatch: "Iggy stores them with iggy.format=batch, in which a native client reads whole Kafka batches in place of records, " +
+		"does not see Kafka's offsets, and cannot write; --offsets translated can use iggy.format=record; retention.ms counts from the time of the copy",
+}
+
+// formatOf returns the iggy.format that a topic has or gets on the target, or "" unless that is on Iggy.
+// It is never the source's: a migration is the way to change it.
+func (p *planner) formatOf(ctx context.Context, t *topic) (string, error) {
+	switch {
+	case !p.profile.iggy:
+		return "", nil
+	case p.same():
+		return topicconfig.FormatBatch, nil
+	case !t.exists():
+		return topicconfig.FormatOf(p.profile.defaults), nil
+	}
+	described, err := describeConfigs(ctx, p.target, t.name)
+	return topicconfig.FormatOf(valuesOf(described)), err
 }
 
 func (p *planner) check(ctx context.Context, t *topic, planned *PlannedTopic) error {
@@ -148,33 +174,35 @@ func (p *planner) check(ctx context.Context, t *topic, planned *PlannedTopic) er
 			return err
 		}
 	}
-	size, err := p.estimate(ctx, t)
+	if planned.Format, err = p.formatOf(ctx, t); err != nil {
+		return err
+	}
+	size, err := p.estimate(ctx, t, planned.Format)
 	if err != nil {
 		return err
 	}
 	planned.TargetBytes = size
+	byRecord := planned.Format == topicconfig.FormatRecord
 	if n := len(t.target.Leaders); n > planned.Partitions {
 		p.findings.add(Warning, t.name, "the target topic has %d partitions, not %d, so producers will map keys to other partitions", n, planned.Partitions)
 	}
-	if limit := c.effective.cleanup().bytes; limit >= 0 && !p.same() && (p.profile.iggy || planned.Bytes/int64(max(1, planned.Partitions)) > limit) {
+	if limit := c.effective.cleanup().bytes; limit >= 0 && !p.same() && (byRecord || planned.Bytes/int64(max(1, planned.Partitions)) > limit) {
 		p.findings.add(Warning, t.name, "the records may take more than retention.bytes=%d on the target; finish then refuses until you raise it on the source", limit)
 	}
 	if p.survey.inTransaction(t) {
 		p.findings.add(Warning, t.name, "a transaction is open; the records from its start on are copied once it has ended")
 	}
-	if idle := slices.DeleteFunc(slices.Sorted(maps.Keys(c.final)), p.takesEffect); len(idle) > 0 {
+	effective := func(config string) bool { return p.takesEffect(config) && !(byRecord && config == "compression.type") }
+	if idle := slices.DeleteFunc(slices.Sorted(maps.Keys(c.final)), effective); len(idle) > 0 {
 		p.findings.add(Warning, t.name, "stored, but without effect on the target: %s", strings.Join(idle, ", "))
 	}
 	if admitted, _ := strconv.Atoi(c.effective[maxMessageBytes]); p.scanAll || admitted > p.recordLimit() {
-		return p.scan(ctx, t)
+		return p.scan(ctx, t, byRecord)
 	}
 	return nil
 }
 
 func (p *planner) takesEffect(config string) bool {
-	if p.profile.iggy && config == "compression.type" {
-		return false
-	}
 	definition, known := p.catalog.Lookup(config)
 	return !p.profile.gateway || !known || definition.Effective
 }
@@ -191,7 +219,7 @@ func (p *planner) recordLimit() int {
 }
 
 // scan reads what is left to copy of a topic, and reports the records that the target cannot keep as they are.
-func (p *planner) scan(ctx context.Context, t *topic) error {
+func (p *planner) scan(ctx context.Context, t *topic, byRecord bool) error {
 	for _, name := range t.source.Partitions() {
 		var oversized, first, untimed int64
 		read := cluster.Read{Ref: t.sourceRef(name), Offset: p.survey.next(t, name)}
@@ -211,7 +239,7 @@ func (p *planner) scan(ctx context.Context, t *topic) error {
 		if oversized > 0 {
 			p.findings.add(Error, name.String(), "%d records exceed the target's limit of %d bytes, the first at offset %d", oversized, p.recordLimit(), first)
 		}
-		if untimed > 0 && p.profile.iggy {
+		if untimed > 0 && byRecord {
 			p.findings.add(Warning, name.String(), "%d records have no timestamp; Iggy gives them the time of the copy", untimed)
 		}
 	}
