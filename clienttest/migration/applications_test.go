@@ -5,6 +5,7 @@ package migration
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/clienttest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
 	"github.com/iggykafka/gateway/internal/test/processtest"
@@ -26,6 +28,14 @@ func TestApplicationsKeepTheirOffsets(t *testing.T) {
 	kafka := startKafka(t)
 	t.Run("consumers", func(t *testing.T) { moveConsumers(t, kafka) })
 	t.Run("streams", func(t *testing.T) { moveStreams(t, kafka) })
+}
+
+// startTarget starts a gateway on the embedded store, or on Iggy 0.9 if KAFKA_GATEWAY_TEST_TARGET is "iggy".
+func startTarget(t *testing.T) *server {
+	if os.Getenv("KAFKA_GATEWAY_TEST_TARGET") == "iggy" {
+		return startOnIggy(t, iggytest.V09)
+	}
+	return startEmbedded(t)
 }
 
 // java returns the command line that runs a class in testdata.

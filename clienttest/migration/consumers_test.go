@@ -205,7 +205,7 @@ func moveConsumers(t *testing.T, kafka *server) {
 	stop := newTransactor(t, kafka, "events").keepWriting(func(round int) []*kgo.Record {
 		return []*kgo.Record{kgo.KeyStringRecord(fmt.Sprint("late-", round), fmt.Sprint("late-", round))}
 	})
-	m := move{t: t, source: kafka, target: startEmbedded(t)}
+	m := move{t: t, source: kafka, target: startTarget(t)}
 	finish := m.follow("events")
 
 	read, sourceEpoch := map[string][]string{}, int32(0)

@@ -155,6 +155,12 @@ func TestSameOffsetsBetweenEmbeddedStores(t *testing.T) {
 	move{t: t, source: source, target: target, same: true}.live(1, append(source.crashes, target.crashes...)...)
 }
 
+func TestSameOffsetsOntoIggy(t *testing.T) {
+	target, source := startOnIggy(t, iggytest.V09), startEmbedded(t)
+	migratetest.FillShop(t, source.Side)
+	move{t: t, source: source, target: target, same: true}.live(1, target.crashes...)
+}
+
 func TestIggyUpgrade(t *testing.T) {
 	between(t, startOnIggy(t, iggytest.V08), startOnIggy(t, iggytest.V09), 2)
 }

@@ -64,7 +64,7 @@ func moveStreams(t *testing.T, kafka *server) {
 		return len(log) > 0 && log[0].Offset > words
 	})
 
-	m := move{t: t, source: kafka, target: startEmbedded(t)}
+	m := move{t: t, source: kafka, target: startTarget(t)}
 	finish := m.follow("words,counts,app-*")
 	m.awaitCopying(changelog)
 	stopCounting()

@@ -20,20 +20,23 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/clienttest/internal/history"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/internal/test/simnet"
+	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
 var replicatorIP = netip.MustParseAddr("10.0.3.1")
 
-// replication is two gateways, and a service that runs migrate between them.
+// replication is a source gateway, the gateways of its replica, and a service that runs migrate between them.
 type replication struct {
 	*sim.Deployment
-	t               *testing.T
-	source, replica *sim.Gateway
-	current         atomic.Pointer[replicator]
-	last            *migrate.Summary // of the run that ended last
+	t        *testing.T
+	source   *sim.Gateway
+	replicas []*sim.Gateway
+	current  atomic.Pointer[replicator]
+	last     *migrate.Summary // of the run that ended last
 }
 
 // replicator is one process of the service.
@@ -43,24 +46,49 @@ type replicator struct {
 	stop context.CancelFunc
 }
 
+// replicaKinds are the deployments of the replica, of which the seed chooses one.
+var replicaKinds = []sim.Spec{
+	{Mode: sim.Single, Gateways: 1},
+	{Embedded: true, Gateways: 1},
+	{Mode: sim.Active, Gateways: 3},
+	{Mode: sim.Standby, Gateways: 2},
+	{Embedded: true, Gateways: 1},
+}
+
 // TestDisaster replicates a gateway through faults, kills it for good, and promotes the replica.
 func TestDisaster(t *testing.T) {
 	for seed := *first; seed < *first+*seeds; seed++ {
-		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) { sim.Run(t, func(t *testing.T) { disaster(t, seed) }) })
+		replica := replicaKinds[seed%uint64(len(replicaKinds))]
+		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) { sim.Run(t, func(t *testing.T) { disaster(t, seed, replica) }) })
 	}
 }
 
-func disaster(t *testing.T, seed uint64) {
-	random := rand.New(rand.NewPCG(seed, 2))
-	d := sim.New(t, sim.Spec{Embedded: true, Seed: seed, Latency: time.Millisecond, Jitter: 10 * time.Millisecond, LogLevel: zapcore.WarnLevel, Configure: func(c *app.Config) {
-		c.Groups.Coordinator, c.Storage.Sync = "durable", seed%2 == 1
-	}})
-	r := &replication{Deployment: d, t: t, source: d.Add(), replica: d.Add()}
+func TestDisasterWithARealIggy(t *testing.T) {
+	tier.Long(t)
+	disaster(t, *first, sim.Spec{Mode: sim.Active, Gateways: 3, Server: iggytest.Real(t, iggytest.At(iggytest.V09), iggytest.NoFsync())})
+}
+
+func newReplication(t *testing.T, seed uint64, replica sim.Spec) *replication {
+	replica.Iggy, replica.Seed, replica.Latency, replica.Jitter, replica.LogLevel = iggytest.V09, seed, time.Millisecond, 10*time.Millisecond, zapcore.WarnLevel
+	replica.Configure = func(c *app.Config) { c.Groups.Coordinator, c.Storage.Sync = "durable", seed%2 == 1 }
+	d := sim.New(t, replica)
+	r := &replication{Deployment: d, t: t, source: d.Add()}
+	c := &r.source.Config
+	c.Storage.Backend, c.Storage.Dir, c.Iggy.Standby, c.ScaleOut.Enabled = "embedded", "/data", false, false
 	r.start(r.source)
-	r.start(r.replica)
+	for range replica.Gateways {
+		r.replicas = append(r.replicas, d.Add())
+		r.start(r.replicas[len(r.replicas)-1])
+	}
+	return r
+}
+
+func disaster(t *testing.T, seed uint64, replica sim.Spec) {
+	random := rand.New(rand.NewPCG(seed, 2))
+	r := newReplication(t, seed, replica)
 	workload := history.Start(t, history.Config{
 		Brokers: []string{r.source.Address()}, Topic: topic, Transactions: true, Copiers: true, Varied: true, Pause: clientPause,
-		Options: []kgo.Opt{kgo.Dialer(d.Clients.DialContext), kgo.FetchMaxWait(time.Second)},
+		Options: []kgo.Opt{kgo.Dialer(r.Clients.DialContext), kgo.FetchMaxWait(time.Second)},
 	})
 	ended := make(chan struct{})
 	go func() {
@@ -101,7 +129,7 @@ func disaster(t *testing.T, seed uint64) {
 	findings := slices.DeleteFunc(r.last.Findings, func(f migrate.Finding) bool { return strings.HasPrefix(f.Message, "a transaction is open") })
 	require.Len(t, findings, 1)
 	require.Contains(t, findings[0].Message, "it ends, because finish or promote was started")
-	ends, err := r.admin(r.replica).ListEndOffsets(t.Context())
+	ends, err := r.admin(r.replicas...).ListEndOffsets(t.Context())
 	require.NoError(t, err)
 	require.Len(t, promotion.Topics, 4)
 	for _, promoted := range promotion.Topics {
@@ -112,16 +140,25 @@ func disaster(t *testing.T, seed uint64) {
 			}
 		}
 	}
-	workload.VerifyReplica(t, []string{r.replica.Address()})
+	workload.VerifyReplica(t, addressesOf(r.replicas...))
 }
 
+// start returns when the gateway serves clients, or stands by for one that does.
 func (r *replication) start(g *sim.Gateway) {
 	g.Start()
-	r.Await(g.String(), func() bool { return g.Backend() != nil })
+	serves := func(g *sim.Gateway) bool { return g.Backend() != nil }
+	r.Await(g.String(), func() bool { return serves(g) || g.Config.Iggy.Standby && slices.ContainsFunc(r.replicas, serves) })
 }
 
-func (r *replication) admin(g *sim.Gateway) *kadm.Client {
-	client := r.Client(kgo.SeedBrokers(g.Address()))
+func addressesOf(gateways ...*sim.Gateway) (addresses []string) {
+	for _, g := range gateways {
+		addresses = append(addresses, g.Address())
+	}
+	return addresses
+}
+
+func (r *replication) admin(gateways ...*sim.Gateway) *kadm.Client {
+	client := r.Client(kgo.SeedBrokers(addressesOf(gateways...)...))
 	r.t.Cleanup(client.Close)
 	return kadm.NewClient(client)
 }
@@ -132,7 +169,7 @@ func (r *replication) serve() {
 		ctx, stop := context.WithCancel(r.t.Context())
 		p := &replicator{Process: r.Network.Process(replicatorIP), stop: stop}
 		r.current.Store(p)
-		source, target := r.Client(kgo.Dialer(p.DialContext), kgo.SeedBrokers(r.source.Address())), r.Client(kgo.Dialer(p.DialContext), kgo.SeedBrokers(r.replica.Address()))
+		source, target := r.Client(kgo.Dialer(p.DialContext), kgo.SeedBrokers(r.source.Address())), r.Client(kgo.Dialer(p.DialContext), kgo.SeedBrokers(addressesOf(r.replicas...)...))
 		m, err := migrate.New(source, target, migrate.Options{Offsets: migrate.Same})
 		if err == nil {
 			r.last, err = m.Run(ctx, migrate.RunOptions{Follow: true, Progress: &p.Progress})
@@ -150,28 +187,29 @@ func (r *replication) serve() {
 
 func (r *replication) inject(fault int, random *rand.Rand) {
 	outage := time.Duration(random.Int64N(int64(10 * time.Second)))
+	replica := pick(random, r.replicas...)
 	switch before := r.current.Load(); fault {
 	case 0:
 		before.Kill()
 		before.stop()
 	case 1:
-		r.replica.PowerOff(random, 50)
+		replica.PowerOff(random, 50)
 		time.Sleep(outage)
-		r.start(r.replica)
+		r.start(replica)
 	case 2, 3:
-		g := r.Gateways[fault-2]
+		g := []*sim.Gateway{r.source, replica}[fault-2]
 		g.Kill()
 		time.Sleep(outage)
 		r.start(g)
 	case 4:
-		heal := r.Network.Cut(pick(random, r.source, r.replica).IP, replicatorIP)
+		heal := r.Network.Cut(pick(random, r.source, replica).IP, replicatorIP)
 		time.Sleep(outage)
 		heal()
 	}
 }
 
 func (r *replication) promote() *migrate.Promotion {
-	client := r.Client(kgo.SeedBrokers(r.replica.Address()))
+	client := r.Client(kgo.SeedBrokers(addressesOf(r.replicas...)...))
 	defer client.Close()
 	m, err := migrate.New(nil, client, migrate.Options{Timeout: time.Minute})
 	require.NoError(r.t, err)
