@@ -23,4 +23,7 @@ func (b bothWays) Run() int {
 	return b.m.Run()
 }
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(bothWays{m}) }
+func TestMain(once *testing.M) {
+	m := bothWays{once}
+	goleak.VerifyTestMain(m)
+}
