@@ -206,6 +206,47 @@ func TestUnansweredBatchSends(t *testing.T) {
 	}
 }
 
+// sendTogether appends "a", and then two batches in one request, with which disturb interferes.
+func (f *txnFakes) sendTogether(disturb func([]iggcon.IggyMessage), fault fault) (first, second backend.Appended) {
+	f.Helper()
+	f.writes.fails(fine, fault)
+	f.writes.each = func(messages []iggcon.IggyMessage) error {
+		if len(messages) == 2 {
+			f.writes.each = nil
+			disturb(messages)
+		}
+		return nil
+	}
+	arrived, let := f.hold()
+	a := f.begin(0, by(1, 0, "a"))
+	<-arrived
+	b, c := f.begin(0, by(1, 1, "b", "c")), f.begin(0, by(1, 3, "d"))
+	let(100)
+	require.Equal(f, storedAt(0), a.wait(f))
+	return b.wait(f), c.wait(f)
+}
+
+func TestAllBatchesOfASendAreDisplaced(t *testing.T) {
+	batchTest(t, func(t *testing.T, f *txnFakes) {
+		first, second := f.sendTogether(func([]iggcon.IggyMessage) { f.writes.write(0, natives("native")) }, fine)
+		require.Equal(t, []backend.Appended{storedAt(1), storedAt(3)}, []backend.Appended{first, second})
+		require.Equal(t, []int{1, 2, 2}, f.writes.sent())
+		f.requireLog("0=a 1=b 2=c 3=d")
+	})
+}
+
+// The batch that the server has kept counts, so its retry is a duplicate.
+func TestPartlyStoredSendOfBatches(t *testing.T) {
+	batchTest(t, func(t *testing.T, f *txnFakes) {
+		first, second := f.sendTogether(func(sent []iggcon.IggyMessage) { f.writes.write(0, sent[:1]) }, lostUnwritten)
+		require.ErrorIs(t, first.Err, backend.ErrOutcomeUnknown)
+		require.ErrorIs(t, second.Err, backend.ErrOutcomeUnknown)
+		require.Equal(t, twice(1), f.append(0, by(1, 1, "b", "c")))
+		require.Equal(t, storedAt(3), f.append(0, by(1, 3, "d")))
+		f.requireLog("0=a 1=b 2=c 3=d")
+	})
+}
+
 // The server can skip positions when it restarts, even in an empty log.
 func TestSkippedPositionsLeaveNoGapInOffsets(t *testing.T) {
 	batchTest(t, func(t *testing.T, f *txnFakes) {
