@@ -83,14 +83,14 @@ type program struct {
 func (p program) run(ctx context.Context) int {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	p.args = rewriteHelpCommand(p.args)
+	p.args = rewriteHelpCommand(p.args) // "help COMMAND" becomes "COMMAND --help"
 	switch r := command.Execute(ctx, p.commands(ctx), p.args); {
 	case r.Err == nil:
 		return exitOK
 	case errors.Is(r.Err, errReported):
 		return exitFailed
-	case !r.Started || errors.As(r.Err, new(cli.UsageError)):
-		p.printError(seeHelp(r.Command, r.Err))
+	case !r.Started || errors.As(r.Err, new(cli.UsageError)): // not Started: the command line was rejected
+		p.printError(withHelpHint(r.Command, r.Err))
 		return exitUsage
 	default:
 		p.printError(r.Err)
@@ -101,7 +101,7 @@ func (p program) run(ctx context.Context) int {
 // errReported fails a command whose output already shows the problem.
 var errReported = errors.New("the problem has been reported")
 
-// printError writes an error, with the program's name before each line. It escapes control
+// printError writes an error, with "kafka-gateway: " before each line. It escapes control
 // characters, because parts of the message may come from untrusted clients or servers.
 func (p program) printError(err error) {
 	for line := range strings.Lines(err.Error()) {

@@ -25,8 +25,8 @@ import (
 // checkAuthorization rejects super users without an authorizer, because an operator who lists them
 // expects all other users to be restricted. Explicitly setting the authorizer to none is accepted.
 func (l *loaded) checkAuthorization(reject func(key, format string, args ...any)) {
-	_, chosen := l.origin["authorization.authorizer"]
-	if a := l.Authorization; a.Authorizer == authorizer.None && !chosen && len(a.SuperUsers) > 0 {
+	_, explicit := l.origin["authorization.authorizer"]
+	if a := l.Authorization; a.Authorizer == authorizer.None && !explicit && len(a.SuperUsers) > 0 {
 		reject("authorization.super_users", "has no effect without an authorizer; set authorization.authorizer to acls, or to none to allow everything")
 	}
 }
@@ -39,10 +39,10 @@ func (l loaded) warnAboutSecurity(log *zap.Logger) {
 	if !slices.ContainsFunc(all, l.authenticatesClients) {
 		return
 	}
-	for _, at := range all {
-		if !l.authenticatesClients(at) && !isLoopback(at.Listen) {
+	for _, listener := range all {
+		if !l.authenticatesClients(listener) && !isLoopback(listener.Listen) {
 			log.Warn("clients of this listener are User:ANONYMOUS, although other listeners authenticate theirs; "+
-				"make sure that untrusted clients cannot reach it", zap.String("listener", at.Name), zap.String("listen", at.Listen))
+				"make sure that untrusted clients cannot reach it", zap.String("listener", listener.Name), zap.String("listen", listener.Listen))
 		}
 	}
 }
@@ -51,16 +51,16 @@ func (l loaded) warnAboutSecurity(log *zap.Logger) {
 // unauthenticated clients on other machines are super users.
 func (l loaded) warnAboutAuthorization(log *zap.Logger) {
 	all := l.Server.All()
-	open := slices.IndexFunc(all, func(n server.NamedListener) bool { return !l.usesSASL(n) && !isLoopback(n.Listen) })
+	firstOpen := slices.IndexFunc(all, func(n server.NamedListener) bool { return !l.usesSASL(n) && !isLoopback(n.Listen) })
 	switch {
 	case l.Authorization.Authorizer == authorizer.None:
 	case !slices.ContainsFunc(all, l.authenticatesClients):
 		log.Warn("every client is User:ANONYMOUS to the authorizer, because no listener authenticates clients: "+
 			"give one the protocol SASL_SSL or SASL_PLAINTEXT, or SSL with client_auth, or set authorization.authorizer to none",
 			zap.String("authorizer", l.Authorization.Authorizer))
-	case open >= 0 && slices.Contains(l.Authorization.SuperUsers, security.Anonymous.String()):
+	case firstOpen >= 0 && slices.Contains(l.Authorization.SuperUsers, security.Anonymous.String()):
 		log.Warn("any client of this listener may do everything: User:ANONYMOUS is one of authorization.super_users",
-			zap.String("listener", all[open].Name), zap.String("listen", all[open].Listen))
+			zap.String("listener", all[firstOpen].Name), zap.String("listen", all[firstOpen].Listen))
 	}
 }
 
@@ -84,16 +84,16 @@ func (l loaded) warnAboutUnusedSections(log *zap.Logger) {
 
 // warnAboutMissingUsers logs a warning if the gateway requires authentication but has no users yet.
 func (l loaded) warnAboutMissingUsers(ctx context.Context, log *zap.Logger, users security.ScramCredentials) {
-	// elsewhere is true if clients can authenticate without a user in the gateway's own store.
-	elsewhere := l.SASL.OAuthBearer.JWKS != ""
+	// otherUserSource is true if clients can authenticate without a user in the gateway's own store.
+	otherUserSource := l.SASL.OAuthBearer.JWKS != ""
 	switch l.SASL.Plain.Passwords {
 	case plain.Scram:
 	case plain.Auto:
-		elsewhere = elsewhere || l.Storage.Backend == string(chosen.Iggy)
+		otherUserSource = otherUserSource || l.Storage.Backend == string(chosen.Iggy)
 	default: // the passwords come from an Iggy server, or from a module with its own users
-		elsewhere = true
+		otherUserSource = true
 	}
-	if users == nil || elsewhere || !l.Admin.BasicAuth && !slices.ContainsFunc(l.Server.All(), l.usesSASL) {
+	if users == nil || otherUserSource || !l.Admin.BasicAuth && !slices.ContainsFunc(l.Server.All(), l.usesSASL) {
 		return
 	}
 	if all, err := users.ScramUsers(ctx); err == nil && len(all) == 0 {
@@ -105,17 +105,17 @@ func (l loaded) warnAboutMissingUsers(ctx context.Context, log *zap.Logger, user
 // requested. The operator probably expects clients without a certificate to be rejected.
 func (l loaded) warnAboutClientCA(log *zap.Logger) {
 	const advice = "client_ca is not used, because no listener requests client certificates: set client_auth to required or requested"
-	encrypts, asks := false, false
-	for _, at := range l.Server.All() {
-		if !encrypted(at) {
+	anyTLS, anyRequests := false, false
+	for _, listener := range l.Server.All() {
+		if !encrypted(listener) {
 			continue
 		}
-		encrypts, asks = true, asks || l.requestsCertificates(at)
-		if at.ClientCA != "" && !l.requestsCertificates(at) {
-			log.Warn(advice, zap.String("listener", at.Name))
+		anyTLS, anyRequests = true, anyRequests || l.requestsCertificates(listener)
+		if listener.ClientCA != "" && !l.requestsCertificates(listener) {
+			log.Warn(advice, zap.String("listener", listener.Name))
 		}
 	}
-	if l.TLS.ClientCA != "" && encrypts && !asks {
+	if l.TLS.ClientCA != "" && anyTLS && !anyRequests {
 		log.Warn(advice, zap.String("section", "tls"))
 	}
 }

@@ -18,7 +18,7 @@ import (
 // marked as set if the user set the key that it comes from. Keys without a Kafka equivalent are
 // omitted, because admin tools could not interpret them.
 func (l loaded) brokerSettings(topics *topicconfig.Catalog) settings.Broker {
-	b := brokerConfigs(l.withinOpenFiles(), func(key string) bool { _, set := l.origin[key]; return set })
+	b := brokerConfigs(l.fittedToFileLimit(), func(key string) bool { _, set := l.origin[key]; return set })
 	defaults := brokerConfigs(DefaultConfig(), func(string) bool { return false }).Values
 	// For a config that the user set, DescribeConfigs also lists the default value, as a synonym.
 	b.Defaults = map[string]string{}

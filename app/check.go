@@ -53,7 +53,7 @@ func boundsOf(k config.Key) bounds {
 // groups.coordinator, by key pattern.
 func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	keys := l.keyTree().Keys()
-	unknown := normalizeChoices(keys, choices) // by key, the errors for values that are not among its choices
+	choiceErrs := normalizeChoices(keys, choices) // by key, the errors for values that are not among its choices
 	normalizeAddresses(keys, r)
 	l.validateSections(r)
 	// Skip keys that a section has rejected: its message is more specific than those below.
@@ -65,22 +65,23 @@ func (l *loaded) check(choices map[string][]string, r *config.Report) {
 				r.Reject(k.Name, "%s is out of range; set %s to %s", k, k.FormatInt(b.min), k.FormatInt(b.max))
 			}
 		}
-		for _, err := range unknown[k.Name] {
+		for _, err := range choiceErrs[k.Name] {
 			r.Reject(k.Name, "%v", err)
 		}
 	}
 	l.checkAuthorization(r.Reject)
 	l.checkScaleOut(choices, r)
-	for _, at := range l.Server.All() {
-		if !r.Rejected("admin.listen") && server.OnePort(l.Admin.Listen, at.Listen) {
-			r.Reject("admin.listen", "%q uses the same port as %slisten, %q; the admin listener needs its own port", l.Admin.Listen, at.Section, at.Listen)
+	// server.OnePort reports whether two listen addresses would conflict.
+	for _, listener := range l.Server.All() {
+		if !r.Rejected("admin.listen") && server.OnePort(l.Admin.Listen, listener.Listen) {
+			r.Reject("admin.listen", "%q uses the same port as %slisten, %q; the admin listener needs its own port", l.Admin.Listen, listener.Section, listener.Listen)
 		}
 	}
 	if g := l.Groups; g.MinSessionTimeout > g.MaxSessionTimeout {
 		r.Reject("groups.min_session_timeout", "%s is above groups.max_session_timeout, %s; lower the minimum or raise the maximum",
 			parse.FormatDuration(g.MinSessionTimeout), parse.FormatDuration(g.MaxSessionTimeout))
 	}
-	if need := l.fetchMemory(); !r.Rejected("memory_budget") && l.Server.MemoryBudget < need {
+	if need := l.maxFetchMemory(); !r.Rejected("memory_budget") && l.Server.MemoryBudget < need {
 		r.Reject("memory_budget", "%d is below twice fetch.max_bytes, %d, so a full Fetch response would never fit; raise it or lower fetch.max_bytes",
 			l.Server.MemoryBudget, need)
 	}
@@ -94,12 +95,12 @@ func (l *loaded) checkScaleOut(choices map[string][]string, r *config.Report) {
 	// If no module offers choices for storage.backend, the program has a backend of its own. That
 	// case is checked later, when the gateway is built.
 	if choices["storage.backend"] != nil && l.Storage.Backend != string(chosen.Iggy) {
-		r.RejectLines(scaleout.ErrBackend)
+		r.RejectLines(scaleout.ErrBackend) // reports each line of the error as a problem
 	}
 	admin := server.NamedListener{Section: "admin.", ListenerConfig: server.ListenerConfig{Listen: l.Admin.Listen}}
-	for _, at := range append(l.Server.All(), admin) {
-		if !r.Rejected("scale_out.listen") && server.OnePort(l.ScaleOut.Listen, at.Listen) {
-			r.Reject("scale_out.listen", "%q uses the same port as %slisten, %q; the listener for gateways needs its own port", l.ScaleOut.Listen, at.Section, at.Listen)
+	for _, listener := range append(l.Server.All(), admin) {
+		if !r.Rejected("scale_out.listen") && server.OnePort(l.ScaleOut.Listen, listener.Listen) {
+			r.Reject("scale_out.listen", "%q uses the same port as %slisten, %q; the listener for gateways needs its own port", l.ScaleOut.Listen, listener.Section, listener.Listen)
 		}
 	}
 }
@@ -121,6 +122,6 @@ func (l *loaded) validateSections(r *config.Report) {
 // selected.
 func (l *loaded) ofUnselectedBackend(key string) bool {
 	section, name, _ := strings.Cut(key, ".")
-	toIggy := l.Storage.Backend == string(chosen.Iggy)
-	return section == "storage" && name != "backend" && toIggy || section == "iggy" && !toIggy
+	usesIggy := l.Storage.Backend == string(chosen.Iggy)
+	return section == "storage" && name != "backend" && usesIggy || section == "iggy" && !usesIggy
 }

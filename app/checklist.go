@@ -71,8 +71,8 @@ func (i checklistItem) findings(name, passed string) doctor.Report {
 }
 
 func (l loaded) checkEncryption(s doctor.Setup) (i checklistItem) {
-	for _, at := range s.Listeners {
-		i.require(at.Encrypted(), fmt.Sprintf("%s (%s) does not use TLS", at.Listen, at.Key), "set its protocol to SASL_SSL")
+	for _, listener := range s.Listeners {
+		i.require(listener.Encrypted(), fmt.Sprintf("%s (%s) does not use TLS", listener.Listen, listener.Key), "set its protocol to SASL_SSL")
 	}
 	i.require(s.Storage != string(chosen.Iggy) || l.Iggy.TLS.Enabled, "the connection to Iggy does not use TLS", "set iggy.tls.enabled")
 	return i
@@ -80,16 +80,16 @@ func (l loaded) checkEncryption(s doctor.Setup) (i checklistItem) {
 
 func (l loaded) checkAuthentication() (i checklistItem) {
 	usesSASL := false
-	for _, at := range l.Server.All() {
-		name := fmt.Sprintf("%s (%slisten)", at.Listen, at.Section)
-		switch at.Protocol {
+	for _, listener := range l.Server.All() {
+		name := fmt.Sprintf("%s (%slisten)", listener.Listen, listener.Section)
+		switch listener.Protocol {
 		case "SASL_SSL", "SASL_PLAINTEXT":
 			usesSASL = true
 		case "SSL", "PLAINTEXT":
-			i.require(at.Protocol == "SSL" && strings.EqualFold(cmp.Or(at.ClientAuth, l.TLS.ClientAuth), "required"),
+			i.require(listener.Protocol == "SSL" && strings.EqualFold(cmp.Or(listener.ClientAuth, l.TLS.ClientAuth), "required"),
 				name+" accepts anonymous clients", "set its protocol to SASL_SSL, or to SSL with client_auth: required")
 		default:
-			i.unchecked = "whether the protocol " + at.Protocol + " of " + name + " authenticates clients"
+			i.unchecked = "whether the protocol " + listener.Protocol + " of " + name + " authenticates clients"
 		}
 	}
 	i.require(!usesSASL || l.SASL.Logins.MaxReauth > 0, "a deleted user's connections stay open forever", "set sasl.max_reauth, such as to 1h")
@@ -120,6 +120,7 @@ func checkAdminListener(s doctor.Setup) (i checklistItem) {
 
 func (l loaded) checkSecrets(s doctor.Setup) (i checklistItem) {
 	if s.Storage == string(chosen.Iggy) {
+		// l.origin says where each key was set. For an environment variable, it begins with "env ".
 		i.require(l.Iggy.TokenFile != "" || l.Iggy.Token != "" && strings.HasPrefix(l.origin["iggy.token"], "env "),
 			"the gateway has no Iggy token from a file of its own or from the environment", "create a token, and set iggy.token_file")
 	}
@@ -128,8 +129,8 @@ func (l loaded) checkSecrets(s doctor.Setup) (i checklistItem) {
 			i.unchecked = fmt.Sprintf("the permissions of %s: %v", f.Key, err)
 		}
 		// Find out whether other users of this machine can read or change the file.
-		read, change := permissions.Others(f.Path)
-		i.require(!change && (!read || !f.Secret), fmt.Sprintf("%s (%s) is open to every user of this machine", f.Path, f.Key), "remove their permissions from it and its directory")
+		othersRead, othersWrite := permissions.Others(f.Path)
+		i.require(!othersWrite && (!othersRead || !f.Secret), fmt.Sprintf("%s (%s) is open to every user of this machine", f.Path, f.Key), "remove their permissions from it and its directory")
 	}
 	if slices.ContainsFunc(l.keyTree().Keys(), l.isPluginSecret) {
 		i.unchecked = "the secrets and files of plugins"

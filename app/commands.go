@@ -18,6 +18,8 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 	p.name = cmp.Or(p.name, command.DefaultProgram)
 	flags := newConfigFlags(p)
 	serve := func(p program, l loaded, _ []string) error { return p.serve(ctx, l) }
+	// flags.command gives a command the configuration flags, and makes it call serve with the
+	// loaded configuration.
 	root := flags.command(&cobra.Command{
 		Use: p.name,
 		Long: "kafka-gateway serves Kafka clients from Apache Iggy or an embedded store.\n" +
@@ -39,16 +41,16 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 	)
 	cli.AddCommands(root, p.environ)
 	// A signal cancels the commands that are Kafka clients. The others handle signals themselves.
-	clients := cli.Commands()
+	clientCommands := cli.Commands()
 	for _, c := range root.Commands() {
-		if slices.Contains(clients, c.Name()) {
+		if slices.Contains(clientCommands, c.Name()) {
 			c.PersistentPreRun = func(c *cobra.Command, _ []string) { c.SetContext(p.interruptible(ctx)) }
 		}
 		if c.Name() == "offsets" {
 			addOffsetFileCommands(ctx, c, flags)
 		}
 	}
-	command.RenameHelp(root)
+	command.RenameHelp(root) // puts the binary's own name into the help texts
 	root.InitDefaultCompletionCmd(p.args...)
 	addHelp(root, flags)
 	return root
@@ -141,7 +143,7 @@ func (p program) interruptible(ctx context.Context) context.Context {
 	return ctx
 }
 
-// seeHelp appends a pointer to the command's --help to a usage error.
-func seeHelp(c *cobra.Command, err error) error {
+// withHelpHint appends a pointer to the command's --help to a usage error.
+func withHelpHint(c *cobra.Command, err error) error {
 	return fmt.Errorf("%w; see %s --help", err, c.CommandPath())
 }

@@ -27,16 +27,16 @@ func newConfigFlags(p program) *configFlags {
 	f.defaults.plugins, f.err = pluginSections(p.modules)
 	// Keys such as listeners.NAME.listen contain a name that the user chooses, so their flags can
 	// only be discovered from the command line itself.
-	var named []string // the names of the flags on the command line
+	var givenFlags []string // the names of the flags on the command line
 	for _, arg := range p.args {
 		if name, found := strings.CutPrefix(arg, "--"); found {
 			name, _, _ = strings.Cut(name, "=")
-			named = append(named, name)
+			givenFlags = append(givenFlags, name)
 		}
 	}
 	completing := len(p.args) > 0 && strings.HasPrefix(p.args[0], cobra.ShellCompRequestCmd)
 	scratch := loaded{Config: DefaultConfig(), plugins: f.defaults.plugins.Copy()}
-	for _, k := range scratch.keyTree().KeysWith(named) {
+	for _, k := range scratch.keyTree().KeysWith(givenFlags) {
 		summary, _, _ := strings.Cut(k.Help, " (default")
 		f.keys.String(k.Name, "", summary)
 		flag := f.keys.Lookup(k.Name)
@@ -80,7 +80,7 @@ func (f *configFlags) command(c *cobra.Command, run func(p program, l loaded, ar
 		}
 		// Adapt the defaults to the process's resource limits, and give the plugins their settings.
 		l.limits = p.limits
-		l.fitMemory()
+		l.fitMemoryBudget()
 		p.modules = l.withPlugins(p.modules)
 		return run(p, l, args)
 	}

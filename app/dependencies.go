@@ -15,7 +15,7 @@ const diagnosisTimeout = time.Minute
 // diagnoseDependencies checks, for the doctor command, the external servers that plugins and the
 // web console use. A plugin takes part by giving its settings a Diagnose method.
 func (l loaded) diagnoseDependencies(ctx context.Context) (findings doctor.Report) {
-	run := func(section string, failure doctor.Status, diagnose func(context.Context) ([]string, error)) {
+	run := func(section string, statusOnError doctor.Status, diagnose func(context.Context) ([]string, error)) {
 		ctx, cancel := context.WithTimeout(ctx, diagnosisTimeout)
 		defer cancel()
 		warnings, err := diagnose(ctx)
@@ -24,7 +24,7 @@ func (l loaded) diagnoseDependencies(ctx context.Context) (findings doctor.Repor
 			findings = append(findings, doctor.Finding{Check: section, Status: doctor.Warn, Text: text, Remedy: remedy})
 		}
 		if err != nil && !errors.Is(err, errors.ErrUnsupported) {
-			findings = append(findings, doctor.Finding{Check: section, Status: failure, Text: err.Error(), Remedy: remedy})
+			findings = append(findings, doctor.Finding{Check: section, Status: statusOnError, Text: err.Error(), Remedy: remedy})
 		} else if err == nil && warnings == nil {
 			findings = append(findings, doctor.Finding{Check: section, Status: doctor.OK, Text: "its servers respond as expected"})
 		}

@@ -94,8 +94,8 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, prod
 		report = slices.Concat(report, kafkaVariables(p.environ), trailingBlanks(setup.Files), l.diagnoseDependencies(ctx))
 		// Build the gateway without starting it, to find the errors that would prevent a start.
 		_, err := tableOf(l, p.modules)
-		if files := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); files != nil { // otherwise these files are read only at startup
-			err = errors.Join(err, l.cause(files))
+		if filesErr := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); filesErr != nil { // otherwise these files are read only at startup
+			err = errors.Join(err, l.cause(filesErr)) // cause adds where each key was set
 		}
 		setup.Fault = err
 	}
@@ -144,7 +144,7 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 	if len(bootstrap) > 0 {
 		return doctor.Setup{Bootstrap: bootstrap}
 	}
-	files := l.wantedDescriptors()
+	files := l.wantedDescriptors() // the numbers of file descriptors, by purpose
 	s := doctor.Setup{
 		Local:          true,
 		Listeners:      l.listeners(),
@@ -172,18 +172,18 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 // listeners converts the configured listeners to doctor's type. Its field Plain means that a
 // SASL mechanism sends the password or token itself.
 func (l loaded) listeners() (all []doctor.Listener) {
-	for _, at := range l.Server.All() {
-		offered := at.Mechanisms
+	for _, configured := range l.Server.All() {
+		offered := configured.Mechanisms
 		if len(offered) == 0 {
 			offered = l.SASL.Logins.Mechanisms
 		}
 		listener := doctor.Listener{
-			Key: at.Section + "listen", Listen: at.Listen, Advertise: at.Advertise, Protocol: at.Protocol,
+			Key: configured.Section + "listen", Listen: configured.Listen, Advertise: configured.Advertise, Protocol: configured.Protocol,
 			Plain: len(offered) == 0 || slices.Contains(offered, "PLAIN") || slices.Contains(offered, "OAUTHBEARER"),
 		}
 		if listener.Encrypted() {
 			var ends ssl.Ends // the expiry times of the listener's certificates
-			ends, listener.Err = l.TLS.Ends(at)
+			ends, listener.Err = l.TLS.Ends(configured)
 			listener.Certificate, listener.Expires, listener.ClientCA = ends.Certificate, ends.Expires, ends.ClientCA
 			listener.ExpiredIssuer = ends.ExpiredIssuer
 			for _, a := range ends.Authorities {
@@ -225,12 +225,12 @@ func (l loaded) files() (all []doctor.File) {
 	if !strings.Contains(l.SASL.OAuthBearer.JWKS, "://") {
 		add("sasl.oauthbearer.jwks", l.SASL.OAuthBearer.JWKS, false)
 	}
-	for _, at := range append([]server.NamedListener{{Section: "tls.", ListenerConfig: server.ListenerConfig{
+	for _, listener := range append([]server.NamedListener{{Section: "tls.", ListenerConfig: server.ListenerConfig{
 		Certificate: l.TLS.Certificate, Key: l.TLS.Key, ClientCA: l.TLS.ClientCA,
 	}}}, l.Server.All()...) {
-		add(at.Section+"certificate", at.Certificate, at.Key == "") // without a key file, it contains the private key
-		add(at.Section+"key", at.Key, true)
-		add(at.Section+"client_ca", at.ClientCA, false)
+		add(listener.Section+"certificate", listener.Certificate, listener.Key == "") // without a key file, it contains the private key
+		add(listener.Section+"key", listener.Key, true)
+		add(listener.Section+"client_ca", listener.ClientCA, false)
 	}
 	return all
 }

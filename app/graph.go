@@ -34,7 +34,7 @@ func Options(c Config, log *zap.Logger) fx.Option {
 func (l loaded) build(log *zap.Logger, modules ...fx.Option) (*fx.App, error) {
 	app, err := wiring.New(fxEvents(log), l.options(log), modules...)
 	if err != nil {
-		return nil, l.cause(err)
+		return nil, l.cause(err) // removes fx's wrapping, and adds where each key in the message was set
 	}
 	return app, nil
 }
@@ -45,7 +45,7 @@ func rootCause(err error) error { return wiring.Cause(err) }
 // options returns the fx options that supply the configuration sections, the logger and the metrics
 // registry to the modules.
 func (l loaded) options(log *zap.Logger) fx.Option {
-	c := l.withinOpenFiles()
+	c := l.fittedToFileLimit()
 	if c.Storage.Backend == string(chosen.Memory) {
 		c.Storage.Dir = "memory" // not a directory: the name only appears in messages
 	}

@@ -93,10 +93,10 @@ func configCommand(flags *configFlags) *cobra.Command {
 	}, func(p program, l loaded, _ []string) error {
 		return config.WriteValues(p.out, l.keyTree().Keys(), l.origin)
 	})
-	wantExample, show := c.Flags().Bool("example", false, "print a configuration file with all keys and their defaults"), c.RunE
+	wantExample, showConfig := c.Flags().Bool("example", false, "print a configuration file with all keys and their defaults"), c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if !*wantExample {
-			return show(c, args)
+			return showConfig(c, args)
 		}
 		if flags.err == nil {
 			writeExample(c.OutOrStdout(), flags.defaults)

@@ -51,7 +51,7 @@ var (
 // the Kafka images of Apache, Confluent and Bitnami. The warnings show no values, because some are
 // passwords.
 func kafkaVariables(environ []string) (findings doctor.Report) {
-	var others []string
+	var withoutReplacement []string
 	for _, variable := range slices.Sorted(slices.Values(environ)) {
 		name, _, _ := strings.Cut(variable, "=")
 		rest, found := strings.CutPrefix(name, "KAFKA_")
@@ -59,18 +59,18 @@ func kafkaVariables(environ []string) (findings doctor.Report) {
 			continue
 		}
 		// Bitnami's prefix KAFKA_CFG_ is used only for broker settings.
-		rest, certain := strings.CutPrefix(rest, "CFG_")
+		rest, hasCfgPrefix := strings.CutPrefix(rest, "CFG_")
 		setting := strings.ReplaceAll(strings.ToLower(rest), "_", ".")
 		if remedy := replacementOf(setting); remedy != "" {
 			findings = append(findings, doctor.Finding{Check: "configuration", Status: doctor.Warn, Text: name + " is a setting of Kafka, and is ignored", Remedy: remedy})
-		} else if certain || brokerSetting.MatchString(setting) {
-			others = append(others, name)
+		} else if hasCfgPrefix || brokerSetting.MatchString(setting) {
+			withoutReplacement = append(withoutReplacement, name)
 		}
 	}
-	if others != nil {
+	if withoutReplacement != nil {
 		findings = append(findings, doctor.Finding{
 			Check: "configuration", Status: doctor.Warn,
-			Text: "these settings of Kafka are ignored, and the gateway has no key for them: " + strings.Join(others, ", "), Remedy: "remove them",
+			Text: "these settings of Kafka are ignored, and the gateway has no key for them: " + strings.Join(withoutReplacement, ", "), Remedy: "remove them",
 		})
 	}
 	return findings

@@ -28,7 +28,7 @@ type loaded struct {
 	origin  map[string]string // where each key was set; keys with their default are absent
 	limits  resources.Limits  // the process's limits on open files and memory
 
-	// A gateway that loses its lease, the right to be active rather than a standby (see standby.go),
+	// A gateway that loses its lease, the right to be active rather than a standby,
 	// is rebuilt as a new fx application. These values are kept across such rebuilds. If they are
 	// nil, each application gets new ones.
 	secrets *scaleout.Secrets

@@ -32,12 +32,13 @@ func newLogger(c Log, w io.Writer) (*zap.Logger, error) {
 	}
 	// Sample repeated messages, so that clients cannot fill the disk with rejected requests.
 	dropped := new(atomic.Int64)
-	count := zapcore.SamplerHook(func(_ zapcore.Entry, did zapcore.SamplingDecision) {
-		if did == zapcore.LogDropped {
+	countDropped := zapcore.SamplerHook(func(_ zapcore.Entry, decision zapcore.SamplingDecision) {
+		if decision == zapcore.LogDropped {
 			dropped.Add(1)
 		}
 	})
-	return zap.New(samplingCore{zapcore.NewSamplerWithOptions(truncatingCore{core.Core, dropped}, time.Minute, maxRepeatsPerMinute, 0, count), core}), nil
+	// Each minute, the sampler passes the first maxRepeatsPerMinute equal messages, and then none (0).
+	return zap.New(samplingCore{zapcore.NewSamplerWithOptions(truncatingCore{core.Core, dropped}, time.Minute, maxRepeatsPerMinute, 0, countDropped), core}), nil
 }
 
 // fxEvents returns a logger for fx's events. At debug level, it logs the constructors and the start

@@ -35,13 +35,13 @@ var spellings = map[string][]string{
 // right case. ofModules holds the valid values of the keys that select a module, and is nil if the
 // modules could not be wired. The result holds the errors for invalid values, by key.
 func normalizeChoices(keys []config.Key, ofModules map[string][]string) map[string][]error {
-	unknown := map[string][]error{}
+	errs := map[string][]error{}
 	for _, k := range keys {
 		// A key's Pattern is its name with NAME for any part that the user chooses.
-		choices, own := ofModules[k.Pattern], enumChoices[k.Pattern]
+		choices, builtIn := ofModules[k.Pattern], enumChoices[k.Pattern]
 		// Modules can add backends, so the built-in list may be incomplete if their graph failed.
 		if choices == nil && (ofModules != nil || k.Name != "storage.backend") {
-			choices = own
+			choices = builtIn
 		}
 		all := slices.Concat(choices, spellings[k.Pattern])
 		if len(all) == 0 {
@@ -51,15 +51,15 @@ func normalizeChoices(keys []config.Key, ofModules map[string][]string) map[stri
 		for i, value := range values {
 			if standard, err := parse.Enum(value, all...); err == nil {
 				values[i] = standard
-			} else if choices != nil && (value != "" || own != nil) {
+			} else if choices != nil && (value != "" || builtIn != nil) {
 				// An empty value is not rejected here for a key that selects a module, because
 				// only the modules know whether a value is required.
-				unknown[k.Name] = append(unknown[k.Name], err)
+				errs[k.Name] = append(errs[k.Name], err)
 			}
 		}
 		_ = k.Set(strings.Join(values, ",")) // text is always valid
 	}
-	return unknown
+	return errs
 }
 
 // normalizeAddresses removes the scheme from addresses such as PLAINTEXT://host:9092. The

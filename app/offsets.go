@@ -65,33 +65,33 @@ func (p program) importOffsets(ctx context.Context, l loaded, name string) error
 		in = file
 	}
 	var file offsetfile.File
-	read := make(chan error, 1)
+	readDone := make(chan error, 1)
 	go func() { // a read from a terminal or a pipe cannot be interrupted
 		var err error
 		file, err = offsetfile.Read(in)
-		read <- err
+		readDone <- err
 	}()
 	select {
 	case <-p.signals:
 		return errors.New("interrupted; nothing was imported")
-	case err := <-read:
+	case err := <-readDone:
 		if err != nil {
 			return importError(name, err)
 		}
 	}
 	return p.withStore(ctx, l, func(ctx context.Context, store backend.Backend) error {
-		done, err := offsetfile.Import(ctx, store, file, time.Now())
+		imported, err := offsetfile.Import(ctx, store, file, time.Now())
 		if errors.As(err, new(*offsetfile.Faults)) {
 			return importError(name, err)
 		}
 		if err != nil {
 			return fmt.Errorf("import: %w; %s of %s had been imported, and can be again", err,
-				english.Plural(done.Offsets, "committed offset", ""), english.Plural(done.Groups, "group", ""))
+				english.Plural(imported.Offsets, "committed offset", ""), english.Plural(imported.Groups, "group", ""))
 		}
 		for _, warning := range offsetfile.OutOfRange(ctx, store, file) {
 			fmt.Fprintln(p.err, "kafka-gateway: warning:", warning)
 		}
-		fmt.Fprintf(p.err, "kafka-gateway: imported %s of %s\n", english.Plural(done.Offsets, "committed offset", ""), english.Plural(done.Groups, "group", ""))
+		fmt.Fprintf(p.err, "kafka-gateway: imported %s of %s\n", english.Plural(imported.Offsets, "committed offset", ""), english.Plural(imported.Groups, "group", ""))
 		return nil
 	})
 }
@@ -138,7 +138,7 @@ func (p program) withStore(ctx context.Context, l loaded, work func(context.Cont
 		return err
 	}
 	if err := p.start(ctx, app); err != nil {
-		return explainOwnedStore(l.cause(err))
+		return explainStoreInUse(l.cause(err)) // cause removes fx's wrapping
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -165,15 +165,15 @@ func (l loaded) checkStoreExists() error {
 	if _, err := os.Stat(l.Storage.Dir); !errors.Is(err, fs.ErrNotExist) {
 		return nil // opening the store reports any other error
 	}
-	folder, err := filepath.Abs(l.Storage.Dir)
+	dir, err := filepath.Abs(l.Storage.Dir)
 	if err != nil {
-		folder = l.Storage.Dir
+		dir = l.Storage.Dir
 	}
-	return fmt.Errorf("storage.dir: there is no store in %s: pass the gateway's --config or --storage.dir", folder)
+	return fmt.Errorf("storage.dir: there is no store in %s: pass the gateway's --config or --storage.dir", dir)
 }
 
-// explainOwnedStore adds advice to stop the gateway, if the error is that one owns the store.
-func explainOwnedStore(err error) error {
+// explainStoreInUse adds advice to stop the gateway, if the error is that one owns the store.
+func explainStoreInUse(err error) error {
 	if errors.As(err, new(*journal.OwnedError)) {
 		return fmt.Errorf("%w (offsets are exported and imported while no gateway runs)", err)
 	}

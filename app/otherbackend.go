@@ -34,10 +34,10 @@ func (l loaded) otherBackendSettings() (findings doctor.Report) {
 	_, explicit := l.origin["storage.backend"]
 	keys := map[chosen.Choice][]string{}
 	for _, k := range l.keyTree().Keys() {
-		_, set := l.origin[k.Name]
+		_, isSet := l.origin[k.Name]
 		// A copy of config.example.yaml sets every key, including storage.backend. So if the
 		// backend was chosen explicitly, keys that have their default value cause no warning.
-		if other, ignored := l.backendOf(k.Name); ignored && set && k.String() != "" && (!explicit || k.String() != defaults[k.Name]) {
+		if other, ignored := l.backendOf(k.Name); ignored && isSet && k.String() != "" && (!explicit || k.String() != defaults[k.Name]) {
 			keys[other] = append(keys[other], k.Name)
 		}
 	}

@@ -63,8 +63,8 @@ func (d descriptors) fitTo(limit int) descriptors {
 	return d
 }
 
-// withinOpenFiles returns the configuration, fitted to the limit on open files.
-func (l loaded) withinOpenFiles() Config {
+// fittedToFileLimit returns the configuration, fitted to the limit on open files.
+func (l loaded) fittedToFileLimit() Config {
 	c := l.Config
 	d := c.wantedDescriptors().fitTo(l.limits.OpenFiles)
 	if c.Server.MaxConnections = d.connections; d.segments > 0 {
@@ -73,22 +73,22 @@ func (l loaded) withinOpenFiles() Config {
 	return c
 }
 
-// fitMemory lowers the default memory_budget to half of a cgroup's memory limit, but not
+// fitMemoryBudget lowers the default memory_budget to half of a cgroup's memory limit, but not
 // below what the largest request and the largest Fetch response need.
-func (l *loaded) fitMemory() {
+func (l *loaded) fitMemoryBudget() {
 	if _, set := l.origin["memory_budget"]; set || l.limits.Memory == 0 {
 		return
 	}
-	budget := max(l.limits.Memory/2, int64(l.Server.MaxFrameSize)+l.Server.RequestMemory, l.fetchMemory())
+	budget := max(l.limits.Memory/2, int64(l.Server.MaxFrameSize)+l.Server.RequestMemory, l.maxFetchMemory())
 	if budget < l.Server.MemoryBudget {
 		l.Server.MemoryBudget = budget
 		l.origin["memory_budget"] = fmt.Sprintf("default for a cgroup memory limit of %s", humanize.IBytes(uint64(l.limits.Memory))) // #nosec G115 -- positive
 	}
 }
 
-// fetchMemory is the memory that the largest Fetch response needs. It holds its records
+// maxFetchMemory is the memory that the largest Fetch response needs. It holds its records
 // twice: as read and as encoded.
-func (c Config) fetchMemory() int64 {
+func (c Config) maxFetchMemory() int64 {
 	return 2 * min(int64(c.Fetch.MaxBytes), int64(c.Server.MaxFrameSize))
 }
 

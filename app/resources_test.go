@@ -76,7 +76,7 @@ func TestDefaultMemoryBudgetFitsTheCgroup(t *testing.T) {
 		l, err := load("", nil, c.flags)
 		require.NoError(t, err, name)
 		l.limits.Memory = c.limit
-		l.fitMemory()
+		l.fitMemoryBudget()
 		require.Equal(t, c.want, l.Server.MemoryBudget, name)
 		var report config.Report
 		l.check(nil, &report)

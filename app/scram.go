@@ -23,9 +23,9 @@ import (
 // running gateway.
 func (p program) scramCommand(ctx context.Context) *cobra.Command {
 	var (
-		only       string
-		iterations int32
-		mechanisms = security.ScramMechanisms
+		onlyMechanism string
+		iterations    int32
+		mechanisms    = security.ScramMechanisms
 	)
 	c := &cobra.Command{
 		Use: "scram NAME", Short: "Print a user's credentials for sasl.users_file",
@@ -42,10 +42,10 @@ func (p program) scramCommand(ctx context.Context) *cobra.Command {
 			if iterations < security.MinScramIterations || iterations > security.MaxScramIterations {
 				return fmt.Errorf("--iterations: %d is out of range; set %d to %d", iterations, security.MinScramIterations, security.MaxScramIterations)
 			}
-			if only == "" {
+			if onlyMechanism == "" {
 				return nil
 			}
-			name, err := parse.Enum(only, "SCRAM-SHA-256", "SCRAM-SHA-512")
+			name, err := parse.Enum(onlyMechanism, "SCRAM-SHA-256", "SCRAM-SHA-512")
 			if err != nil {
 				return fmt.Errorf("--mechanism: %w", err)
 			}
@@ -56,7 +56,7 @@ func (p program) scramCommand(ctx context.Context) *cobra.Command {
 			return p.writeCredentials(p.interruptible(ctx), args[0], mechanisms, iterations)
 		},
 	}
-	c.Flags().StringVar(&only, "mechanism", "", "SCRAM-SHA-256 or SCRAM-SHA-512 (default: one line for each)")
+	c.Flags().StringVar(&onlyMechanism, "mechanism", "", "SCRAM-SHA-256 or SCRAM-SHA-512 (default: one line for each)")
 	c.Flags().Int32Var(&iterations, "iterations", security.MinScramIterations, "number of hash iterations, 4096 to 16384; more slow down brute-force attacks")
 	return c
 }

@@ -26,8 +26,8 @@ const closeTimeout = 5 * time.Second
 // errSecondSignal means that a second signal interrupted the graceful shutdown.
 var errSecondSignal = errors.New("ended by a second signal before all requests were answered")
 
-// serve runs a gateway until it gets a signal, ctx is canceled, or it fails. The error is a single
-// line for the user.
+// serve runs a gateway until it gets a signal, ctx is canceled, or it fails. The error is meant
+// for the user, and may have several lines.
 func (p program) serve(ctx context.Context, l loaded) error {
 	log, closeLog, err := p.openLog(l)
 	if err != nil {

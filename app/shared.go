@@ -45,8 +45,8 @@ func (l loaded) sharedValues() map[string]string {
 		}
 	}
 	var listeners []string
-	for _, at := range l.Server.All() {
-		listeners = append(listeners, at.Name)
+	for _, listener := range l.Server.All() {
+		listeners = append(listeners, listener.Name)
 	}
 	values["listeners"] = sortedList(listeners)
 	return values

@@ -34,11 +34,11 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 	if l.Groups.Coordinator == "memory" {
 		log.Warn("consumer groups have to rejoin after every takeover; set groups.coordinator to durable to keep them")
 	}
-	for served := false; ; {
+	for hasServed := false; ; {
 		again, err := p.serveTerm(ctx, l, log, g)
-		served = served || errors.Is(err, errLeaseLost)
+		hasServed = hasServed || errors.Is(err, errLeaseLost)
 		// A wrong secret is fatal only if this gateway has never served. Otherwise, keep retrying.
-		if served && errors.Is(err, errWrongSecret) { // the next term reads the secret file again
+		if hasServed && errors.Is(err, errWrongSecret) { // the next term reads the secret file again
 			again = true
 			time.Sleep(restartDelay)
 		}
@@ -67,7 +67,7 @@ func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *gr
 	case stopping && errors.Is(err, iggy.ErrWithdrawn):
 		return false, nil
 	case errors.Is(err, peer.ErrSecret):
-		return false, l.cause(errWrongSecret)
+		return false, l.cause(errWrongSecret) // cause adds where the key in the message was set
 	case !stopping && err != nil && (g.iggy.LeaseLost() || errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown)):
 		time.Sleep(restartDelay)
 		return true, rootCause(err)
@@ -112,9 +112,9 @@ func (p program) standBy(ctx context.Context, log *zap.Logger, g *graph) (stoppi
 // abandon stops a gateway that has lost its lease. It disconnects the clients without a drain,
 // because only the next gateway can serve them.
 func (g *graph) abandon(log *zap.Logger, within time.Duration) error {
-	ended, end := context.WithCancel(context.Background())
-	end()
-	_ = g.server.Stop(ended) // an expired context skips the drain; the error only reports unfinished requests
+	expired, expire := context.WithCancel(context.Background())
+	expire()
+	_ = g.server.Stop(expired) // an expired context skips the drain; the error only reports unfinished requests
 
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()

@@ -30,7 +30,7 @@ func storageCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 	return command.Family("storage", "Verify or repair the files of the embedded store", verify, repair)
 }
 
-// maintainStorage runs the action "verify" or "repair".
+// maintainStorage runs the action "verify" or "repair". Unless execute is true, it changes nothing.
 func (p program) maintainStorage(ctx context.Context, l loaded, action string, execute bool) error {
 	if l.Storage.Backend != string(chosen.Embedded) {
 		return fmt.Errorf("storage %s works only on the embedded store, but storage.backend is %s", action, l.Storage.Backend)
@@ -58,23 +58,23 @@ func (p program) maintainStorage(ctx context.Context, l loaded, action string, e
 		return nil
 	}
 	progress = terminal.StartProgress(p.err, "repairing the store")
-	done, err := embedded.Repair(ctx, l.Storage.Config, embedded.Options{})
+	repaired, err := embedded.Repair(ctx, l.Storage.Config, embedded.Options{})
 	progress.Stop()
 	if err != nil {
 		return fmt.Errorf("the repair is incomplete and can be run again: %w", err)
 	}
 	fmt.Fprintf(p.out, "Repaired %s.\n", problems)
-	if done.Quarantine != "" {
-		fmt.Fprintf(p.out, "The original files are in %s.\n", done.Quarantine)
+	if repaired.Quarantine != "" {
+		fmt.Fprintf(p.out, "The original files are in %s.\n", repaired.Quarantine)
 	}
 	return nil
 }
 
 // showReport prints the problems of a store, with their repairs if asked, and its size.
-func (p program) showReport(r embedded.Report, actions bool) {
+func (p program) showReport(r embedded.Report, showRepairs bool) {
 	for _, problem := range r.Problems {
 		fmt.Fprintf(p.out, "%s\n  problem: %s\n", cli.Printable(problem.Path), cli.Printable(problem.Description))
-		if actions {
+		if showRepairs {
 			fmt.Fprintf(p.out, "  repair:  %s\n", problem.Action)
 		}
 	}

@@ -57,7 +57,7 @@ func responseError(code int16, message *string) error {
 type aclRows []aclRow
 
 func (rows aclRows) table(t *table) {
-	columns := 7
+	columns := 7 // all but RESULT
 	if len(rows) > 0 && rows[0].Result != "" {
 		columns++
 	}
@@ -83,10 +83,10 @@ type aclSubjects struct{ principals, hosts []string }
 func (s aclSubjects) empty() bool { return len(s.principals)+len(s.hosts) == 0 }
 
 func (s aclSubjects) matches(r aclRow) bool {
-	return anyOrContains(s.principals, r.Principal) && anyOrContains(s.hosts, r.Host)
+	return emptyOrContains(s.principals, r.Principal) && emptyOrContains(s.hosts, r.Host)
 }
 
-func anyOrContains[T comparable](list []T, value T) bool {
+func emptyOrContains[T comparable](list []T, value T) bool {
 	return len(list) == 0 || slices.Contains(list, value)
 }
 
@@ -94,17 +94,18 @@ func anyOrContains[T comparable](list []T, value T) bool {
 // --resource-pattern-type, with the default first.
 func newACLCommand(c *cobra.Command, f *aclFlags, patterns ...string) *cobra.Command {
 	f.pattern = patterns[0]
-	set := c.Flags()
-	set.StringSliceVar(&f.topics, "topic", nil, "topic names; * is every topic")
-	set.StringSliceVar(&f.groups, "group", nil, "consumer group names; * is every group")
-	set.StringSliceVar(&f.transactionalIDs, "transactional-id", nil, "transactional IDs; * is every ID")
-	set.BoolVar(&f.cluster, "cluster", false, "the cluster resource")
-	set.Var(command.Enum(&f.pattern, patterns...), "resource-pattern-type", "how names match: "+strings.Join(patterns, ", "))
-	set.StringSliceVar(&f.operationNames, "operation", nil, "operations, such as read,write,describe or all")
-	set.StringArrayVar(&f.allow.principals, "allow-principal", nil, "allowed `principal`, such as User:alice or alice; may be repeated")
-	set.StringArrayVar(&f.deny.principals, "deny-principal", nil, "denied `principal`; may be repeated")
-	set.StringSliceVar(&f.allow.hosts, "allow-host", nil, "IP addresses of the allowed principals (default: any)")
-	set.StringSliceVar(&f.deny.hosts, "deny-host", nil, "IP addresses of the denied principals (default: any)")
+	flags := c.Flags()
+	flags.StringSliceVar(&f.topics, "topic", nil, "topic names; * is every topic")
+	flags.StringSliceVar(&f.groups, "group", nil, "consumer group names; * is every group")
+	flags.StringSliceVar(&f.transactionalIDs, "transactional-id", nil, "transactional IDs; * is every ID")
+	flags.BoolVar(&f.cluster, "cluster", false, "the cluster resource")
+	flags.Var(command.Enum(&f.pattern, patterns...), "resource-pattern-type", "how names match: "+strings.Join(patterns, ", "))
+	flags.StringSliceVar(&f.operationNames, "operation", nil, "operations, such as read,write,describe or all")
+	flags.StringArrayVar(&f.allow.principals, "allow-principal", nil, "allowed `principal`, such as User:alice or alice; may be repeated")
+	flags.StringArrayVar(&f.deny.principals, "deny-principal", nil, "denied `principal`; may be repeated")
+	flags.StringSliceVar(&f.allow.hosts, "allow-host", nil, "IP addresses of the allowed principals (default: any)")
+	flags.StringSliceVar(&f.deny.hosts, "deny-host", nil, "IP addresses of the denied principals (default: any)")
+	// The check named none rejects positional arguments.
 	c.Args = cobra.MatchAll(none, f.normalize, c.Args)
 	return c
 }
@@ -215,7 +216,7 @@ func (f *aclFlags) matches(r aclRow) bool {
 		subjects, others = others, subjects
 	}
 	prefixed := r.PatternType == kmsg.ACLResourcePatternTypePrefixed
-	if subjects.empty() && !others.empty() || !subjects.matches(r) || !anyOrContains(f.operations, r.Operation) ||
+	if subjects.empty() && !others.empty() || !subjects.matches(r) || !emptyOrContains(f.operations, r.Operation) ||
 		f.pattern == "literal" && prefixed || f.pattern == "prefixed" && !prefixed {
 		return false
 	}
@@ -231,7 +232,7 @@ func (f *aclFlags) find(ctx context.Context, admin adminClient) (aclRows, error)
 	req := kmsg.NewPtrDescribeACLsRequest()
 	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
 	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	resp, err := req.RequestWith(ctx, admin.raw)
+	resp, err := req.RequestWith(ctx, admin.kgoClient)
 	if err != nil {
 		return nil, err
 	}
@@ -263,7 +264,7 @@ func aclsList(o *options) *cobra.Command {
 	f := &aclFlags{}
 	return newACLCommand(&cobra.Command{
 		Use: "list", Short: "List ACLs", Long: "List ACLs.\n\n" + aclFilterHelp, Args: none,
-		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			rows, err := f.find(ctx, admin)
 			if err != nil {
 				return nil, err
@@ -287,7 +288,7 @@ func aclsCreate(o *options) *cobra.Command {
 			}
 			return f.checkEffective()
 		},
-		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			rows, req := f.combinations(), kmsg.NewPtrCreateACLsRequest()
 			for _, r := range rows {
 				req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
@@ -295,7 +296,7 @@ func aclsCreate(o *options) *cobra.Command {
 					Principal: r.Principal, Host: r.Host, Operation: r.Operation, PermissionType: r.Permission,
 				})
 			}
-			resp, err := req.RequestWith(ctx, admin.raw)
+			resp, err := req.RequestWith(ctx, admin.kgoClient)
 			if err != nil || len(resp.Results) != len(rows) {
 				return nil, cmp.Or(err, errIncomplete)
 			}
@@ -321,7 +322,7 @@ func aclsDelete(o *options) *cobra.Command {
 			}
 			return nil
 		},
-		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			rows, err := f.find(ctx, admin)
 			if err != nil {
 				return nil, err
@@ -337,7 +338,7 @@ func aclsDelete(o *options) *cobra.Command {
 			if dryRun || len(rows) == 0 {
 				return rows, nil
 			}
-			resp, err := req.RequestWith(ctx, admin.raw)
+			resp, err := req.RequestWith(ctx, admin.kgoClient)
 			if err != nil || len(resp.Results) != len(rows) {
 				return nil, cmp.Or(err, errIncomplete)
 			}

@@ -52,18 +52,18 @@ const (
 )
 
 // unreachable returns the cause of a failed connection, with advice.
-func unreachable(addresses []string, err error, try *connectionAttempt) *Unreachable {
+func unreachable(addresses []string, err error, attempt *connectionAttempt) *Unreachable {
 	var op *net.OpError // a TLS alert has no exported type: it is an OpError with the Op "remote error"
-	remote := errors.As(err, &op) && op.Op == "remote error"
+	tlsAlert := errors.As(err, &op) && op.Op == "remote error"
 	if err = simplifyError(err); errors.Is(err, context.DeadlineExceeded) {
 		err = errors.New("no response in time")
 	}
-	return &Unreachable{addresses, err, advice(err, remote, try)}
+	return &Unreachable{addresses, err, advice(err, tlsAlert, attempt)}
 }
 
-// advice returns the most likely remedy for a connection error. remote reports that the server sent
-// a TLS alert. try holds the TLS and SASL settings that were used.
-func advice(err error, remote bool, try *connectionAttempt) string {
+// advice returns the most likely remedy for a connection error. tlsAlert reports that the server sent
+// a TLS alert. attempt holds the TLS and SASL settings that were used.
+func advice(err error, tlsAlert bool, attempt *connectionAttempt) string {
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "pass the CA that signed the server's certificate with --ca"
@@ -71,11 +71,11 @@ func advice(err error, remote bool, try *connectionAttempt) string {
 		return "use a host name in --bootstrap that is in the server's certificate"
 	case errors.As(err, new(x509.CertificateInvalidError)):
 		return "the server's certificate must be replaced"
-	case remote:
+	case tlsAlert:
 		return "the server may require a client certificate from a CA that it trusts: --cert and --key"
-	case errors.Is(err, kerr.SaslAuthenticationFailed) && try.whitespaceHint != "":
-		return try.whitespaceHint + "; remove them, and if that does not help, see the gateway's audit log"
-	case errors.Is(err, kerr.SaslAuthenticationFailed) && try.TokenFile != "":
+	case errors.Is(err, kerr.SaslAuthenticationFailed) && attempt.whitespaceHint != "":
+		return attempt.whitespaceHint + "; remove them, and if that does not help, see the gateway's audit log"
+	case errors.Is(err, kerr.SaslAuthenticationFailed) && attempt.TokenFile != "":
 		return "the token was rejected; the gateway's audit log has the reason"
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return "the user name or password is wrong, or the user has no credential for this --mechanism; the gateway's audit log has the reason"
@@ -86,7 +86,7 @@ func advice(err error, remote bool, try *connectionAttempt) string {
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		return adviceLimits
 	case errors.Is(err, errClosed):
-		return try.closedAdvice()
+		return attempt.closedAdvice()
 	}
 	return adviceNoBroker
 }
@@ -135,10 +135,10 @@ func (a *connectionAttempt) supportedMechanisms(ctx context.Context, addresses [
 		return nil
 	}
 	defer client.Close()
-	shake := kmsg.NewPtrSASLHandshakeRequest()
-	shake.Mechanism = a.connectionSettings.login.Name()
+	handshake := kmsg.NewPtrSASLHandshakeRequest()
+	handshake.Mechanism = a.connectionSettings.login.Name()
 	for _, broker := range client.SeedBrokers() {
-		if response, err := broker.Request(ctx, shake); err == nil {
+		if response, err := broker.Request(ctx, handshake); err == nil {
 			return response.(*kmsg.SASLHandshakeResponse).SupportedMechanisms
 		}
 	}

@@ -44,18 +44,18 @@ func (c clusterDetails) table(t *table) {
 
 func clusterDescribe(o *options) *cobra.Command {
 	return &cobra.Command{Use: "describe", Short: "Show the cluster ID, the controller and the brokers", Args: none,
-		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			m, err := admin.Metadata(ctx)
 			if err != nil {
 				return nil, err
 			}
-			leads := map[int32]int{}
-			m.Topics.EachPartition(func(p kadm.PartitionDetail) { leads[p.Leader]++ })
-			full := clusterDetails{m.Cluster, m.Controller, []brokerRow{}, leads[-1]}
+			countByLeader := map[int32]int{}
+			m.Topics.EachPartition(func(p kadm.PartitionDetail) { countByLeader[p.Leader]++ })
+			details := clusterDetails{m.Cluster, m.Controller, []brokerRow{}, countByLeader[-1]} // the leader -1 means none
 			for _, b := range m.Brokers {
-				full.Brokers = append(full.Brokers, brokerRow{b.NodeID, net.JoinHostPort(b.Host, fmt.Sprint(b.Port)), orEmpty(b.Rack), leads[b.NodeID]})
+				details.Brokers = append(details.Brokers, brokerRow{b.NodeID, net.JoinHostPort(b.Host, fmt.Sprint(b.Port)), orEmpty(b.Rack), countByLeader[b.NodeID]})
 			}
-			return full, nil
+			return details, nil
 		})}
 }
 

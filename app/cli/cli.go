@@ -133,14 +133,14 @@ func bootstrapOf(environ []string) []string {
 // addresses returns the bootstrap addresses from the first source that has any: --bootstrap, the
 // --command-config file p, the environment, or the default.
 func (o *options) addresses(p clientProperties) []string {
-	switch named := p.brokers(); {
+	switch fromFile := p.brokers(); {
 	case o.bootstrap != nil:
 		return o.bootstrap
-	case named != nil:
-		if o.runningCommand != nil && o.fromEnv != nil && !slices.Equal(named, o.fromEnv) {
-			fmt.Fprintf(o.runningCommand.ErrOrStderr(), "kafka-gateway: warning: using %s from --command-config, not %s\n", Printable(list(named)), BootstrapVar)
+	case fromFile != nil:
+		if o.runningCommand != nil && o.fromEnv != nil && !slices.Equal(fromFile, o.fromEnv) {
+			fmt.Fprintf(o.runningCommand.ErrOrStderr(), "kafka-gateway: warning: using %s from --command-config, not %s\n", Printable(list(fromFile)), BootstrapVar)
 		}
-		return named
+		return fromFile
 	case o.fromEnv != nil:
 		return o.fromEnv
 	}
@@ -165,8 +165,8 @@ type options struct {
 // print. A result that is returned together with an error is printed too.
 type action func(ctx context.Context, admin adminClient, args []string) (result, error)
 
-// runE returns a RunE that connects, runs the action within --timeout and prints its result.
-func (o *options) runE(work action) func(*cobra.Command, []string) error {
+// runWithAdmin returns a RunE that connects, runs the action within --timeout and prints its result.
+func (o *options) runWithAdmin(work action) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
 		o.runningCommand = c
 		ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
@@ -205,16 +205,16 @@ func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (adminClient, er
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	try, err := o.connection.newAttempt()
+	attempt, err := o.connection.newAttempt()
 	if err != nil {
 		return adminClient{}, err
 	}
 	// Warn about --command-config properties that are ignored in favor of a flag, such as group.id.
 	// Only top-level commands, such as produce and consume, have such flags.
 	if o.runningCommand != nil && o.runningCommand.Parent() == o.runningCommand.Root() {
-		try.properties.warnAboutIgnored(o.runningCommand)
+		attempt.properties.warnAboutIgnored(o.runningCommand)
 	}
-	client, err := try.connect(ctx, o.addresses(try.properties), o.wrapConn, opts...)
+	client, err := attempt.connect(ctx, o.addresses(attempt.properties), o.wrapConn, opts...)
 	if err != nil {
 		return adminClient{}, err
 	}
@@ -271,17 +271,17 @@ const (
 
 // Connect returns a client as soon as one of the addresses responds. Otherwise it returns an
 // [Unreachable] or a UsageError.
-func Connect(ctx context.Context, addresses []string, how Connection) (*kgo.Client, error) {
-	return connect(ctx, addresses, how, nil)
+func Connect(ctx context.Context, addresses []string, connection Connection) (*kgo.Client, error) {
+	return connect(ctx, addresses, connection, nil)
 }
 
 // connect is Connect with a wrapper for each connection, which may be nil, and client options.
-func connect(ctx context.Context, addresses []string, how Connection, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
-	try, err := how.newAttempt()
+func connect(ctx context.Context, addresses []string, connection Connection, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
+	attempt, err := connection.newAttempt()
 	if err != nil {
 		return nil, err
 	}
-	return try.connect(ctx, addresses, wrapConn, opts...)
+	return attempt.connect(ctx, addresses, wrapConn, opts...)
 }
 
 // newClient returns a client that has not connected yet.
@@ -292,7 +292,7 @@ func (a *connectionAttempt) newClient(addresses []string, wrapConn func(net.Conn
 	}
 	client, err := kgo.NewClient(slices.Concat(a.options(wrapConn), []kgo.Opt{
 		kgo.SeedBrokers(addresses...), kgo.ClientID(clientID), kgo.RequestRetries(3), kgo.RetryTimeout(5 * time.Second),
-		kgo.DialTimeout(dialTimeout), kgo.MetadataMinAge(100 * time.Millisecond), kgo.MaxVersions(withStreamsGroups()),
+		kgo.DialTimeout(dialTimeout), kgo.MetadataMinAge(100 * time.Millisecond), kgo.MaxVersions(versionsWithStreamsGroups()),
 	}, opts)...)
 	if err != nil {
 		return nil, UsageError{err}
@@ -312,17 +312,17 @@ func (a *connectionAttempt) connect(ctx context.Context, addresses []string, wra
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return nil, errInterrupted
 		}
-		failed := unreachable(addresses, err, a)
+		connectErr := unreachable(addresses, err, a)
 		if errors.Is(err, kerr.UnsupportedSaslMechanism) {
-			failed.Advice = mechanismAdvice(a.supportedMechanisms(ctx, addresses))
+			connectErr.Advice = mechanismAdvice(a.supportedMechanisms(ctx, addresses))
 		}
-		return nil, failed
+		return nil, connectErr
 	}
 	return client, nil
 }
 
 // seedAddresses removes the scheme from addresses such as PLAINTEXT://host:9092.
-func seedAddresses(addresses []string, encrypted bool) (plain []string, err error) {
+func seedAddresses(addresses []string, encrypted bool) (seeds []string, err error) {
 	for _, text := range addresses {
 		scheme, address, err := parse.Address(text)
 		switch {
@@ -331,11 +331,11 @@ func seedAddresses(addresses []string, encrypted bool) (plain []string, err erro
 		case strings.HasSuffix(strings.ToUpper(scheme), "SSL") && !encrypted:
 			return nil, fmt.Errorf("%s:// does not enable TLS; add --tls or --ca", scheme)
 		case address != "":
-			plain = append(plain, address)
+			seeds = append(seeds, address)
 		}
 	}
-	if len(plain) == 0 {
+	if len(seeds) == 0 {
 		return nil, errors.New("no address is given")
 	}
-	return plain, nil
+	return seeds, nil
 }

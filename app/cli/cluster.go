@@ -19,16 +19,16 @@ import (
 // still fails as a whole.
 type adminClient struct {
 	*kadm.Client
-	raw *kgo.Client
+	kgoClient *kgo.Client // the underlying client, for what kadm does not cover
 }
 
 // maxNamesInError is the maximum number of names in an error message.
 const maxNamesInError = 5
 
-// nameInDenial adds the requested names to an authorization error, and returns other errors
+// addNamesIfDenied adds the requested names to an authorization error, and returns other errors
 // unchanged. No names means a request for all resources, where the cluster does not report which
 // one it denied.
-func nameInDenial(err error, names ...string) error {
+func addNamesIfDenied(err error, names ...string) error {
 	if !denied(err) {
 		return err
 	}
@@ -47,9 +47,9 @@ func list(names []string) string {
 	return what
 }
 
-// requestEach sends a separate request for each name, to find out which ones are denied. It passes
+// requestOneByOne sends a separate request for each name, to find out which ones are denied. It passes
 // responses to found and authorization errors to onDenied, and stops at any other error.
-func requestEach[T any](ctx context.Context, names []string, request func(context.Context, ...string) (T, error), found func(T), onDenied func(name string, err error)) error {
+func requestOneByOne[T any](ctx context.Context, names []string, request func(context.Context, ...string) (T, error), found func(T), onDenied func(name string, err error)) error {
 	for _, name := range names {
 		response, err := request(ctx, name)
 		switch {
@@ -69,10 +69,10 @@ func requestEach[T any](ctx context.Context, names []string, request func(contex
 func (c adminClient) ListTopicsWithInternal(ctx context.Context, topics ...string) (kadm.TopicDetails, error) {
 	found, err := c.Client.ListTopicsWithInternal(ctx, topics...)
 	if !denied(err) || len(topics) == 0 {
-		return found, nameInDenial(err)
+		return found, addNamesIfDenied(err)
 	}
 	found = kadm.TopicDetails{}
-	return found, requestEach(ctx, topics, c.Client.ListTopicsWithInternal,
+	return found, requestOneByOne(ctx, topics, c.Client.ListTopicsWithInternal,
 		func(one kadm.TopicDetails) { maps.Copy(found, one) },
 		func(topic string, err error) { found[topic] = kadm.TopicDetail{Topic: topic, Err: err} })
 }
@@ -82,10 +82,10 @@ func (c adminClient) ListTopicsWithInternal(ctx context.Context, topics ...strin
 func (c adminClient) DescribeTopicConfigs(ctx context.Context, topics ...string) (kadm.ResourceConfigs, error) {
 	found, err := c.Client.DescribeTopicConfigs(ctx, topics...)
 	if !denied(err) || len(topics) == 0 {
-		return found, nameInDenial(err)
+		return found, addNamesIfDenied(err)
 	}
 	found = nil
-	err = requestEach(ctx, topics, c.Client.DescribeTopicConfigs,
+	err = requestOneByOne(ctx, topics, c.Client.DescribeTopicConfigs,
 		func(one kadm.ResourceConfigs) { found = append(found, one...) },
 		func(topic string, err error) { found = append(found, kadm.ResourceConfig{Name: topic, Err: err}) })
 	return found, err
@@ -96,10 +96,10 @@ func (c adminClient) DescribeTopicConfigs(ctx context.Context, topics ...string)
 func (c adminClient) Lag(ctx context.Context, groups ...string) (kadm.DescribedGroupLags, error) {
 	found, err := c.Client.Lag(ctx, groups...)
 	if !denied(err) || len(groups) == 0 {
-		return found, nameInDenial(err)
+		return found, addNamesIfDenied(err)
 	}
 	found = kadm.DescribedGroupLags{}
-	return found, requestEach(ctx, groups, c.Client.Lag,
+	return found, requestOneByOne(ctx, groups, c.Client.Lag,
 		func(one kadm.DescribedGroupLags) { maps.Copy(found, one) },
 		func(group string, err error) {
 			if errors.Is(err, kerr.TopicAuthorizationFailed) {
@@ -110,24 +110,24 @@ func (c adminClient) Lag(ctx context.Context, groups ...string) (kadm.DescribedG
 }
 
 // The following methods wrap kadm's, and add the requested names to authorization errors. Callers
-// of other kadm methods use nameInDenial themselves.
+// of other kadm methods use addNamesIfDenied themselves.
 
 func (c adminClient) ListStartOffsets(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := c.Client.ListStartOffsets(ctx, topics...)
-	return listed, nameInDenial(err, topics...)
+	return listed, addNamesIfDenied(err, topics...)
 }
 
 func (c adminClient) ListEndOffsets(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := c.Client.ListEndOffsets(ctx, topics...)
-	return listed, nameInDenial(err, topics...)
+	return listed, addNamesIfDenied(err, topics...)
 }
 
 func (c adminClient) ListOffsetsAfterMilli(ctx context.Context, ms int64, topics ...string) (kadm.ListedOffsets, error) {
 	listed, err := c.Client.ListOffsetsAfterMilli(ctx, ms, topics...)
-	return listed, nameInDenial(err, topics...)
+	return listed, addNamesIfDenied(err, topics...)
 }
 
 func (c adminClient) FetchOffsets(ctx context.Context, group string) (kadm.OffsetResponses, error) {
 	fetched, err := c.Client.FetchOffsets(ctx, group)
-	return fetched, nameInDenial(err, group)
+	return fetched, addNamesIfDenied(err, group)
 }

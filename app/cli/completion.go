@@ -27,7 +27,7 @@ var listers = map[string]lister{
 		return found.Groups(), err
 	},
 	"TRANSACTIONAL_ID": func(ctx context.Context, admin adminClient) ([]string, error) {
-		found, err := admin.ListTransactions(ctx, nil, nil)
+		found, err := admin.ListTransactions(ctx, nil, nil) // no filter by producer ID or state
 		return found.TransactionalIDs(), err
 	},
 }

@@ -41,14 +41,14 @@ func (k existenceFlags) resultInsteadOf(err error) string {
 // apply replaces the errors that the flags cover with normal results, in the outcome of a command
 // that changes resources (a [changeReport]). It returns any other result and error unchanged.
 func (k existenceFlags) apply(found result, err error) (result, error) {
-	d, ok := found.(changeReport)
-	if !ok || !slices.ContainsFunc(d, func(c change) bool { return k.resultInsteadOf(c.err) != "" }) {
+	report, ok := found.(changeReport)
+	if !ok || !slices.ContainsFunc(report, func(c change) bool { return k.resultInsteadOf(c.err) != "" }) {
 		return found, err
 	}
-	for i, c := range d {
+	for i, c := range report {
 		if result := k.resultInsteadOf(c.err); result != "" {
-			d[i] = change{Name: c.Name, Result: result}
+			report[i] = change{Name: c.Name, Result: result}
 		}
 	}
-	return slices.CompactFunc(d, func(a, b change) bool { return a.err == nil && a.Name == b.Name && a.Result == b.Result }).outcome()
+	return slices.CompactFunc(report, func(a, b change) bool { return a.err == nil && a.Name == b.Name && a.Result == b.Result }).resultAndErrors()
 }

@@ -46,20 +46,20 @@ func (rows configRows) table(t *table) {
 // setUpShowConfigs makes c print the configs of a resource.
 func (o *options) setUpShowConfigs(c *cobra.Command, target configTarget) *cobra.Command {
 	all := c.Flags().Bool("all", false, "also show the configs that have their default")
-	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		resource, err := target(ctx, admin, args)
 		if err != nil {
 			return nil, err
 		}
 		req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: resource.kind, ResourceName: resource.name}}}
-		resp, err := req.RequestWith(ctx, admin.raw)
+		resp, err := req.RequestWith(ctx, admin.kgoClient)
 		if err != nil {
 			return nil, err
 		}
 		rows := configRows{}
 		for _, r := range resp.Resources {
 			if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-				return nil, nameInDenial(withMessage(err, orEmpty(r.ErrorMessage)), resource.label)
+				return nil, addNamesIfDenied(withMessage(err, orEmpty(r.ErrorMessage)), resource.label)
 			}
 			for _, config := range r.Configs {
 				if *all || config.Source != kmsg.ConfigSourceDefaultConfig {
@@ -78,13 +78,13 @@ func (o *options) setUpAlterConfigs(c *cobra.Command, target configTarget) *cobr
 	set := c.Flags().StringArray("set", nil, "config to set, as NAME=VALUE; may be repeated")
 	unset := c.Flags().StringArray("unset", nil, "config to reset to its default; may be repeated")
 	dryRun := c.Flags().Bool("dry-run", false, "validate the request without changing anything")
-	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if len(*set)+len(*unset) == 0 {
 			return nil, UsageError{errors.New(nameOf(c) + " needs --set or --unset")}
 		}
-		values, invalid := parseSettings(*set)
+		values, parseErr := parseSetFlags(*set)
 		resource, err := target(ctx, admin, args)
-		if err = cmp.Or(invalid, err); err != nil {
+		if err = cmp.Or(parseErr, err); err != nil {
 			return nil, err
 		}
 		var changes []kmsg.IncrementalAlterConfigsRequestResourceConfig
@@ -96,19 +96,19 @@ func (o *options) setUpAlterConfigs(c *cobra.Command, target configTarget) *cobr
 		}
 		resp, err := (&kmsg.IncrementalAlterConfigsRequest{
 			ValidateOnly: *dryRun, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: resource.kind, ResourceName: resource.name, Configs: changes}},
-		}).RequestWith(ctx, admin.raw)
+		}).RequestWith(ctx, admin.kgoClient)
 		if err != nil {
 			return nil, err
 		}
-		changed := "configs changed"
+		changedText := "configs changed"
 		if *dryRun {
-			changed = "configs would be changed"
+			changedText = "configs would be changed"
 		}
-		var d changeReport
+		var report changeReport
 		for _, r := range resp.Resources {
-			d.add(resource.label, changed, withMessage(kerr.ErrorForCode(r.ErrorCode), orEmpty(r.ErrorMessage)))
+			report.add(resource.label, changedText, withMessage(kerr.ErrorForCode(r.ErrorCode), orEmpty(r.ErrorMessage)))
 		}
-		return d.outcome()
+		return report.resultAndErrors()
 	})
 	return c
 }

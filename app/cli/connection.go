@@ -87,13 +87,13 @@ func (c Connection) newAttempt() (*connectionAttempt, error) {
 	if s.tls == nil {
 		return a, nil
 	}
-	check := s.tls.VerifyConnection
+	verify := s.tls.VerifyConnection
 	s.tls.VerifyConnection = func(state tls.ConnectionState) error {
 		a.usedTLS.Store(true)
-		if check == nil {
+		if verify == nil {
 			return nil
 		}
-		return check(state)
+		return verify(state)
 	}
 	return a, nil
 }
@@ -144,9 +144,9 @@ func (c Connection) Brokers() ([]string, error) {
 type connectionSettings struct {
 	properties clientProperties // nil without a file
 
-	tls   *tls.Config // nil for plaintext
-	login sasl.Mechanism
-	user  string // the SASL user, or "" if only the server can determine it
+	tls   *tls.Config    // nil for plaintext
+	login sasl.Mechanism // nil without SASL
+	user  string         // the SASL user, or "" if only the server can determine it
 	// whitespaceHint is a hint that the password or token file ends in white space, for use if
 	// authentication fails. It is empty otherwise.
 	whitespaceHint string
@@ -280,11 +280,11 @@ func (c Connection) applySASLFlags(s *connectionSettings) error {
 			return errors.New("--token-file uses OAUTHBEARER, and excludes --user, --password-file or another --mechanism")
 		}
 		var err error
-		if _, s.whitespaceHint, err = firstLine("--token-file", c.TokenFile); err != nil {
+		if _, s.whitespaceHint, err = readSecretFile("--token-file", c.TokenFile); err != nil {
 			return err
 		}
 		s.login = oauth.Oauth(func(context.Context) (oauth.Auth, error) {
-			token, _, err := firstLine("--token-file", c.TokenFile)
+			token, _, err := readSecretFile("--token-file", c.TokenFile)
 			return oauth.Auth{Token: token}, err
 		})
 		s.user = ""
@@ -294,7 +294,7 @@ func (c Connection) applySASLFlags(s *connectionSettings) error {
 	case c.User == "" || c.PasswordFile == "":
 		return errors.New("SASL needs --user and --password-file, or --token-file")
 	}
-	password, hint, err := firstLine("--password-file", c.PasswordFile)
+	password, hint, err := readSecretFile("--password-file", c.PasswordFile)
 	if err != nil {
 		return err
 	}
@@ -319,10 +319,10 @@ func passwordMechanism(mechanism, user, password string) (sasl.Mechanism, error)
 	return nil, err
 }
 
-// firstLine reads a file that holds one secret, and removes the line ending that editors add. It
+// readSecretFile reads a file that holds one secret, and removes the line ending that editors add. It
 // keeps trailing spaces, which may be part of a password. whitespaceHint describes them, as a hint
 // in case the secret is rejected.
-func firstLine(flag, name string) (secret, whitespaceHint string, err error) {
+func readSecretFile(flag, name string) (secret, whitespaceHint string, err error) {
 	content, err := readFile(name)
 	if err != nil {
 		return "", "", fmt.Errorf("%s: %w", flag, err)

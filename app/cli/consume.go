@@ -49,7 +49,7 @@ func consume(o *options) *cobra.Command {
 	f.Int32SliceVarP(&k.partitions, "partitions", "p", nil, "partitions to read (default: all)")
 	f.VarP(command.Value(&k.format, "string", parseFormat), "format", "f", "output format; --json is short for --format json")
 	f.BoolVar(&k.readCommitted, "read-committed", false, "skip the records of aborted and open transactions")
-	k.registry.add(f, "`URL` of a schema registry; Avro, Protobuf and JSON Schema records are printed as JSON")
+	k.registry.addFlags(f, "`URL` of a schema registry; Avro, Protobuf and JSON Schema records are printed as JSON")
 	o.addRegex(c)
 	c.MarkFlagsMutuallyExclusive("group", "partitions")
 	return c
@@ -82,12 +82,12 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	brokenPipe := make(chan os.Signal, 1)
 	signal.Notify(brokenPipe, syscall.SIGPIPE)
 	defer signal.Stop(brokenPipe)
-	// left holds the offsets that remain to be read, or nil if --offset gives no end.
-	admin, left, err := k.start(c.Context(), topics)
+	// unread holds the offsets that remain to be read, or nil if --offset gives no end.
+	admin, unread, err := k.start(c.Context(), topics)
 	if err != nil {
 		return err
 	}
-	defer admin.raw.CloseAllowingRebalance()
+	defer admin.kgoClient.CloseAllowingRebalance()
 	notes := c.ErrOrStderr()
 	if times := k.offsets.describeTimes(); times != "" {
 		fmt.Fprintln(notes, "kafka-gateway: note: reading", times)
@@ -100,7 +100,7 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	defer progress.Stop()
 	// progress.Above wraps a writer so that its output does not garble the progress line.
 	decoder := newSchemaDecoder(registry, k.format, progress.Above(notes))
-	err = k.poll(c.Context(), admin, left, progress.Above(notes), func(records []*kgo.Record) error {
+	err = k.poll(c.Context(), admin, unread, progress.Above(notes), func(records []*kgo.Record) error {
 		for _, r := range records {
 			if err := write(decoder.decode(c.Context(), r)); err != nil {
 				return err
@@ -117,7 +117,7 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), k.timeout)
 	defer cancel()
-	return errors.Join(err, admin.raw.CommitMarkedOffsets(ctx))
+	return errors.Join(err, admin.kgoClient.CommitMarkedOffsets(ctx))
 }
 
 // start returns a client that is consuming the topics. If --offset gives an end, it also returns
@@ -136,11 +136,11 @@ func (k *consumer) start(ctx context.Context, topics []string) (adminClient, unr
 	}
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)
 	defer cancel()
-	left, err := k.assign(ctx, admin, topics)
+	unread, err := k.assign(ctx, admin, topics)
 	if err != nil {
 		admin.Close()
 	}
-	return admin, left, err
+	return admin, unread, err
 }
 
 func (k *consumer) isolation() kgo.IsolationLevel {
@@ -163,63 +163,63 @@ func (k *consumer) assign(ctx context.Context, admin adminClient, topics []strin
 		return nil, err
 	}
 	if !k.offsets.toEnd && len(k.partitions) == 0 {
-		admin.raw.AddConsumeTopics(topics...)
+		admin.kgoClient.AddConsumeTopics(topics...)
 		return nil, nil
 	}
-	left, err := k.resolveRanges(ctx, admin, found)
+	unread, err := k.resolveRanges(ctx, admin, found)
 	if err != nil {
 		return nil, err
 	}
 	offsets := map[string]map[int32]kgo.Offset{}
-	for at, r := range left {
+	for at, r := range unread {
 		if offsets[at.topic] == nil {
 			offsets[at.topic] = map[int32]kgo.Offset{}
 		}
 		offsets[at.topic][at.partition] = kgo.NewOffset().At(r.next)
 	}
-	admin.raw.AddConsumePartitions(offsets)
+	admin.kgoClient.AddConsumePartitions(offsets)
 	if !k.offsets.toEnd {
 		return nil, nil
 	}
-	return left, nil
+	return unread, nil
 }
 
-// idleCheck is how long one poll waits for records. If none arrive and --offset gives an end,
+// pollTimeout is how long one poll waits for records. If none arrive and --offset gives an end,
 // the consumer then checks whether any are left.
-const idleCheck = 500 * time.Millisecond
+const pollTimeout = 500 * time.Millisecond
 
-// poll passes records to show until --num or the end of every partition in left is reached. A
+// poll passes records to show until --num or the end of every partition in unread is reached. A
 // record's offset is marked for commit only after the record has been shown. Warnings go to notes.
-func (k *consumer) poll(ctx context.Context, admin adminClient, left unreadRanges, notes io.Writer, show func([]*kgo.Record) error) error {
+func (k *consumer) poll(ctx context.Context, admin adminClient, unread unreadRanges, notes io.Writer, show func([]*kgo.Record) error) error {
 	var shown int64
-	for ctx.Err() == nil && (left == nil || len(left) > 0) && (k.limit == 0 || shown < k.limit) {
-		wait, cancel := context.WithTimeout(ctx, idleCheck)
-		fetches := admin.raw.PollFetches(wait)
+	for ctx.Err() == nil && (unread == nil || len(unread) > 0) && (k.limit == 0 || shown < k.limit) {
+		pollCtx, cancel := context.WithTimeout(ctx, pollTimeout)
+		fetches := admin.kgoClient.PollFetches(pollCtx)
 		cancel()
 		k.outages.report(notes)
-		var records, consumed []*kgo.Record
+		var toShow, consumed []*kgo.Record
 		for r := range fetches.RecordsAll() {
 			if k.limit > 0 && shown == k.limit {
 				break
 			}
 			consumed = append(consumed, r)
 			// take advances the partition's position, and reports whether r is within --offset.
-			if left.take(admin.raw, r) && !r.Attrs.IsControl() {
-				records = append(records, r)
+			if unread.take(admin.kgoClient, r) && !r.Attrs.IsControl() {
+				toShow = append(toShow, r)
 				shown++
 			}
 		}
-		if err := show(records); err != nil {
+		if err := show(toShow); err != nil {
 			return err
 		}
-		admin.raw.MarkCommitRecords(consumed...)
-		admin.raw.AllowRebalance()
+		admin.kgoClient.MarkCommitRecords(consumed...)
+		admin.kgoClient.AllowRebalance()
 		if err := firstFatalError(fetches, notes); err != nil {
 			return err
 		}
 		// The last offsets of a range may hold no records, for example after compaction.
-		if len(consumed) == 0 && left != nil {
-			if err := k.skipGaps(ctx, admin, left); err != nil {
+		if len(consumed) == 0 && unread != nil {
+			if err := k.skipGaps(ctx, admin, unread); err != nil {
 				return err
 			}
 		}

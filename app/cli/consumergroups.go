@@ -16,9 +16,9 @@ import (
 // describeByType describes a consumer (KIP-848), share or streams group, none of which
 // DescribeGroups covers, by trying each type's own API. It returns nil if the group does not exist.
 func describeByType(ctx context.Context, admin adminClient, name string) (*groupDetails, error) {
-	for _, try := range []func(context.Context, adminClient, string) (*groupDetails, error){describeConsumerGroup, describeShareGroup, describeStreamsGroup} {
-		if full, err := try(ctx, admin, name); full != nil || err != nil {
-			return full, err
+	for _, describe := range []func(context.Context, adminClient, string) (*groupDetails, error){describeConsumerGroup, describeShareGroup, describeStreamsGroup} {
+		if details, err := describe(ctx, admin, name); details != nil || err != nil {
+			return details, err
 		}
 	}
 	return nil, nil
@@ -26,12 +26,12 @@ func describeByType(ctx context.Context, admin adminClient, name string) (*group
 
 // supportsAPI reports whether the cluster supports an API. It returns true if ApiVersions fails.
 func supportsAPI(ctx context.Context, admin adminClient, api kmsg.Key) bool {
-	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, admin.raw)
+	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, admin.kgoClient)
 	return err != nil || slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == api.Int16() })
 }
 
-// hasOtherType reports whether an error means that a group is not of the type that an API describes.
-func hasOtherType(err error) bool {
+// meansOtherGroupType reports whether an error means that a group is not of the type that an API describes.
+func meansOtherGroupType(err error) bool {
 	return errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.UnsupportedVersion) || errors.Is(err, kerr.InvalidGroupID)
 }
 
@@ -43,29 +43,29 @@ func describeConsumerGroup(ctx context.Context, admin adminClient, name string) 
 	}
 	described, err := admin.DescribeConsumerGroups(ctx, name)
 	g := described[name]
-	if err = cmp.Or(err, g.Err); hasOtherType(err) {
+	if err = cmp.Or(err, g.Err); meansOtherGroupType(err) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
-	full, err := withLag(ctx, admin, name, g.AssignedPartitions().Topics())
+	details, err := detailsWithLag(ctx, admin, name, g.AssignedPartitions().Topics())
 	if err != nil {
 		return nil, err
 	}
-	full.State, full.ProtocolType, full.Protocol, full.Type, full.Epoch = g.State, "consumer", g.AssignorName, "consumer", g.Epoch
+	details.State, details.ProtocolType, details.Protocol, details.Type, details.Epoch = g.State, "consumer", g.AssignorName, "consumer", g.Epoch
 	for _, m := range g.Members {
-		full.Members = append(full.Members, memberRow{
+		details.Members = append(details.Members, memberRow{
 			Member: m.MemberID, Instance: orEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(m.Assignment),
 		})
 	}
-	full.setOwners()
-	return full, nil
+	details.setOwners()
+	return details, nil
 }
 
-// withLag returns a description of a group that has only its lag filled in. It covers every
+// detailsWithLag returns a description of a group that has only its lag filled in. It covers every
 // partition of the assigned topics, and of the topics in which the group has committed offsets. The
 // caller adds the state and the members.
-func withLag(ctx context.Context, admin adminClient, name string, assigned []string) (*groupDetails, error) {
+func detailsWithLag(ctx context.Context, admin adminClient, name string, assigned []string) (*groupDetails, error) {
 	committed, err := admin.FetchOffsets(ctx, name)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func withLag(ctx context.Context, admin adminClient, name string, assigned []str
 	}
 	ends.Each(func(end kadm.ListedOffset) {
 		if _, ok := committed.Lookup(end.Topic, end.Partition); !ok && end.Partition >= 0 {
-			committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: end.Topic, Partition: end.Partition, At: -1}})
+			committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: end.Topic, Partition: end.Partition, At: -1}}) // -1: nothing is committed
 		}
 	})
 	// kadm computes the lag of classic groups only, so pass it an empty classic group.

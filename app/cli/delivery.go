@@ -46,15 +46,15 @@ func (d *delivery) run(ctx context.Context, read readRecord) error {
 	// An idempotent producer retries forever when it does not know the outcome. The watchdog ends
 	// the command if records are in flight and none is acknowledged within the timeout.
 	watch := newWatchdog(d.timeout, func() { fail(context.DeadlineExceeded) })
-	ended := make(chan error, 1)
+	inputEnded := make(chan error, 1)
 	go func() { // a read cannot be interrupted, so nothing waits for this goroutine after a failure
-		defer close(ended)
+		defer close(inputEnded)
 		for n := 1; ctx.Err() == nil; n++ {
 			r := newInputRecord(n)
 			if err := read(r); errors.Is(err, io.EOF) || d.failure() != nil {
 				return
 			} else if err != nil {
-				ended <- fmt.Errorf("%v of the input: %v", r.location, err)
+				inputEnded <- fmt.Errorf("%v of the input: %v", r.location, err)
 				return
 			}
 			watch.sent()
@@ -70,7 +70,7 @@ func (d *delivery) run(ctx context.Context, read readRecord) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case err := <-ended:
+	case err := <-inputEnded:
 		_ = d.client.Flush(ctx) // fails only if ctx ends
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -127,13 +127,13 @@ func (b *failedBatch) batchError() error {
 func (d *delivery) explain(r *inputRecord, err error) *failedBatch {
 	b := &failedBatch{rejection: rejection{record: unspecified}, partition: r.Partition, first: r.location, cause: simplifyError(err)}
 	var found rejection
-	var byBroker bool
+	var rejectedByBroker bool
 	code, hasCode := errors.AsType[*kerr.Error](err)
 	if hasCode {
-		found, byBroker = d.rejections.of(r.Partition, code)
+		found, rejectedByBroker = d.rejections.of(r.Partition, code)
 	}
 	switch {
-	case code == kerr.MessageTooLarge && byBroker:
+	case code == kerr.MessageTooLarge && rejectedByBroker:
 		b.cause = explainedError{code, fmt.Sprintf("the batch that it begins is too large for the topic; raise the topic's max.message.bytes, or lower --max-message-bytes (%s)",
 			parse.FormatSize(d.maxBytes))}
 	case code == kerr.MessageTooLarge:

@@ -25,11 +25,11 @@ func planTopicDeletion(ctx context.Context, admin adminClient, topics []string) 
 	if err != nil {
 		return nil, err
 	}
-	var d changeReport
+	var report changeReport
 	for _, topic := range found.Sorted() {
-		d.add(topic.Topic, "would be deleted, with "+english.Plural(len(topic.Partitions), "partition", ""), topic.Err)
+		report.add(topic.Topic, "would be deleted, with "+english.Plural(len(topic.Partitions), "partition", ""), topic.Err)
 	}
-	return d.outcome()
+	return report.resultAndErrors()
 }
 
 // planTrim predicts the result of "topics trim", which deletes the records before an offset. If
@@ -40,25 +40,25 @@ func planTrim(ctx context.Context, admin adminClient, topic string, partitions [
 		return nil, err
 	}
 	deletable := allowsDeletion(ctx, admin, topic)
-	var d changeReport
+	var report changeReport
 	for _, p := range partitions {
 		start, _ := starts.Lookup(topic, p)
 		end, exists := ends.Lookup(topic, p)
-		first, err := max(before, start.Offset), cmp.Or(start.Err, end.Err)
+		newStart, err := max(before, start.Offset), cmp.Or(start.Err, end.Err)
 		switch {
 		case !exists:
 			err = kerr.UnknownTopicOrPartition
 		case !deletable:
 			err = kerr.PolicyViolation
 		case before == -1:
-			first = end.Offset
+			newStart = end.Offset
 		case before < 0 || before > end.Offset:
 			err = cmp.Or[error](err, kerr.OffsetOutOfRange)
 		}
-		d.add(fmt.Sprintf("%s/%d", topic, p),
-			fmt.Sprintf("would start at offset %d, deleting %s", first, english.Plural(int(first-start.Offset), "record", "")), explainTrimError(err, end))
+		report.add(fmt.Sprintf("%s/%d", topic, p),
+			fmt.Sprintf("would start at offset %d, deleting %s", newStart, english.Plural(int(newStart-start.Offset), "record", "")), explainTrimError(err, end))
 	}
-	return d.outcome()
+	return report.resultAndErrors()
 }
 
 // allowsDeletion reports false if the topic's cleanup.policy is known to forbid trimming.
@@ -74,7 +74,7 @@ func planGroupDeletion(ctx context.Context, admin adminClient, groups []string) 
 	if err != nil {
 		return nil, err
 	}
-	var d changeReport
+	var report changeReport
 	for _, group := range groups {
 		committed, _, err := groupOffsets(ctx, admin, group)
 		offsets := len(committed.Sorted())
@@ -85,7 +85,7 @@ func planGroupDeletion(ctx context.Context, admin adminClient, groups []string) 
 		case !exists && offsets == 0:
 			err = kerr.GroupIDNotFound
 		}
-		d.add(group, "would be deleted, with "+english.Plural(offsets, "committed offset", ""), err)
+		report.add(group, "would be deleted, with "+english.Plural(offsets, "committed offset", ""), err)
 	}
-	return d.outcome()
+	return report.resultAndErrors()
 }

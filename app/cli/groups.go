@@ -44,7 +44,7 @@ var groupStates = []string{"Unknown", "PreparingRebalance", "CompletingRebalance
 func groupsList(o *options) *cobra.Command {
 	var states []string
 	c := &cobra.Command{Use: "list", Short: "List all groups", Args: none,
-		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (_ result, err error) {
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (_ result, err error) {
 			for i := range states { // a broker lists nothing for a state that is misspelled
 				if states[i], err = parse.Enum(states[i], groupStates...); err != nil {
 					return nil, UsageError{fmt.Errorf("--state: %w", err)}
@@ -57,7 +57,7 @@ func groupsList(o *options) *cobra.Command {
 			}
 			// A gateway with the memory coordinator deletes a group when its last member leaves.
 			// Add a note that such groups are not listed.
-			if forgets, _ := forgetsGroups(ctx, admin); forgets && (len(states) == 0 || slices.Contains(states, "Empty")) {
+			if inMemory, _ := usesMemoryCoordinator(ctx, admin); inMemory && (len(states) == 0 || slices.Contains(states, "Empty")) {
 				return resultWithNote{rows, stoppedGroupsNote}, err
 			}
 			return rows, err
@@ -137,7 +137,7 @@ func (all groupDetailsList) table(t *table) {
 }
 
 func (g *groupDetails) memberTable(t *table) {
-	columns := 5
+	columns := 5 // all but ACTIVE and STANDBY
 	if g.Type == "streams" {
 		columns += 2
 	}
@@ -158,7 +158,7 @@ func groupsDescribe(o *options) *cobra.Command {
 		}
 		return requireNames("group, or --all")(c, args)
 	}
-	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if all {
 			return o.describeAllGroups(ctx, admin)
 		}
@@ -178,13 +178,13 @@ func describeGroups(ctx context.Context, admin adminClient, names []string) (res
 	if err != nil {
 		return nil, err
 	}
-	full, failed := groupDetailsList{}, error(nil)
+	details, failures := groupDetailsList{}, error(nil)
 	for _, g := range lags.Sorted() {
 		if noClassicGroup(g) {
 			// Try the APIs for consumer, share and streams groups.
 			switch found, err := describeByType(ctx, admin, g.Group); {
 			case found != nil:
-				full = append(full, *found)
+				details = append(details, *found)
 				continue
 			case err != nil:
 				g.DescribeErr = err
@@ -193,17 +193,17 @@ func describeGroups(ctx context.Context, admin adminClient, names []string) (res
 			}
 		}
 		if err := cmp.Or(g.DescribeErr, g.FetchErr); err != nil {
-			failed = errors.Join(failed, fmt.Errorf("%s: %w", g.Group, simplifyError(err)))
+			failures = errors.Join(failures, fmt.Errorf("%s: %w", g.Group, simplifyError(err)))
 			continue
 		}
-		full = append(full, describeClassicGroup(g))
+		details = append(details, describeClassicGroup(g))
 	}
-	for _, g := range full {
+	for _, g := range details {
 		if i := slices.IndexFunc(g.Offsets, func(l lagRow) bool { return l.failed }); i >= 0 {
-			failed = errors.Join(failed, fmt.Errorf("%s: the lag is incomplete: %s: %s", g.Group, g.Offsets[i].name(), g.Offsets[i].Error))
+			failures = errors.Join(failures, fmt.Errorf("%s: the lag is incomplete: %s: %s", g.Group, g.Offsets[i].name(), g.Offsets[i].Error))
 		}
 	}
-	return full, failed
+	return details, failures
 }
 
 // noClassicGroup reports whether the coordinator has no classic group of that name.
@@ -235,7 +235,7 @@ const noMembers = "no members"
 
 // describeClassicGroup converts kadm's description of a classic group to the command's output.
 func describeClassicGroup(g kadm.DescribedGroupLag) groupDetails {
-	full := groupDetails{
+	details := groupDetails{
 		Group: g.Group, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol,
 		Members: []memberRow{}, Offsets: []lagRow{},
 	}
@@ -248,7 +248,7 @@ func describeClassicGroup(g kadm.DescribedGroupLag) groupDetails {
 				}
 			}
 		}
-		full.Members = append(full.Members, row)
+		details.Members = append(details.Members, row)
 	}
 	for _, l := range g.Lag.Sorted() {
 		row := lagRow{Topic: l.Topic, Partition: l.Partition, Committed: l.Commit.At, Start: -1, End: -1, Lag: l.Lag}
@@ -264,54 +264,55 @@ func describeClassicGroup(g kadm.DescribedGroupLag) groupDetails {
 		if l.Err != nil {
 			row.setError(l.Err)
 		}
-		full.Lag += max(l.Lag, 0)
-		full.Offsets = append(full.Offsets, row)
+		details.Lag += max(l.Lag, 0)
+		details.Offsets = append(details.Offsets, row)
 	}
-	return full
+	return details
 }
 
 func groupsDelete(o *options) *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{Use: "delete GROUP...", Short: "Delete groups that have no members, with their committed offsets", Args: requireNames("group"),
-		RunE: o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			if dryRun {
 				return planGroupDeletion(ctx, admin, args)
 			}
 			// Delete one group at a time: if one of several is denied, kadm does not report which ones were
 			// deleted.
 			responses := kadm.DeleteGroupResponses{}
-			err := requestEach(ctx, args, admin.DeleteGroups,
+			err := requestOneByOne(ctx, args, admin.DeleteGroups,
 				func(one kadm.DeleteGroupResponses) { maps.Copy(responses, one) },
 				func(group string, err error) { responses[group] = kadm.DeleteGroupResponse{Group: group, Err: err} })
 			if err != nil {
 				return nil, err
 			}
-			var d changeReport
+			var report changeReport
 			for _, response := range responses.Sorted() {
-				d.add(response.Group, "deleted", withMessage(response.Err, response.ErrMessage))
+				report.add(response.Group, "deleted", withMessage(response.Err, response.ErrMessage))
 			}
-			return d.outcome()
+			return report.resultAndErrors()
 		})}
 	addDryRun(c, &dryRun)
 	return c
 }
 
 func groupsForget(o *options) *cobra.Command {
-	var from []string
+	var topicArgs []string
 	var dryRun bool
 	c := &cobra.Command{Use: "forget GROUP --topic TOPIC", Short: "Delete a group's committed offsets for the given topics", Args: requireOneName("group"),
-		RunE: o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
-			if len(from) == 0 {
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+			if len(topicArgs) == 0 {
 				return nil, UsageError{errors.New("groups forget needs --topic")}
 			}
-			committed, share, err := groupOffsets(ctx, admin, args[0])
+			// For a share group, committed holds its start offsets.
+			committed, isShareGroup, err := groupOffsets(ctx, admin, args[0])
 			if err != nil {
 				return nil, err
 			}
-			if share && !slices.Equal(from, topicsOf(from)) {
+			if isShareGroup && !slices.Equal(topicArgs, topicsOf(topicArgs)) {
 				return nil, fmt.Errorf("%s is a share group, whose offsets can be deleted only for whole topics", args[0])
 			}
-			chosen, err := parsePartitions(from, func(topic string) []int32 { return slices.Collect(maps.Keys(committed[topic])) })
+			chosen, err := parsePartitions(topicArgs, func(topic string) []int32 { return slices.Collect(maps.Keys(committed[topic])) })
 			if err != nil {
 				return nil, err
 			}
@@ -320,21 +321,21 @@ func groupsForget(o *options) *cobra.Command {
 					return fmt.Sprintf("offset %d would be forgotten", committed[topic][p].At), nil
 				})
 			}
-			if share {
+			if isShareGroup {
 				return forgetShareOffsets(ctx, admin, args[0], chosen.Topics())
 			}
 			responses, err := admin.DeleteOffsets(ctx, args[0], chosen)
 			if err != nil {
-				return nil, nameInDenial(err, args[0])
+				return nil, addNamesIfDenied(err, args[0])
 			}
 			return forgetResult(chosen, func(topic string, p int32) (string, error) {
-				if failed, responded := responses.Lookup(topic, p); responded {
-					return "forgotten", failed
+				if partitionErr, responded := responses.Lookup(topic, p); responded {
+					return "forgotten", partitionErr
 				}
 				return "", errors.New("no response")
 			})
 		})}
-	c.Flags().StringArrayVarP(&from, "topic", "t", nil, "topic whose offsets to delete, as TOPIC or TOPIC:0,1,2 for specific partitions; may be repeated")
+	c.Flags().StringArrayVarP(&topicArgs, "topic", "t", nil, "topic whose offsets to delete, as TOPIC or TOPIC:0,1,2 for specific partitions; may be repeated")
 	addDryRun(c, &dryRun)
 	return c
 }
@@ -342,15 +343,15 @@ func groupsForget(o *options) *cobra.Command {
 // forgetResult builds the output of "groups forget". It calls outcome for each chosen partition to get
 // its result text or error.
 func forgetResult(chosen kadm.TopicsSet, outcome func(topic string, partition int32) (string, error)) (result, error) {
-	var d changeReport
+	var report changeReport
 	for _, topic := range chosen.Sorted() {
 		if len(topic.Partitions) == 0 {
-			d.add(topic.Topic, "nothing was committed", nil)
+			report.add(topic.Topic, "nothing was committed", nil)
 		}
 		for _, p := range topic.Partitions {
 			result, err := outcome(topic.Topic, p)
-			d.add(fmt.Sprintf("%s/%d", topic.Topic, p), result, err)
+			report.add(fmt.Sprintf("%s/%d", topic.Topic, p), result, err)
 		}
 	}
-	return d.outcome()
+	return report.resultAndErrors()
 }

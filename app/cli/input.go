@@ -180,14 +180,14 @@ func eachLine(in io.Reader, decode func(line []byte, r *kgo.Record) error) readR
 // splitAtLF returns a split function for one scanner. It behaves like bufio.ScanLines, except that
 // it returns errOnlyCR if the input has no LF, but has a CR before its last byte.
 func splitAtLF() bufio.SplitFunc {
-	first := true
+	onFirstLine := true
 	return func(data []byte, atEOF bool) (int, []byte, error) {
-		if first && (atEOF || len(data) >= maxInputRecord) &&
+		if onFirstLine && (atEOF || len(data) >= maxInputRecord) &&
 			!bytes.ContainsRune(data, '\n') && bytes.ContainsRune(bytes.TrimSuffix(data, []byte("\r")), '\r') {
 			return 0, nil, errOnlyCR
 		}
 		advance, line, err := bufio.ScanLines(data, atEOF)
-		first = first && advance == 0
+		onFirstLine = onFirstLine && advance == 0
 		return advance, line, err
 	}
 }

@@ -84,7 +84,7 @@ func decodeRecord(text []byte, r *inputRecord) error {
 			return d.text(name, &r.valueDecodeInfo.warning)
 		case "key_schema_id", "value_schema_id":
 			return fmt.Errorf("kcat has decoded the record (%s); run it without -s", name)
-		case "tstype":
+		case "tstype": // kcat's fields tstype and broker are read and ignored
 			return d.text(name, new(string))
 		case "broker":
 			return d.integer(name, 32, func(int64) {})
@@ -117,8 +117,8 @@ func (d recordDecoder) fields(what string, renamed map[string]string, field func
 	var seen []string
 	for {
 		token, err := d.token()
-		name, more := token.(string)
-		if !more {
+		name, isName := token.(string)
+		if !isName {
 			return err
 		}
 		if name = cmp.Or(renamed[strings.ToLower(name)], strings.ToLower(name)); slices.Contains(seen, name) {
@@ -169,6 +169,7 @@ func (d recordDecoder) data(name string, dst *[]byte) error {
 	return nil
 }
 
+// integer reads a number that fits in the given number of bits, and passes it to set.
 func (d recordDecoder) integer(name string, bits int, set func(int64)) error {
 	token, err := d.token()
 	if token == nil {
@@ -197,9 +198,9 @@ func (d recordDecoder) headers(dst *[]kgo.RecordHeader) error {
 		}
 		var h kgo.RecordHeader
 		token, err := d.token()
-		switch key, flat := token.(string); {
+		switch key, isString := token.(string); {
 		case err != nil:
-		case flat && d.More():
+		case isString && d.More():
 			h.Key, err = key, d.data("value", &h.Value)
 		case token == json.Delim('{'):
 			err = d.fields("a header", nil, func(name string) error { return d.headerField(name, &h) })

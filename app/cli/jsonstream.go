@@ -18,7 +18,7 @@ func jsonReader(in io.Reader) readRecord {
 	})
 	return func(r *inputRecord) error {
 		objects := stream()
-		err := objects.seek()
+		err := objects.skipToObject()
 		if r.line = objects.line; err != nil {
 			return err
 		}
@@ -50,8 +50,8 @@ func (s *objectStream) next() (byte, error) {
 	return c, err
 }
 
-// seek reads up to and including the brace that opens the next object.
-func (s *objectStream) seek() error {
+// skipToObject reads up to and including the brace that opens the next object.
+func (s *objectStream) skipToObject() error {
 	const blank = " \t\r\n\ufeff" // concatenated files have several byte order marks
 	for {
 		switch c, err := s.next(); {
@@ -70,7 +70,7 @@ func (s *objectStream) seek() error {
 	}
 }
 
-// object returns the text of the object that seek found. It is valid until the next call.
+// object returns the text of the object that skipToObject found. It is valid until the next call.
 func (s *objectStream) object() ([]byte, error) {
 	s.text = append(s.text[:0], '{')
 	var quoted, escaped bool

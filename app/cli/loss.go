@@ -31,23 +31,23 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 		Example: "  kafka-gateway topics accept-loss orders --partition 3\n  kafka-gateway topics accept-loss orders --partition 3 --execute",
 		Args:    requireOneName("topic"),
 	}
-	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if !c.Flags().Changed("partition") {
 			return nil, UsageError{errors.New("topics accept-loss needs --partition")}
 		}
-		lost, err := resolveLoss(ctx, admin, args[0], partition, execute)
-		var d changeReport
+		lossDescription, err := resolveLoss(ctx, admin, args[0], partition, execute)
+		var report changeReport
 		name := fmt.Sprintf("%s/%d", args[0], partition)
 		switch {
-		case lost == "":
-			d.add(name, nothingLost, err)
+		case lossDescription == "":
+			report.add(name, nothingLost, err)
 		case execute:
-			d.add(name, "is served again: "+lost, nil)
+			report.add(name, "is served again: "+lossDescription, nil)
 		default:
-			d.add(name, "would be served again: "+lost, nil)
-			return resultWithNote{d, "nothing was changed; add --execute to accept the loss"}, nil
+			report.add(name, "would be served again: "+lossDescription, nil)
+			return resultWithNote{report, "nothing was changed; add --execute to accept the loss"}, nil
 		}
-		return d.outcome()
+		return report.resultAndErrors()
 	})
 	c.Flags().Int32VarP(&partition, "partition", "p", 0, "the partition that has lost records")
 	c.Flags().BoolVar(&execute, "execute", false, "accept the loss instead of only showing it")
@@ -63,20 +63,20 @@ func resolveLoss(ctx context.Context, admin adminClient, topic string, partition
 	if failed, err := storageFailed(ctx, admin, topic, partition); !failed {
 		return "", err
 	}
-	// lost is the error with which the gateway's response reports a loss. It is nil for an unclean
+	// lossErr is the error with which the gateway's response reports a loss. It is nil for an unclean
 	// election, which succeeds and has the description as its message.
-	how, lost := kadm.ElectPreferredReplica, error(kerr.PreferredLeaderNotAvailable)
+	electionType, lossErr := kadm.ElectPreferredReplica, error(kerr.PreferredLeaderNotAvailable)
 	if accept {
-		how, lost = kadm.ElectLiveReplica, nil
+		electionType, lossErr = kadm.ElectLiveReplica, nil
 	}
-	results, err := admin.ElectLeaders(ctx, how, kadm.TopicsSet{topic: {partition: {}}})
+	results, err := admin.ElectLeaders(ctx, electionType, kadm.TopicsSet{topic: {partition: {}}})
 	if err != nil {
 		return "", err
 	}
 	switch r, ok := results[topic][partition]; {
 	case !ok:
 		return "", errors.New("the response omits the partition")
-	case errors.Is(r.Err, lost):
+	case errors.Is(r.Err, lossErr):
 		return cmp.Or(r.ErrMessage, "it is not known which records are lost"), nil
 	case errors.Is(r.Err, kerr.ElectionNotNeeded), errors.Is(r.Err, kerr.KafkaStorageError):
 		// Either the partition has just recovered, or it fails for another reason than lost

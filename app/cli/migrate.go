@@ -101,9 +101,9 @@ type side struct {
 // addFlags adds the flags of a Connection with the side's prefix, as in --from-ca.
 func (s *side) addFlags(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&s.addresses, s.flag, nil, "broker `addresses` of the "+s.name)
-	var plain pflag.FlagSet
-	s.connection.AddFlags(&plain)
-	plain.VisitAll(func(f *pflag.Flag) {
+	var unprefixed pflag.FlagSet
+	s.connection.AddFlags(&unprefixed)
+	unprefixed.VisitAll(func(f *pflag.Flag) {
 		prefixed := *f
 		prefixed.Name, prefixed.Usage = s.flag+"-"+f.Name, s.reword(f.Usage)
 		flags.AddFlag(&prefixed)
@@ -169,6 +169,7 @@ func (o *migrateOptions) tidyLists() {
 // user returns the name of the user that connects to the side, for migrate.Options.TargetUser. It is
 // "*" if a token or a certificate authenticates a user whose name is not known here.
 func (s *side) user() string {
+	// resolve reads the TLS and SASL settings; login is the SASL mechanism.
 	resolved, _ := s.connection.resolve() // connect has reported any error
 	if resolved.user == "" && (resolved.login != nil || resolved.tls != nil && len(resolved.tls.Certificates) > 0) {
 		return "*"
@@ -225,11 +226,11 @@ func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d disp
 	options := o.Options
 	options.TargetUser = o.to.user()
 	if follow && !c.Flags().Changed("timeout") {
-		options.Timeout = 0
+		options.Timeout = 0 // retry without a limit
 	}
-	var mentioned rate.Sometimes // each worker reports the same outage
-	mentioned.Interval = 10 * time.Second
-	options.Waiting = func(err error) { mentioned.Do(func() { d.say("retrying: %v", err) }) }
+	var logLimit rate.Sometimes // each worker reports the same outage
+	logLimit.Interval = 10 * time.Second
+	options.Waiting = func(err error) { logLimit.Do(func() { d.say("retrying: %v", err) }) }
 	m, err := migrate.New(source, target, options)
 	if err != nil {
 		return nil, err
@@ -247,11 +248,11 @@ func (o *migrateOptions) connectSource(ctx context.Context, follow bool, d displ
 		return source, err
 	}
 	d.say("%v", err)
-	try, err := o.from.connection.newAttempt()
+	attempt, err := o.from.connection.newAttempt()
 	if err != nil {
 		return nil, err
 	}
-	return try.newClient(o.from.addresses, nil, kgo.ClientID(migrateClientID))
+	return attempt.newClient(o.from.addresses, nil, kgo.ClientID(migrateClientID))
 }
 
 // hasReplica reports whether the target is known to have mirrors from an earlier run with --offsets

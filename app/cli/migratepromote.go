@@ -24,6 +24,7 @@ func migratePromote(o *migrateOptions) *cobra.Command {
 			"\"migrate finish\".",
 		Example: "  kafka-gateway migrate promote --to replica:9092",
 		RunE: func(c *cobra.Command, _ []string) error {
+			// o.do connects, shows the given text as the activity, runs the function and prints its result.
 			return o.do(c, "promoting", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {
 				promotion, err := m.Promote(ctx)
 				if promotion == nil {

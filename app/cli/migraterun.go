@@ -43,6 +43,7 @@ func migrateRun(o *migrateOptions) *cobra.Command {
 				}
 				defer stop()
 			}
+			// o.do connects, shows the given text as the activity, runs the function and prints its result.
 			return o.do(c, "copying", copying(run, (*migrate.Migration).Run))
 		},
 	}
@@ -120,13 +121,13 @@ const linesEvery = 10
 
 // showProgress updates the status line every second, until stop is called.
 func showProgress(d display, p *migrate.Progress) (stop func()) {
-	m, last, n := meter{{at: time.Now()}}, "", 0
+	m, lastPrinted, ticks := meter{{at: time.Now()}}, "", 0
 	return tasks.Repeat(time.Second, func() {
-		n++
+		ticks++
 		text := m.add(reading{time.Now(), p.Records.Load(), p.Bytes.Load(), max(0, p.Remaining.Load())})
-		if d.Note(text); !d.onTerminal && n%linesEvery == 0 && text != last {
+		if d.Note(text); !d.onTerminal && ticks%linesEvery == 0 && text != lastPrinted {
 			d.say("copied %s", text)
-			last = text
+			lastPrinted = text
 		}
 	})
 }
@@ -152,9 +153,9 @@ func (m *meter) add(now reading) string {
 	text += ", " + humanize.Comma(now.remaining) + " to go"
 	// Estimate the speed from the larger of two measures. The count of records is too low where
 	// offsets have gaps, and the drop in remaining offsets is too low while the source still grows.
-	if passed := max(first.remaining-now.remaining, now.records-first.records); passed > 0 {
-		left := min(seconds*float64(now.remaining)/float64(passed), (10_000 * time.Hour).Seconds())
-		text += ", " + parse.FormatDuration(time.Duration(left+1)*time.Second) + " left"
+	if offsetsDone := max(first.remaining-now.remaining, now.records-first.records); offsetsDone > 0 {
+		secondsLeft := min(seconds*float64(now.remaining)/float64(offsetsDone), (10_000 * time.Hour).Seconds())
+		text += ", " + parse.FormatDuration(time.Duration(secondsLeft+1)*time.Second) + " left"
 	}
 	return text
 }

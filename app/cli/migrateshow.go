@@ -25,6 +25,7 @@ func migratePlan(o *migrateOptions) *cobra.Command {
 			"on the target. This changes nothing, and exits with 1 if it finds an error.",
 		Example: "  kafka-gateway migrate plan --from kafka:9092 --to gateway:9092 --offsets same",
 		RunE: func(c *cobra.Command, _ []string) error {
+			// o.do connects, shows the given text as the activity, runs the function and prints its result.
 			return o.do(c, "planning", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {
 				plan, err := m.Plan(ctx, scan)
 				if err != nil {
@@ -80,7 +81,7 @@ func showFindings(t *table, findings []migrate.Finding) {
 // migrateStatus returns the "migrate status" command, which tells whether clients can move to the
 // target without losing records.
 func migrateStatus(o *migrateOptions) *cobra.Command {
-	var watch time.Duration
+	var observeFor time.Duration
 	var check bool
 	var step string
 	c := &cobra.Command{
@@ -90,7 +91,7 @@ func migrateStatus(o *migrateOptions) *cobra.Command {
 		Example: "  kafka-gateway migrate status --from kafka:9092 --to gateway:9092 --ready-for consumers",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.do(c, "comparing", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {
-				status, err := m.Status(ctx, watch)
+				status, err := m.Status(ctx, observeFor)
 				if err != nil {
 					return nil, err
 				}
@@ -110,33 +111,33 @@ func migrateStatus(o *migrateOptions) *cobra.Command {
 		},
 	}
 	o.addSelection(c, "those of the runs")
-	addObserve(c, &watch)
+	addObserve(c, &observeFor)
 	c.Flags().Var(command.Enum(&step, migrate.StepConsumers, migrate.StepFinish, migrate.StepProducers), "ready-for",
 		"exit with 1 unless this `step` is safe: consumers (switch the groups), finish, or producers (start them on the target)")
 	c.Flags().BoolVar(&check, "check", false, "exit with 1 unless everything is safe to switch")
 	return c
 }
 
-// addObserve adds the --observe flag, and binds it to watch.
-func addObserve(c *cobra.Command, watch *time.Duration) {
-	c.Flags().DurationVar(watch, "observe", 2*time.Second, "how long to watch the source for clients that still write")
+// addObserve adds the --observe flag, and binds it to observeFor.
+func addObserve(c *cobra.Command, observeFor *time.Duration) {
+	c.Flags().DurationVar(observeFor, "observe", 2*time.Second, "how long to watch the source for clients that still write")
 }
 
 // migrateState is the output of "migrate status".
 type migrateState struct{ *migrate.Status }
 
 func (s migrateState) table(t *table) {
-	word := map[bool]string{true: "yes", false: "no"}
+	yesNo := map[bool]string{true: "yes", false: "no"}
 	t.row("TOPIC", "SAFE", "STATE", "COPIED", "LAG", "DETAIL")
 	for _, topic := range s.Topics {
-		t.row(topic.Name, word[topic.Safe], topic.State, topic.Records, topic.Lag, topic.Detail)
+		t.row(topic.Name, yesNo[topic.Safe], topic.State, topic.Records, topic.Lag, topic.Detail)
 	}
 	if len(s.Groups) > 0 {
 		t.gap()
 		t.row("GROUP", "SAFE", "STATE", "DETAIL")
 	}
 	for _, g := range s.Groups {
-		t.row(g.Name, word[g.Safe], g.State, g.Detail)
+		t.row(g.Name, yesNo[g.Safe], g.State, g.Detail)
 	}
 	showFindings(t, s.Findings)
 	switch t.gap(); {

@@ -47,6 +47,7 @@ func migrateTranslate(o *migrateOptions) *cobra.Command {
 			if err != nil {
 				return escaped(UsageError{err}) // escapes control characters in the message
 			}
+			// o.do connects, shows the given text as the activity, runs the function and prints its result.
 			return o.do(c, "reading the offset map", func(ctx context.Context, m *migrate.Migration, _ display) (result, error) {
 				if err := m.Translate(ctx, offsets); err != nil {
 					return nil, err
@@ -79,9 +80,9 @@ func parseSourceOffsets(text string) (offsets []migrate.Translation, spark bool,
 	for word := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
 		// If word does not match, the padding leaves empty strings, which fail to parse below.
 		parts := append(sourceOffset.FindStringSubmatch(word), "", "", "", "")
-		partition, badPartition := strconv.ParseInt(parts[2], 10, 32)
-		offset, badOffset := strconv.ParseInt(parts[3], 10, 64)
-		if badPartition != nil || badOffset != nil {
+		partition, partitionErr := strconv.ParseInt(parts[2], 10, 32)
+		offset, offsetErr := strconv.ParseInt(parts[3], 10, 64)
+		if partitionErr != nil || offsetErr != nil {
 			return nil, false, fmt.Errorf("%q is not TOPIC:PARTITION:OFFSET, as in orders:0:1500", word)
 		}
 		offsets = append(offsets, migrate.Translation{Topic: parts[1], Partition: int32(partition), Source: offset})

@@ -23,7 +23,7 @@ func topicsMove(o *options) *cobra.Command {
 	to := c.Flags().Int32Slice("to", nil, "node ID of the gateway; on Kafka, those of all replicas")
 	cancel := c.Flags().Bool("cancel", false, "remove the assignment")
 	c.MarkFlagsMutuallyExclusive("to", "cancel")
-	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if len(*to) == 0 && !*cancel {
 			return nil, UsageError{errors.New("topics move needs --to or --cancel")}
 		}
@@ -33,20 +33,20 @@ func topicsMove(o *options) *cobra.Command {
 		}
 		responses, err := admin.AlterPartitionAssignments(ctx, req)
 		if err != nil {
-			return nil, nameInDenial(err, args...)
+			return nil, addNamesIfDenied(err, args...)
 		}
-		var d changeReport
+		var report changeReport
 		for _, a := range responses.Sorted() {
 			switch name, err := fmt.Sprintf("%s/%d", a.Topic, a.Partition), withMessage(a.Err, a.ErrMessage); {
 			case errors.Is(err, kerr.NoReassignmentInProgress):
-				d.add(name, "has no assignment", nil)
+				report.add(name, "has no assignment", nil)
 			case *cancel:
-				d.add(name, "assignment removed", err)
+				report.add(name, "assignment removed", err)
 			default:
-				d.add(name, fmt.Sprint("assigned to ", *to), err)
+				report.add(name, fmt.Sprint("assigned to ", *to), err)
 			}
 		}
-		return d.outcome()
+		return report.resultAndErrors()
 	})
 	return c
 }
@@ -68,9 +68,9 @@ func planMove(ctx context.Context, admin adminClient, args []string, replicas []
 	for _, topic := range chosen.Sorted() {
 		for _, p := range topic.Partitions {
 			// Metadata repeats a gateway's ID once for each replica in Iggy, so remove the repeats.
-			now := slices.Compact(found[topic.Topic].Partitions[p].Replicas)
-			if replicas != nil && len(now) > 0 && len(now) != len(replicas) {
-				return nil, fmt.Errorf("%s/%d is on %v, so --to must name exactly as many brokers", topic.Topic, p, now)
+			current := slices.Compact(found[topic.Topic].Partitions[p].Replicas)
+			if replicas != nil && len(current) > 0 && len(current) != len(replicas) {
+				return nil, fmt.Errorf("%s/%d is on %v, so --to must name exactly as many brokers", topic.Topic, p, current)
 			}
 			req.Assign(topic.Topic, p, replicas)
 		}

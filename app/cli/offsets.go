@@ -56,7 +56,7 @@ func (p *position) String() string { return cmp.Or(p.word, p.timeFlag.String()) 
 func offsetsList(o *options) *cobra.Command {
 	at := position{word: "latest"}
 	c := &cobra.Command{Use: "list [TOPIC...]", Short: "List one offset per partition for the given topics, or for all topics", Args: cobra.ArbitraryArgs,
-		RunE: o.runE(o.onTopics(offsetRows{}, func(ctx context.Context, admin adminClient, args []string) (result, error) {
+		RunE: o.runWithAdmin(o.withSelectedTopics(offsetRows{}, func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			found, err := existingTopics(ctx, admin, args...)
 			if err != nil {
 				return nil, err
@@ -68,10 +68,10 @@ func offsetsList(o *options) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			rows, failed := offsetRows{}, error(nil)
+			rows, failures := offsetRows{}, error(nil)
 			listed.Each(func(l kadm.ListedOffset) {
 				if l.Err != nil {
-					failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", l.Topic, l.Partition, simplifyError(l.Err)))
+					failures = errors.Join(failures, fmt.Errorf("%s/%d: %w", l.Topic, l.Partition, simplifyError(l.Err)))
 					return
 				}
 				rows = append(rows, offsetRow{l.Topic, l.Partition, l.Offset, l.Timestamp})
@@ -79,7 +79,7 @@ func offsetsList(o *options) *cobra.Command {
 			slices.SortFunc(rows, func(a, b offsetRow) int {
 				return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 			})
-			return at.withTimeNote(rows), failed
+			return at.withTimeNote(rows), failures
 		}))}
 	o.addRegex(c)
 	c.Flags().Var(&at, "at", "offset to list: earliest, latest, max-timestamp, or a time ("+timeForms+")")
@@ -95,7 +95,7 @@ func (p *position) list(ctx context.Context, admin adminClient, topics []string)
 		return admin.ListEndOffsets(ctx, topics...)
 	case "max-timestamp":
 		listed, err := admin.ListMaxTimestampOffsets(ctx, topics...)
-		return listed, nameInDenial(err, topics...) // adds the topics to an authorization error
+		return listed, addNamesIfDenied(err, topics...)
 	}
 	return admin.ListOffsetsAfterMilli(ctx, p.UnixMilli(), topics...)
 }

@@ -12,6 +12,8 @@ type partitioner struct{}
 
 // ForTopic implements kgo.Partitioner.
 func (partitioner) ForTopic(topic string) kgo.TopicPartitioner {
+	// Switch partitions every 64 KiB, prefer less backed-up ones (true), and hash the keys of records
+	// that have one (true) with the default hasher (nil), which is that of the Java client.
 	return topicPartitioner{kgo.UniformBytesPartitioner(64<<10, true, true, nil).ForTopic(topic).(kgo.TopicBackupPartitioner)}
 }
 

@@ -55,17 +55,17 @@ func (o *options) topicNames(ctx context.Context, admin adminClient, args []stri
 	return matched, err
 }
 
-// onTopics wraps an action so that it gets the selected topic names as its arguments. If the
-// patterns match no topic, work is not called and the parameter named empty is the result, because
+// withSelectedTopics wraps an action so that it gets the selected topic names as its arguments. If the
+// patterns match no topic, work is not called and emptyResult is the result, because
 // kadm would take an empty list to mean all topics.
-func (o *options) onTopics(empty result, work action) action {
+func (o *options) withSelectedTopics(emptyResult result, work action) action {
 	return func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		topics, err := o.topicNames(ctx, admin, args)
 		switch {
 		case err != nil:
 			return nil, err
 		case len(topics) == 0 && len(args) > 0:
-			return empty, nil
+			return emptyResult, nil
 		}
 		return work(ctx, admin, topics)
 	}
@@ -79,7 +79,7 @@ func (o *options) setUpTopicChange(c *cobra.Command, change func(ctx context.Con
 	o.addRegex(c)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be done, and change nothing")
 	c.Flags().BoolVar(&execute, "execute", false, "with --regex, change the matching topics instead of listing them")
-	c.RunE = o.runE(o.onTopics(changeReport{}, func(ctx context.Context, admin adminClient, topics []string) (result, error) {
+	c.RunE = o.runWithAdmin(o.withSelectedTopics(changeReport{}, func(ctx context.Context, admin adminClient, topics []string) (result, error) {
 		switch {
 		case dryRun && execute:
 			return nil, UsageError{errors.New("--dry-run and --execute exclude each other")}
@@ -87,6 +87,7 @@ func (o *options) setUpTopicChange(c *cobra.Command, change func(ctx context.Con
 			return change(ctx, admin, topics, dryRun)
 		}
 		// apply turns the errors that --if-exists or --if-not-exists covers into normal results.
+		// The argument true makes this a dry run.
 		planned, err := o.existenceFlags.apply(change(ctx, admin, topics, true))
 		if planned == nil {
 			return nil, err

@@ -100,33 +100,33 @@ type change struct {
 }
 
 // add adds the outcome for a resource: result if err is nil, and otherwise a failure.
-func (d *changeReport) add(name, result string, err error) {
+func (report *changeReport) add(name, result string, err error) {
 	c := change{Name: name, Result: result}
 	if err = simplifyError(err); err != nil {
 		c.Result, c.Error, c.err = "failed", err.Error(), err
 	}
-	*d = append(*d, c)
+	*report = append(*report, c)
 }
 
 // table shows the changes that succeeded. The command's error reports the others.
-func (d changeReport) table(t *table) {
-	for _, c := range d {
+func (report changeReport) table(t *table) {
+	for _, c := range report {
 		if c.Error == "" {
 			t.row(c.Name, c.Result)
 		}
 	}
 }
 
-// outcome returns the changes sorted by name, and the joined errors of those that failed.
-func (d changeReport) outcome() (result, error) {
-	slices.SortStableFunc(d, func(a, b change) int { return strings.Compare(a.Name, b.Name) })
-	var failed error
-	for _, c := range d {
+// resultAndErrors returns the changes sorted by name, and the joined errors of those that failed.
+func (report changeReport) resultAndErrors() (result, error) {
+	slices.SortStableFunc(report, func(a, b change) int { return strings.Compare(a.Name, b.Name) })
+	var failures error
+	for _, c := range report {
 		if c.err != nil {
-			failed = errors.Join(failed, fmt.Errorf("%s: %w", c.Name, c.err))
+			failures = errors.Join(failures, fmt.Errorf("%s: %w", c.Name, c.err))
 		}
 	}
-	return d, failed
+	return report, failures
 }
 
 // withMessage combines a Kafka error code with the response's error message, if that adds

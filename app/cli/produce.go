@@ -26,7 +26,7 @@ type producer struct {
 	partition                       int32
 	maxBytes                        int64
 	tombstone, autoCreate, quiet    bool
-	byKey                           bool
+	byKey                           bool // --partition-by-key
 	schemas                         schemaEncoder
 
 	// The method checkFlags derives the remaining fields from the flags.
@@ -100,7 +100,7 @@ func (p *producer) run(c *cobra.Command) error {
 	// An inputCheck warns about fields of the input that will be ignored.
 	input := &inputCheck{topic: p.topic, out: progress.Above(c.ErrOrStderr()), warned: map[string]bool{}}
 	defer input.stop()
-	d.client, d.acknowledged = admin.raw, func(r *kgo.Record) error {
+	d.client, d.acknowledged = admin.kgoClient, func(r *kgo.Record) error {
 		progress.Records.Add(1)
 		return p.report(out, r)
 	}
@@ -126,7 +126,7 @@ func (p *producer) run(c *cobra.Command) error {
 // checkFlags validates the flags, and derives what applyFlags needs from them.
 func (p *producer) checkFlags(flags *pflag.FlagSet) error {
 	switch {
-	case p.partition < unspecified:
+	case p.partition < unspecified: // unspecified is -1
 		return errors.New("--partition must be a partition number, or -1")
 	case p.partition != unspecified && p.byKey:
 		return errors.New("--partition and --partition-by-key exclude each other")
@@ -136,11 +136,11 @@ func (p *producer) checkFlags(flags *pflag.FlagSet) error {
 		return errors.New("--max-message-bytes must be from 512 to 64MiB")
 	}
 	for _, header := range p.headers {
-		at := strings.IndexAny(header, ":=")
-		if at < 1 {
+		separator := strings.IndexAny(header, ":=")
+		if separator < 1 {
 			return fmt.Errorf("--header %q: write NAME:VALUE", header)
 		}
-		p.extraHeaders = append(p.extraHeaders, kgo.RecordHeader{Key: header[:at], Value: []byte(header[at+1:])})
+		p.extraHeaders = append(p.extraHeaders, kgo.RecordHeader{Key: header[:separator], Value: []byte(header[separator+1:])})
 	}
 	if flags.Changed("record-key") {
 		p.defaultKey = []byte(p.key)
@@ -205,7 +205,7 @@ func (p *producer) report(out io.Writer, r *kgo.Record) (err error) {
 	switch {
 	case p.quiet:
 	case p.json:
-		err = writeJSON(out, offsetRow{r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli()}, "")
+		err = writeJSON(out, offsetRow{r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli()}, "") // no indent: one line
 	default:
 		_, err = fmt.Fprintf(out, "Produced to partition %d at offset %d.\n", r.Partition, r.Offset)
 	}

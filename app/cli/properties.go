@@ -51,15 +51,15 @@ func (p clientProperties) brokers() []string {
 	return nil
 }
 
-// flagsOfProperties pairs client properties that the commands ignore with the flags to use instead.
+// ignoredPropertyFlags pairs client properties that the commands ignore with the flags to use instead.
 // These properties would change which records are read or written, so ignoring them deserves a
 // warning.
-var flagsOfProperties = [][2]string{{"group.id", "group"}, {"isolation.level", "read-committed"}, {"schema.registry.url", "registry"}}
+var ignoredPropertyFlags = [][2]string{{"group.id", "group"}, {"isolation.level", "read-committed"}, {"schema.registry.url", "registry"}}
 
-// warnAboutIgnored warns about each of flagsOfProperties that is set, if the command has the
+// warnAboutIgnored warns about each of ignoredPropertyFlags that is set, if the command has the
 // corresponding flag and it was not given.
 func (p clientProperties) warnAboutIgnored(c *cobra.Command) {
-	for _, pair := range flagsOfProperties {
+	for _, pair := range ignoredPropertyFlags {
 		value, flag := p[pair[0]], c.Flags().Lookup(pair[1])
 		if value != "" && value != "read_uncommitted" && flag != nil && !flag.Changed {
 			fmt.Fprintf(c.ErrOrStderr(), "kafka-gateway: warning: %s in --command-config is ignored; use --%s\n", pair[0], pair[1])
@@ -88,7 +88,7 @@ func readProperties(name string) (s connectionSettings, err error) {
 		}
 	}
 	if strings.HasPrefix(protocol, "SASL") {
-		err = p.login(&s)
+		err = p.applySASL(&s)
 	}
 	return s, err
 }
@@ -106,7 +106,7 @@ func (p clientProperties) tls() (*tls.Config, error) {
 	if err := p.librdkafkaTLS(c); err != nil {
 		return nil, err
 	}
-	if check, set := p["ssl.endpoint.identification.algorithm"]; set && (check == "" || check == "none") {
+	if algorithm, set := p["ssl.endpoint.identification.algorithm"]; set && (algorithm == "" || algorithm == "none") {
 		skipHostnameCheck(c)
 	}
 	return c, nil
@@ -115,7 +115,7 @@ func (p clientProperties) tls() (*tls.Config, error) {
 // librdkafkaTLS applies the CA and client certificate properties of librdkafka and kcat, whose
 // names differ from those of the Java client.
 func (p clientProperties) librdkafkaTLS(c *tls.Config) error {
-	if file := p["ssl.ca.location"]; file != "" && file != "probe" {
+	if file := p["ssl.ca.location"]; file != "" && file != "probe" { // "probe" means the system's CAs
 		pem, err := readFile(file)
 		if err == nil {
 			c.RootCAs, err = certPool(pem)
@@ -137,7 +137,7 @@ func (p clientProperties) librdkafkaTLS(c *tls.Config) error {
 // truststore returns the CA certificates of the ssl.truststore.* properties, or nil if none are
 // configured.
 func (p clientProperties) truststore() (*x509.CertPool, error) {
-	content, err := p.store("ssl.truststore")
+	content, err := p.readStore("ssl.truststore")
 	switch {
 	case err != nil || len(content) == 0:
 		return nil, err
@@ -154,7 +154,7 @@ func (p clientProperties) truststore() (*x509.CertPool, error) {
 
 // keystore returns the client's certificate, if it has one.
 func (p clientProperties) keystore() ([]tls.Certificate, error) {
-	content, err := p.store("ssl.keystore")
+	content, err := p.readStore("ssl.keystore")
 	if chain, key := p["ssl.keystore.certificate.chain"], p["ssl.keystore.key"]; chain != "" && key != "" {
 		content = []byte(chain + "\n" + key)
 	}
@@ -174,10 +174,10 @@ func (p clientProperties) keystore() ([]tls.Certificate, error) {
 	return []tls.Certificate{pair}, nil
 }
 
-// store returns the content of the keystore or truststore whose properties start with name, or
+// readStore returns the content of the keystore or truststore whose properties start with name, or
 // nothing if it is not configured. The format (PEM, PKCS12 or JKS) is detected from the content, so
 // the type property is ignored.
-func (p clientProperties) store(name string) ([]byte, error) {
+func (p clientProperties) readStore(name string) ([]byte, error) {
 	location := p[name+".location"]
 	if location == "" {
 		return []byte(p[name+".certificates"]), nil
@@ -220,8 +220,8 @@ func skipHostnameCheck(c *tls.Config) {
 	c.InsecureSkipVerify = true // #nosec G402 -- VerifyConnection does all of it but the name, as the properties ask
 	c.VerifyConnection = func(state tls.ConnectionState) error {
 		opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-		for _, between := range state.PeerCertificates[1:] {
-			opts.Intermediates.AddCert(between)
+		for _, intermediate := range state.PeerCertificates[1:] {
+			opts.Intermediates.AddCert(intermediate)
 		}
 		_, err := state.PeerCertificates[0].Verify(opts)
 		return err
@@ -231,8 +231,8 @@ func skipHostnameCheck(c *tls.Config) {
 // jaasOption is one name="value" of sasl.jaas.config.
 var jaasOption = regexp.MustCompile(`([\w.]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"']+))`)
 
-// login sets the SASL mechanism and the user from the sasl.* properties.
-func (p clientProperties) login(s *connectionSettings) (err error) {
+// applySASL sets the SASL mechanism and the user from the sasl.* properties.
+func (p clientProperties) applySASL(s *connectionSettings) (err error) {
 	mechanism := strings.ToUpper(cmp.Or(p["sasl.mechanism"], p["sasl.mechanisms"])) // the latter is librdkafka's
 	options := map[string]string{"username": p["sasl.username"], "password": p["sasl.password"]}
 	jaas := p["sasl.jaas.config"]

@@ -80,7 +80,7 @@ func (rows quotaRows) table(t *table) {
 func quotasList(o *options) *cobra.Command {
 	c := &cobra.Command{Use: "list", Aliases: []string{"describe"}, Short: "List the quotas of all or some entities", Args: none}
 	entity := addEntityFlags(c)
-	c.RunE = o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
+	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 		var filter []kadm.DescribeClientQuotaComponent
 		for kind, name := range entity {
 			match := kmsg.QuotasMatchTypeExact
@@ -89,7 +89,7 @@ func quotasList(o *options) *cobra.Command {
 			}
 			filter = append(filter, kadm.DescribeClientQuotaComponent{Type: kind, MatchName: name, MatchType: match})
 		}
-		found, err := admin.DescribeClientQuotas(ctx, false, filter)
+		found, err := admin.DescribeClientQuotas(ctx, false, filter) // false: entities may have further types too
 		if err != nil {
 			return nil, err
 		}
@@ -128,24 +128,24 @@ func quotasAlter(o *options) *cobra.Command {
 		}
 		return nil
 	})
-	c.RunE = o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
+	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 		entry := kadm.AlterClientQuotaEntry{Ops: ops}
 		for kind, name := range entity {
 			entry.Entity = append(entry.Entity, kadm.ClientQuotaEntityComponent{Type: kind, Name: name})
 		}
-		alter, outcome := admin.AlterClientQuotas, "quotas changed"
+		alter, successText := admin.AlterClientQuotas, "quotas changed"
 		if dryRun {
-			alter, outcome = admin.ValidateAlterClientQuotas, "quotas could be changed"
+			alter, successText = admin.ValidateAlterClientQuotas, "quotas could be changed"
 		}
 		altered, err := alter(ctx, []kadm.AlterClientQuotaEntry{entry})
 		if err != nil {
 			return nil, err
 		}
-		var d changeReport
+		var report changeReport
 		for _, a := range altered {
-			d.add(entity.String(), outcome, withMessage(a.Err, a.ErrMessage))
+			report.add(entity.String(), successText, withMessage(a.Err, a.ErrMessage))
 		}
-		return d.outcome()
+		return report.resultAndErrors()
 	})
 	c.Flags().Func("add", "quota to set, as `QUOTA=VALUE`; may be repeated", eachItem(func(text string) error {
 		op, err := parseQuota(text)

@@ -157,7 +157,7 @@ func FuzzInput(f *testing.F) {
 		}
 		_, _ = parseQuota(string(data))
 		if p, err := parseProperties(data); err == nil {
-			_ = p.login(&connectionSettings{})
+			_ = p.applySASL(&connectionSettings{})
 		}
 		var s offsetRange
 		if s.Set(string(data)) == nil {

@@ -19,7 +19,7 @@ const schemaWait = 5 * time.Second
 // registryFlags holds the flags with the address and credentials of a schema registry.
 type registryFlags struct{ schemas.Settings }
 
-func (r *registryFlags) add(f *pflag.FlagSet, usage string) {
+func (r *registryFlags) addFlags(f *pflag.FlagSet, usage string) {
 	f.StringVar(&r.URL, "registry", "", usage)
 	f.StringVar(&r.User, "registry-user", "", "user `name` for the registry; requires --registry-password-file")
 	f.StringVar(&r.PasswordFile, "registry-password-file", "", "`file` that contains only the registry password")

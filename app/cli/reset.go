@@ -32,7 +32,7 @@ type resetRows []resetRow
 func (rows resetRows) offsets() kadm.Offsets {
 	offsets := kadm.Offsets{}
 	for _, m := range rows {
-		offsets.AddOffset(m.Topic, m.Partition, m.After, -1)
+		offsets.AddOffset(m.Topic, m.Partition, m.After, -1) // -1: no leader epoch
 	}
 	return offsets
 }
@@ -58,10 +58,10 @@ type resetTarget struct {
 
 func groupsReset(o *options) *cobra.Command {
 	var (
-		to      resetTarget
-		from    []string
-		execute bool
-		asShare bool
+		to        resetTarget
+		topicArgs []string
+		execute   bool
+		asShare   bool
 	)
 	c := &cobra.Command{
 		Use:   "reset GROUP",
@@ -70,26 +70,26 @@ func groupsReset(o *options) *cobra.Command {
 			"--to-latest, --to-offset, --to-time, --by-duration and --shift-by. Without --execute,\nthe command only shows its plan.",
 		Args: requireOneName("group"),
 	}
-	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if c.Flags().Changed("to-earliest") != to.earliest || c.Flags().Changed("to-latest") != to.latest {
 			return nil, UsageError{errors.New("--to-earliest=false and --to-latest=false name no position")}
 		}
 		if c.Flags().Changed("by-duration") { // -1h and 1h both mean an hour ago
 			to.at = timeFlag{time.UnixMilli(max(0, time.Now().Add(-to.by.Abs()).UnixMilli()))}
 		}
-		committed, share, err := groupOffsets(ctx, admin, args[0])
+		committed, isShareGroup, err := groupOffsets(ctx, admin, args[0])
 		if err != nil {
 			return nil, err
 		}
 		// With --share, treat a group that is not a share group yet as one without offsets.
-		if asShare && !share {
-			committed, share = nil, true
+		if asShare && !isShareGroup {
+			committed, isShareGroup = nil, true
 		}
-		moves, err := planReset(ctx, admin, c, args[0], committed, from, to)
+		moves, err := planReset(ctx, admin, c, args[0], committed, topicArgs, to)
 		if err != nil {
 			return nil, err
 		}
-		if execute && share {
+		if execute && isShareGroup {
 			err = alterShareOffsets(ctx, admin, args[0], moves)
 		} else if execute {
 			err = commitOffsets(ctx, admin, args[0], moves)
@@ -97,7 +97,7 @@ func groupsReset(o *options) *cobra.Command {
 		return to.at.withTimeNote(moves), err
 	})
 	f := c.Flags()
-	f.StringArrayVarP(&from, "topic", "t", nil, "topic to reset, as TOPIC or TOPIC:0,1,2 for specific partitions; may be repeated (default: all partitions with committed offsets)")
+	f.StringArrayVarP(&topicArgs, "topic", "t", nil, "topic to reset, as TOPIC or TOPIC:0,1,2 for specific partitions; may be repeated (default: all partitions with committed offsets)")
 	f.BoolVar(&to.earliest, "to-earliest", false, "reset to the start of each partition")
 	f.BoolVar(&to.latest, "to-latest", false, "reset to the end of each partition")
 	f.Int64Var(&to.offset, "to-offset", 0, "reset to this offset, or to the nearest valid one")
@@ -106,15 +106,15 @@ func groupsReset(o *options) *cobra.Command {
 	f.Int64Var(&to.shift, "shift-by", 0, "move forward by this many offsets, or backward if negative")
 	f.BoolVar(&execute, "execute", false, "commit the new offsets instead of only showing them")
 	f.BoolVar(&asShare, "share", false, "create a missing group as a share group")
-	goals := []string{"to-earliest", "to-latest", "to-offset", "to-time", "by-duration", "shift-by"}
-	c.MarkFlagsMutuallyExclusive(goals...)
-	c.MarkFlagsOneRequired(goals...)
+	targetFlags := []string{"to-earliest", "to-latest", "to-offset", "to-time", "by-duration", "shift-by"}
+	c.MarkFlagsMutuallyExclusive(targetFlags...)
+	c.MarkFlagsOneRequired(targetFlags...)
 	return c
 }
 
 // planReset computes the new offset of each partition, within the partition's start and end offsets.
-func planReset(ctx context.Context, admin adminClient, c *cobra.Command, group string, committed kadm.OffsetResponses, from []string, to resetTarget) (resetRows, error) {
-	topics, err := partitionsToReset(ctx, admin, group, committed, from)
+func planReset(ctx context.Context, admin adminClient, c *cobra.Command, group string, committed kadm.OffsetResponses, topicArgs []string, to resetTarget) (resetRows, error) {
+	topics, err := partitionsToReset(ctx, admin, group, committed, topicArgs)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func planReset(ctx context.Context, admin adminClient, c *cobra.Command, group s
 	if err != nil {
 		return nil, err
 	}
-	goal, err := to.resolve(ctx, admin, c, topics.Topics(), starts, ends)
+	targetOffset, err := to.resolve(ctx, admin, c, topics.Topics(), starts, ends)
 	if err != nil {
 		return nil, err
 	}
@@ -135,12 +135,12 @@ func planReset(ctx context.Context, admin adminClient, c *cobra.Command, group s
 				return nil, err
 			}
 			move := resetRow{Topic: topic.Topic, Partition: p, Before: -1}
-			if at, ok := committed.Lookup(topic.Topic, p); at.Err != nil {
-				return nil, fmt.Errorf("%s/%d: %w", topic.Topic, p, simplifyError(at.Err))
+			if current, ok := committed.Lookup(topic.Topic, p); current.Err != nil {
+				return nil, fmt.Errorf("%s/%d: %w", topic.Topic, p, simplifyError(current.Err))
 			} else if ok {
-				move.Before = at.At
+				move.Before = current.At
 			}
-			if move.After, err = goal(move); err != nil {
+			if move.After, err = targetOffset(move); err != nil {
 				return nil, err
 			}
 			move.After = min(max(move.After, start), end)
@@ -164,19 +164,19 @@ func offsetIn(offsets kadm.ListedOffsets, topic string, partition int32) (int64,
 
 // partitionsToReset returns the partitions that --topic selects, or else all with a committed
 // offset.
-func partitionsToReset(ctx context.Context, admin adminClient, group string, committed kadm.OffsetResponses, from []string) (kadm.TopicsSet, error) {
-	if len(from) == 0 {
+func partitionsToReset(ctx context.Context, admin adminClient, group string, committed kadm.OffsetResponses, topicArgs []string) (kadm.TopicsSet, error) {
+	if len(topicArgs) == 0 {
 		all := committed.Offsets().TopicsSet()
 		if len(all) == 0 {
 			return nil, fmt.Errorf("group %s has committed nothing; --topic says what to reset", group)
 		}
 		return all, nil
 	}
-	found, err := existingTopics(ctx, admin, topicsOf(from)...)
+	found, err := existingTopics(ctx, admin, topicsOf(topicArgs)...)
 	if err != nil {
 		return nil, err
 	}
-	return parsePartitions(from, func(topic string) []int32 { return found[topic].Partitions.Numbers() })
+	return parsePartitions(topicArgs, func(topic string) []int32 { return found[topic].Partitions.Numbers() })
 }
 
 // resolve returns a function that computes a partition's target offset.
@@ -209,22 +209,22 @@ func (to resetTarget) resolve(ctx context.Context, admin adminClient, c *cobra.C
 func commitOffsets(ctx context.Context, admin adminClient, group string, moves resetRows) error {
 	described, err := admin.DescribeGroups(ctx, group)
 	if err != nil {
-		return nameInDenial(err, group)
+		return addNamesIfDenied(err, group)
 	}
 	if g := described[group]; len(g.Members) > 0 {
-		return hasMembers(group)
+		return hasMembersError(group)
 	}
 	responses, err := admin.CommitOffsets(ctx, group, moves.offsets())
 	for _, response := range responses.Sorted() { // an error of the group is repeated for each partition
 		switch {
 		case errors.Is(response.Err, kerr.GroupAuthorizationFailed):
-			return nameInDenial(response.Err, group)
+			return addNamesIfDenied(response.Err, group)
 		case errors.Is(response.Err, kerr.UnknownMemberID): // DescribeGroups does not show groups of the consumer protocol
-			return hasMembers(group)
+			return hasMembersError(group)
 		}
 	}
 	if err != nil {
-		return nameInDenial(err, group)
+		return addNamesIfDenied(err, group)
 	}
 	return moves.markDone(func(m resetRow) (bool, error) {
 		response, ok := responses.Lookup(m.Topic, m.Partition)
@@ -234,31 +234,31 @@ func commitOffsets(ctx context.Context, admin adminClient, group string, moves r
 
 // markDone sets Done on each row that the cluster has committed, and returns the errors of the
 // others. response looks up a row's partition in the cluster's response.
-func (rows resetRows) markDone(response func(resetRow) (responded bool, err error)) (failed error) {
+func (rows resetRows) markDone(response func(resetRow) (responded bool, err error)) (failures error) {
 	for i, m := range rows {
 		switch responded, err := response(m); {
 		case !responded:
-			failed = errors.Join(failed, fmt.Errorf("%s/%d: no answer", m.Topic, m.Partition))
+			failures = errors.Join(failures, fmt.Errorf("%s/%d: no answer", m.Topic, m.Partition))
 		case err != nil:
-			failed = errors.Join(failed, fmt.Errorf("%s/%d: %w", m.Topic, m.Partition, simplifyError(err)))
+			failures = errors.Join(failures, fmt.Errorf("%s/%d: %w", m.Topic, m.Partition, simplifyError(err)))
 		default:
 			rows[i].Done = true
 		}
 	}
-	return failed
+	return failures
 }
 
-func hasMembers(group string) error {
+func hasMembersError(group string) error {
 	return fmt.Errorf("group %s has members: stop them first, or they would continue from their current positions", group)
 }
 
-// parsePartitions parses arguments of the form TOPIC or TOPIC:0,1,2 into a set of partitions. all
-// returns the partitions that a topic has. A plain TOPIC selects all of them.
-func parsePartitions(from []string, all func(topic string) []int32) (kadm.TopicsSet, error) {
+// parsePartitions parses arguments of the form TOPIC or TOPIC:0,1,2 into a set of partitions.
+// partitionsOf returns the partitions that a topic has. A plain TOPIC selects all of them.
+func parsePartitions(topicArgs []string, partitionsOf func(topic string) []int32) (kadm.TopicsSet, error) {
 	chosen := kadm.TopicsSet{}
-	for _, entry := range from {
+	for _, entry := range topicArgs {
 		topic, list, hasList := strings.Cut(entry, ":")
-		partitions := all(topic)
+		partitions := partitionsOf(topic)
 		if !hasList {
 			chosen.Add(topic, partitions...)
 			continue
@@ -278,9 +278,9 @@ func parsePartitions(from []string, all func(topic string) []int32) (kadm.Topics
 }
 
 // topicsOf returns the topic names of arguments of the form TOPIC or TOPIC:0,1,2.
-func topicsOf(from []string) []string {
-	names := make([]string, len(from))
-	for i, entry := range from {
+func topicsOf(topicArgs []string) []string {
+	names := make([]string, len(topicArgs))
+	for i, entry := range topicArgs {
 		names[i], _, _ = strings.Cut(entry, ":")
 	}
 	return names

@@ -50,9 +50,9 @@ func (d *schemaDecoder) decode(ctx context.Context, r *kgo.Record) (*kgo.Record,
 	}
 	ctx, r = context.WithoutCancel(ctx), new(*r) // after Ctrl-C, the rest of the poll is still printed
 	if d.keys {
-		result.KeySchema, result.KeyError, result.KeyWarning = d.field(ctx, r, "key", &r.Key, schemas.KeyHeader)
+		result.KeySchema, result.KeyError, result.KeyWarning = d.decodeField(ctx, r, "key", &r.Key, schemas.KeyHeader)
 	}
-	result.ValueSchema, result.ValueError, result.ValueWarning = d.field(ctx, r, "value", &r.Value, schemas.ValueHeader)
+	result.ValueSchema, result.ValueError, result.ValueWarning = d.decodeField(ctx, r, "value", &r.Value, schemas.ValueHeader)
 	if result.KeyError != "" || result.ValueError != "" {
 		d.undecoded++
 	}
@@ -67,10 +67,10 @@ func (d *schemaDecoder) err() error {
 	return fmt.Errorf("%s could not be decoded", counted(d.undecoded, "record"))
 }
 
-// field decodes a key or a value in place. name is "key" or "value", and headerName is the record
+// decodeField decodes a key or a value in place. name is "key" or "value", and headerName is the record
 // header that may identify its schema. It returns the schema, the reason if decoding failed, and a
 // warning if the result is incomplete.
-func (d *schemaDecoder) field(ctx context.Context, r *kgo.Record, name string, data *[]byte, headerName string) (_ *schemas.Schema, reason, warning string) {
+func (d *schemaDecoder) decodeField(ctx context.Context, r *kgo.Record, name string, data *[]byte, headerName string) (_ *schemas.Schema, reason, warning string) {
 	var header []byte
 	for _, h := range r.Headers {
 		if h.Key == headerName {

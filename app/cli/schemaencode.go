@@ -30,7 +30,7 @@ type fieldEncoder struct {
 }
 
 func (e *schemaEncoder) addFlags(f *pflag.FlagSet) {
-	e.registry.add(f, "`URL` of a schema registry; values are read as JSON and encoded with --value-subject")
+	e.registry.addFlags(f, "`URL` of a schema registry; values are read as JSON and encoded with --value-subject")
 	e.key = fieldEncoder{name: "key", header: schemas.KeyHeader}
 	e.value = fieldEncoder{name: "value", header: schemas.ValueHeader}
 	f.StringVar(&e.key.subject, "key-subject", "", "registry `subject` with the schema of keys (default: keys are not encoded)")

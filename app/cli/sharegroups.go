@@ -23,7 +23,7 @@ func findShareGroup(ctx context.Context, admin adminClient, name string) (*kadm.
 		return nil, err
 	}
 	g := described[name]
-	if hasOtherType(g.Err) {
+	if meansOtherGroupType(g.Err) {
 		return nil, nil
 	}
 	return &g, g.Err
@@ -36,7 +36,7 @@ func describeShareGroup(ctx context.Context, admin adminClient, name string) (*g
 	if g == nil || err != nil {
 		return nil, err
 	}
-	full := groupDetails{
+	details := groupDetails{
 		Group: name, State: g.GroupState, ProtocolType: "share", Protocol: g.Assignor, Type: "share", Epoch: g.GroupEpoch,
 		Members: []memberRow{}, Offsets: []lagRow{},
 	}
@@ -49,11 +49,11 @@ func describeShareGroup(ctx context.Context, admin adminClient, name string) (*g
 		partitions.Add(topic, slices.Collect(maps.Keys(byPartition))...)
 	}
 	for _, m := range g.Members {
-		full.Members = append(full.Members, memberRow{Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(m.Assignment)})
+		details.Members = append(details.Members, memberRow{Member: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Assigned: partitionNames(m.Assignment)})
 		partitions.Merge(m.Assignment)
 	}
 	if len(partitions) == 0 {
-		return &full, nil
+		return &details, nil
 	}
 	starts, ends, err := offsetBounds(ctx, admin, partitions.Topics())
 	if err != nil {
@@ -69,12 +69,12 @@ func describeShareGroup(ctx context.Context, admin adminClient, name string) (*g
 			} else if ok {
 				row.Committed, row.Lag = o.StartOffset, o.Lag
 			}
-			full.Lag += max(row.Lag, 0)
-			full.Offsets = append(full.Offsets, row)
+			details.Lag += max(row.Lag, 0)
+			details.Offsets = append(details.Offsets, row)
 		}
 	}
-	full.setOwners()
-	return &full, nil
+	details.setOwners()
+	return &details, nil
 }
 
 func shareOffsets(ctx context.Context, admin adminClient, group string) (kadm.ShareOffsets, error) {
@@ -111,7 +111,7 @@ func groupOffsets(ctx context.Context, admin adminClient, group string) (_ kadm.
 func alterShareOffsets(ctx context.Context, admin adminClient, group string, moves resetRows) error {
 	responses, err := admin.AlterShareGroupOffsets(ctx, group, moves.offsets())
 	if errors.Is(err, kerr.NonEmptyGroup) {
-		return hasMembers(group)
+		return hasMembersError(group)
 	} else if err != nil {
 		return err
 	}
@@ -125,13 +125,13 @@ func alterShareOffsets(ctx context.Context, admin adminClient, group string, mov
 func forgetShareOffsets(ctx context.Context, admin adminClient, group string, topics []string) (result, error) {
 	responses, err := admin.DeleteShareGroupOffsets(ctx, group, topics...)
 	if errors.Is(err, kerr.NonEmptyGroup) {
-		return nil, hasMembers(group)
+		return nil, hasMembersError(group)
 	} else if err != nil {
 		return nil, err
 	}
-	var d changeReport
+	var report changeReport
 	for _, topic := range slices.Sorted(maps.Keys(responses)) {
-		d.add(topic, "forgotten", responses[topic])
+		report.add(topic, "forgotten", responses[topic])
 	}
-	return d.outcome()
+	return report.resultAndErrors()
 }

@@ -57,6 +57,7 @@ func (s *offsetRange) Set(text string) (err error) {
 	}
 	if start, stop, found := strings.Cut(text, ":"); found && !s.toEnd {
 		if text, s.toEnd = start, stop != ""; s.toEnd {
+			// Limiting numbers to 63 bits leaves room to add an offset to them without overflow.
 			if s.stop, err = parse.Int(stop, 63); err != nil || strings.ContainsAny(stop, "+-") {
 				return fmt.Errorf("%q does not end in :end, an offset or @TIME", s.text)
 			}
@@ -178,26 +179,26 @@ type unreadRange struct{ next, end int64 }
 type unreadRanges map[topicPartition]unreadRange
 
 // take records that r has been fetched, and reports whether it is within the range to print.
-func (left unreadRanges) take(client *kgo.Client, r *kgo.Record) bool {
-	if left == nil {
+func (unread unreadRanges) take(client *kgo.Client, r *kgo.Record) bool {
+	if unread == nil {
 		return true
 	}
 	at := topicPartition{r.Topic, r.Partition}
-	u, open := left[at]
-	if open {
-		left.advance(client, at, r.Offset+1)
+	u, unfinished := unread[at]
+	if unfinished {
+		unread.advance(client, at, r.Offset+1)
 	}
-	return open && r.Offset < u.end
+	return unfinished && r.Offset < u.end
 }
 
 // advance sets the next offset to read in a partition. If that reaches the end, it removes the
-// partition from left and stops fetching it.
-func (left unreadRanges) advance(client *kgo.Client, at topicPartition, next int64) {
-	if end := left[at].end; next < end {
-		left[at] = unreadRange{next, end}
+// partition from unread and stops fetching it.
+func (unread unreadRanges) advance(client *kgo.Client, at topicPartition, next int64) {
+	if end := unread[at].end; next < end {
+		unread[at] = unreadRange{next, end}
 		return
 	}
-	delete(left, at)
+	delete(unread, at)
 	client.PauseFetchPartitions(map[string][]int32{at.topic: {at.partition}})
 }
 
@@ -217,7 +218,7 @@ func (k *consumer) resolveRanges(ctx context.Context, admin adminClient, found k
 	if err != nil {
 		return nil, err
 	}
-	left := unreadRanges{}
+	unread := unreadRanges{}
 	for topic, detail := range found {
 		partitions := k.partitions
 		if len(partitions) == 0 {
@@ -234,26 +235,26 @@ func (k *consumer) resolveRanges(ctx context.Context, admin adminClient, found k
 				return nil, fmt.Errorf("%s/%d: %w", topic, p, simplifyError(err))
 			}
 			if u := (unreadRange{k.offsets.firstOffset(start.Offset, end.Offset), min(end.Offset, stop.Offset, k.offsets.stop)}); u.next < u.end || !k.offsets.toEnd {
-				left[topicPartition{topic, p}] = u
+				unread[topicPartition{topic, p}] = u
 			}
 		}
 	}
-	return left, nil
+	return unread, nil
 }
 
 // skipGaps is called when a poll returns nothing. It advances each partition past offsets that hold
 // no record, so that the command does not wait forever for the end of its range. Compaction,
 // retention and record filters can remove the last records of a partition, and franz-go does not
 // report its position, so skipGaps finds the next record with its own Fetch requests.
-func (k *consumer) skipGaps(ctx context.Context, admin adminClient, left unreadRanges) error {
+func (k *consumer) skipGaps(ctx context.Context, admin adminClient, unread unreadRanges) error {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)
 	defer cancel()
-	for at, u := range left {
+	for at, u := range unread {
 		next, err := k.nextRecord(ctx, admin, at, u)
 		if err != nil {
 			return fmt.Errorf("%s/%d: %w", at.topic, at.partition, simplifyError(err))
 		}
-		left.advance(admin.raw, at, next)
+		unread.advance(admin.kgoClient, at, next)
 		if next < u.end {
 			return nil // the client has records to deliver
 		}
@@ -271,14 +272,14 @@ func (k *consumer) nextRecord(ctx context.Context, admin adminClient, at topicPa
 	if err != nil {
 		return 0, err
 	}
-	leader := admin.raw.Broker(int(found[at.topic].Partitions[at.partition].Leader))
+	leader := admin.kgoClient.Broker(int(found[at.topic].Partitions[at.partition].Leader))
 	for next := max(u.next, starts[at.topic][at.partition].Offset); next < u.end; {
 		partition := kmsg.NewFetchRequestTopicPartition()
 		partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = at.partition, next, 1<<20
 		req := kmsg.NewPtrFetchRequest()
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: at.topic, TopicID: found[at.topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 		if k.readCommitted {
-			req.IsolationLevel = 1
+			req.IsolationLevel = 1 // read_committed
 		}
 		resp, err := req.RequestWith(ctx, leader)
 		if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {

@@ -24,10 +24,10 @@ const (
 	offsetsTopic      = "__consumer_offsets"
 )
 
-// forgetsGroups reports whether the cluster is a gateway with the memory coordinator. That
+// usesMemoryCoordinator reports whether the cluster is a gateway with the memory coordinator. That
 // coordinator never expires offsets, so it is recognized by the maximum value of
 // offsets.retention.minutes.
-func forgetsGroups(ctx context.Context, admin adminClient) (bool, error) {
+func usesMemoryCoordinator(ctx context.Context, admin adminClient) (bool, error) {
 	brokers, err := admin.ListBrokers(ctx)
 	if err != nil || len(brokers) == 0 {
 		return false, err
@@ -49,17 +49,17 @@ func (o *options) describeAllGroups(ctx context.Context, admin adminClient) (res
 		return nil, err
 	}
 	var stopped []string
-	forgets, configErr := forgetsGroups(ctx, admin)
-	if forgets {
+	inMemory, configErr := usesMemoryCoordinator(ctx, admin)
+	if inMemory {
 		if stopped, err = o.groupsWithOffsets(ctx, admin); err != nil {
 			err = fmt.Errorf("stopped groups are missing, because %s cannot be read: %w", offsetsTopic, simplifyError(err))
 		}
 	}
-	found, failed := describeGroups(ctx, admin, slices.Compact(slices.Sorted(slices.Values(append(stopped, listed.Groups()...)))))
+	found, failures := describeGroups(ctx, admin, slices.Compact(slices.Sorted(slices.Values(append(stopped, listed.Groups()...)))))
 	if found != nil && configErr != nil {
 		found = resultWithNote{found, "stopped groups are missing if groups.coordinator is memory; finding that out needs DESCRIBE_CONFIGS on the cluster"}
 	}
-	return found, errors.Join(failed, err)
+	return found, errors.Join(failures, err)
 }
 
 // groupsWithOffsets reads the names of groups from the offsets topic. A name may occur several
@@ -67,12 +67,12 @@ func (o *options) describeAllGroups(ctx context.Context, admin adminClient) (res
 func (o *options) groupsWithOffsets(ctx context.Context, admin adminClient) (groups []string, _ error) {
 	// Read the topic from its start to its current end, as "consume --offset :end" does.
 	k := &consumer{options: o, offsets: offsetRange{toEnd: true, stop: math.MaxInt64}}
-	left, err := k.assign(ctx, admin, []string{offsetsTopic})
+	unread, err := k.assign(ctx, admin, []string{offsetsTopic})
 	if err != nil {
 		return nil, err
 	}
 	committed := map[string]string{} // the group, by record key
-	err = k.poll(ctx, admin, left, io.Discard, func(records []*kgo.Record) error {
+	err = k.poll(ctx, admin, unread, io.Discard, func(records []*kgo.Record) error {
 		for _, r := range records {
 			var key kmsg.OffsetCommitKey
 			if r.Value == nil {

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// withStreamsGroups returns franz-go's default API versions with StreamsGroupDescribe added.
+// versionsWithStreamsGroups returns franz-go's default API versions with StreamsGroupDescribe added.
 // franz-go can encode that request, but does not allow it by default, and does not route it to the
 // coordinator.
-func withStreamsGroups() *kversion.Versions {
+func versionsWithStreamsGroups() *kversion.Versions {
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.StreamsGroupDescribe.Int16(), kmsg.NewPtrStreamsGroupDescribeRequest().MaxVersion())
 	return versions
@@ -31,7 +31,7 @@ func describeStreamsGroup(ctx context.Context, admin adminClient, name string) (
 	}
 	req := kmsg.NewPtrStreamsGroupDescribeRequest()
 	req.Groups = []string{name}
-	resp, err := req.RequestWith(ctx, admin.raw.Broker(int(found.NodeID)))
+	resp, err := req.RequestWith(ctx, admin.kgoClient.Broker(int(found.NodeID)))
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func describeStreamsGroup(ctx context.Context, admin adminClient, name string) (
 		return nil, fmt.Errorf("the response describes %d groups instead of one", len(resp.Groups))
 	}
 	g := resp.Groups[0]
-	if err := kerr.ErrorForCode(g.ErrorCode); hasOtherType(err) {
+	if err := kerr.ErrorForCode(g.ErrorCode); meansOtherGroupType(err) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
@@ -59,23 +59,23 @@ func describeStreamsGroup(ctx context.Context, admin adminClient, name string) (
 			Active: taskNames(m.Assignment.ActiveTasks), Standby: taskNames(m.Assignment.StandbyTasks),
 		})
 	}
-	full, err := withLag(ctx, admin, name, assigned.Topics())
+	details, err := detailsWithLag(ctx, admin, name, assigned.Topics())
 	if err != nil {
 		return nil, err
 	}
-	full.State, full.ProtocolType, full.Type, full.Epoch, full.Members = g.State, "streams", "streams", g.Epoch, members
-	full.Protocol = orEmpty(g.AssignorName)
+	details.State, details.ProtocolType, details.Type, details.Epoch, details.Members = g.State, "streams", "streams", g.Epoch, members
+	details.Protocol = orEmpty(g.AssignorName)
 	// A subtopology has as many tasks as its largest topic has partitions, so a task's partition
 	// may not exist in a smaller topic. Remove those partitions from the assignments.
 	exists := map[string]bool{}
-	for _, l := range full.Offsets {
+	for _, l := range details.Offsets {
 		exists[l.name()] = true
 	}
 	for i := range members {
 		members[i].Assigned = slices.DeleteFunc(members[i].Assigned, func(partition string) bool { return !exists[partition] })
 	}
-	full.setOwners()
-	return full, nil
+	details.setOwners()
+	return details, nil
 }
 
 // sourceTopics returns the topics that each subtopology reads.

@@ -17,8 +17,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// parseSettings parses the NAME=VALUE arguments of --set into configs.
-func parseSettings(set []string) (map[string]*string, error) {
+// parseSetFlags parses the NAME=VALUE arguments of --set into configs.
+func parseSetFlags(set []string) (map[string]*string, error) {
 	configs := map[string]*string{}
 	for _, entry := range set {
 		name, value, found := strings.Cut(entry, "=")
@@ -63,24 +63,24 @@ func topicsCreate(o *options) *cobra.Command {
 		dryRun     bool
 	)
 	c := &cobra.Command{Use: "create TOPIC...", Short: "Create topics", Args: requireNames("topic"),
-		RunE: o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
-			configs, err := parseSettings(set)
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+			configs, err := parseSetFlags(set)
 			if err != nil {
 				return nil, err
 			}
-			create, word := admin.CreateTopics, "created"
+			create, successText := admin.CreateTopics, "created"
 			if dryRun {
-				create, word = admin.ValidateCreateTopics, "could be created"
+				create, successText = admin.ValidateCreateTopics, "could be created"
 			}
 			created, err := create(ctx, partitions, replicas, configs, args...)
 			if err != nil {
 				return nil, err
 			}
-			var d changeReport
+			var report changeReport
 			for _, topic := range created.Sorted() {
-				d.add(topic.Topic, word, withMessage(topic.Err, topic.ErrMessage))
+				report.add(topic.Topic, successText, withMessage(topic.Err, topic.ErrMessage))
 			}
-			return d.outcome()
+			return report.resultAndErrors()
 		})}
 	c.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions; -1 uses the cluster's default")
 	c.Flags().Int16VarP(&replicas, "replicas", "r", -1, "replication factor; -1 uses the cluster's default")
@@ -96,7 +96,7 @@ func topicsAlter(o *options) *cobra.Command {
 	)
 	c := &cobra.Command{Use: "alter TOPIC...", Short: "Change topic configs or add partitions", Args: requireNames("topic")}
 	alter := func(ctx context.Context, admin adminClient, args []string, dryRun bool) (result, error) {
-		values, err := parseSettings(set)
+		values, err := parseSetFlags(set)
 		if err != nil {
 			return nil, err
 		}
@@ -110,30 +110,30 @@ func topicsAlter(o *options) *cobra.Command {
 		for _, name := range unset {
 			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 		}
-		setConfigs, addPartitions, changed, has := admin.AlterTopicConfigs, admin.UpdatePartitions, "configs changed", "has"
+		setConfigs, addPartitions, changedText, verb := admin.AlterTopicConfigs, admin.UpdatePartitions, "configs changed", "has"
 		if dryRun {
-			setConfigs, addPartitions, changed, has = admin.ValidateAlterTopicConfigs, admin.ValidateUpdatePartitions, "configs would be changed", "would have"
+			setConfigs, addPartitions, changedText, verb = admin.ValidateAlterTopicConfigs, admin.ValidateUpdatePartitions, "configs would be changed", "would have"
 		}
-		var d changeReport
+		var report changeReport
 		if len(changes) > 0 {
 			responses, err := setConfigs(ctx, changes, args...)
 			if err != nil {
-				return nil, nameInDenial(err, args...)
+				return nil, addNamesIfDenied(err, args...)
 			}
 			for _, response := range responses {
-				d.add(response.Name, changed, withMessage(response.Err, response.ErrMessage))
+				report.add(response.Name, changedText, withMessage(response.Err, response.ErrMessage))
 			}
 		}
 		if c.Flags().Changed("partitions") {
 			responses, err := addPartitions(ctx, int(partitions), args...)
 			if err != nil {
-				return nil, nameInDenial(err, args...)
+				return nil, addNamesIfDenied(err, args...)
 			}
 			for _, response := range responses.Sorted() {
-				d.add(response.Topic, fmt.Sprintf("%s %d partitions", has, partitions), withMessage(response.Err, response.ErrMessage))
+				report.add(response.Topic, fmt.Sprintf("%s %d partitions", verb, partitions), withMessage(response.Err, response.ErrMessage))
 			}
 		}
-		return d.outcome()
+		return report.resultAndErrors()
 	}
 	o.setUpTopicChange(c, alter) // makes c run alter, and adds --regex, --dry-run and --execute
 	c.Flags().Int32VarP(&partitions, "partitions", "p", 0, "new total number of partitions")
@@ -153,11 +153,11 @@ func topicsDelete(o *options) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		var d changeReport
+		var report changeReport
 		for _, response := range responses.Sorted() {
-			d.add(response.Topic, "deleted", withMessage(response.Err, response.ErrMessage))
+			report.add(response.Topic, "deleted", withMessage(response.Err, response.ErrMessage))
 		}
-		return d.outcome()
+		return report.resultAndErrors()
 	})
 	return c
 }
@@ -169,7 +169,7 @@ func topicsTrim(o *options) *cobra.Command {
 		dryRun     bool
 	)
 	c := &cobra.Command{Use: "trim TOPIC --before OFFSET", Short: "Delete the records before an offset", Args: requireOneName("topic")}
-	c.RunE = o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		if !c.Flags().Changed("before") {
 			return nil, UsageError{errors.New("topics trim needs --before")}
 		}
@@ -185,22 +185,22 @@ func topicsTrim(o *options) *cobra.Command {
 		}
 		trim := kadm.Offsets{}
 		for _, p := range partitions {
-			trim.AddOffset(args[0], p, before, -1)
+			trim.AddOffset(args[0], p, before, -1) // -1: no leader epoch
 		}
 		responses, err := admin.DeleteRecords(ctx, trim)
 		if err != nil {
-			return nil, nameInDenial(err, trim.TopicsSet().Topics()...)
+			return nil, addNamesIfDenied(err, trim.TopicsSet().Topics()...)
 		}
 		var ends kadm.ListedOffsets
 		if responses.Error() != nil {
 			ends, _ = admin.ListEndOffsets(ctx, args...) // only used in error messages
 		}
-		var d changeReport
+		var report changeReport
 		for _, response := range responses.Sorted() {
 			end, _ := ends.Lookup(response.Topic, response.Partition)
-			d.add(fmt.Sprintf("%s/%d", response.Topic, response.Partition), fmt.Sprintf("starts at offset %d", response.LowWatermark), explainTrimError(response.Err, end))
+			report.add(fmt.Sprintf("%s/%d", response.Topic, response.Partition), fmt.Sprintf("starts at offset %d", response.LowWatermark), explainTrimError(response.Err, end))
 		}
-		return d.outcome()
+		return report.resultAndErrors()
 	})
 	c.Flags().Int32SliceVarP(&partitions, "partitions", "p", nil, "partitions to trim (default: all)")
 	c.Flags().Int64Var(&before, "before", 0, "first offset to keep; -1 deletes all records")

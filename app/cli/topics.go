@@ -71,7 +71,7 @@ func topicsList(o *options) *cobra.Command {
 			}
 			return none(c, args) // rejects any argument
 		},
-		RunE: o.runE(func(ctx context.Context, admin adminClient, patterns []string) (result, error) {
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, patterns []string) (result, error) {
 			list := admin.ListTopics
 			if internal {
 				list = admin.ListTopicsWithInternal
@@ -214,29 +214,29 @@ func (all topicDetailsList) withHiddenConfigs() (topics []string) {
 func topicsDescribe(o *options) *cobra.Command {
 	c := &cobra.Command{Use: "describe TOPIC...", Short: "Show the partitions, offsets, sizes and configs of topics",
 		Long: "Show the partitions, offsets, sizes and configs of topics.\n\n" + columnsHelp, Args: requireNames("topic"),
-		RunE: o.runE(o.onTopics(topicDetailsList{}, func(ctx context.Context, admin adminClient, args []string) (result, error) {
+		RunE: o.runWithAdmin(o.withSelectedTopics(topicDetailsList{}, func(ctx context.Context, admin adminClient, args []string) (result, error) {
 			found, err := admin.ListTopicsWithInternal(ctx, args...)
 			if err != nil {
 				return nil, err
 			}
-			var missing error
+			var topicErrs error
 			for _, topic := range found.Sorted() {
 				if topic.Err == nil {
 					continue
 				}
 				delete(found, topic.Topic)
 				if o.existenceFlags.resultInsteadOf(topic.Err) == "" { // --if-exists does not excuse the error
-					missing = errors.Join(missing, fmt.Errorf("%s: %w", topic.Topic, simplifyError(topic.Err)))
+					topicErrs = errors.Join(topicErrs, fmt.Errorf("%s: %w", topic.Topic, simplifyError(topic.Err)))
 				}
 			}
 			switch {
-			case len(found) == 0 && missing != nil:
-				return nil, missing
+			case len(found) == 0 && topicErrs != nil:
+				return nil, topicErrs
 			case len(found) == 0:
 				return topicDetailsList{}, nil
 			}
-			full, err := describeTopics(ctx, admin, found)
-			return full, errors.Join(missing, err)
+			details, err := describeTopics(ctx, admin, found)
+			return details, errors.Join(topicErrs, err)
 		}))}
 	o.addRegex(c)
 	return c
@@ -252,33 +252,33 @@ func describeTopics(ctx context.Context, admin adminClient, found kadm.TopicDeta
 		return nil, err
 	}
 	sizes := diskSizes(ctx, admin, found)
-	all, failed := topicDetailsList{}, error(nil)
+	all, failures := topicDetailsList{}, error(nil)
 	for _, topic := range found.Sorted() {
-		full := topicDetails{Topic: topic.Topic, ID: base64.RawURLEncoding.EncodeToString(topic.ID[:]), Configs: map[string]string{}}
+		details := topicDetails{Topic: topic.Topic, ID: base64.RawURLEncoding.EncodeToString(topic.ID[:]), Configs: map[string]string{}}
 		for _, p := range topic.Partitions.Sorted() {
 			row := partitionRow{Partition: p.Partition, Leader: p.Leader, Replicas: p.Replicas, Bytes: -1}
 			var startErr, endErr error
 			row.Start, startErr = offsetIn(starts, topic.Topic, p.Partition)
 			row.End, endErr = offsetIn(ends, topic.Topic, p.Partition)
-			failed = errors.Join(failed, cmp.Or(startErr, endErr))
+			failures = errors.Join(failures, cmp.Or(startErr, endErr))
 			if bytes, ok := sizes[topic.Topic][p.Partition]; ok {
 				row.Bytes = bytes
 			}
-			full.Partitions = append(full.Partitions, row)
+			details.Partitions = append(details.Partitions, row)
 		}
-		switch set, err := configs.On(topic.Topic, nil); {
-		case err == nil && denied(set.Err):
-			full.Configs = nil
-		case err != nil || set.Err != nil:
-			failed = errors.Join(failed, fmt.Errorf("configs of %s: %w", topic.Topic, cmp.Or(err, withMessage(set.Err, set.ErrMessage))))
+		switch topicConfigs, err := configs.On(topic.Topic, nil); {
+		case err == nil && denied(topicConfigs.Err):
+			details.Configs = nil
+		case err != nil || topicConfigs.Err != nil:
+			failures = errors.Join(failures, fmt.Errorf("configs of %s: %w", topic.Topic, cmp.Or(err, withMessage(topicConfigs.Err, topicConfigs.ErrMessage))))
 		default:
-			for _, config := range set.Configs {
+			for _, config := range topicConfigs.Configs {
 				if config.Source == kmsg.ConfigSourceDynamicTopicConfig {
-					full.Configs[config.Key] = config.MaybeValue()
+					details.Configs[config.Key] = config.MaybeValue()
 				}
 			}
 		}
-		all = append(all, full)
+		all = append(all, details)
 	}
-	return all, failed
+	return all, failures
 }

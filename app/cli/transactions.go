@@ -52,19 +52,19 @@ func (rows transactionRows) table(t *table) {
 func transactionsList(o *options) *cobra.Command {
 	var states []string
 	c := &cobra.Command{Use: "list", Short: "List transactional IDs and the state of their latest transaction", Args: none,
-		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (_ result, err error) {
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (_ result, err error) {
 			for i := range states { // a broker lists nothing for a state that is misspelled
 				if states[i], err = parse.Enum(states[i], transactionStates...); err != nil {
 					return nil, UsageError{fmt.Errorf("--state: %w", err)}
 				}
 			}
-			found, err := admin.ListTransactions(ctx, nil, states)
+			found, err := admin.ListTransactions(ctx, nil, states) // nil: no filter by producer ID
 			if err != nil && len(found) == 0 {
 				return nil, simplifyError(err)
 			}
 			rows := transactionRows{}
-			for _, x := range found.Sorted() {
-				rows = append(rows, transactionRow{x.TxnID, x.State, x.ProducerID, x.Coordinator})
+			for _, txn := range found.Sorted() {
+				rows = append(rows, transactionRow{txn.TxnID, txn.State, txn.ProducerID, txn.Coordinator})
 			}
 			return rows, err
 		})}
@@ -90,26 +90,26 @@ type transactionPartition struct {
 type transactionDetailsList []transactionDetails
 
 func (all transactionDetailsList) table(t *table) {
-	for i, x := range all {
+	for i, txn := range all {
 		if i > 0 {
 			t.gap()
 		}
 		var started timeFlag
-		if x.Started >= 0 {
-			started.Time = time.UnixMilli(x.Started)
+		if txn.Started >= 0 {
+			started.Time = time.UnixMilli(txn.Started)
 		}
-		t.row("transactional-id", x.ID)
-		t.row("state", x.State)
-		t.row("producer-id", x.ProducerID)
-		t.row("producer-epoch", x.ProducerEpoch)
-		t.row("coordinator", x.Coordinator)
+		t.row("transactional-id", txn.ID)
+		t.row("state", txn.State)
+		t.row("producer-id", txn.ProducerID)
+		t.row("producer-epoch", txn.ProducerEpoch)
+		t.row("coordinator", txn.Coordinator)
 		t.row("started", &started)
-		t.row("timeout", time.Duration(x.TimeoutMillis)*time.Millisecond)
-		if len(x.Partitions) > 0 {
+		t.row("timeout", time.Duration(txn.TimeoutMillis)*time.Millisecond)
+		if len(txn.Partitions) > 0 {
 			t.gap()
 			t.row("TOPIC", "PARTITION", "FIRST-OFFSET")
 		}
-		for _, p := range x.Partitions {
+		for _, p := range txn.Partitions {
 			t.row(p.Topic, p.Partition, formatNumber(p.FirstOffset))
 		}
 	}
@@ -121,23 +121,23 @@ func transactionsDescribe(o *options) *cobra.Command {
 		Long: "Show the producer, start time and partitions of transactions.\n\n" +
 			"FIRST-OFFSET is the transaction's first record, where read_committed consumers wait.\n" +
 			`It requires READ permission on the topic and shows "-" without it.`,
-		RunE: o.runE(func(ctx context.Context, admin adminClient, ids []string) (result, error) {
-			all, failed := transactionDetailsList{}, error(nil)
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, ids []string) (result, error) {
+			all, failures := transactionDetailsList{}, error(nil)
 			for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-				x, err := describeTransaction(ctx, admin, id)
+				txn, err := describeTransaction(ctx, admin, id)
 				if err != nil {
-					failed = errors.Join(failed, fmt.Errorf("%s: %w", id, err))
+					failures = errors.Join(failures, fmt.Errorf("%s: %w", id, err))
 					continue
 				}
 				all = append(all, transactionDetails{
-					transactionRow{id, x.State, x.ProducerID, x.Coordinator},
-					x.ProducerEpoch, x.TimeoutMillis, x.StartTimestamp, transactionPartitions(ctx, admin, x),
+					transactionRow{id, txn.State, txn.ProducerID, txn.Coordinator},
+					txn.ProducerEpoch, txn.TimeoutMillis, txn.StartTimestamp, transactionPartitions(ctx, admin, txn),
 				})
 			}
 			if len(all) == 0 {
-				return nil, failed
+				return nil, failures
 			}
-			return all, failed
+			return all, failures
 		})}
 }
 
@@ -145,27 +145,27 @@ func transactionsDescribe(o *options) *cobra.Command {
 func describeTransaction(ctx context.Context, admin adminClient, id string) (kadm.DescribedTransaction, error) {
 	for {
 		described, err := admin.DescribeTransactions(ctx, id)
-		var x kadm.DescribedTransaction
+		var txn kadm.DescribedTransaction
 		if err == nil {
-			x, err = described.On(id, func(x *kadm.DescribedTransaction) error { return x.Err })
+			txn, err = described.On(id, func(txn *kadm.DescribedTransaction) error { return txn.Err })
 		}
 		if err = simplifyError(err); !coordinatorNotReady(err) || !pauseBeforeRetry(ctx) {
-			return x, err
+			return txn, err
 		}
 	}
 }
 
 // transactionPartitions lists the partitions of a transaction, each with the offset of the
 // transaction's first record if DescribeProducers returns it.
-func transactionPartitions(ctx context.Context, admin adminClient, x kadm.DescribedTransaction) []transactionPartition {
+func transactionPartitions(ctx context.Context, admin adminClient, txn kadm.DescribedTransaction) []transactionPartition {
 	rows := []transactionPartition{}
-	for _, topic := range x.Topics.Sorted() {
-		var one kadm.TopicsSet
-		one.Add(topic.Topic, topic.Partitions...)
-		producers, _ := admin.DescribeProducers(ctx, one) // the offsets are optional
+	for _, topic := range txn.Topics.Sorted() {
+		var ofTopic kadm.TopicsSet
+		ofTopic.Add(topic.Topic, topic.Partitions...)
+		producers, _ := admin.DescribeProducers(ctx, ofTopic) // the offsets are optional
 		for _, p := range topic.Partitions {
 			row := transactionPartition{topic.Topic, p, -1}
-			if producer, ok := producers[topic.Topic].Partitions[p].ActiveProducers[x.ProducerID]; ok {
+			if producer, ok := producers[topic.Topic].Partitions[p].ActiveProducers[txn.ProducerID]; ok {
 				row.FirstOffset = producer.CurrentTxnStartOffset
 			}
 			rows = append(rows, row)
@@ -181,24 +181,24 @@ func transactionsAbort(o *options) *cobra.Command {
 		Long: "Abort open transactions in all their partitions, and fence their producers, which must\n" +
 			"then be restarted. An ID without an open transaction is left alone. If the producer\n" +
 			"commits at the same moment, its commit may come first and then stands.",
-		RunE: o.runE(func(ctx context.Context, admin adminClient, ids []string) (result, error) {
-			var d changeReport
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, ids []string) (result, error) {
+			var report changeReport
 			for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-				switch x, err := describeTransaction(ctx, admin, id); {
+				switch txn, err := describeTransaction(ctx, admin, id); {
 				case err != nil:
-					d.add(id, "", err)
-				case x.State != stateOngoing:
-					d.add(id, "", fmt.Errorf("there is no transaction to abort: the state is %s", x.State))
+					report.add(id, "", err)
+				case txn.State != stateOngoing:
+					report.add(id, "", fmt.Errorf("there is no transaction to abort: the state is %s", txn.State))
 				case dryRun:
 					partitions := 0
-					x.Topics.Each(func(string, int32) { partitions++ })
-					d.add(id, "would be aborted in "+english.Plural(partitions, "partition", ""), nil)
+					txn.Topics.Each(func(string, int32) { partitions++ })
+					report.add(id, "would be aborted in "+english.Plural(partitions, "partition", ""), nil)
 				default:
-					outcome, err := fenceProducer(ctx, admin, x)
-					d.add(id, outcome, err)
+					outcome, err := fenceProducer(ctx, admin, txn)
+					report.add(id, outcome, err)
 				}
 			}
-			return d.outcome()
+			return report.resultAndErrors()
 		})}
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be aborted, and change nothing")
 	return c
@@ -210,11 +210,11 @@ func transactionsAbort(o *options) *cobra.Command {
 //
 // Before each retry, fenceProducer describes the ID again: a fenced application often restarts at
 // once, and its next transaction must not be aborted too.
-func fenceProducer(ctx context.Context, admin adminClient, x kadm.DescribedTransaction) (outcome string, err error) {
+func fenceProducer(ctx context.Context, admin adminClient, txn kadm.DescribedTransaction) (outcome string, err error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &x.TxnID, x.TimeoutMillis
+	req.TransactionalID, req.TransactionTimeoutMillis = &txn.TxnID, txn.TimeoutMillis
 	for {
-		resp, err := req.RequestWith(ctx, admin.raw)
+		resp, err := req.RequestWith(ctx, admin.kgoClient)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
@@ -222,12 +222,12 @@ func fenceProducer(ctx context.Context, admin adminClient, x kadm.DescribedTrans
 		if retry := errors.Is(err, kerr.ConcurrentTransactions) || coordinatorNotReady(err); !retry || !pauseBeforeRetry(ctx) {
 			return "aborted; its producer is fenced", err
 		}
-		switch now, err := describeTransaction(ctx, admin, x.TxnID); {
+		switch current, err := describeTransaction(ctx, admin, txn.TxnID); {
 		case err != nil:
 			return "", err
-		case now.State == stateEmpty, now.StartTimestamp > x.StartTimestamp:
+		case current.State == stateEmpty, current.StartTimestamp > txn.StartTimestamp:
 			return "ended; the ID is in use again, and its current producer is left alone", nil
-		case now.State == statePrepareCommit, now.State == stateCompleteCommit:
+		case current.State == statePrepareCommit, current.State == stateCompleteCommit:
 			return "", errors.New("the producer committed first")
 		}
 	}

@@ -36,7 +36,7 @@ func (rows credentialRows) table(t *table) {
 
 func usersList(o *options) *cobra.Command {
 	return &cobra.Command{Use: "list", Short: "List users and their SCRAM mechanisms", Args: none,
-		RunE: o.runE(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (result, error) {
 			found, err := admin.DescribeUserSCRAMs(ctx)
 			if err != nil {
 				return nil, err
@@ -85,33 +85,33 @@ func passwordCommand(o *options, c *cobra.Command, verb string, choose func(cont
 	var password string
 	c.Args = requireOneName("user")
 	c.Long = c.Short + ".\nThe password is read from the terminal, or from the first line of standard input."
-	store := o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+	storePassword := o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
 		user := args[0]
-		var d changeReport
+		var report changeReport
 		credentials, err := choose(ctx, admin, user)
 		if err != nil {
-			d.add(user, verb, err)
-			return d.outcome()
+			report.add(user, verb, err)
+			return report.resultAndErrors()
 		}
 		for _, c := range credentials {
 			set := kadm.UpsertSCRAM{User: user, Mechanism: c.Mechanism, Iterations: c.Iterations, Password: password}
-			d.add(user+"/"+c.Mechanism.String(), verb, alterCredential(ctx, admin, user, nil, []kadm.UpsertSCRAM{set}))
+			report.add(user+"/"+c.Mechanism.String(), verb, alterCredential(ctx, admin, user, nil, []kadm.UpsertSCRAM{set}))
 		}
-		return d.outcome()
+		return report.resultAndErrors()
 	})
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if password, err = terminal.ReadPassword(c.Context(), c.InOrStdin(), c.ErrOrStderr()); err != nil {
 			return err
 		}
-		return store(c, args)
+		return storePassword(c, args)
 	}
 	return c
 }
 
 func usersCreate(o *options) *cobra.Command {
 	var (
-		only       string
-		iterations int32
+		onlyMechanism string
+		iterations    int32
 	)
 	c := passwordCommand(o, &cobra.Command{Use: "create USER", Short: "Create a user"}, "created",
 		func(ctx context.Context, admin adminClient, user string) ([]kadm.CredInfo, error) {
@@ -122,9 +122,9 @@ func usersCreate(o *options) *cobra.Command {
 				return nil, err
 			}
 			both := []kadm.CredInfo{{Mechanism: kadm.ScramSha256, Iterations: iterations}, {Mechanism: kadm.ScramSha512, Iterations: iterations}}
-			return slices.DeleteFunc(both, func(c kadm.CredInfo) bool { return only != "" && c.Mechanism.String() != only }), nil
+			return slices.DeleteFunc(both, func(c kadm.CredInfo) bool { return onlyMechanism != "" && c.Mechanism.String() != onlyMechanism }), nil
 		})
-	c.Flags().Var(command.Enum(&only, mechanismSHA256, mechanismSHA512), "scram", "the new user's mechanism: SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)")
+	c.Flags().Var(command.Enum(&onlyMechanism, mechanismSHA256, mechanismSHA512), "scram", "the new user's mechanism: SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)")
 	c.Flags().Int32Var(&iterations, "iterations", 4096, "number of hash iterations, 4096 to 16384")
 	return c
 }
@@ -136,12 +136,12 @@ func usersUpdate(o *options) *cobra.Command {
 func usersDelete(o *options) *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{Use: "delete USER...", Short: "Delete users; their ACLs and quotas remain", Args: requireNames("user"),
-		RunE: o.runE(func(ctx context.Context, admin adminClient, args []string) (result, error) {
-			var d changeReport
+		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
+			var report changeReport
 			for _, user := range args {
 				credentials, err := credentialsOf(ctx, admin, user)
 				if dryRun {
-					d.add(user, "would be deleted", err)
+					report.add(user, "would be deleted", err)
 					continue
 				}
 				for _, c := range credentials {
@@ -149,9 +149,9 @@ func usersDelete(o *options) *cobra.Command {
 						err = alterCredential(ctx, admin, user, []kadm.DeleteSCRAM{{User: user, Mechanism: c.Mechanism}}, nil)
 					}
 				}
-				d.add(user, "deleted", err)
+				report.add(user, "deleted", err)
 			}
-			return d.outcome()
+			return report.resultAndErrors()
 		})}
 	addDryRun(c, &dryRun)
 	return c

@@ -34,6 +34,7 @@ func (s Setup) clients(ctx context.Context) []Finding {
 	if err != nil {
 		var u *cli.Unreachable
 		if errors.As(err, &u) {
+			// found builds a Finding from the check's name, a status, the problem and its remedy.
 			return []Finding{found("reachable", Fail, u.What(), u.Advice)}
 		}
 		return []Finding{found("reachable", Fail, err.Error(), "correct the connection flags")}
@@ -54,15 +55,15 @@ func (s Setup) clients(ctx context.Context) []Finding {
 	findings = slices.Concat(findings, advertised, sharedAddresses(meta.Brokers), leaders(meta))
 	admin := kadm.NewClient(client)
 	// A remote gateway's backend is recognized by the names of its log directories.
-	iggy := s.Local && s.Storage == "iggy"
+	usesIggy := s.Local && s.Storage == "iggy"
 	if s.wouldBeDenied() {
 		findings = append(findings, disksNotChecked)
 	} else {
 		all, err := admin.DescribeAllLogDirs(ctx, kadm.TopicsSet{})
 		findings = append(findings, disks(all, err)...)
-		all.Each(func(dir kadm.DescribedLogDir) { iggy = iggy || onIggy(dir.Dir) })
+		all.Each(func(dir kadm.DescribedLogDir) { usesIggy = usesIggy || onIggy(dir.Dir) })
 	}
-	if iggy {
+	if usesIggy {
 		findings = append(findings, flushOnIggy(ctx, admin, names(meta))...)
 	}
 	return append(findings, futureTimestamps(ctx, admin, names(meta))...)
@@ -109,12 +110,12 @@ func (s Setup) advertised(ctx context.Context, cluster string, broker kmsg.Metad
 		return found(check, Fail, fmt.Sprintf("clients are sent to %s, but %v", address, err), remedy)
 	}
 	defer client.Close()
-	there, err := kadm.NewClient(client).BrokerMetadata(ctx)
+	reached, err := kadm.NewClient(client).BrokerMetadata(ctx)
 	switch {
 	case err != nil:
 		return found(check, Fail, fmt.Sprintf("clients are sent to %s, which does not answer Metadata: %v", address, err), remedy)
-	case there.Cluster != cluster:
-		return found(check, Fail, fmt.Sprintf("clients are sent to %s, where another cluster answers, %s", address, there.Cluster), remedy)
+	case reached.Cluster != cluster:
+		return found(check, Fail, fmt.Sprintf("clients are sent to %s, where another cluster answers, %s", address, reached.Cluster), remedy)
 	case s.Local && network.Loopback(broker.Host) && !network.Loopback(host(s.listenerFor().Listen)):
 		return found(check, Warn, fmt.Sprintf("the gateway listens on %s but sends clients to %s, which other machines cannot reach", s.listenerFor().Listen, address), remedy)
 	}
@@ -139,39 +140,39 @@ func (s Setup) wouldBeDenied() bool {
 // SASL settings, and doctor has only one set. They are known to be open, because a gateway does not
 // start unless it can bind all its listeners.
 func (s Setup) uncheckedListeners(checked Listener) []Finding {
-	var left []string
+	var unchecked []string
 	for _, l := range s.Listeners {
 		if l.Key != checked.Key {
-			left = append(left, fmt.Sprintf("%s (%s, %s)", l.Listen, l.Key, l.Protocol))
+			unchecked = append(unchecked, fmt.Sprintf("%s (%s, %s)", l.Listen, l.Key, l.Protocol))
 		}
 	}
-	if left == nil {
+	if unchecked == nil {
 		return nil
 	}
-	return []Finding{found("reachable", Note, fmt.Sprintf("only %s (%s) was checked, not %s", checked.Listen, checked.Key, strings.Join(left, ", ")),
+	return []Finding{found("reachable", Note, fmt.Sprintf("only %s (%s) was checked, not %s", checked.Listen, checked.Key, strings.Join(unchecked, ", ")),
 		"check the others with --bootstrap and flags such as --ca and --user")}
 }
 
 // checkPortOnly checks only that a listener accepts TCP connections. It is used if doctor has no
 // connection flags and every listener requires TLS or SASL. A Kafka request would then reveal
 // nothing, and would add a failure to the audit log.
-func (s Setup) checkPortOnly(ctx context.Context, at Listener) Finding {
+func (s Setup) checkPortOnly(ctx context.Context, listener Listener) Finding {
 	const check = "reachable"
 	dialer := net.Dialer{Timeout: requestTimeout}
-	conn, err := dialer.DialContext(ctx, "tcp", localAddress(at.Listen))
+	conn, err := dialer.DialContext(ctx, "tcp", localAddress(listener.Listen))
 	if err != nil {
-		return found(check, Fail, fmt.Sprintf("nothing listens on %s (%s): %v", at.Listen, at.Key, cause(err)), "start the gateway")
+		return found(check, Fail, fmt.Sprintf("nothing listens on %s (%s): %v", listener.Listen, listener.Key, cause(err)), "start the gateway")
 	}
 	_ = conn.Close()
 	var flags []string
-	if at.Encrypted() {
+	if listener.Encrypted() {
 		flags = append(flags, "--ca FILE")
 	}
-	if at.usesSASL() {
+	if listener.usesSASL() {
 		flags = append(flags, "--user NAME --password-file FILE")
 	}
-	return found(check, Note, fmt.Sprintf("%s (%s) is open but was not checked, because its protocol %s needs more flags", at.Listen, at.Key, at.Protocol),
-		fmt.Sprintf("check it at its advertised address %s with %s", at.advertisedAddress(), strings.Join(flags, " ")))
+	return found(check, Note, fmt.Sprintf("%s (%s) is open but was not checked, because its protocol %s needs more flags", listener.Listen, listener.Key, listener.Protocol),
+		fmt.Sprintf("check it at its advertised address %s with %s", listener.advertisedAddress(), strings.Join(flags, " ")))
 }
 
 // cause returns the operating system's error for a failed connection.
@@ -200,10 +201,10 @@ func disks(all kadm.DescribedAllLogDirs, err error) (findings []Finding) {
 		}
 		text := fmt.Sprintf("%s of node %d: %s of %s left", dir.Dir, dir.Broker, humanize.IBytes(uint64(dir.UsableBytes)), humanize.IBytes(uint64(dir.TotalBytes)))
 		remedy := "free space, lower retention.ms or retention.bytes, or move " + dataLocation(dir.Dir) + " to a larger disk"
-		switch part := float64(dir.UsableBytes) / float64(dir.TotalBytes); {
-		case part < 0.02:
+		switch freeFraction := float64(dir.UsableBytes) / float64(dir.TotalBytes); {
+		case freeFraction < 0.02:
 			findings = append(findings, found("disk", Fail, text, remedy))
-		case part < 0.10:
+		case freeFraction < 0.10:
 			findings = append(findings, found("disk", Warn, text, remedy))
 		default:
 			findings = append(findings, ok("disk", "%s", text))
@@ -235,16 +236,16 @@ func futureTimestamps(ctx context.Context, admin *kadm.Client, topics []string) 
 	if err != nil {
 		return []Finding{found(check, Note, "the cluster does not report the newest timestamps: "+err.Error(), "")}
 	}
-	var worst kadm.ListedOffset
+	var newest kadm.ListedOffset
 	listed.Each(func(l kadm.ListedOffset) {
-		if l.Err == nil && l.Timestamp > worst.Timestamp {
-			worst = l
+		if l.Err == nil && l.Timestamp > newest.Timestamp {
+			newest = l
 		}
 	})
-	if by := time.Until(time.UnixMilli(worst.Timestamp)); by > maxTimestampSkew {
+	if ahead := time.Until(time.UnixMilli(newest.Timestamp)); ahead > maxTimestampSkew {
 		return []Finding{found(check, Warn,
 			fmt.Sprintf("the record at offset %d of %s/%d is from %s, %s in the future: a producer's clock, or this one, is wrong",
-				worst.Offset, worst.Topic, worst.Partition, time.UnixMilli(worst.Timestamp).UTC().Format(time.RFC3339), by.Round(time.Second)),
+				newest.Offset, newest.Topic, newest.Partition, time.UnixMilli(newest.Timestamp).UTC().Format(time.RFC3339), ahead.Round(time.Second)),
 			"set the producers' clocks by NTP; message.timestamp.type=LogAppendTime takes the cluster's time instead")}
 	}
 	return []Finding{ok(check, "no record is from the future")}

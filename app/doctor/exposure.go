@@ -75,8 +75,8 @@ func (l Listener) advertisedAddress() string {
 
 // fits reports whether the listener's protocol matches the connection's TLS and SASL flags.
 func (l Listener) fits(c cli.Connection) bool {
-	encrypted, login := c.TLS || c.CA != "" || c.Certificate != "", c.User != "" || c.TokenFile != ""
-	return l.Encrypted() == encrypted && l.usesSASL() == login
+	encrypted, hasCredentials := c.TLS || c.CA != "" || c.Certificate != "", c.User != "" || c.TokenFile != ""
+	return l.Encrypted() == encrypted && l.usesSASL() == hasCredentials
 }
 
 // listenerFor returns the listener that matches the connection, or else the first one. With
@@ -97,12 +97,12 @@ func (s Setup) listenerFor() Listener {
 func (s Setup) exposure() (findings []Finding) {
 	const check = "exposure"
 	warn := func(text, remedy string) { findings = append(findings, found(check, Warn, text, remedy)) }
-	open := ""
+	publicAddress := ""
 	for _, l := range s.Listeners {
 		if network.Loopback(host(l.Listen)) {
 			continue
 		}
-		open = l.Listen
+		publicAddress = l.Listen
 		switch {
 		case !l.Encrypted() && !l.usesSASL():
 			warn(fmt.Sprintf("the gateway listens on %s (%s) without encryption or authentication", l.Listen, l.Key),
@@ -114,30 +114,30 @@ func (s Setup) exposure() (findings []Finding) {
 			warn(fmt.Sprintf("traffic on %s (%s) is not encrypted", l.Listen, l.Key), "set its protocol to SASL_SSL")
 		}
 	}
-	if open != "" && !s.Authorizer {
-		warn(fmt.Sprintf("any client that can connect to %s may do everything: there is no authorizer", open),
+	if publicAddress != "" && !s.Authorizer {
+		warn(fmt.Sprintf("any client that can connect to %s may do everything: there is no authorizer", publicAddress),
 			"set authorization.authorizer and authorization.super_users")
 	}
 	const sensitive = "record contents, ACLs, users and quotas"
 	secured := s.Authorizer || slices.ContainsFunc(s.Listeners, Listener.canAuthenticate)
-	switch public := !network.Loopback(host(s.Admin)); {
+	switch adminIsPublic := !network.Loopback(host(s.Admin)); {
 	case s.Admin == "":
-	case s.BasicAuth && public && !s.AdminTLS:
+	case s.BasicAuth && adminIsPublic && !s.AdminTLS:
 		warn(fmt.Sprintf("browsers send passwords to the console on %s without encryption", s.Admin), "set admin.certificate")
 	case s.BasicAuth:
-	case s.SensitivePages && public:
+	case s.SensitivePages && adminIsPublic:
 		warn(fmt.Sprintf("the console on %s shows %s to anyone who can reach it", s.Admin, sensitive),
 			"set admin.sensitive_pages to auto, or admin.listen to a loopback address")
 	case s.SensitivePages && secured:
 		warn(fmt.Sprintf("the console shows %s to every user of this machine, without authentication or ACL checks", sensitive),
 			"set admin.sensitive_pages to auto")
-	case public:
+	case adminIsPublic:
 		warn(fmt.Sprintf("the admin listener on %s shows names of topics, groups and clients without authentication", s.Admin),
 			"set admin.basic_auth and admin.certificate, or admin.listen to a loopback or private address")
 	}
 	switch {
 	case findings != nil:
-	case open == "":
+	case publicAddress == "":
 		findings = append(findings, ok(check, "only this machine can reach the gateway"))
 	default:
 		findings = append(findings, ok(check, "listeners that others can reach are encrypted, and an authorizer is enabled"))
@@ -151,24 +151,24 @@ func (s Setup) certificates(now time.Time) (findings []Finding) {
 	const check, remedy = "certificate", "replace the file; the gateway reloads it without a restart"
 	seen := map[string]bool{} // files and error messages that are already reported
 	for _, l := range s.Listeners {
-		what := l.Certificate
+		fileOrError := l.Certificate
 		if l.Err != nil {
-			what = strings.ReplaceAll(l.Err.Error(), "\n", "; ")
+			fileOrError = strings.ReplaceAll(l.Err.Error(), "\n", "; ")
 		}
-		if !l.Encrypted() || seen[what] {
+		if !l.Encrypted() || seen[fileOrError] {
 			continue
 		}
-		seen[what] = true
+		seen[fileOrError] = true
 		if l.ExpiredIssuer != "" {
 			findings = append(findings, found(check, Warn, l.ExpiredIssuer, "renew or remove it"))
 		}
-		left := l.Expires.Sub(now)
+		timeLeft := l.Expires.Sub(now)
 		switch {
 		case l.Err != nil:
-			findings = append(findings, found(check, Fail, what, "correct the tls section, or the listener's own keys"))
-		case left <= 0:
+			findings = append(findings, found(check, Fail, fileOrError, "correct the tls section, or the listener's own keys"))
+		case timeLeft <= 0:
 			findings = append(findings, found(check, Fail, fmt.Sprintf("%s expired at %s", l.Certificate, l.Expires.UTC().Format(time.RFC3339)), remedy))
-		case left < s.ExpiryWarning:
+		case timeLeft < s.ExpiryWarning:
 			findings = append(findings, found(check, Warn, fmt.Sprintf("%s expires at %s", l.Certificate, l.Expires.UTC().Format(time.RFC3339)), remedy))
 		default:
 			findings = append(findings, ok(check, "%s is valid until %s", l.Certificate, l.Expires.UTC().Format(time.RFC3339)))
@@ -190,11 +190,11 @@ func (s Setup) authorities(now time.Time) (findings []Finding) {
 		first := true
 		for _, a := range l.Authorities {
 			ends := a.Ends.UTC().Format(time.RFC3339)
-			switch left := a.Ends.Sub(now); {
-			case left <= 0:
+			switch timeLeft := a.Ends.Sub(now); {
+			case timeLeft <= 0:
 				findings = append(findings, found(check, Warn, fmt.Sprintf("%s in %s expired at %s: clients with its certificates are refused", a.Subject, l.ClientCA, ends),
 					"add its renewed certificate to the file, or remove this one; the gateway reloads it without a restart"))
-			case left < s.ExpiryWarning:
+			case timeLeft < s.ExpiryWarning:
 				findings = append(findings, found(check, Warn, fmt.Sprintf("%s in %s expires at %s: clients with its certificates are refused then", a.Subject, l.ClientCA, ends),
 					"add its renewed certificate to the file; the gateway reloads it without a restart"))
 			case first:

@@ -18,15 +18,15 @@ const shownLeaderless = 5
 // reports how many partitions each one leads.
 func leaders(meta *kmsg.MetadataResponse) (findings []Finding) {
 	const check = "leaders"
-	led := map[int32]int{}
+	countByLeader := map[int32]int{}
 	for _, b := range meta.Brokers {
-		led[b.NodeID] = 0
+		countByLeader[b.NodeID] = 0
 	}
 	var leaderless []string
 	for _, t := range meta.Topics {
 		for _, p := range t.Partitions {
-			if _, listed := led[p.Leader]; listed {
-				led[p.Leader]++
+			if _, listed := countByLeader[p.Leader]; listed {
+				countByLeader[p.Leader]++
 			} else if t.Topic != nil {
 				leaderless = append(leaderless, fmt.Sprintf("%s/%d", *t.Topic, p.Partition))
 			}
@@ -49,7 +49,7 @@ func leaders(meta *kmsg.MetadataResponse) (findings []Finding) {
 			if b.NodeID == meta.ControllerID {
 				role = ", the controller,"
 			}
-			findings = append(findings, ok(check, "node %d at %s%s leads %s", b.NodeID, brokerAddress(b), role, english.Plural(led[b.NodeID], "partition", "")))
+			findings = append(findings, ok(check, "node %d at %s%s leads %s", b.NodeID, brokerAddress(b), role, english.Plural(countByLeader[b.NodeID], "partition", "")))
 		}
 	}
 	return findings
@@ -57,14 +57,14 @@ func leaders(meta *kmsg.MetadataResponse) (findings []Finding) {
 
 // sharedAddresses finds brokers that clients cannot tell apart, as behind one load balancer.
 func sharedAddresses(brokers []kmsg.MetadataResponseBroker) (findings []Finding) {
-	first := map[string]int32{}
+	nodeByAddress := map[string]int32{}
 	for _, b := range brokers {
 		address := brokerAddress(b)
-		if other, taken := first[address]; taken {
+		if other, taken := nodeByAddress[address]; taken {
 			findings = append(findings, found("advertised", Fail, fmt.Sprintf("nodes %d and %d both send clients to %s", other, b.NodeID, address),
 				"set advertise to an address of its own on each gateway"))
 		} else {
-			first[address] = b.NodeID
+			nodeByAddress[address] = b.NodeID
 		}
 	}
 	return findings

@@ -102,17 +102,17 @@ func (s Setup) clock(ctx context.Context) []Finding {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	response, err := s.probe(ctx, "/livez")
+	response, err := s.probe(ctx, "/livez") // an HTTP GET to the admin listener
 	if err != nil {
 		return []Finding{found(check, Note, "the admin listener does not answer, so clocks cannot be compared: "+err.Error(), "")}
 	}
 	defer response.Body.Close()
-	there, err := http.ParseTime(response.Header.Get("Date"))
+	gatewayTime, err := http.ParseTime(response.Header.Get("Date"))
 	if err != nil {
 		return []Finding{found(check, Note, "the admin listener does not report its time", "")}
 	}
-	if apart := time.Since(there); apart.Abs() > maxClockSkew {
-		return []Finding{found(check, Warn, fmt.Sprintf("this machine's clock and the gateway's are %s apart", apart.Abs().Round(time.Second)),
+	if skew := time.Since(gatewayTime); skew.Abs() > maxClockSkew {
+		return []Finding{found(check, Warn, fmt.Sprintf("this machine's clock and the gateway's are %s apart", skew.Abs().Round(time.Second)),
 			"set both by NTP: retention, timestamps and expiry follow the gateway's")}
 	}
 	return []Finding{ok(check, "this machine's clock and the gateway's agree")}

@@ -18,15 +18,15 @@ type File struct {
 // permissions reports the files that are world-writable, or secret and world-readable.
 func (s Setup) permissions() (findings []Finding) {
 	const check = "permissions"
-	warn := func(f File, can, mode string) {
-		findings = append(findings, found(check, Warn, fmt.Sprintf("every user of this machine can %s %s (%s)", can, f.Path, f.Key),
+	warn := func(f File, verb, mode string) {
+		findings = append(findings, found(check, Warn, fmt.Sprintf("every user of this machine can %s %s (%s)", verb, f.Path, f.Key),
 			fmt.Sprintf("remove that permission (chmod %s %s)", mode, f.Path)))
 	}
 	for _, f := range s.Files {
-		switch read, change := permissions.Others(f.Path); {
-		case change:
+		switch othersRead, othersWrite := permissions.Others(f.Path); {
+		case othersWrite:
 			warn(f, "change", "o-w")
-		case read && f.Secret:
+		case othersRead && f.Secret:
 			warn(f, "read", "o-rwx")
 		}
 	}

@@ -85,13 +85,13 @@ func Start(t testing.TB, opts ...fx.Option) (addr string) {
 			t.Errorf("gatewaytest: stop: %v", err)
 		}
 	})
-	if s.adminTo != nil {
+	if s.adminURL != nil {
 		if optional.Admin == nil {
 			t.Fatalf("gatewaytest: the gateway is composed without gateway.Admin()")
 		}
-		*s.adminTo = optional.Admin.URL()
+		*s.adminURL = optional.Admin.URL()
 	}
-	for _, to := range s.listenersTo {
+	for _, to := range s.listenerAddrs {
 		for _, b := range srv.Bound() {
 			if b.Name == to.name {
 				*to.addr = b.Addr.String()
@@ -146,7 +146,7 @@ func Coordinator(c coordinator.Coordinator) fx.Option {
 //	var url string
 //	addr := gatewaytest.Start(t, gatewaytest.Admin(&url))
 func Admin(url *string) fx.Option {
-	return newOption(func(s *setup) { s.config.Admin.Listen, s.adminTo = "127.0.0.1:0", url })
+	return newOption(func(s *setup) { s.config.Admin.Listen, s.adminURL = "127.0.0.1:0", url })
 }
 
 // Listener adds a listener and stores its address in addr. It uses a free port of 127.0.0.1 unless
@@ -166,18 +166,18 @@ func Listener(name string, c server.ListenerConfig, addr *string) fx.Option {
 		}
 		listeners[name] = c
 		s.config.Server.Listeners = listeners
-		s.listenersTo = append(s.listenersTo, namedAddr{name, addr})
+		s.listenerAddrs = append(s.listenerAddrs, namedAddr{name, addr})
 	})
 }
 
 // setup is what Start builds a gateway from.
 type setup struct {
-	config  app.Config
-	plugins fx.Option
-	modules []fx.Option
-	adminTo *string
-	// listenersTo holds the variables that receive the addresses of named listeners.
-	listenersTo []namedAddr
+	config   app.Config
+	plugins  fx.Option
+	modules  []fx.Option
+	adminURL *string // receives the URL of the admin listener; nil unless Admin is used
+	// listenerAddrs holds the variables that receive the addresses of named listeners.
+	listenerAddrs []namedAddr
 }
 
 type namedAddr struct {

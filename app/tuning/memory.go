@@ -13,11 +13,11 @@ import (
 // limitPollInterval is the interval at which the cgroup's memory limit is read.
 const limitPollInterval = 30 * time.Second
 
-// memoryLimit keeps Go's soft memory limit at 90% of the cgroup's limit, so that the
+// followCgroupLimit keeps Go's soft memory limit at 90% of the cgroup's limit, so that the
 // collector runs before the kernel kills the process. A limit that GOMEMLIMIT or the
 // program has set is left alone.
-func memoryLimit(cgroup memlimit.Provider) (undo func()) {
-	if debug.SetMemoryLimit(-1) != math.MaxInt64 {
+func followCgroupLimit(cgroup memlimit.Provider) (undo func()) {
+	if debug.SetMemoryLimit(-1) != math.MaxInt64 { // -1 only reads the limit; MaxInt64 means none
 		return func() {}
 	}
 	// memlimit.Set honours GOMEMLIMIT=off. If it fails, as without cgroups, nothing changes.

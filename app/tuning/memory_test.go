@@ -24,7 +24,7 @@ func TestMemoryLimitFollowsTheCgroup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var cgroup atomic.Uint64
 		cgroup.Store(1000 * mib)
-		undo := memoryLimit(func() (uint64, error) { return cgroup.Load(), nil })
+		undo := followCgroupLimit(func() (uint64, error) { return cgroup.Load(), nil })
 		require.EqualValues(t, 900*mib, debug.SetMemoryLimit(-1))
 		cgroup.Store(2000 * mib)
 		time.Sleep(limitPollInterval)
@@ -49,7 +49,7 @@ func TestMemoryLimitIsLeftAlone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withMemoryLimit(t, c.env, c.limit)
-			undo := memoryLimit(c.cgroup)
+			undo := followCgroupLimit(c.cgroup)
 			require.Equal(t, c.limit, debug.SetMemoryLimit(-1))
 			undo()
 			require.Equal(t, c.limit, debug.SetMemoryLimit(-1))

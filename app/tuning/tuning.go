@@ -26,7 +26,7 @@ const (
 // limit bytes, including garbage. It exceeds that only if the live heap is more than half of limit.
 // The memory limit of a cgroup takes precedence.
 func Start(limit int64) (stop func()) {
-	undo := []func(){memoryLimit(memlimit.FromCgroup), collector(limit)}
+	undo := []func(){followCgroupLimit(memlimit.FromCgroup), tuneGCPercent(limit)}
 	return func() {
 		for _, f := range undo {
 			f()
@@ -34,8 +34,8 @@ func Start(limit int64) (stop func()) {
 	}
 }
 
-// collector sets GOGC after each collection.
-func collector(limit int64) (undo func()) {
+// tuneGCPercent sets GOGC after each collection.
+func tuneGCPercent(limit int64) (undo func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}
 	}
@@ -83,7 +83,7 @@ func (c *tuner) adjust() bool {
 	if c.stopped {
 		return false
 	}
-	percent := percentFor(inUse(), c.limit)
+	percent := percentFor(scannedBytes(), c.limit)
 	// Changing GOGC has a cost, so ignore changes of up to 10%, unless they reach a bound.
 	if d := percent - c.percent; d != 0 && (d < -c.percent/10 || d > c.percent/10 || percent == minPercent || percent == maxPercent) {
 		c.percent = percent
@@ -105,8 +105,8 @@ func percentFor(used, limit uint64) int {
 	return int(min(max(headroom, minPercent), maxPercent)) // #nosec G115 -- between the two
 }
 
-// inUse returns the bytes that the last collection scanned: live heap, stacks and globals.
-func inUse() (sum uint64) {
+// scannedBytes returns the bytes that the last collection scanned: live heap, stacks and globals.
+func scannedBytes() (sum uint64) {
 	samples := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/stack:bytes"}, {Name: "/gc/scan/globals:bytes"}}
 	metrics.Read(samples)
 	for _, s := range samples {

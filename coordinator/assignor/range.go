@@ -28,7 +28,7 @@ func (Range) Assign(g Group) error {
 	slices.SortStableFunc(order, func(a, b int) int {
 		x, y := g.Members[a].InstanceID, g.Members[b].InstanceID
 		if x == "" || y == "" {
-			return cmp.Compare(y, x)
+			return cmp.Compare(y, x) // reversed, so that "" (a dynamic member) sorts last
 		}
 		return cmp.Compare(x, y)
 	})
@@ -36,11 +36,11 @@ func (Range) Assign(g Group) error {
 	for _, m := range order {
 		for _, t := range g.Members[m].Topics {
 			rest := g.Topics[t].Owners[assigned[t]:]
-			share := (len(rest) + subscribers[t] - 1) / subscribers[t]
-			for p := range share {
+			count := (len(rest) + subscribers[t] - 1) / subscribers[t]
+			for p := range count {
 				rest[p] = m
 			}
-			assigned[t] += share
+			assigned[t] += count
 			subscribers[t]--
 		}
 	}

@@ -154,6 +154,7 @@ func (b *balancer) moveOnePartition(from *candidate) bool {
 func (b *balancer) give(c *candidate, topic, partition int) {
 	b.topics[topic].Owners[partition] = c.index
 	c.add(topic, partition)
+	// Move c behind all others with its load, where it stays in order when its load grows.
 	b.swap(c, b.firstWithLoad(c.load+1)-1)
 	c.load++
 }

@@ -51,7 +51,7 @@ var key = choice.Key[Candidate]{
 func listChoices(p params) choice.Out { return key.Tell(p.Candidates) }
 
 func provide(p params, decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
-	chosen, _, err := key.Of(p.Config.Coordinator, p.Candidates)
+	chosen, _, err := key.Of(p.Config.Coordinator, p.Candidates) // the candidate with the configured name
 	if err != nil {
 		return nil, err
 	}

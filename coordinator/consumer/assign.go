@@ -42,9 +42,9 @@ func (s *state) assign(now time.Time) error {
 		}
 		m.target = nil
 	}
-	size := 0
+	partitionCount := 0
 	for i, t := range topics {
-		size += int(t.count)
+		partitionCount += int(t.count)
 		for index := range t.count {
 			if owner := input.Topics[i].Owners[index]; owner != assignor.Unassigned {
 				s.Members[owner].addTarget(partition{t, index})
@@ -52,7 +52,7 @@ func (s *state) assign(now time.Time) error {
 		}
 	}
 	s.pruneTopics()
-	s.RecordAssignment(now, size)
+	s.RecordAssignment(now, partitionCount)
 	return nil
 }
 
@@ -78,7 +78,7 @@ func (s *state) assignorInput() (assignor.Group, []*topic) {
 		topics = append(topics, t)
 		input.Topics = append(input.Topics, assignor.Topic{Name: t.name, ID: t.id, Owners: owners})
 	}
-	subscribed := make(map[*subscription][]int, len(s.subscriptions))
+	topicIndexesOf := make(map[*subscription][]int, len(s.subscriptions))
 	for _, sub := range s.subscriptions {
 		var list []int
 		for _, name := range sub.topics {
@@ -86,10 +86,10 @@ func (s *state) assignorInput() (assignor.Group, []*topic) {
 				list = append(list, i)
 			}
 		}
-		subscribed[sub] = list
+		topicIndexesOf[sub] = list
 	}
 	for i, m := range s.Members {
-		input.Members[i] = assignor.Member{ID: m.ID, InstanceID: m.Instance, RackID: m.Rack, Topics: subscribed[m.subscription]}
+		input.Members[i] = assignor.Member{ID: m.ID, InstanceID: m.Instance, RackID: m.Rack, Topics: topicIndexesOf[m.subscription]}
 	}
 	return input, topics
 }

@@ -59,8 +59,8 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	}
 	// An unknown member that reports owned partitions has been removed from the group, and still
 	// consumes them. UNKNOWN_MEMBER_ID tells it that it has lost them.
-	owns := len(metadata.owned) > 0
-	if m == nil && r.MemberID != "" && owns && !s.issuedIDs.has(r.MemberID) {
+	ownsPartitions := len(metadata.owned) > 0
+	if m == nil && r.MemberID != "" && ownsPartitions && !s.issuedIDs.has(r.MemberID) {
 		return refusal(coordinator.UnknownMemberID)
 	}
 	p := profile{Identity: machine.NewIdentity(s.env.Config, cmp.Or(r.MemberID, e.NewID), r.InstanceID, r.ClientID, r.ClientHost)}
@@ -70,11 +70,13 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	p.SessionTimeout = r.SessionTimeout
 	p.SetRebalanceTimeout(s.env.Config, r.RebalanceTimeout)
 	s.setMetadata(&p, slices.Clone(r.Protocols), metadata)
+	// Check the size limits and reserve memory. nil stands for the list of the cluster's topics,
+	// which a JoinGroup does not come with.
 	if code := s.reserveForProfile(m, &p, nil); code != coordinator.None {
 		return refusal(code)
 	}
 	if r.MemberID == "" && r.InstanceID == nil && r.RequireMemberID {
-		if owns {
+		if ownsPartitions {
 			s.issuedIDs.add(e.NewID)
 		}
 		return coordinator.JoinResult{Code: coordinator.MemberIDRequired, MemberID: e.NewID}
@@ -82,16 +84,17 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	for i := range p.protocols.list {
 		p.protocols.list[i].Metadata = bytes.Clone(p.protocols.list[i].Metadata)
 	}
-	if m != nil && m.ID != p.ID {
+	if m != nil && m.ID != p.ID { // a static member has restarted with a new member ID
 		s.resetStaticMember(m, coordinator.JoinEpoch)
 		metadata.owned = nil
 	}
 	s.issuedIDs.remove(p.ID)
-	m, reason := s.putMember(m, p)
+	m, reason := s.putMember(m, p) // adds or updates it; a reason means that a rebalance is needed
 	if reason != "" {
 		s.BumpEpoch(now, reason)
 	}
 	_ = s.assign(now) // reported to Env.AssignorFailed; the previous assignment stays
+	// Move the member one step towards its target.
 	s.reconcile(m, ownedPartitionsOf(metadata.owned, m.heldTopics()), now)
 	s.restartSession(m, now)
 	m.StopRebalanceTimeout()
@@ -150,7 +153,7 @@ func hash(id string) uint64 {
 // JoinGroup request.
 func (s *state) setMetadata(p *profile, list []coordinator.Protocol, md metadata) {
 	p.Rack, p.protocols = md.rack, &protocols{list: list, version: md.version}
-	p.subscription = s.subscribe(nil, md.topics, "", nil)
+	p.subscription = s.subscribe(nil, md.topics, "", nil) // only topic names, without a regular expression
 }
 
 // heldTopics returns a lookup by name among the topics that the member holds. A
@@ -167,11 +170,11 @@ func (m *member) heldTopics() func(coordinator.TopicPartitions) *topic {
 // than m support. The group needs one in case it becomes a classic group again.
 func (s *state) commonProtocol(list []coordinator.Protocol, m *member) (string, bool) {
 	for _, p := range list {
-		missing := s.classicMembers - s.protocols[p.Name]
+		lacking := s.classicMembers - s.protocols[p.Name] // classic members without this protocol
 		if m != nil && m.protocols != nil && !m.supports(p.Name) {
-			missing--
+			lacking--
 		}
-		if missing == 0 {
+		if lacking == 0 {
 			return p.Name, true
 		}
 	}
@@ -225,9 +228,9 @@ func (s *state) classicHeartbeat(now time.Time, r coordinator.HeartbeatRequest) 
 	}
 	s.restartSession(m, now)
 	_ = s.assign(now) // as in join
-	waits := m.Progress == machine.AwaitingRelease && m.Epoch == s.AssignmentEpoch &&
+	awaitsRelease := m.Progress == machine.AwaitingRelease && m.Epoch == s.AssignmentEpoch &&
 		slices.ContainsFunc(m.target, func(p partition) bool { return p.slot().holder != nil && p.slot().holder != m })
-	if s.IsReconciled(&m.Member) || waits {
+	if s.IsReconciled(&m.Member) || awaitsRelease {
 		return coordinator.None
 	}
 	s.startRebalanceTimeout(m, now)

@@ -28,7 +28,7 @@ func (g *Group) Lengths() coordinator.Lengths {
 
 // groupType returns the group's type, or "" if the group does not exist.
 func (g *Group) groupType() string {
-	if g.Empty() {
+	if g.Empty() { // no members and no saved state
 		return ""
 	}
 	return g.List().GroupType()
@@ -96,12 +96,12 @@ func (g *Group) ConsumerLengths() coordinator.ConsumerLengths {
 // whose partition count is 0.
 func measure(l *coordinator.ConsumerLengths, partitions []partition) {
 	topics := 0
-	for t, run := range byTopic(partitions) {
+	for t, ofTopic := range byTopic(partitions) {
 		if t.count > 0 {
 			topics++
 			l.Strings.Add(len(t.name), 1)
-			l.Arrays.Add(len(run), 1)
-			l.Partitions += len(run)
+			l.Arrays.Add(len(ofTopic), 1)
+			l.Partitions += len(ofTopic)
 		}
 	}
 	l.Arrays.Add(topics, 1)

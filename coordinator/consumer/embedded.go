@@ -39,12 +39,12 @@ func readMetadata(b []byte) (metadata, bool) {
 			md.topics = append(md.topics, name)
 		}
 	}
-	r.Bytes()
+	r.Bytes() // skip the user data
 	if md.version >= 1 && len(r.Rest) > 0 {
 		md.owned = readPartitions(r)
 	}
 	if md.version >= 2 && len(r.Rest) > 0 {
-		r.Int32()
+		r.Int32() // skip the generation
 	}
 	if md.version >= 3 && len(r.Rest) > 0 {
 		md.rack = r.Text()

@@ -10,8 +10,7 @@ import (
 type Env struct {
 	// Config must be valid and have its defaults filled in.
 	Config *coordinator.Config
-	// Keep makes groups persistent: they outlive their members and track unsaved changes; see
-	// [group.NewKept].
+	// Keep makes groups persistent: they outlive their members and track unsaved changes.
 	Keep bool
 	// FirstEpoch returns the epoch at which a new consumer group starts. If it is nil, that
 	// is 1, as in Kafka.
@@ -29,7 +28,7 @@ type Env struct {
 // newClassic returns an empty classic group.
 func (e *Env) newClassic(id string) *group.Group {
 	if e.Keep {
-		return group.NewKept(id, e.Config)
+		return group.NewKept(id, e.Config) // a persistent group
 	}
 	return group.New(id, e.Config)
 }

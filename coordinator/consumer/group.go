@@ -71,13 +71,14 @@ func (g *Group) Step(now time.Time, e group.Event) []group.Effect {
 	}
 	if join, ok := e.(group.Join); ok {
 		if g.consumer.Idle() && join.Request.MemberID == "" {
-			return g.joinEmpty(now, join)
+			return g.joinEmpty(now, join) // turns g into a classic group if the member is admitted
 		}
-		// join.Room is the members and bytes that the caller has already reserved for this request.
+		// The allowance is the size to which the group may grow without reserving more. join.Room is
+		// the members and bytes that the caller has already reserved for this request.
 		g.account.SetAllowance(machine.AddUsage(g.consumer.Usage(), join.Room))
 	}
 	effects := g.consumer.Step(now, e)
-	g.afterRequest(now)
+	g.afterRequest(now) // may turn g back into a classic group
 	return effects
 }
 
@@ -108,7 +109,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (Response, []group.Effect)
 	}
 	upgraded, response := g.upgrade(now, h)
 	if response.Code == coordinator.None {
-		effects = append(effects, g.classic.Abandon()...)
+		effects = append(effects, g.classic.Abandon()...) // tells the parked calls to join again
 		g.switchProtocol(nil, upgraded)
 	}
 	return response, effects
@@ -154,7 +155,7 @@ func (g *Group) switchProtocol(classic *group.Group, consumer *state) {
 // call.
 func (g *Group) Reserved() group.Usage { return g.account.Reserved() }
 
-// Mark returns the group's contribution to the coordinator's totals.
+// Mark returns the group's size, state and rebalance count, for the coordinator's totals.
 func (g *Group) Mark() group.Mark {
 	mark := g.current().Mark()
 	mark.Rebalances += g.rebalances

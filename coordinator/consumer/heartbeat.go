@@ -40,7 +40,7 @@ func (g *Group) PatternToMatch(now time.Time, r coordinator.ConsumerHeartbeatReq
 		m = g.consumer.Find(r.MemberID)
 	}
 	switch {
-	case r.Epoch < 0:
+	case r.Epoch < 0: // the member leaves
 		return ""
 	case r.Epoch == coordinator.JoinEpoch:
 		return machine.ValueOr(r.Pattern, "")
@@ -71,29 +71,29 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 		return s.leave(now, m, r.Epoch)
 	}
 
-	isNew, reason := m == nil, ""
+	isNew, memberChange := m == nil, ""
 	p, matched := s.profileOf(m, h)
 	if isNew || p != m.profile {
 		if code := s.reserveForProfile(m, &p, r.Catalog); code != coordinator.None {
-			return responseOf(s.RefuseGrowth(code))
+			return responseOf(s.RefuseGrowth(code)) // the group has reached a size limit
 		}
 		// The sender replaces a static member that has another ID or is classic (it has protocols).
 		if !isNew && (m.ID != p.ID || m.protocols != nil) {
 			s.resetStaticMember(m, coordinator.JoinEpoch)
 		}
-		m, reason = s.putMember(m, p)
+		m, memberChange = s.putMember(m, p) // "" unless the change needs a new assignment
 	}
 	if matched {
 		m.matchedCatalog, m.rematchAt = r.Catalog.Version, now.Add(rematchInterval)
 	}
 	s.restartSession(m, now)
 
-	cause := reason
+	bumpReason := memberChange
 	if s.refreshTopics(r.Catalog) {
-		cause = cmp.Or(reason, "a subscribed topic changed")
+		bumpReason = cmp.Or(memberChange, "a subscribed topic changed")
 	}
-	if cause != "" {
-		s.BumpEpoch(now, cause)
+	if bumpReason != "" {
+		s.BumpEpoch(now, bumpReason)
 	}
 	// Only a new member sees an assignor's error. The others keep their assignments.
 	if err := s.assign(now); err != nil && isNew {
@@ -103,17 +103,17 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 
 	// Send the assignment even if it is unchanged when the member may have missed a response: its
 	// epoch is old, or it has sent every field, as clients do after an error.
-	send := r.Epoch != m.Epoch || r.RebalanceTimeout >= 0 && r.Owned != nil && (r.Topics != nil || r.Pattern != nil)
-	if !s.IsReconciled(&m.Member) || reason != "" {
+	sendAssignment := r.Epoch != m.Epoch || r.RebalanceTimeout >= 0 && r.Owned != nil && (r.Topics != nil || r.Pattern != nil)
+	if !s.IsReconciled(&m.Member) || memberChange != "" {
 		before := m.Epoch
-		send = s.reconcile(m, owned, now) || send
+		sendAssignment = s.reconcile(m, owned, now) || sendAssignment
 		if m.Epoch != before {
 			m.PreviousEpoch = r.Epoch
 		}
 	}
 	response := Response{Unsaved: s.HasUnsavedChange(&m.Member)}
 	response.MemberID, response.Epoch = m.ID, m.Epoch
-	if send {
+	if sendAssignment {
 		response.Assignment = m.assignment()
 	}
 	return response

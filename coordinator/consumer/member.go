@@ -68,17 +68,17 @@ func (s *state) indexMembers() {
 // reserveForProfile checks the size limits, and reserves capacity, for replacing the profile of m
 // with p. m is nil for a new member. The catalog, which lists the cluster's topics, may be nil.
 func (s *state) reserveForProfile(m *member, p *profile, catalog *coordinator.Catalog) coordinator.Code {
-	growth, roster := group.Usage{Members: 1, Bytes: p.size()}, p.rosterSize()
+	growth, rosterGrowth := group.Usage{Members: 1, Bytes: p.size()}, p.rosterSize()
 	if m != nil {
-		growth, roster = group.Usage{Bytes: p.size() - m.size()}, roster-m.rosterSize()
+		growth, rosterGrowth = group.Usage{Bytes: p.size() - m.size()}, rosterGrowth-m.rosterSize()
 	}
-	if p.subscription.members == 0 {
+	if p.subscription.members == 0 { // no member has this subscription yet
 		growth.Bytes += p.subscription.size() + s.newTopicsSize(p.subscription.topics, catalog)
 		if m != nil && m.subscription.members == 1 {
 			growth.Bytes -= m.subscription.size()
 		}
 	}
-	if roster > 0 && s.rosterBytes+roster > s.env.Config.MaxRosterBytes {
+	if rosterGrowth > 0 && s.rosterBytes+rosterGrowth > s.env.Config.MaxRosterBytes {
 		return coordinator.GroupMaxSizeReached
 	}
 	return s.ReserveGrowth(growth)
@@ -87,7 +87,7 @@ func (s *state) reserveForProfile(m *member, p *profile, catalog *coordinator.Ca
 // putMember gives m a new profile, or adds a member if m is nil. It returns the member, and
 // why the group needs a new assignment, if it does.
 func (s *state) putMember(m *member, p profile) (_ *member, reason string) {
-	assignor := s.assignor()
+	previousAssignor := s.assignor()
 	switch {
 	case m == nil:
 		m, reason = &member{}, "a member joined"
@@ -100,8 +100,8 @@ func (s *state) putMember(m *member, p profile) (_ *member, reason string) {
 	}
 	m.profile = p
 	s.addToRoster(m)
-	s.RecordChange(&m.Member)
-	if reason == "" && assignor != s.assignor() {
+	s.RecordChange(&m.Member) // if groups are saved, the member's next response waits for that
+	if reason == "" && previousAssignor != s.assignor() {
 		reason = "the preferred assignor changed"
 	}
 	return m, reason
@@ -110,8 +110,8 @@ func (s *state) putMember(m *member, p profile) (_ *member, reason string) {
 // remove ends a membership and frees the member's partitions.
 func (s *state) remove(m *member) {
 	s.removeFromRoster(m)
-	s.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled)
-	m.dropTargets(&subscription{}) // an empty subscription drops the whole target
+	s.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled) // no longer counts as reconciled
+	m.dropTargets(&subscription{})                                    // an empty subscription drops the whole target
 	m.release(func(*slot) bool { return true })
 }
 

@@ -23,7 +23,7 @@ func (g *Group) upgrade(now time.Time, h Heartbeat) (*state, Response) {
 		return nil, refusal
 	}
 	response := s.heartbeat(now, h)
-	s.finish(now)
+	s.finishRequest(now)
 	return s, response
 }
 
@@ -47,10 +47,10 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 	}
 	var all []ownership
 	for _, old := range from.Members {
-		md, subscribed := readMetadata(old.Protocols[0].Metadata)
-		assigned, userData, ok := readAssignment(old.Assignment)
+		md, metadataOK := readMetadata(old.Protocols[0].Metadata)
+		assigned, userData, assignmentOK := readAssignment(old.Assignment)
 		switch {
-		case !subscribed || !ok:
+		case !metadataOK || !assignmentOK:
 			return cannot("the embedded consumer protocol is malformed")
 		case len(userData) > 0:
 			return cannot("an unsupported custom assignor is in use. Switch to a default assignor before the upgrade")
@@ -65,16 +65,17 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 		s.restartSession(m, now)
 		all = append(all, ownership{m, assigned, md.owned})
 	}
-	// The members' partitions must all be known before any is assigned.
+	// Look up the subscribed topics, because partitions of an unknown topic cannot be adopted.
 	if s.refreshTopics(catalog); s.unresolved { // a topic did not fit within the memory limits
 		return responseOf(s.RefuseGrowth(coordinator.CoordinatorNotAvailable))
 	}
+	// Assigned partitions come first, so that they win over another member's claim to own them.
 	for _, o := range all {
-		s.adoptPartitions(o.member, o.assigned, true)
+		s.adoptPartitions(o.member, o.assigned, true) // true: they also become the member's target
 	}
 	// During a cooperative rebalance, a member owns more than it is assigned.
 	for _, o := range all {
-		s.adoptPartitions(o.member, o.owned, false)
+		s.adoptPartitions(o.member, o.owned, false) // false: the member must revoke the surplus
 		slices.SortFunc(o.member.held, comparePartitions)
 		slices.SortFunc(o.member.target, comparePartitions)
 	}
@@ -82,9 +83,9 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 }
 
 // adoptPartitions records that a member of the former classic group holds the named partitions,
-// except those that another member already holds. If keep is true and the member subscribes to the
-// topic, a partition also becomes part of its target. Otherwise the member must revoke it.
-func (s *state) adoptPartitions(m *member, named []coordinator.TopicPartitions, keep bool) {
+// except those that another member already holds. If asTarget is true and the member subscribes to
+// the topic, a partition also becomes part of its target. Otherwise the member must revoke it.
+func (s *state) adoptPartitions(m *member, named []coordinator.TopicPartitions, asTarget bool) {
 	for _, tp := range named {
 		t := s.byName[tp.Name]
 		for _, index := range tp.Partitions {
@@ -93,7 +94,7 @@ func (s *state) adoptPartitions(m *member, named []coordinator.TopicPartitions, 
 				continue
 			}
 			m.hold(partition{t, index}, m.Epoch)
-			if keep && m.subscription.has(t.name) {
+			if asTarget && m.subscription.has(t.name) {
 				m.addTarget(partition{t, index})
 			} else {
 				sl.revoking = true
@@ -111,7 +112,7 @@ func (g *Group) afterRequest(now time.Time) {
 	if s == nil {
 		return
 	}
-	s.finish(now)
+	s.finishRequest(now)
 	switch {
 	case s.Idle() && !g.env.Keep: // no members, and not persistent
 		g.switchProtocol(g.env.newClassic(g.id), nil)
@@ -135,12 +136,13 @@ func (g *Group) joinEmpty(now time.Time, e group.Join) []group.Effect {
 func (s *state) toClassic(now time.Time) *group.Group {
 	to := group.Handover{Generation: s.Epoch, ProtocolType: protocolType, EmptySince: s.EmptySince()}
 	if !s.Idle() {
-		// With the newest member epoch as the generation, the members that have it can
-		// commit before they rejoin.
-		to.Generation = 1
+		to.Generation = 1 // the minimum; the loop below raises it
+		// Prefer the protocol in use, and then follow the first member's order of preference.
 		to.Protocol, _ = s.commonProtocol(append([]coordinator.Protocol{{Name: s.protocol}}, s.Members[0].protocols.list...), nil)
 	}
 	for _, m := range s.Members {
+		// With the newest member epoch as the generation, the members that have it can commit before
+		// they rejoin.
 		to.Generation = max(to.Generation, m.Epoch)
 		to.Members = append(to.Members, group.HandoverMember{
 			MemberID: m.ID, InstanceID: machine.NilIfZero(m.Instance), ClientID: m.ClientID, ClientHost: m.ClientHost,

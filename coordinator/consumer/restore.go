@@ -36,8 +36,9 @@ func (s *state) restore(r *codec.Reader, now time.Time) {
 	s.ReadEpochs(r)
 	s.protocol = r.Text()
 
+	// Each subscription consists of topic names, a regular expression and the topics that it matched.
 	subscriptions := codec.List(r, func() *subscription { return s.subscribe(nil, r.Strings(), r.Text(), r.Strings()) })
-	r.Each(func() { s.restoreMember(r, subscriptions, now) })
+	r.Each(func() { s.restoreMember(r, subscriptions, now) }) // reads a count, and calls the function that often
 	r.Require(s.Idle() || s.classicMembers < len(s.Members), "all members are classic")
 	for _, m := range s.Members {
 		if m.protocols != nil {
@@ -54,15 +55,16 @@ func (s *state) restoreMember(r *codec.Reader, subscriptions []*subscription, no
 	m := &member{}
 	m.Identity = machine.Identity{ID: r.Text(), Instance: r.Text(), Rack: r.Text(), ClientID: r.Text(), ClientHost: r.Text()}
 	m.assignor, m.SessionTimeout, m.RebalanceTimeout = r.Text(), r.Millis(), r.Millis()
+	// The argument of r.Number is the highest valid value.
 	index := r.Number(int64(len(subscriptions) - 1))
 	m.ReadProgress(r)
-	list := r.Protocols()
-	if list != nil {
-		md, ok := readMetadata(list[0].Metadata)
+	protocolList := r.Protocols()
+	if protocolList != nil {
+		md, ok := readMetadata(protocolList[0].Metadata)
 		r.Require(ok, "a classic member's subscription is malformed")
-		m.protocols = &protocols{list: list, version: md.version}
+		m.protocols = &protocols{list: protocolList, version: md.version}
 	}
-	if s.ResumeMember(r, m, now); r.Err() != nil {
+	if s.ResumeMember(r, m, now); r.Err() != nil { // validates the member and restarts its timeouts
 		return
 	}
 	m.subscription = subscriptions[index]

@@ -58,7 +58,7 @@ func (s *state) Snapshot() []byte {
 	for _, m := range s.Members {
 		b = m.appendTo(b, indexes[m.subscription])
 	}
-	s.indexMembers()
+	s.indexMembers() // sets each member's index, by which the topics refer to it
 	b = codec.AppendNumber(b, len(s.topics))
 	for _, t := range s.topics {
 		b = t.appendTo(b)
@@ -75,7 +75,7 @@ func (m *member) appendTo(b []byte, subscription int) []byte {
 	b = codec.AppendNumber(b, subscription)
 	b = m.AppendProgress(b)
 	if m.protocols == nil {
-		return codec.AppendNumber(b, 0)
+		return codec.AppendNumber(b, 0) // an empty list
 	}
 	return codec.AppendProtocols(b, m.protocols.list)
 }

@@ -63,9 +63,9 @@ func (c counts) add(name string, n int) {
 	}
 }
 
-// finish runs at the end of every request. If the last member has just left, it drops the group's
-// topics.
-func (s *state) finish(now time.Time) {
+// finishRequest runs at the end of every request. It adds a completed rebalance to the history. If
+// the last member has just left, it drops the group's topics.
+func (s *state) finishRequest(now time.Time) {
 	if s.FinishRequest(now, s.assignor) {
 		s.pruneTopics()
 	}

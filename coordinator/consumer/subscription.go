@@ -62,7 +62,7 @@ func (s *state) countSubscription(sub *subscription, n int) {
 	sub.members += n
 	switch {
 	case before == 0:
-		s.subscriptions[sub.key], s.unresolved = sub, true
+		s.subscriptions[sub.key], s.unresolved = sub, true // its topics have yet to be looked up
 	case sub.members == 0:
 		delete(s.subscriptions, sub.key)
 	default:

@@ -133,7 +133,7 @@ func (s *state) refreshTopics(catalog *coordinator.Catalog) (changed bool) {
 			changed = changed || s.subscribed[name] > 0
 		}
 	}
-	known := len(s.topics)
+	countBefore := len(s.topics)
 	for _, name := range s.subscribedTopics() {
 		found, ok := catalog.Find(name)
 		if t := s.byName[name]; !ok || t != nil && t.count == found.Partitions {
@@ -146,7 +146,7 @@ func (s *state) refreshTopics(catalog *coordinator.Catalog) (changed bool) {
 		s.putTopic(found)
 		changed = true
 	}
-	if len(s.topics) > known {
+	if len(s.topics) > countBefore {
 		slices.SortFunc(s.topics, compareTopics)
 	}
 	return changed

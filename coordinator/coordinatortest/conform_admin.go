@@ -85,11 +85,11 @@ func adminRules() rules {
 			s.requireSynced(s.sync(a))
 			require.Equal(s, counts{completing: 1, stable: 1, members: 2}, s.groupCounts())
 			s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: a.MemberID}})
-			left := counts{completing: 1, members: 1}
+			afterLeave := counts{completing: 1, members: 1}
 			if s.traits.Keeps { // groups outlive their members
-				left.empty = 1
+				afterLeave.empty = 1
 			}
-			require.Equal(s, left, s.groupCounts())
+			require.Equal(s, afterLeave, s.groupCounts())
 			require.EqualValues(s, 2, s.Count().Rebalances)
 			s.advanceTo(13 * time.Second)
 			s.requireNoMembers("other")

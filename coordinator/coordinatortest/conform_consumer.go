@@ -53,12 +53,12 @@ func consumerRules() rules {
 			require.Equal(s, []int32{0, 1}, a.Assignment[0].Partitions)
 			require.Equal(s, s.cfg.ConsumerHeartbeatInterval, a.HeartbeatInterval)
 			b := s.consumerHeartbeat("b", 0)
-			keep := s.consumerHeartbeat("a", a.Epoch, 0, 1).Assignment[0].Partitions
-			require.Len(s, keep, 1)
+			retained := s.consumerHeartbeat("a", a.Epoch, 0, 1).Assignment[0].Partitions
+			require.Len(s, retained, 1)
 			require.Empty(s, s.consumerHeartbeat("b", b.Epoch).Assignment)
 			require.Equal(s, 1, s.Count().Groups[coordinator.Reconciling])
-			require.Equal(s, b.Epoch, s.consumerHeartbeat("a", a.Epoch, keep...).Epoch)
-			require.Equal(s, []int32{1 - keep[0]}, s.consumerHeartbeat("b", b.Epoch).Assignment[0].Partitions)
+			require.Equal(s, b.Epoch, s.consumerHeartbeat("a", a.Epoch, retained...).Epoch)
+			require.Equal(s, []int32{1 - retained[0]}, s.consumerHeartbeat("b", b.Epoch).Assignment[0].Partitions)
 			require.Equal(s, coordinator.Stable, s.describeConsumer().State)
 			require.Len(s, s.History(s.Context(), "g"), 2)
 			require.EqualValues(s, 2, s.Count().Rebalances)

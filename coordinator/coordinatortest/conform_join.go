@@ -18,7 +18,7 @@ import (
 func joinRules() rules {
 	return rules{
 		"the first member waits for the initial delay": func(s *suite) {
-			s.openWith(nil)
+			s.openWith(nil) // the default configuration
 			a := s.join("a")
 			s.advanceTo(2999 * time.Millisecond)
 			a.requireBlocked()
@@ -107,8 +107,8 @@ func joinRules() rules {
 		"a generated member ID fits the protocol's string limit": func(s *suite) {
 			s.openWithoutDelay()
 			// A dash and a UUID take 37 of the 32767 bytes, which leaves 32730, or 16365 times "é".
-			cut := s.requireJoined(s.join(strings.Repeat("é", 20_000)))
-			require.Equal(s, strings.Repeat("é", 16365), cut.MemberID[:len(cut.MemberID)-37])
+			truncated := s.requireJoined(s.join(strings.Repeat("é", 20_000)))
+			require.Equal(s, strings.Repeat("é", 16365), truncated.MemberID[:len(truncated.MemberID)-37])
 			whole := s.requireJoined(s.join("", inGroup("h"), withInstanceID(strings.Repeat("x", 32730))))
 			require.Len(s, whole.MemberID, 32767)
 		},
@@ -143,9 +143,9 @@ func joinRules() rules {
 		"the join phase ends without members that did not rejoin": func(s *suite) {
 			s.openWith(nil)
 			d := s.join("d", withTimeouts(time.Minute, 20*time.Second))
-			st := s.join("s", withInstanceID("s"), withTimeouts(time.Minute, 20*time.Second))
+			static := s.join("s", withInstanceID("s"), withTimeouts(time.Minute, 20*time.Second))
 			s.advanceTo(6 * time.Second)
-			leader, silent := s.requireJoined(d), s.requireJoined(st)
+			leader, silent := s.requireJoined(d), s.requireJoined(static)
 			follower := s.sync(silent)
 			s.requireSynced(s.sync(leader))
 			s.requireSynced(follower)
@@ -165,9 +165,9 @@ func joinRules() rules {
 			s.openWithoutDelay()
 			long := withTimeouts(5*time.Minute, 20*time.Second)
 			r := s.requireJoined(s.join("r", withInstanceID("r"), long))
-			st := s.join("s", withInstanceID("s"), long)
+			static := s.join("s", withInstanceID("s"), long)
 			s.requireJoined(s.rejoin(r, "r", withInstanceID("r"), long))
-			s.requireJoined(st)
+			s.requireJoined(static)
 			who := []coordinator.Identity{{InstanceID: ptr("r")}}
 			_, codes := s.Leave(s.Context(), "g", who) // s is silent from now on
 			require.Equal(s, []coordinator.Code{coordinator.None}, codes)

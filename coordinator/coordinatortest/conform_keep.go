@@ -93,27 +93,27 @@ func (s *suite) restart() {
 func restartRules() rules {
 	return rules{
 		"members survive a restart": func(s *suite) {
-			a, st := s.pairWithStaticFollower()
+			a, static := s.pairWithStaticFollower()
 			before := s.describe("g")
 			s.advanceTo(15 * time.Second)
 			s.restart()
 			require.Equal(s, before, s.describe("g"))
 			s.advanceTo(24 * time.Second) // the sessions restarted
 			require.Equal(s, coordinator.None, s.heartbeat(a))
-			require.Equal(s, coordinator.None, s.CheckCommit(s.Context(), staticRequestFrom(st, "s")))
+			require.Equal(s, coordinator.None, s.CheckCommit(s.Context(), staticRequestFrom(static, "s")))
 			require.Equal(s, "pa", s.requireSynced(s.sync(a)))
 			s.advanceTo(34 * time.Second)
 			s.requireNoMembers("g")
 		},
 		"a static member can rejoin after a restart": func(s *suite) {
-			a, st := s.pairWithStaticFollower()
+			a, static := s.pairWithStaticFollower()
 			s.restart()
 			r := s.requireJoined(s.join("s", withInstanceID("s"), joinV4))
 			require.EqualValues(s, 1, r.Generation)
 			require.Equal(s, "ps", s.requireSynced(s.sync(r)))
 			require.Equal(s, coordinator.None, s.heartbeat(a))
 			s.restart()
-			require.Equal(s, coordinator.FencedInstanceID, s.Heartbeat(s.Context(), staticRequestFrom(st, "s")))
+			require.Equal(s, coordinator.FencedInstanceID, s.Heartbeat(s.Context(), staticRequestFrom(static, "s")))
 			require.Equal(s, coordinator.None, s.Heartbeat(s.Context(), staticRequestFrom(r, "s")))
 		},
 		"an empty group survives a restart": func(s *suite) {

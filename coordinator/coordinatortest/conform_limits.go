@@ -20,11 +20,11 @@ func limitRules() rules {
 		"MaxMembers limits the members of a group": func(s *suite) {
 			s.openWith(func(c *coordinator.Config) { c.MaxMembers = 2 })
 			s.join("a")
-			st := s.join("s", withInstanceID("s"))
+			static := s.join("s", withInstanceID("s"))
 			require.Equal(s, coordinator.GroupMaxSizeReached, s.join("c").response().Code)
 			require.Equal(s, coordinator.GroupMaxSizeReached, s.join("c", joinV4).response().Code)
 			s.join("s", withInstanceID("s")).requireBlocked() // replaces the static member, so it fits
-			require.Equal(s, coordinator.FencedInstanceID, st.response().Code)
+			require.Equal(s, coordinator.FencedInstanceID, static.response().Code)
 		},
 		"pending ids count as members": func(s *suite) {
 			s.openWith(func(c *coordinator.Config) { c.MaxMembers = 2 })

@@ -20,10 +20,10 @@ import (
 func staticRules() rules {
 	return rules{
 		"a static member's restart does not affect the others": func(s *suite) {
-			a, st := s.pairWithStaticFollower()
+			a, static := s.pairWithStaticFollower()
 			s.advanceTo(10 * time.Second)
 			r := s.requireJoined(s.join("s", withInstanceID("s"), joinV4))
-			require.NotEqual(s, st.MemberID, r.MemberID)
+			require.NotEqual(s, static.MemberID, r.MemberID)
 			require.EqualValues(s, 1, r.Generation)
 			require.Equal(s, a.MemberID, r.LeaderID)
 			require.Empty(s, r.Members)
@@ -32,16 +32,16 @@ func staticRules() rules {
 			require.Equal(s, coordinator.None, s.Heartbeat(s.Context(), staticRequestFrom(r, "s")))
 		},
 		"the replaced id is fenced": func(s *suite) {
-			_, st := s.pairWithStaticFollower()
+			_, static := s.pairWithStaticFollower()
 			s.requireJoined(s.join("s", withInstanceID("s")))
-			old := staticRequestFrom(st, "s")
+			old := staticRequestFrom(static, "s")
 			require.Equal(s, coordinator.FencedInstanceID, s.Heartbeat(s.Context(), old))
 			require.Equal(s, coordinator.FencedInstanceID, s.CheckCommit(s.Context(), old))
 			require.Equal(s, coordinator.FencedInstanceID, s.Sync(s.Context(), syncRequestFrom(old)).Code)
-			require.Equal(s, coordinator.JoinResult{Code: coordinator.FencedInstanceID, MemberID: st.MemberID}, s.rejoin(st, "s", withInstanceID("s")).response())
-			_, codes := s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: st.MemberID, InstanceID: ptr("s")}, {MemberID: st.MemberID}})
+			require.Equal(s, coordinator.JoinResult{Code: coordinator.FencedInstanceID, MemberID: static.MemberID}, s.rejoin(static, "s", withInstanceID("s")).response())
+			_, codes := s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: static.MemberID, InstanceID: ptr("s")}, {MemberID: static.MemberID}})
 			require.Equal(s, []coordinator.Code{coordinator.FencedInstanceID, coordinator.UnknownMemberID}, codes)
-			require.Equal(s, coordinator.UnknownMemberID, s.heartbeat(st), "without its instance ID, the old member must be unknown")
+			require.Equal(s, coordinator.UnknownMemberID, s.heartbeat(static), "without its instance ID, the old member must be unknown")
 		},
 		"a call that waits under the old id is fenced": func(s *suite) {
 			s.openWith(nil)
@@ -54,9 +54,9 @@ func staticRules() rules {
 			require.Len(s, s.requireJoined(second).Members, 1)
 		},
 		"a restarted static leader gets the member list only from v9 on": func(s *suite) {
-			st, a := s.pairWithStaticLeader()
+			static, a := s.pairWithStaticLeader()
 			v8 := s.requireJoined(s.join("s", withInstanceID("s"), joinV4))
-			require.Equal(s, st.MemberID, v8.LeaderID, "before v9, the response must name the leader's old member ID")
+			require.Equal(s, static.MemberID, v8.LeaderID, "before v9, the response must name the leader's old member ID")
 			require.Empty(s, v8.Members)
 			require.False(s, v8.SkipAssignment)
 			r := s.requireJoined(s.join("other", withInstanceID("s"), joinV9))
@@ -68,8 +68,8 @@ func staticRules() rules {
 		},
 		"a restart that changes the selected protocol starts a rebalance": func(s *suite) {
 			x, y := coordinator.Protocol{Name: "x"}, coordinator.Protocol{Name: "y"}
-			st, a := s.pairWithStaticLeader(withProtocols(x, y))
-			require.Equal(s, "x", st.Protocol)
+			static, a := s.pairWithStaticLeader(withProtocols(x, y))
+			require.Equal(s, "x", static.Protocol)
 			c := s.join("s", withInstanceID("s"), withProtocols(y, x), joinV9).requireBlocked()
 			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(a))
 			s.rejoin(a, "a", withProtocols(x, y)).response()
@@ -79,8 +79,8 @@ func staticRules() rules {
 			s.openWith(nil)
 			a, b := s.join("a"), s.join("s", withInstanceID("s"))
 			s.advanceTo(6 * time.Second)
-			leader, st := s.requireJoined(a), s.requireJoined(b)
-			waiting := s.sync(st).requireBlocked()
+			leader, static := s.requireJoined(a), s.requireJoined(b)
+			waiting := s.sync(static).requireBlocked()
 			s.join("s", withInstanceID("s")).requireBlocked()
 			require.Equal(s, coordinator.FencedInstanceID, waiting.response().Code)
 			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(leader))
@@ -100,14 +100,14 @@ func staticRules() rules {
 }
 
 // pairWithStaticFollower returns a stable group of a dynamic leader and the static member s.
-func (s *suite) pairWithStaticFollower() (leader, st coordinator.JoinResult) {
+func (s *suite) pairWithStaticFollower() (leader, static coordinator.JoinResult) {
 	s.Helper()
 	return s.stablePairWith([]joinOption{}, []joinOption{withInstanceID("s")}, "pa", "ps")
 }
 
 // pairWithStaticLeader returns a stable group of the static leader s and a dynamic
 // member.
-func (s *suite) pairWithStaticLeader(both ...joinOption) (st, follower coordinator.JoinResult) {
+func (s *suite) pairWithStaticLeader(both ...joinOption) (static, follower coordinator.JoinResult) {
 	s.Helper()
 	return s.stablePairWith(append(both, withInstanceID("s")), both, "ps", "pa")
 }

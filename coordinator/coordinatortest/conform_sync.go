@@ -83,24 +83,24 @@ func syncRules() rules {
 				all = append(all, s.join("c"))
 			}
 			s.advanceTo(6 * time.Second)
-			list := coordinator.SyncRequest{Group: "g", Generation: 1}
+			leaderSync := coordinator.SyncRequest{Group: "g", Generation: 1}
 			for _, c := range all {
 				if r := s.requireJoined(c); len(r.Members) > 0 {
-					list.MemberID = r.MemberID
+					leaderSync.MemberID = r.MemberID
 					for _, m := range r.Members {
-						list.Assignments = append(list.Assignments, coordinator.Assignment{MemberID: m.MemberID, Data: make([]byte, 525)})
+						leaderSync.Assignments = append(leaderSync.Assignments, coordinator.Assignment{MemberID: m.MemberID, Data: make([]byte, 525)})
 					}
 				}
 			}
-			require.Len(s, list.Assignments, 2000)
-			require.Len(s, s.Sync(s.Context(), list).Assignment, 525)
-			r := coordinator.SyncRequest{Group: "g", Generation: 1, MemberID: list.Assignments[1999].MemberID}
+			require.Len(s, leaderSync.Assignments, 2000)
+			require.Len(s, s.Sync(s.Context(), leaderSync).Assignment, 525)
+			r := coordinator.SyncRequest{Group: "g", Generation: 1, MemberID: leaderSync.Assignments[1999].MemberID}
 			require.Len(s, s.Sync(s.Context(), r).Assignment, 525)
 		},
 		"a member that does not sync is removed": func(s *suite) {
 			s.openWith(nil)
-			times := withTimeouts(30*time.Second, 20*time.Second)
-			a, b := s.join("a", times), s.join("s", withInstanceID("s"), times)
+			timeouts := withTimeouts(30*time.Second, 20*time.Second)
+			a, b := s.join("a", timeouts), s.join("s", withInstanceID("s"), timeouts)
 			s.advanceTo(6 * time.Second)
 			leader, idle := s.requireJoined(a), s.requireJoined(b)
 			s.requireSynced(s.sync(leader))
@@ -114,8 +114,8 @@ func syncRules() rules {
 		},
 		"a leader that does not sync is removed": func(s *suite) {
 			s.openWith(nil)
-			times := withTimeouts(30*time.Second, 20*time.Second)
-			a, b := s.join("a", times), s.join("b", times)
+			timeouts := withTimeouts(30*time.Second, 20*time.Second)
+			a, b := s.join("a", timeouts), s.join("b", timeouts)
 			s.advanceTo(6 * time.Second)
 			s.requireJoined(a)
 			waiting := s.sync(s.requireJoined(b))

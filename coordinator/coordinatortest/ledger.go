@@ -165,9 +165,9 @@ func (l *Ledger) ExpireOffsets(_ context.Context, group string, before time.Time
 	maps.DeleteFunc(l.offsets[group], func(topic string, at time.Time) bool {
 		return at.Before(before) && (keep == nil || !keep(topic))
 	})
-	left := len(l.offsets[group])
-	if left == 0 {
+	remaining := len(l.offsets[group])
+	if remaining == 0 {
 		delete(l.offsets, group)
 	}
-	return left, nil
+	return remaining, nil
 }

@@ -114,12 +114,12 @@ func (c *Coordinator) Start(ctx context.Context) error {
 	c.hostedElsewhere.Store(false)
 	firstAttempt := make(chan error, 1)
 	c.tasks.Go(func() { c.run(firstAttempt) })
-	waiting, cancel := context.WithTimeout(ctx, startTimeout)
+	waitCtx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	select {
 	case err := <-firstAttempt:
 		return err
-	case <-waiting.Done():
+	case <-waitCtx.Done():
 		return nil
 	}
 }
@@ -142,11 +142,11 @@ func (c *Coordinator) Stop(ctx context.Context) error {
 
 // sleep waits for d. It returns false if the coordinator stops first.
 func (c *Coordinator) sleep(d time.Duration) bool {
-	over := make(chan struct{})
-	stop := c.clock.AfterFunc(d, func() { close(over) })
+	elapsed := make(chan struct{})
+	stop := c.clock.AfterFunc(d, func() { close(elapsed) })
 	defer stop()
 	select {
-	case <-over:
+	case <-elapsed:
 		return true
 	case <-c.ctx.Done():
 		return false

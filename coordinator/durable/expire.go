@@ -48,19 +48,19 @@ func (c *Coordinator) expireAll() {
 // kept for the retention time and then deleted, while its offsets remain.
 func (c *Coordinator) expireGroup(id string, hasShareOffsets func(id string) bool) error {
 	now := c.clock.Now()
-	var due expiry
-	c.host.InspectGroup(id, func(g host.Summary) { due = c.expiryOf(g, now) })
-	if !due.scan || due.share && now.Sub(due.since) < c.cfg.OffsetsRetention && hasShareOffsets(id) {
+	var plan expiry
+	c.host.InspectGroup(id, func(g host.Summary) { plan = c.expiryOf(g, now) })
+	if !plan.scan || plan.share && now.Sub(plan.emptySince) < c.cfg.OffsetsRetention && hasShareOffsets(id) {
 		return nil
 	}
-	left, err := c.store.ExpireOffsets(c.ctx, id, due.before, due.keep)
-	if err != nil || left > 0 || !due.idle {
+	remaining, err := c.store.ExpireOffsets(c.ctx, id, plan.before, plan.keep)
+	if err != nil || remaining > 0 || !plan.idle {
 		return err
 	}
 	// No lock was held during the call above. Keep the group if a member has come and gone, or if a
 	// client has committed recently.
 	code := c.host.RemoveGroup(c.ctx, id, func(g host.Summary) bool {
-		return g.EmptySince().Equal(due.since) && c.clock.Now().Sub(g.LastCommit()) >= keepAfterCommit
+		return g.EmptySince().Equal(plan.emptySince) && c.clock.Now().Sub(g.LastCommit()) >= keepAfterCommit
 	})
 	if code == coordinator.None {
 		c.log.Info("deleted a group that has no members and no committed offsets", zap.String("group", id))
@@ -70,12 +70,12 @@ func (c *Coordinator) expireGroup(id string, hasShareOffsets func(id string) boo
 
 // expiry describes which offsets of a group have expired.
 type expiry struct {
-	scan   bool                    // false if the group's offsets need not be examined
-	before time.Time               // offsets committed before this time expire
-	keep   func(topic string) bool // except those of these topics
-	idle   bool                    // the group has no members, so it is deleted with its last offset
-	share  bool                    // it is an empty share group
-	since  time.Time               // when it became empty
+	scan       bool                    // false if the group's offsets need not be examined
+	before     time.Time               // offsets committed before this time expire
+	keep       func(topic string) bool // except those of these topics
+	idle       bool                    // the group has no members, so it is deleted with its last offset
+	share      bool                    // it is an empty share group
+	emptySince time.Time               // when the last member left
 }
 
 // expiryOf decides which of a group's offsets may expire. An offset expires when the retention time has
@@ -96,8 +96,8 @@ func (c *Coordinator) expiryOf(g host.Summary, now time.Time) expiry {
 	l := g.List()
 	switch {
 	case l.State == coordinator.Empty && g.Idle(): // no members and no pending member IDs
-		d := expiry{scan: true, idle: true, share: l.Type == coordinator.TypeShare, since: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
-		if l.ProtocolType != "" && d.since.After(d.before) {
+		d := expiry{scan: true, idle: true, share: l.Type == coordinator.TypeShare, emptySince: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
+		if l.ProtocolType != "" && d.emptySince.After(d.before) {
 			d.before = time.Unix(0, 0) // expire nothing; only count the offsets
 		}
 		return d

@@ -49,7 +49,7 @@ func provide(p Params, options []host.Option) coordinator.Coordinator {
 		p.Lifecycle.Append(fx.StartStopHook(c.Start, c.Stop))
 	} else {
 		c.hostedElsewhere.Store(true)
-		p.Promotion.Run(c.Start, c.Stop)
+		p.Promotion.Run(c.Start, c.Stop) // Start runs later, once this gateway is the controller
 	}
 	return c
 }

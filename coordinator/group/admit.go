@@ -54,7 +54,7 @@ func (g *Group) admit(now time.Time, e Join, id string) {
 	if g.cfg.RetainClientIdentity == coordinator.On {
 		m.clientID, m.clientHost = r.ClientID, r.ClientHost
 	}
-	m.copyFrom(g.cfg, r)
+	m.copyFrom(g.cfg, r) // the protocols and timeouts
 	if len(g.members) == 0 {
 		g.protocolType = r.ProtocolType
 		g.leader, g.emptySince = m, never
@@ -63,7 +63,7 @@ func (g *Group) admit(now time.Time, e Join, id string) {
 	g.scheduleExpiry(m.firstJoinDeadline)
 	switch {
 	case g.phase != preparing:
-		g.startRebalance(now, m, memberJoined)
+		g.startRebalance(now, m, memberJoined) // the last argument is the reason, for the history
 	case g.firstRebalance && g.joinDeadline.IsZero(): // the group's first member starts the initial delay
 		g.rebalanceStart, g.joinDeadline, g.reason = now, now.Add(g.cfg.InitialRebalanceDelay), firstMember
 	case g.firstRebalance: // the initial delay is extended when it expires

@@ -18,7 +18,7 @@ func (g *Group) state() coordinator.State {
 // reportedProtocol returns the protocol that DescribeGroups reports, and whether it reports
 // the members' metadata for it. A persistent group reports them only while Stable, as in
 // Kafka. Other groups report them in every phase.
-func (g *Group) reportedProtocol() (protocol string, ok bool) {
+func (g *Group) reportedProtocol() (protocol string, withMetadata bool) {
 	if g.persistent && g.phase != stable {
 		return "", false
 	}
@@ -28,7 +28,7 @@ func (g *Group) reportedProtocol() (protocol string, ok bool) {
 // Describe returns the group as DescribeGroups shows it. It applies no timeouts. Assignments are
 // those of the leader's last Sync in this generation.
 func (g *Group) Describe() coordinator.Description {
-	protocol, ok := g.reportedProtocol()
+	protocol, withMetadata := g.reportedProtocol()
 	d := coordinator.Description{
 		Group:        g.id,
 		State:        g.state(),
@@ -47,7 +47,7 @@ func (g *Group) Describe() coordinator.Description {
 			ClientHost: m.clientHost,
 			Assignment: m.assignment,
 		}
-		if ok {
+		if withMetadata {
 			d.Members[i].Metadata = m.metadata(protocol)
 		}
 	}

@@ -71,19 +71,19 @@ type Effect struct {
 // Step applies an event at the given time, after applying the timeouts that have passed.
 func (g *Group) Step(now time.Time, e Event) []Effect {
 	e.apply(g, now)
-	return g.effects(now)
+	return g.endStep(now)
 }
 
 // Tick applies the timeouts that have passed by now.
 func (g *Group) Tick(now time.Time) []Effect {
 	g.tick(now)
-	return g.effects(now)
+	return g.endStep(now)
 }
 
-// effects runs at the end of Step and Tick, and returns the responses that they produced.
-func (g *Group) effects(now time.Time) []Effect {
+// endStep runs at the end of Step and Tick, and returns the responses that they produced.
+func (g *Group) endStep(now time.Time) []Effect {
 	g.recordIfEmptied(now)
-	if g.Empty() {
+	if g.Empty() { // no members, no pending member IDs and no persistent state
 		g.reset()
 	}
 	out := g.responses

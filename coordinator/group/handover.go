@@ -73,5 +73,5 @@ func (g *Group) Import(h Handover, now time.Time) {
 	}
 	g.selectProtocol(h.Protocol)
 	g.leader, g.firstRebalance = g.members[0], false
-	g.startRebalance(now, nil, downgraded)
+	g.startRebalance(now, nil, downgraded) // nil: no member has joined this rebalance yet
 }

@@ -16,7 +16,7 @@ func (e Heartbeat) apply(g *Group, now time.Time) {
 		g.respondCode(e.Call, coordinator.InvalidGroupID)
 		return
 	}
-	g.tick(now)
+	g.tick(now) // applies the timeouts that have passed
 	m, code := g.checkMember(r.MemberID, r.InstanceID)
 	switch {
 	case code != coordinator.None:

@@ -69,7 +69,7 @@ func (e Join) apply(g *Group, now time.Time) {
 		g.refuse(e, code)
 		return
 	}
-	g.tick(now)
+	g.tick(now) // applies the timeouts that have passed
 	if g.Empty() {
 		g.reset()             // the tick may just have removed the last member
 		if r.MemberID != "" { // the group does not exist, so it has no such member
@@ -133,27 +133,27 @@ func (g *Group) checkLimits(e Join, caller *member, hasPendingID bool) coordinat
 	if caller != nil {
 		instance = caller.instance // a member keeps its instance ID even if the request omits it
 	}
-	// roster is the growth of the leader's member list, and grow is the growth in memory.
-	roster := rosterSize(id, instance, r.Protocols)
-	grow := joinSize(id, instance, r.Protocols)
+	// The roster is the member list that the leader receives. Both growths are in bytes.
+	rosterGrowth := rosterSize(id, instance, r.Protocols)
+	memoryGrowth := joinSize(id, instance, r.Protocols)
 	switch {
 	case caller != nil:
-		roster -= rosterSize(caller.id, caller.instance, caller.protocols)
-		grow -= joinSize(caller.id, caller.instance, caller.protocols)
+		rosterGrowth -= rosterSize(caller.id, caller.instance, caller.protocols)
+		memoryGrowth -= joinSize(caller.id, caller.instance, caller.protocols)
 	case isNew && r.InstanceID == nil && r.RequireMemberID:
-		grow = pendingSize(id)
+		memoryGrowth = pendingSize(id)
 	default:
-		grow += g.identitySize(r)
+		memoryGrowth += g.identitySize(r)
 	}
 	if g.Empty() {
-		grow += groupBytes + int64(len(g.id))
+		memoryGrowth += groupBytes + int64(len(g.id))
 	}
 	switch {
 	case isNew && len(g.members)+len(g.pendingIDs) >= g.cfg.MaxMembers,
-		roster > 0 && g.rosterBytes+roster > g.cfg.MaxRosterBytes,
-		grow > 0 && !g.canSave(grow):
+		rosterGrowth > 0 && g.rosterBytes+rosterGrowth > g.cfg.MaxRosterBytes,
+		memoryGrowth > 0 && !g.canSave(memoryGrowth):
 		return coordinator.GroupMaxSizeReached
-	case isNew && e.Room.Members < 1, grow > 0 && grow > e.Room.Bytes: // Room is the capacity reserved for this request
+	case isNew && e.Room.Members < 1, memoryGrowth > 0 && memoryGrowth > e.Room.Bytes: // Room: the capacity reserved for e
 		return coordinator.CoordinatorNotAvailable
 	}
 	return coordinator.None

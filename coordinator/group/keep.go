@@ -61,7 +61,7 @@ type SaveFailed struct {
 }
 
 func (e SaveFailed) apply(g *Group, now time.Time) {
-	g.tick(now)
+	g.tick(now) // applies the timeouts that have passed
 	if len(g.members) == 0 || g.phase == preparing || g.generation != e.Generation {
 		return // the generation is over already
 	}

@@ -15,14 +15,14 @@ func (e Leave) apply(g *Group, now time.Time) {
 		g.respondCode(e.Call, coordinator.InvalidGroupID)
 		return
 	}
-	g.tick(now)
+	g.tick(now) // applies the timeouts that have passed
 	before := len(g.members)
 	codes := make([]coordinator.Code, len(e.Identities))
 	for i, who := range e.Identities {
 		codes[i] = g.leave(who)
 	}
-	left := len(g.members) < before
-	if left && len(g.members) > 0 && g.phase != preparing {
+	anyLeft := len(g.members) < before
+	if anyLeft && len(g.members) > 0 && g.phase != preparing {
 		g.startRebalance(now, nil, memberLeft)
 	}
 	g.advancePhase(now) // the join phase may have been waiting only for those that left

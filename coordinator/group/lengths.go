@@ -11,7 +11,7 @@ import (
 
 // Usage is what a group counts towards the limits for all groups.
 type Usage struct {
-	Members int   // including pending IDs; see pendingSize
+	Members int   // including member IDs that were issued and have not joined yet
 	Bytes   int64 // estimated memory, never far below the real use
 }
 
@@ -41,9 +41,9 @@ func (g *Group) currentSums() sums {
 
 // Lengths returns what is needed to compute the encoded size of the group's description.
 func (g *Group) Lengths() coordinator.Lengths {
-	protocol, ok := g.reportedProtocol()
+	protocol, withMetadata := g.reportedProtocol()
 	s := g.currentSums()
-	if !ok { // the description shows empty metadata for each member
+	if !withMetadata { // the description shows empty metadata for each member
 		s.metadata = coordinator.Sum{}
 		s.metadata.Add(0, len(g.members))
 	}

@@ -65,21 +65,21 @@ func (g *Group) failParkedCalls(m *member, code coordinator.Code) {
 // still counts as joined, so that the others need not wait longer; its session restarts. A new
 // member whose client never learned its ID is removed, because it could not even leave.
 func (e Disconnect) apply(g *Group, now time.Time) {
-	g.tick(now)
+	g.tick(now) // applies the timeouts that have passed
 	m := g.parkedCalls[e.Call]
 	if m == nil {
 		return
 	}
 	delete(g.parkedCalls, e.Call)
-	isIt := func(c Call) bool { return c == e.Call }
-	m.joins = slices.DeleteFunc(m.joins, isIt)
-	m.syncs = slices.DeleteFunc(m.syncs, isIt)
+	isThisCall := func(c Call) bool { return c == e.Call }
+	m.joins = slices.DeleteFunc(m.joins, isThisCall)
+	m.syncs = slices.DeleteFunc(m.syncs, isThisCall)
 	if m.parked() {
 		return
 	}
 	if m.idUnsent {
 		g.remove(m)
-		g.advancePhase(now)
+		g.advancePhase(now) // the join phase may be able to complete now
 		return
 	}
 	g.restartSession(m, now)

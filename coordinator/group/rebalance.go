@@ -47,29 +47,29 @@ func (g *Group) advancePhase(now time.Time) {
 	case len(g.members) == 0:
 	case g.phase != preparing:
 		if passed(g.syncDeadline, now) {
-			g.endSync(now)
+			g.removeUnsynced(now)
 		}
 	case !g.firstRebalance && g.joinedCount == len(g.members) && len(g.pendingIDs) == 0:
 		g.completeJoin(now)
 	case !passed(g.joinDeadline, now):
 	case g.firstRebalance:
-		g.endDelay(now)
+		g.endOrExtendDelay(now)
 	default:
 		g.endJoinPhase(now)
 	}
 }
 
-// endDelay ends the initial delay (KIP-134), or extends it if a member joined during it, up to
-// the longest rebalance timeout after the start. An extension starts at the previous deadline,
-// however late this runs.
-func (g *Group) endDelay(now time.Time) {
-	left := g.rebalanceStart.Add(g.longestRebalanceTimeout()).Sub(g.joinDeadline)
-	if !g.joinedDuringDelay || left <= 0 {
+// endOrExtendDelay ends the initial delay (KIP-134), or extends it if a member joined during it,
+// up to the longest rebalance timeout after the start. An extension starts at the previous
+// deadline, however late this runs.
+func (g *Group) endOrExtendDelay(now time.Time) {
+	remaining := g.rebalanceStart.Add(g.longestRebalanceTimeout()).Sub(g.joinDeadline)
+	if !g.joinedDuringDelay || remaining <= 0 {
 		g.completeJoin(now)
 		return
 	}
 	g.joinedDuringDelay = false
-	g.joinDeadline = g.joinDeadline.Add(min(g.cfg.InitialRebalanceDelay, left))
+	g.joinDeadline = g.joinDeadline.Add(min(g.cfg.InitialRebalanceDelay, remaining))
 	g.advancePhase(now)
 }
 
@@ -86,10 +86,10 @@ func (g *Group) endJoinPhase(now time.Time) {
 	}
 }
 
-// endSync removes the members that have not sent SyncGroup by the deadline, even static ones
+// removeUnsynced removes the members that have not sent SyncGroup by the deadline, even static ones
 // and those that still heartbeat, because their partitions are assigned but not consumed. If
 // the leader is the one missing, this releases the waiting followers.
-func (g *Group) endSync(now time.Time) {
+func (g *Group) removeUnsynced(now time.Time) {
 	g.syncDeadline = time.Time{}
 	removed := g.removeWhere(func(m *member) bool { return !m.synced })
 	if removed > 0 && len(g.members) > 0 {
@@ -106,7 +106,7 @@ func (g *Group) completeJoin(now time.Time) {
 	g.generation = nextGeneration(g.generation)
 	g.selectProtocol(g.electProtocol())
 	g.recordRebalance(now)
-	g.markUnsaved(Generation)
+	g.markUnsaved(Generation) // a persistent group must be saved before the responses are sent
 	g.phase, g.firstRebalance, g.joinedDuringDelay = completing, false, false
 	g.rebalanceStart, g.joinDeadline = time.Time{}, time.Time{}
 	g.syncDeadline = now.Add(g.longestRebalanceTimeout())

@@ -11,17 +11,17 @@ import (
 // current generation, or it starts a rebalance: the member's protocols have changed, or the
 // leader wants to reassign (KIP-62), which is how a client reacts to new topic metadata.
 func (g *Group) rejoin(now time.Time, e Join, m *member) {
-	same := equalProtocols(m.protocols, e.Request.Protocols)
+	sameProtocols := equalProtocols(m.protocols, e.Request.Protocols)
 	switch {
 	case g.phase == preparing:
 		g.updateMember(m, func() { m.copyFrom(g.cfg, e.Request) })
-		g.markJoined(now, e, m)
-	case same && (g.phase == completing || m != g.leader):
+		g.markJoined(now, e, m) // the request then waits for the join phase to complete
+	case sameProtocols && (g.phase == completing || m != g.leader):
 		g.restartSession(m, now)
 		g.respondJoin(e.Call, g.joinResult(m))
 	default:
 		why := protocolsChanged
-		if same {
+		if sameProtocols {
 			why = leaderRejoined
 		}
 		g.updateMember(m, func() { m.copyFrom(g.cfg, e.Request) })

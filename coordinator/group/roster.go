@@ -60,7 +60,7 @@ func (g *Group) insert(m *member) {
 		}
 		g.byInstance[*m.instance] = m
 	}
-	g.addToSums(m, 1)
+	g.addToSums(m, 1) // adds the member to the group's size totals
 }
 
 // rename changes a member's ID, and moves it to its new sorted position.
@@ -97,7 +97,7 @@ func (g *Group) removeWhere(gone func(*member) bool) int {
 // forget cleans up after a member that has been deleted from g.members.
 func (g *Group) forget(m *member) {
 	g.failParkedCalls(m, coordinator.UnknownMemberID)
-	g.addToSums(m, -1)
+	g.addToSums(m, -1) // subtracts the member from the group's size totals
 	g.setJoined(m, false)
 	if m.instance != nil {
 		delete(g.byInstance, *m.instance)

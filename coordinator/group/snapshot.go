@@ -36,6 +36,7 @@ var phases = [...]coordinator.State{coordinator.Empty, preparing, completing, st
 // Snapshot returns the state to save.
 func (g *Group) Snapshot() []byte {
 	members := g.members
+	// firstJoinDeadline is set until a member has completed a join.
 	if slices.ContainsFunc(members, func(m *member) bool { return !m.firstJoinDeadline.IsZero() }) {
 		members = slices.DeleteFunc(slices.Clone(members), func(m *member) bool { return !m.firstJoinDeadline.IsZero() })
 	}
@@ -103,9 +104,9 @@ func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*
 }
 
 func (g *Group) restore(r *codec.Reader, now time.Time) {
-	phase := r.Number(math.MaxInt8)
+	phase := r.Number(math.MaxInt8) // the argument is the highest accepted value
 	g.generation = r.Int32()
-	since := instant(r.Number(math.MaxInt64 / int64(time.Millisecond)))
+	emptySince := instant(r.Number(math.MaxInt64 / int64(time.Millisecond)))
 	g.protocolType = r.Text()
 	protocol, leader := r.Text(), r.Text()
 
@@ -123,7 +124,7 @@ func (g *Group) restore(r *codec.Reader, now time.Time) {
 		return
 	}
 	if phase == 0 {
-		g.emptySince = since
+		g.emptySince = emptySince
 		return
 	}
 	g.resume(r, phases[phase], protocol, leader, now)
@@ -135,8 +136,8 @@ func (g *Group) resume(r *codec.Reader, phase coordinator.State, protocol, leade
 		g.leader = g.members[0]
 	}
 	// During the join phase, members may have rejoined without the selected protocol.
-	agreed := phase == preparing || g.protocolSupport[protocol] == len(g.members)
-	if g.protocolType == "" || g.generation == 0 || !agreed || !g.hasCommonProtocol(g.members[0].protocols, g.members[0]) {
+	protocolSupported := phase == preparing || g.protocolSupport[protocol] == len(g.members)
+	if g.protocolType == "" || g.generation == 0 || !protocolSupported || !g.hasCommonProtocol(g.members[0].protocols, g.members[0]) {
 		r.Require(false, "members have no common protocol or generation")
 		return
 	}
@@ -156,7 +157,7 @@ func (g *Group) resume(r *codec.Reader, phase coordinator.State, protocol, leade
 
 func readMember(r *codec.Reader) *member {
 	m := &member{id: r.Text()}
-	if r.Number(1) == 1 {
+	if r.Number(1) == 1 { // a flag, 0 or 1: an instance ID follows
 		m.instance = new(r.Text())
 	}
 	m.clientID, m.clientHost = string(r.Bytes()), string(r.Bytes())

@@ -11,18 +11,18 @@ import (
 // leadership. A client that still uses the old ID is fenced.
 func (g *Group) replaceStatic(now time.Time, e Join, m *member) {
 	oldLeaderID := g.leader.id
-	g.failParkedCalls(m, coordinator.FencedInstanceID)
+	g.failParkedCalls(m, coordinator.FencedInstanceID) // requests that still wait under the old ID
 	g.updateMember(m, func() {
 		g.rename(m, e.NewID)
 		m.copyFrom(g.cfg, e.Request)
 	})
 	switch {
 	case g.phase == preparing:
-		g.markJoined(now, e, m)
+		g.markJoined(now, e, m) // the request then waits for the join phase to complete
 	case g.phase == stable && g.electProtocol() == g.protocol:
 		// A restart within the session timeout needs no rebalance.
 		g.restartSession(m, now)
-		g.markUnsaved(Changed)
+		g.markUnsaved(Changed) // a persistent group must save the new member ID
 		g.respondJoin(e.Call, g.replacementResult(m, oldLeaderID, e.Request.CanSkipAssignment))
 	default:
 		// Either the group would now select another protocol, or it is in CompletingRebalance, where

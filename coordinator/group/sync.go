@@ -27,7 +27,7 @@ func (e Sync) apply(g *Group, now time.Time) {
 		refuse(coordinator.InvalidGroupID)
 		return
 	}
-	g.tick(now)
+	g.tick(now) // applies the timeouts that have passed
 	m, code := g.checkMember(r.MemberID, r.InstanceID)
 	switch {
 	case code != coordinator.None:
@@ -61,13 +61,13 @@ func (e Sync) apply(g *Group, now time.Time) {
 // If the assignments exceed the available capacity or are too large to save, nothing changes,
 // and the leader may retry until the sync deadline.
 func (g *Group) acceptAssignments(now time.Time, e Sync) {
-	data := make(map[string][]byte, len(e.Request.Assignments))
+	byMemberID := make(map[string][]byte, len(e.Request.Assignments))
 	for _, a := range e.Request.Assignments {
-		data[a.MemberID] = a.Data
+		byMemberID[a.MemberID] = a.Data
 	}
 	var size int64 // all of these bytes are new, because completeJoin cleared the old assignments
 	for _, m := range g.members {
-		size += int64(len(data[m.id]))
+		size += int64(len(byMemberID[m.id]))
 	}
 	if !g.canSaveAssignments(size) {
 		g.respondSync(e.Call, coordinator.SyncResult{Code: coordinator.InvalidRequest})
@@ -78,10 +78,10 @@ func (g *Group) acceptAssignments(now time.Time, e Sync) {
 		return
 	}
 	g.phase = stable
-	g.markUnsaved(Generation)
+	g.markUnsaved(Generation) // a persistent group must be saved before the responses are sent
 	g.leader.synced = true
 	for _, m := range g.members {
-		g.setAssignment(m, bytes.Clone(data[m.id]))
+		g.setAssignment(m, bytes.Clone(byMemberID[m.id]))
 		g.restartSession(m, now)
 		g.releaseSyncs(m, g.syncResult(m))
 	}

@@ -61,7 +61,7 @@ func Run(t *testing.T, d Driver, td *datadriven.TestData) string {
 		at, err := time.ParseDuration(fields[0])
 		require.NoError(t, err, td.Pos)
 		a := args{t: t, pos: td.Pos, line: line, fields: fields[3:]}
-		name := a.text("group", "g")
+		groupID := a.text("group", "g")
 		times, repeated := 1, false
 		if _, repeated = a.lookup("times"); repeated {
 			times = a.number("times", 1)
@@ -71,12 +71,12 @@ func Run(t *testing.T, d Driver, td *datadriven.TestData) string {
 			if repeated {
 				call += strconv.Itoa(i + 1)
 			}
-			answers = append(answers, d.Submit(at, call, name, event(fields[2], name, a))...)
+			answers = append(answers, d.Submit(at, call, groupID, event(fields[2], groupID, a))...)
 			if _, lost := a.lookup("lost"); lost { // the client disconnects immediately
 				if m, ok := d.(interface{ Members(group string) int }); ok {
-					require.Equal(t, 1, m.Members(name), td.Pos)
+					require.Equal(t, 1, m.Members(groupID), td.Pos)
 				}
-				answers = append(answers, d.Submit(at, "-", name, Disconnect{call})...)
+				answers = append(answers, d.Submit(at, "-", groupID, Disconnect{call})...)
 			}
 		}
 	}
@@ -120,11 +120,11 @@ func (a args) lookup(key string) (string, bool) {
 	return "", false
 }
 
-func (a args) text(key, otherwise string) string {
+func (a args) text(key, fallback string) string {
 	if v, ok := a.lookup(key); ok {
 		return v
 	}
-	return otherwise
+	return fallback
 }
 
 func (a args) pointer(key string) *string {
@@ -134,20 +134,20 @@ func (a args) pointer(key string) *string {
 	return nil
 }
 
-func (a args) number(key string, otherwise int) int {
+func (a args) number(key string, fallback int) int {
 	v, ok := a.lookup(key)
 	if !ok {
-		return otherwise
+		return fallback
 	}
 	n, err := strconv.Atoi(v)
 	require.NoError(a.t, err, "%s: %q", a.pos, a.line)
 	return n
 }
 
-func (a args) duration(key string, otherwise time.Duration) time.Duration {
+func (a args) duration(key string, fallback time.Duration) time.Duration {
 	v, ok := a.lookup(key)
 	if !ok {
-		return otherwise
+		return fallback
 	}
 	d, err := time.ParseDuration(v)
 	require.NoError(a.t, err, "%s: %q", a.pos, a.line)
@@ -168,20 +168,20 @@ var Plenty = group.Usage{Members: 1 << 30, Bytes: 1 << 50}
 
 // event builds the event that a scenario line describes, for the group with the given name.
 func event(verb, name string, a args) any {
-	member := coordinator.HeartbeatRequest{
+	sender := coordinator.HeartbeatRequest{
 		Group: name, MemberID: a.text("member", ""), InstanceID: a.pointer("instance"), Generation: int32(a.number("gen", 0)),
 	}
 	switch verb {
 	case "join":
-		v := a.number("v", 9)
+		version := a.number("v", 9)
 		r := coordinator.JoinRequest{
-			Group: name, MemberID: member.MemberID, InstanceID: member.InstanceID, ClientID: a.text("client", "x"),
+			Group: name, MemberID: sender.MemberID, InstanceID: sender.InstanceID, ClientID: a.text("client", "x"),
 			ClientHost:      a.text("host", ""),
 			SessionTimeout:  a.duration("session", 10*time.Second),
 			ProtocolType:    a.text("type", "consumer"),
-			RequireMemberID: v >= 4, CanSkipAssignment: v >= 9,
+			RequireMemberID: version >= 4, CanSkipAssignment: version >= 9,
 		}
-		if v >= 1 {
+		if version >= 1 {
 			r.RebalanceTimeout = a.duration("rebalance", time.Minute)
 		}
 		if _, ok := a.lookup("protocols"); !ok {
@@ -194,7 +194,7 @@ func event(verb, name string, a args) any {
 		return group.Join{Request: r, Room: Plenty}
 	case "sync":
 		r := coordinator.SyncRequest{
-			Group: name, MemberID: member.MemberID, InstanceID: member.InstanceID, Generation: member.Generation,
+			Group: name, MemberID: sender.MemberID, InstanceID: sender.InstanceID, Generation: sender.Generation,
 			ProtocolType: a.pointer("type"), Protocol: a.pointer("protocol"),
 		}
 		for _, s := range a.list("assign") {
@@ -211,9 +211,9 @@ func event(verb, name string, a args) any {
 		}
 		return group.Sync{Request: r, Room: Plenty}
 	case "heartbeat":
-		return group.Heartbeat{Request: member}
+		return group.Heartbeat{Request: sender}
 	case "commit":
-		return group.CheckCommit{Request: member}
+		return group.CheckCommit{Request: sender}
 	case "leave": // who=member/instance,...; "" is an empty member ID
 		var e group.Leave
 		for _, who := range a.list("who") {

@@ -23,13 +23,13 @@ func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.
 		join.NewID = c.newID(r)
 	}
 	// If a capacity limit is reached, remove the expired members of all groups and try once more.
-	t := c.join(join)
-	if t.ready && t.effect.Join.Code == coordinator.CoordinatorNotAvailable {
+	pending := c.join(join)
+	if pending.ready && pending.effect.Join.Code == coordinator.CoordinatorNotAvailable {
 		c.sweepExpired()
-		t = c.join(join)
+		pending = c.join(join)
 	}
 	// Only id is used from here on, so the request's memory can be freed during the wait.
-	if eff, ok := c.wait(ctx, t); ok {
+	if eff, ok := c.wait(ctx, pending); ok {
 		return eff.Join
 	}
 	return coordinator.JoinResult{Code: coordinator.NotCoordinator, MemberID: id}
@@ -45,25 +45,27 @@ func (c *Host) join(join group.Join) pendingCall {
 			return c.respondAbsent(r.Group, join)
 		}
 	} else if e = c.lockOrCreateGroup(r.Group); e == nil {
-		refusal := coordinator.JoinResult{Code: coordinator.CoordinatorNotAvailable}
+		refusal := coordinator.JoinResult{Code: coordinator.CoordinatorNotAvailable} // groups.max_groups is reached
 		return pendingCall{ready: true, effect: group.Effect{Join: refusal}}
 	}
 	if r.MemberID == "" {
-		c.convertEmptyToClassic(e)
+		c.convertEmptyToClassic(e) // a classic member may take over an empty streams group
 	}
 	e.cached.Store(nil) // a join can change the group's description
+	// Cost is the most that the request can add, in members and bytes. If that exceeds the limits for
+	// all groups, reserve returns zero, and the group refuses a request that would make it grow.
 	join.Room = c.totals.reserve(&c.cfg, join.Cost())
 	return c.stepAndUnlock(e, join.Room, func(n group.Call) group.Event { join.Call = n; return join })
 }
 
 // Sync submits assignments or waits for one; see [coordinator.Syncer].
 func (c *Host) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.SyncResult {
-	t := c.sync(r)
-	if t.ready && t.effect.Sync.Code == coordinator.CoordinatorNotAvailable {
+	pending := c.sync(r)
+	if pending.ready && pending.effect.Sync.Code == coordinator.CoordinatorNotAvailable {
 		c.sweepExpired()
-		t = c.sync(r)
+		pending = c.sync(r)
 	}
-	if eff, ok := c.wait(ctx, t); ok {
+	if eff, ok := c.wait(ctx, pending); ok {
 		return eff.Sync
 	}
 	return coordinator.SyncResult{Code: coordinator.NotCoordinator}
@@ -117,7 +119,7 @@ func (c *Host) commitByNonMember(r coordinator.HeartbeatRequest) coordinator.Cod
 	}
 	e := c.lockOrCreateGroup(r.Group)
 	if e == nil {
-		c.totals.add(group.Usage{Bytes: -reserved.Bytes})
+		c.totals.add(group.Usage{Bytes: -reserved.Bytes}) // gives the reservation back
 		return coordinator.CoordinatorNotAvailable
 	}
 	return c.stepAndUnlock(e, reserved, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
@@ -128,12 +130,12 @@ func (c *Host) commitByNonMember(r coordinator.HeartbeatRequest) coordinator.Cod
 // returns NotCoordinator if ctx ends first.
 func (c *Host) applyImmediate(ctx context.Context, id string, event func(group.Call) group.Event) group.Effect {
 	if e := c.lockGroup(id); e != nil {
-		t := c.stepAndUnlock(e, group.Usage{}, event)
-		if t.ready {
-			return t.effect
+		pending := c.stepAndUnlock(e, group.Usage{}, event)
+		if pending.ready {
+			return pending.effect
 		}
 		select {
-		case eff := <-t.response:
+		case eff := <-pending.response:
 			return eff
 		case <-ctx.Done():
 			return group.Effect{Code: coordinator.NotCoordinator}
@@ -151,23 +153,23 @@ func (c *Host) respondAbsent(id string, event group.Event) pendingCall {
 // wait returns the response to a call, or false if ctx ends first, in which case the group
 // gets a Disconnect event. A response that races with the cancellation is still returned,
 // because the group has acted on it.
-func (c *Host) wait(ctx context.Context, t pendingCall) (group.Effect, bool) {
-	if t.ready {
-		return t.effect, true
+func (c *Host) wait(ctx context.Context, pending pendingCall) (group.Effect, bool) {
+	if pending.ready {
+		return pending.effect, true
 	}
 	select {
-	case eff := <-t.response:
+	case eff := <-pending.response:
 		return eff, true
 	case <-ctx.Done():
 	}
-	e := t.entry
+	e := pending.entry
 	c.lockEntry(e)
-	if _, waiting := e.waiting[t.call]; !waiting { // the response raced with the cancellation
+	if _, waiting := e.waiting[pending.call]; !waiting { // the response raced with the cancellation
 		e.mu.Unlock()
-		return <-t.response, true
+		return <-pending.response, true
 	}
-	delete(e.waiting, t.call)
+	delete(e.waiting, pending.call)
 	before := e.stats()
-	c.finishAndUnlock(e, before, group.Usage{}, e.machine.Step(c.clock.Now(), group.Disconnect{Call: t.call}))
+	c.finishAndUnlock(e, before, group.Usage{}, e.machine.Step(c.clock.Now(), group.Disconnect{Call: pending.call}))
 	return group.Effect{}, false
 }

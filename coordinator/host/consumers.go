@@ -69,7 +69,7 @@ func (c *Host) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHear
 	if failure := awaitSave(ctx, saved, r.Epoch); failure.Code != coordinator.None {
 		return consumerRefusal(failure)
 	}
-	if r.Epoch >= 0 {
+	if r.Epoch >= 0 { // a member that leaves gets no interval
 		result.HeartbeatInterval = interval
 	}
 	return result
@@ -103,8 +103,8 @@ func (c *Host) heartbeat(h *consumer.Heartbeat) (coordinator.ConsumerHeartbeatRe
 	response, effects := g.Heartbeat(c.clock.Now(), *h)
 	defer e.mu.Unlock()
 	// Update the totals, and queue a save if the group has changed.
-	c.afterStep(e, before, group.Usage{}, effects)
-	if !response.Unsaved { // the response depends on no unsaved change
+	c.afterStep(e, before, group.Usage{}, effects) // Usage{}: no capacity was reserved in advance
+	if !response.Unsaved {                         // the response depends on no unsaved change
 		return response.ConsumerHeartbeatResult, nil
 	}
 	return response.ConsumerHeartbeatResult, e.saves.await()
@@ -124,7 +124,7 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group,
 			return nil, nil, consumerRefusal(machine.Refuse(coordinator.CoordinatorNotAvailable, tooManyGroups))
 		}
 	}
-	c.tickShareOrStreams(e) // if such a group has expired, its ID becomes free for a consumer group
+	c.tickShareOrStreams(e) // applies such a group's timeouts, which may free its ID for a consumer group
 	g, ok := e.machine.(*consumer.Group)
 	if !ok {
 		c.unlockUnchanged(e)

@@ -77,15 +77,15 @@ func (c *Host) lockOrCreateGroup(id string) *entry {
 		e := &entry{id: id, machine: c.newMachine(id), downtime: c.downtime()}
 		e.mu.Lock() // before it is published, so that no other call sees it empty
 		c.mu.Lock()
-		_, taken := c.groups[id]
+		_, exists := c.groups[id]
 		full := len(c.groups) >= c.cfg.MaxGroups
-		if !taken && !full {
+		if !exists && !full {
 			c.groups[id] = e
 			c.recordMapChange()
 		}
 		c.mu.Unlock()
 		switch {
-		case taken:
+		case exists:
 			e.mu.Unlock()
 		case full:
 			return nil
@@ -119,7 +119,7 @@ func (c *Host) afterStep(e *entry, before group.Mark, reserved group.Usage, effe
 	if len(e.waiting) == 0 && e.machine.Idle() { // no members
 		e.waiting = nil // free the map, because there may be many empty groups
 	}
-	if e.machine.Empty() && !e.removed && e.saves == nil {
+	if e.machine.Empty() && !e.removed && e.saves == nil { // Empty: no members and no persistent state
 		c.drop(e)
 	}
 	c.setTimer(e)
@@ -133,10 +133,10 @@ func (c *Host) updateTotals(e *entry, before group.Mark, reserved group.Usage) {
 		before = e.replace(c.newMachine(e.id), before)
 	}
 	if after := e.stats(); after != before || reserved != (group.Usage{}) {
-		e.cached.Store(nil)
+		e.cached.Store(nil) // the cached DescribeGroups result is outdated
 		c.totals.commitReservation(reserved, before, after)
 		if after.State != before.State || after.ProtocolType != before.ProtocolType || after.Type != before.Type {
-			c.listings.changed()
+			c.listings.changed() // invalidates the cached result of List
 		}
 	}
 }
@@ -218,23 +218,23 @@ type pendingCall struct {
 // result has the response if that is ready. Otherwise the response arrives once the group has
 // produced it and the state that it reveals is saved.
 func (c *Host) stepAndUnlock(e *entry, reserved group.Usage, event func(group.Call) group.Event) pendingCall {
-	c.tickShareOrStreams(e)
+	c.tickShareOrStreams(e) // the other types of group apply their timeouts in Step
 	e.lastCall++
-	t := pendingCall{entry: e, call: e.lastCall}
+	pending := pendingCall{entry: e, call: e.lastCall}
 	before := e.stats()
-	effects := e.machine.Step(c.clock.Now(), event(t.call))
+	effects := e.machine.Step(c.clock.Now(), event(pending.call))
 	for _, eff := range effects {
-		if eff.Call == t.call && !c.mustAwaitSave(e, eff) {
-			t.ready, t.effect = true, eff
+		if eff.Call == pending.call && !c.mustAwaitSave(e, eff) {
+			pending.ready, pending.effect = true, eff
 		}
 	}
-	if !t.ready {
+	if !pending.ready {
 		ch := make(chan group.Effect, 1)
 		if e.waiting == nil {
 			e.waiting = make(map[group.Call]chan group.Effect)
 		}
-		e.waiting[t.call], t.response = ch, ch
+		e.waiting[pending.call], pending.response = ch, ch
 	}
 	c.finishAndUnlock(e, before, reserved, effects)
-	return t
+	return pending
 }

@@ -8,7 +8,7 @@
 // One lock guards the map of groups, and is held only for lookup, insert and delete. Each
 // group has its own lock. No call holds two group locks, or any lock while it waits or saves.
 // The map's lock may be taken while a group's is held, but never the reverse. A deleted group
-// is marked gone under its own lock, and a call that finds the mark repeats its lookup.
+// is marked as removed under its own lock, and a call that finds the mark repeats its lookup.
 //
 // # Waiting
 //
@@ -48,7 +48,7 @@ type Host struct {
 	persister *persister // nil if a group is deleted when its last member leaves
 	totals    totals
 	sweeps    singleflight.Group
-	swept     time.Time // when the last sweep ran
+	lastSweep time.Time // when the last sweep ran
 
 	listings listings // caches the result of List
 

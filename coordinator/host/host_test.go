@@ -282,11 +282,11 @@ func TestSweepsAreRare(t *testing.T) {
 	require.Equal(t, coordinator.None, c.Join(t.Context(), newcomer("g", "a")).Code) // its session lasts 10 s
 	full := func() coordinator.Code { return c.Join(t.Context(), newcomer("other", "b")).Code }
 	require.Equal(t, coordinator.CoordinatorNotAvailable, full())
-	swept := c.swept
+	lastSweep := c.lastSweep
 	clock.move(sweepPause - 1)
 	require.Equal(t, coordinator.CoordinatorNotAvailable, full())
-	require.Equal(t, swept, c.swept)
+	require.Equal(t, lastSweep, c.lastSweep)
 	clock.move(10 * time.Second)
 	require.Equal(t, coordinator.None, full(), "the sweep finds the expired group")
-	require.Equal(t, clock.now, c.swept)
+	require.Equal(t, clock.now, c.lastSweep)
 }

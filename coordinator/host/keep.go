@@ -55,17 +55,17 @@ type persister struct {
 	savers  sync.WaitGroup
 }
 
-// timersRunning reports whether timers apply the groups' timeouts. k may be nil.
-func (k *persister) timersRunning() bool { return k != nil && k.running.Load() }
+// timersRunning reports whether timers apply the groups' timeouts. p may be nil.
+func (p *persister) timersRunning() bool { return p != nil && p.running.Load() }
 
 // start runs a goroutine that saves one group, unless the host is closed.
-func (k *persister) start(saver func()) bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !k.closed {
-		k.savers.Go(saver)
+func (p *persister) start(saver func()) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.closed {
+		p.savers.Go(saver)
 	}
-	return !k.closed
+	return !p.closed
 }
 
 // Restore adds a group from its saved state; see [group.Restore]. Call it before [Host.Run],
@@ -85,7 +85,7 @@ func (c *Host) Restore(id string, state []byte) error {
 	defer c.mu.Unlock()
 	c.groups[id] = &entry{id: id, machine: g, stored: len(state) > 0, downtime: c.downtime()}
 	c.recordMapChange()
-	c.listings.changed()
+	c.listings.changed() // invalidates the cached result of List
 	return err
 }
 
@@ -120,17 +120,17 @@ func (c *Host) setRunning(running bool) {
 // Nothing is saved afterwards.
 func (c *Host) Close(ctx context.Context) {
 	c.setRunning(false)
-	k := c.persister
-	k.mu.Lock()
-	if !k.closed {
-		k.closed = true
-		close(k.closing)
+	p := c.persister
+	p.mu.Lock()
+	if !p.closed {
+		p.closed = true
+		close(p.closing)
 	}
-	k.mu.Unlock()
-	stop := context.AfterFunc(ctx, k.cancel)
-	k.savers.Wait()
+	p.mu.Unlock()
+	stop := context.AfterFunc(ctx, p.cancel)
+	p.savers.Wait()
 	stop()
-	k.cancel()
+	p.cancel()
 }
 
 // saveRetries paces the attempts to save a group.

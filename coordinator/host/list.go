@@ -65,8 +65,8 @@ func (c *Host) List(_ context.Context, f coordinator.Filter) []coordinator.Listi
 	passes := map[kind]bool{} // a filter may be long, so evaluate it once for each type and state
 	for _, l := range all {
 		k := kind{l.GroupType(), l.State}
-		pass, known := passes[k]
-		if !known {
+		pass, evaluated := passes[k]
+		if !evaluated {
 			pass = f.Accepts(k.groupType, k.state)
 			passes[k] = pass
 		}

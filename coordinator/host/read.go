@@ -91,9 +91,9 @@ const lookupsPerLock = 256
 // lookups under one lock, which lets the CPU overlap their cache misses.
 func (c *Host) find(ids []string) []*entry {
 	entries := make([]*entry, 0, len(ids))
-	for some := range slices.Chunk(ids, lookupsPerLock) {
+	for chunk := range slices.Chunk(ids, lookupsPerLock) {
 		c.mu.RLock()
-		for _, id := range some {
+		for _, id := range chunk {
 			entries = append(entries, c.groups[id])
 		}
 		c.mu.RUnlock()
@@ -117,12 +117,12 @@ const sweepPause = time.Second
 // within sweepPause. Concurrent requests share one sweep.
 func (c *Host) sweepExpired() {
 	_, _, _ = c.sweeps.Do("", func() (any, error) {
-		// singleflight runs one of these at a time, which guards c.swept.
+		// singleflight runs one of these at a time, which guards c.lastSweep.
 		now := c.clock.Now()
-		if !c.swept.IsZero() && now.Sub(c.swept) < sweepPause {
+		if !c.lastSweep.IsZero() && now.Sub(c.lastSweep) < sweepPause {
 			return nil, nil
 		}
-		c.swept = now
+		c.lastSweep = now
 		for _, e := range c.entries() {
 			if c.lockUnlessRemoved(e) {
 				c.tickAndUnlock(e)
@@ -154,7 +154,7 @@ func (c *Host) CountMembers(id string) int {
 	if e == nil {
 		return 0
 	}
-	c.tickShareOrStreams(e)
+	c.tickShareOrStreams(e) // applies the timeouts of a share or streams group
 	members := e.stats().Usage.Members
 	c.unlockUnchanged(e)
 	return members

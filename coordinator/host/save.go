@@ -74,7 +74,7 @@ func (s *saveQueue) last() *save {
 // revealsGeneration reports whether a response reveals a generation, and so must not be sent
 // before that generation is saved.
 func revealsGeneration(eff group.Effect) bool {
-	return eff.Join.Generation > 0 || eff.Sync.ProtocolType != ""
+	return eff.Join.Generation > 0 || eff.Sync.ProtocolType != "" // a successful JoinGroup or SyncGroup
 }
 
 // mustAwaitSave reports whether a response must wait for a save: it reveals a generation, or
@@ -94,12 +94,12 @@ func (c *Host) queueSaveIfNeeded(e *entry, effects []group.Effect) []group.Effec
 	if c.persister == nil {
 		return effects
 	}
-	var now, held []group.Effect
+	var sendNow, held []group.Effect
 	for _, eff := range effects {
 		if c.mustAwaitSave(e, eff) {
 			held = append(held, eff)
 		} else {
-			now = append(now, eff)
+			sendNow = append(sendNow, eff)
 		}
 	}
 	if unsaved := e.machine.Unsaved(); unsaved != group.Saved {
@@ -107,9 +107,9 @@ func (c *Host) queueSaveIfNeeded(e *entry, effects []group.Effect) []group.Effec
 	}
 	if s := e.saves.last(); s != nil {
 		s.held = append(s.held, held...)
-		return now
+		return sendNow
 	}
-	return append(now, failResponses(held)...) // the host is closed, so there will be no save
+	return append(sendNow, failResponses(held)...) // the host is closed, so there will be no save
 }
 
 // enqueueState queues a save of a locked entry's current state.
@@ -124,8 +124,8 @@ func (c *Host) enqueueState(e *entry, unsaved group.Unsaved) {
 // enqueue queues a state of a locked entry behind the save in flight. It returns nil if the
 // host is closed.
 func (c *Host) enqueue(e *entry, state []byte, unsaved group.Unsaved) *save {
-	fresh := e.saves == nil
-	if fresh {
+	noQueue := e.saves == nil
+	if noQueue {
 		if !c.persister.start(func() { c.runSaves(e) }) {
 			return nil
 		}
@@ -167,9 +167,9 @@ func (c *Host) runSaves(e *entry) {
 			e.saves.failures = 0
 			// Pause only if several members are changing the group. A pause lets one save cover
 			// many changes, but would only delay a single client.
-			busy := s.deferred && (len(s.heartbeats) > 1 || e.saves.next != nil)
+			shouldPause := s.deferred && (len(s.heartbeats) > 1 || e.saves.next != nil)
 			c.onSaved(e, s)
-			if busy {
+			if shouldPause {
 				c.pauseAfterSave(len(s.state))
 			}
 			continue
@@ -232,7 +232,7 @@ func (c *Host) onSaveFailed(e *entry, s *save) (retry *saveQueue) {
 	// by a save too, because it may have replaced a queued change.
 	switch {
 	case e.saves.next != nil || !c.isOpen():
-	case classicOf(e.machine) == nil:
+	case classicOf(e.machine) == nil: // not a classic group
 		e.saves.next = &save{deferred: true, unsaved: group.Changed}
 		retry = e.saves
 	case e.machine.Idle() && !e.machine.Empty():
@@ -297,7 +297,7 @@ func (c *Host) RemoveGroup(ctx context.Context, id string, shouldRemove func(Sum
 	if e == nil {
 		return coordinator.GroupIDNotFound
 	}
-	c.tickAndUnlock(e)
+	c.tickAndUnlock(e) // removes expired members first, which may delete the group
 	if e = c.lockGroup(id); e == nil {
 		return coordinator.GroupIDNotFound
 	}
@@ -308,13 +308,13 @@ func (c *Host) RemoveGroup(ctx context.Context, id string, shouldRemove func(Sum
 	case !e.machine.Idle() || !shouldRemove(e.machine):
 		e.mu.Unlock()
 		return coordinator.NonEmptyGroup
-	case !e.stored && e.saves == nil:
+	case !e.stored && e.saves == nil: // nothing is stored or being saved, so there is nothing to wait for
 		before := e.stats()
 		e.machine.Forget()
 		c.finishAndUnlock(e, before, group.Usage{}, nil)
 		return coordinator.None
 	}
-	s := c.enqueue(e, nil, group.Changed)
+	s := c.enqueue(e, nil, group.Changed) // a nil state deletes the stored one
 	if s == nil {
 		e.mu.Unlock()
 		return coordinator.NotCoordinator

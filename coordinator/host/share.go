@@ -35,7 +35,7 @@ func (c *Host) ShareHeartbeat(ctx context.Context, r coordinator.ShareHeartbeatR
 	var response share.Response
 	outcome := share.Check(&c.cfg, r)
 	if outcome.Code == coordinator.None {
-		outcome = heartbeatAs(ctx, c, shareType, r.Group, r.Epoch, func(g *share.Group, now time.Time) machine.Outcome {
+		outcome = applyHeartbeat(ctx, c, shareType, r.Group, r.Epoch, func(g *share.Group, now time.Time) machine.Outcome {
 			response = g.Heartbeat(now, h)
 			return response.Outcome
 		})
@@ -44,7 +44,7 @@ func (c *Host) ShareHeartbeat(ctx context.Context, r coordinator.ShareHeartbeatR
 	case outcome.Code != coordinator.None:
 		return coordinator.ShareHeartbeatResult{Code: outcome.Code, Message: outcome.Message}
 	case r.Epoch == coordinator.LeaveEpoch:
-		interval = 0
+		interval = 0 // a member that has left sends no more heartbeats
 	}
 	return coordinator.ShareHeartbeatResult{Epoch: response.Epoch, HeartbeatInterval: interval, Assignment: response.Assignment}
 }
@@ -68,7 +68,7 @@ func (c *Host) CheckShareGroupEmpty(ctx context.Context, id string, create bool)
 	if create && c.persister != nil {
 		epoch = coordinator.JoinEpoch
 	}
-	outcome := heartbeatAs(ctx, c, shareType, id, epoch, func(g *share.Group, now time.Time) machine.Outcome {
+	outcome := applyHeartbeat(ctx, c, shareType, id, epoch, func(g *share.Group, now time.Time) machine.Outcome {
 		switch {
 		case !g.Idle(): // the group has members
 			return machine.Outcome{Code: coordinator.NonEmptyGroup}

@@ -39,7 +39,7 @@ func (c *Host) StreamsHeartbeat(ctx context.Context, r coordinator.StreamsHeartb
 	}
 	h, outcome := streams.Check(&c.cfg, r, settings)
 	if outcome.Code == coordinator.None {
-		outcome = heartbeatAs(ctx, c, streamsType, r.Group, r.Epoch, func(g *streams.Group, now time.Time) (outcome machine.Outcome) {
+		outcome = applyHeartbeat(ctx, c, streamsType, r.Group, r.Epoch, func(g *streams.Group, now time.Time) (outcome machine.Outcome) {
 			result, outcome = g.Heartbeat(now, h)
 			return outcome
 		})
@@ -47,7 +47,7 @@ func (c *Host) StreamsHeartbeat(ctx context.Context, r coordinator.StreamsHeartb
 	switch {
 	case outcome.Code != coordinator.None:
 		return coordinator.StreamsHeartbeatResult{Code: outcome.Code, Message: outcome.Message}
-	case r.Epoch >= 0:
+	case r.Epoch >= 0: // a negative epoch means that the member leaves
 		result.HeartbeatInterval = interval
 		result.TaskOffsetInterval = groupconfig.StreamsTaskOffsetInterval.In(configs)
 		result.AcceptableRecoveryLag = groupconfig.StreamsAcceptableRecoveryLag.In(configs)

@@ -108,24 +108,25 @@ func (c *Host) tickShareOrStreams(e *entry) {
 
 // timeouts returns the session timeout and the heartbeat interval of a group.
 func (c *Host) timeouts(id string, t groupconfig.Timeouts) (session, heartbeat time.Duration) {
+	// t.In reads the two values from the configs that are set on the group.
 	session, heartbeat = t.In(groupconfig.Of(c.settings, id), c.cfg)
 	return cmp.Or(session, c.cfg.ConsumerSessionTimeout), cmp.Or(heartbeat, c.cfg.ConsumerHeartbeatInterval)
 }
 
-// heartbeatAs applies a heartbeat to the group with the given ID, and waits for any save that the
+// applyHeartbeat applies a heartbeat to the group with the given ID, and waits for any save that the
 // response depends on. The group must have type t, whose state machine has the Go type M. A missing
 // group is created only if epoch is the join epoch.
 //
 // step does the protocol's own work. It runs under the group's lock, after the group's timeouts
 // have been applied. If it fails for lack of capacity, the expired members of all groups are
 // removed, and step runs once more.
-func heartbeatAs[M machine.Machine](
+func applyHeartbeat[M machine.Machine](
 	ctx context.Context, c *Host, t groupType, id string, epoch int32, step func(g M, now time.Time) machine.Outcome,
 ) machine.Outcome {
-	outcome, saved := attemptAs(c, t, id, epoch, step)
+	outcome, saved := attemptHeartbeat(c, t, id, epoch, step)
 	if outcome.Code == coordinator.CoordinatorNotAvailable {
 		c.sweepExpired()
-		outcome, saved = attemptAs(c, t, id, epoch, step)
+		outcome, saved = attemptHeartbeat(c, t, id, epoch, step)
 	}
 	if outcome.Code != coordinator.None {
 		return outcome
@@ -152,9 +153,9 @@ func awaitSave(ctx context.Context, saved <-chan bool, epoch int32) machine.Outc
 
 const tooManyGroups = "The coordinator has reached groups.max_groups."
 
-// attemptAs makes one attempt at a heartbeat. If the response must wait for a save, the
+// attemptHeartbeat makes one attempt at a heartbeat. If the response must wait for a save, the
 // channel reports whether that succeeded.
-func attemptAs[M machine.Machine](
+func attemptHeartbeat[M machine.Machine](
 	c *Host, t groupType, id string, epoch int32, step func(M, time.Time) machine.Outcome,
 ) (outcome machine.Outcome, saved <-chan bool) {
 	joins := epoch == coordinator.JoinEpoch
@@ -173,8 +174,8 @@ func attemptAs[M machine.Machine](
 	// A classic group without members only stands for committed offsets, so another type that
 	// commits offsets may take it over.
 	convertible := t.commitsOffsets && classicOf(e.machine) != nil && e.machine.Idle()
-	switch g, same := e.machine.(M); {
-	case same && !g.Empty(): // the group exists, and has type t
+	switch g, hasType := e.machine.(M); {
+	case hasType && !g.Empty(): // the group exists, and has type t
 		outcome = step(g, now)
 	case !joins && e.machine.Empty():
 		outcome = c.respondUnknownGroup(t, id, epoch)
@@ -220,11 +221,11 @@ func noMembers(id string) machine.Outcome {
 const absentBytes = 256
 
 // describeAs describes groups within the size limit in b. For a group whose state machine has the
-// Go type M, size estimates the description and describeOne builds it. For any other group, other
-// builds the description from the group's type, which is "" if the group does not exist.
+// Go type M, size estimates the description and describeOne builds it. For any other group,
+// describeOther builds it from the group's type, which is "" if the group does not exist.
 func describeAs[M machine.Machine, D any](
 	ctx context.Context, c *Host, ids []string, b coordinator.Budget,
-	size func(M) int64, describeOne func(M) D, other func(id, groupType string) D,
+	size func(M) int64, describeOne func(M) D, describeOther func(id, groupType string) D,
 ) ([]D, error) {
 	sizeOf := func(e *entry) int64 {
 		if g, ok := e.machine.(M); ok && !g.Empty() {
@@ -236,7 +237,7 @@ func describeAs[M machine.Machine, D any](
 		if g, ok := e.machine.(M); ok && !g.Empty() {
 			return describeOne(g)
 		}
-		return other(e.id, typeOf(e.machine))
+		return describeOther(e.id, typeOf(e.machine))
 	}
 	return describe(ctx, c, ids, b.Limit, b.Reserve, lockingDescriber[D]{c, sizeOf, copyOf})
 }

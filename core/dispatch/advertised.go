@@ -36,8 +36,8 @@ func newAdvertised(t *Table) *advertised {
 // result of a ShownWhile function has changed.
 func (a *advertised) current() []handler.Range {
 	list := a.latest.Load()
-	for i, spec := range a.conditional {
-		if a.specs[spec].ShownWhile() != list.shown[i] {
+	for i, specIndex := range a.conditional {
+		if a.specs[specIndex].ShownWhile() != list.shown[i] {
 			return a.rebuild()
 		}
 	}

@@ -36,7 +36,7 @@ type Answer struct {
 	pieces  [][]byte     // slices of encoded, interleaved with the parts
 	size    int
 	parts   [][]byte // removed from the response while it is encoded
-	last    bool     // see Last
+	last    bool     // the connection closes after this response
 }
 
 // Last reports whether the connection has to close after this response.
@@ -51,9 +51,9 @@ func (a *Answer) Size() int { return a.size }
 func (a *Answer) Memory() int64 {
 	n := cap(a.encoded.B)
 	for _, part := range a.parts {
-		n += a.memory.sizeOf(part)
+		n += a.memory.sizeOf(part) // its length, or that of the file range that it stands for
 	}
-	for _, b := range a.memory.borrowed {
+	for _, b := range a.memory.borrowed { // the other buffers that the handler took from the pool
 		n += cap(b.B)
 	}
 	return int64(n)
@@ -134,19 +134,19 @@ func (a *Answer) write(r *route, placeholder *partPlaceholder, head wire.Header,
 	b := wire.AppendResponseHeader(a.encoded.B[:0], head.Key, resp.IsFlexible(), head.CorrelationID)
 	b = resp.AppendTo(b)
 	a.restoreParts(r, placeholder, resp)
-	if b == nil {
+	if b == nil { // a field is too long for this version
 		return false
 	}
 	a.encoded.B = b
 
 	a.pieces = a.pieces[:0]
-	from := 0
+	start := 0
 	for _, part := range a.parts {
-		at := bytes.Index(b[from:], placeholder[:])
+		at := bytes.Index(b[start:], placeholder[:])
 		if at < 0 {
 			panic("Spec.Parts names a field that this version does not have, or lists fields out of order")
 		}
-		at += from
+		at += start
 		end := at // end of the bytes that precede the part, including its length
 		// The encoder wrote the placeholder's length before it. Replace it with the part's length.
 		if resp.IsFlexible() {
@@ -156,25 +156,26 @@ func (a *Answer) write(r *route, placeholder *partPlaceholder, head wire.Header,
 		} else {
 			binary.BigEndian.PutUint32(b[at-4:], uint32(a.memory.sizeOf(part))) // #nosec G115 -- a part that overflows exceeds any max_frame_size
 		}
-		a.pieces = append(a.pieces, b[from:end:end], part)
-		from = at + len(placeholder)
+		a.pieces = append(a.pieces, b[start:end:end], part)
+		start = at + len(placeholder)
 	}
-	if from < len(b) {
-		a.pieces = append(a.pieces, b[from:])
+	if start < len(b) {
+		a.pieces = append(a.pieces, b[start:])
 	}
 	a.finish()
 	return true
 }
 
 // extractParts replaces the large parts of a response with placeholders, unless copying them is
-// cheaper. A part that stands for a range of a file (see ranges.go) is always replaced, because its
-// bytes are not in memory.
+// cheaper. A part that stands for a range of a file is always replaced, because its bytes are
+// not in memory.
 func (a *Answer) extractParts(r *route, placeholder *partPlaceholder, resp kmsg.Response) {
 	a.parts = a.parts[:0]
 	if r.spec.Parts == nil {
 		return
 	}
 	size := 0
+	// Parts calls the function for each field of resp that may be sent without copying.
 	r.spec.Parts(resp, func(part *[]byte) {
 		if n := a.memory.sizeOf(*part); n >= minPartSize {
 			size += n

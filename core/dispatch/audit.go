@@ -39,9 +39,9 @@ func (r *route) serveAudited(ctx context.Context, from *Caller, call handler.Cal
 				c.Outcome = security.ChangeRefused
 			}
 			// Kafka Streams deletes records all the time, so a successful DeleteRecords is logged
-			// only once for each connection and topic.
+			// only once for each connection and topic: Peer.First is true the first time it sees a string.
 			if key != kmsg.DeleteRecords || c.Outcome != security.ChangeMade || call.Peer.First("delete records "+c.Resource) {
-				call.Changed(key, c)
+				call.Changed(key, c) // writes the change to the audit log
 			}
 		}
 	}()
@@ -54,7 +54,7 @@ type watchedAccess struct {
 	granted atomic.Bool
 }
 
-// Authorize implements handler.Access.
+// Authorize implements handler.Access. quiet keeps a denial out of the audit log.
 func (w *watchedAccess) Authorize(ctx context.Context, op kmsg.ACLOperation, on security.Resource, quiet bool) bool {
 	ok := w.Access.Authorize(ctx, op, on, quiet)
 	if ok && op != kmsg.ACLOperationDescribe && op != kmsg.ACLOperationDescribeConfigs {

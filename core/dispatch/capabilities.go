@@ -11,8 +11,9 @@ import (
 // several Produce requests of a connection at once, and sending fetched records directly from
 // files.
 func (t *Table) logTurnedOff(log *zap.Logger) {
-	if _, serialBy := t.Overlap(kmsg.Produce.Int16()); serialBy != "" {
-		capability.LogTurnedOff(log, serialBy, capability.OverlappingProduce)
+	// The second result of Overlap names the middleware that allows only one request at a time.
+	if _, name := t.Overlap(kmsg.Produce.Int16()); name != "" {
+		capability.LogTurnedOff(log, name, capability.OverlappingProduce)
 	}
 	// Middleware sees the records of a response, so any middleware around Fetch requires them to be
 	// read into memory.

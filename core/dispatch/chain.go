@@ -25,15 +25,15 @@ func (t *Table) Chain(key int16) []string { return t.entries[key].chain }
 // the wrappers' names in e.chain.
 //
 // It also decides whether several requests for the API may be in progress on one connection
-// (e.overlaps). That requires the handler and every wrapper to allow it. keepSerial turns it off,
-// and remembers which wrapper was the reason.
+// (e.overlaps). That requires the handler and every wrapper to allow it. disableOverlap turns it
+// off, and remembers which wrapper was the reason.
 func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler]) {
 	e.overlaps = handler.Overlaps(e.Handler)
-	for _, wrap := range slices.Backward(middleware) {
-		e.Handler = wrap(e.Handler)
-		e.chain = append(e.chain, wrap.name())
+	for _, mw := range slices.Backward(middleware) {
+		e.Handler = mw(e.Handler)
+		e.chain = append(e.chain, mw.name())
 		if !handler.Overlaps(e.Handler) {
-			e.keepSerial(wrap.name())
+			e.disableOverlap(mw.name())
 		}
 	}
 	// Remember the handler as it is before the plugins wrap it. The handler receives this value in
@@ -46,7 +46,7 @@ func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler
 			next = &layer{wrapped, link.Plugin, e.spec}
 			e.Handler, e.chain = next, append(e.chain, link.Plugin)
 			if !link.Concurrent {
-				e.keepSerial(link.Plugin)
+				e.disableOverlap(link.Plugin)
 			}
 		}
 	}

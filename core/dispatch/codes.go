@@ -70,55 +70,55 @@ type codeCounter struct {
 	first   int16  // the first non-zero code
 }
 
-func (t *codeCounter) add(code int16) {
+func (counter *codeCounter) add(code int16) {
 	if code == 0 {
 		return
 	}
-	if t.first == 0 {
-		t.first = code
+	if counter.first == 0 {
+		counter.first = code
 	}
-	if code != t.code {
-		t.flush()
-		t.code = code
+	if code != counter.code {
+		counter.flush()
+		counter.code = code
 	}
-	t.repeats++
+	counter.repeats++
 }
 
-func (t *codeCounter) flush() {
-	if t.repeats > 0 {
-		t.route.countErrors(t.code, t.repeats)
-		t.repeats = 0
+func (counter *codeCounter) flush() {
+	if counter.repeats > 0 {
+		counter.route.countErrors(counter.code, counter.repeats)
+		counter.repeats = 0
 	}
 }
 
-// find adds every error code of a response to the counter. It ignores a response
-// of another type.
-func (c codeFinder) find(resp kmsg.Response, t *codeCounter) {
+// countCodes adds every error code of a response to the counter. It ignores a
+// response of another type.
+func (c codeFinder) countCodes(resp kmsg.Response, counter *codeCounter) {
 	if len(c.steps) == 0 {
 		return
 	}
 	if v := reflect.ValueOf(resp); v.Type() == c.responseType && !v.IsNil() {
-		walk(v.Elem(), c.steps, t)
+		walk(v.Elem(), c.steps, counter)
 	}
-	t.flush()
+	counter.flush()
 }
 
-func walk(v reflect.Value, steps []step, t *codeCounter) {
+func walk(v reflect.Value, steps []step, counter *codeCounter) {
 	for i := range steps {
 		s := &steps[i]
 		f := v.Field(s.field)
 		switch s.kind {
 		case reflect.Int16:
-			t.add(int16(f.Int())) // #nosec G115 -- an int16 read by reflection
+			counter.add(int16(f.Int())) // #nosec G115 -- an int16 read by reflection
 		case reflect.Struct:
-			walk(f, s.next, t)
+			walk(f, s.next, counter)
 		case reflect.Pointer:
 			if !f.IsNil() {
-				walk(f.Elem(), s.next, t)
+				walk(f.Elem(), s.next, counter)
 			}
 		case reflect.Slice:
 			for j := range f.Len() {
-				walk(f.Index(j), s.next, t)
+				walk(f.Index(j), s.next, counter)
 			}
 		}
 	}

@@ -39,7 +39,7 @@ type Dispatcher struct {
 	limits      Limits
 	metrics     *metrics
 	tracer      *tracing.Tracer
-	placeholder partPlaceholder // marks where large fields go in an encoded response; see answer.go
+	placeholder partPlaceholder // marks where large fields go in an encoded response, to avoid copying them
 
 	authorizer security.Authorizer
 	audit      security.Audit
@@ -104,7 +104,7 @@ type Caller struct {
 	// Session is the connection's SASL session, or nil if the listener does not
 	// use SASL. Its principal overrides Principal.
 	Session Session
-	// SendsRanges is set by the server if it can send parts of files; see Answer.Range.
+	// SendsRanges is set by the server if it can send parts of files with sendfile(2).
 	SendsRanges bool
 	// Overlap lets a handler start the connection's next request before its own has finished. The
 	// server sets it for each request; it is nil if the server does not allow that.
@@ -157,15 +157,16 @@ func (d *Dispatcher) Dispatch(
 	}
 	r, known := d.routes[head.Key]
 	supported := known && r.spec.Contains(head.Version)
-	// For an unsupported version, read only the header fields that all versions
-	// share.
-	id, body, err := wire.Split(payload, supported && head.Version >= r.flexibleFrom)
+	// The second argument says whether the header has tagged fields. For an unsupported
+	// version, read only the header fields that all versions share.
+	clientID, body, err := wire.Split(payload, supported && head.Version >= r.flexibleFrom)
 	if err != nil {
 		return nil, &Error{Reason: BadHeader, Err: err}
 	}
-	from.setClientID(id)
+	from.setClientID(clientID)
 	from.stats = requestStats{received: wire.PrefixSize + len(payload), codes: codeCounter{route: r}}
 	if known && from.Session != nil {
+		// Admit fails if the state of the SASL session does not allow this request.
 		if err := from.Session.Admit(r.spec, head.Version, from.clientID); err != nil {
 			return nil, from.fail(head, LoginRefused, fmt.Errorf("%w: %w", ErrLogin, err))
 		}
@@ -216,7 +217,7 @@ func (d *Dispatcher) serveRequest(
 			endSpan(span, from.stats, answer, err)
 		}
 	}()
-	d.openAccount(from, r)
+	d.openAccount(from, r) // selects the client whose quotas the request is charged to
 	req := r.NewRequest()
 	req.SetVersion(head.Version)
 	resp, err := d.respond(ctx, r, from, req, body)
@@ -224,7 +225,7 @@ func (d *Dispatcher) serveRequest(
 	case err != nil:
 		return nil, from.fail(head, reasonOf(err), err)
 	case resp == nil:
-		d.chargeQuotas(r, from, head, nil, nil, 0)
+		d.chargeQuotas(r, from, head, nil, nil, 0) // no response, as for Produce with acks=0; no time is charged
 		return nil, nil
 	}
 	resp.SetVersion(head.Version)
@@ -255,11 +256,11 @@ func (d *Dispatcher) respond(
 func (d *Dispatcher) decode(
 	ctx context.Context, r *route, from *Caller, req kmsg.Request, body []byte,
 ) (refusal kmsg.Response, err error) {
-	found, err := r.spec.Shape.Check(req.GetVersion(), body, d.limits.RequestMemory)
+	checked, err := r.spec.Shape.Check(req.GetVersion(), body, d.limits.RequestMemory)
 	if err != nil {
 		return r.rejectMalformed(req, err)
 	}
-	if err := from.memory.Reserve(ctx, found.Cost); err != nil {
+	if err := from.memory.Reserve(ctx, checked.Cost); err != nil { // Cost: the bytes that decoding allocates
 		return nil, err
 	}
 	if err := req.ReadFrom(body); err != nil {
@@ -279,10 +280,12 @@ func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call ha
 	if d.forwarder != nil {
 		ctx = arrival.Now(ctx)
 	}
+	// Received lets the API note in ctx what it needs of the request before middleware changes it.
 	if r.spec.Received != nil {
 		ctx = r.spec.Received(ctx, req)
 	}
-	call.Served, call.Overlap = r.served, r.overlapOf(from)
+	call.Served = r.served           // lets the handler detect that middleware wraps it
+	call.Overlap = r.overlapOf(from) // nil unless the connection's next request may start early
 	if r.audited && call.Audit != nil {
 		return r.serveAudited(ctx, from, call, req)
 	}
@@ -305,7 +308,7 @@ var errBadRequest = errors.New("bad request")
 // rejectMalformed applies the API's BadRequest policy to a malformed body.
 func (r *route) rejectMalformed(req kmsg.Request, cause error) (kmsg.Response, error) {
 	r.badRequest.Inc()
-	if resp := r.spec.BadRequest.Answer(req); resp != nil {
+	if resp := r.spec.BadRequest.Answer(req); resp != nil { // nil if the policy is to close the connection
 		return resp, nil
 	}
 	return nil, fmt.Errorf("%w: %w", errBadRequest, cause)
@@ -338,7 +341,7 @@ func (d *Dispatcher) encode(
 	if resp.Key() != head.Key {
 		return nil, from.fail(head, HandlerFailed, fmt.Errorf("%w (%d)", errWrongResponse, resp.Key()))
 	}
-	r.codes.find(resp, &from.stats.codes)
+	r.codes.countCodes(resp, &from.stats.codes) // updates the metric of error codes
 	answer := from.newAnswer(pool)
 	if !answer.write(r, &d.placeholder, head, resp) {
 		answer.Release()
@@ -353,6 +356,7 @@ func (d *Dispatcher) encode(
 	return answer, nil
 }
 
+// fail returns the error that closes the connection after the current request.
 func (c *Caller) fail(head wire.Header, why Reason, err error) *Error {
 	return &Error{Reason: why, Key: head.Key, Version: head.Version, ClientID: c.clientID, Err: err}
 }

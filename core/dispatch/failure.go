@@ -28,7 +28,7 @@ func fail(ctx context.Context, call handler.Call, req kmsg.Request, f handler.Fa
 	to := reflect.ValueOf(resp).Elem()
 	if m.setError(to) && encodesCode(req) {
 		// Kafka sends the epoch -1 with an InitProducerId error.
-		assign(reflect.ValueOf(int16(-1)), to.FieldByName("ProducerEpoch"))
+		copyIfCompatible(reflect.ValueOf(int16(-1)), to.FieldByName("ProducerEpoch"))
 		return resp, nil
 	}
 	if err := m.fillLists(reflect.ValueOf(req).Elem(), to); err != nil {
@@ -60,11 +60,11 @@ func (m responseBuilder) setError(to reflect.Value) bool {
 		return false
 	}
 	code.SetInt(int64(m.Code))
-	assign(reflect.ValueOf(m.Message), to.FieldByName("ErrorMessage"))
+	copyIfCompatible(reflect.ValueOf(m.Message), to.FieldByName("ErrorMessage"))
 	// The codec's defaults for these fields would look like a valid committed
 	// offset.
-	assign(reflect.ValueOf(int64(-1)), to.FieldByName("Offset"))
-	assign(reflect.ValueOf(new("")), to.FieldByName("Metadata"))
+	copyIfCompatible(reflect.ValueOf(int64(-1)), to.FieldByName("Offset"))
+	copyIfCompatible(reflect.ValueOf(new("")), to.FieldByName("Metadata"))
 	return true
 }
 
@@ -103,7 +103,7 @@ func (m responseBuilder) appendEntries(from, to reflect.Value) error {
 		to.SetLen(to.Len() + 1)
 		entry := to.Index(to.Len() - 1)
 		entry.Addr().Interface().(interface{ Default() }).Default()
-		identify(from.Index(i), entry)
+		copyIdentifiers(from.Index(i), entry)
 		if !m.setError(entry) && from.Index(i).Kind() == reflect.Struct {
 			if err := m.fillLists(from.Index(i), entry); err != nil {
 				return err
@@ -113,27 +113,27 @@ func (m responseBuilder) appendEntries(from, to reflect.Value) error {
 	return nil
 }
 
-// identify copies the identifying fields from a request entry to a response entry. If the request
-// entry is not a struct but a plain name or number, it is copied to the first field of a matching
-// type.
-func identify(from, to reflect.Value) {
+// copyIdentifiers copies the identifying fields from a request entry to a response entry. If the
+// request entry is not a struct but a plain name or number, it is copied to the first field of a
+// matching type.
+func copyIdentifiers(from, to reflect.Value) {
 	for field, value := range to.Fields() {
 		switch {
 		case from.Kind() != reflect.Struct:
-			if field.Name != "ErrorMessage" && assign(from, value) {
+			if field.Name != "ErrorMessage" && copyIfCompatible(from, value) {
 				return
 			}
 		case slices.Contains(identifiers, field.Name):
-			assign(from.FieldByName(field.Name), value)
+			copyIfCompatible(from.FieldByName(field.Name), value)
 		case field.Name == "User":
-			assign(from.FieldByName("Name"), value) // the SCRAM requests call this field Name
+			copyIfCompatible(from.FieldByName("Name"), value) // the SCRAM requests call this field Name
 		}
 	}
 }
 
-// assign sets a field to a value if their types are compatible, and reports
-// whether it did.
-func assign(from, to reflect.Value) bool {
+// copyIfCompatible copies a value to a field if both exist and their types are compatible, and
+// reports whether it did.
+func copyIfCompatible(from, to reflect.Value) bool {
 	switch {
 	case !from.IsValid() || !to.IsValid():
 		return false
@@ -144,7 +144,7 @@ func assign(from, to reflect.Value) bool {
 	case from.Kind() == reflect.Slice && to.Kind() == reflect.Slice && to.Type().Elem().Kind() == reflect.Struct: // the parts of a quota's entity
 		to.Set(reflect.MakeSlice(to.Type(), from.Len(), from.Len()))
 		for i := range from.Len() {
-			identify(from.Index(i), to.Index(i))
+			copyIdentifiers(from.Index(i), to.Index(i))
 		}
 	default:
 		return false

@@ -24,7 +24,7 @@ type memory struct {
 	pool     *wire.Pool
 	borrowed pooledBuffers   // from Buffer
 	elastic  pooledBuffers   // from BufferUpTo and AwaitBuffer
-	ranges   []attachedRange // parts of files that the response refers to; see ranges.go
+	ranges   []attachedRange // parts of files that are sent with sendfile(2) as part of the response
 }
 
 var _ handler.ElasticMemory = (*memory)(nil)
@@ -39,6 +39,7 @@ func (m *memory) Buffer(ctx context.Context, n int) ([]byte, error) {
 }
 
 func (m *memory) BufferUpTo(_ context.Context, n int) ([]byte, error) {
+	// ReserveElastic takes the least and the most bytes that are wanted, and does not wait.
 	granted := m.lease.ReserveElastic(0, bufferCharge*int64(n))
 	return m.elastic.get(m.pool, int(granted/bufferCharge)), nil
 }
@@ -48,7 +49,7 @@ func (m *memory) TryReserve(_ context.Context, bytes int64) (bool, error) {
 }
 
 func (m *memory) AwaitBuffer(ctx context.Context, n int) ([]byte, error) {
-	m.elastic.putAll(m.pool)
+	m.elastic.putAll(m.pool) // AwaitElastic replaces the earlier elastic reservations
 	if ok, err := m.lease.AwaitElastic(ctx, bufferCharge*int64(n)); !ok {
 		return nil, err
 	}

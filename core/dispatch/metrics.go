@@ -69,8 +69,9 @@ type route struct {
 	badRequest  prometheus.Counter
 	versions    []atomic.Pointer[prometheus.Counter] // request counters, indexed by version − spec.Min
 
-	// These are created by the first request, so that an unused API has no series.
-	used                 sync.Once
+	// The four metrics below are created by the first request, so that they have no series for an
+	// unused API.
+	createSeries         sync.Once
 	duration, processing prometheus.Observer
 	received, sent       prometheus.Counter
 }
@@ -91,7 +92,7 @@ func (m *metrics) route(e entry) *route {
 // recordRequest records the metrics of a completed request. answer is nil if there
 // is no response.
 func (r *route) recordRequest(version int16, took time.Duration, stats requestStats, answer *Answer) {
-	r.used.Do(func() {
+	r.createSeries.Do(func() {
 		r.duration = r.metrics.duration.WithLabelValues(r.name)
 		r.processing = r.metrics.processing.WithLabelValues(r.name)
 		r.received = r.metrics.received.WithLabelValues(r.name)
@@ -108,12 +109,12 @@ func (r *route) recordRequest(version int16, took time.Duration, stats requestSt
 
 // versionCounter returns the request counter of a supported version.
 func (r *route) versionCounter(version int16) prometheus.Counter {
-	known := &r.versions[version-r.spec.Min]
-	if c := known.Load(); c != nil {
+	cached := &r.versions[version-r.spec.Min]
+	if c := cached.Load(); c != nil {
 		return *c
 	}
 	c := r.metrics.requests.WithLabelValues(r.name, strconv.Itoa(int(version)))
-	known.Store(&c)
+	cached.Store(&c)
 	return c
 }
 

@@ -58,7 +58,7 @@ func TestEveryLayoutsCodesAreFound(t *testing.T) {
 		want := plant(v, maxDepth)
 		r := &route{metrics: mustMetrics(t), name: "x"}
 		counted := codeCounter{route: r}
-		codesOf(resp).find(resp, &counted)
+		codesOf(resp).countCodes(resp, &counted)
 		require.Equal(t, float64(want), testutil.ToFloat64(r.metrics.codes.WithLabelValues("x", "NOT_CONTROLLER")), kmsg.NameForKey(key))
 	}
 }
@@ -179,7 +179,7 @@ func BenchmarkErrorCodes(b *testing.B) {
 	c := codesOf(resp)
 	counted := codeCounter{route: &route{metrics: mustMetrics(b)}}
 	for b.Loop() {
-		c.find(resp, &counted)
+		c.countCodes(resp, &counted)
 	}
 }
 

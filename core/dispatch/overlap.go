@@ -17,9 +17,9 @@ func (t *Table) Overlap(key int16) (overlaps bool, serialBy string) {
 	return e.overlaps, e.serialBy
 }
 
-// keepSerial turns off overlapping for the API, because the named wrapper does not support it. Only
-// the first such name is kept.
-func (e *entry) keepSerial(name string) {
+// disableOverlap turns off overlapping for the API, because the named wrapper does not support it.
+// Only the first such name is kept.
+func (e *entry) disableOverlap(name string) {
 	if e.overlaps {
 		e.overlaps, e.serialBy = false, name
 	}

@@ -42,7 +42,7 @@ func (d *Dispatcher) openAccount(from *Caller, r *route) {
 		return
 	}
 	from.account = account{}
-	if r.spec.Unmetered || from.Session != nil && !from.Session.LoggedIn() {
+	if r.spec.Unmetered || from.Session != nil && !from.Session.LoggedIn() { // Unmetered: the API is exempt from quotas
 		return
 	}
 	from.account.quotas, from.account.who = d.quotas, from.requester()
@@ -63,7 +63,7 @@ func (a *account) Change(partitions int, strict bool) bool {
 		a.use(security.PartitionChanges, float64(partitions))
 		return true
 	}
-	wait := a.quotas.TryUse(a.who, security.PartitionChanges, float64(partitions))
+	wait := a.quotas.TryUse(a.who, security.PartitionChanges, float64(partitions)) // 0 if it was charged
 	a.raiseThrottle(security.PartitionChanges, wait)
 	return wait == 0
 }

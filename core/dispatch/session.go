@@ -93,8 +93,8 @@ func (d *Dispatcher) handleBareToken(
 		}
 	}()
 	// Authentication may wait. Park returns a context that a shutdown of the gateway also cancels.
-	ctx, end := d.newCall(from, head.Key).Park(ctx)
-	defer end()
+	ctx, endWait := d.newCall(from, head.Key).Park(ctx)
+	defer endWait()
 	result := from.Session.Authenticate(ctx, token)
 	switch {
 	case result.Err != nil:

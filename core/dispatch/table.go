@@ -58,13 +58,13 @@ func NewTable(handlers, replacements []handler.Handler, middleware ...Middleware
 // newTable is NewTable with the middleware of plugins, which wraps all other
 // middleware.
 func newTable(handlers, replacements []handler.Handler, middleware []Middleware, links []chain.Link[handler.Handler]) (*Table, error) {
-	var f problems
-	served := f.collect("handler", handlers)
-	replaced := f.collect("replacement", replacements)
-	for key, h := range replaced {
+	var probs problems
+	served := probs.collect("handler", handlers)
+	replacementsByKey := probs.collect("replacement", replacements)
+	for key, h := range replacementsByKey {
 		old, ok := served[key]
 		if !ok {
-			f.add(key, "the replacement %s replaces nothing: no handler serves this API key", h.spec.Origin)
+			probs.add(key, "the replacement %s replaces nothing: no handler serves this API key", h.spec.Origin)
 		} else if h.spec.Origin == old.spec.Origin && typeOf(h) != typeOf(old) {
 			// Spec.Origin names the handler's function in messages. This replacement wraps the
 			// original and returns its Spec, so give it a distinct name.
@@ -73,14 +73,14 @@ func newTable(handlers, replacements []handler.Handler, middleware []Middleware,
 		inherit(&h.spec, old.spec) // fills in what the replacement leaves unset
 		served[key] = h
 	}
-	if err := f.err(); err != nil {
+	if err := probs.err(); err != nil {
 		return nil, err
 	}
 	t := &Table{entries: served}
 	for key, e := range served {
 		inherit(&e.spec, defaultSpec(kmsg.Key(key)))
 		e.flexibleFrom = flexibleFrom(e.NewRequest(), e.spec.Range)
-		e.wrap(middleware, links)
+		e.wrap(middleware, links) // puts the handler inside its middleware and the plugins' wrappers
 		served[key] = e
 		t.specs = append(t.specs, e.spec)
 	}
@@ -123,21 +123,21 @@ type problem struct {
 	text string
 }
 
-func (f *problems) add(key int16, format string, args ...any) {
-	*f = append(*f, problem{key, fmt.Sprintf(format, args...)})
+func (probs *problems) add(key int16, format string, args ...any) {
+	*probs = append(*probs, problem{key, fmt.Sprintf(format, args...)})
 }
 
 // err returns all problems, sorted, as one error, or nil if there are none.
-func (f problems) err() error {
-	if len(f) == 0 {
+func (probs problems) err() error {
+	if len(probs) == 0 {
 		return nil
 	}
-	slices.SortFunc(f, func(a, b problem) int {
+	slices.SortFunc(probs, func(a, b problem) int {
 		return cmp.Or(cmp.Compare(a.key, b.key), cmp.Compare(a.text, b.text))
 	})
-	lines := make([]string, 0, len(f)+1)
+	lines := make([]string, 0, len(probs)+1)
 	lines = append(lines, "invalid set of handlers:")
-	for _, x := range f {
+	for _, x := range probs {
 		if x.key == noKey {
 			lines = append(lines, x.text)
 			continue
@@ -152,32 +152,32 @@ func (f problems) err() error {
 const noKey int16 = -1 << 15
 
 // collect checks handlers of one kind and returns them by key.
-func (f *problems) collect(kind string, handlers []handler.Handler) map[int16]entry {
+func (probs *problems) collect(kind string, handlers []handler.Handler) map[int16]entry {
 	byKey := make(map[int16]entry, len(handlers))
 	origins := make(map[int16][]string, len(handlers))
 	for _, h := range handlers {
 		if h == nil {
-			f.add(noKey, "a %s is nil", kind)
+			probs.add(noKey, "a %s is nil", kind)
 			continue
 		}
 		e := entry{Handler: h, spec: h.Spec()}
-		f.check(e)
+		probs.check(e)
 		byKey[e.spec.Key] = e
 		origins[e.spec.Key] = append(origins[e.spec.Key], e.spec.Origin)
 	}
 	for key, names := range origins {
 		if len(names) > 1 {
 			slices.Sort(names)
-			f.add(key, "more than one %s: %s", kind, strings.Join(names, " and "))
+			probs.add(key, "more than one %s: %s", kind, strings.Join(names, " and "))
 		}
 	}
 	return byKey
 }
 
 // check validates a single handler.
-func (f *problems) check(e entry) {
+func (probs *problems) check(e entry) {
 	s := e.spec
-	bad := func(format string, args ...any) { f.add(s.Key, "%s: "+format, append([]any{s.Origin}, args...)...) }
+	bad := func(format string, args ...any) { probs.add(s.Key, "%s: "+format, append([]any{s.Origin}, args...)...) }
 	if s.Min < 0 || s.Min > s.Max {
 		bad("invalid version range %d to %d", s.Min, s.Max)
 	}

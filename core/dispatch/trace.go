@@ -50,8 +50,8 @@ func endSpan(span trace.Span, stats requestStats, answer *Answer, err error) {
 	}
 	if err != nil {
 		span.SetStatus(otelcodes.Error, err.Error())
-		if failed, ok := err.(*Error); ok {
-			span.SetAttributes(attribute.String("error.type", string(failed.Reason)))
+		if closeErr, ok := err.(*Error); ok {
+			span.SetAttributes(attribute.String("error.type", string(closeErr.Reason)))
 		}
 	}
 }

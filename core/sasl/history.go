@@ -46,7 +46,7 @@ func newHistory() *history {
 	return &history{failures: failed, known: known}
 }
 
-func (h *history) succeeded(a account) {
+func (h *history) recordSuccess(a account) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.known.Add(a, struct{}{})
@@ -59,7 +59,7 @@ func (h *history) isKnown(a account) bool {
 	return h.known.Contains(a)
 }
 
-func (h *history) failed(source netip.Addr) {
+func (h *history) recordFailure(source netip.Addr) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.failures.Add(source, failures{min(h.countLocked(source)+1, maxFailureCount), time.Now()})

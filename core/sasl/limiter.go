@@ -15,7 +15,7 @@ import (
 // from one IP address. A "token" is one SASL message from a client.
 
 const (
-	// The numbers of failure slots; see limiter.
+	// The numbers of failure slots, which a failed attempt keeps for sasl.max_failure_delay.
 	slotsPerAccount = 32
 	slotsPerAddress = 64
 	sharedSlots     = 256
@@ -77,7 +77,7 @@ func newLimiter(c Config, suspects *security.Suspects) *limiter {
 
 // account identifies a user name as claimed from a host.
 func (l *limiter) account(host, user string) account {
-	return account{security.Source(host), maphash.String(l.seed, user)}
+	return account{security.Source(host), maphash.String(l.seed, user)} // Source: the IP address, or its IPv6 /64
 }
 
 // outcome is the result of checking a token. It is undecided if the exchange continues, or if the
@@ -130,13 +130,13 @@ func (c *check) acquire(ctx context.Context, priority bool) error {
 	return l.checks.Take(ctx)
 }
 
-func (c *check) takeFailureSlots(ctx context.Context, known bool, order security.Rank) error {
+func (c *check) takeFailureSlots(ctx context.Context, known bool, rank security.Rank) error {
 	l, source := c.limiter, c.account.source
-	accountDemand, err := l.accounts.take(ctx, c.account, order, &c.failureSlots)
+	accountDemand, err := l.accounts.take(ctx, c.account, rank, &c.failureSlots)
 	if err != nil {
 		return err
 	}
-	addressDemand, err := l.addresses.take(ctx, addressKey{source, known}, order, &c.failureSlots)
+	addressDemand, err := l.addresses.take(ctx, addressKey{source, known}, rank, &c.failureSlots)
 	if err != nil {
 		return err
 	}
@@ -163,11 +163,11 @@ func (c *check) end(how outcome) {
 	c.runningSlots.release()
 	switch how {
 	case badGuess:
-		l.history.failed(c.account.source)
+		l.history.recordFailure(c.account.source)
 		time.AfterFunc(l.maxDelay, c.failureSlots.release)
 		return
 	case authenticated:
-		l.history.succeeded(c.account)
+		l.history.recordSuccess(c.account)
 	}
 	c.failureSlots.release()
 }
@@ -180,8 +180,8 @@ func (l *limiter) keepsFailing(source netip.Addr) bool {
 
 // failureDelay returns how long the response to a failure from host is delayed.
 func (l *limiter) failureDelay(host string) time.Duration {
-	earlier := max(0, l.history.recentFailures(security.Source(host))-1)
-	return min(l.delay<<earlier, l.maxDelay)
+	earlierFailures := max(0, l.history.recentFailures(security.Source(host))-1)
+	return min(l.delay<<earlierFailures, l.maxDelay)
 }
 
 // wait waits for d, or until ctx ends.

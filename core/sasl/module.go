@@ -27,8 +27,8 @@ type params struct {
 
 // Module provides *Sasl, also as server.Logins. It requires the application's
 // mechanisms, a [Config] and a prometheus.Registerer. If a *security.Turns is
-// provided, the IP addresses that it throttles are treated as described at
-// [WithSuspects].
+// provided, the IP addresses that it throttles get a stricter limit on
+// authentication attempts.
 var Module = fx.Module("sasl", fx.Provide(
 	fx.Annotate(
 		func(p params) (*Sasl, error) {

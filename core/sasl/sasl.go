@@ -92,7 +92,7 @@ func choose(names []string, all []Mechanism) ([]Mechanism, error) {
 	for _, name := range names {
 		m := byName[name]
 		if m == nil {
-			errs = append(errs, fmt.Errorf("sasl.mechanisms: %w", choice.NoneOf(name, known)))
+			errs = append(errs, fmt.Errorf("sasl.mechanisms: %w", choice.NoneOf(name, known))) // lists the valid names
 			continue
 		}
 		if err := ready(m); err != nil {
@@ -145,14 +145,14 @@ func (s *Sasl) Session(who security.Requester, mechanisms []string) dispatch.Ses
 // and audit log of a session. m must need only one token. Wrong credentials return a *[Refused];
 // after any other error, it is not known whether they are right.
 func (s *Sasl) Verify(ctx context.Context, who security.Requester, m Mechanism, token []byte) (security.Principal, error) {
-	once := &session{sasl: s, who: who, stage: beforeToken, mechanism: m, exchange: m.Begin(who)}
-	switch result := once.Authenticate(ctx, token); {
+	oneShot := &session{sasl: s, who: who, stage: beforeToken, mechanism: m, exchange: m.Begin(who)}
+	switch result := oneShot.Authenticate(ctx, token); {
 	case result.Err != nil:
 		return security.Anonymous, result.Err
-	case !once.LoggedIn():
+	case !oneShot.LoggedIn():
 		return security.Anonymous, &Refused{Message: result.Message}
 	}
-	return once.Principal(), nil
+	return oneShot.Principal(), nil
 }
 
 func namesOf(mechanisms []Mechanism) []string { return lists.Map(mechanisms, Mechanism.Name) }

@@ -135,7 +135,7 @@ func (s *session) Admit(spec handler.Spec, _ int16, clientID string) error {
 		}
 		return nil
 	case wrongMechanism:
-		s.recordFailure(s.mechanism.Name(), "", errOtherMechanism, refused)
+		s.recordFailure(s.mechanism.Name(), "", errOtherMechanism, refused) // "": no user name is known
 		return errOtherMechanism
 	case loggedIn:
 		if now := time.Now(); s.expired(now) && (spec.Key != keyHandshake || !s.canReauthenticate(now)) {
@@ -203,7 +203,7 @@ func (s *session) Handshake(version int16, mechanism string) (mechanisms []strin
 		s.recordFailure(nameOf(s.mechanism), "", errIllegalState, refused)
 		return nil, kerr.IllegalSaslState.Code
 	}
-	s.bareTokens, s.tokens, s.elapsed, s.pendingFailure = version == 0, 0, 0, nil
+	s.bareTokens, s.tokens, s.elapsed, s.pendingFailure = version == 0, 0, 0, nil // a new exchange begins
 	if s.mechanism = s.find(mechanism); s.mechanism == nil {
 		s.recordFailure(unknownMechanism, "", fmt.Errorf("%w %q", errNoMechanism, truncate(mechanism, maxMechanism)), refused)
 		return namesOf(s.offered), kerr.UnsupportedSaslMechanism.Code
@@ -258,18 +258,18 @@ func (s *session) Authenticate(ctx context.Context, token []byte) handler.Authen
 	if s.pendingFailure != nil {
 		return s.failWithResponse(ctx, s.pendingFailure)
 	}
-	challenge, done, err := s.next(ctx, token)
+	challenge, login, err := s.next(ctx, token)
 	switch {
 	case err != nil:
 		return s.handleError(ctx, err)
-	case done != nil:
-		return s.complete(ctx, challenge, *done)
+	case login != nil:
+		return s.complete(ctx, challenge, *login)
 	}
 	return handler.Authenticated{Token: notNil(challenge)}
 }
 
 // next waits until the limiter admits the attempt, and then passes a token to the mechanism.
-func (s *session) next(ctx context.Context, token []byte) (challenge []byte, done *Login, err error) {
+func (s *session) next(ctx context.Context, token []byte) (challenge []byte, login *Login, err error) {
 	began := time.Now()
 	defer func() { s.elapsed += time.Since(began) }()
 	clientCtx := ctx
@@ -278,6 +278,7 @@ func (s *session) next(ctx context.Context, token []byte) (challenge []byte, don
 	if s.tokens == 1 {
 		s.account = s.sasl.limits.account(s.who.Host, claimedUser(s.mechanism, token))
 	}
+	// A re-authentication, or a later token of an exchange, has priority in the limiter's queues.
 	check, err := s.sasl.limits.begin(ctx, s.account, s.reauthenticating || s.tokens > 1)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: waiting for an authentication slot: %w", ErrUnavailable, err)
@@ -288,7 +289,7 @@ func (s *session) next(ctx context.Context, token []byte) (challenge []byte, don
 		// A client that disconnects during the check has still made a guess.
 		case err != nil && (clientCtx.Err() != nil || !couldNotCheck(err) || errors.Is(err, ErrCacheMismatch)):
 			how, s.failedWithinLimit = badGuess, check.lowDemand
-		case err == nil && done != nil:
+		case err == nil && login != nil:
 			how = authenticated
 		}
 		check.end(how)
@@ -305,13 +306,13 @@ func couldNotCheck(err error) bool {
 // handleError handles an error from the mechanism.
 func (s *session) handleError(ctx context.Context, err error) handler.Authenticated {
 	var why *Refused
-	var unknown *Unavailable
+	var unchecked *Unavailable
 	switch {
 	case errors.As(err, &why):
 	case couldNotCheck(err):
 		user := ""
-		if errors.As(err, &unknown) {
-			user = unknown.User
+		if errors.As(err, &unchecked) {
+			user = unchecked.User
 		}
 		return s.failAndClose(user, asUnavailable(err), unavailable)
 	default:
@@ -370,27 +371,27 @@ func (s *session) recordFailure(mechanism, user string, why error, how result) {
 
 // complete finishes a successful exchange and sets the session's lifetime. It
 // still fails if the principal has changed or the credential has expired.
-func (s *session) complete(ctx context.Context, challenge []byte, done Login) handler.Authenticated {
-	if before := s.principal.Load(); before != nil && *before != done.Principal {
-		return s.failWithResponse(ctx, &Refused{User: done.Principal.Name, Message: fmt.Sprintf(otherPrincipal,
-			before.Type, before.Name, done.Principal.Type, done.Principal.Name)})
+func (s *session) complete(ctx context.Context, challenge []byte, login Login) handler.Authenticated {
+	if before := s.principal.Load(); before != nil && *before != login.Principal {
+		return s.failWithResponse(ctx, &Refused{User: login.Principal.Name, Message: fmt.Sprintf(otherPrincipal,
+			before.Type, before.Name, login.Principal.Type, login.Principal.Name)})
 	}
 	now := time.Now()
 	lifetime := s.sasl.cfg.MaxReauth
-	if !done.Until.IsZero() {
-		left := done.Until.Sub(now)
-		if lifetime == 0 || left < lifetime {
-			lifetime = left
+	if !login.Until.IsZero() {
+		remaining := login.Until.Sub(now)
+		if lifetime == 0 || remaining < lifetime {
+			lifetime = remaining
 		}
 		if lifetime = lifetime.Truncate(time.Millisecond); lifetime <= 0 { // 0 would mean no expiry
-			return s.failWithResponse(ctx, &Refused{User: done.Principal.Name, Cause: errExpired})
+			return s.failWithResponse(ctx, &Refused{User: login.Principal.Name, Cause: errExpired})
 		}
 	}
 	s.expires = time.Time{}
 	if lifetime > 0 {
 		s.expires = now.Add(lifetime)
 	}
-	s.principal.Store(&done.Principal)
+	s.principal.Store(&login.Principal)
 	s.stage, s.lastMechanism, s.exchange = loggedIn, s.mechanism, nil
 	s.sasl.metrics.recordResult(s.mechanism.Name(), s.reauthenticating, succeeded, s.elapsed)
 	return handler.Authenticated{Token: notNil(challenge), Lifetime: lifetime.Milliseconds()}

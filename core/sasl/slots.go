@@ -40,19 +40,19 @@ func (s *slots[K]) take(ctx context.Context, key K, rank security.Rank, held *he
 	s.mu.Unlock()
 
 	if err := k.queue.Take(ctx, rank); err != nil {
-		s.leave(key, k)
+		s.reduceDemand(key, k)
 		return demand, err
 	}
 	*held = append(*held, func() {
 		// Release the slot. The argument true gives it to the newest waiter if the oldest has
 		// waited so long that its client has probably timed out.
 		k.queue.Give(true)
-		s.leave(key, k)
+		s.reduceDemand(key, k)
 	})
 	return demand, nil
 }
 
-func (s *slots[K]) leave(key K, k *keySlots) {
+func (s *slots[K]) reduceDemand(key K, k *keySlots) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if k.demand--; k.demand == 0 {

@@ -36,6 +36,8 @@ type adder struct{ txns transaction.Coordinator }
 func (a adder) add(ctx context.Context, call handler.Call, req *kmsg.AddOffsetsToTxnRequest) (*kmsg.AddOffsetsToTxnResponse, error) {
 	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
 	switch {
+	// Allowed checks WRITE on the transactional ID. It also returns false if there is no
+	// coordinator.
 	case !txnapi.Allowed(ctx, call, a.txns, req.TransactionalID):
 		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
 	case !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group):

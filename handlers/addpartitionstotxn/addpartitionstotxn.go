@@ -57,14 +57,14 @@ type (
 )
 
 func (a adder) handle(ctx context.Context, call handler.Call, req *kmsg.AddPartitionsToTxnRequest) (*kmsg.AddPartitionsToTxnResponse, error) {
-	if err := call.Reserve(ctx, cost(req)); err != nil {
+	if err := call.Reserve(ctx, requestMemory(req)); err != nil {
 		return nil, err
 	}
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	topics := topicadmin.NewFinder(a.topics)
 	switch {
 	case req.Version < fromBrokersSince:
-		resp.Topics = clientResult(a.add(ctx, call, req.Version, topics, clientRequest(req)))
+		resp.Topics = toClientLayout(a.add(ctx, call, req.Version, topics, fromClientLayout(req)))
 	case !call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction):
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 	default:
@@ -79,8 +79,11 @@ func (a adder) handle(ctx context.Context, call handler.Call, req *kmsg.AddParti
 func (a adder) add(ctx context.Context, call handler.Call, version int16, topics *topicadmin.Finder, r request) result {
 	res, codes := emptyResult(r)
 	if version >= fromBrokersSince {
-		call.Access = nil // the cluster permission replaces the other checks
+		// The cluster permission replaces the other checks: without Access, they all pass.
+		call.Access = nil
 	}
+	// Allowed checks WRITE on the transactional ID. It also returns false if there is no
+	// coordinator.
 	if !txnapi.Allowed(ctx, call, a.txns, r.TransactionalID) {
 		for _, code := range codes {
 			*code = kerr.TransactionalIDAuthorizationFailed.Code
@@ -96,7 +99,7 @@ func (a adder) add(ctx context.Context, call handler.Call, version int16, topics
 			if allowed {
 				var err error
 				p, _, err = topics.Partition(ctx, t.Topic, index)
-				code = errcode.Offsets(err) // the same codes as in OffsetCommit
+				code = errcode.Offsets(err) // the Kafka error code that OffsetCommit would return, or 0
 			}
 			*codes[len(partitions)] = code
 			partitions = append(partitions, transaction.Partition(p))
@@ -142,7 +145,8 @@ func emptyResult(r request) (res result, codes []*int16) {
 	return res, codes
 }
 
-func clientRequest(req *kmsg.AddPartitionsToTxnRequest) request {
+// fromClientLayout converts a request of versions 0 to 3, which has a single transaction.
+func fromClientLayout(req *kmsg.AddPartitionsToTxnRequest) request {
 	r := request{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
 	for _, t := range req.Topics {
 		r.Topics = append(r.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(t))
@@ -150,7 +154,8 @@ func clientRequest(req *kmsg.AddPartitionsToTxnRequest) request {
 	return r
 }
 
-func clientResult(res result) []kmsg.AddPartitionsToTxnResponseTopic {
+// toClientLayout converts a result to the topics of a response of versions 0 to 3.
+func toClientLayout(res result) []kmsg.AddPartitionsToTxnResponseTopic {
 	topics := make([]kmsg.AddPartitionsToTxnResponseTopic, len(res.Topics))
 	for i, t := range res.Topics {
 		topics[i].Topic = t.Topic
@@ -161,7 +166,7 @@ func clientResult(res result) []kmsg.AddPartitionsToTxnResponseTopic {
 	return topics
 }
 
-func cost(req *kmsg.AddPartitionsToTxnRequest) (sum int64) {
+func requestMemory(req *kmsg.AddPartitionsToTxnRequest) (sum int64) {
 	for _, t := range req.Topics {
 		sum += topicMemory + int64(len(t.Partitions))*partitionMemory
 	}
@@ -177,7 +182,7 @@ func cost(req *kmsg.AddPartitionsToTxnRequest) (sum int64) {
 // fail builds the response when the whole request is rejected before it reaches the handler. It
 // sets the error on every partition, because that is where clients look for coordinator errors.
 func fail(ctx context.Context, call handler.Call, req *kmsg.AddPartitionsToTxnRequest, f handler.Failure) (*kmsg.AddPartitionsToTxnResponse, error) {
-	if err := call.Reserve(ctx, cost(req)); err != nil {
+	if err := call.Reserve(ctx, requestMemory(req)); err != nil {
 		return nil, err
 	}
 	failed := func(r request) result {
@@ -187,7 +192,7 @@ func fail(ctx context.Context, call handler.Call, req *kmsg.AddPartitionsToTxnRe
 		}
 		return res
 	}
-	resp := &kmsg.AddPartitionsToTxnResponse{Topics: clientResult(failed(clientRequest(req)))}
+	resp := &kmsg.AddPartitionsToTxnResponse{Topics: toClientLayout(failed(fromClientLayout(req)))}
 	for _, r := range req.Transactions {
 		resp.Transactions = append(resp.Transactions, failed(r))
 	}

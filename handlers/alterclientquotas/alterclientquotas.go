@@ -41,9 +41,10 @@ type (
 )
 
 func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*response, error) {
-	if err := call.Reserve(ctx, cost(req)); err != nil {
+	if err := call.Reserve(ctx, requestMemory(req)); err != nil {
 		return nil, err
 	}
+	// refusal, if set, is the error for every entry.
 	var refusal error
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationAlterConfigs) {
 		refusal = security.Refuse(kerr.ClusterAuthorizationFailed, "%s", kerr.ClusterAuthorizationFailed.Description)
@@ -84,20 +85,20 @@ func (p *plan) add(e *requestEntry, refusal error) {
 	for i := range e.Entity {
 		change.Entity[e.Entity[i].Type] = e.Entity[i].Name
 	}
-	kinds := slices.Sorted(maps.Keys(change.Entity))
-	name := entityKey(change.Entity, kinds)
-	i, duplicate := p.at[name]
+	entityTypes := slices.Sorted(maps.Keys(change.Entity))
+	key := entityKey(change.Entity, entityTypes)
+	i, duplicate := p.at[key]
 	if !duplicate {
 		i = len(p.entries)
-		p.at[name] = i
-		p.entries = append(p.entries, entryOf(change.Entity, kinds))
+		p.at[key] = i
+		p.entries = append(p.entries, entryOf(change.Entity, entityTypes))
 	}
 	for j := range e.Ops {
 		op := &e.Ops[j]
 		if _, twice := change.Values[op.Key]; twice {
 			duplicate = true
 		}
-		change.Values[op.Key] = nil
+		change.Values[op.Key] = nil // nil removes the quota
 		if !op.Remove {
 			change.Values[op.Key] = &op.Value
 		}
@@ -106,7 +107,7 @@ func (p *plan) add(e *requestEntry, refusal error) {
 	case refusal != nil:
 		p.fail(i, refusal)
 	case duplicate:
-		p.fail(i, security.Refuse(kerr.InvalidRequest, "Ignoring duplicate entity ClientQuotaEntity(entries=%s)", describe(change.Entity, kinds)))
+		p.fail(i, security.Refuse(kerr.InvalidRequest, "Ignoring duplicate entity ClientQuotaEntity(entries=%s)", describe(change.Entity, entityTypes)))
 	default:
 		p.changes, p.entryIndex = append(p.changes, change), append(p.entryIndex, i)
 	}
@@ -120,9 +121,9 @@ func (p *plan) fail(i int, err error) {
 	}
 }
 
-func entryOf(e security.QuotaEntity, kinds []string) entry {
-	result := entry{Entity: make([]component, len(kinds))}
-	for i, kind := range kinds {
+func entryOf(e security.QuotaEntity, entityTypes []string) entry {
+	result := entry{Entity: make([]component, len(entityTypes))}
+	for i, kind := range entityTypes {
 		result.Entity[i] = component{Type: kind, Name: e[kind]}
 	}
 	return result
@@ -130,9 +131,9 @@ func entryOf(e security.QuotaEntity, kinds []string) entry {
 
 // entityKey returns a string that identifies an entity uniquely: its types and names, each
 // prefixed with its length.
-func entityKey(e security.QuotaEntity, kinds []string) string {
+func entityKey(e security.QuotaEntity, entityTypes []string) string {
 	var b strings.Builder
-	for _, kind := range kinds {
+	for _, kind := range entityTypes {
 		fmt.Fprintf(&b, "%d:%s", len(kind), kind)
 		if name := e[kind]; name != nil {
 			fmt.Fprintf(&b, "=%d:%s", len(*name), *name)
@@ -142,9 +143,9 @@ func entityKey(e security.QuotaEntity, kinds []string) string {
 }
 
 // describe formats an entity as Kafka's error messages do.
-func describe(e security.QuotaEntity, kinds []string) string {
-	parts := make([]string, len(kinds))
-	for i, kind := range kinds {
+func describe(e security.QuotaEntity, entityTypes []string) string {
+	parts := make([]string, len(entityTypes))
+	for i, kind := range entityTypes {
 		name := "null"
 		if e[kind] != nil {
 			name = *e[kind]
@@ -160,9 +161,9 @@ const (
 	partMemory  = 256 // per entity component or quota: in a map, in the response and in the store
 )
 
-// cost returns the memory needed to handle a request. The factors 6 and 4 allow for the copies of
-// each name: in the response, its error message, the map key and the stored value.
-func cost(req *request) int64 {
+// requestMemory returns the memory needed to handle a request. The factors 6 and 4 allow for the
+// copies of each name: in the response, its error message, the map key and the stored value.
+func requestMemory(req *request) int64 {
 	size := int64(len(req.Entries)) * entryMemory
 	for i := range req.Entries {
 		e := &req.Entries[i]

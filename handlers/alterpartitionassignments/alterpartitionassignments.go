@@ -47,6 +47,7 @@ type mover struct {
 }
 
 func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterPartitionAssignmentsRequest) (*kmsg.AlterPartitionAssignmentsResponse, error) {
+	// Charge the results, whose messages may name the topic, to the gateway's memory budget.
 	cost := lists.Sum(req.Topics, func(t kmsg.AlterPartitionAssignmentsRequestTopic) int64 {
 		return budget.Results(t.Topic, len(t.Partitions))
 	})
@@ -54,8 +55,10 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterParti
 		return nil, err
 	}
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
-	if denied := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !denied.OK() {
-		resp.ErrorCode, resp.ErrorMessage, resp.Topics = denied.Code, denied.Message, refuse(req, denied)
+	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
+	// authorized.
+	if authFault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !authFault.OK() {
+		resp.ErrorCode, resp.ErrorMessage, resp.Topics = authFault.Code, authFault.Message, refuse(req, authFault)
 		return resp, nil
 	}
 	if len(req.Topics) == 0 {
@@ -82,17 +85,17 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterParti
 		}
 		return fault
 	})
-	moving, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
+	moveCtx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
-	unassigned := m.unassign(moving, slices.Collect(maps.Keys(cancelled)))
-	moved := leaders.Apply(moving, m.topics)
+	cancelResultOf := m.unassign(moveCtx, slices.Collect(maps.Keys(cancelled)))
+	moveResult := leaders.Apply(moveCtx, m.topics) // moves the partitions, and waits for their new leaders
 	// Second pass: give each valid partition the result of its move or cancellation. ids is a flat
 	// list, so drop each topic's partitions from its front once the topic is done.
 	for t, topic := range resp.Topics {
 		for i := range topic.Partitions {
-			fault := moved
+			fault := moveResult
 			if req.Topics[t].Partitions[i].Replicas == nil {
-				fault = unassigned(ids[i])
+				fault = cancelResultOf(ids[i])
 			}
 			if p := &topic.Partitions[i]; p.ErrorCode == 0 {
 				p.ErrorCode, p.ErrorMessage = fault.Code, fault.Message

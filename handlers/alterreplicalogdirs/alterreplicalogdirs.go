@@ -37,13 +37,13 @@ type mover struct {
 }
 
 func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error) {
-	if err := call.Reserve(ctx, cost(req)); err != nil {
+	if err := call.Reserve(ctx, responseMemory(req)); err != nil {
 		return nil, err
 	}
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationAlter) {
-		return denied(req), nil
+		return deniedResponse(req), nil
 	}
-	dir, err := m.store.LogDir(ctx)
+	dir, dirErr := m.store.LogDir(ctx)
 	topics := topicadmin.NewFinder(m.store)
 	resp, topicAt, partitionAt := kmsg.NewPtrAlterReplicaLogDirsResponse(), map[string]int{}, map[partitionKey]int{}
 	for i := range req.Dirs {
@@ -55,14 +55,14 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterRepli
 				topic := lists.Slot(&resp.Topics, topicAt, t.Topic, kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic})
 				out := lists.Slot(&topic.Partitions, partitionAt, partitionKey{topicAt[t.Topic], index}, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: index})
 				switch {
-				case err != nil:
-					out.ErrorCode = errcode.Disk(err)
+				case dirErr != nil:
+					out.ErrorCode = errcode.Disk(dirErr) // converts a backend error to a Kafka error code
 				case d.Dir != dir.Path:
 					out.ErrorCode = kerr.LogDirNotFound.Code
 				default:
 					p, _, partitionErr := topics.Partition(ctx, t.Topic, index)
 					if partitionErr == nil {
-						partitionErr = m.leaders.Check(p)
+						partitionErr = m.leaders.Check(p) // fails unless this gateway leads the partition
 					}
 					out.ErrorCode = errcode.Disk(partitionErr)
 				}
@@ -72,9 +72,9 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterRepli
 	return resp, ctx.Err()
 }
 
-// denied returns CLUSTER_AUTHORIZATION_FAILED for every partition of the request, including
+// deniedResponse returns CLUSTER_AUTHORIZATION_FAILED for every partition of the request, including
 // duplicates.
-func denied(req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
+func deniedResponse(req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsResponse {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	for i := range req.Dirs {
 		for _, t := range req.Dirs[i].Topics {
@@ -90,15 +90,15 @@ func denied(req *kmsg.AlterReplicaLogDirsRequest) *kmsg.AlterReplicaLogDirsRespo
 	return resp
 }
 
-// cost returns the memory needed for the response, in bytes.
-func cost(req *kmsg.AlterReplicaLogDirsRequest) int64 {
-	partitions := 0
+// responseMemory returns the memory needed for the response, in bytes.
+func responseMemory(req *kmsg.AlterReplicaLogDirsRequest) int64 {
+	entries := 0
 	for i := range req.Dirs {
 		for j := range req.Dirs[i].Topics {
-			partitions += 1 + len(req.Dirs[i].Topics[j].Partitions)
+			entries += 1 + len(req.Dirs[i].Topics[j].Partitions)
 		}
 	}
-	return int64(partitions) * topicadmin.PartitionCost
+	return int64(entries) * topicadmin.PartitionCost
 }
 
 // partitionKey identifies a partition. The response has one entry for it even if the request

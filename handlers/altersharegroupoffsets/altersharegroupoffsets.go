@@ -21,6 +21,7 @@ const entryMemory = 512
 
 func newHandler(offsets shareapi.Offsets) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.AlterShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })
+	// ChangeChecks declares the authorization checks: READ on the group and on each topic.
 	return handler.New(0, 0, guard.Of(new(kmsg.AlterShareGroupOffsetsRequest)), badRequest, alterer{offsets}.alter,
 		handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationRead))
@@ -49,7 +50,7 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *kmsg.AlterSh
 // alterTopic sets the start offsets of the requested partitions that exist, and returns a result
 // for every requested partition.
 func (a alterer) alterTopic(ctx context.Context, call handler.Call, group string, t kmsg.AlterShareGroupOffsetsRequestTopic) kmsg.AlterShareGroupOffsetsResponseTopic {
-	topic, lookupErr := a.Topic(ctx, call, t.Topic)
+	topic, lookupErr := a.Topic(ctx, call, t.Topic) // also checks that the caller may read it
 	starts := map[int32]int64{}
 	for _, p := range t.Partitions {
 		if p.Partition >= 0 && p.Partition < topic.Partitions {

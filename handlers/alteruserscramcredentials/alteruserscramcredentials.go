@@ -42,9 +42,9 @@ type (
 // the derived keys, the stored value and the result.
 const changeMemory = 1024 + int64(unsafe.Sizeof(security.ScramChange{})+unsafe.Sizeof(result{}))
 
-// cost returns the memory needed to handle a request. It allows for three copies of each name and
-// salt.
-func cost(req *request) int64 {
+// requestMemory returns the memory needed to handle a request. It allows for three copies of each
+// name and salt.
+func requestMemory(req *request) int64 {
 	size := int64(len(req.Deletions)+len(req.Upsertions)) * changeMemory
 	for i := range req.Deletions {
 		size += 3 * int64(len(req.Deletions[i].Name))
@@ -56,7 +56,7 @@ func cost(req *request) int64 {
 }
 
 func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*response, error) {
-	if err := call.Reserve(ctx, cost(req)); err != nil {
+	if err := call.Reserve(ctx, requestMemory(req)); err != nil {
 		return nil, err
 	}
 	var refused topicadmin.Fault
@@ -71,6 +71,8 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 		if err == nil {
 			err = a.users.AlterScramCredentials(ctx, changes)
 		}
+		// errcode.Refusal converts an error to a Kafka error code and message. The code is 0 for
+		// nil.
 		p.setOutcome(errcode.Refusal(err))
 	}
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
@@ -84,7 +86,7 @@ var (
 	nonUTF8Name       = topicadmin.Refuse(kerr.UnacceptableCredential, "Username must be UTF-8")
 	longName          = topicadmin.Refuse(kerr.UnacceptableCredential, "Username is too long")
 	noMechanism       = topicadmin.Refuse(kerr.UnsupportedSaslMechanism, "Unknown SCRAM mechanism")
-	missing           = topicadmin.Refuse(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
+	noCredential      = topicadmin.Refuse(kerr.ResourceNotFound, "Attempt to delete a user credential that does not exist")
 	tooFewIterations  = topicadmin.Refuse(kerr.UnacceptableCredential, "Too few iterations")
 	tooManyIterations = topicadmin.Refuse(kerr.UnacceptableCredential, "Too many iterations")
 	emptyPassword     = topicadmin.Refuse(kerr.UnacceptableCredential, "Salted password must not be empty")
@@ -117,11 +119,11 @@ func newPlan(users security.ScramCredentials, refused topicadmin.Fault, req *req
 func (p *plan) delete(d *deletion) {
 	p.add(d.Name, func() (security.ScramChange, topicadmin.Fault) {
 		change := security.ScramChange{User: d.Name, Mechanism: d.Mechanism}
-		if why := p.checkUser(d.Name, d.Mechanism); !why.OK() {
-			return change, why
+		if fault := p.checkUser(d.Name, d.Mechanism); !fault.OK() {
+			return change, fault
 		}
 		if _, ok := p.users.ScramCredential(d.Name, d.Mechanism); !ok {
-			return change, missing
+			return change, noCredential
 		}
 		return change, topicadmin.Fault{}
 	})
@@ -130,48 +132,48 @@ func (p *plan) delete(d *deletion) {
 func (p *plan) upsert(u *upsertion) {
 	p.add(u.Name, func() (security.ScramChange, topicadmin.Fault) {
 		change := security.ScramChange{User: u.Name, Mechanism: u.Mechanism}
-		why := p.checkUser(u.Name, u.Mechanism)
+		fault := p.checkUser(u.Name, u.Mechanism)
 		switch {
-		case !why.OK():
+		case !fault.OK():
 		case len(u.Name) > security.MaxScramName: // checked only here, so that such a user can still be deleted
-			why = longName
+			fault = longName
 		case u.Iterations < security.MinScramIterations:
-			why = tooFewIterations
+			fault = tooFewIterations
 		case u.Iterations > security.MaxScramIterations:
-			why = tooManyIterations
+			fault = tooManyIterations
 		case len(u.SaltedPassword) == 0:
-			why = emptyPassword
+			fault = emptyPassword
 		case len(u.Salt) > security.MaxScramSalt:
-			why = longSalt
+			fault = longSalt
 		default:
 			c := security.NewScramCredential(u.Mechanism, u.SaltedPassword, u.Salt, u.Iterations)
 			change.Credential = &c
 		}
-		return change, why
+		return change, fault
 	})
 }
 
 // add plans a change. A user's first error is kept, and a second change to the same user is an
 // error.
 func (p *plan) add(user string, check func() (security.ScramChange, topicadmin.Fault)) {
-	i, again := p.at[user]
+	i, seen := p.at[user]
 	switch {
-	case again && p.results[i].ErrorCode != 0:
+	case seen && p.results[i].ErrorCode != 0:
 		return
-	case !again:
+	case !seen:
 		i = len(p.results)
 		p.at[user] = i
 		p.results = append(p.results, result{User: user})
 		p.planned = append(p.planned, security.ScramChange{})
 	}
-	why := p.refusal
+	fault := p.refusal
 	switch {
-	case again:
-		why = duplicateUser
-	case why.OK():
-		p.planned[i], why = check()
+	case seen:
+		fault = duplicateUser
+	case fault.OK():
+		p.planned[i], fault = check()
 	}
-	p.results[i].ErrorCode, p.results[i].ErrorMessage = why.Code, why.Message
+	p.results[i].ErrorCode, p.results[i].ErrorMessage = fault.Code, fault.Message
 }
 
 func (p *plan) checkUser(name string, mechanism int8) topicadmin.Fault {
@@ -214,8 +216,9 @@ func (p *plan) setOutcome(code int16, message *string) {
 // fail builds the response when the whole request is rejected before it reaches the handler. It
 // reports the error once for each distinct user.
 func fail(ctx context.Context, call handler.Call, req *request, f handler.Failure) (*response, error) {
-	if err := call.Reserve(ctx, cost(req)); err != nil {
+	if err := call.Reserve(ctx, requestMemory(req)); err != nil {
 		return nil, err
 	}
+	// A plan with a refusal never uses its credential store, so that can be nil.
 	return &response{Results: newPlan(nil, topicadmin.Fault(f), req).results}, nil
 }

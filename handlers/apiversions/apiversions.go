@@ -41,8 +41,8 @@ type Params struct {
 
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
-	bad := handler.InvalidRequest(func(r *kmsg.ApiVersionsResponse, code int16) { r.ErrorCode = code })
-	return handler.New(minVersion, maxVersion, guard.Of(new(kmsg.ApiVersionsRequest)), bad, server(p).apiVersions,
+	badRequest := handler.InvalidRequest(func(r *kmsg.ApiVersionsResponse, code int16) { r.ErrorCode = code })
+	return handler.New(minVersion, maxVersion, guard.Of(new(kmsg.ApiVersionsRequest)), badRequest, server(p).apiVersions,
 		handler.Unsupported(unsupported), handler.BeforeLogin(), handler.ClosesAfter(misdirected))
 }
 
@@ -58,7 +58,7 @@ func misdirected(resp kmsg.Response) bool {
 func unsupported(handler.Call) kmsg.Response {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
-	resp.ApiKeys = rows([]handler.Range{{Key: int16(kmsg.ApiVersions), Min: minVersion, Max: maxVersion}})
+	resp.ApiKeys = apiKeysOf([]handler.Range{{Key: int16(kmsg.ApiVersions), Min: minVersion, Max: maxVersion}})
 	return resp
 }
 
@@ -67,13 +67,14 @@ type server Params
 func (s server) apiVersions(ctx context.Context, call handler.Call, req *kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, error) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	if resp.ErrorCode = s.check(ctx, req); resp.ErrorCode == 0 {
-		resp.ApiKeys = rows(call.APIs)
+		resp.ApiKeys = apiKeysOf(call.APIs)
 		// Advertise ImportRecords only to the gateway's own migration tool.
 		if bool(s.imports) && req.ClientSoftwareName == mirror.Software {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: mirror.ImportKey})
 		}
 		s.addFeatures(resp, req.Version)
-		if call.Peer != nil && len(req.ClientSoftwareName)+len(req.ClientSoftwareVersion) <= maxSoftware {
+		// Remember the client's software for the lifetime of its connection.
+		if call.Peer != nil && len(req.ClientSoftwareName)+len(req.ClientSoftwareVersion) <= maxSoftwareBytes {
 			call.Peer.SoftwareName, call.Peer.SoftwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
 		}
 		if call.Login != nil {
@@ -99,8 +100,8 @@ func (s server) addFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	}
 }
 
-// maxSoftware bounds the client's name and version that a connection keeps, in bytes.
-const maxSoftware = 512
+// maxSoftwareBytes bounds the client's name and version that a connection keeps, in bytes.
+const maxSoftwareBytes = 512
 
 // softwarePattern is what the client's name and version must look like (KIP-511).
 var softwarePattern = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
@@ -127,7 +128,7 @@ func (s server) check(ctx context.Context, req *kmsg.ApiVersionsRequest) int16 {
 	return 0
 }
 
-func rows(apis []handler.Range) []kmsg.ApiVersionsResponseApiKey {
+func apiKeysOf(apis []handler.Range) []kmsg.ApiVersionsResponseApiKey {
 	out := make([]kmsg.ApiVersionsResponseApiKey, len(apis))
 	for i, r := range apis {
 		out[i].ApiKey, out[i].MinVersion, out[i].MaxVersion = r.Key, r.Min, r.Max

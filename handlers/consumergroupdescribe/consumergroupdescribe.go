@@ -41,9 +41,11 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 		return nil, err
 	}
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
-	// ids are the groups to describe, and refused are the finished error entries of the others.
+	// Split authorizes the groups. It returns the IDs of those to describe, and an error entry for
+	// each of the others. If its boolean argument is false, it refuses them all.
 	ids, refused := groupapi.Split(ctx, call, req.Groups, d.groups != nil, refuse)
 	resp.Groups = refused
+	// size.wire is the encoded length of the response so far, in bytes.
 	size := newSize(req.Version, resp.Groups, len(ids))
 	found, err := d.find(ctx, call, ids, size)
 	if errors.Is(err, coordinator.ErrTooLarge) {
@@ -54,14 +56,14 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 	}
 	topics := groupapi.Topics{} // caches which topics the caller may describe
 	// A group is not described if a member is assigned a topic that the caller may not describe.
-	hidden := func(m coordinator.ConsumerMember) bool {
+	hasDeniedTopic := func(m coordinator.ConsumerMember) bool {
 		return topics.Denied(ctx, call, m.Assignment) || topics.Denied(ctx, call, m.Target)
 	}
 	for i := range found {
 		switch from := &found[i]; {
 		case from.State == coordinator.Dead:
 			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.GroupIDNotFound, groupapi.NotFound(from.Group, from.Type, coordinator.TypeConsumer)))
-		case slices.ContainsFunc(from.Members, hidden):
+		case slices.ContainsFunc(from.Members, hasDeniedTopic):
 			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.TopicAuthorizationFailed, new(groupapi.HiddenTopics)))
 		default:
 			g := group(from)
@@ -83,6 +85,8 @@ func (d describer) find(ctx context.Context, call handler.Call, ids []string, si
 	case len(ids) == 0:
 		return nil, nil
 	}
+	// With size.budget, the coordinator checks the size and reserves memory before it copies the
+	// groups.
 	return d.groups.DescribeConsumers(ctx, ids, size.budget(call))
 }
 

@@ -21,8 +21,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/topiccatalog"
 )
 
-// clientIDsSince is the first version in which a member must bring its own ID.
-const clientIDsSince = 1
+// ownMemberIDSince is the first version in which a member must bring its own ID.
+const ownMemberIDSince = 1
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.ConsumerGroupHeartbeatResponse, code int16) { r.ErrorCode = code })
 
@@ -56,7 +56,7 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 	if code := groupapi.Admit(ctx, call, h.groups != nil, req.Group, req.SubscribedTopicNames); code != 0 {
 		return refuse(code, ""), nil
 	}
-	if req.Version >= clientIDsSince && strings.TrimSpace(req.MemberID) == "" {
+	if req.Version >= ownMemberIDSince && strings.TrimSpace(req.MemberID) == "" {
 		return refuse(kerr.InvalidRequest.Code, "MemberId can't be empty."), nil
 	}
 	if err := call.Reserve(ctx, int64(len(req.Topics)+len(req.SubscribedTopicNames))*groupapi.TopicMemory); err != nil {
@@ -69,6 +69,7 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 	// connection instead, so Match also saves them in fatal.
 	var fatal error
 	r.Match = func(pattern string) ([]string, error) {
+		// invalid is the error for a pattern that is malformed or too complex.
 		names, invalid, err := h.patterns.match(ctx, call, pattern, r.Catalog)
 		if fatal = err; err != nil {
 			return nil, err

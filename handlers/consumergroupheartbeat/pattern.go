@@ -28,7 +28,7 @@ const (
 	instructionMemory = 256
 )
 
-const cachedPatterns = 64
+const maxCachedPatterns = 64
 
 var errTooComplex = errors.New("the expression is too complex")
 
@@ -39,12 +39,12 @@ type patterns struct {
 }
 
 type matches struct {
-	catalog uint64 // version of the topic catalog that was searched
-	names   []string
+	catalogVersion uint64 // version of the topic catalog that was searched
+	names          []string
 }
 
 func newPatterns() *patterns {
-	cache, _ := lru.New[string, matches](cachedPatterns) // fails only for a size below 1
+	cache, _ := lru.New[string, matches](maxCachedPatterns) // fails only for a size below 1
 	return &patterns{cache}
 }
 
@@ -55,7 +55,7 @@ func (p *patterns) match(ctx context.Context, call handler.Call, pattern string,
 	if catalog == nil {
 		catalog = &coordinator.Catalog{}
 	}
-	if cached, ok := p.cache.Get(pattern); ok && cached.catalog == catalog.Version {
+	if cached, ok := p.cache.Get(pattern); ok && cached.catalogVersion == catalog.Version {
 		return cached.names, nil, nil
 	}
 	if err := call.Reserve(ctx, int64(len(pattern))*syntaxMemory); err != nil {

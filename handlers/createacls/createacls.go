@@ -43,13 +43,15 @@ func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 	}
 	resp := kmsg.NewPtrCreateACLsResponse()
 	resp.Results = make([]result, len(req.Creations))
-	refused := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter)
-	if refused.OK() && c.acls == nil {
-		refused = disabled
+	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
+	// authorized.
+	fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter)
+	if fault.OK() && c.acls == nil {
+		fault = disabled
 	}
-	if !refused.OK() {
+	if !fault.OK() {
 		for i := range resp.Results {
-			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = refused.Code, refused.Message
+			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = fault.Code, fault.Message
 		}
 		return resp, nil
 	}
@@ -62,6 +64,8 @@ func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 	}
 	for i, err := range c.acls.CreateACLs(ctx, acls) {
 		r := &resp.Results[i]
+		// errcode.Refusal converts an error to a Kafka error code and message. The code is 0 for
+		// nil.
 		if r.ErrorCode, r.ErrorMessage = errcode.Refusal(err); err == nil {
 			r.ErrorMessage = new(string) // Kafka sends an empty message, not null
 		}

@@ -29,11 +29,11 @@ import (
 func New(topics backend.Topics, node *settings.Node, cfg settings.Topics) handler.Handler {
 	return handler.New(0, 3, guard.Of(new(kmsg.CreatePartitionsRequest)), handler.CloseConnection, creator{topics, node, cfg}.create,
 		handler.RunsOn(handler.Controller),
-		handler.Authorizes(check))
+		handler.Authorizes(aclCheck))
 }
 
-// check is the authorization check. A duplicated topic name is rejected before it runs.
-var check = handler.Check{Operation: kmsg.ACLOperationAlter, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
+// aclCheck is the authorization check. A duplicated topic name is rejected before it runs.
+var aclCheck = handler.Check{Operation: kmsg.ACLOperationAlter, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
 	Code: kerr.TopicAuthorizationFailed.Code, When: "the topic is not a duplicate in the request"}
 
 type creator struct {
@@ -54,6 +54,7 @@ type lookupResult struct {
 }
 
 func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.CreatePartitionsRequest) (*kmsg.CreatePartitionsResponse, error) {
+	// Reserve charges the memory for handling the request to the gateway's memory budget.
 	if err := call.Reserve(ctx, topicadmin.Cost(names(req))); err != nil {
 		return nil, err
 	}
@@ -70,6 +71,7 @@ func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	defer cancel()
 
+	// lookUpTopics fills in topics, and returns the number of partitions to add.
 	if c.lookUpTopics(ctx, req, topics) > int64(c.cfg.MaxNewPartitions) {
 		return refuseAll(req, topicadmin.Refuse(kerr.PolicyViolation, "Excessively large number of additional partitions per request.")), nil
 	}
@@ -118,14 +120,15 @@ func (c creator) addPartitions(ctx context.Context, call handler.Call, t *kmsg.C
 	if found.topic.Internal {
 		return topicadmin.Failed(backend.ErrInternalTopic)
 	}
-	if fault := topicadmin.Expired(ctx); !fault.OK() {
+	if fault := topicadmin.Expired(ctx); !fault.OK() { // the request has timed out, or the client has disconnected
 		return fault
 	}
 	if fault := c.check(t, found.topic.Partitions); !fault.OK() {
 		return fault
 	}
-	// Charge the new partitions to the client's quota. As in Kafka, validate_only requests count
-	// too.
+	// Change charges the new partitions to the client's quota of partition changes. If the client
+	// is over it, Change returns false from strictSince on; older clients are throttled afterwards.
+	// As in Kafka, validate_only requests count too.
 	if !call.Change(int(t.Count-found.topic.Partitions), req.Version >= strictSince) {
 		return topicadmin.OverQuota
 	}
@@ -152,18 +155,18 @@ func (c creator) addPartitions(ctx context.Context, call handler.Call, t *kmsg.C
 
 // check validates the requested count and assignment against the current partition count. A
 // null assignment lets the broker choose; an empty one is validated like any other.
-func (c creator) check(t *kmsg.CreatePartitionsRequestTopic, present int32) topicadmin.Fault {
+func (c creator) check(t *kmsg.CreatePartitionsRequestTopic, current int32) topicadmin.Fault {
 	switch {
-	case t.Count == present:
-		return topicadmin.Refuse(kerr.InvalidPartitions, "Topic already has %d partition(s).", present)
-	case t.Count < present:
+	case t.Count == current:
+		return topicadmin.Refuse(kerr.InvalidPartitions, "Topic already has %d partition(s).", current)
+	case t.Count < current:
 		return topicadmin.Refuse(kerr.InvalidPartitions,
-			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, present, t.Count)
+			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, current, t.Count)
 	case t.Assignment == nil:
 		return topicadmin.Fault{}
-	case len(t.Assignment) != int(t.Count-present):
+	case len(t.Assignment) != int(t.Count-current):
 		return topicadmin.Refuse(kerr.InvalidReplicaAssignment,
-			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", t.Count-present, len(t.Assignment))
+			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", t.Count-current, len(t.Assignment))
 	}
 	for _, a := range t.Assignment {
 		if fault := topicadmin.CheckAssignment(c.topics, c.node.ID, a.Replicas, c.cfg); !fault.OK() {

@@ -29,11 +29,11 @@ var checks = []handler.Check{
 // denial is the error for an unauthorized topic, with the message that Kafka uses for this API.
 var denial = topicadmin.Refuse(kerr.TopicAuthorizationFailed, "Authorization failed.")
 
-// refused returns the names that the caller may not create. Duplicated names are rejected
+// deniedNames returns the names that the caller may not create. Duplicated names are rejected
 // anyway, so the authorizer is not called for them.
-func refused(ctx context.Context, call handler.Call, req *kmsg.CreateTopicsRequest, repeated map[string]bool) map[string]bool {
-	// ShownCluster does not audit a denial, because a topic's own ACLs may still allow the
-	// creation.
+func deniedNames(ctx context.Context, call handler.Call, req *kmsg.CreateTopicsRequest, repeated map[string]bool) map[string]bool {
+	// ShownCluster is an authorization check that does not audit a denial, because a topic's own
+	// ACLs may still allow the creation.
 	if call.ShownCluster(ctx, kmsg.ACLOperationCreate) {
 		return nil
 	}

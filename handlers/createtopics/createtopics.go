@@ -48,23 +48,24 @@ type creator struct {
 // it is created, and the client is throttled afterwards.
 const strictSince = 6
 
-// createdCost is the memory in bytes that the configs of a new topic take in the response, as
-// Go values and encoded.
-const createdCost = 8 << 10
+// configsMemory is the memory in bytes that the configs of a new topic take in the response, as Go
+// values and encoded.
+const configsMemory = 8 << 10
 
 func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResponse, error) {
-	// Each new topic has at least one partition, so MaxNewPartitions also bounds the topics.
+	// Charge the response to the gateway's memory budget. Each new topic has at least one
+	// partition, so MaxNewPartitions also bounds the topics.
 	maxCreated := min(int64(len(req.Topics)), int64(c.cfg.MaxNewPartitions))
-	if err := call.Reserve(ctx, topicadmin.Cost(names(req))+maxCreated*createdCost); err != nil {
+	if err := call.Reserve(ctx, topicadmin.Cost(names(req))+maxCreated*configsMemory); err != nil {
 		return nil, err
 	}
 	repeated := topicadmin.Repeated(names(req))
-	denied := refused(ctx, call, req, repeated)
-	check := checker{
+	denied := deniedNames(ctx, call, req, repeated)
+	run := creation{
 		Creator: topiccreate.New(c.topics, c.catalog, c.node, c.cfg), catalog: c.catalog,
 		call: call, validateOnly: req.ValidateOnly, strict: req.Version >= strictSince,
 	}
-	if fault := c.checkRequest(req, check.Creator, func(name string) bool { return repeated[name] || denied[name] }); !fault.OK() {
+	if fault := c.checkRequest(req, run.Creator, func(name string) bool { return repeated[name] || denied[name] }); !fault.OK() {
 		return refuseAll(req, fault), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
@@ -78,7 +79,7 @@ func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 		case denied[t.Topic]:
 			resp.Topics = append(resp.Topics, refuse(t.Topic, denial))
 		case !repeated[t.Topic]:
-			resp.Topics = append(resp.Topics, check.createTopic(ctx, t))
+			resp.Topics = append(resp.Topics, run.createTopic(ctx, t))
 		case !reported[t.Topic]:
 			reported[t.Topic] = true
 			resp.Topics = append(resp.Topics, refuse(t.Topic, topicadmin.DuplicateName))
@@ -94,42 +95,44 @@ func names(req *kmsg.CreateTopicsRequest) iter.Seq[string] {
 // checkRequest returns the error that fails the whole request, if any. It ignores topics that
 // are already rejected.
 func (c creator) checkRequest(req *kmsg.CreateTopicsRequest, topics *topiccreate.Creator, refused func(name string) bool) topicadmin.Fault {
-	left, sum := false, int64(0)
+	anyRemaining, partitions := false, int64(0)
 	for i := range req.Topics {
 		if t := &req.Topics[i]; !refused(t.Topic) {
-			left = true
-			sum += max(0, int64(topics.Partitions(t)))
+			anyRemaining = true
+			partitions += max(0, int64(topics.Partitions(t)))
 		}
 	}
 	switch {
-	case !left:
+	case !anyRemaining:
 		return topicadmin.Fault{}
 	case req.TimeoutMillis <= 0:
 		return topicadmin.TimedOut
 	}
-	if sum > int64(c.cfg.MaxNewPartitions) {
+	if partitions > int64(c.cfg.MaxNewPartitions) {
 		return topicadmin.Refuse(kerr.PolicyViolation, "Excessively large number of partitions per request.")
 	}
 	return topicadmin.Fault{}
 }
 
-// checker handles the topics of one request.
-type checker struct {
+// creation creates the topics of one request.
+type creation struct {
 	*topiccreate.Creator
 	catalog      *topicconfig.Catalog
 	call         handler.Call
 	validateOnly bool
-	strict       bool // see strictSince
+	strict       bool // reject a topic that exceeds the quota, instead of throttling afterwards
 }
 
 // createTopic validates one topic and, unless validate_only is set, creates it.
-func (c *checker) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
+func (c *creation) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) kmsg.CreateTopicsResponseTopic {
+	// Check validates the topic, and returns the configs that override the defaults.
 	overrides, fault := c.Check(ctx, t)
 	if !fault.OK() {
 		return refuse(t.Topic, fault)
 	}
 	partitions := c.Partitions(t)
-	// Charge the partitions to the client's quota. As in Kafka, validate_only counts too.
+	// Change charges the partitions to the client's quota of partition changes, and returns false
+	// if the topic must be rejected. As in Kafka, validate_only counts too.
 	if !c.call.Change(int(partitions), c.strict) {
 		return refuse(t.Topic, topicadmin.OverQuota)
 	}
@@ -145,9 +148,10 @@ func (c *checker) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestTo
 
 // created returns the result for a new topic. With validate_only, the topic ID is random, as
 // in Kafka.
-func (c *checker) created(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, topic backend.Topic) kmsg.CreateTopicsResponseTopic {
+func (c *creation) created(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, topic backend.Topic) kmsg.CreateTopicsResponseTopic {
 	result := kmsg.NewCreateTopicsResponseTopic()
 	result.Topic, result.TopicID = topic.Name, topic.ID
+	// Shown is an authorization check that does not audit a denial.
 	if !c.call.Shown(ctx, kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeTopic, topic.Name) {
 		result.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
 		result.NumPartitions, result.ReplicationFactor = -1, -1
@@ -160,6 +164,8 @@ func (c *checker) created(ctx context.Context, t *kmsg.CreateTopicsRequestTopic,
 	for i := range entries {
 		config := &result.Configs[i]
 		config.Name, config.Value, config.Source = entries[i].Name, &entries[i].Value, int8(entries[i].Source)
+		// Kafka would refuse topicconfig.Format (iggy.format), which only this gateway has. Marking
+		// it read-only keeps tools from copying it.
 		config.ReadOnly = config.Name == topicconfig.Format
 	}
 	return result

@@ -117,7 +117,7 @@ func TestExpired(t *testing.T) { admintest.Expired(t, open, plain("c", "d"), cod
 func TestReserve(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
-	require.Greater(t, handlertest.Spent(t, h, plain("a", "b")), int64(2*createdCost))
+	require.Greater(t, handlertest.Spent(t, h, plain("a", "b")), int64(2*configsMemory))
 	require.Equal(t, "none", s.String())
 }
 

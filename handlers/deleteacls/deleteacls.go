@@ -45,13 +45,15 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 	}
 	resp := kmsg.NewPtrDeleteACLsResponse()
 	resp.Results = make([]result, len(req.Filters))
-	refused := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter)
-	if refused.OK() && d.acls == nil {
-		refused = disabled
+	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
+	// authorized.
+	fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter)
+	if fault.OK() && d.acls == nil {
+		fault = disabled
 	}
-	if !refused.OK() {
+	if !fault.OK() {
 		for i := range resp.Results {
-			resp.Results[i] = result{ErrorCode: refused.Code, ErrorMessage: refused.Message, MatchingACLs: []removed{}}
+			resp.Results[i] = result{ErrorCode: fault.Code, ErrorMessage: fault.Message, MatchingACLs: []removed{}}
 		}
 		return resp, nil
 	}
@@ -67,6 +69,8 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 	}
 	for i, deleted := range d.acls.DeleteACLs(ctx, filters) {
 		r := &resp.Results[i]
+		// errcode.Refusal converts an error to a Kafka error code and message. The code is 0 for
+		// nil.
 		r.ErrorCode, r.ErrorMessage = errcode.Refusal(deleted.Err)
 		r.MatchingACLs = make([]removed, len(deleted.ACLs))
 		for j, acl := range deleted.ACLs {

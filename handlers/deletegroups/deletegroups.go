@@ -69,8 +69,8 @@ type deleter struct {
 
 // delete returns one result for each distinct group, in order of first appearance.
 func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroupsResponse, error) {
-	cost := lists.Sum(req.Groups, func(group string) int { return groupMemory + len(group) })
-	if err := call.Reserve(ctx, cost); err != nil {
+	memory := lists.Sum(req.Groups, func(group string) int { return groupMemory + len(group) })
+	if err := call.Reserve(ctx, memory); err != nil {
 		return nil, err
 	}
 	resp := kmsg.NewPtrDeleteGroupsResponse()
@@ -91,6 +91,8 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 // the client has disconnected.
 func (d deleter) remove(ctx context.Context, group string) int16 {
 	if err := ctx.Err(); err != nil {
+		// errcode.Offsets converts a backend error to a coordinator's Kafka error code, or to 0 for
+		// nil.
 		return errcode.Offsets(err)
 	}
 	code := d.groups.Remove(ctx, group)
@@ -106,12 +108,12 @@ func (d deleter) remove(ctx context.Context, group string) int16 {
 			code = coordinator.None
 		}
 	}
-	hadPending, refusal := d.txnsFor(ctx).DropPending(ctx, group, nil)
-	if refusal != 0 {
-		return refusal
+	hadPending, txnCode := d.txnsFor(ctx).DropPending(ctx, group, nil) // nil: all partitions
+	if txnCode != 0 {
+		return txnCode
 	}
 	if code == coordinator.GroupIDNotFound && !hadPending {
-		committed, err := d.offsets.FetchOffsets(ctx, group, nil)
+		committed, err := d.offsets.FetchOffsets(ctx, group, nil) // nil: all partitions
 		if err != nil {
 			return errcode.Offsets(err)
 		}

@@ -47,17 +47,18 @@ type deleter struct {
 
 func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsResponse, error) {
 	entries := lists.Sum(req.Topics, func(t kmsg.DeleteRecordsRequestTopic) int { return 1 + len(t.Partitions) })
+	// Reserve charges the memory for handling the request to the gateway's memory budget.
 	if err := call.Reserve(ctx, entries*topicadmin.PartitionCost); err != nil {
 		return nil, err
 	}
-	work, cancel := ctx, context.CancelFunc(func() {})
+	deleteCtx, cancel := ctx, context.CancelFunc(func() {})
 	if req.TimeoutMillis > 0 { // with a timeout of 0 or less, Kafka still deletes but does not wait
-		work, cancel = context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
+		deleteCtx, cancel = context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	}
 	defer cancel()
 
 	topics := topicadmin.NewFinder(d.store)
-	resp := merge(req)
+	resp := mergeDuplicates(req)
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		allowed := topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationDelete, t.Topic)
@@ -67,16 +68,17 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 				p.LowWatermark, p.ErrorCode = noOffset, kerr.TopicAuthorizationFailed.Code
 				continue
 			}
-			p.LowWatermark, p.ErrorCode = d.deleteFromPartition(work, topics, t.Topic, p.Partition, p.LowWatermark)
+			// Until this call, LowWatermark holds the requested offset.
+			p.LowWatermark, p.ErrorCode = d.deleteFromPartition(deleteCtx, topics, t.Topic, p.Partition, p.LowWatermark)
 		}
 	}
 	return resp, ctx.Err()
 }
 
-// merge returns the response with one entry for each topic and partition that the request
-// names, in the order of their first appearance. LowWatermark temporarily holds the last
-// offset requested for the partition.
-func merge(req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
+// mergeDuplicates returns the response with one entry for each topic and partition that the request
+// names, in the order of their first appearance. LowWatermark temporarily holds the last offset
+// requested for the partition.
+func mergeDuplicates(req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	type key struct{ topic, partition int }
 	resp := kmsg.NewPtrDeleteRecordsResponse()
 	topics, partitions := map[string]int{}, map[key]int{}
@@ -85,6 +87,7 @@ func merge(req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 		if len(t.Partitions) == 0 {
 			continue
 		}
+		// Slot returns the response entry for a key, and appends one if the key is new.
 		out := lists.Slot(&resp.Topics, topics, t.Topic, kmsg.DeleteRecordsResponseTopic{Topic: t.Topic})
 		at := topics[t.Topic]
 		for _, p := range t.Partitions {
@@ -95,10 +98,12 @@ func merge(req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse {
 	return resp
 }
 
-// deleteFromPartition deletes the records of one partition below an offset. The checks run in
-// Kafka's order.
+// deleteFromPartition deletes the records of one partition below an offset, and returns the new log
+// start offset and an error code. The checks run in Kafka's order.
 func (d deleter) deleteFromPartition(ctx context.Context, topics *topicadmin.Finder, topic string, index int32, offset int64) (int64, int16) {
 	if err := ctx.Err(); err != nil {
+		// errcode.Log converts a backend error about a partition's log to a Kafka error code, or to
+		// 0 for nil.
 		return noOffset, errcode.Log(err)
 	}
 	p, found, err := topics.Partition(ctx, topic, index)

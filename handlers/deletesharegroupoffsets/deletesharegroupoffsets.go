@@ -21,6 +21,7 @@ var errNoOffsets = security.Refuse(kerr.UnknownTopicOrPartition, "the group has 
 
 func newHandler(offsets shareapi.Offsets) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.DeleteShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })
+	// ChangeChecks declares the authorization checks: DELETE on the group, and READ on each topic.
 	return handler.New(0, 0, guard.Of(new(kmsg.DeleteShareGroupOffsetsRequest)), badRequest, deleter{offsets}.delete,
 		handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationDelete))
@@ -41,8 +42,9 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 	}
 	for _, t := range req.Topics {
 		result := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic}
-		topic, err := d.Topic(ctx, call, t.Topic)
+		topic, err := d.Topic(ctx, call, t.Topic) // also checks that the caller may read it
 		if err == nil {
+			// DeleteTopic deletes only the group's state for the topic.
 			var existed bool
 			if existed, err = d.Service.DeleteTopic(ctx, req.GroupID, topic.ID); existed {
 				result.TopicID = topic.ID

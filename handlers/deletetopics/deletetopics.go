@@ -95,19 +95,22 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		it := &items[i]
 		if id, ok := d.keptID(*it); ok {
 			if it.failure.OK() {
-				it.failure = failed(d.kept.DiscardTopic(ctx, id, call.Principal.String()), false)
+				// With false, an unknown topic gets UNKNOWN_TOPIC_OR_PARTITION, not
+				// UNKNOWN_TOPIC_ID.
+				it.failure = faultOf(d.kept.DiscardTopic(ctx, id, call.Principal.String()), false)
 			}
 			continue
 		}
 		if it.failure.OK() {
-			it.failure = topicadmin.Expired(ctx)
+			it.failure = topicadmin.Expired(ctx) // fails after a timeout or a disconnect
 		}
-		// Charge the topic's partitions to the client's quota of partition changes.
+		// Change charges the topic's partitions to the client's quota of partition changes, and
+		// returns false if the deletion must be rejected.
 		if it.failure.OK() && !call.Change(int(it.partitions), req.Version >= strictSince) {
 			it.failure = topicadmin.OverQuota
 		}
 		if it.failure.OK() {
-			it.failure = failed(d.topics.DeleteTopic(ctx, it.id), false)
+			it.failure = faultOf(d.topics.DeleteTopic(ctx, it.id), false)
 		}
 	}
 	return buildResponse(items), nil
@@ -150,7 +153,7 @@ type identity struct {
 
 // identity returns how the entry names its topic; ok is false unless it has exactly one of a
 // name and an ID.
-func (it item) identity() (who identity, ok bool) {
+func (it item) identity() (key identity, ok bool) {
 	switch {
 	case it.name != nil && it.id == uuid.Nil:
 		return identity{name: *it.name}, true
@@ -165,7 +168,7 @@ func (it item) identity() (who identity, ok bool) {
 func deduplicate(items []item) []item {
 	repeated := topicadmin.Repeated(func(yield func(identity) bool) {
 		for _, it := range items {
-			if who, ok := it.identity(); ok && !yield(who) {
+			if key, ok := it.identity(); ok && !yield(key) {
 				return
 			}
 		}
@@ -173,29 +176,29 @@ func deduplicate(items []item) []item {
 	// Filter in place: out collects the entries that stay in the response.
 	out, reported := items[:0], map[identity]bool{}
 	for _, it := range items {
-		who, ok := it.identity()
+		key, ok := it.identity()
 		switch {
 		case !ok && it.name == nil:
 			it.failure = topicadmin.Refuse(kerr.InvalidRequest, "Neither topic name nor id were specified.")
 		case !ok:
 			it.failure = topicadmin.Refuse(kerr.InvalidRequest, "You may not specify both topic name and topic id.")
-		case reported[who]:
+		case reported[key]:
 			continue
-		case repeated[who]:
+		case repeated[key]:
 			it.failure = topicadmin.DuplicateName
-			if who.byID {
+			if key.byID {
 				it.failure = topicadmin.Refuse(kerr.InvalidRequest, "Duplicate topic id.")
 			}
-			reported[who] = true
+			reported[key] = true
 		}
 		out = append(out, it)
 	}
 	return out
 }
 
-// failed converts a backend error, which may be nil, to the result for a topic. byID selects the
+// faultOf converts a backend error, which may be nil, to the result for a topic. byID selects the
 // error code for an unknown topic.
-func failed(err error, byID bool) topicadmin.Fault {
+func faultOf(err error, byID bool) topicadmin.Fault {
 	switch {
 	case errors.Is(err, backend.ErrUnknownTopic) && byID:
 		return topicadmin.Refuse(kerr.UnknownTopicID, "%s", kerr.UnknownTopicID.Description)

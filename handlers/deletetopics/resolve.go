@@ -40,8 +40,8 @@ type permissions struct {
 }
 
 // onCluster reports whether the caller has DELETE on the cluster, which allows it to delete every
-// topic. A denial is not written to the audit log, because the topic's own ACLs may still allow the
-// deletion.
+// topic. ShownCluster checks that without writing a denial to the audit log, because the topic's
+// own ACLs may still allow the deletion.
 func (p *permissions) onCluster(ctx context.Context) bool {
 	if !p.clusterChecked {
 		p.clusterChecked, p.clusterAllowed = true, p.call.ShownCluster(ctx, kmsg.ACLOperationDelete)
@@ -51,7 +51,7 @@ func (p *permissions) onCluster(ctx context.Context) bool {
 
 // onTopic reports whether the caller may describe and delete the named topic. If quiet is set,
 // denials are not written to the audit log; it is set for an entry that already has another error.
-func (p *permissions) onTopic(ctx context.Context, name string, quiet bool) (describe, remove bool) {
+func (p *permissions) onTopic(ctx context.Context, name string, quiet bool) (mayDescribe, mayDelete bool) {
 	if p.onCluster(ctx) {
 		return true, true
 	}
@@ -60,8 +60,8 @@ func (p *permissions) onTopic(ctx context.Context, name string, quiet bool) (des
 	if quiet {
 		allowed = p.call.Shown
 	}
-	describe = allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, name)
-	return describe, allowed(ctx, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, name)
+	mayDescribe = allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, name)
+	return mayDescribe, allowed(ctx, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, name)
 }
 
 // resolve looks up and authorizes the topics, and fills in the name and ID of each topic that may
@@ -70,7 +70,7 @@ func (p *permissions) onTopic(ctx context.Context, name string, quiet bool) (des
 // If one entry has a topic's name and another has its ID, they are merged into one entry with an
 // error. Entries that were already rejected as duplicates are looked up too. Otherwise a topic
 // whose name appears twice could still be deleted through its ID, or the reverse.
-func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []item {
+func (d deleter) resolve(ctx context.Context, perms *permissions, items []item) []item {
 	// out collects the entries for the response, and at maps a topic ID to its index in out.
 	out, at := items[:0], map[uuid.UUID]int{}
 	for _, it := range items {
@@ -82,19 +82,19 @@ func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []
 		// for a topic that disappeared from the storage. There is no topic name for an ACL to
 		// match, so such an entry requires DELETE on the cluster.
 		if _, ok := d.keptID(it); ok {
-			if it.failure.OK() && !may.onCluster(ctx) {
+			if it.failure.OK() && !perms.onCluster(ctx) {
 				it.failure = topicadmin.TopicDenied
 			}
 			out = append(out, it)
 			continue
 		}
-		topic, fault := d.find(ctx, may, &it)
-		switch first, again := at[topic.ID]; {
+		topic, fault := d.find(ctx, perms, &it)
+		switch first, seen := at[topic.ID]; {
 		case !fault.OK():
 			if it.failure.OK() {
 				it.failure = fault
 			}
-		case again:
+		case seen:
 			out[first] = item{name: &topic.Name, id: topic.ID, failure: topicadmin.Refuse(kerr.InvalidRequest,
 				"The provided topic name maps to an ID that was already supplied.")}
 			continue
@@ -112,28 +112,30 @@ func (d deleter) resolve(ctx context.Context, may *permissions, items []item) []
 // find looks up a topic that the caller may delete. A caller without DESCRIBE permission gets
 // the same error whether or not a named topic exists. If deletion by ID is denied, the topic's
 // name is returned only to a caller that may describe it.
-func (d deleter) find(ctx context.Context, may *permissions, it *item) (backend.Topic, topicadmin.Fault) {
+func (d deleter) find(ctx context.Context, perms *permissions, it *item) (backend.Topic, topicadmin.Fault) {
 	quiet := !it.failure.OK()
 	if it.name != nil {
-		describe, remove := may.onTopic(ctx, *it.name, quiet)
-		if !describe {
+		mayDescribe, mayDelete := perms.onTopic(ctx, *it.name, quiet)
+		if !mayDescribe {
 			return backend.Topic{}, topicadmin.TopicDenied
 		}
 		topic, err := d.topics.Topic(ctx, *it.name)
-		if err == nil && !remove {
+		if err == nil && !mayDelete {
 			return backend.Topic{}, topicadmin.TopicDenied
 		}
-		return topic, failed(err, false)
+		// faultOf converts the error, which may be nil. Its second argument says whether the lookup
+		// was by ID, which selects the code for an unknown topic.
+		return topic, faultOf(err, false)
 	}
 	topic, err := d.topics.TopicByID(ctx, it.id)
 	if err != nil {
-		return topic, failed(err, true)
+		return topic, faultOf(err, true)
 	}
-	describe, remove := may.onTopic(ctx, topic.Name, quiet)
-	if remove {
+	mayDescribe, mayDelete := perms.onTopic(ctx, topic.Name, quiet)
+	if mayDelete {
 		return topic, topicadmin.Fault{}
 	}
-	if describe && !quiet {
+	if mayDescribe && !quiet {
 		it.name = &topic.Name
 	}
 	return backend.Topic{}, topicadmin.TopicDenied

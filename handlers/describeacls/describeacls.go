@@ -39,8 +39,10 @@ type (
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeACLsRequest) (*kmsg.DescribeACLsResponse, error) {
 	resp := kmsg.NewPtrDescribeACLsResponse()
-	if denied := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationDescribe); !denied.OK() {
-		resp.ErrorCode, resp.ErrorMessage = denied.Code, denied.Message
+	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
+	// authorized.
+	if fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationDescribe); !fault.OK() {
+		resp.ErrorCode, resp.ErrorMessage = fault.Code, fault.Message
 		return resp, nil
 	}
 	if d.acls == nil {
@@ -53,14 +55,17 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		Principal: req.Principal, Host: req.Host, Operation: req.Operation, Permission: req.PermissionType,
 	})
 	if err != nil {
+		// errcode.Refusal converts an error to a Kafka error code and message.
 		resp.ErrorCode, resp.ErrorMessage = errcode.Refusal(err)
 		return resp, nil
 	}
+	// Reserve fails if the response exceeds max_frame_size, and otherwise charges its encoded size
+	// and its Go values to the memory budget.
 	if err := budget.Reserve(ctx, call, "DescribeAcls", responseSize(req.Version, acls), int64(len(acls))*aclMemory); err != nil {
 		return nil, err
 	}
 	resp.ErrorMessage = new(string) // Kafka sends an empty message, not null
-	resp.Resources = group(acls)
+	resp.Resources = groupByResource(acls)
 	return resp, nil
 }
 
@@ -68,8 +73,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 // authorizer's result and the response, and assumes that each ACL has its own resource.
 const aclMemory = int64(unsafe.Sizeof(security.ACL{}) + unsafe.Sizeof(resource{}) + unsafe.Sizeof(entry{}))
 
-// group groups ACLs by resource. They must be sorted by resource.
-func group(acls []security.ACL) []resource {
+// groupByResource groups ACLs by resource. They must be sorted by resource.
+func groupByResource(acls []security.ACL) []resource {
 	resources := []resource{}
 	for i, acl := range acls {
 		if i == 0 || !sameResource(acls[i-1], acl) {
@@ -95,12 +100,12 @@ func responseSize(version int16, acls []security.ACL) int64 {
 	layout := encoded.At(version, 2) // flexible from v2 on
 	// The throttle time takes 4 bytes and the error code 2. An ACL's operation and permission, and
 	// a resource's type and pattern type, take 1 byte each.
-	size, resources, first := layout.Header()+4+2+layout.String(0)+layout.Tags(), 0, 0
+	size, resources, resourceStart := layout.Header()+4+2+layout.String(0)+layout.Tags(), 0, 0
 	for i, acl := range acls {
 		size += layout.String(len(acl.Principal)) + layout.String(len(acl.Host)) + 1 + 1 + layout.Tags()
 		if next := i + 1; next == len(acls) || !sameResource(acl, acls[next]) {
-			size += 1 + layout.String(len(acl.Name)) + 1 + layout.Array(next-first) + layout.Tags()
-			resources, first = resources+1, next
+			size += 1 + layout.String(len(acl.Name)) + 1 + layout.Array(next-resourceStart) + layout.Tags()
+			resources, resourceStart = resources+1, next
 		}
 	}
 	return size + layout.Array(resources)

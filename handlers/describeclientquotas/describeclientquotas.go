@@ -57,7 +57,9 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *request
 			return refuse(err), nil
 		}
 	}
-	// encoded.At selects the wire layout, which is flexible from version 1 on.
+	// Reserve fails if the response exceeds max_frame_size, and otherwise charges its encoded size
+	// and its Go values to the memory budget. encoded.At selects the wire layout, which is flexible
+	// from version 1 on.
 	if err := budget.Reserve(ctx, call, "DescribeClientQuotas", responseSize(entries, encoded.At(req.Version, 1)), memoryOf(entries)); err != nil {
 		return nil, err
 	}
@@ -83,14 +85,14 @@ func refuse(err error) *response {
 
 // responseEntry converts an entity to a response entry, with its types and quotas sorted by name.
 func responseEntry(e security.QuotaEntry) entry {
-	a := entry{Entity: make([]component, 0, len(e.Entity)), Values: make([]value, 0, len(e.Values))}
+	out := entry{Entity: make([]component, 0, len(e.Entity)), Values: make([]value, 0, len(e.Values))}
 	for _, kind := range slices.Sorted(maps.Keys(e.Entity)) {
-		a.Entity = append(a.Entity, component{Type: kind, Name: e.Entity[kind]})
+		out.Entity = append(out.Entity, component{Type: kind, Name: e.Entity[kind]})
 	}
 	for _, key := range slices.Sorted(maps.Keys(e.Values)) {
-		a.Values = append(a.Values, value{Key: key, Value: e.Values[key]})
+		out.Values = append(out.Values, value{Key: key, Value: e.Values[key]})
 	}
-	return a
+	return out
 }
 
 // responseSize returns the encoded size of the response, including the header but not the

@@ -33,7 +33,7 @@ func New(c *cluster.Cluster) handler.Handler {
 		handler.Authorizes(checks...))
 }
 
-// refuse marks a response as an error: no controller, and no operations.
+// refuse sets an error code, and marks the controller and the authorized operations as absent.
 func refuse(resp *kmsg.DescribeClusterResponse, code int16) {
 	resp.ErrorCode = code
 	resp.ControllerID = -1
@@ -64,9 +64,11 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	}
 	id, err := d.cluster.ID(ctx)
 	if err != nil {
+		// errcode.Topics converts a backend error to a Kafka error code.
 		refuse(resp, errcode.Topics(err))
 		return resp, nil
 	}
+	// Snapshot returns the cluster's brokers and controller, as seen from the client's listener.
 	c := topology.Snapshot(d.cluster.Gateways(), d.cluster.Node.ID, call.Listener)
 	for _, b := range c.Brokers {
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})

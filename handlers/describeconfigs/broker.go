@@ -38,7 +38,7 @@ func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) re
 	for _, broker := range []settings.Broker{s.Broker, listenerConfigs(s.Node)} {
 		for name := range broker.Values {
 			e := topicadmin.StaticEntry(broker, name)
-			e.Type = brokerType(name)
+			e.Type = brokerConfigType(name)
 			byName[name] = e
 		}
 	}
@@ -48,8 +48,8 @@ func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) re
 	configs := configsOf(req, slices.SortedFunc(maps.Values(byName), func(a, b topicconfig.Entry) int { return strings.Compare(a.Name, b.Name) }))
 	for i := range configs {
 		c := &configs[i]
-		c.ReadOnly = s.Stored == nil || !s.Stored.Dynamic(c.Name)
-		if c.ReadOnly && *c.Value == "" { // an empty static value means that the config is not set
+		c.ReadOnly = s.Stored == nil || !s.Stored.Dynamic(c.Name) // Dynamic: it can be changed at run time
+		if c.ReadOnly && *c.Value == "" {                         // an empty static value means that the config is not set
 			c.Value, c.ConfigSynonyms = nil, nil
 		}
 	}
@@ -76,6 +76,7 @@ func listenerConfigs(node *settings.Node) settings.Broker {
 		mechanisms = append(mechanisms, l.Mechanisms...)
 	}
 	slices.Sort(mechanisms)
+	// Set marks the configs that were set explicitly, as opposed to defaults.
 	b := settings.Broker{Values: map[string]string{}, Set: map[string]bool{}}
 	for name, items := range map[string][]string{
 		"listeners": bound, "advertised.listeners": advertised, "listener.security.protocol.map": protocols,
@@ -88,8 +89,8 @@ func listenerConfigs(node *settings.Node) settings.Broker {
 	return b
 }
 
-// brokerType returns the type that Kafka 4.4 gives for a broker config.
-func brokerType(name string) kmsg.ConfigType {
+// brokerConfigType returns the type that Kafka 4.4 gives for a broker config.
+func brokerConfigType(name string) kmsg.ConfigType {
 	switch name {
 	case "auto.create.topics.enable", "delete.topic.enable":
 		return kmsg.ConfigTypeBoolean

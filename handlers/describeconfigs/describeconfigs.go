@@ -66,11 +66,11 @@ func (s server) describe(ctx context.Context, call handler.Call, req *kmsg.Descr
 	sizer, known := newSizer(req), map[identity]resource{}
 	for i := range req.Resources {
 		requested := &req.Resources[i]
-		who, memory := identity{requested.ResourceType, requested.ResourceName}, int64(0)
-		found, ok := known[who]
+		key, memory := identity{requested.ResourceType, requested.ResourceName}, int64(0)
+		found, ok := known[key]
 		if !ok {
-			found = s.find(ctx, call, req, who)
-			known[who] = found
+			found = s.find(ctx, call, req, key)
+			known[key] = found
 			memory += int64(len(found.configs)) * configMemory
 		}
 		configs := pick(found.configs, requested.ConfigNames)
@@ -79,12 +79,12 @@ func (s server) describe(ctx context.Context, call handler.Call, req *kmsg.Descr
 		}
 
 		result := kmsg.NewDescribeConfigsResponseResource()
-		result.ResourceType, result.ResourceName, result.Configs = who.kind, who.name, configs
+		result.ResourceType, result.ResourceName, result.Configs = key.kind, key.name, configs
 		result.ErrorCode, result.ErrorMessage = found.fault.Code, found.fault.Message
 		if result.ErrorMessage == nil {
 			result.ErrorMessage = new(string) // Kafka sends an empty message, not null
 		}
-		size := sizer.resource(&result)
+		size := sizer.resourceSize(&result)
 		if sizer.sum += size; sizer.sum > int64(call.MaxFrame) {
 			return nil, fmt.Errorf("DescribeConfigs response for %d resources exceeds max_frame_size %d", len(req.Resources), call.MaxFrame)
 		}
@@ -102,25 +102,27 @@ const (
 	resourceMemory = int64(unsafe.Sizeof(kmsg.DescribeConfigsResponseResource{})) + int64(unsafe.Sizeof(resource{}))
 )
 
-func (s server) find(ctx context.Context, call handler.Call, req *kmsg.DescribeConfigsRequest, who identity) resource {
-	if denied := topicadmin.AllowedConfigs(ctx, call, kmsg.ACLOperationDescribeConfigs, who.kind, who.name); !denied.OK() {
-		return resource{fault: denied}
+func (s server) find(ctx context.Context, call handler.Call, req *kmsg.DescribeConfigsRequest, key identity) resource {
+	// AllowedConfigs returns the error code and message for a denial. OK means that the caller is
+	// authorized.
+	if authFault := topicadmin.AllowedConfigs(ctx, call, kmsg.ACLOperationDescribeConfigs, key.kind, key.name); !authFault.OK() {
+		return resource{fault: authFault}
 	}
-	switch who.kind {
+	switch key.kind {
 	case kmsg.ConfigResourceTypeTopic:
-		return s.topic(ctx, req, who.name)
+		return s.describeTopic(ctx, req, key.name)
 	case kmsg.ConfigResourceTypeBroker:
-		return s.describeBroker(req, who.name)
+		return s.describeBroker(req, key.name)
 	case kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics:
 		if s.Stored != nil {
-			entries, fault := s.Stored.Describe(who.kind, who.name)
+			entries, fault := s.Stored.Describe(key.kind, key.name)
 			return resource{configsOf(req, entries), fault}
 		}
 	}
-	return resource{fault: topicadmin.Refuse(kerr.InvalidRequest, "Unsupported resource type: %d", int8(who.kind))}
+	return resource{fault: topicadmin.Refuse(kerr.InvalidRequest, "Unsupported resource type: %d", int8(key.kind))}
 }
 
-func (s server) topic(ctx context.Context, req *kmsg.DescribeConfigsRequest, name string) resource {
+func (s server) describeTopic(ctx context.Context, req *kmsg.DescribeConfigsRequest, name string) resource {
 	if err := topicname.Check(name); err != nil {
 		return resource{fault: topicadmin.Refuse(kerr.InvalidTopicException, "%v", err)}
 	}

@@ -21,27 +21,27 @@ func newSizer(req *kmsg.DescribeConfigsRequest) *sizer {
 	return &sizer{version: req.Version, layout: l, sum: l.Header() + 4 + l.Array(len(req.Resources)) + l.Tags()}
 }
 
-// resource returns the encoded size of one resource's result. It does not add it to p.sum.
-func (p *sizer) resource(r *kmsg.DescribeConfigsResponseResource) int64 {
+// resourceSize returns the encoded size of one resource's result. It does not add it to p.sum.
+func (p *sizer) resourceSize(r *kmsg.DescribeConfigsResponseResource) int64 {
 	l := p.layout
 	// The error code takes 2 bytes, and the resource type 1.
 	sum := 2 + l.NullableString(r.ErrorMessage) + 1 + l.String(len(r.ResourceName)) + l.Array(len(r.Configs)) + l.Tags()
 	for i := range r.Configs {
-		sum += p.config(&r.Configs[i])
+		sum += p.configSize(&r.Configs[i])
 	}
 	return sum
 }
 
-func (p *sizer) config(c *config) int64 {
+func (p *sizer) configSize(c *config) int64 {
 	l := p.layout
 	// Read-only, source and sensitive take a byte each.
 	sum := l.String(len(c.Name)) + l.NullableString(c.Value) + 3 + l.Array(len(c.ConfigSynonyms)) + l.Tags()
 	for i := range c.ConfigSynonyms {
 		s := &c.ConfigSynonyms[i]
-		sum += l.String(len(s.Name)) + l.NullableString(s.Value) + 1 + l.Tags()
+		sum += l.String(len(s.Name)) + l.NullableString(s.Value) + 1 + l.Tags() // the 1 byte is the source
 	}
 	if p.version >= 3 {
-		sum += 1 + l.NullableString(c.Documentation)
+		sum += 1 + l.NullableString(c.Documentation) // the 1 byte is the type
 	}
 	return sum
 }

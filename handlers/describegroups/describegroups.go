@@ -38,7 +38,7 @@ func New(groups coordinator.Describer) handler.Handler {
 	p, ok := coordinator.As[coordinator.Persistent](groups)
 	d := describer{groups: groups, alwaysOperations: ok && p.PersistsGroups()}
 	return handler.New(0, 6, guard.Of(new(kmsg.DescribeGroupsRequest)), handler.CloseConnection, d.describe, handler.RunsOn(handler.Coordinator),
-		handler.Sized(size), handler.Authorizes(
+		handler.Sized(estimateSize), handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",
 				Code: kerr.GroupAuthorizationFailed.Code,
@@ -61,6 +61,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	if err := sizer.addDenied(denied); err != nil {
 		return nil, err
 	}
+	// With sizer.budget, the coordinator checks the size and reserves memory before it copies the
+	// groups.
 	found, err := d.groups.Describe(ctx, ids, sizer.budget())
 	if errors.Is(err, coordinator.ErrTooLarge) {
 		return nil, fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d: %w", sizer.rejectedSize(), call.MaxFrame, err)
@@ -84,19 +86,19 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 }
 
 // splitByPermission splits ids into those of groups that the caller may describe, and others.
-func splitByPermission(ctx context.Context, call handler.Call, ids []string) (shown, denied []string) {
-	if call.Access == nil {
+func splitByPermission(ctx context.Context, call handler.Call, ids []string) (allowed, denied []string) {
+	if call.Access == nil { // there is no authorizer
 		return ids, nil
 	}
-	shown = ids[:0]
+	allowed = ids[:0]
 	for _, id := range ids {
 		if call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, id) {
-			shown = append(shown, id)
+			allowed = append(allowed, id)
 		} else {
 			denied = append(denied, id)
 		}
 	}
-	return shown, denied
+	return allowed, denied
 }
 
 // refuse returns the entry for a group that the caller may not describe, whether or not it exists.
@@ -113,7 +115,7 @@ func group(version int16, d *coordinator.Description) kmsg.DescribeGroupsRespons
 	g := kmsg.NewDescribeGroupsResponseGroup()
 	g.Group, g.State = d.Group, string(d.State)
 	g.ProtocolType, g.Protocol = d.ProtocolType, d.Protocol
-	if text := message(version, d.Group, d.Type, d.State); text != nil {
+	if text := notFoundMessage(version, d.Group, d.Type, d.State); text != nil {
 		g.ErrorCode, g.ErrorMessage = kerr.GroupIDNotFound.Code, text
 	}
 	g.Members = make([]kmsg.DescribeGroupsResponseGroupMember, len(d.Members))
@@ -130,26 +132,26 @@ func group(version int16, d *coordinator.Description) kmsg.DescribeGroupsRespons
 // notFoundSince is the first version that returns GROUP_ID_NOT_FOUND (KIP-1043).
 const notFoundSince = 6
 
-// message returns the error message for a missing group. It returns nil for other groups, and
-// for versions without error messages.
-func message(version int16, id, groupType string, state coordinator.State) *string {
+// notFoundMessage returns the error message for a missing group. It returns nil for other groups,
+// and for versions without error messages.
+func notFoundMessage(version int16, id, groupType string, state coordinator.State) *string {
 	if version < notFoundSince || state != coordinator.Dead {
 		return nil
 	}
 	return groupapi.NotFound(id, groupType, coordinator.TypeClassic)
 }
 
-// size slightly overestimates the encoded length of most responses, so that the buffer for a
-// large one does not have to grow.
-func size(resp *kmsg.DescribeGroupsResponse) int {
-	const each = 64 // the fixed fields, and the lengths of the others
-	n := each
+// estimateSize slightly overestimates the encoded length of most responses, so that the buffer for
+// a large one does not have to grow.
+func estimateSize(resp *kmsg.DescribeGroupsResponse) int {
+	const overhead = 64 // bytes for the fixed fields and length prefixes of a group or member
+	n := overhead
 	for i := range resp.Groups {
 		g := &resp.Groups[i]
-		n += each + len(g.Group) + len(g.ProtocolType) + len(g.Protocol)
+		n += overhead + len(g.Group) + len(g.ProtocolType) + len(g.Protocol)
 		for j := range g.Members {
 			m := &g.Members[j]
-			n += each + len(m.MemberID) + len(m.ProtocolMetadata) + len(m.MemberAssignment)
+			n += overhead + len(m.MemberID) + len(m.ProtocolMetadata) + len(m.MemberAssignment)
 		}
 	}
 	return n

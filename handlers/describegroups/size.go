@@ -34,11 +34,11 @@ type sizer struct {
 // newSizer returns a sizer for a response with the given number of groups, including denied ones.
 func newSizer(version int16, groups int, call handler.Call) *sizer {
 	layout := encoded.At(version, flexibleSince)
-	frame := layout.Header() + layout.Array(groups) + layout.Tags()
+	fixed := layout.Header() + layout.Array(groups) + layout.Tags()
 	if version >= 1 {
-		frame += 4 // throttle
+		fixed += 4 // throttle time
 	}
-	return &sizer{version: version, call: call, base: frame}
+	return &sizer{version: version, call: call, base: fixed}
 }
 
 // addDenied adds the entries of groups that the caller may not describe. It fails if those alone
@@ -91,19 +91,19 @@ func groupSize(version int16, l *coordinator.Lengths) int64 {
 		layout.String(len(l.Protocol)) +
 		layout.Array(l.Members) +
 		layout.Tags()*int64(l.Members+1) +
-		sum(version, l.MemberIDs, strWidth) +
-		sum(version, l.ClientIDs, strWidth) +
-		sum(version, l.ClientHosts, strWidth) +
-		sum(version, l.Metadata, bytesWidth) +
-		sum(version, l.Assignments, bytesWidth)
+		fieldsSize(version, l.MemberIDs, strWidth) +
+		fieldsSize(version, l.ClientIDs, strWidth) +
+		fieldsSize(version, l.ClientHosts, strWidth) +
+		fieldsSize(version, l.Metadata, bytesWidth) +
+		fieldsSize(version, l.Assignments, bytesWidth)
 	if version >= 3 {
 		wireSize += 4 // authorized operations
 	}
 	if version >= 4 {
-		wireSize += sum(version, l.InstanceIDs, strWidth)
+		wireSize += fieldsSize(version, l.InstanceIDs, strWidth)
 	}
 	if version >= 6 {
-		wireSize += layout.NullableString(message(version, l.Group, l.Type, l.State))
+		wireSize += layout.NullableString(notFoundMessage(version, l.Group, l.Type, l.State))
 	}
 	return wireSize
 }
@@ -116,9 +116,9 @@ const (
 	flexibleSince = 5
 )
 
-// sum returns the encoded size of a set of strings or byte arrays, including their length prefixes.
-// width is the size of a prefix in versions that are not flexible.
-func sum(version int16, s coordinator.Sum, width int) int64 {
+// fieldsSize returns the encoded size of a set of strings or byte arrays, including their length
+// prefixes. width is the size of a prefix in versions that are not flexible.
+func fieldsSize(version int16, s coordinator.Sum, width int) int64 {
 	if version >= flexibleSince {
 		return s.Compact()
 	}

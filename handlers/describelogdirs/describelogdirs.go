@@ -50,7 +50,7 @@ type describer struct {
 // entry is a topic of the response, and the partitions to show, sorted.
 type entry struct {
 	topic      backend.Topic
-	partitions []int32 // nil: all
+	partitions []int32 // nil means all partitions
 }
 
 // count is the number of partitions to show.
@@ -94,7 +94,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	if size > int64(call.MaxFrame) {
 		return nil, fmt.Errorf("DescribeLogDirs response for %d topics (%d bytes) exceeds max_frame_size %d", len(entries), size, call.MaxFrame)
 	}
-	if err := call.Reserve(ctx, size+memory(entries)); err != nil {
+	if err := call.Reserve(ctx, size+responseMemory(entries)); err != nil {
 		return nil, err
 	}
 	out.Topics = make([]kmsg.DescribeLogDirsResponseDirTopic, 0, len(entries))
@@ -129,7 +129,7 @@ func (d describer) entries(ctx context.Context, requested []kmsg.DescribeLogDirs
 	var names []string
 	for i := range requested {
 		t := &requested[i]
-		if _, again := named[t.Topic]; !again {
+		if _, seen := named[t.Topic]; !seen {
 			names = append(names, t.Topic)
 		}
 		named[t.Topic] = append(named[t.Topic], t.Partitions...)
@@ -186,7 +186,7 @@ func buildResponse(ctx context.Context, dir kmsg.DescribeLogDirsResponseDir, err
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	dir.ErrorCode = errcode.Disk(err)
+	dir.ErrorCode = errcode.Disk(err) // converts a backend error to a Kafka error code, or nil to 0
 	if err != nil {
 		dir.TotalBytes, dir.UsableBytes = -1, -1
 	}

@@ -19,12 +19,12 @@ func responseSize(version int16, path string, entries []entry) int64 {
 		sum += 2 // error code
 	}
 	if version >= 4 {
-		sum += 8 + 8 // bytes of the volume
+		sum += 8 + 8 // total and usable bytes of the volume
 	}
 	if version >= 5 {
 		sum++ // cordoned
 	}
-	partition := 4 + 8 + 8 + 1 + l.Tags() // index, size, lag, future
+	partition := 4 + 8 + 8 + 1 + l.Tags() // index, size, offset lag, is_future_key
 	for i := range entries {
 		e := &entries[i]
 		sum += l.String(len(e.topic.Name)) + l.Array(e.count()) + int64(e.count())*partition + l.Tags()
@@ -32,9 +32,9 @@ func responseSize(version int16, path string, entries []entry) int64 {
 	return sum
 }
 
-// memory returns the bytes that the response takes before it is encoded, including the
-// backend's list of sizes.
-func memory(entries []entry) int64 {
+// responseMemory returns the bytes that the response takes before it is encoded, including the
+// backend's list of sizes, which has 8 bytes for each partition.
+func responseMemory(entries []entry) int64 {
 	const (
 		topic     = int64(unsafe.Sizeof(kmsg.DescribeLogDirsResponseDirTopic{}))
 		partition = int64(unsafe.Sizeof(kmsg.DescribeLogDirsResponseDirTopicPartition{})) + 8

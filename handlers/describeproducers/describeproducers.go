@@ -60,16 +60,17 @@ const (
 type describer struct {
 	store   Store
 	leaders topology.Leaders
-	txns    backend.Transactions // nil if the store has none
+	txns    backend.Transactions // nil if the store has no transactions
 }
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeProducersRequest) (*kmsg.DescribeProducersResponse, error) {
+	// Charge the results, whose messages may name the topic, to the gateway's memory budget.
 	cost := lists.Sum(req.Topics, func(t kmsg.DescribeProducersRequestTopic) int64 { return budget.Results(t.Topic, len(t.Partitions)) })
 	if err := call.Reserve(ctx, cost); err != nil {
 		return nil, err
 	}
-	topics, refused := topicadmin.NewFinder(d.store), refusals(ctx, call, req)
-	count, err := d.count(ctx, call, topics, req, refused)
+	topics, topicFaults := topicadmin.NewFinder(d.store), checkTopics(ctx, call, req)
+	count, err := d.count(ctx, call, topics, req, topicFaults)
 	if err != nil {
 		return nil, err
 	}
@@ -81,8 +82,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		t := &req.Topics[i]
 		out := kmsg.DescribeProducersResponseTopic{Topic: t.Topic}
 		for _, index := range t.Partitions {
-			if fault := refused[i]; !fault.OK() {
-				out.Partitions = append(out.Partitions, refusal(index, fault))
+			if fault := topicFaults[i]; !fault.OK() {
+				out.Partitions = append(out.Partitions, errorResult(index, fault))
 				continue
 			}
 			out.Partitions = append(out.Partitions, d.describePartition(ctx, topics, t.Topic, index))
@@ -92,9 +93,9 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	return resp, ctx.Err()
 }
 
-// refusals returns, for each topic of the request, the error that prevents its lookup, if any.
+// checkTopics returns, for each topic of the request, the error that prevents its lookup, if any.
 // As in Kafka, an illegal name is rejected before the authorization check.
-func refusals(ctx context.Context, call handler.Call, req *kmsg.DescribeProducersRequest) []topicadmin.Fault {
+func checkTopics(ctx context.Context, call handler.Call, req *kmsg.DescribeProducersRequest) []topicadmin.Fault {
 	faults := make([]topicadmin.Fault, len(req.Topics))
 	for i := range req.Topics {
 		name := req.Topics[i].Topic
@@ -107,16 +108,16 @@ func refusals(ctx context.Context, call handler.Call, req *kmsg.DescribeProducer
 	return faults
 }
 
-func refusal(index int32, fault topicadmin.Fault) kmsg.DescribeProducersResponseTopicPartition {
+func errorResult(index int32, fault topicadmin.Fault) kmsg.DescribeProducersResponseTopicPartition {
 	return kmsg.DescribeProducersResponseTopicPartition{Partition: index, ErrorCode: fault.Code, ErrorMessage: fault.Message}
 }
 
 // count returns the number of producers in the response, or an error if they do not fit in a
 // frame. It ignores lookup errors, which recur and are reported when the response is built.
-func (d describer) count(ctx context.Context, call handler.Call, topics *topicadmin.Finder, req *kmsg.DescribeProducersRequest, refused []topicadmin.Fault) (int64, error) {
+func (d describer) count(ctx context.Context, call handler.Call, topics *topicadmin.Finder, req *kmsg.DescribeProducersRequest, topicFaults []topicadmin.Fault) (int64, error) {
 	producers := int64(0)
 	for i := range req.Topics {
-		if !refused[i].OK() {
+		if !topicFaults[i].OK() {
 			continue
 		}
 		for _, index := range req.Topics[i].Partitions {
@@ -142,8 +143,10 @@ func (d describer) describePartition(ctx context.Context, topics *topicadmin.Fin
 		out.ActiveProducers, err = d.producers(ctx, p)
 	}
 	if errors.Is(err, backend.ErrUnknownTopic) {
-		return refusal(index, topicadmin.Refuse(kerr.UnknownTopicOrPartition, "%s", kerr.UnknownTopicOrPartition.Description))
+		return errorResult(index, topicadmin.Refuse(kerr.UnknownTopicOrPartition, "%s", kerr.UnknownTopicOrPartition.Description))
 	}
+	// errcode.Log converts a backend error about a partition's log to a Kafka error code, or to 0
+	// for nil.
 	out.ErrorCode = errcode.Log(err)
 	return out
 }
@@ -152,7 +155,7 @@ type producer = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
 
 // producers returns the producers of a partition, sorted by producer ID.
 func (d describer) producers(ctx context.Context, p backend.Partition) ([]producer, error) {
-	if err := d.leaders.Check(p); err != nil {
+	if err := d.leaders.Check(p); err != nil { // fails unless this gateway leads the partition
 		return nil, err
 	}
 	states, err := d.store.DescribeProducers(ctx, p)

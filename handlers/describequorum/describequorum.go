@@ -63,11 +63,13 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	if req.Version >= messagesSince {
 		resp.ErrorMessage = new(string) // Kafka sends an empty message, not null
 	}
-	if isQuorum(req) {
+	if asksForMetadataLog(req) {
 		d.fill(resp, call.Listener)
 		return resp, nil
 	}
 	size, partitions := errorResponseSize(req)
+	// Reserve fails if the response exceeds max_frame_size, and otherwise charges its encoded size
+	// and its Go values to the memory budget.
 	if err := budget.Reserve(ctx, call, "DescribeQuorum", size, partitions*partitionMemory); err != nil {
 		return nil, err
 	}
@@ -75,9 +77,9 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	return resp, nil
 }
 
-// isQuorum reports whether a request asks for the metadata log's only partition, and for
+// asksForMetadataLog reports whether a request asks for the metadata log's only partition, and for
 // nothing else. Every other request is refused as a whole.
-func isQuorum(req *kmsg.DescribeQuorumRequest) bool {
+func asksForMetadataLog(req *kmsg.DescribeQuorumRequest) bool {
 	return len(req.Topics) == 1 && req.Topics[0].Topic == metadataTopic &&
 		len(req.Topics[0].Partitions) == 1 && req.Topics[0].Partitions[0].Partition == 0
 }
@@ -85,8 +87,9 @@ func isQuorum(req *kmsg.DescribeQuorumRequest) bool {
 // fill describes the quorum. There is no real metadata log, so it is reported as empty and every
 // voter has caught up. Each node's address is that of the listener on which the client connected.
 // The listener is named after its security protocol, as in Kafka's default configuration.
-func (d describer) fill(resp *kmsg.DescribeQuorumResponse, at handler.Listener) {
-	c, now := topology.Snapshot(d.Gateways, d.Node.ID, at), d.Now().UnixMilli()
+func (d describer) fill(resp *kmsg.DescribeQuorumResponse, listener handler.Listener) {
+	// Snapshot returns the cluster's brokers and controller, as seen from the client's listener.
+	c, now := topology.Snapshot(d.Gateways, d.Node.ID, listener), d.Now().UnixMilli()
 	p := kmsg.NewDescribeQuorumResponseTopicPartition()
 	p.LeaderID, p.ErrorMessage = c.Controller, resp.ErrorMessage
 	addVoter := func(id int32) {
@@ -97,7 +100,7 @@ func (d describer) fill(resp *kmsg.DescribeQuorumResponse, at handler.Listener) 
 	for _, b := range c.Brokers {
 		addVoter(b.ID)
 		l := kmsg.NewDescribeQuorumResponseNodeListener()
-		l.Name, l.Host, l.Port = at.Protocol, b.Host, uint16(b.Port) // #nosec G115 -- a port
+		l.Name, l.Host, l.Port = listener.Protocol, b.Host, uint16(b.Port) // #nosec G115 -- a port
 		n := kmsg.NewDescribeQuorumResponseNode()
 		n.NodeID, n.Listeners = b.ID, append(n.Listeners, l)
 		resp.Nodes = append(resp.Nodes, n)
@@ -135,15 +138,15 @@ func errorResponseSize(req *kmsg.DescribeQuorumRequest) (size, partitions int64)
 	layout := encoded.Flexible
 	size = layout.Header() + 2 + layout.Array(len(req.Topics)) + layout.Tags() // 2: the error code
 	// Index, code, leader, epoch, high watermark, no voters, no observers.
-	each := 4 + 2 + 4 + 4 + 8 + 2*layout.Array(0) + layout.Tags()
+	perPartition := 4 + 2 + 4 + 4 + 8 + 2*layout.Array(0) + layout.Tags()
 	if req.Version >= messagesSince {
 		size += layout.String(0) + layout.Array(0) // message, nodes
-		each += layout.String(len(kerr.UnknownTopicOrPartition.Description))
+		perPartition += layout.String(len(kerr.UnknownTopicOrPartition.Description))
 	}
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		partitions += int64(len(t.Partitions))
 		size += layout.String(len(t.Topic)) + layout.Array(len(t.Partitions)) + layout.Tags()
 	}
-	return size + partitions*each, partitions
+	return size + partitions*perPartition, partitions
 }

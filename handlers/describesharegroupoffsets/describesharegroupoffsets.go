@@ -52,12 +52,14 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	for _, g := range req.Groups {
 		result := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
 		topics, err := d.topicsOf(ctx, call, g)
+		// OffsetsCode converts an error to a Kafka error code and message. The code is 0 for nil.
 		result.ErrorCode, result.ErrorMessage = shareapi.OffsetsCode(err)
 		entries := lists.Sum(topics, func(t topicRequest) int { return 1 + len(t.Partitions) })
 		if err := errors.Join(call.Reserve(ctx, entryMemory*entries), ctx.Err()); err != nil {
 			return nil, err
 		}
 		for _, t := range topics {
+			// For a null list, topicsOf has already authorized the topics.
 			allowed := g.Topics == nil || call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Topic)
 			result.Topics = append(result.Topics, d.describeTopic(ctx, g.GroupID, t, allowed))
 		}
@@ -79,15 +81,15 @@ func (d describer) topicsOf(ctx context.Context, call handler.Call, g kmsg.Descr
 	}
 	offsets, err := d.service.Offsets(ctx, g.GroupID)
 	var topics []topicRequest
-	shown := false
+	allowed := false
 	for i, o := range offsets {
 		if i == 0 || offsets[i-1].Topic != o.Topic {
 			// Shown is like Allowed, but does not audit a denial.
-			if shown = call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, o.Topic); shown {
+			if allowed = call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, o.Topic); allowed {
 				topics = append(topics, topicRequest{Topic: o.Topic})
 			}
 		}
-		if shown {
+		if allowed {
 			last := &topics[len(topics)-1]
 			last.Partitions = append(last.Partitions, o.Partition)
 		}

@@ -63,6 +63,7 @@ const partitionCost = 256
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeTopicPartitionsRequest) (*kmsg.DescribeTopicPartitionsResponse, error) {
 	p := page{describer: d, call: call, resp: kmsg.NewPtrDescribeTopicPartitionsResponse(), left: min(max(req.ResponsePartitionLimit, 1), d.maxPartitions)}
+	// Reserve charges the memory for handling the request to the gateway's memory budget.
 	if err := call.Reserve(ctx, topicadmin.Cost(names(req))+int64(p.left)*partitionCost); err != nil {
 		return nil, err
 	}
@@ -72,12 +73,13 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		}
 		return p.resp, nil
 	}
+	// Snapshot returns the cluster's brokers and controller, as seen from the client's listener.
 	p.cluster = topology.Snapshot(d.gateways, d.node.ID, call.Listener)
 	if req.Cursor != nil {
 		p.cursor = *req.Cursor
 	}
 	if len(req.Topics) > 0 {
-		p.named(ctx, slices.Sorted(names(req)))
+		p.fillFromNames(ctx, slices.Sorted(names(req)))
 		return p.resp, nil
 	}
 	// The response has no error code for a failed listing, and an empty list would mean that
@@ -86,7 +88,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	if err != nil {
 		return nil, fmt.Errorf("listing all topics: %w", err)
 	}
-	p.all(ctx, all)
+	p.fillFromAll(ctx, all)
 	return p.resp, nil
 }
 
@@ -111,10 +113,10 @@ type page struct {
 	cursor  kmsg.DescribeTopicPartitionsRequestCursor
 }
 
-// named fills the page with the named topics, which are sorted. Topics that the caller may not
-// describe are appended at the end, even if the page is full, unless they sort before the
+// fillFromNames fills the page with the named topics, which are sorted. Topics that the caller may
+// not describe are appended at the end, even if the page is full, unless they sort before the
 // request's cursor. They do not count against the limit, and the next cursor never names one.
-func (p *page) named(ctx context.Context, names []string) {
+func (p *page) fillFromNames(ctx context.Context, names []string) {
 	full := false
 	var denied []string
 	for i, name := range names {
@@ -134,12 +136,12 @@ func (p *page) named(ctx context.Context, names []string) {
 // addNamed adds a named topic, and reports whether the page can take more.
 func (p *page) addNamed(ctx context.Context, name string) bool {
 	if p.left == 0 {
-		p.end(name, 0)
+		p.setNextCursor(name, 0)
 		return false
 	}
 	topic, code := p.find(ctx, name)
 	if code == 0 {
-		return p.fill(ctx, topic)
+		return p.addWithPartitions(ctx, topic)
 	}
 	p.add(name, topic, code).AuthorizedOperations = p.operations(ctx, name)
 	return true
@@ -153,27 +155,29 @@ func (p *page) find(ctx context.Context, name string) (backend.Topic, int16) {
 	if errors.Is(err, backend.ErrUnknownTopic) {
 		return backend.Topic{}, kerr.UnknownTopicOrPartition.Code
 	}
-	return topic, errcode.Topics(err)
+	return topic, errcode.Topics(err) // the Kafka error code for a backend error, or 0
 }
 
-// all fills the page from a sorted list of topics, skipping those that the caller may not describe.
-func (p *page) all(ctx context.Context, topics []backend.Topic) {
+// fillFromAll fills the page from a sorted list of topics, skipping those that the caller may not
+// describe.
+func (p *page) fillFromAll(ctx context.Context, topics []backend.Topic) {
 	for i := range topics {
 		switch t := &topics[i]; {
 		case t.Name < p.cursor.Topic:
+		// Shown is an authorization check that does not audit a denial.
 		case !p.call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name):
 		case p.left == 0:
-			p.end(t.Name, 0)
+			p.setNextCursor(t.Name, 0)
 			return
-		case !p.fill(ctx, *t):
+		case !p.addWithPartitions(ctx, *t):
 			return
 		}
 	}
 }
 
-// fill adds a topic, starting at the cursor's partition if the cursor names this topic. It
-// reports whether all remaining partitions fit.
-func (p *page) fill(ctx context.Context, topic backend.Topic) bool {
+// addWithPartitions adds a topic, starting at the cursor's partition if the cursor names this
+// topic. It reports whether all remaining partitions fit.
+func (p *page) addWithPartitions(ctx context.Context, topic backend.Topic) bool {
 	first := int32(0)
 	if topic.Name == p.cursor.Topic {
 		first = min(p.cursor.Partition, topic.Partitions)
@@ -199,7 +203,7 @@ func (p *page) fill(ctx context.Context, topic backend.Topic) bool {
 	}
 	p.left -= n
 	if first+n < topic.Partitions {
-		p.end(topic.Name, first+n)
+		p.setNextCursor(topic.Name, first+n)
 		return false
 	}
 	return true
@@ -218,8 +222,8 @@ func (p *page) add(name string, topic backend.Topic, code int16) *kmsg.DescribeT
 	return &p.resp.Topics[len(p.resp.Topics)-1]
 }
 
-// end sets the cursor for the next page.
-func (p *page) end(topic string, partition int32) {
+// setNextCursor ends the page. The next one starts at the given partition of the topic.
+func (p *page) setNextCursor(topic string, partition int32) {
 	next := kmsg.NewDescribeTopicPartitionsResponseNextCursor()
 	next.Topic, next.Partition = topic, partition
 	p.resp.NextCursor = &next

@@ -80,21 +80,23 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		s := &resp.TransactionStates[i]
 		if first := found[id]; first != nil {
 			*s = *first
-		} else if *s = d.state(ctx, call, id); s.ErrorCode == 0 {
+		} else if *s = d.describeID(ctx, call, id); s.ErrorCode == 0 {
 			found[id] = s
 		}
 		if size += encodedSize(s); size > int64(call.MaxFrame) {
 			break
 		}
 	}
-	// If the loop ended early, Reserve fails because size exceeds max_frame_size.
+	// Reserve charges the memory budget with size twice: for the encoded response, and as an
+	// estimate for its Go values. If the loop ended early, it fails because size exceeds
+	// max_frame_size.
 	if err := budget.Reserve(ctx, call, "DescribeTransactions", size, size); err != nil {
 		return nil, err
 	}
 	return resp, nil
 }
 
-func (d describer) state(ctx context.Context, call handler.Call, id string) state {
+func (d describer) describeID(ctx context.Context, call handler.Call, id string) state {
 	switch {
 	case !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTransactionalId, id):
 		return state{TransactionalID: id, ErrorCode: kerr.TransactionalIDAuthorizationFailed.Code}
@@ -109,6 +111,7 @@ func (d describer) state(ctx context.Context, call handler.Call, id string) stat
 	}
 	topics, err := d.visibleTopics(ctx, call, txn.Partitions)
 	if err != nil {
+		// errcode.Offsets converts a backend error to a coordinator's Kafka error code.
 		return state{TransactionalID: id, ErrorCode: errcode.Offsets(err)}
 	}
 	s := state{
@@ -138,6 +141,7 @@ func (d describer) visibleTopics(ctx context.Context, call handler.Call, partiti
 			if err != nil && !errors.Is(err, backend.ErrUnknownTopic) {
 				return nil, err
 			}
+			// Shown is an authorization check that does not audit a denial.
 			current, visible = p.Topic, err == nil && call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic.Name)
 			if visible {
 				topics = append(topics, stateTopic{Topic: topic.Name})

@@ -46,18 +46,20 @@ var emptyMessage = new(string)
 func (d describer) describe(ctx context.Context, call handler.Call, req *request) (*response, error) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	// The result for a user may have its name in a message.
-	cost := lists.Sum(req.Users, func(u kmsg.DescribeUserSCRAMCredentialsRequestUser) int64 { return userMemory + int64(len(u.Name)) })
-	if err := call.Reserve(ctx, cost); err != nil {
+	memory := lists.Sum(req.Users, func(u kmsg.DescribeUserSCRAMCredentialsRequestUser) int64 { return userMemory + int64(len(u.Name)) })
+	if err := call.Reserve(ctx, memory); err != nil {
 		return nil, err
 	}
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationDescribe) {
-		return d.denied(resp, req), nil
+		return d.deniedResponse(resp, req), nil
 	}
 	users, err := d.requestedUsers(ctx, req)
 	if err != nil {
 		resp.ErrorCode = kerr.UnknownServerError.Code
 		return resp, nil
 	}
+	// Reserve fails if the response exceeds max_frame_size, and otherwise charges its encoded size
+	// and its Go values to the memory budget.
 	if err := budget.Reserve(ctx, call, "DescribeUserScramCredentials", responseSize(users), int64(len(users))*userMemory); err != nil {
 		return nil, err
 	}
@@ -65,9 +67,9 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *request
 	return resp, nil
 }
 
-// denied returns Kafka's response to an unauthorized request: one result without a name for
+// deniedResponse returns Kafka's response to an unauthorized request: one result without a name for
 // each requested user.
-func (d describer) denied(resp *response, req *request) *response {
+func (d describer) deniedResponse(resp *response, req *request) *response {
 	resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 	resp.Results = make([]result, len(req.Users))
 	for i := range resp.Results {
@@ -85,7 +87,7 @@ func (d describer) requestedUsers(ctx context.Context, req *request) ([]result, 
 	var chosen []result
 	at := make(map[string]int, len(req.Users))
 	for _, requested := range req.Users {
-		if i, again := at[requested.Name]; again {
+		if i, seen := at[requested.Name]; seen {
 			if chosen[i].ErrorCode != kerr.DuplicateResource.Code {
 				chosen[i] = refuse(requested.Name, kerr.DuplicateResource, "Cannot describe SCRAM credentials for the same user twice in a single request: ")
 			}

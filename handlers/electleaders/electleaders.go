@@ -44,16 +44,19 @@ var notNeeded = topicadmin.Refuse(kerr.ElectionNotNeeded, "Leader election not n
 
 type elector struct {
 	topics backend.Topics
-	losses backend.LossRecovery // nil if the backend has none
+	losses backend.LossRecovery // nil if the backend cannot detect lost records
 }
 
 func (e elector) elect(ctx context.Context, call handler.Call, req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, error) {
+	// Charge the results, whose messages may name the topic, to the gateway's memory budget.
 	cost := lists.Sum(req.Topics, func(t kmsg.ElectLeadersRequestTopic) int64 { return budget.Results(t.Topic, len(t.Partitions)) })
 	if err := call.Reserve(ctx, cost); err != nil {
 		return nil, err
 	}
-	if denied := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !denied.OK() {
-		return refuse(req.Topics, denied), nil
+	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
+	// authorized.
+	if fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !fault.OK() {
+		return refuse(req.Topics, fault), nil
 	}
 	switch requested := req.Topics; {
 	case requested != nil && len(requested) == 0:
@@ -63,9 +66,9 @@ func (e elector) elect(ctx context.Context, call handler.Call, req *kmsg.ElectLe
 	case req.Version >= 1 && req.ElectionType != preferred && req.ElectionType != unclean:
 		return refuse(requested, topicadmin.Refuse(kerr.InvalidRequest, "Unknown election type %d", req.ElectionType)), nil
 	case requested == nil:
-		return e.all(ctx, call, req.Version)
+		return e.listAllTopics(ctx, call, req.Version)
 	}
-	return e.named(ctx, call, req)
+	return e.electNamed(ctx, call, req)
 }
 
 // refuse sets the same error on every requested partition and at the top level.
@@ -75,8 +78,8 @@ func refuse(requested []kmsg.ElectLeadersRequestTopic, fault topicadmin.Fault) *
 	return resp
 }
 
-// named returns a result for each partition of the request, including duplicates.
-func (e elector) named(ctx context.Context, call handler.Call, req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, error) {
+// electNamed returns a result for each partition of the request, including duplicates.
+func (e elector) electNamed(ctx context.Context, call handler.Call, req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, error) {
 	topics := topicadmin.NewFinder(e.topics)
 	resp := buildResponse(req.Topics, func(topic string, index int32) topicadmin.Fault {
 		p, _, err := topics.Partition(ctx, topic, index)
@@ -123,10 +126,10 @@ func describe(loss backend.Loss) string {
 	return fmt.Sprintf("the records at offsets %d to %d are lost, and new records get offsets from %d on", loss.From, loss.To-1, loss.From)
 }
 
-// all handles a request for all partitions. It lists every topic, each with an empty partition
-// list. It changes nothing, because a loss is accepted only for a partition that the request names.
-// In v0, which has no top-level error code, a backend error closes the connection.
-func (e elector) all(ctx context.Context, call handler.Call, version int16) (*kmsg.ElectLeadersResponse, error) {
+// listAllTopics handles a request for all partitions. It lists every topic, each with an empty
+// partition list. It changes nothing, because a loss is accepted only for a partition that the
+// request names. In v0, which has no top-level error code, a backend error closes the connection.
+func (e elector) listAllTopics(ctx context.Context, call handler.Call, version int16) (*kmsg.ElectLeadersResponse, error) {
 	topics, err := e.topics.AllTopics(ctx)
 	switch {
 	case err != nil && (version == 0 || ctx.Err() != nil):

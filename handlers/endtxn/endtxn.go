@@ -35,6 +35,8 @@ type ender struct{ txns transaction.Coordinator }
 
 func (e ender) end(ctx context.Context, call handler.Call, req *kmsg.EndTxnRequest) (*kmsg.EndTxnResponse, error) {
 	resp := kmsg.NewPtrEndTxnResponse()
+	// Allowed checks WRITE on the transactional ID. It also returns false if there is no
+	// coordinator.
 	if !txnapi.Allowed(ctx, call, e.txns, req.TransactionalID) {
 		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
 		return resp, nil

@@ -60,9 +60,10 @@ func (fs *fetchState) await(ctx context.Context, wait time.Duration) error {
 // it, and because the store sends no signal when unreadable records become readable.
 const maxBackOff = 500 * time.Millisecond
 
-// stalled reports whether the store counted available bytes, but the reads returned neither records
-// nor an error. If that empty response were sent at once, the client would retry in a busy loop.
-func (fs *fetchState) stalled() bool {
+// countedButReadNothing reports whether the store counted available bytes, but the reads returned
+// neither records nor an error. If that empty response were sent at once, the client would retry in
+// a busy loop.
+func (fs *fetchState) countedButReadNothing() bool {
 	counted := false
 	for i := range fs.entries {
 		e := &fs.entries[i]
@@ -74,7 +75,7 @@ func (fs *fetchState) stalled() bool {
 	return counted && fs.minBytes > 0
 }
 
-// backOff delays a stalled request, until a partition grows or the wait is over.
+// backOff delays such an empty response, until a partition grows or the wait is over.
 func (fs *fetchState) backOff(ctx context.Context, wait time.Duration) {
 	if wait <= 0 {
 		return
@@ -117,16 +118,16 @@ func (fs *fetchState) poll(ctx context.Context) bool {
 		live++
 		total += e.available
 	}
-	return live == 0 || fs.failed || total >= fs.minBytes
+	return live == 0 || fs.respondNow || total >= fs.minBytes
 }
 
 // countAll counts the available bytes of all live entries. It counts concurrently if the store
 // supports concurrent reads.
 func (fs *fetchState) countAll(ctx context.Context) {
-	if fs.readers > 1 {
+	if fs.maxReaders > 1 {
 		// Give the goroutines a copy. Passing fs itself would move it to the heap for all stores.
 		shared := *fs
-		fanout.Each(ctx, fs.readers, fs.entries, shared.countLive)
+		fanout.Each(ctx, fs.maxReaders, fs.entries, shared.countLive)
 		return
 	}
 	for i := range fs.entries {
@@ -149,7 +150,8 @@ func (fs *fetchState) count(ctx context.Context, e *entry) (err error) {
 	if err := fs.leaders.Check(e.partition); err != nil {
 		return err
 	}
-	// One batch is returned even if the limits are 0, so always count at least one byte.
+	// Available stops counting at its last argument, here the partition's size limit. One batch is
+	// returned even if that limit is 0, so always count at least one byte.
 	e.available, e.bounds, err = fs.store.Available(ctx, e.partition, e.requested.FetchOffset, int64(max(1, e.limit())))
 	if err == nil && fs.readCommitted {
 		err = fs.countCommitted(ctx, e)

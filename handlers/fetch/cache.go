@@ -69,37 +69,37 @@ type cache struct {
 	slots     map[int32]*slot
 	total     sessionSize
 	evictions uint64
-	// removed holds the sessions that unlock has to release.
+	// removed holds the closed sessions whose watches unlock has to stop.
 	removed []*session
 }
 
 func newCache() *cache { return &cache{slots: map[int32]*slot{}} }
 
-// unlock unlocks mu, and then releases the sessions that were removed while it was held. Releasing
-// calls the backend for each partition, which is too slow to do under the lock.
+// unlock unlocks mu, and then stops the watches of the sessions that were removed while it was
+// held. That calls the backend for each partition, which is too slow to do under the lock.
 func (c *cache) unlock() {
 	removed := c.removed
 	c.removed = nil
 	c.mu.Unlock()
 	for _, s := range removed {
-		s.release()
+		s.unwatchAll()
 	}
 }
 
 // acquire finds or creates the request's session, applies the request to it, and lends it to the
-// caller, who must return it with checkIn. If the returned slot is nil, a non-zero code is the
+// caller, who must return it with release. If the returned slot is nil, a non-zero code is the
 // error for the response, and code 0 means that the request has no session. If allowed is false,
 // the request may close a session, but not open or continue one.
 func (c *cache) acquire(who security.Principal, req *kmsg.FetchRequest, allowed bool) (_ *slot, code int16) {
 	var s *slot
 	switch {
-	case req.Version < 7 || req.SessionEpoch == finalEpoch && req.SessionID == 0:
+	case req.Version < 7 || req.SessionEpoch == finalEpoch && req.SessionID == 0: // no session is involved
 	case isIncremental(req) && allowed:
 		s, code = c.resume(who, req)
 	case isIncremental(req):
 		c.close(who, req.SessionID)
 		code = kerr.FetchSessionIDNotFound.Code
-	default:
+	default: // a full fetch, which closes the session that it names
 		c.close(who, req.SessionID)
 		// A request from a broker gets no session, because the gateway does not serve followers.
 		if allowed && req.SessionEpoch == initialEpoch && !fromBroker(req) {
@@ -114,7 +114,7 @@ func (c *cache) acquire(who security.Principal, req *kmsg.FetchRequest, allowed 
 	if !emptied && c.resize(s) {
 		return s, 0
 	}
-	c.checkIn(s, false)
+	c.release(s, false) // false: do not keep the session
 	if isIncremental(req) && !emptied {
 		code = kerr.FetchSessionIDNotFound.Code
 	}
@@ -160,7 +160,7 @@ func (c *cache) open(who security.Principal, req *kmsg.FetchRequest) *slot {
 	}
 	s.expiry = time.AfterFunc(evictionAge, func() { c.expire(s) })
 	c.slots[s.id] = s
-	c.count(s, size)
+	c.setSize(s, size)
 	return s
 }
 
@@ -177,6 +177,7 @@ func (c *cache) resume(who security.Principal, req *kmsg.FetchRequest) (_ *slot,
 	case s.byID != usesTopicIDs(req):
 		return nil, kerr.FetchSessionTopicIDError.Code
 	}
+	// The epoch wraps around from the largest int32 to 1.
 	s.epoch, s.inUse = s.epoch%math.MaxInt32+1, true
 	return s, 0
 }
@@ -194,17 +195,17 @@ func (c *cache) resize(s *slot) bool {
 		c.evictions++
 		return false
 	}
-	c.count(s, size)
+	c.setSize(s, size)
 	return true
 }
 
-// checkIn ends a request's use of a session, and closes the session unless keep is set.
-func (c *cache) checkIn(s *slot, keep bool) {
+// release ends a request's use of a session, and closes the session unless keep is set.
+func (c *cache) release(s *slot, keep bool) {
 	c.mu.Lock()
 	defer c.unlock()
 	s.inUse, s.lastUsed = false, time.Now()
 	switch {
-	case c.slots[s.id] != s:
+	case c.slots[s.id] != s: // it was closed while the request was using it
 		c.removed = append(c.removed, s.session)
 	case !keep:
 		c.remove(s)
@@ -242,9 +243,9 @@ func (c *cache) evictFor(s *slot, size sessionSize) bool {
 		return true
 	}
 	var candidates []*slot
-	protectedFrom := time.Now().Add(-evictionAge)
+	createdCutoff := time.Now().Add(-evictionAge)
 	for _, other := range c.slots {
-		if other != s && other.counted.partitions < size.partitions && other.created.Before(protectedFrom) {
+		if other != s && other.counted.partitions < size.partitions && other.created.Before(createdCutoff) {
 			candidates = append(candidates, other)
 		}
 	}
@@ -267,7 +268,7 @@ func (c *cache) expire(s *slot) {
 	c.mu.Lock()
 	defer c.unlock()
 	switch left := evictionAge - time.Since(s.lastUsed); {
-	case c.slots[s.id] != s:
+	case c.slots[s.id] != s: // it is already closed
 	case s.inUse:
 		s.expiry.Reset(evictionAge)
 	case left > 0:
@@ -278,17 +279,18 @@ func (c *cache) expire(s *slot) {
 	}
 }
 
-// count sets a session's size and adjusts the cache's totals. The caller holds mu.
-func (c *cache) count(s *slot, size sessionSize) {
+// setSize sets a session's size and adjusts the cache's totals. The caller holds mu.
+func (c *cache) setSize(s *slot, size sessionSize) {
 	c.total.partitions += size.partitions - s.counted.partitions
 	c.total.bytes += size.bytes - s.counted.bytes
 	s.counted = size
 }
 
-// remove closes a session. If it is in use, checkIn releases it. mu is held.
+// remove closes a session. If a request is using it, its watches stay until that request calls
+// release. The caller holds mu.
 func (c *cache) remove(s *slot) {
 	delete(c.slots, s.id)
-	c.count(s, sessionSize{})
+	c.setSize(s, sessionSize{})
 	s.expiry.Stop()
 	if s.inUse {
 		s.session.interrupt()

@@ -46,7 +46,7 @@ type topicEpoch struct {
 
 // currentEpoch returns the leader epoch of an entry's partition, if this gateway leads it.
 func (fs *fetchState) currentEpoch(e *entry) (int32, error) {
-	if fs.leaders.Several() {
+	if fs.leaders.Several() { // several gateways are active
 		return fs.leaders.Epoch(e.partition)
 	}
 	return fs.topics[e.topic].current.epoch, nil
@@ -60,23 +60,25 @@ func (fs *fetchState) checkEpochs(ctx context.Context, e *entry) {
 		fs.fail(e, err)
 		return
 	}
-	last := e.requested.LastFetchedEpoch
+	lastFetched := e.requested.LastFetchedEpoch
 	e.epoch = current
+	// The code is FENCED_LEADER_EPOCH if the client's epoch is older than the current one, and
+	// UNKNOWN_LEADER_EPOCH if it is newer.
 	e.code = errcode.LeaderEpoch(max(e.requested.CurrentLeaderEpoch, -1), current)
 	switch {
 	case e.code != 0:
-	case last > current:
+	case lastFetched > current:
 		e.code = kerr.OffsetOutOfRange.Code
-	case last >= 0 && last < current:
+	case lastFetched >= 0 && lastFetched < current:
 		if err := fs.findDivergence(ctx, e); err != nil {
 			fs.fail(e, err)
 		}
-		fs.failed = fs.failed || e.diverging != nil // like an error, this ends the wait
+		fs.respondNow = fs.respondNow || e.diverging != nil // like an error, this ends the wait
 		return
 	default:
 		return
 	}
-	fs.failed = true
+	fs.respondNow = true
 }
 
 // findDivergence sets e.diverging if the client's position is not in the log's
@@ -105,11 +107,11 @@ func (fs *fetchState) recheckEpochs() {
 		return
 	}
 	for topic := range fs.topics {
-		if l := fs.topics[topic].current; fs.epochs.LeaderEpoch(l.topic) <= l.epoch {
+		if before := fs.topics[topic].current; fs.epochs.LeaderEpoch(before.topic) <= before.epoch {
 			continue
 		}
 		for i := range fs.entries {
-			if e := &fs.entries[i]; e.topic == topic && e.fromLog() {
+			if e := &fs.entries[i]; e.topic == topic && e.dependsOnLog() {
 				e.fence()
 			}
 		}
@@ -120,7 +122,7 @@ func (fs *fetchState) recheckEpochs() {
 func (fs *fetchState) recheckLeaders() {
 	for i := range fs.entries {
 		e := &fs.entries[i]
-		if !e.fromLog() {
+		if !e.dependsOnLog() {
 			continue
 		}
 		if epoch, err := fs.leaders.Epoch(e.partition); err != nil {
@@ -131,8 +133,8 @@ func (fs *fetchState) recheckLeaders() {
 	}
 }
 
-// fromLog reports whether an entry's outcome depends on what the log holds.
-func (e *entry) fromLog() bool { return e.code == 0 || e.code == kerr.OffsetOutOfRange.Code }
+// dependsOnLog reports whether an entry's outcome depends on what the log holds.
+func (e *entry) dependsOnLog() bool { return e.code == 0 || e.code == kerr.OffsetOutOfRange.Code }
 
 // fence sets FENCED_LEADER_EPOCH, unless the client sent no leader epoch.
 func (e *entry) fence() {

@@ -46,13 +46,16 @@ func New(store Store, limits settings.Fetch) handler.Handler {
 
 func newHandler(store Store, limits settings.Fetch, sessions *cache) handler.Handler {
 	f := fetcher{self: new(fetchHandler), store: store, epochs: newEpochs(store), limits: limits, sessions: sessions}
+	// backend.As returns an optional interface of the store, or nil if the store lacks it.
 	f.txns, _ = backend.As[backend.Transactions](store)
 	f.leaders = topology.LeadersOf(store)
-	f.readers = backend.ConcurrencyOf(store).Reads
+	f.maxReaders = backend.ConcurrencyOf(store).Reads
 	f.callbacks, _ = backend.As[backend.WatchCallbacks](store)
+	// f.handler copies f. The first copy has no f.ranges, so its handler copies records into the
+	// response. The second has it, so its handler can send them directly from the store's files.
 	f.self.Handler = f.handler()
 	if f.ranges = rangelog.Of(store); f.ranges != nil {
-		f.self.ranged = f.handler()
+		f.self.rangeHandler = f.handler()
 	}
 	return f.self
 }
@@ -61,9 +64,9 @@ func newHandler(store Store, limits settings.Fetch, sessions *cache) handler.Han
 // another handler shows whether middleware or a plugin has wrapped it.
 type fetchHandler struct {
 	handler.Handler
-	// ranged is a variant that sends records directly from the store's files; see ranges.go. It is
-	// nil if the store does not support that.
-	ranged handler.Handler
+	// rangeHandler is a variant that sends records directly from the store's files, without copying
+	// them. It is nil if the store does not support that.
+	rangeHandler handler.Handler
 }
 
 // is reports whether other is h itself, and not a wrapper around it.
@@ -72,10 +75,13 @@ func (h *fetchHandler) is(other handler.Handler) bool {
 	return same == h
 }
 
+// handler builds a handler from a copy of f. With Parts, large record batches are sent without a
+// copy into the encoded response. Uses charges responses to the client's fetch quota. WhenReceived
+// hashes each request before middleware runs, so that fetch can tell whether it was changed.
 func (f fetcher) handler() handler.Handler {
 	return handler.New(4, 18, guard.Of(new(kmsg.FetchRequest)), handler.CloseConnection, f.fetch,
-		handler.Sized(size), handler.Parts(records), handler.Uses(security.FetchedBytes),
-		handler.WhenReceived(saveFingerprint), handler.WhenThrottled(f.throttled), handler.Authorizes(
+		handler.Sized(estimateSize), handler.Parts(eachRecordsField), handler.Uses(security.FetchedBytes),
+		handler.WhenReceived(saveFingerprint), handler.WhenThrottled(f.throttledResponse), handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationClusterAction, Resource: kmsg.ACLResourceTypeCluster,
 				Code: kerr.TopicAuthorizationFailed.Code, When: "the request is from a broker (it has a replica id)",
@@ -89,16 +95,16 @@ func (f fetcher) handler() handler.Handler {
 
 // fetcher holds the dependencies that all Fetch requests share.
 type fetcher struct {
-	self      *fetchHandler
-	store     Store
-	txns      txnapi.StableReader    // nil if the store has no transactions
-	callbacks backend.WatchCallbacks // nil if the store cannot report changes by callback
-	ranges    rangelog.Reader        // nil if records are copied
-	readers   int                    // how many partitions may be read at once
-	epochs    epochs
-	leaders   topology.Leaders
-	limits    settings.Fetch
-	sessions  *cache
+	self       *fetchHandler
+	store      Store
+	txns       txnapi.StableReader    // nil if the store has no transactions
+	callbacks  backend.WatchCallbacks // nil if the store cannot report changes by callback
+	ranges     rangelog.Reader        // nil if records are copied
+	maxReaders int                    // how many partitions may be read at once
+	epochs     epochs
+	leaders    topology.Leaders
+	limits     settings.Fetch
+	sessions   *cache
 }
 
 // fetch handles one request. It takes the partitions from the client's fetch session if there is
@@ -110,22 +116,24 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 		f.txns = txnapi.From(ctx).StableReader(f.store)
 	}
 	fs := &fetchState{fetcher: f, call: call, req: req, readCommitted: req.IsolationLevel == readCommitted && f.txns != nil}
-	// Sessions are not allowed if middleware could hide or change partitions; see rewritten.go.
-	slot, code := f.sessions.acquire(call.Principal, req, !f.wrapped(call) && !rewritten(ctx, req))
+	// A session assumes that the handler and the client see the same partitions. So the last
+	// argument forbids one if middleware wraps the handler, or has changed the request.
+	slot, code := f.sessions.acquire(call.Principal, req, !f.handlerWrapped(call) && !requestRewritten(ctx, req))
 	switch {
 	case slot != nil:
-		// Close the session if the request fails or panics. The request has then taken partitions
-		// from the session's pending list without putting them back, so they would be missed.
-		defer func() { f.sessions.checkIn(slot, resp != nil && resp.ErrorCode == 0) }()
+		// Return the session to the cache, and keep it only if the request succeeds. A request that
+		// fails or panics has taken partitions from the session's pending list without putting them
+		// back, so they would be missed.
+		defer func() { f.sessions.release(slot, resp != nil && resp.ErrorCode == 0) }()
 		fs.session = slot.session
-		fs.addPending(ctx)
+		fs.addPending(ctx) // create entries for the session's partitions that may have changed
 	case code != 0 || isIncremental(req): // with code 0, the client has removed all partitions from its session
 		resp = kmsg.NewPtrFetchResponse()
 		resp.ErrorCode = code
 		return resp, nil
 	default:
 		fs.plan()
-		fs.resolve(ctx, 0)
+		fs.resolve(ctx, 0) // from index 0, so for all entries
 	}
 	if resp, err = fs.serve(ctx); slot != nil && err == nil && resp.ErrorCode == 0 {
 		resp.SessionID = slot.id
@@ -159,11 +167,11 @@ func (fs *fetchState) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	if err := fs.read(ctx); err != nil {
 		return nil, err
 	}
-	if fs.stalled() {
-		fs.backOff(ctx, time.Until(deadline))
+	if fs.countedButReadNothing() {
+		fs.backOff(ctx, time.Until(deadline)) // or the client would retry in a busy loop
 	}
 	fs.findLastStable(ctx)
-	fs.recheckEpochs()
+	fs.recheckEpochs() // fail the partitions whose leader epoch has changed meanwhile
 	if fs.session != nil {
 		fs.updateSession(isIncremental(fs.req))
 	}
@@ -174,6 +182,7 @@ func (fs *fetchState) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 // sizeLimit returns how many bytes of records the response may hold. A negative limit counts
 // as 0, which still lets one batch pass.
 func (fs *fetchState) sizeLimit() int {
+	// call.MaxBytes is the most that the client's quota allows in one response.
 	n := min(max(0, int(min(fs.req.MaxBytes, fs.limits.MaxBytes))), fs.call.MaxBytes())
 	if fs.call.MaxFrame > 0 {
 		n = max(0, min(n, fs.recordsWithin(fs.call.MaxFrame-fs.overhead())))
@@ -181,16 +190,16 @@ func (fs *fetchState) sizeLimit() int {
 	return n
 }
 
-// throttled returns the response for a client that is over its quota. As in Kafka, it has no
-// topics: the records wait until the client may have them.
-func (f fetcher) throttled(withheld *kmsg.FetchResponse) *kmsg.FetchResponse {
+// throttledResponse returns the response for a client that is over its quota. As in Kafka, it has
+// no topics: the records wait until the client may have them.
+func (f fetcher) throttledResponse(withheld *kmsg.FetchResponse) *kmsg.FetchResponse {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.ErrorCode, resp.SessionID = withheld.ErrorCode, f.sessions.retractResponse(withheld.SessionID)
 	return resp
 }
 
-// records calls each with the records field of every partition in a response.
-func records(resp *kmsg.FetchResponse, each func(*[]byte)) {
+// eachRecordsField calls each with the records field of every partition in a response.
+func eachRecordsField(resp *kmsg.FetchResponse, each func(*[]byte)) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			each(&t.Partitions[i].RecordBatches)
@@ -198,10 +207,10 @@ func records(resp *kmsg.FetchResponse, each func(*[]byte)) {
 	}
 }
 
-// size estimates the length of an encoded response, to size its buffer. It allows 1 KiB for the
-// header, 16 bytes for each broker's fixed fields and 50 for each partition's, and adds the names,
-// records and aborted transactions.
-func size(resp *kmsg.FetchResponse) int {
+// estimateSize estimates the length of an encoded response, to size its buffer. It allows 1 KiB for
+// the header, 16 bytes for each broker's fixed fields and 50 for each partition's, and adds the
+// names, records and aborted transactions.
+func estimateSize(resp *kmsg.FetchResponse) int {
 	n := 1 << 10
 	for i := range resp.Brokers {
 		n += 16 + len(resp.Brokers[i].Host)

@@ -14,28 +14,28 @@ import (
 // addPending adds the session's pending partitions to the request's entries.
 func (fs *fetchState) addPending(ctx context.Context) {
 	pending, closed := fs.session.takePending()
-	fs.failed = fs.failed || closed
-	resolved := len(fs.entries)
+	fs.respondNow = fs.respondNow || closed
+	firstNew := len(fs.entries)
 	fs.entries = slices.Grow(fs.entries, len(pending))
 	for _, p := range pending {
 		fs.addEntry(p)
 	}
-	fs.resolve(ctx, resolved)
+	fs.resolve(ctx, firstNew) // look up and authorize the topics of the new entries
 }
 
 // addEntry adds an entry for a partition of the session, unless it has one.
 func (fs *fetchState) addEntry(p *sessionPartition) {
-	// fetch is the number of this request in the session. p.fetch and t.fetch are the numbers of
-	// the last requests that added p and t. t is nil if the client has removed p from the session.
-	t, fetch := p.topic, fs.session.fetches
-	if t == nil || p.fetch == fetch {
+	// The requests of a session are numbered. p.lastFetch and t.lastFetch are the last requests
+	// that added p and t. t is nil if the client has removed p from the session.
+	t, thisFetch := p.topic, fs.session.fetches
+	if t == nil || p.lastFetch == thisFetch {
 		return
 	}
-	if t.fetch != fetch {
-		t.fetch, t.index = fetch, len(fs.topics)
+	if t.lastFetch != thisFetch {
+		t.lastFetch, t.index = thisFetch, len(fs.topics)
 		fs.topics = append(fs.topics, topic{key: t.key, inSession: t})
 	}
-	p.fetch = fetch
+	p.lastFetch = thisFetch
 	fs.entries = append(fs.entries, entry{topic: t.index, requested: p.requested, inSession: p})
 }
 
@@ -62,7 +62,7 @@ func (fs *fetchState) idlePartitions() int {
 	return fs.session.size.partitions - len(fs.entries)
 }
 
-// sortByRank puts the entries into the session's order.
+// sortByRank puts the entries into the order in which the session reads its partitions.
 func (fs *fetchState) sortByRank() {
 	slices.SortFunc(fs.entries, func(a, b entry) int { return cmp.Compare(a.inSession.rank, b.inSession.rank) })
 }
@@ -91,11 +91,13 @@ func (fs *fetchState) updateSession(incremental bool) {
 		if e.code != 0 {
 			p.unwatch()
 		}
+		// A partition becomes idle only if the client has read it all and the store will report its
+		// next change.
 		if !e.watched() || !fs.caughtUp(e) {
 			s.markPending(p)
 		}
 		if len(e.records) > 0 {
-			s.moveToEnd(p)
+			s.moveToEnd(p) // read it last next time, so that all partitions get a turn
 		}
 		if !incremental || e.code != 0 || e.diverging != nil || len(e.records) > 0 || now != p.known {
 			p.known, s.reported = now, append(s.reported, p)

@@ -47,6 +47,7 @@ func (fs *fetchState) countCommitted(ctx context.Context, e *entry) (err error) 
 	if e.available == 0 || e.stable.LastStable == e.stable.End {
 		return nil
 	}
+	// Available counts the bytes from an offset on, and stops at its last argument.
 	limit := int64(max(1, e.limit()))
 	undecided, _, err := fs.store.Available(ctx, e.partition, e.stable.LastStable, limit)
 	if err != nil {

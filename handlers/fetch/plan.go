@@ -94,7 +94,9 @@ type fetchState struct {
 
 	entries []entry
 	topics  []topic
-	failed  bool // a partition has an error that ends the wait
+	// respondNow ends the wait for records: a partition has failed or diverged, or the session has
+	// been closed.
+	respondNow bool
 }
 
 func usesTopicIDs(req *kmsg.FetchRequest) bool { return req.Version >= 13 }
@@ -120,14 +122,14 @@ func (fs *fetchState) plan() {
 		if len(t.Partitions) == 0 {
 			continue
 		}
-		at, first := indexes.Topic(t.Topic, t.TopicID)
+		topicIndex, first := indexes.Topic(t.Topic, t.TopicID)
 		if first {
 			fs.topics = append(fs.topics, topic{key: topicKey{t.Topic, t.TopicID}})
 		}
 		for j := range t.Partitions {
 			p := positionOf(&t.Partitions[j])
-			if n, first := indexes.Partition(at, p.Partition); first {
-				fs.entries = append(fs.entries, entry{topic: at, requested: p})
+			if n, first := indexes.Partition(topicIndex, p.Partition); first {
+				fs.entries = append(fs.entries, entry{topic: topicIndex, requested: p})
 			} else {
 				fs.entries[n].requested = p
 			}
@@ -146,15 +148,15 @@ func (fs *fetchState) resolve(ctx context.Context, from int) {
 	if from == len(fs.entries) {
 		return
 	}
-	broker := fromBroker(fs.req)
-	denied := broker && !fs.call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction)
+	isBroker := fromBroker(fs.req)
+	brokerDenied := isBroker && !fs.call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction)
 	for i := from; i < len(fs.entries); i++ { // addTopicIfChanged appends entries
 		t := &fs.topics[fs.entries[i].topic]
 		if !t.lookedUp {
-			t.lookedUp, t.err = true, errDenied
-			if !denied {
+			t.lookedUp, t.err = true, errDenied // stays only if brokerDenied
+			if !brokerDenied {
 				var found backend.Topic
-				found, t.err = fs.lookUp(ctx, t.key, !broker)
+				found, t.err = fs.lookUp(ctx, t.key, !isBroker)
 				t.current, t.partitions = topicEpoch{found.ID, fs.epochs.LeaderEpoch(found.ID)}, found.Partitions
 			}
 			if t.inSession != nil {
@@ -170,8 +172,8 @@ func (fs *fetchState) resolve(ctx context.Context, from int) {
 			fs.fail(e, t.err)
 		case e.requested.Partition < 0 || e.requested.Partition >= t.partitions:
 			fs.fail(e, backend.ErrUnknownPartition)
-		case broker: // no gateway has followers
-			e.code, fs.failed = kerr.NotLeaderForPartition.Code, true
+		case isBroker: // no gateway has followers
+			e.code, fs.respondNow = kerr.NotLeaderForPartition.Code, true
 		default:
 			fs.checkEpochs(ctx, e)
 		}
@@ -183,8 +185,8 @@ var errDenied = errors.New("not allowed to read the topic")
 
 // lookUp finds a topic that the caller may read. A request by name is authorized before the
 // lookup. A request by ID is looked up first, because the authorizer needs the name; topic IDs
-// are not secret. client is false for a broker's request, which is not authorized by topic.
-func (fs *fetchState) lookUp(ctx context.Context, key topicKey, client bool) (topic backend.Topic, err error) {
+// are not secret. authorize is false for a broker's request, which needs no topic permission.
+func (fs *fetchState) lookUp(ctx context.Context, key topicKey, authorize bool) (topic backend.Topic, err error) {
 	topic.Name = key.name
 	if usesTopicIDs(fs.req) {
 		if key.id == uuid.Nil {
@@ -194,7 +196,7 @@ func (fs *fetchState) lookUp(ctx context.Context, key topicKey, client bool) (to
 			return topic, err
 		}
 	}
-	if client && !fs.call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic.Name) {
+	if authorize && !fs.call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic.Name) {
 		return topic, errDenied
 	}
 	if !usesTopicIDs(fs.req) {
@@ -212,7 +214,7 @@ func (fs *fetchState) fail(e *entry, err error) {
 		e.code = kerr.UnknownTopicID.Code
 	case errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnknownPartition):
 	default:
-		fs.failed = true
+		fs.respondNow = true
 	}
 }
 
@@ -221,6 +223,8 @@ const responseOverhead, topicOverhead, partitionOverhead = 32, 32, 64
 
 // overhead returns an upper bound for the response size, excluding records and aborted transactions.
 func (fs *fetchState) overhead() int {
+	// HintsSize is the space for the addresses of other gateways that the response names as
+	// leaders.
 	n := responseOverhead + len(fs.entries)*partitionOverhead + fs.leaders.HintsSize(fs.call.Listener.Name)
 	for i := range fs.entries {
 		if fs.startsTopic(i) {

@@ -19,14 +19,16 @@ func (h *fetchHandler) WithRanges(self handler.Handler) handler.Handler {
 	if !h.is(self) {
 		return nil
 	}
-	return h.ranged
+	return h.rangeHandler
 }
 
-// readRange tries to satisfy the read r with a range. It leaves r unchanged, so that the caller
+// tryFileRange tries to satisfy the read r with a range. It leaves r unchanged, so that the caller
 // copies the records instead, if the store has no range ready or if read_committed requires looking
 // at the batches.
-func (fs *fetchState) readRange(ctx context.Context, r *partitionRead) {
+func (fs *fetchState) tryFileRange(ctx context.Context, r *partitionRead) {
 	e := r.entry
+	// The sink takes over a range until the response is sent. Its Attach method returns the
+	// placeholder.
 	sink, ok := fs.call.Memory.(filerange.Sink)
 	if fs.ranges == nil || !ok || fs.readCommitted && len(e.stable.Aborted) > 0 {
 		return

@@ -19,7 +19,7 @@ import (
 // exception is the first batch of the response. It must be returned whole even if it exceeds all
 // limits, or the consumer could never get past it (KIP-74).
 //
-// Some stores can return a file range instead of copying records into the buffer; see ranges.go.
+// Some stores can return a file range instead, which is sent without being copied into the buffer.
 
 // read fills the entries with as many records as the memory budget allows. If not even the first
 // batch fits, read releases its buffer, waits for one of that batch's size, and starts again. If
@@ -31,12 +31,12 @@ func (fs *fetchState) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for firstBatch := 0; ; {
-		s := space{memory: memory, buf: buf, left: fs.maxBytes, first: true, firstBatch: firstBatch}
-		if firstBatch, err = fs.fill(ctx, s); firstBatch == 0 {
+	for firstBatchSize := 0; ; {
+		s := space{memory: memory, buf: buf, left: fs.maxBytes, noRecords: true, firstBatchSize: firstBatchSize}
+		if firstBatchSize, err = fs.fill(ctx, s); firstBatchSize == 0 {
 			return err
 		}
-		if buf, err = memory.AwaitBuffer(ctx, firstBatch); buf == nil {
+		if buf, err = memory.AwaitBuffer(ctx, firstBatchSize); buf == nil {
 			return err
 		}
 	}
@@ -48,26 +48,26 @@ type space struct {
 	// buf is the part of the buffer that is still unused.
 	buf  []byte
 	left int // bytes that the request's size limit still allows
-	// first is true while the response has no records. The next batch that is found is then
+	// noRecords is true while the response has no records. The next batch that is found is then
 	// returned even if it exceeds the limits.
-	first      bool
-	firstBatch int // size of that batch if an earlier attempt found it, or 0
+	noRecords      bool
+	firstBatchSize int // size of that batch if an earlier attempt found it, or 0
 }
 
-// next builds the store request that reads an entry into the start of the unused buffer. It returns
-// false if the entry should be skipped, because it has an error, has no data, or there is no room.
-// Data appended after the entry was counted is left for the next Fetch.
-func (s *space) next(e *entry) (backend.Read, bool) {
+// nextRead builds the store request that reads an entry into the start of the unused buffer. It
+// returns false if the entry should be skipped, because it has an error, has no data, or there is
+// no room. Data appended after the entry was counted is left for the next Fetch.
+func (s *space) nextRead(e *entry) (backend.Read, bool) {
 	n := min(int(min(e.available, int64(e.limit()))), s.left, len(s.buf))
-	if s.first {
-		n = max(n, s.firstBatch)
+	if s.noRecords {
+		n = max(n, s.firstBatchSize)
 	}
-	r := backend.Read{Partition: e.partition, Offset: e.requested.FetchOffset, MaxBytes: n, AtLeastOne: s.first, Buf: s.buf[:n:n]}
-	return r, e.code == 0 && e.available > 0 && (n > 0 || s.first)
+	r := backend.Read{Partition: e.partition, Offset: e.requested.FetchOffset, MaxBytes: n, AtLeastOne: s.noRecords, Buf: s.buf[:n:n]}
+	return r, e.code == 0 && e.available > 0 && (n > 0 || s.noRecords)
 }
 
 // take records that n bytes of records were added to the response.
-func (s *space) take(n int) { s.left, s.first = max(0, s.left-n), s.first && n == 0 }
+func (s *space) take(n int) { s.left, s.noRecords = max(0, s.left-n), s.noRecords && n == 0 }
 
 // partitionRead is one read of a partition, with its result.
 type partitionRead struct {
@@ -97,19 +97,19 @@ func (fs *fetchState) fill(ctx context.Context, s space) (needed int, err error)
 	entries := fs.entries
 	// Read concurrently if the store supports it. Continue one by one with the remaining entries
 	// only if the concurrent reads found no records.
-	if fs.readers > 1 && len(entries) > 1 {
-		if entries, needed, err = fs.fillConcurrently(ctx, &s); needed > 0 || err != nil || !s.first {
+	if fs.maxReaders > 1 && len(entries) > 1 {
+		if entries, needed, err = fs.fillConcurrently(ctx, &s); needed > 0 || err != nil || !s.noRecords {
 			return needed, err
 		}
 	}
 	for i := range entries {
 		e := &entries[i]
-		request, ok := s.next(e)
+		request, ok := s.nextRead(e)
 		if !ok {
 			continue
 		}
 		r := partitionRead{entry: e, request: request}
-		fs.readRange(ctx, &r)
+		fs.tryFileRange(ctx, &r)
 		r.run(ctx, fs.store)
 		if needed, err = fs.accept(ctx, &s, &r); needed > 0 || err != nil {
 			return needed, err
@@ -131,24 +131,24 @@ func (fs *fetchState) fill(ctx context.Context, s space) (needed int, err error)
 func (fs *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []entry, needed int, err error) {
 	var reads []partitionRead
 	rest = fs.entries
-	for undivided := *s; len(rest) > 0 && (undivided.first || min(undivided.left, len(undivided.buf)) > 0); rest = rest[1:] {
-		if request, ok := undivided.next(&rest[0]); ok {
+	for undivided := *s; len(rest) > 0 && (undivided.noRecords || min(undivided.left, len(undivided.buf)) > 0); rest = rest[1:] {
+		if request, ok := undivided.nextRead(&rest[0]); ok {
 			reads = append(reads, partitionRead{entry: &rest[0], request: request})
-			fs.readRange(ctx, &reads[len(reads)-1])
-			undivided.buf, undivided.left, undivided.first = undivided.buf[request.MaxBytes:], undivided.left-request.MaxBytes, false
+			fs.tryFileRange(ctx, &reads[len(reads)-1])
+			undivided.buf, undivided.left, undivided.noRecords = undivided.buf[request.MaxBytes:], undivided.left-request.MaxBytes, false
 		}
 	}
 	logs := fs.store
-	fanout.Each(ctx, fs.readers, reads, func(ctx context.Context, r *partitionRead) { r.run(ctx, logs) })
+	fanout.Each(ctx, fs.maxReaders, reads, func(ctx context.Context, r *partitionRead) { r.run(ctx, logs) })
 	for i := range reads {
 		r := &reads[i]
-		if s.first && !r.request.AtLeastOne && len(r.records) == 0 && r.err == nil {
+		if s.noRecords && !r.request.AtLeastOne && len(r.records) == 0 && r.err == nil {
 			// The earlier partitions returned nothing, so this one has the response's first batch.
 			// That batch did not fit its slice, so read again without the limit.
 			r.request.AtLeastOne = true
 			r.run(ctx, logs)
 		}
-		if !s.first && r.size() > s.left {
+		if !s.noRecords && r.size() > s.left {
 			// An oversized first batch has used up the room that was planned for this entry.
 			continue
 		}
@@ -179,13 +179,14 @@ func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (n
 		return 0, nil
 	}
 	if fs.readCommitted {
+		// Committed also returns the aborted transactions among the remaining batches.
 		records, e.aborted = e.stable.Committed(records)
 	}
 	records = fs.markGap(ctx, s, e, records)
 	// The first batch may be larger than its slice of the buffer. Charge the excess to the memory
-	// budget, at twice its size like any buffer (see handler.Memory.Buffer).
-	if more := len(records) - r.request.MaxBytes; more > 0 {
-		switch reserved, err := s.memory.TryReserve(ctx, 2*int64(more)); {
+	// budget at twice its size, as is done for every buffer.
+	if excess := len(records) - r.request.MaxBytes; excess > 0 {
+		switch reserved, err := s.memory.TryReserve(ctx, 2*int64(excess)); {
 		case err != nil:
 			return 0, err
 		case !reserved:
@@ -198,7 +199,7 @@ func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (n
 			records = fs.markGap(ctx, s, e, split(ctx, s.memory, records, e.requested.FetchOffset, burst/2))
 		}
 	}
-	fs.epochs.hideEpochs(records)
+	fs.epochs.hideEpochs(records) // if the store exposes no leader epochs, set those in the batches to 0
 	e.records, e.bounds = records, r.bounds
 	s.take(len(records))
 	return 0, nil
@@ -210,7 +211,7 @@ func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (n
 // Otherwise it only removes the empty batches.
 func (fs *fetchState) markGap(ctx context.Context, s *space, e *entry, records []byte) []byte {
 	if gap := gapmarker.For(ctx, fs.req.Version, records, e.requested.FetchOffset); gap != nil {
-		if records, e.aborted = gap, nil; !s.first && len(gap) > min(e.limit(), s.left) {
+		if records, e.aborted = gap, nil; !s.noRecords && len(gap) > min(e.limit(), s.left) {
 			records = nil
 		}
 	}

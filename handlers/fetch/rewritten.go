@@ -12,11 +12,12 @@ import (
 // This file detects the requests that must be served without a fetch session (KIP-227), because
 // middleware or a plugin could conflict with the session.
 
-// wrapped reports whether another handler or a dispatch.Middleware wraps this handler. Such a
-// wrapper may not know about sessions, and may look only at the topics named in the request when it
-// decides what to hide. An incremental response also has topics that the request does not name, and
-// the wrapper would miss those. call.Served is the outermost handler, which the dispatcher calls.
-func (f fetcher) wrapped(call handler.Call) bool {
+// handlerWrapped reports whether another handler or a dispatch.Middleware wraps this handler. Such
+// a wrapper may not know about sessions, and may look only at the topics named in the request when
+// it decides what to hide. An incremental response also has topics that the request does not name,
+// and the wrapper would miss those. call.Served is the outermost handler, which the dispatcher
+// calls.
+func (f fetcher) handlerWrapped(call handler.Call) bool {
 	return call.Served != nil && !f.self.is(call.Served)
 }
 
@@ -38,8 +39,8 @@ func saveFingerprint(ctx context.Context, req *kmsg.FetchRequest) context.Contex
 	return context.WithValue(ctx, fingerprintKey{}, fingerprint(req))
 }
 
-// rewritten reports whether a request's partitions or offsets are not the client's.
-func rewritten(ctx context.Context, req *kmsg.FetchRequest) bool {
+// requestRewritten reports whether a request's partitions or offsets are not the client's.
+func requestRewritten(ctx context.Context, req *kmsg.FetchRequest) bool {
 	sent, ok := ctx.Value(fingerprintKey{}).(uint64)
 	return ok && sent != fingerprint(req)
 }

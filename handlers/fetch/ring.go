@@ -61,6 +61,7 @@ func (r *ring[K, V]) next() V {
 	return r.items[r.cursor].value
 }
 
+// values iterates over all values, without affecting next.
 func (r *ring[K, V]) values(yield func(V) bool) {
 	for _, item := range r.items {
 		if !yield(item.value) {

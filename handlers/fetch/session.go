@@ -44,10 +44,10 @@ type sessionTopic struct {
 	key        topicKey
 	partitions ring[int32, *sessionPartition]
 	lastSeen   topicEpoch // the topic's ID and leader epoch at its last lookup
-	// fetch is the number of the last request that used the topic, and index is the topic's
+	// lastFetch is the number of the last request that used the topic, and index is the topic's
 	// position in fetchState.topics of that request.
-	fetch uint64
-	index int
+	lastFetch uint64
+	index     int
 }
 
 type sessionPartition struct {
@@ -55,7 +55,7 @@ type sessionPartition struct {
 	requested position
 	rank      uint64  // read order: the lowest rank is read first
 	known     offsets // what the client was last told
-	fetch     uint64  // the last fetch that checked it
+	lastFetch uint64  // the number of the last request that checked it
 
 	stopWatch     func()      // nil unless the backend reports changes
 	watchDeclined bool        // the backend has declined to report them
@@ -94,6 +94,7 @@ func (s *session) update(req *kmsg.FetchRequest) {
 	}
 }
 
+// put adds a partition to the session or updates its position, and marks it as pending.
 func (s *session) put(key topicKey, requested position) {
 	t, ok := s.topics.get(key)
 	if !ok {
@@ -117,6 +118,7 @@ func (s *session) put(key topicKey, requested position) {
 	s.markPending(p)
 }
 
+// forget removes a partition from the session, and its topic too if that has no others.
 func (s *session) forget(key topicKey, index int32) {
 	t, ok := s.topics.get(key)
 	if !ok {
@@ -193,8 +195,8 @@ func (s *session) interrupt() {
 	s.wake.Wake()
 }
 
-// release stops the session's watches.
-func (s *session) release() { s.eachPartition((*sessionPartition).unwatch) }
+// unwatchAll stops the session's watches.
+func (s *session) unwatchAll() { s.eachPartition((*sessionPartition).unwatch) }
 
 // watch asks the backend to mark a partition as pending when it changes. It returns true if it
 // started a new watch. A watch that has fired is replaced with a new one, because the backend may
@@ -211,6 +213,8 @@ func (s *session) watch(p *sessionPartition, id backend.Partition, logs backend.
 		p.fired.Store(true)
 		s.markPending(p)
 	}
+	// OnChange makes the backend call changed instead of signaling grown. It declines if grown is
+	// not the backend's own channel, as when a wrapper implements Watch.
 	if !callbacks.OnChange(id, grown, changed) {
 		stop()
 		p.watchDeclined = true

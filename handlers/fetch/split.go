@@ -39,8 +39,8 @@ func split(ctx context.Context, memory handler.ElasticMemory, batch []byte, offs
 		if b.BaseOffset+int64(r.OffsetDelta) < offset {
 			return record.Removed, nil
 		}
-		first := size == 0
-		if size += record.RecordSize(r); !first && size > limit {
+		isFirstKept := size == 0
+		if size += record.RecordSize(r); !isFirstKept && size > limit {
 			return record.Removed, nil
 		}
 		return record.Unchanged, nil

@@ -50,6 +50,8 @@ type Params struct {
 // on error codes are per key.
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
+// The deprecated constructors pass a fallback that finds the transaction coordinator in each
+// request's context.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 	return handler.New(0, 6, guard.Of(new(kmsg.FindCoordinatorRequest)), handler.CloseConnection, finder{p.Node, p.Gateways, p.Transactions != nil, fallback}.find, handler.Authorizes(
 		handler.Check{
@@ -83,11 +85,11 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoord
 	if f.gateways == nil {
 		f.gateways = topology.GatewaysOf(deps.Topics)
 	}
-	result := f.result(call.Listener, req.Version, req.CoordinatorType)
+	result := f.entryFor(call.Listener, req.Version, req.CoordinatorType)
 	deniedAll := denialOfAll(ctx, call, req)
 	if req.Version < batchedSince {
 		if denied := cmp.Or(deniedAll, denial(ctx, call, req.CoordinatorType, req.CoordinatorKey)); !denied.OK() {
-			result = refusal(denied)
+			result = errorEntry(denied)
 		} else if result.ErrorCode == 0 {
 			result.ErrorMessage = new("NONE") // Kafka sends this message on success
 		}
@@ -95,9 +97,10 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoord
 		resp.NodeID, resp.Host, resp.Port = result.NodeID, result.Host, result.Port
 		return resp, nil
 	}
-	// Even a one-byte key gets an entry with the full address and message.
-	each := entryMemory + int64(len(result.Host)+len(*result.ErrorMessage))
-	if err := call.Reserve(ctx, each*int64(len(req.CoordinatorKeys))); err != nil {
+	// Charge the response to the memory budget: even a one-byte key gets an entry with the full
+	// address and message.
+	bytesPerKey := entryMemory + int64(len(result.Host)+len(*result.ErrorMessage))
+	if err := call.Reserve(ctx, bytesPerKey*int64(len(req.CoordinatorKeys))); err != nil {
 		return nil, err
 	}
 	resp.Coordinators = make([]kmsg.FindCoordinatorResponseCoordinator, len(req.CoordinatorKeys))
@@ -108,7 +111,7 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoord
 			if req.CoordinatorType != typeShare { // Kafka sends a message only for share partitions
 				denied.Message = new(string)
 			}
-			*entry = refusal(denied)
+			*entry = errorEntry(denied)
 		}
 		entry.Key = key
 	}
@@ -141,27 +144,27 @@ func denialOfAll(ctx context.Context, call handler.Call, req *kmsg.FindCoordinat
 // excluding its strings.
 const entryMemory = 128
 
-// result returns the response entry for a key type. It is the same for every key of that type.
-func (f finder) result(at handler.Listener, version int16, keyType int8) kmsg.FindCoordinatorResponseCoordinator {
+// entryFor returns the response entry for a key type. It is the same for every key of that type.
+func (f finder) entryFor(listener handler.Listener, version int16, keyType int8) kmsg.FindCoordinatorResponseCoordinator {
 	switch {
 	case keyType == typeTransaction && !f.hasTransactions:
 		// This is the only code that makes every stock client fail at once. With other codes,
 		// some clients retry until the caller's timeout.
-		return refusal(topicadmin.Refuse(kerr.TransactionalIDAuthorizationFailed, "Transactions are not supported."))
-	case keyType == typeGroup, keyType == typeTransaction, keyType == typeShare && version >= shareGroupsSince && f.gateways != nil:
+		return errorEntry(topicadmin.Refuse(kerr.TransactionalIDAuthorizationFailed, "Transactions are not supported."))
+	case keyType == typeGroup, keyType == typeTransaction, keyType == typeShare && version >= shareGroupsSince && f.gateways != nil: // these have a coordinator
 	default:
-		return refusal(topicadmin.Refuse(kerr.InvalidRequest, "Only consumer groups and transactional IDs (key types 0 and 1) have a coordinator here."))
+		return errorEntry(topicadmin.Refuse(kerr.InvalidRequest, "Only consumer groups and transactional IDs (key types 0 and 1) have a coordinator here."))
 	}
 	// The controller is the coordinator. No coordinator is available if the cluster has no
 	// controller, or if the controller lacks the listener on which the client connected.
-	c := topology.Snapshot(f.gateways, f.node.ID, at)
+	c := topology.Snapshot(f.gateways, f.node.ID, listener)
 	b, reachable := c.Broker(c.Controller)
 	if !reachable {
-		return refusal(topicadmin.Refuse(kerr.CoordinatorNotAvailable, "The coordinator is not available."))
+		return errorEntry(topicadmin.Refuse(kerr.CoordinatorNotAvailable, "The coordinator is not available."))
 	}
 	return kmsg.FindCoordinatorResponseCoordinator{NodeID: b.ID, Host: b.Host, Port: b.Port, ErrorMessage: new(string)}
 }
 
-func refusal(f topicadmin.Fault) kmsg.FindCoordinatorResponseCoordinator {
+func errorEntry(f topicadmin.Fault) kmsg.FindCoordinatorResponseCoordinator {
 	return kmsg.FindCoordinatorResponseCoordinator{NodeID: -1, Port: -1, ErrorCode: f.Code, ErrorMessage: f.Message}
 }

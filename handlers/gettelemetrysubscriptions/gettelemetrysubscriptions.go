@@ -20,12 +20,13 @@ import (
 // badRequest responds to a malformed request with a top-level INVALID_REQUEST.
 var badRequest = handler.InvalidRequest(func(r *kmsg.GetTelemetrySubscriptionsResponse, code int16) { r.ErrorCode = code })
 
-// codecs are those that a push may be compressed with, best first, as Kafka
-// lists them.
+// codecs lists the compression types that a client may use for its metrics, in Kafka's order of
+// preference.
 var codecs = []int8{int8(record.Zstd), int8(record.LZ4), int8(record.Gzip), int8(record.Snappy)}
 
 // New returns the handler. The API is advertised only while some client metrics are configured,
 // because clients request a subscription as soon as they see the API, and log that they did.
+// store.Wanted reports whether any are configured.
 func New(store *telemetry.Store) handler.Handler {
 	return handler.New(0, 0, guard.Of(new(kmsg.GetTelemetrySubscriptionsRequest)), badRequest, server{store}.subscribe,
 		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))
@@ -37,6 +38,7 @@ type server struct{ store *telemetry.Store }
 // for a client that asks again too early.
 func (s server) subscribe(_ context.Context, call handler.Call, req *kmsg.GetTelemetrySubscriptionsRequest) (*kmsg.GetTelemetrySubscriptionsResponse, error) {
 	resp := kmsg.NewPtrGetTelemetrySubscriptionsResponse()
+	// The metrics to push can depend on the client's ID and on details of its connection (PeerOf).
 	subscription, err := s.store.SubscribePeer(req.ClientInstanceID, call.ClientID, telemetry.PeerOf(call))
 	if err != nil {
 		resp.ErrorCode = kerr.ThrottlingQuotaExceeded.Code

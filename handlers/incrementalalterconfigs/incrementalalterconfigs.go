@@ -40,6 +40,7 @@ type server struct{ alterer topicadmin.Alterer }
 
 func (s server) alter(ctx context.Context, call handler.Call, req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
 	resources := resourcesOf(req)
+	// Reserve charges the memory for handling the request to the gateway's memory budget.
 	if err := call.Reserve(ctx, topicadmin.CostOfAlter(resources)); err != nil {
 		return nil, err
 	}

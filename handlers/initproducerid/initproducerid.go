@@ -38,9 +38,11 @@ type Params struct {
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
+// The deprecated constructors pass a fallback that finds the transaction coordinator in each
+// request's context.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	bad := handler.InvalidRequest(refuse)
-	return handler.New(0, 5, guard.Of(new(kmsg.InitProducerIDRequest)), bad, producers{p.Producers, p.Transactions, fallback}.init,
+	badRequest := handler.InvalidRequest(refuse)
+	return handler.New(0, 5, guard.Of(new(kmsg.InitProducerIDRequest)), badRequest, producers{p.Producers, p.Transactions, fallback}.init,
 		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{
@@ -85,7 +87,8 @@ func (p producers) assign(ctx context.Context, call handler.Call, req *kmsg.Init
 	switch id := req.TransactionalID; {
 	case id != nil && !call.Allowed(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId, *id):
 		return producer, kerr.TransactionalIDAuthorizationFailed.Code
-	// ShownCluster does not audit a denial, because the second check may still pass.
+	// ShownCluster is an authorization check that does not audit a denial, because the second check
+	// may still pass.
 	case id == nil && !call.ShownCluster(ctx, kmsg.ACLOperationIdempotentWrite) &&
 		!call.AllowedAny(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic): // KIP-679: WRITE on any topic is enough
 		return producer, kerr.ClusterAuthorizationFailed.Code
@@ -95,12 +98,13 @@ func (p producers) assign(ctx context.Context, call handler.Call, req *kmsg.Init
 		// Transactions are disabled. This is the only code that makes every client fail at once.
 		return producer, kerr.TransactionalIDAuthorizationFailed.Code
 	case id != nil:
-		next, refusal := p.txns.Init(ctx, transaction.InitRequest{
+		next, initCode := p.txns.Init(ctx, transaction.InitRequest{
 			ID:      *id,
 			Timeout: time.Duration(req.TransactionTimeoutMillis) * time.Millisecond,
 			Current: transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 		})
-		return next, txnapi.Errors{ProducerFenced: req.Version >= producerFencedSince}.Code(refusal)
+		// Replace a code that this version's clients do not know with one that they can handle.
+		return next, txnapi.Errors{ProducerFenced: req.Version >= producerFencedSince}.Code(initCode)
 	}
 
 	id, err := p.ids.NewProducerID(ctx)

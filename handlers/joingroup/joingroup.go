@@ -67,7 +67,7 @@ func (j joiner) join(ctx context.Context, call handler.Call, req *kmsg.JoinGroup
 	})
 	// The leader's response holds every member's metadata, and can be large. Several requests of
 	// the same member may be waiting for this result, so each reserves memory for its own response.
-	if err := call.Reserve(ctx, size(joined.Members)); err != nil {
+	if err := call.Reserve(ctx, membersMemory(joined.Members)); err != nil {
 		return nil, err
 	}
 	return response(joined), nil
@@ -104,8 +104,8 @@ func protocol(p kmsg.JoinGroupRequestProtocol) coordinator.Protocol {
 // memberSize is the fixed memory for one member of the response: its struct and its length prefixes.
 const memberSize = 96
 
-// size returns about how many bytes the members of a response take.
-func size(members []coordinator.JoinedMember) int64 {
+// membersMemory returns about how many bytes the members of a response take.
+func membersMemory(members []coordinator.JoinedMember) int64 {
 	var sum int64
 	for _, m := range members {
 		sum += memberSize + int64(len(m.MemberID)+len(m.Metadata))

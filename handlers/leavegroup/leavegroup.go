@@ -41,22 +41,22 @@ func (l leaver) leave(ctx context.Context, call handler.Call, req *kmsg.LeaveGro
 		return resp, nil
 	}
 	leaving := identities(req)
-	refused, codes := l.groups.Leave(ctx, req.Group, leaving)
-	if refused != coordinator.None {
-		resp.ErrorCode = int16(refused)
+	groupCode, memberCodes := l.groups.Leave(ctx, req.Group, leaving)
+	if groupCode != coordinator.None {
+		resp.ErrorCode = int16(groupCode)
 		return resp, nil
 	}
-	if len(codes) != len(leaving) {
-		return nil, fmt.Errorf("coordinator gave %d codes for %d leaving members", len(codes), len(leaving))
+	if len(memberCodes) != len(leaving) {
+		return nil, fmt.Errorf("coordinator gave %d codes for %d leaving members", len(memberCodes), len(leaving))
 	}
 	if req.Version < batchedSince {
-		resp.ErrorCode = int16(codes[0])
+		resp.ErrorCode = int16(memberCodes[0])
 		return resp, nil
 	}
 	for i, identity := range leaving {
 		member := kmsg.NewLeaveGroupResponseMember()
 		member.MemberID, member.InstanceID = identity.MemberID, identity.InstanceID
-		member.ErrorCode = int16(codes[i])
+		member.ErrorCode = int16(memberCodes[i])
 		resp.Members = append(resp.Members, member)
 	}
 	return resp, nil

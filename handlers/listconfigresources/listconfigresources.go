@@ -37,7 +37,7 @@ const (
 	group         = int8(kmsg.ConfigResourceTypeGroupConfig)
 )
 
-// allTypes are the types that Kafka knows. There are no broker loggers here.
+// allTypes are the types that Kafka knows. The gateway has no broker loggers, so it lists none.
 var allTypes = []int8{brokerLogger, broker, topic, clientMetrics, group}
 
 // Params are the dependencies of the handler. Later releases may add fields.
@@ -83,6 +83,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListConfi
 		}
 		names, err := l.names(ctx, call.Listener, t)
 		if err != nil {
+			// errcode.Topics converts a backend error about topics to a Kafka error code.
 			resp.ErrorCode = errcode.Topics(err)
 			return resp, nil
 		}
@@ -90,6 +91,8 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListConfi
 			found = append(found, resource{Name: name, Type: t})
 		}
 	}
+	// Reserve fails if the response exceeds max_frame_size, and otherwise charges its encoded size
+	// and its Go values to the memory budget.
 	if err := budget.Reserve(ctx, call, "ListConfigResources", responseSize(req.Version, found), int64(len(found))*resourceMemory); err != nil {
 		return nil, err
 	}
@@ -101,6 +104,8 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListConfi
 func (l lister) names(ctx context.Context, at handler.Listener, kind int8) (names []string, err error) {
 	switch {
 	case kind == broker:
+		// Snapshot returns the cluster's brokers and controller, as seen from the client's
+		// listener.
 		for _, b := range topology.Snapshot(topology.GatewaysOf(l.Topics), l.Node.ID, at).Brokers {
 			names = append(names, strconv.Itoa(int(b.ID)))
 		}

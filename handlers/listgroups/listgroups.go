@@ -36,7 +36,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.ListGroupsResponse, code in
 func New(groups coordinator.Lister) handler.Handler { return lister{groups: groups}.handler() }
 
 func (l lister) handler() handler.Handler {
-	return handler.New(0, 5, guard.Of(new(kmsg.ListGroupsRequest)), badRequest, l.list, handler.RunsOn(handler.Coordinator), handler.Sized(size), handler.Authorizes(
+	return handler.New(0, 5, guard.Of(new(kmsg.ListGroupsRequest)), badRequest, l.list, handler.RunsOn(handler.Coordinator), handler.Sized(estimateSize), handler.Authorizes(
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster},
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", When: "the previous check is denied"},
 	))
@@ -60,10 +60,12 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroup
 		return resp, nil
 	}
 	// Without DESCRIBE on the cluster, each group is authorized separately. ShownCluster and Shown
-	// do not audit a denial.
+	// are authorization checks that do not audit a denial.
 	if !call.ShownCluster(ctx, kmsg.ACLOperationDescribe) {
 		found = visibleGroups(ctx, call, found)
 	}
+	// Reserve fails if the response exceeds max_frame_size, and otherwise charges its encoded size
+	// and its Go values to the memory budget.
 	if err := budget.Reserve(ctx, call, "ListGroups", responseSize(req.Version, found), int64(len(found))*groupMemory); err != nil {
 		return nil, err
 	}
@@ -95,14 +97,14 @@ func buildResponse(found []coordinator.Listing) *kmsg.ListGroupsResponse {
 	return resp
 }
 
-// size slightly overestimates the encoded length of a response, so that the buffer for a large
-// one does not have to grow.
-func size(resp *kmsg.ListGroupsResponse) int {
-	const each = 12 // the lengths of strings and the tags
-	n := 2 * each
+// estimateSize slightly overestimates the encoded length of a response, so that the buffer for a
+// large one does not have to grow.
+func estimateSize(resp *kmsg.ListGroupsResponse) int {
+	const overhead = 12 // bytes for a group's length prefixes and tags
+	n := 2 * overhead   // for the header and the top-level fields
 	for i := range resp.Groups {
 		g := &resp.Groups[i]
-		n += each + len(g.Group) + len(g.ProtocolType) + len(g.GroupState) + len(g.GroupType)
+		n += overhead + len(g.Group) + len(g.ProtocolType) + len(g.GroupState) + len(g.GroupType)
 	}
 	return n
 }

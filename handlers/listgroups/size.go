@@ -17,9 +17,9 @@ const flexibleSince = 3
 // frame's length prefix.
 func responseSize(version int16, groups []coordinator.Listing) int64 {
 	layout := encoded.At(version, flexibleSince)
-	size := layout.Header() + 2 + layout.Array(len(groups)) + layout.Tags() // error code
+	size := layout.Header() + 2 + layout.Array(len(groups)) + layout.Tags() // the 2 bytes are the error code
 	if version >= 1 {
-		size += 4 // throttle
+		size += 4 // throttle time
 	}
 	for i := range groups {
 		g := &groups[i]

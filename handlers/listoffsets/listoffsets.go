@@ -61,7 +61,7 @@ const (
 
 type lister struct {
 	store   Store
-	txns    txnapi.StableReader // nil if the store has none
+	txns    txnapi.StableReader // nil if the store has no transactions
 	leaders topology.Leaders
 	epochs  backend.LeaderEpochs
 	readers int // how many partitions may be read at once
@@ -79,14 +79,14 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 	}
 	// Count how often the request names each partition, because a repeated one is an error. The
 	// loop below resets a count to 0 once the partition has its result.
-	named := make(map[partitionKey]int)
+	occurrences := make(map[partitionKey]int)
 	for i := range req.Topics {
 		for _, p := range req.Topics[i].Partitions {
-			named[partitionKey{req.Topics[i].Topic, p.Partition}]++
+			occurrences[partitionKey{req.Topics[i].Topic, p.Partition}]++
 		}
 	}
 	resp := kmsg.NewPtrListOffsetsResponse()
-	at := make(map[string]int, len(req.Topics)) // each topic's index in the response
+	topicIndex := make(map[string]int, len(req.Topics)) // each topic's index in the response
 	topics := topicadmin.NewFinder(l.store)
 	var searches []search
 	for i := range req.Topics {
@@ -95,27 +95,28 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 			continue
 		}
 		// Slot returns the topic's element of resp.Topics, and appends one if there is none yet.
-		out := lists.Slot(&resp.Topics, at, t.Topic, kmsg.ListOffsetsResponseTopic{Topic: t.Topic})
+		out := lists.Slot(&resp.Topics, topicIndex, t.Topic, kmsg.ListOffsetsResponseTopic{Topic: t.Topic})
 		allowed := topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationDescribe, t.Topic)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			key := partitionKey{t.Topic, p.Partition}
-			times := named[key]
+			times := occurrences[key]
 			if times == 0 {
 				continue // a duplicate that already has a result
 			}
-			named[key] = 0
+			occurrences[key] = 0
 			if !allowed {
 				out.Partitions = append(out.Partitions, refuse(p.Partition, kerr.TopicAuthorizationFailed))
 				continue
 			}
 			id, result := check(ctx, topics, t.Topic, req, p, times > 1)
 			if result.ErrorCode == 0 {
-				searches = append(searches, search{id, p, at[t.Topic], len(out.Partitions)})
+				searches = append(searches, search{id, p, topicIndex[t.Topic], len(out.Partitions)})
 			}
 			out.Partitions = append(out.Partitions, result)
 		}
 	}
+	// Run the searches, up to l.readers of them at once.
 	fanout.Each(ctx, l.readers, searches, func(ctx context.Context, s *search) {
 		resp.Topics[s.topic].Partitions[s.partition] = l.searchPartition(ctx, s.id, req.IsolationLevel, s.requested)
 	})
@@ -145,6 +146,8 @@ func check(
 	}
 	id, _, err := topics.Partition(ctx, topic, p.Partition)
 	out := noOffset(p.Partition)
+	// errcode.Log converts a backend error about a partition's log to a Kafka error code, or to 0
+	// for nil.
 	out.ErrorCode = errcode.Log(err)
 	return id, out
 }
@@ -154,16 +157,17 @@ func (l lister) searchPartition(
 	ctx context.Context, id backend.Partition, isolation int8, p *kmsg.ListOffsetsRequestTopicPartition,
 ) kmsg.ListOffsetsResponseTopicPartition {
 	out := noOffset(p.Partition)
-	epoch, err := l.leaders.Epoch(id)
+	epoch, err := l.leaders.Epoch(id) // fails unless this gateway leads the partition
 	if out.ErrorCode = errcode.Log(err); err != nil {
 		return out
 	}
+	// The client's leader epoch, if it sent one, must be the current one.
 	if out.ErrorCode = errcode.LeaderEpoch(p.CurrentLeaderEpoch, epoch); out.ErrorCode != 0 {
 		return out
 	}
 	found, err := find(ctx, l.store, id, p.Timestamp)
 	if err == nil && isolation == readCommitted && l.txns != nil {
-		found, err = l.committed(ctx, id, p.Timestamp, found)
+		found, err = l.limitToCommitted(ctx, id, p.Timestamp, found)
 	}
 	switch {
 	case err != nil:
@@ -178,9 +182,9 @@ func (l lister) searchPartition(
 	return out
 }
 
-// committed applies read_committed to the result of find. As in Kafka, a search by timestamp finds
-// nothing if the record is at or above the last stable offset.
-func (l lister) committed(ctx context.Context, id backend.Partition, timestamp int64, found backend.Found) (backend.Found, error) {
+// limitToCommitted applies read_committed to the result of find. As in Kafka, a search by timestamp
+// finds nothing if the record is at or above the last stable offset.
+func (l lister) limitToCommitted(ctx context.Context, id backend.Partition, timestamp int64, found backend.Found) (backend.Found, error) {
 	stable, err := l.txns.Stable(ctx, id)
 	switch {
 	case timestamp == latest:

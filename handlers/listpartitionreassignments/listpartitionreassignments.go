@@ -25,15 +25,18 @@ func New() handler.Handler {
 
 func list(ctx context.Context, call handler.Call, req *kmsg.ListPartitionReassignmentsRequest) (*kmsg.ListPartitionReassignmentsResponse, error) {
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
-	denied := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationDescribe)
-	if denied.OK() {
+	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
+	// authorized.
+	fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationDescribe)
+	if fault.OK() {
 		return resp, nil
 	}
+	// The error response repeats the requested partitions, so charge them to the memory budget.
 	entries := lists.Sum(req.Topics, func(t kmsg.ListPartitionReassignmentsRequestTopic) int { return 1 + len(t.Partitions) })
 	if err := call.Reserve(ctx, entries*topicadmin.PartitionCost); err != nil {
 		return nil, err
 	}
-	resp.ErrorCode, resp.ErrorMessage, resp.Topics = denied.Code, denied.Message, echo(req)
+	resp.ErrorCode, resp.ErrorMessage, resp.Topics = fault.Code, fault.Message, echo(req)
 	return resp, nil
 }
 

@@ -57,7 +57,7 @@ func newFilter(ctx context.Context, call handler.Call, req *kmsg.ListTransaction
 	if err := call.Reserve(ctx, int64(min(len(*pattern), maxPattern))*patternMemory); err != nil {
 		return f, false, err
 	}
-	nodes, valid := measure(*pattern)
+	nodes, valid := patternSize(*pattern)
 	if !valid {
 		return f, false, nil
 	}
@@ -75,8 +75,8 @@ func newFilter(ctx context.Context, call handler.Call, req *kmsg.ListTransaction
 	return f, true, nil
 }
 
-// measure parses a pattern in RE2 syntax, which is Kafka's, and returns its expanded size.
-func measure(pattern string) (nodes int, valid bool) {
+// patternSize parses a pattern in RE2 syntax, which is Kafka's, and returns its expanded size.
+func patternSize(pattern string) (nodes int, valid bool) {
 	if len(pattern) > maxPattern {
 		return 0, false
 	}
@@ -107,14 +107,14 @@ func (f filter) matches(d *transaction.Description) bool {
 	if f.byDuration && max(d.Started.UnixMilli(), -1) >= f.startedBefore {
 		return false
 	}
-	if !passes(f.states, string(d.State)) || !passes(f.producerIDs, d.Producer.ID) {
+	if !emptyOrContains(f.states, string(d.State)) || !emptyOrContains(f.producerIDs, d.Producer.ID) {
 		return false
 	}
 	return f.pattern == nil || f.pattern.FindString(d.ID) == d.ID
 }
 
-// passes reports whether a sorted list is empty or has the value.
-func passes[T string | int64](list []T, value T) bool {
+// emptyOrContains reports whether a sorted list is empty or has the value.
+func emptyOrContains[T string | int64](list []T, value T) bool {
 	_, found := slices.BinarySearch(list, value)
 	return found || len(list) == 0
 }

@@ -35,6 +35,8 @@ type Params struct {
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
+// The deprecated constructors pass a fallback that finds the transaction coordinator in each
+// request's context.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 	return handler.New(0, 2, guard.Of(new(kmsg.ListTransactionsRequest)), badRequest, lister{p.Transactions, fallback}.list,
 		handler.RunsOn(handler.Coordinator),
@@ -83,7 +85,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListTrans
 			TransactionalID: d.ID, ProducerID: d.Producer.ID, TransactionState: string(d.State),
 		})
 	}
-	if err := call.Reserve(ctx, size+int64(len(all))*listingMemory); err != nil {
+	if err := call.Reserve(ctx, size+int64(len(all))*listingMemory); err != nil { // charge the memory budget
 		return nil, err
 	}
 	return resp, nil

@@ -52,7 +52,7 @@ func TestPatternsArePaidFor(t *testing.T) {
 		pattern := strings.Repeat(unit, maxPattern/len(unit))
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		measure(pattern)
+		patternSize(pattern)
 		runtime.ReadMemStats(&after)
 		require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(len(pattern))*patternMemory, unit)
 	}

@@ -97,13 +97,14 @@ type leadership struct {
 	replicas int
 }
 
-// visible reports whether the entry names a topic that the caller may describe, whether or not
+// describable reports whether the entry names a topic that the caller may describe, whether or not
 // it exists.
-func (e *entry) visible() bool {
+func (e *entry) describable() bool {
 	return e.name != nil && e.code != kerr.InvalidRequest.Code && e.code != kerr.TopicAuthorizationFailed.Code
 }
 
 func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
+	// p collects the content of the response, so that its size can be checked before it is built.
 	p := plan{version: req.Version, multiGateway: s.gateways != nil}
 	if id, err := s.cluster.ID(ctx); err == nil {
 		p.clusterID = &id // the field is nullable, so it is omitted after an error
@@ -113,9 +114,9 @@ func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.Metad
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		// The response has no error code for a failed listing, and an empty list would mean
 		// that no topics exist. So a backend error closes the connection.
-		p.topics, err = s.all(ctx, call)
+		p.topics, err = s.allTopics(ctx, call)
 	} else {
-		p.topics = s.named(ctx, call, req)
+		p.topics = s.namedTopics(ctx, call, req)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("listing all topics: %w", err)
@@ -126,6 +127,7 @@ func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.Metad
 		e.leadership = leadership{s.epochOf(e.id), s.replicasOf(e.id)}
 	}
 
+	// Snapshot returns the cluster's brokers and controller, as seen from the client's listener.
 	p.cluster = topology.Snapshot(s.gateways, s.cluster.Node.ID, call.Listener)
 	size := p.encodedSize()
 	if size > int64(call.MaxFrame) {
@@ -137,14 +139,15 @@ func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.Metad
 	return s.build(ctx, call, req, p), nil
 }
 
-// all returns every topic that the caller may describe, sorted by name.
-func (s server) all(ctx context.Context, call handler.Call) ([]entry, error) {
+// allTopics returns every topic that the caller may describe, sorted by name.
+func (s server) allTopics(ctx context.Context, call handler.Call) ([]entry, error) {
 	topics, err := s.topics.AllTopics(ctx)
 	entries := make([]entry, 0, len(topics))
 	for i := range topics {
 		t := &topics[i]
+		// Shown is an authorization check that does not audit a denial.
 		if call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name) {
-			entries = append(entries, found(t))
+			entries = append(entries, entryOf(t))
 		}
 	}
 	return entries, err
@@ -161,15 +164,17 @@ func (s server) build(ctx context.Context, call handler.Call, req *kmsg.Metadata
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = 0
 		if call.AllowedCluster(ctx, kmsg.ACLOperationDescribe) {
+			// Operations returns the bit set of the operations that the caller may perform
+			// (KIP-430).
 			resp.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeCluster, security.ClusterName)
 		}
 	}
 
 	var partitionsOf func(*entry) []partition
 	if p.multiGateway {
-		partitionsOf = spreadPartitions(&p, s.gateways)
+		partitionsOf = multiGatewayPartitions(&p, s.gateways)
 	} else {
-		partitionsOf = ownPartitions(&p, s.cluster.Node.ID)
+		partitionsOf = singleGatewayPartitions(&p, s.cluster.Node.ID)
 	}
 	resp.Topics = make([]kmsg.MetadataResponseTopic, len(p.topics))
 	for i := range p.topics {
@@ -177,7 +182,7 @@ func (s server) build(ctx context.Context, call handler.Call, req *kmsg.Metadata
 		t.Default()
 		t.ErrorCode, t.Topic, t.TopicID, t.IsInternal = e.code, e.name, e.id, e.internal
 		t.Partitions = partitionsOf(e)
-		if req.IncludeTopicAuthorizedOperations && e.visible() {
+		if req.IncludeTopicAuthorizedOperations && e.describable() {
 			t.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeTopic, *e.name)
 		}
 	}

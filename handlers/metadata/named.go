@@ -26,13 +26,13 @@ type topicKey struct {
 	id   [16]byte
 }
 
-// named returns an entry for each distinct topic of the request.
-func (s server) named(ctx context.Context, call handler.Call, req *kmsg.MetadataRequest) []entry {
+// namedTopics returns an entry for each distinct topic of the request.
+func (s server) namedTopics(ctx context.Context, call handler.Call, req *kmsg.MetadataRequest) []entry {
 	if !wellFormed(req) {
 		return refuse(req.Topics)
 	}
 	c := creation{
-		allowed:    s.cfg.AutoCreate && (req.Version < 4 || req.AllowAutoTopicCreation),
+		enabled:    s.cfg.AutoCreate && (req.Version < 4 || req.AllowAutoTopicCreation),
 		collisions: topicadmin.Collisions{Topics: s.topics},
 		call:       call,
 	}
@@ -84,18 +84,20 @@ func refuse(topics []kmsg.MetadataRequestTopic) []entry {
 	return entries
 }
 
-func found(t *backend.Topic) entry {
+func entryOf(t *backend.Topic) entry {
 	return entry{name: &t.Name, id: t.ID, internal: t.Internal, partitions: t.Partitions}
 }
 
 // byID returns the entry for a topic ID. The ID is not secret, but the name is returned only
 // to a caller that may describe the topic.
 func (s server) byID(ctx context.Context, call handler.Call, id [16]byte) entry {
+	// ByID also authorizes the topic. lookup.Code converts its error to a Kafka error code, with
+	// errcode.Topics for the errors of the backend.
 	t, err := lookup.ByID(ctx, call, s.topics, kmsg.ACLOperationDescribe, id)
 	if err != nil {
 		return entry{id: id, code: lookup.Code(err, errcode.Topics)}
 	}
-	return found(&t)
+	return entryOf(&t)
 }
 
 func (s server) byName(ctx context.Context, name *string, c *creation) entry {
@@ -109,22 +111,22 @@ func (s server) byName(ctx context.Context, name *string, c *creation) entry {
 	}
 	missing := errors.Is(err, backend.ErrUnknownTopic)
 	switch {
-	case missing && c.allowed && !c.mayCreate(ctx, *name):
+	case missing && c.enabled && !c.mayCreate(ctx, *name):
 		return entry{name: name, code: kerr.TopicAuthorizationFailed.Code}
 	case illegal:
 		return entry{name: name, code: kerr.InvalidTopicException.Code}
-	case missing && c.allowed && !topicname.Reserved(*name):
+	case missing && c.enabled && !topicname.Reserved(*name): // the names of Kafka's internal topics are reserved
 		return s.create(ctx, name, c)
 	}
 	if err != nil {
 		return entry{name: name, code: errcode.Topics(err)}
 	}
-	return found(&t)
+	return entryOf(&t)
 }
 
 // creation tracks the automatic topic creation of one request.
 type creation struct {
-	allowed       bool
+	enabled       bool // both the configuration and the request allow it
 	newPartitions int64
 	collisions    topicadmin.Collisions
 	call          handler.Call
@@ -148,15 +150,16 @@ func (s server) create(ctx context.Context, name *string, c *creation) entry {
 	if c.newPartitions += int64(s.cfg.DefaultPartitions); c.newPartitions > int64(s.cfg.MaxNewPartitions) {
 		return refused(kerr.PolicyViolation.Code)
 	}
-	other, err := c.collisions.Find(ctx, *name)
+	colliding, err := c.collisions.Find(ctx, *name)
 	switch {
 	case err != nil:
 		return refused(errcode.Topics(err))
-	case other != "":
+	case colliding != "":
 		return refused(kerr.InvalidTopicException.Code)
 	}
 
-	// Charge the partitions to the client's quota of partition changes (KIP-599).
+	// Change charges the partitions to the client's quota of partition changes (KIP-599). With true
+	// (strict), it returns false if the client is over that quota.
 	if !c.call.Change(int(s.cfg.DefaultPartitions), true) {
 		return refused(kerr.UnknownTopicOrPartition.Code) // over the quota; the client retries
 	}
@@ -172,5 +175,5 @@ func (s server) create(ctx context.Context, name *string, c *creation) entry {
 		return refused(errcode.Topics(err))
 	}
 	c.collisions.Add(*name)
-	return found(&t)
+	return entryOf(&t)
 }

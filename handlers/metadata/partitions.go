@@ -14,13 +14,14 @@ type partition = kmsg.MetadataResponseTopicPartition
 // listenerErrorsSince is the first version that knows LISTENER_NOT_FOUND.
 const listenerErrorsSince = 6
 
-// ownPartitions returns a function that lists a topic's partitions when there is only one gateway,
-// which is the leader and every replica. Topics with the same leader epoch and replica count then
-// have identical partition entries. To save memory, they all use a prefix of one shared slice.
-func ownPartitions(p *plan, node int32) func(*entry) []partition {
+// singleGatewayPartitions returns a function that lists a topic's partitions when there is only one
+// gateway, which is the leader and every replica. Topics with the same leader epoch and replica
+// count then have identical partition entries. To save memory, they all use a prefix of one shared
+// slice.
+func singleGatewayPartitions(p *plan, node int32) func(*entry) []partition {
 	lists := map[leadership][]partition{}
 	// n is the highest partition count among the topics with leader epoch and replica count l.
-	for l, n := range p.longest() {
+	for l, n := range p.maxPartitionCounts() {
 		replicas, list := slices.Repeat([]int32{node}, l.replicas), make([]partition, n)
 		for i := range n {
 			to := &list[i]
@@ -33,12 +34,14 @@ func ownPartitions(p *plan, node int32) func(*entry) []partition {
 	return func(e *entry) []partition { return lists[e.leadership][:e.partitions:e.partitions] }
 }
 
-// spreadPartitions returns a function that lists a topic's partitions when several gateways are
-// active. It looks up the leader of each partition.
-func spreadPartitions(p *plan, gateways backend.Gateways) func(*entry) []partition {
+// multiGatewayPartitions returns a function that lists a topic's partitions when several gateways
+// are active. It looks up the leader of each partition.
+func multiGatewayPartitions(p *plan, gateways backend.Gateways) func(*entry) []partition {
 	return func(e *entry) []partition {
 		list := make([]partition, e.partitions)
 		for i := range e.partitions {
+			// Place returns the leader and the replicas to report. The leader stands for every
+			// replica.
 			placement := p.cluster.Place(gateways.Leader(backend.Partition{Topic: e.id, Index: i}), e.replicas)
 			// The code is set if the partition has no leader, or the leader lacks the client's
 			// listener.

@@ -52,17 +52,17 @@ func (p *plan) encodedSize() int64 {
 }
 
 func (p *plan) topicsSize(l encoded.Layout) int64 {
-	each := 2 + l.Tags() // error code
+	perTopic := 2 + l.Tags() // the 2 bytes are the error code
 	if p.version >= 1 {
-		each++ // internal
+		perTopic++ // is_internal
 	}
 	if p.version >= 8 {
-		each += 4 // authorized operations
+		perTopic += 4 // authorized operations
 	}
 	if p.version >= 10 {
-		each += 16 // id
+		perTopic += 16 // topic ID
 	}
-	sum := each * int64(len(p.topics))
+	sum := perTopic * int64(len(p.topics))
 	for i := range p.topics {
 		t := &p.topics[i]
 		if t.name == nil && p.version < 12 {
@@ -96,26 +96,28 @@ func (p *plan) memory() int64 {
 	const perPartition = int64(unsafe.Sizeof(partition{}))
 	sum := int64(len(p.topics)) * int64(unsafe.Sizeof(entry{})+unsafe.Sizeof(kmsg.MetadataResponseTopic{}))
 	if !p.multiGateway {
-		for _, n := range p.longest() {
+		for _, n := range p.maxPartitionCounts() {
 			sum += int64(n) * perPartition
 		}
 		return sum
 	}
 	for i := range p.topics {
 		t := &p.topics[i]
+		// Each partition also has 4-byte node IDs: its replicas, and at most one offline replica.
 		sum += int64(t.partitions) * (perPartition + 4*int64(t.replicas+1))
 	}
 	return sum
 }
 
-// longest groups the topics by leader epoch and replica count, and returns the highest partition
-// count in each group. That is the length of the slice which the group shares; see ownPartitions.
-func (p *plan) longest() map[leadership]int32 {
-	longest := map[leadership]int32{}
+// maxPartitionCounts groups the topics by leader epoch and replica count, and returns the highest
+// partition count in each group. With a single gateway, the topics of a group share one slice of
+// partitions, which must have that length.
+func (p *plan) maxPartitionCounts() map[leadership]int32 {
+	counts := map[leadership]int32{}
 	for i := range p.topics {
-		if e := &p.topics[i]; e.partitions >= longest[e.leadership] {
-			longest[e.leadership] = e.partitions
+		if e := &p.topics[i]; e.partitions >= counts[e.leadership] {
+			counts[e.leadership] = e.partitions
 		}
 	}
-	return longest
+	return counts
 }

@@ -58,9 +58,9 @@ func (b *batch) keep(passes func(*backend.Commit) bool, code int16) {
 	b.commits, b.codes = b.commits[:n], b.codes[:n]
 }
 
-// cost returns the memory that handling a request takes, in bytes. The group name counts once for
-// each partition, because it is part of each stored key.
-func cost(req *kmsg.OffsetCommitRequest, partitions int64) int64 {
+// requestMemory returns the memory that handling a request takes, in bytes. The group name counts
+// once for each partition, because it is part of each stored key.
+func requestMemory(req *kmsg.OffsetCommitRequest, partitions int64) int64 {
 	sum := partitions * (partitionMemory + textCopies*int64(len(req.Group)))
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
@@ -82,16 +82,20 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 		commits: make([]backend.Commit, 0, partitions),
 		codes:   make([]*int16, 0, partitions),
 	}
-	refusal, now := checkGroup(ctx, call, req.Group), time.Now()
+	groupErr, now := checkGroup(ctx, call, req.Group), time.Now()
 	for i := range req.Topics {
 		from, to := &req.Topics[i], &resp.Topics[i]
 		to.Topic, to.TopicID = from.Topic, from.TopicID
 		to.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(from.Partitions))
-		topic, err := backend.Topic{}, refusal
+		topic, err := backend.Topic{}, groupErr
 		if err == nil {
+			// lookup.Topic authorizes the topic, and finds it by name or, if its last argument is
+			// true, by ID.
 			topic, err = lookup.Topic(ctx, call, c.store, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDsSince)
 		}
-		// source is set only if the migration tool is copying offsets from another cluster.
+		// lookup.Code converts the error to a Kafka error code, or to 0 for nil. source names
+		// another cluster if the migration tool is copying offsets from there, and is otherwise
+		// empty.
 		code, source := lookup.Code(err, errcode.Offsets), mirror.Marked(&from.UnknownTags)
 		for j := range from.Partitions {
 			p, result := &from.Partitions[j], &to.Partitions[j]

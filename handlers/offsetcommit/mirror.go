@@ -28,6 +28,8 @@ func (c committer) markCopied(ctx context.Context, commit *backend.Commit, topic
 		err = backend.ErrOffsetOutOfRange
 	}
 	commit.LeaderEpoch, commit.MirrorSource = -1, source
+	// errcode.Offsets converts a backend error to a coordinator's Kafka error code, or to 0 for
+	// nil.
 	return errcode.Offsets(err)
 }
 

@@ -64,7 +64,7 @@ type committer struct {
 // partitions that fail it, and passes the rest on.
 func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, error) {
 	partitions := lists.Sum(req.Topics, func(t kmsg.OffsetCommitRequestTopic) int { return len(t.Partitions) })
-	if err := call.Reserve(ctx, cost(req, partitions)); err != nil {
+	if err := call.Reserve(ctx, requestMemory(req, partitions)); err != nil {
 		return nil, err
 	}
 	// b holds the commits that have passed the checks so far. b.refuse and b.keep set the error

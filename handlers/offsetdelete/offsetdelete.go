@@ -88,11 +88,11 @@ type deleter struct {
 
 // delete checks the group first. A response with a top-level error lists no topics.
 func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDeleteResponse, error) {
-	cost, each := int64(0), partitionMemory+nameCopies*int64(len(req.Group))
+	memory, perPartition := int64(0), partitionMemory+nameCopies*int64(len(req.Group))
 	for i := range req.Topics {
-		cost += topicMemory + int64(len(req.Topics[i].Topic)) + each*int64(len(req.Topics[i].Partitions))
+		memory += topicMemory + int64(len(req.Topics[i].Topic)) + perPartition*int64(len(req.Topics[i].Partitions))
 	}
-	if err := call.Reserve(ctx, cost); err != nil {
+	if err := call.Reserve(ctx, memory); err != nil {
 		return nil, err
 	}
 	subscribed, code, err := d.checkGroup(ctx, call, req)
@@ -119,6 +119,8 @@ func (d deleter) remove(ctx context.Context, group string, commits []backend.Com
 	if _, code := d.txnsFor(ctx).DropPending(ctx, group, partitions); code != 0 {
 		return code
 	}
+	// errcode.Offsets converts a backend error to a coordinator's Kafka error code, or to 0 for
+	// nil.
 	return errcode.Offsets(d.store.CommitOffsets(ctx, group, commits))
 }
 
@@ -152,10 +154,10 @@ func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.Of
 	// The coordinator does not know the group. It still exists if it has pending or committed
 	// offsets.
 	case group.State == coordinator.Dead:
-		if found, code := d.txnsFor(ctx).HasPending(req.Group); found || code != 0 {
+		if pending, code := d.txnsFor(ctx).HasPending(req.Group); pending || code != 0 {
 			return nil, code, nil
 		}
-		committed, err := d.store.FetchOffsets(ctx, req.Group, nil)
+		committed, err := d.store.FetchOffsets(ctx, req.Group, nil) // nil: all partitions
 		if err != nil {
 			return nil, errcode.Offsets(err), nil
 		}
@@ -164,6 +166,7 @@ func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.Of
 		}
 	case len(group.Members) == 0:
 	case group.ProtocolType != consumerProtocol:
+		// The members' subscriptions cannot be parsed, so no deletion is safe.
 		return nil, kerr.NonEmptyGroup.Code, nil
 	default:
 		return subscriptions(group, req), 0, nil
@@ -182,7 +185,7 @@ func (d deleter) resolve(ctx context.Context, call handler.Call, req *kmsg.Offse
 		from, to := &req.Topics[i], &resp.Topics[i]
 		found, ok := known[from.Topic]
 		if !ok {
-			topic, err := lookup.ByName(ctx, call, d.store, kmsg.ACLOperationRead, from.Topic)
+			topic, err := lookup.ByName(ctx, call, d.store, kmsg.ACLOperationRead, from.Topic) // also authorizes the topic
 			found = outcome{topic, lookup.Code(err, errcode.Offsets)}
 			known[from.Topic] = found
 		}

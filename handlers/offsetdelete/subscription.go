@@ -36,32 +36,32 @@ type subscribedTopics map[string]*bool
 // subscriptions returns which topics of a request the group's members subscribe to. If that is
 // unknown, for example before a protocol is chosen, every topic counts as subscribed.
 func subscriptions(group *coordinator.Description, req *kmsg.OffsetDeleteRequest) subscribedFunc {
-	subscribed := make(subscribedTopics, len(req.Topics))
+	topics := make(subscribedTopics, len(req.Topics))
 	for i := range req.Topics {
-		subscribed[req.Topics[i].Topic] = new(bool)
+		topics[req.Topics[i].Topic] = new(bool)
 	}
-	parsed := group.Protocol != ""
-	for i := 0; parsed && i < len(group.Members); i++ {
-		parsed = subscribed.mark(group.Members[i].Metadata)
+	allParsed := group.Protocol != ""
+	for i := 0; allParsed && i < len(group.Members); i++ {
+		allParsed = topics.markFrom(group.Members[i].Metadata)
 	}
-	return func(name string) bool { return !parsed || *subscribed[name] }
+	return func(name string) bool { return !allParsed || *topics[name] }
 }
 
-// mark marks the topics in a member's subscription metadata, and reports false if the metadata
-// cannot be parsed. It copies and retains nothing, because the metadata comes from another
-// client and may be large.
+// markFrom marks the topics in a member's subscription metadata, and reports false if the metadata
+// cannot be parsed. It copies and retains nothing, because the metadata comes from another client
+// and may be large.
 //
 // The layout is a version, which is ignored, the topics and the user data. The fields that
 // later versions add concern assignments.
-func (t subscribedTopics) mark(metadata []byte) bool {
+func (t subscribedTopics) markFrom(metadata []byte) bool {
 	r := kbin.Reader{Src: metadata}
-	r.Int16()
+	r.Int16() // skip the version
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		if marked := t[r.UnsafeString()]; marked != nil && r.Ok() {
 			*marked = true
 		}
 	}
-	r.NullableBytes()
+	r.NullableBytes() // skip the user data
 	return r.Ok()
 }
 

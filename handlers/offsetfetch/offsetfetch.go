@@ -61,6 +61,8 @@ type Params struct {
 // version has a top-level code, and an omitted partition makes a consumer reset its offset.
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
+// The deprecated constructors pass a fallback that finds the transaction coordinator in each
+// request's context.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 	return handler.New(1, 10, guard.Of(new(kmsg.OffsetFetchRequest)), handler.CloseConnection, fetcher{p, fallback}.fetch,
 		handler.RunsOn(handler.Coordinator),
@@ -96,7 +98,7 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.OffsetF
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	if req.Version < manyGroupsSince {
 		requested := onlyGroup(req)
-		group, err := q.group(ctx, &requested)
+		group, err := q.fetchGroup(ctx, &requested)
 		if err != nil {
 			return nil, err
 		}
@@ -106,7 +108,7 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.OffsetF
 	resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(req.Groups))
 	for i := range req.Groups {
 		var err error
-		if resp.Groups[i], err = q.group(ctx, &req.Groups[i]); err != nil {
+		if resp.Groups[i], err = q.fetchGroup(ctx, &req.Groups[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -138,7 +140,7 @@ func fillSingle(resp *kmsg.OffsetFetchResponse, req *kmsg.OffsetFetchRequest, gr
 			return
 		}
 		requested := onlyGroup(req)
-		topics = uncommitted(requested.Topics, group.ErrorCode)
+		topics = emptyResults(requested.Topics, group.ErrorCode)
 	}
 	resp.Topics = make([]kmsg.OffsetFetchResponseTopic, len(topics))
 	for i := range topics {

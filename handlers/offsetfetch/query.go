@@ -41,9 +41,9 @@ type query struct {
 	unstable     map[transaction.Partition]bool // the current group's partitions with offsets in an open transaction
 }
 
-// group returns the result for one group. A returned error closes the connection; a backend
+// fetchGroup returns the result for one group. A returned error closes the connection; a backend
 // failure becomes the group's error code instead.
-func (q *query) group(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup) (kmsg.OffsetFetchResponseGroup, error) {
+func (q *query) fetchGroup(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup) (kmsg.OffsetFetchResponseGroup, error) {
 	result := kmsg.NewOffsetFetchResponseGroup()
 	result.Group = requested.Group
 	if err := q.reserve(ctx, 0, int64(len(requested.Group))); err != nil {
@@ -64,6 +64,7 @@ func (q *query) group(ctx context.Context, requested *kmsg.OffsetFetchRequestGro
 	var failed *backendError
 	switch {
 	case errors.As(err, &failed):
+		// errcode.Offsets converts a backend error to a coordinator's Kafka error code.
 		result.ErrorCode = errcode.Offsets(failed.cause)
 	case err != nil:
 		return result, err
@@ -101,18 +102,18 @@ type backendError struct{ cause error }
 func (e *backendError) Error() string { return e.cause.Error() }
 func (e *backendError) Unwrap() error { return e.cause }
 
-// reserve reserves memory for partitions and the bytes of their strings. It fails if the
-// response exceeds the frame limit.
-func (q *query) reserve(ctx context.Context, partitions int, strings int64) error {
-	q.encodedSize += int64(partitions)*partitionSize + strings
+// reserve charges the memory budget for a number of partitions and for stringBytes of names and
+// metadata. It fails if the response exceeds the frame limit.
+func (q *query) reserve(ctx context.Context, partitions int, stringBytes int64) error {
+	q.encodedSize += int64(partitions)*partitionSize + stringBytes
 	if limit := int64(q.call.MaxFrame); q.encodedSize > limit {
 		return fmt.Errorf("OffsetFetch response of at least %d bytes exceeds max_frame_size %d", q.encodedSize, limit)
 	}
-	return q.call.Reserve(ctx, int64(partitions)*partitionMemory+strings)
+	return q.call.Reserve(ctx, int64(partitions)*partitionMemory+stringBytes)
 }
 
-// uncommitted returns results for the topics with nothing committed: every offset is −1.
-func uncommitted(requested []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetFetchResponseGroupTopic {
+// emptyResults returns results for the topics with nothing committed: every offset is −1.
+func emptyResults(requested []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetFetchResponseGroupTopic {
 	none := "" // shared, because responses are not modified
 	topics := make([]kmsg.OffsetFetchResponseGroupTopic, len(requested))
 	for i := range requested {
@@ -128,8 +129,8 @@ func uncommitted(requested []kmsg.OffsetFetchRequestGroupTopic, code int16) []km
 	return topics
 }
 
-// set fills in a committed offset, unless a transaction may be about to change it.
-func (q *query) set(p *kmsg.OffsetFetchResponseGroupTopicPartition, where backend.Partition, c backend.CommittedOffset) {
+// setOffset fills in a committed offset, unless a transaction may be about to change it.
+func (q *query) setOffset(p *kmsg.OffsetFetchResponseGroupTopicPartition, where backend.Partition, c backend.CommittedOffset) {
 	if q.unstable[transaction.Partition(where)] {
 		p.ErrorCode, c = kerr.UnstableOffsetCommit.Code, backend.CommittedOffset{Offset: -1, LeaderEpoch: -1}
 	}
@@ -146,12 +147,14 @@ func (q *query) named(ctx context.Context, requested *kmsg.OffsetFetchRequestGro
 	if err := q.reserve(ctx, count, 0); err != nil {
 		return nil, err
 	}
-	topics := uncommitted(requested.Topics, 0)
+	topics := emptyResults(requested.Topics, 0)
 	wanted := make([]backend.Partition, 0, count)
 	ids := make([]uuid.UUID, len(topics))
 	refused := make([]bool, len(topics))
 	for i := range topics {
 		t := &topics[i]
+		// lookup.Topic authorizes the topic, and finds it by name or, if its last argument is true,
+		// by ID. It returns a *kerr.Error for a denial or an unknown ID.
 		topic, err := lookup.Topic(ctx, q.call, q.store, kmsg.ACLOperationDescribe, t.Topic, t.TopicID, q.version >= topicIDsSince)
 		switch refusal, ok := errors.AsType[*kerr.Error](err); {
 		case ok:
@@ -172,25 +175,25 @@ func (q *query) named(ctx context.Context, requested *kmsg.OffsetFetchRequestGro
 			}
 		}
 	}
-	if len(wanted) == 0 { // FetchOffsets could take an empty list to mean all partitions
+	if len(wanted) == 0 { // there is nothing to ask the store
 		return moveFailedLast(topics, refused), nil
 	}
 	found, err := q.store.FetchOffsets(ctx, requested.Group, wanted)
 	if err != nil {
 		return nil, &backendError{err}
 	}
-	var strings int64
+	var stringBytes int64
 	for i := range topics {
 		for j := range topics[i].Partitions {
 			p := &topics[i].Partitions[j]
 			where := backend.Partition{Topic: ids[i], Index: p.Partition}
 			if c, ok := found[where]; ok || q.unstable[transaction.Partition(where)] {
-				q.set(p, where, c)
-				strings += int64(len(c.Metadata))
+				q.setOffset(p, where, c)
+				stringBytes += int64(len(c.Metadata))
 			}
 		}
 	}
-	return moveFailedLast(topics, refused), q.reserve(ctx, 0, strings)
+	return moveFailedLast(topics, refused), q.reserve(ctx, 0, stringBytes)
 }
 
 // moveFailedLast moves topics that were denied or have an unknown ID to the end, as
@@ -210,15 +213,15 @@ func moveFailedLast(topics []kmsg.OffsetFetchResponseGroupTopic, refused []bool)
 
 // all returns everything that the group has committed, sorted by topic name and partition.
 func (q *query) all(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
-	found, err := q.store.FetchOffsets(ctx, requested.Group, nil)
+	found, err := q.store.FetchOffsets(ctx, requested.Group, nil) // nil: all partitions
 	if err != nil {
 		return nil, &backendError{err}
 	}
-	var strings int64
+	var stringBytes int64
 	for _, c := range found {
-		strings += int64(len(c.Metadata))
+		stringBytes += int64(len(c.Metadata))
 	}
-	if err := q.reserve(ctx, len(found), strings); err != nil {
+	if err := q.reserve(ctx, len(found), stringBytes); err != nil {
 		return nil, err
 	}
 	at := make(map[uuid.UUID]int)
@@ -231,10 +234,11 @@ func (q *query) all(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup
 		if name == "" { // the topic was deleted, or the caller may not describe it
 			continue
 		}
+		// Slot returns the response entry for a key, and appends one if the key is new.
 		t := lists.Slot(&topics, at, where.Topic, kmsg.OffsetFetchResponseGroupTopic{Topic: name, TopicID: where.Topic})
 		p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 		p.Partition = where.Index
-		q.set(&p, where, c)
+		q.setOffset(&p, where, c)
 		t.Partitions = append(t.Partitions, p)
 	}
 	slices.SortFunc(topics, func(a, b kmsg.OffsetFetchResponseGroupTopic) int { return cmp.Compare(a.Topic, b.Topic) })

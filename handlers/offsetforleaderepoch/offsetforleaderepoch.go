@@ -34,8 +34,8 @@ func New(store Store) handler.Handler {
 // none stands for no leader epoch.
 const none = -1
 
-// checks are those of Kafka: brokers may ask about everything (KIP-101), clients
-// about topics that they may describe (KIP-320).
+// checks lists the authorization checks, which are Kafka's: brokers may ask about every topic
+// (KIP-101), and clients about those that they may describe (KIP-320).
 func checks() []handler.Check {
 	broker := topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	client := topicadmin.TopicCheck(kmsg.ACLOperationDescribe)
@@ -51,19 +51,20 @@ type finder struct {
 
 func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.OffsetForLeaderEpochRequest) (*kmsg.OffsetForLeaderEpochResponse, error) {
 	entries := lists.Sum(req.Topics, func(t kmsg.OffsetForLeaderEpochRequestTopic) int { return 1 + len(t.Partitions) })
+	// Reserve charges the memory for handling the request to the gateway's memory budget.
 	if err := call.Reserve(ctx, entries*topicadmin.PartitionCost); err != nil {
 		return nil, err
 	}
 	topics := topicadmin.NewFinder(f.store)
-	// ShownCluster does not audit a denial, because each topic's own ACLs may still allow the
-	// request.
-	all := call.ShownCluster(ctx, kmsg.ACLOperationClusterAction)
+	// ShownCluster is an authorization check that does not audit a denial, because each topic's own
+	// ACLs may still allow the request.
+	clusterAllowed := call.ShownCluster(ctx, kmsg.ACLOperationClusterAction)
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		out := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		out.Topic = t.Topic
-		allowed := all || topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationDescribe, t.Topic)
+		allowed := clusterAllowed || topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationDescribe, t.Topic)
 		for j := range t.Partitions {
 			out.Partitions = append(out.Partitions, f.findEpochEnd(ctx, topics, t.Topic, &t.Partitions[j], allowed))
 		}
@@ -82,13 +83,16 @@ func (f finder) findEpochEnd(ctx context.Context, topics *topicadmin.Finder, top
 	}
 	id, _, err := topics.Partition(ctx, topic, p.Partition)
 	if err != nil {
+		// errcode.Log converts a backend error about a partition's log to a Kafka error code, or to
+		// 0 for nil.
 		out.ErrorCode = errcode.Log(err)
 		return out
 	}
-	current, err := f.leaders.Epoch(id)
+	current, err := f.leaders.Epoch(id) // fails unless this gateway leads the partition
 	if out.ErrorCode = errcode.Log(err); err != nil {
 		return out
 	}
+	// The client's current leader epoch, if it sent one, must match the partition's.
 	out.ErrorCode = errcode.LeaderEpoch(p.CurrentLeaderEpoch, current)
 	if out.ErrorCode != 0 || p.LeaderEpoch > current || p.LeaderEpoch == none {
 		return out

@@ -43,9 +43,9 @@ type checker struct {
 	txnDenial string
 
 	// The last topic looked up. It is cached because a topic's partitions are usually adjacent.
-	requested *kmsg.ProduceRequestTopic
-	topic     backend.Topic
-	err       error
+	lastRequested *kmsg.ProduceRequestTopic
+	topic         backend.Topic
+	err           error
 	// denied is set if the caller may not write to the topic.
 	denied bool
 }
@@ -76,23 +76,23 @@ func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
 		}
 		c.reserved = need
 	}
-	latest, err := record.Check(ctx, batch, c.rules(config))
+	maxTimestamp, err := record.Check(ctx, batch, c.rules(config))
 	if err != nil {
 		c.failValidation(e, err)
 		return batch, nil
 	}
-	// latest is the largest record timestamp. Correct the header if it disagrees, or if it wrongly
-	// claims LogAppendTime.
-	if !config.LogAppendTime && (latest != batch.MaxTimestamp || batch.LogAppendTime()) {
-		batch.SetCreateTime(latest)
+	// maxTimestamp is the largest record timestamp. Correct the header if it disagrees, or if it
+	// wrongly claims LogAppendTime.
+	if !config.LogAppendTime && (maxTimestamp != batch.MaxTimestamp || batch.LogAppendTime()) {
+		batch.SetCreateTime(maxTimestamp)
 	}
 	return batch, nil
 }
 
 // find looks the topic up, and checks that this gateway leads the partition.
 func (c *checker) find(ctx context.Context, e *entry) (topicconfig.Config, bool) {
-	if c.requested != e.topic {
-		c.requested = e.topic
+	if c.lastRequested != e.topic {
+		c.lastRequested = e.topic
 		c.lookUp(ctx, e.topic)
 	}
 	e.id = c.topic.ID
@@ -100,13 +100,15 @@ func (c *checker) find(ctx context.Context, e *entry) (topicconfig.Config, bool)
 	case c.denied:
 		e.code = kerr.TopicAuthorizationFailed.Code
 	case c.err != nil:
+		// errcode.Log converts a backend error about a partition's log to a Kafka error code.
+		// topicCode makes that UNKNOWN_TOPIC_ID if the request has an unknown topic ID.
 		e.code = topicCode(c.req.Version, c.err, errcode.Log(c.err))
 	case e.index < 0 || e.index >= c.topic.Partitions:
 		e.code = kerr.UnknownTopicOrPartition.Code
 	case c.leaders.Several(): // with several active gateways, another one may be the leader
 		epoch, err := c.leaders.Epoch(e.partition())
 		if e.code, e.appended.Err = errcode.Log(err), err; err == nil {
-			e.term = leaderTermOf(epoch)
+			e.term = leaderTermOf(epoch) // saved to detect a later change of leader
 		}
 	}
 	return c.topic.Config, e.code == 0
@@ -166,7 +168,7 @@ func (c *checker) checkHeader(e *entry, config topicconfig.Config) (batch record
 func (c *checker) rules(config topicconfig.Config) record.Rules {
 	rules := record.Rules{
 		MaxRecordBytes: config.MaxDecompressedBytes,
-		Keys:           config.Compact,
+		Keys:           config.Compact, // a compacted topic requires keys
 		LogAppendTime:  config.LogAppendTime,
 		Earliest:       c.now - config.TimestampBeforeMaxMs,
 		Latest:         math.MaxInt64,

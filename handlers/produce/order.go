@@ -134,9 +134,9 @@ func originalBatches(ctx context.Context) []sentBatch {
 	return batches
 }
 
-// observe runs around all middleware; see [handler.Spec.Outermost]. It saves the request's original
-// batches, and afterwards records the results that the client will see. Without it, the table would
-// miss a batch that middleware refuses.
+// observe runs around all middleware. It saves the request's original batches, and afterwards
+// records the results that the client will see. Without it, the table would miss a batch that
+// middleware refuses.
 func (o order) observe(
 	ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler,
 ) (kmsg.Response, error) {
@@ -204,8 +204,8 @@ func (o order) recordLeaderTerms(principal security.Principal, entries []entry) 
 	}
 }
 
-// postpone reports whether an out-of-order batch should get a retriable error, and updates the
-// producer's entry in the table; see [failedBatches.postpone].
+// postpone reports whether an out-of-order batch should get a retriable error, because it must wait
+// for the retry of an earlier one. It returns true only once for each batch.
 func (o order) postpone(b *sentBatch) (postponed bool) {
 	o.refusals.update(b.key, func(f *failedBatches) { postponed = f.postpone(b.span) })
 	return postponed
@@ -269,8 +269,8 @@ func (o order) hasRefusals(entries []entry) bool {
 // batches that failed permanently. txns may be nil: it is then never used, because all
 // transactional batches have already failed validation.
 func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, txns transaction.Describer, entries []entry) {
-	refused := o.hasRefusals(entries)
-	if !refused && call.Overlap == nil {
+	anyRefusals := o.hasRefusals(entries)
+	if !anyRefusals && call.Overlap == nil {
 		return
 	}
 	renamed := o.originalScopes(ctx, call.Principal, req)
@@ -282,15 +282,16 @@ func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.Produce
 		keyIn := func(scope uint64) sequenceKey { return sequenceKey{scope, e.index, e.batch.ProducerID} }
 		scopes := append([]uint64{o.scope(call.Principal, e.topic.Topic, e.topic.TopicID)},
 			renamed[renamedBatchID{e.index, e.batch.ProducerID, spanOf(e.batch)}]...)
-		// Claimed reports whether an unfinished earlier request of the connection has a batch that
-		// ends just before this sequence number.
+		// call.Overlap is nil unless several requests of the connection may be in progress. Claimed
+		// reports whether an unfinished earlier one has a batch that ends just before this sequence
+		// number.
 		e.follows = call.Overlap != nil && slices.ContainsFunc(scopes, func(scope uint64) bool {
 			return call.Overlap.Claimed(o.claim(keyIn(scope), e.batch.ProducerEpoch, e.batch.BaseSequence))
 		})
 		// If the previous batch is still in progress, it may be the very retry that the table is
 		// waiting for. So skip the table in that case, and let the store decide.
 		for _, scope := range scopes {
-			if refused && !e.follows && e.code == 0 {
+			if anyRefusals && !e.follows && e.code == 0 {
 				o.enforceKey(ctx, req, txns, keyIn(scope), e)
 			}
 		}
@@ -359,6 +360,7 @@ func (o order) enforceKey(ctx context.Context, req *kmsg.ProduceRequest, txns tr
 func (o order) refuseIfProducerUnknown(ctx context.Context, version int16, e *entry, refused refusal) {
 	known, err := o.logs.DescribeProducers(ctx, e.partition())
 	if err != nil {
+		// Convert the backend's error to a Kafka error code.
 		e.code = topicCode(version, err, errcode.Log(err))
 	} else if !slices.ContainsFunc(known, func(p backend.ProducerState) bool { return p.ID == e.batch.ProducerID }) {
 		e.fail(kerr.OutOfOrderSequenceNumber, "The batch with sequence %d was refused, and must be sent again before sequence %d.",

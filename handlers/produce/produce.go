@@ -12,7 +12,7 @@
 // From v10 on, a gateway that does not lead a partition names the one that does (KIP-951).
 //
 // If the store supports it, a connection's next request starts while the previous one still waits
-// for its append; see overlap.go.
+// for its append.
 package produce
 
 import (
@@ -71,14 +71,15 @@ func NewHandler(p Params) handler.Handler {
 
 // newHandler builds the handler. If params has no transaction coordinator, fallback is asked for
 // one on each request; only the deprecated constructors rely on that.
-func newHandler(params Params, fallback txnapi.Fallback, refused *refusals) handler.Handler {
+func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handler.Handler {
 	store := params.Store
-	p := server{store: store, leaders: topology.LeadersOf(store), fallback: fallback, order: order{refusals: refused, logs: store}}
+	p := server{store: store, leaders: topology.LeadersOf(store), fallback: fallback, order: order{refusals: table, logs: store}}
 	if logs, ok := backend.As[backend.Transactions](store); ok {
 		p.txns = transactions{params.Transactions, logs}
 	}
-	// outermost runs outside all middleware, so that the producer ordering check (order.go) also
-	// sees the batches which middleware refuses. self is the handler that this function returns.
+	// outermost runs outside all middleware, so that p.order, which keeps each producer's batches
+	// in sequence, also sees those that middleware refuses. self is the handler that this function
+	// returns.
 	var self handler.Handler
 	outermost := func(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler) (kmsg.Response, error) {
 		if next == self { // there is no middleware
@@ -86,9 +87,12 @@ func newHandler(params Params, fallback txnapi.Fallback, refused *refusals) hand
 		}
 		return p.order.observe(ctx, call, req, next)
 	}
+	// ApiVersions advertises the versions from 0, and Uses charges requests to the client's produce
+	// quota.
 	h := handler.New(3, 13, guard.Of(new(kmsg.ProduceRequest)), handler.CloseConnection, p.produce,
 		handler.AdvertiseFrom(0), handler.Uses(security.ProducedBytes), handler.Authorizes(checks...),
 		handler.Outermost(outermost))
+	// Overlapping lets a connection's next request start before the previous one is complete.
 	if self = (&serial{h}); backend.ConcurrencyOf(store).Appends {
 		self = handler.Overlapping(h)
 	}
@@ -124,14 +128,14 @@ type server struct {
 // (order.go), verifies transactions (transaction.go), appends the batches and builds the response.
 // It returns no response for acks=0.
 func (p server) produce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
-	limit := maxAppendTimeout
+	timeout := maxAppendTimeout
 	if requested := time.Duration(req.TimeoutMillis) * time.Millisecond; 0 < requested && requested < maxAppendTimeout {
-		limit = requested
+		timeout = requested
 	}
 	// As in Kafka, a request that has arrived is written even if the producer has
 	// disconnected. With acks=0, a producer may close its connection right after its last
 	// request.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 
 	if p.txns.coordinator == nil && p.txns.logs != nil {
@@ -146,13 +150,14 @@ func (p server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 			return nil, err
 		}
 	}
-	p.order.enforce(ctx, call, req, p.txns.coordinator, set.entries)
-	p.txns.admit(ctx, req, set.entries)
+	p.order.enforce(ctx, call, req, p.txns.coordinator, set.entries) // fail the batches that would overtake one that must be retried
+	p.txns.admit(ctx, req, set.entries)                              // fail the transactional batches that are not in an open transaction
 	if call.Overlap != nil {
+		// Let the connection's next request start as soon as the store has queued these batches.
 		ctx = p.order.withYield(ctx, &call, req)
 	}
 	p.append(ctx, req.Version, set.entries)
-	call.AwaitTurn() // results are recorded in the order of the requests
+	call.AwaitTurn() // wait for the connection's earlier requests, to record results in request order
 	if req.Acks == 0 {
 		return nil, set.firstFailure()
 	}
@@ -161,6 +166,7 @@ func (p server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 		hints = p.leaders.Hints(call.Listener.Name)
 	}
 	resp := set.response(hints)
+	// Remember which batches must be retried, and forget those whose retry has now been stored.
 	if hasErrors(resp) || p.order.hasRefusals(set.entries) {
 		if err := p.order.recordResults(p.order.batches(call.Principal, req), resp); err != nil {
 			return nil, err
@@ -191,6 +197,8 @@ func (p server) append(ctx context.Context, version int16, entries []entry) {
 			if err := e.appended.Err; errors.Is(err, backend.ErrInvalidTxnState) && (errors.Is(err, backend.ErrUnavailable) || p.leaderChanged(e)) {
 				e.appended.Err = backend.ErrNotLeader
 			}
+			// errcode.Log converts a backend error about a partition's log to a Kafka error code,
+			// or to 0 for nil.
 			e.code = topicCode(version, e.appended.Err, errcode.Log(e.appended.Err))
 			// A mirror is a read-only copy of another cluster's topic. Promotion makes it an
 			// ordinary topic.
@@ -203,7 +211,7 @@ func (p server) append(ctx context.Context, version int16, entries []entry) {
 
 // leaderChanged reports whether an entry's partition has had a change of leader since it was checked.
 func (p server) leaderChanged(e *entry) bool {
-	if !p.leaders.Several() {
+	if !p.leaders.Several() { // a single gateway is always the leader
 		return false
 	}
 	epoch, err := p.leaders.Epoch(e.partition())
@@ -229,8 +237,8 @@ type entry struct {
 	term    leaderTerm // the leader epoch when the batch was checked; set only if several gateways are active
 	batch   record.Batch
 	guard   backend.Guard // the store's permission to append a transactional batch
-	skipped int32         // how many sequence numbers of failed batches it may skip; see order.go
-	follows bool          // the producer's previous batch is still in progress; see overlap.go
+	skipped int32         // how many sequence numbers of permanently failed batches it may skip
+	follows bool          // the producer's previous batch is still in progress
 
 	code         int16
 	message      string
@@ -265,7 +273,7 @@ func plan(req *kmsg.ProduceRequest) partitionSet {
 		if len(t.Partitions) == 0 {
 			continue
 		}
-		at, first := indexes.Topic(t.Topic, t.TopicID)
+		topicIndex, first := indexes.Topic(t.Topic, t.TopicID)
 		if first {
 			topic := kmsg.NewProduceResponseTopic()
 			topic.Topic, topic.TopicID = t.Topic, t.TopicID
@@ -273,8 +281,8 @@ func plan(req *kmsg.ProduceRequest) partitionSet {
 			set.topics = append(set.topics, topic)
 		}
 		for _, p := range t.Partitions {
-			if n, first := indexes.Partition(at, p.Partition); first {
-				set.entries = append(set.entries, entry{topic: t, topicAt: at, index: p.Partition, records: p.Records})
+			if n, first := indexes.Partition(topicIndex, p.Partition); first {
+				set.entries = append(set.entries, entry{topic: t, topicAt: topicIndex, index: p.Partition, records: p.Records})
 			} else {
 				set.entries[n].records = p.Records
 			}
@@ -324,6 +332,8 @@ func (set *partitionSet) firstFailure() error {
 	for i := range set.entries {
 		switch e := &set.entries[i]; {
 		case e.code == 0:
+		// Any client can send to the wrong gateway or to a read-only mirror, so those are not
+		// server errors.
 		case slices.Contains(serverErrors, e.code) && !errors.Is(e.appended.Err, backend.ErrNotLeader) && !errors.Is(e.appended.Err, backend.ErrMirror):
 			return e.failure()
 		case refusal == nil:

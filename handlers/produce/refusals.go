@@ -145,7 +145,7 @@ func (f *failedBatches) markSkippable(s span, now time.Time) {
 // refusals remembers each producer's failed batches, until the producer expires. It is safe
 // for concurrent use.
 type refusals struct {
-	seed       maphash.Seed
+	seed       maphash.Seed // for hashes such as sequenceKey.scope
 	expiration time.Duration
 	capacity   int
 

@@ -36,13 +36,15 @@ type transactions struct {
 // applies to all partitions. The caller sends it with TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the
 // only code that makes every client fail at once.
 func (t transactions) denial(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, set *partitionSet) string {
-	named := req.TransactionID != nil && *req.TransactionID != ""
-	batch := slices.ContainsFunc(set.entries, func(e entry) bool { return record.InTransaction(e.records) })
-	allowed := named && batch && txnapi.Allowed(ctx, call, t.coordinator, *req.TransactionID)
+	hasTxnID := req.TransactionID != nil && *req.TransactionID != ""
+	hasTxnBatch := slices.ContainsFunc(set.entries, func(e entry) bool { return record.InTransaction(e.records) })
+	// Allowed checks WRITE on the transactional ID. It also returns false if there is no
+	// coordinator.
+	allowed := hasTxnID && hasTxnBatch && txnapi.Allowed(ctx, call, t.coordinator, *req.TransactionID)
 	switch {
-	case t.coordinator == nil && (named || batch):
+	case t.coordinator == nil && (hasTxnID || hasTxnBatch):
 		return "Transactions are not supported."
-	case batch && !allowed:
+	case hasTxnBatch && !allowed:
 		return "Transactional Id authorization failed."
 	}
 	return ""
@@ -62,19 +64,19 @@ func (t transactions) admit(ctx context.Context, req *kmsg.ProduceRequest, entri
 		if e.code != 0 || !e.batch.Transactional() {
 			continue
 		}
-		from := transaction.Producer{ID: e.batch.ProducerID, Epoch: e.batch.ProducerEpoch}
+		sender := transaction.Producer{ID: e.batch.ProducerID, Epoch: e.batch.ProducerEpoch}
 		if producer.ID < 0 {
-			producer = from
+			producer = sender
 		}
 		switch {
-		case from.ID < 0:
+		case sender.ID < 0:
 			e.fail(kerr.InvalidRecord, "A transactional batch must have a producer ID.")
-		case from != producer:
+		case sender != producer:
 			e.fail(kerr.InvalidProducerIDMapping, "The transactional batches of a request must have the same producer ID and epoch.")
 		default:
-			// guard.Open means that the transaction is already open in the partition, so the
+			// e.guard.Open means that the transaction is already open in the partition, so the
 			// coordinator need not be asked.
-			if t.guard(ctx, req.Version, e); e.code == 0 && !e.guard.Open {
+			if t.acquireGuard(ctx, req.Version, e); e.code == 0 && !e.guard.Open {
 				unverified = append(unverified, e)
 			}
 		}
@@ -84,14 +86,16 @@ func (t transactions) admit(ctx context.Context, req *kmsg.ProduceRequest, entri
 	}
 }
 
-// guard gets the entry's backend.Guard from the store, or sets the entry's error code.
-// e.skipped counts the sequence numbers of rejected batches that this batch may skip; see order.go.
-func (t transactions) guard(ctx context.Context, version int16, e *entry) {
+// acquireGuard gets the entry's backend.Guard from the store, or sets the entry's error code.
+// e.skipped is the gap that the batch may leave in its producer's sequence numbers, because the
+// batches with those numbers failed permanently in an earlier transaction.
+func (t transactions) acquireGuard(ctx context.Context, version int16, e *entry) {
 	var err error
 	e.guard, err = t.logs.GuardAppend(ctx, backend.TransactionalWrite{
 		Partition: e.partition(), ProducerID: e.batch.ProducerID, ProducerEpoch: e.batch.ProducerEpoch,
 		BaseSequence: e.batch.BaseSequence, EpochPerTransaction: version >= implicitAddVersion,
 	})
+	// topicCode and errcode.Log convert the store's error to a Kafka error code, or to 0 for nil.
 	e.code, e.guard.Skipped = topicCode(version, err, errcode.Log(err)), e.skipped
 }
 
@@ -118,6 +122,7 @@ func (t transactions) verify(ctx context.Context, req *kmsg.ProduceRequest, prod
 // Producers do not expect coordinator errors from Produce, so the retriable ones become
 // NOT_ENOUGH_REPLICAS.
 func (e *entry) setTxnResult(version int16, code transaction.Code) {
+	// Replace a code that this version's clients do not know with one that they can handle.
 	e.code = txnapi.Errors{TransactionAbortable: version >= abortableVersion}.Code(code)
 	switch {
 	case code == transaction.CoordinatorLoadInProgress, code == transaction.CoordinatorNotAvailable, code == transaction.NotCoordinator,

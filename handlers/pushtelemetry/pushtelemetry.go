@@ -18,14 +18,15 @@ import (
 	"github.com/iggykafka/gateway/core/telemetry"
 )
 
-// expansion limits the decompressed size of a push, as a multiple of telemetry.max_bytes.
-const expansion = 8
+// maxExpansion limits the decompressed size of a push, as a multiple of telemetry.max_bytes.
+const maxExpansion = 8
 
 // badRequest responds to a malformed request with a top-level INVALID_REQUEST.
 var badRequest = handler.InvalidRequest(func(r *kmsg.PushTelemetryResponse, code int16) { r.ErrorCode = code })
 
 // New returns the handler. The API is advertised only while some client metrics are configured,
 // because clients request a subscription as soon as they see the API, and log that they did.
+// store.Wanted reports whether any are configured.
 func New(store *telemetry.Store) handler.Handler {
 	return handler.New(0, 0, guard.Of(new(kmsg.PushTelemetryRequest)), badRequest, receiver{store}.push,
 		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))
@@ -41,7 +42,7 @@ func (r receiver) push(ctx context.Context, call handler.Call, req *kmsg.PushTel
 		Terminating: req.Terminating, Compression: req.CompressionType, Size: len(req.Metrics),
 	})
 	if err == nil && len(req.Metrics) > 0 {
-		err = r.record(ctx, call, req)
+		err = r.ingest(ctx, call, req)
 	}
 	code, ok := codeOf(err)
 	if !ok {
@@ -51,17 +52,17 @@ func (r receiver) push(ctx context.Context, call handler.Call, req *kmsg.PushTel
 	return resp, nil
 }
 
-// record decompresses the payload and passes it to the store.
-func (r receiver) record(ctx context.Context, call handler.Call, req *kmsg.PushTelemetryRequest) error {
+// ingest decompresses the payload and passes it to the store.
+func (r receiver) ingest(ctx context.Context, call handler.Call, req *kmsg.PushTelemetryRequest) error {
 	compressed, err := record.NewCompressed(record.Codec(req.CompressionType), req.Metrics)
 	if err != nil {
 		return err
 	}
-	limit := expansion * int(r.store.Config().MaxBytes)
-	if memory := compressed.Memory(); memory > 0 {
-		// memory is the decoder's own, and is 0 without compression. The output buffer may
-		// grow to twice what it holds.
-		if err := call.Reserve(ctx, memory+2*int64(limit)); err != nil {
+	limit := maxExpansion * int(r.store.Config().MaxBytes)
+	if decoderMemory := compressed.Memory(); decoderMemory > 0 {
+		// Charge decompression to the memory budget. decoderMemory is 0 without compression. The
+		// output buffer may grow to twice what it holds.
+		if err := call.Reserve(ctx, decoderMemory+2*int64(limit)); err != nil {
 			return err
 		}
 	}

@@ -152,7 +152,7 @@ func TestBombs(t *testing.T) {
 	cfg := telemetry.DefaultConfig()
 	cfg.MaxBytes = 64 << 10
 	h, store := open(cfg)
-	limit := expansion * int(cfg.MaxBytes)
+	limit := maxExpansion * int(cfg.MaxBytes)
 	for codec, compress := range compressions {
 		if codec == 0 {
 			continue

@@ -17,25 +17,28 @@ import (
 // noSASLMessage is Kafka's error message on a listener without SASL.
 const noSASLMessage = "SaslAuthenticate request received after successful authentication"
 
-// New returns the handler. It delegates to the connection's authentication state; see handler.Login.
+// New returns the handler. It delegates to call.Login, the connection's authentication state. The
+// API may be used before authentication (BeforeLogin), and is exempt from quotas (Unmetered).
 func New() handler.Handler {
 	return handler.New(0, 2, guard.Of(new(kmsg.SASLAuthenticateRequest)), handler.CloseConnection, authenticate,
 		handler.BeforeLogin(), handler.Unmetered())
 }
 
 func authenticate(ctx context.Context, call handler.Call, req *kmsg.SASLAuthenticateRequest) (*kmsg.SASLAuthenticateResponse, error) {
-	done := handler.Authenticated{Code: kerr.IllegalSaslState.Code, Message: noSASLMessage}
+	result := handler.Authenticated{Code: kerr.IllegalSaslState.Code, Message: noSASLMessage}
 	// call.Login is nil if the listener does not use SASL.
 	if call.Login != nil {
-		ctx, end := call.Park(ctx) // a shutdown ends the delay that follows a failed authentication
+		// Park's context also ends when the gateway shuts down. That cuts short the delay that
+		// follows a failed authentication.
+		ctx, end := call.Park(ctx)
 		defer end()
-		done = call.Login.Authenticate(ctx, req.SASLAuthBytes)
+		result = call.Login.Authenticate(ctx, req.SASLAuthBytes)
 	}
-	if done.Err != nil {
-		return nil, done.Err
+	if result.Err != nil {
+		return nil, result.Err
 	}
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
-	resp.ErrorCode, resp.SASLAuthBytes, resp.SessionLifetimeMillis = done.Code, done.Token, done.Lifetime
-	resp.ErrorMessage = &done.Message // on success, Kafka sends an empty message, not null
+	resp.ErrorCode, resp.SASLAuthBytes, resp.SessionLifetimeMillis = result.Code, result.Token, result.Lifetime
+	resp.ErrorMessage = &result.Message // on success, Kafka sends an empty message, not null
 	return resp, nil
 }

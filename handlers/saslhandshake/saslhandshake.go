@@ -17,7 +17,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// New returns the handler. It delegates to the connection's authentication state; see handler.Login.
+// New returns the handler. It delegates to call.Login, the connection's authentication state. The
+// API may be used before authentication (BeforeLogin), and is exempt from quotas (Unmetered).
 func New() handler.Handler {
 	return handler.New(0, 1, guard.Of(new(kmsg.SASLHandshakeRequest)), handler.CloseConnection, handshake, handler.BeforeLogin(), handler.Unmetered())
 }

@@ -26,6 +26,7 @@ const entryMemory = 512
 func newHandler(service *share.Service, topics backend.Topics) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.ShareAcknowledgeResponse, code int16) { r.ErrorCode = code })
 	a := acknowledger{service, topics, topology.LeadersOf(topics)}
+	// ConsumeChecks declares the authorization checks on the group and its topics.
 	return handler.New(1, 2, guard.Of(new(kmsg.ShareAcknowledgeRequest)), badRequest, a.acknowledge, handler.HiddenIf(service == nil), shareapi.ConsumeChecks)
 }
 
@@ -48,12 +49,13 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 		_, err = a.service.Sessions.Continue(member, req.ShareSessionEpoch, nil, nil)
 	}
 	if err != nil {
+		// shareapi.Code converts an error to a Kafka error code and message.
 		resp.ErrorCode, resp.ErrorMessage = shareapi.Code(err)
 		return resp, nil
 	}
 
 	// Submit the acknowledgements of all partitions before waiting for any, so that they can be
-	// stored together.
+	// stored together. Readable checks that a partition exists and that the caller may read it.
 	acks := shareapi.Acknowledger{Service: a.service, Member: member, Readable: shareapi.NewReadable(call, a.topics), Renews: req.IsRenewAck}
 	var pending []shareapi.Acknowledgement
 	for _, t := range req.Topics {
@@ -68,7 +70,7 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 		topic := kmsg.ShareAcknowledgeResponseTopic{TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			result := kmsg.ShareAcknowledgeResponseTopicPartition{Partition: p.Partition}
-			// After an error about leadership, the leader is unknown (−1) unless nameLeaders finds
+			// After an error about leadership, the leader is unknown (−1) unless addLeaderHints finds
 			// it.
 			if result.ErrorCode, result.ErrorMessage = shareapi.Code(pending[0].Wait(ctx)); shareapi.NeedsLeader(result.ErrorCode) {
 				result.CurrentLeader.LeaderID, result.CurrentLeader.LeaderEpoch = -1, -1
@@ -77,13 +79,13 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
-	nameLeaders(resp, a.leaders.Hints(call.Listener.Name))
+	addLeaderHints(resp, a.leaders.Hints(call.Listener.Name))
 	resp.AcquisitionLockTimeoutMillis = groupapi.Millis(a.service.LockDuration(member.Group))
 	return resp, nil
 }
 
-// nameLeaders adds leader hints for the partitions that this gateway does not lead.
-func nameLeaders(resp *kmsg.ShareAcknowledgeResponse, hints topology.Hints) {
+// addLeaderHints adds leader hints for the partitions that this gateway does not lead.
+func addLeaderHints(resp *kmsg.ShareAcknowledgeResponse, hints topology.Hints) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]

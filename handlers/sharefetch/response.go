@@ -38,6 +38,7 @@ func (r *response) partition(id backend.Partition) *kmsg.ShareFetchResponseTopic
 	return &t.Partitions[r.partitionAt[id]]
 }
 
+// addFetched records the result of each partition that has an error or acquired records.
 func (r *response) addFetched(fetched []share.Fetched) {
 	for _, f := range fetched {
 		if f.Err != nil {
@@ -56,14 +57,14 @@ func (r *response) addAcknowledged(id backend.Partition, err error) {
 	if p.AcknowledgeErrorCode == 0 {
 		p.AcknowledgeErrorCode, p.AcknowledgeErrorMessage = shareapi.Code(err)
 	}
-	// After an error about leadership, the leader is unknown (−1) unless nameLeaders finds it.
+	// After an error about leadership, the leader is unknown (−1) unless addLeaderHints finds it.
 	if shareapi.NeedsLeader(p.AcknowledgeErrorCode) {
 		p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = -1, -1
 	}
 }
 
-// nameLeaders adds leader hints for the partitions that this gateway does not lead.
-func nameLeaders(resp *kmsg.ShareFetchResponse, hints topology.Hints) {
+// addLeaderHints adds leader hints for the partitions that this gateway does not lead.
+func addLeaderHints(resp *kmsg.ShareFetchResponse, hints topology.Hints) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
@@ -79,8 +80,8 @@ func nameLeaders(resp *kmsg.ShareFetchResponse, hints topology.Hints) {
 	}
 }
 
-// records calls each with the records field of every partition in a response.
-func records(resp *kmsg.ShareFetchResponse, each func(*[]byte)) {
+// eachRecordsField calls each with the records field of every partition in a response.
+func eachRecordsField(resp *kmsg.ShareFetchResponse, each func(*[]byte)) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			each(&t.Partitions[i].Records)

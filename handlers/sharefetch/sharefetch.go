@@ -37,8 +37,10 @@ const partitionMemory = 768
 func newHandler(service *share.Service, topics backend.Topics, limits settings.Fetch) handler.Handler {
 	f := fetcher{service, topics, topology.LeadersOf(topics), limits}
 	badRequest := handler.InvalidRequest(func(r *kmsg.ShareFetchResponse, code int16) { r.ErrorCode = code })
+	// ConsumeChecks declares the authorization checks. With Parts, large record batches are sent
+	// without a copy into the encoded response. Uses charges responses to the client's fetch quota.
 	return handler.New(1, 2, guard.Of(new(kmsg.ShareFetchRequest)), badRequest, f.fetch, handler.HiddenIf(service == nil), shareapi.ConsumeChecks,
-		handler.Sized(shareapi.FetchResponseSize), handler.Parts(records), handler.Uses(security.FetchedBytes), handler.Outermost(f.deliver))
+		handler.Sized(shareapi.FetchResponseSize), handler.Parts(eachRecordsField), handler.Uses(security.FetchedBytes), handler.Outermost(f.deliver))
 }
 
 type fetcher struct {
@@ -56,15 +58,15 @@ func (f fetcher) deliver(ctx context.Context, call handler.Call, req *kmsg.Share
 	ctx, delivery := share.BeginDelivery(ctx)
 	resp, err := next.Handle(ctx, call, req)
 	if final, ok := resp.(*kmsg.ShareFetchResponse); ok && err == nil {
-		f.service.Finish(delivery, sent(final))
+		f.service.Finish(delivery, acquiredRanges(final))
 	} else {
 		f.service.Abandon(delivery)
 	}
 	return resp, err
 }
 
-// sent returns the offset ranges that a response reports as acquired, by partition.
-func sent(resp *kmsg.ShareFetchResponse) map[backend.Partition][]window.Range {
+// acquiredRanges returns the offset ranges that a response reports as acquired, by partition.
+func acquiredRanges(resp *kmsg.ShareFetchResponse) map[backend.Partition][]window.Range {
 	ranges := map[backend.Partition][]window.Range{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
@@ -83,9 +85,9 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFe
 	named := namedPartitions(req)
 	// Admit validates the group and member IDs, and authorizes the group.
 	member, err := shareapi.Admit(ctx, call, f.service, req.GroupID, req.MemberID)
-	var session []backend.Partition
+	var sessionPartitions []backend.Partition
 	if err == nil {
-		session, err = f.session(delivery.Connection(), member, req, named)
+		sessionPartitions, err = f.updateSession(delivery.Connection(), member, req, named)
 	}
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = shareapi.Code(err)
@@ -94,31 +96,32 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFe
 	if req.ShareSessionEpoch == share.CloseEpoch {
 		defer f.service.Sessions.Close(member)
 	}
-	if err := call.Reserve(ctx, partitionMemory*int64(len(session)+len(named))); err != nil {
+	if err := call.Reserve(ctx, partitionMemory*int64(len(sessionPartitions)+len(named))); err != nil {
 		return nil, err
 	}
+	// readable checks that a partition exists and that the caller may read it.
 	readable := shareapi.NewReadable(call, f.topics)
 	acks := acknowledge(ctx, shareapi.Acknowledger{Service: f.service, Member: member, Readable: readable, Renews: req.IsRenewAck}, req)
 	// A request that renews locks fetches nothing: the member is still processing its records.
 	if req.IsRenewAck {
-		session = nil
+		sessionPartitions = nil
 	}
 
 	// Fetch now and wait for the acknowledgements afterwards, so that they are stored meanwhile.
 	out := newResponse()
 	var wanted []backend.Partition
-	for _, p := range session {
+	for _, p := range sessionPartitions {
 		if err := readable.Check(ctx, p); err != nil {
 			shareapi.FailFetch(out.partition(p), err)
 			continue
 		}
 		// The first response of a session lists every partition, even those without records.
 		if wanted = append(wanted, p); req.ShareSessionEpoch == share.OpenEpoch {
-			out.partition(p)
+			out.partition(p) // adds an empty entry
 		}
 	}
 	if len(wanted) > 0 {
-		fetched, err := f.service.Fetch(ctx, call, f.request(call, member, req, wanted, len(session)+len(named)))
+		fetched, err := f.service.Fetch(ctx, call, f.request(call, member, req, wanted, len(sessionPartitions)+len(named)))
 		if err != nil {
 			return nil, err
 		}
@@ -130,12 +133,13 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFe
 	}
 	resp.AcquisitionLockTimeoutMillis, resp.Topics = groupapi.Millis(f.service.LockDuration(member.Group)), out.topics
 	// Tell the client the leaders of the partitions that this gateway does not lead.
-	nameLeaders(resp, f.leaders.Hints(call.Listener.Name))
+	addLeaderHints(resp, f.leaders.Hints(call.Listener.Name))
 	return resp, nil
 }
 
-// session validates a request, and returns the partitions of its session.
-func (f fetcher) session(conn context.Context, m share.Member, req *kmsg.ShareFetchRequest, named []backend.Partition) ([]backend.Partition, error) {
+// updateSession validates a request, opens or continues its session, and returns the session's
+// partitions. A new session is closed when conn, the context of the connection, ends.
+func (f fetcher) updateSession(conn context.Context, m share.Member, req *kmsg.ShareFetchRequest, named []backend.Partition) ([]backend.Partition, error) {
 	switch {
 	case req.ShareAcquireMode != batchOptimized && req.ShareAcquireMode != recordLimit:
 		return nil, security.Refuse(kerr.InvalidRequest, "unknown acquire mode %d", req.ShareAcquireMode)
@@ -159,13 +163,14 @@ func (f fetcher) session(conn context.Context, m share.Member, req *kmsg.ShareFe
 // time. It rotates the partitions on each fetch, so that none starves. listed is the maximum number
 // of partitions in the response.
 func (f fetcher) request(call handler.Call, m share.Member, req *kmsg.ShareFetchRequest, wanted []backend.Partition, listed int) share.FetchRequest {
+	// call.MaxBytes is the most that the client's quota allows in one response.
 	maxBytes := min(int(min(req.MaxBytes, f.limits.MaxBytes)), call.MaxBytes())
 	// Give records only a quarter of the frame's free space. In the worst case, each tiny record
 	// adds an acquired range of three times its own size.
 	if call.MaxFrame > 0 {
 		maxBytes = min(maxBytes, (call.MaxFrame-f.leaders.HintsSize(call.Listener.Name)-shareapi.PartitionSize*(listed+1))/4)
 	}
-	first := f.service.Sessions.NextTurn(m) % len(wanted)
+	first := f.service.Sessions.NextTurn(m) % len(wanted) // NextTurn counts the session's fetches
 	return share.FetchRequest{
 		Member: m, Partitions: slices.Concat(wanted[first:], wanted[:first]),
 		MinBytes: int64(req.MinBytes), MaxBytes: int64(max(maxBytes, 0)),

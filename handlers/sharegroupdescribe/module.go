@@ -12,5 +12,6 @@ import (
 // Module adds the handler to the gateway.
 var Module = fx.Module("sharegroupdescribe", fx.Provide(
 	func(groups coordinator.Coordinator, partitions optional.Dep[coordinator.SharePartitions]) handler.Out {
+		// sharegroups.Of returns nil if share groups are off.
 		return handler.Out{Handler: New(sharegroups.Of(groups, partitions.Value), partitions.Value)}
 	}))

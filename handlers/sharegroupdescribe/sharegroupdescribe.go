@@ -42,12 +42,15 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Sh
 		return nil, err
 	}
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
-	// Split returns the IDs of the groups to describe, and an error entry for each of the others.
+	// Split authorizes the groups. It returns the IDs of those to describe, and an error entry for
+	// each of the others. If its boolean argument is false, it refuses them all.
 	ids, refused := groupapi.Split(ctx, call, req.GroupIDs, d.groups != nil, refuse)
 	resp.Groups = refused
 	if len(ids) == 0 {
 		return resp, nil
 	}
+	// The descriptions must fit into what the error entries leave of the frame. The coordinator
+	// charges their memory with Reserve.
 	budget := coordinator.Budget{Limit: int64(call.MaxFrame), Reserve: call.Reserve}
 	for _, g := range refused {
 		budget.Limit -= groupMemory + int64(len(g.GroupID))
@@ -63,14 +66,14 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Sh
 	case err != nil:
 		return nil, err
 	}
-	topics := groupapi.Topics{}
+	topics := groupapi.Topics{} // caches which topics the caller may describe
 	// A group is not described if a member is assigned a topic that the caller may not describe.
-	hidden := func(m coordinator.ShareMember) bool { return topics.Denied(ctx, call, m.Assignment) }
+	hasDeniedTopic := func(m coordinator.ShareMember) bool { return topics.Denied(ctx, call, m.Assignment) }
 	for i := range found {
 		switch from := &found[i]; {
 		case from.Type != coordinator.TypeShare:
 			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.GroupIDNotFound, groupapi.NotFound(from.Group, from.Type, coordinator.TypeShare)))
-		case slices.ContainsFunc(from.Members, hidden):
+		case slices.ContainsFunc(from.Members, hasDeniedTopic):
 			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.TopicAuthorizationFailed, new(groupapi.HiddenTopics)))
 		default:
 			g := group(from)

@@ -16,9 +16,9 @@ import (
 var Module = fx.Module("sharegroupheartbeat", fx.Provide(
 	func(c coordinator.Coordinator, b backend.Backend, partitions optional.Dep[coordinator.SharePartitions]) (handler.Out, feature.Out) {
 		var features feature.Out
-		groups := sharegroups.Of(c, partitions.Value)
+		groups := sharegroups.Of(c, partitions.Value) // nil if share groups are off
 		if groups != nil {
-			features.Features = []feature.Feature{{Name: "share.version", Max: 2, Level: 2}} // 2 adds dead-letter topics
+			features.Features = []feature.Feature{{Name: "share.version", Max: 2, Level: 2}} // level 2 adds dead-letter topics
 		}
 		return handler.Out{Handler: New(groups, b)}, features
 	}))

@@ -30,7 +30,7 @@ const (
 // descriptionNotStored is the status of a topology description that the broker does not have.
 const descriptionNotStored = 1
 
-const hiddenTopics = "The described group uses topics that the client is not authorized to describe."
+const deniedTopicsMessage = "The described group uses topics that the client is not authorized to describe."
 
 // New returns the handler. If groups is nil, the API is not advertised and every group
 // gets UNSUPPORTED_VERSION.
@@ -47,7 +47,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.St
 		return nil, err
 	}
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
-	// ids are the groups to describe, and refused are the finished error entries of the others.
+	// Split authorizes the groups. It returns the IDs of those to describe, and an error entry for
+	// each of the others. If its boolean argument is false, it refuses them all.
 	ids, refused := groupapi.Split(ctx, call, req.Groups, d.groups != nil, refuse)
 	resp.Groups = refused
 	found, err := d.find(ctx, call, ids, resp.Groups)
@@ -79,12 +80,14 @@ func (d describer) find(ctx context.Context, call handler.Call, ids []string, re
 	return d.groups.DescribeStreams(ctx, ids, coordinator.Budget{Limit: left, Reserve: call.Reserve})
 }
 
+// result returns the response entry for a group, or an error entry if it is not a streams group or
+// has a topic that the caller may not describe.
 func result(ctx context.Context, call handler.Call, req *kmsg.StreamsGroupDescribeRequest, d *coordinator.StreamsDescription) kmsg.StreamsGroupDescribeResponseGroup {
 	switch {
 	case d.Type == "" || d.State == coordinator.Dead:
 		return refuse(d.Group, kerr.GroupIDNotFound, groupapi.NotFound(d.Group, d.Type, coordinator.TypeStreams))
 	case !mayDescribe(ctx, call, d.Topology):
-		return refuse(d.Group, kerr.TopicAuthorizationFailed, new(hiddenTopics))
+		return refuse(d.Group, kerr.TopicAuthorizationFailed, new(deniedTopicsMessage))
 	}
 	g := group(d)
 	if req.IncludeAuthorizedOperations {

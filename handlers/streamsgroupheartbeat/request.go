@@ -20,6 +20,8 @@ const (
 	partitionMemory = 8
 )
 
+// requestMemory estimates the memory for handling a request, in bytes. A subtopology or an internal
+// topic counts as two entries.
 func requestMemory(req *kmsg.StreamsGroupHeartbeatRequest) int64 {
 	entries, tasks := len(req.ClientTags)+len(req.TaskOffsets)+len(req.TaskEndOffsets), 0
 	for _, role := range [...][]kmsg.TaskIDs{req.ActiveTasks, req.StandbyTasks, req.WarmupTasks} {
@@ -43,9 +45,9 @@ func requestMemory(req *kmsg.StreamsGroupHeartbeatRequest) int64 {
 	return int64(entries)*entryMemory + int64(tasks)*taskMemory
 }
 
-// convert applies f to each element of a list. A nil list stays nil, because in a heartbeat null
-// means "unchanged", which differs from empty.
-func convert[From, To any](list []From, f func(From) To) []To {
+// mapNullable applies f to each element of a list. A nil list stays nil, because in a heartbeat
+// null means "unchanged", which differs from empty.
+func mapNullable[From, To any](list []From, f func(From) To) []To {
 	if list == nil {
 		return nil
 	}
@@ -58,17 +60,17 @@ func request(call handler.Call, req *kmsg.StreamsGroupHeartbeatRequest) coordina
 		ClientID: call.ClientID, ClientHost: call.Host, ProcessID: req.ProcessID,
 		RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
 		EndpointEpoch:    req.EndpointInformationEpoch, Shutdown: req.ShutdownApplication,
-		TaskOffsets: convert(req.TaskOffsets, taskOffset), TaskEndOffsets: convert(req.TaskEndOffsets, taskOffset),
-		Tags: convert(req.ClientTags, func(tag kmsg.StreamsGroupHeartbeatRequestClientTag) coordinator.KeyValue {
+		TaskOffsets: mapNullable(req.TaskOffsets, taskOffset), TaskEndOffsets: mapNullable(req.TaskEndOffsets, taskOffset),
+		Tags: mapNullable(req.ClientTags, func(tag kmsg.StreamsGroupHeartbeatRequestClientTag) coordinator.KeyValue {
 			return coordinator.KeyValue{Key: tag.Key, Value: tag.Value}
 		}),
 	}
 	if t := req.Topology; t != nil {
-		r.Topology = &coordinator.Topology{Epoch: t.Epoch, Subtopologies: convert(t.Subtopologies, subtopology)}
+		r.Topology = &coordinator.Topology{Epoch: t.Epoch, Subtopologies: mapNullable(t.Subtopologies, subtopology)}
 	}
 	if req.ActiveTasks != nil || req.StandbyTasks != nil || req.WarmupTasks != nil {
 		r.Owned = &coordinator.TaskAssignment{
-			Active: convert(req.ActiveTasks, ownedTasks), Standby: convert(req.StandbyTasks, ownedTasks), Warmup: convert(req.WarmupTasks, ownedTasks),
+			Active: mapNullable(req.ActiveTasks, ownedTasks), Standby: mapNullable(req.StandbyTasks, ownedTasks), Warmup: mapNullable(req.WarmupTasks, ownedTasks),
 		}
 	}
 	if e := req.UserEndpoint; e != nil {
@@ -86,11 +88,11 @@ func taskOffset(o kmsg.TaskOffset) coordinator.TaskOffset {
 }
 
 func subtopology(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) coordinator.Subtopology {
-	repartition := convert(s.RepartitionSourceTopics, func(t kmsg.TopicInfo) string { return t.Topic })
+	repartition := mapNullable(s.RepartitionSourceTopics, func(t kmsg.TopicInfo) string { return t.Topic })
 	return coordinator.Subtopology{
 		ID: s.SubtopologyID, Sources: s.SourceTopics, RepartitionSinks: s.RepartitionSinkTopics,
-		RepartitionSources: convert(s.RepartitionSourceTopics, internalTopic), Changelogs: convert(s.StateChangelogTopics, internalTopic),
-		Copartitioned: convert(s.CopartitionGroups, func(g kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup) []string {
+		RepartitionSources: mapNullable(s.RepartitionSourceTopics, internalTopic), Changelogs: mapNullable(s.StateChangelogTopics, internalTopic),
+		Copartitioned: mapNullable(s.CopartitionGroups, func(g kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup) []string {
 			return append(pick(s.SourceTopics, g.SourceTopics), pick(repartition, g.RepartitionSourceTopics)...)
 		}),
 	}
@@ -99,7 +101,7 @@ func subtopology(s kmsg.StreamsGroupHeartbeatRequestTopologySubtopology) coordin
 // pick returns the names at the given indexes, which is how a copartition group refers to its
 // topics. An index out of range gives "", which the coordinator rejects.
 func pick(names []string, indexes []int16) []string {
-	return convert(indexes, func(i int16) string {
+	return mapNullable(indexes, func(i int16) string {
 		if i < 0 || int(i) >= len(names) {
 			return ""
 		}
@@ -110,7 +112,7 @@ func pick(names []string, indexes []int16) []string {
 func internalTopic(t kmsg.TopicInfo) coordinator.InternalTopic {
 	return coordinator.InternalTopic{
 		Name: t.Topic, Partitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor,
-		Configs: convert(t.Configs, func(c kmsg.TopicInfoConfig) coordinator.KeyValue {
+		Configs: mapNullable(t.Configs, func(c kmsg.TopicInfoConfig) coordinator.KeyValue {
 			return coordinator.KeyValue{Key: c.Key, Value: c.Value}
 		}),
 	}

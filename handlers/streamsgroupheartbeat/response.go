@@ -47,7 +47,7 @@ func responseMemory(result *coordinator.StreamsHeartbeatResult) (n int64) {
 func response(version int16, result *coordinator.StreamsHeartbeatResult, creationProblems string) *kmsg.StreamsGroupHeartbeatResponse {
 	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
 	resp.MemberID, resp.MemberEpoch, resp.EndpointInformationEpoch = result.MemberID, result.Epoch, result.EndpointEpoch
-	if result.Epoch >= 0 {
+	if result.Epoch >= 0 { // a negative epoch means that the member has left
 		resp.HeartbeatIntervalMillis, resp.TaskOffsetIntervalMillis = groupapi.Millis(result.HeartbeatInterval), groupapi.Millis(result.TaskOffsetInterval)
 		resp.AcceptableRecoveryLag = result.AcceptableRecoveryLag
 	}
@@ -63,8 +63,8 @@ func response(version int16, result *coordinator.StreamsHeartbeatResult, creatio
 	if a := result.Assignment; a != nil {
 		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = lists.Map(a.Active, taskIDs), lists.Map(a.Standby, taskIDs), lists.Map(a.Warmup, taskIDs)
 	}
-	// convert is lists.Map, except that nil stays nil: a null list means "unchanged".
-	resp.PartitionsByUserEndpoint = convert(result.Endpoints, endpointPartitions)
+	// mapNullable is lists.Map, except that nil stays nil: a null list means "unchanged".
+	resp.PartitionsByUserEndpoint = mapNullable(result.Endpoints, endpointPartitions)
 	return resp
 }
 
@@ -79,7 +79,7 @@ func endpointPartitions(e coordinator.EndpointPartitions) kmsg.StreamsGroupHeart
 	)
 	return kmsg.StreamsGroupHeartbeatResponsePartitionsByUserEndpoint{
 		UserEndpoint:      kmsg.Endpoint{Host: e.Endpoint.Host, Port: e.Endpoint.Port},
-		ActivePartitions:  convert(e.Active, func(t coordinator.TopicPartitions) active { return active{Topic: t.Name, Partitions: t.Partitions} }),
-		StandbyPartitions: convert(e.Standby, func(t coordinator.TopicPartitions) standby { return standby{Topic: t.Name, Partitions: t.Partitions} }),
+		ActivePartitions:  mapNullable(e.Active, func(t coordinator.TopicPartitions) active { return active{Topic: t.Name, Partitions: t.Partitions} }),
+		StandbyPartitions: mapNullable(e.Standby, func(t coordinator.TopicPartitions) standby { return standby{Topic: t.Name, Partitions: t.Partitions} }),
 	}
 }

@@ -46,19 +46,20 @@ var checks = []handler.Check{
 // New returns the handler. If groups is nil, the API is not advertised and every request
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.StreamsGroups, topics backend.Topics, configs *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) handler.Handler {
-	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics), internal: internalTopics{topics, configs, node, cfg}}
+	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics), internalTopics: internalTopics{topics, configs, node, cfg}}
 	return handler.New(0, 1, guard.Of(new(kmsg.StreamsGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 
 type heartbeater struct {
-	groups   coordinator.StreamsGroups
-	catalogs *topiccatalog.Catalogs // provides a snapshot of all topics, for the assignor
-	internal internalTopics
+	groups         coordinator.StreamsGroups
+	catalogs       *topiccatalog.Catalogs // provides a snapshot of all topics, for the assignor
+	internalTopics internalTopics
 }
 
 func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg.StreamsGroupHeartbeatRequest) (*kmsg.StreamsGroupHeartbeatResponse, error) {
-	// Admit checks that the API is enabled, and authorizes the group.
+	// Admit checks that the API is enabled, and authorizes the group. It gets no topics (nil),
+	// because checkTopology authorizes those.
 	if code := groupapi.Admit(ctx, call, h.groups != nil, req.Group, nil); code != 0 {
 		return refuse(topicadmin.Fault{Code: code}), nil
 	}
@@ -77,7 +78,7 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 	if err := call.Reserve(ctx, responseMemory(&result)); err != nil {
 		return nil, err
 	}
-	problems := h.internal.create(ctx, call, result.MissingTopics)
+	problems := h.internalTopics.create(ctx, call, result.MissingTopics)
 	return response(req.Version, &result, problems), nil
 }
 

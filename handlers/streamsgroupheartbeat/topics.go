@@ -20,10 +20,10 @@ import (
 )
 
 // Topics are created during a heartbeat, and a slow response could make the member's session
-// expire. So no new creation starts after createPeriod, and the next heartbeat creates the
-// remaining topics. createTimeout bounds all creations of one heartbeat together.
+// expire. So no new creation starts once createCutoff has elapsed, and the next heartbeat creates
+// the remaining topics. createTimeout bounds all creations of one heartbeat together.
 const (
-	createPeriod  = 2 * time.Second
+	createCutoff  = 2 * time.Second
 	createTimeout = 10 * time.Second
 )
 
@@ -46,11 +46,13 @@ func (it internalTopics) create(ctx context.Context, call handler.Call, missing 
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
 	creator := topiccreate.New(it.topics, it.configs, it.node, it.cfg)
+	// ShownCluster is an authorization check that does not audit a denial, because each topic's own
+	// ACLs may still allow the creation.
 	mayCreateAny := call.ShownCluster(ctx, kmsg.ACLOperationCreate)
 	var denied, failed []string
 	var partitions int64
 	for _, topic := range missing {
-		if time.Since(began) > createPeriod || partitions >= int64(it.cfg.MaxNewPartitions) {
+		if time.Since(began) > createCutoff || partitions >= int64(it.cfg.MaxNewPartitions) {
 			break
 		}
 		if !mayCreateAny && !topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationCreate, topic.Name) {
@@ -74,19 +76,22 @@ func (it internalTopics) create(ctx context.Context, call handler.Call, missing 
 }
 
 func (it internalTopics) createOne(ctx context.Context, call handler.Call, creator *topiccreate.Creator, topic coordinator.InternalTopic) topicadmin.Fault {
+	// A replication factor of 0 means the broker's default, which is -1 in CreateTopics.
 	t := &kmsg.CreateTopicsRequestTopic{
 		Topic: topic.Name, NumPartitions: topic.Partitions, ReplicationFactor: cmp.Or(topic.ReplicationFactor, -1),
-		Configs: convert(topic.Configs, func(c coordinator.KeyValue) kmsg.CreateTopicsRequestTopicConfig {
+		Configs: mapNullable(topic.Configs, func(c coordinator.KeyValue) kmsg.CreateTopicsRequestTopicConfig {
 			return kmsg.CreateTopicsRequestTopicConfig{Name: c.Key, Value: &c.Value}
 		}),
 	}
+	// Check validates the topic, and returns the configs that override the defaults.
 	overrides, fault := creator.Check(ctx, t)
 	switch {
 	case !fault.OK():
 		return fault
 	case int64(topic.Partitions) > int64(it.cfg.MaxNewPartitions):
 		return topicadmin.Refuse(kerr.PolicyViolation, "Excessively large number of partitions per request.")
-	// Charge the partitions to the client's quota of partition changes (KIP-599).
+	// Change charges the partitions to the client's quota of partition changes (KIP-599). With true
+	// (strict), it returns false if the client is over that quota.
 	case !call.Change(int(topic.Partitions), true):
 		return topicadmin.OverQuota
 	}

@@ -48,7 +48,7 @@ const partitionMemory = 512
 // A malformed request closes the connection, because there is no top-level error code.
 func New(txns transaction.Coordinator, groups coordinator.CommitChecker, topics backend.Topics, limits settings.Offsets) handler.Handler {
 	p, ok := coordinator.As[coordinator.Persistent](groups)
-	c := committer{txns: txns, groups: groups, topics: topics, limits: limits, volatile: !ok || !p.PersistsGroups()}
+	c := committer{txns: txns, groups: groups, topics: topics, limits: limits, groupsInMemory: !ok || !p.PersistsGroups()}
 	return handler.New(0, 6, guard.Of(new(kmsg.TxnOffsetCommitRequest)), handler.CloseConnection, c.commit, handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(txns == nil),
 		handler.Authorizes(txnapi.IDCheck, groupapi.MemberCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
@@ -59,9 +59,9 @@ type committer struct {
 	groups coordinator.CommitChecker
 	topics backend.Topics
 	limits settings.Offsets
-	// volatile is set if the group coordinator keeps members only in memory, and so loses them in
-	// a restart.
-	volatile bool
+	// groupsInMemory is set if the group coordinator keeps members only in memory, and so loses
+	// them in a restart.
+	groupsInMemory bool
 }
 
 func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOffsetCommitResponse, error) {
@@ -80,18 +80,20 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 		Group:         req.Group,
 		Offsets:       offsets,
 		AddGroup:      req.Version >= addsGroupSince,
-		VolatileGroup: c.volatile,
+		VolatileGroup: c.groupsInMemory,
 		CheckMember:   func(ctx context.Context) transaction.Code { return transaction.Code(c.checkMember(ctx, req, offsets)) },
 	})
 	for _, to := range codes {
-		*to = compatible(req.Version, txnapi.Errors{TransactionAbortable: req.Version >= abortableSince}.AddCode(code))
+		// AddCode also replaces codes that this version's clients do not know or could not abort
+		// after.
+		*to = codeForVersion(req.Version, txnapi.Errors{TransactionAbortable: req.Version >= abortableSince}.AddCode(code))
 	}
 	return resp, nil
 }
 
-// compatible replaces an error code that clients of an old version would treat as fatal with one
-// that they can recover from.
-func compatible(version, code int16) int16 {
+// codeForVersion replaces an error code that clients of an old version would treat as fatal with
+// one that they can recover from.
+func codeForVersion(version, code int16) int16 {
 	switch {
 	case version < loadInProgressSince && code == kerr.CoordinatorLoadInProgress.Code:
 		return kerr.CoordinatorNotAvailable.Code
@@ -105,15 +107,17 @@ func compatible(version, code int16) int16 {
 // its checks. For the other partitions, it returns the offsets to commit and pointers to their
 // error codes in resp.
 func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.TxnOffsetCommitRequest, resp *kmsg.TxnOffsetCommitResponse) (offsets []transaction.Offset, codes []*int16) {
-	refusal := c.refusal(ctx, call, req)
+	requestCode := c.checkRequest(ctx, call, req)
 	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
 	for i := range req.Topics {
 		from, to := &req.Topics[i], &resp.Topics[i]
 		to.Topic, to.TopicID = from.Topic, from.TopicID
 		to.Partitions = make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(from.Partitions))
-		topic, code := backend.Topic{}, refusal
+		topic, code := backend.Topic{}, requestCode
 		if code == 0 {
 			var err error
+			// lookup.Topic authorizes the topic, and finds it by name or, if its last argument is
+			// true, by ID. lookup.Code converts its error to a Kafka error code, or to 0 for nil.
 			topic, err = lookup.Topic(ctx, call, c.topics, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDsSince)
 			code = lookup.Code(err, errcode.Offsets)
 		}
@@ -126,7 +130,7 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Txn
 			}
 			switch {
 			case code != 0:
-				result.ErrorCode = compatible(req.Version, code)
+				result.ErrorCode = codeForVersion(req.Version, code)
 			case p.Partition < 0 || p.Partition >= topic.Partitions:
 				result.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case !c.limits.MetadataFits(offset.Metadata):
@@ -139,9 +143,11 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Txn
 	return offsets, codes
 }
 
-// refusal returns the code that applies to every partition, or 0.
-func (c committer) refusal(ctx context.Context, call handler.Call, req *kmsg.TxnOffsetCommitRequest) int16 {
+// checkRequest returns the error code that applies to every partition, or 0.
+func (c committer) checkRequest(ctx context.Context, call handler.Call, req *kmsg.TxnOffsetCommitRequest) int16 {
 	switch {
+	// Allowed checks WRITE on the transactional ID. It also returns false if there is no
+	// coordinator.
 	case !txnapi.Allowed(ctx, call, c.txns, req.TransactionalID):
 		return kerr.TransactionalIDAuthorizationFailed.Code
 	case !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group):

@@ -36,6 +36,8 @@ func NewHandler(p Params) handler.Handler {
 type unregisterer Params
 
 func (u unregisterer) unregister(ctx context.Context, call handler.Call, req *kmsg.UnregisterBrokerRequest) (*kmsg.UnregisterBrokerResponse, error) {
+	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
+	// authorized.
 	fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter)
 	switch {
 	case !fault.OK():

@@ -53,14 +53,16 @@ type updater Params
 // update refuses the whole request for the first update that fails, as Kafka does.
 func (u updater) update(ctx context.Context, call handler.Call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
-	if denied := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !denied.OK() {
-		resp.ErrorCode, resp.ErrorMessage = denied.Code, denied.Message
+	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
+	// authorized.
+	if fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !fault.OK() {
+		resp.ErrorCode, resp.ErrorMessage = fault.Code, fault.Message
 		return resp, nil
 	}
 	var results []kmsg.UpdateFeaturesResponseResult
 	for i := range req.FeatureUpdates {
 		update := &req.FeatureUpdates[i]
-		reason := u.refusal(req.Version, update)
+		reason := u.rejectionReason(req.Version, update)
 		if reason == "" {
 			if !slices.ContainsFunc(results, func(r kmsg.UpdateFeaturesResponseResult) bool { return r.Feature == update.Feature }) {
 				results = append(results, kmsg.UpdateFeaturesResponseResult{Feature: update.Feature})
@@ -80,21 +82,21 @@ func (u updater) update(ctx context.Context, call handler.Call, req *kmsg.Update
 	return resp, nil
 }
 
-// refusal returns the reason why an update is rejected, or "" if it asks for the feature's current
+// rejectionReason returns why an update is rejected, or "" if it asks for the feature's current
 // level. The checks run in Kafka's order.
-func (u updater) refusal(version int16, f *kmsg.UpdateFeaturesRequestFeatureUpdate) string {
-	known := slices.IndexFunc(u.Features, func(have feature.Feature) bool { return have.Name == f.Feature })
+func (u updater) rejectionReason(version int16, f *kmsg.UpdateFeaturesRequestFeatureUpdate) string {
+	index := slices.IndexFunc(u.Features, func(have feature.Feature) bool { return have.Name == f.Feature })
 	switch {
 	case version >= 1 && (f.UpgradeType < upgrade || f.UpgradeType > unsafeDowngrade):
 		return "The controller does not support the given upgrade type."
 	case f.MaxVersionLevel < 0:
 		return "A feature version cannot be less than 0."
-	case known < 0 && f.MaxVersionLevel == 0:
+	case index < 0 && f.MaxVersionLevel == 0:
 		return fmt.Sprintf("Feature %s not found.", f.Feature)
-	case known < 0:
+	case index < 0:
 		return fmt.Sprintf("Local controller %d does not support this feature.", u.Node.ID)
-	case f.MaxVersionLevel != u.Features[known].Level:
-		return fmt.Sprintf("The level of this feature is fixed at %d.", u.Features[known].Level)
+	case f.MaxVersionLevel != u.Features[index].Level:
+		return fmt.Sprintf("The level of this feature is fixed at %d.", u.Features[index].Level)
 	}
 	return ""
 }

@@ -29,9 +29,9 @@ func New(store backend.Topics) handler.Handler {
 		handler.Authorizes(operator, broker), handler.HiddenIf(!capable))
 }
 
-// markerCost is the memory that one partition of a request takes, in bytes: its marker,
+// markerMemory is the memory that one partition of a request takes, in bytes: its marker,
 // the marker's batch and its result.
-const markerCost = 512
+const markerMemory = 512
 
 // epochPerTransactionSince is the first transaction version in which a marker raises the
 // producer's epoch (KIP-890).
@@ -40,14 +40,15 @@ const epochPerTransactionSince = 2
 type writer struct {
 	topics  backend.Topics
 	leaders topology.Leaders
-	txns    backend.Transactions // nil if the store has none
+	txns    backend.Transactions // nil if the store has no transactions
 }
 
 func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
-	if err := call.Reserve(ctx, cost(req)); err != nil {
+	if err := call.Reserve(ctx, requestMemory(req)); err != nil {
 		return nil, err
 	}
-	// Either permission is enough. ShownCluster does not audit a denial of the first.
+	// Either permission is enough. ShownCluster is like AllowedCluster, but does not audit a
+	// denial.
 	if !call.ShownCluster(ctx, kmsg.ACLOperationAlter) && !call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction) {
 		return response(req, kerr.ClusterAuthorizationFailed.Code), ctx.Err()
 	}
@@ -55,7 +56,7 @@ func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxn
 		return response(req, kerr.UnsupportedVersion.Code), ctx.Err()
 	}
 	var (
-		resp    = response(req, 0)
+		resp    = response(req, 0) // no errors yet
 		topics  = topicadmin.NewFinder(w.topics)
 		markers []backend.Marker
 		codes   []*int16 // points to each marker's error code in resp
@@ -67,9 +68,11 @@ func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxn
 				result := &t.Partitions[j]
 				p, _, err := topics.Partition(ctx, t.Topic, result.Partition)
 				if err == nil {
-					err = w.leaders.Check(p)
+					err = w.leaders.Check(p) // fails unless this gateway leads the partition
 				}
 				if err != nil {
+					// errcode.Log converts a backend error about a partition's log to a Kafka error
+					// code, or to 0 for nil.
 					result.ErrorCode = errcode.Log(err)
 					continue
 				}
@@ -87,15 +90,15 @@ func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxn
 	return resp, ctx.Err()
 }
 
-// cost is the memory that a request takes beyond its decoded form.
-func cost(req *kmsg.WriteTxnMarkersRequest) int64 {
+// requestMemory is the memory that a request takes beyond its decoded form.
+func requestMemory(req *kmsg.WriteTxnMarkersRequest) int64 {
 	entries := len(req.Markers)
 	for i := range req.Markers {
 		for _, t := range req.Markers[i].Topics {
 			entries += 1 + len(t.Partitions)
 		}
 	}
-	return int64(entries) * markerCost
+	return int64(entries) * markerMemory
 }
 
 // response returns one result with the given code for each partition of the request.

@@ -55,7 +55,7 @@ func decode(name string, value []byte) (security.ACL, error) {
 		Type: kmsg.ACLResourceType(e.Type), Pattern: kmsg.ACLResourcePatternType(e.Pattern), Name: e.Name,
 		Principal: e.Principal, Host: e.Host, Operation: kmsg.ACLOperation(e.Operation), Permission: kmsg.ACLPermissionType(e.Permission),
 	}
-	if err := check(acl); err != nil {
+	if err := check(acl); err != nil { // the same validation as for a new ACL
 		return security.ACL{}, fmt.Errorf("the stored ACL %s is invalid: %w", name, err)
 	}
 	if expected, _ := encode(acl); expected != name {

@@ -46,14 +46,13 @@ func Chooses(f security.ACLFilter, acl security.ACL) bool {
 //
 // A filter without a name matches all names.
 func matchesPattern(f security.ACLFilter, acl security.ACL) bool {
-	// isMatch is true if the filter asks for all ACLs that apply to the named resource.
-	isMatch := f.Pattern == kmsg.ACLResourcePatternTypeMatch
+	wantsAllApplying := f.Pattern == kmsg.ACLResourcePatternTypeMatch
 	switch {
-	case f.Pattern != kmsg.ACLResourcePatternTypeAny && !isMatch && f.Pattern != acl.Pattern:
+	case f.Pattern != kmsg.ACLResourcePatternTypeAny && !wantsAllApplying && f.Pattern != acl.Pattern:
 		return false
 	case f.Name == nil || *f.Name == acl.Name:
 		return true
-	case !isMatch:
+	case !wantsAllApplying:
 		return false
 	case acl.Pattern == kmsg.ACLResourcePatternTypePrefixed:
 		return strings.HasPrefix(*f.Name, acl.Name)

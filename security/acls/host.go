@@ -39,13 +39,13 @@ func (h host) matches(text string, address netip.Addr) bool {
 // leading zeros, and bits after the prefix are ignored. For invalid input, it
 // returns the message of the library that Kafka uses.
 func parseNetwork(text string) (network netip.Prefix, problem string) {
-	address, bits, _ := strings.Cut(text, "/")
+	address, prefixLength, _ := strings.Cut(text, "/")
 	if strings.Contains(text, ":") {
-		return parseNetwork6(text, address, bits)
+		return parseNetwork6(text, address, prefixLength)
 	}
 	var ip [4]byte
 	numbers := strings.Split(address, ".")
-	if len(numbers) != len(ip) || !isDigits(bits, 2) {
+	if len(numbers) != len(ip) || !isDigits(prefixLength, 2) { // at most 2 digits
 		return netip.Prefix{}, fmt.Sprintf("Could not parse [%s]", text)
 	}
 	for i, number := range numbers {
@@ -58,15 +58,15 @@ func parseNetwork(text string) (network netip.Prefix, problem string) {
 		}
 		ip[i] = byte(n) // #nosec G115 -- at most 255
 	}
-	n, _ := strconv.Atoi(bits)
+	n, _ := strconv.Atoi(prefixLength)
 	if n > 32 {
 		return netip.Prefix{}, fmt.Sprintf("Value [%d] not in range [0,32]", n)
 	}
 	return netip.PrefixFrom(netip.AddrFrom4(ip), n), ""
 }
 
-func parseNetwork6(text, address, bits string) (network netip.Prefix, problem string) {
-	n, err := strconv.Atoi(bits)
+func parseNetwork6(text, address, prefixLength string) (network netip.Prefix, problem string) {
+	n, err := strconv.Atoi(prefixLength)
 	switch {
 	case err != nil:
 		return netip.Prefix{}, fmt.Sprintf("Could not parse [%s] - invalid prefix length", text)

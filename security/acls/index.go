@@ -13,7 +13,7 @@ import (
 
 // This file indexes ACLs for authorization checks: by resource type, then by resource pattern (a
 // literal name or a prefix), then by principal. A check looks up the patterns that match the
-// resource, and combines the operations that their ACLs allow and deny (rules.go).
+// resource, and combines the operations that their ACLs allow and deny, which are bit sets.
 
 // Wildcards.
 const (
@@ -121,11 +121,11 @@ func (r *resources) prefix(name string) *pattern {
 	return longestPrefix(r.prefixed[i-1], name)
 }
 
-// authorize reports whether an operation is allowed. It returns ifNone if no
-// ACL matches the resource.
-func (ix *index) authorize(c *client, op kmsg.ACLOperation, on security.Resource, ifNone bool) bool {
+// authorize reports whether an operation is allowed. It returns allowIfNoACL if
+// no ACL matches the resource.
+func (ix *index) authorize(c *client, op kmsg.ACLOperation, on security.Resource, allowIfNoACL bool) bool {
 	if on.Type < 0 || int(on.Type) >= len(ix.types) {
-		return ifNone
+		return allowIfNoACL
 	}
 	r := &ix.types[on.Type]
 	var ops sets
@@ -140,9 +140,9 @@ func (ix *index) authorize(c *client, op kmsg.ACLOperation, on security.Resource
 		ops, matched = ops.union(p.operationsFor(c)), true
 	}
 	if !matched {
-		return ifNone
+		return allowIfNoACL
 	}
-	wanted := setOf(op)
+	wanted := setOf(op) // the bit of op
 	return ops.denied&wanted == 0 && ops.allowed&wanted != 0
 }
 
@@ -154,8 +154,8 @@ const probeName = "hardcode"
 // names that only wildcard ACLs match. It then looks for a pattern that allows the operation and is
 // not overridden by a denial. As in Kafka, that search ignores implied operations, such as DESCRIBE
 // for an ACL that allows READ.
-func (ix *index) authorizeAny(c *client, op kmsg.ACLOperation, on kmsg.ACLResourceType, ifNone bool) bool {
-	if ix.authorize(c, op, security.Resource{Type: on, Name: probeName}, ifNone) {
+func (ix *index) authorizeAny(c *client, op kmsg.ACLOperation, on kmsg.ACLResourceType, allowIfNoACL bool) bool {
+	if ix.authorize(c, op, security.Resource{Type: on, Name: probeName}, allowIfNoACL) {
 		return true
 	}
 	if on < 0 || int(on) >= len(ix.types) {

@@ -134,7 +134,7 @@ func (l *List) matching(filter security.ACLFilter) []security.ACL {
 	var chosen []security.ACL
 	l.mu.RLock()
 	for acl := range l.acls {
-		if Chooses(filter, acl) {
+		if Chooses(filter, acl) { // the filter matches the ACL
 			chosen = append(chosen, acl)
 		}
 	}
@@ -164,7 +164,7 @@ func (l *List) CreateACLs(ctx context.Context, acls []security.ACL) []error {
 	if n := len(l.acls) + len(added); len(added) > 0 && n > l.config.Max {
 		err = security.Refuse(kerr.PolicyViolation, "The request would raise the number of ACLs to %d; authorization.max_acls is %d.", n, l.config.Max)
 	} else {
-		err = l.change(ctx, added, false)
+		err = l.change(ctx, added, false) // false: add them
 	}
 	if err != nil {
 		for i, acl := range acls {
@@ -196,7 +196,7 @@ func (l *List) DeleteACLs(ctx context.Context, filters []security.ACLFilter) []s
 			removed[acl] = struct{}{}
 		}
 	}
-	if err := l.change(ctx, removed, true); err != nil {
+	if err := l.change(ctx, removed, true); err != nil { // true: remove them
 		for i := range results {
 			if len(results[i].ACLs) > 0 {
 				results[i] = security.DeletedACLs{Err: err}
@@ -229,9 +229,9 @@ func (l *List) change(ctx context.Context, acls map[security.ACL]struct{}, remov
 	return err
 }
 
-// store writes the changes in chunks of at most backend.MaxEntries bytes, and calls done for each
-// ACL that is stored.
-func (l *List) store(ctx context.Context, acls map[security.ACL]struct{}, remove bool, done func(security.ACL)) error {
+// store writes the changes in chunks of at most backend.MaxEntries bytes, and calls onStored for
+// each ACL that is stored.
+func (l *List) store(ctx context.Context, acls map[security.ACL]struct{}, remove bool, onStored func(security.ACL)) error {
 	chunk, size := map[string][]byte{}, 0
 	var inChunk []security.ACL
 	flush := func() error {
@@ -239,7 +239,7 @@ func (l *List) store(ctx context.Context, acls map[security.ACL]struct{}, remove
 			return err
 		}
 		for _, acl := range inChunk {
-			done(acl)
+			onStored(acl)
 		}
 		clear(chunk)
 		inChunk, size = inChunk[:0], 0
@@ -247,6 +247,7 @@ func (l *List) store(ctx context.Context, acls map[security.ACL]struct{}, remove
 	}
 	for acl := range acls {
 		name, value := encode(acl)
+		// A nil value deletes the entry.
 		if remove {
 			value = nil
 		}

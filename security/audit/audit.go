@@ -75,56 +75,56 @@ func (a *Audit) LoginRefused(who security.Requester, mechanism, user string, why
 		message = "a login was refused"
 		a.refusedLogins.WithLabelValues(mechanism).Inc()
 	}
-	// If the rate limiter has suppressed earlier lines, more is a log field with their number.
-	more, ok := a.logins.allow(who.Host)
+	// If the rate limiter has suppressed earlier lines, fields starts with their number.
+	fields, ok := a.logins.allow(who.Host)
 	if !ok {
 		return
 	}
-	a.log.Info(message, append(more,
-		text("mechanism", mechanism), text("user", user), reasonField(why),
-		zap.String("listener", who.Listener), text("host", who.Host), text("client_id", who.ClientID))...)
+	a.log.Info(message, append(fields,
+		clientText("mechanism", mechanism), clientText("user", user), reasonField(why),
+		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))...)
 }
 
 // Denied implements security.Audit.
 func (a *Audit) Denied(who security.Requester, key kmsg.Key, op kmsg.ACLOperation, on security.Resource) {
 	a.deniedOperations.WithLabelValues(apikey.Name(key.Int16())).Inc()
-	more, ok := a.denied.allow(who.Host)
+	fields, ok := a.denied.allow(who.Host)
 	if !ok {
 		return
 	}
-	a.log.Info("an operation was denied", append(more,
-		text("principal", who.Principal.String()), zap.Stringer("operation", op),
-		zap.Stringer("resource_type", on.Type), text("resource", on.Name), zap.String("api", apikey.Name(key.Int16())),
-		zap.String("listener", who.Listener), text("host", who.Host), text("client_id", who.ClientID))...)
+	a.log.Info("an operation was denied", append(fields,
+		clientText("principal", who.Principal.String()), zap.Stringer("operation", op),
+		zap.Stringer("resource_type", on.Type), clientText("resource", on.Name), zap.String("api", apikey.Name(key.Int16())),
+		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))...)
 }
 
 // ConnectionRefused implements security.Audit.
 func (a *Audit) ConnectionRefused(who security.Requester, why error) {
-	more, ok := a.connections.allow(who.Host)
+	fields, ok := a.connections.allow(who.Host)
 	if !ok {
 		return
 	}
 	if who.ClientID != "" { // most are rejected before they send one
-		more = append(more, text("client_id", who.ClientID))
+		fields = append(fields, clientText("client_id", who.ClientID))
 	}
-	a.log.Info("a connection was refused", append(more,
-		reasonField(why), zap.String("listener", who.Listener), text("host", who.Host))...)
+	a.log.Info("a connection was refused", append(fields,
+		reasonField(why), zap.String("listener", who.Listener), clientText("host", who.Host))...)
 }
 
 // Changed implements security.ChangeAudit. Only refused changes are rate limited.
 func (a *Audit) Changed(who security.Requester, key kmsg.Key, c security.Change) {
-	var more []zap.Field
+	var fields []zap.Field
 	if c.Outcome == security.ChangeRefused {
 		var ok bool
-		if more, ok = a.refusedChanges.allow(who.Host); !ok {
+		if fields, ok = a.refusedChanges.allow(who.Host); !ok {
 			return
 		}
 	}
-	a.log.Info("a change was requested", append(more,
-		text("principal", who.Principal.String()), zap.String("api", apikey.Name(key.Int16())),
-		zap.String("resource_type", c.ResourceType), text("resource", c.Resource), list("details", c.Details, sanitize),
+	a.log.Info("a change was requested", append(fields,
+		clientText("principal", who.Principal.String()), zap.String("api", apikey.Name(key.Int16())),
+		zap.String("resource_type", c.ResourceType), clientText("resource", c.Resource), list("details", c.Details, sanitize),
 		zap.String("outcome", string(c.Outcome)), list("errors", c.Errors, func(code int16) string { return kerr.TypedErrorForCode(code).Message }),
-		zap.String("listener", who.Listener), text("host", who.Host), text("client_id", who.ClientID))...)
+		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))...)
 }
 
 // Imported records that a client imports records into a mirror, a read-only copy of another
@@ -132,8 +132,8 @@ func (a *Audit) Changed(who security.Requester, key kmsg.Key, c security.Change)
 // cluster can cause them.
 func (a *Audit) Imported(who security.Requester, topic, source string) {
 	a.log.Info("records are being imported",
-		text("principal", who.Principal.String()), text("topic", topic), text("source", source),
-		zap.String("listener", who.Listener), text("host", who.Host), text("client_id", who.ClientID))
+		clientText("principal", who.Principal.String()), clientText("topic", topic), clientText("source", source),
+		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))
 }
 
 // reasonField returns the log field "reason", or no field if why is nil.
@@ -141,5 +141,5 @@ func reasonField(why error) zap.Field {
 	if why == nil {
 		return zap.Skip()
 	}
-	return text("reason", why.Error())
+	return clientText("reason", why.Error())
 }

@@ -29,12 +29,12 @@ type lineLimiter struct {
 	suppressed int // lines suppressed since the last one that was logged
 }
 
-func newLineLimiter(cfg Config, counted prometheus.Counter) *lineLimiter {
+func newLineLimiter(cfg Config, counter prometheus.Counter) *lineLimiter {
 	sources, err := simplelru.NewLRU[netip.Addr, *rate.Limiter](maxSources, nil)
 	if err != nil {
 		panic(err) // only for a size below 1
 	}
-	return &lineLimiter{suppressedTotal: counted, perSource: cfg.RatePerSource, all: perMinute(cfg.Rate), sources: sources}
+	return &lineLimiter{suppressedTotal: counter, perSource: cfg.RatePerSource, all: perMinute(cfg.Rate), sources: sources}
 }
 
 // perMinute returns a limiter for n events per minute, with a burst of n. 0
@@ -48,10 +48,10 @@ func perMinute(n int) *rate.Limiter {
 
 // allow reports whether a line may be logged now. If lines were suppressed
 // before it, allow also returns a log field with their number.
-func (k *lineLimiter) allow(host string) (more []zap.Field, ok bool) {
+func (k *lineLimiter) allow(host string) (fields []zap.Field, ok bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	source := security.Source(host)
+	source := security.Source(host) // the IPv4 address, or the IPv6 /64 network
 	limiter, known := k.sources.Get(source)
 	if !known {
 		limiter = perMinute(k.perSource)
@@ -63,8 +63,8 @@ func (k *lineLimiter) allow(host string) (more []zap.Field, ok bool) {
 		return nil, false
 	}
 	if k.suppressed > 0 {
-		more = append(more, zap.Int("left_out_before", k.suppressed))
+		fields = append(fields, zap.Int("left_out_before", k.suppressed))
 		k.suppressed = 0
 	}
-	return more, true
+	return fields, true
 }

@@ -12,8 +12,8 @@ import (
 // maxText bounds each client-supplied string in a line, in bytes.
 const maxText = 256
 
-// text returns a log field for a client-supplied string.
-func text(name, value string) zap.Field { return zap.String(name, sanitize(value)) }
+// clientText returns a log field for a client-supplied string.
+func clientText(name, value string) zap.Field { return zap.String(name, sanitize(value)) }
 
 // list returns a log field with the text of each item, or no field if there are none.
 func list[T any](name string, items []T, format func(T) string) zap.Field {
@@ -30,8 +30,8 @@ func list[T any](name string, items []T, format func(T) string) zap.Field {
 // sanitize truncates a string and escapes unprintable characters, so that it
 // can neither fill the disk nor forge log content.
 func sanitize(s string) string {
-	cut := len(s) > maxText
-	if cut {
+	truncated := len(s) > maxText
+	if truncated {
 		s = s[:maxText]
 		for len(s) > maxText-utf8.UTFMax {
 			if r, size := utf8.DecodeLastRuneInString(s); r != utf8.RuneError || size > 1 {
@@ -51,7 +51,7 @@ func sanitize(s string) string {
 			fmt.Fprintf(&b, `\u%04x`, r)
 		}
 	}
-	if cut {
+	if truncated {
 		b.WriteString("…")
 	}
 	return b.String()

@@ -39,6 +39,7 @@ func provide(p params) (results, error) {
 	if err != nil {
 		return results{}, err
 	}
+	// choice.Make creates the candidate with the configured name. It returns nil for "none".
 	selected, err := choice.Make(key, p.Config.Authorizer, p.Candidates, "authorizer", func(c Candidate) (security.Authorizer, error) { return c.Make() })
 	if selected == nil {
 		return results{}, err

@@ -11,8 +11,8 @@
 // consumers would leave their groups. Outdated permissions give no access to topics meanwhile,
 // because the topics are on the same server.
 //
-// The tables in rights.go map Iggy permissions to Kafka operations. kafka-acls can list the
-// permissions; only Iggy's own tools can change them.
+// Fixed tables (topicRules and otherRules) map Iggy permissions to Kafka operations. kafka-acls can
+// list the permissions; only Iggy's own tools can change them.
 package iggypermissions
 
 import (
@@ -156,7 +156,7 @@ func (a *Authorizer) Authorize(ctx context.Context, who security.Requester, op k
 	case kmsg.ACLResourceTypeCluster:
 		return on.Name == security.ClusterName && g.allowsOnOther(op, on.Type)
 	}
-	return g.allowsOnOther(op, on.Type)
+	return g.allowsOnOther(op, on.Type) // a group, a transactional ID or another type
 }
 
 // AuthorizeAny implements security.Authorizer.
@@ -189,7 +189,7 @@ func (a *Authorizer) grantsOf(ctx context.Context, p security.Principal) *grants
 		return a.validGrants(e, now)
 	}
 	refreshed := a.flights.DoChan(p.Name, func() (any, error) {
-		return nil, a.work.Do(func(shared context.Context) error { a.refresh(shared, p.Name); return nil })
+		return nil, a.work.Do(func(taskCtx context.Context) error { a.refresh(taskCtx, p.Name); return nil })
 	})
 	if a.isValid(e, now) {
 		return e.grants // the refresh continues in the background
@@ -278,7 +278,7 @@ func (a *Authorizer) fetchGrants(ctx context.Context, name string) (*grants, err
 // isRejection reports whether an error is a rejection by the server, as opposed to
 // an outage.
 func isRejection(err error) bool {
-	return client.Code(err) != 0 && !errors.Is(err, backend.ErrUnavailable)
+	return client.Code(err) != 0 && !errors.Is(err, backend.ErrUnavailable) // Code is 0 unless the server sent an error
 }
 
 // logRejection logs a lookup that the server rejected, at most once per

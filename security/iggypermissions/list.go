@@ -46,7 +46,7 @@ func (a *Authorizer) DescribeACLs(ctx context.Context, filter security.ACLFilter
 	}
 	var chosen []security.ACL
 	for _, acl := range all {
-		if acls.Chooses(filter, acl) {
+		if acls.Chooses(filter, acl) { // the filter matches the ACL
 			chosen = append(chosen, acl)
 		}
 	}
@@ -113,10 +113,10 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, places iggy.Place
 			everywhere |= r
 		}
 	}
-	operations(everywhere, 0, func(op kmsg.ACLOperation) { allow(kmsg.ACLResourceTypeTopic, "*", op) })
+	eachTopicOperation(everywhere, 0, func(op kmsg.ACLOperation) { allow(kmsg.ACLResourceTypeTopic, "*", op) })
 	for _, topic := range places.Topics {
-		here := g.streams[a.server.StreamOf(topic)] | g.topics[topic]
-		operations(here, everywhere, func(op kmsg.ACLOperation) { allow(kmsg.ACLResourceTypeTopic, topic, op) })
+		onTopic := g.streams[a.server.StreamOf(topic)] | g.topics[topic]
+		eachTopicOperation(onTopic, everywhere, func(op kmsg.ACLOperation) { allow(kmsg.ACLResourceTypeTopic, topic, op) })
 	}
 	// Add the operations on groups, transactional IDs and the cluster.
 	for kind, rules := range otherRules {
@@ -133,8 +133,8 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, places iggy.Place
 	return list
 }
 
-// operations calls yield for every Kafka topic operation that granted allows and except does not.
-func operations(granted, except rights, yield func(kmsg.ACLOperation)) {
+// eachTopicOperation calls yield for every operation that granted allows and except does not.
+func eachTopicOperation(granted, except rights, yield func(kmsg.ACLOperation)) {
 	for _, rule := range topicRules {
 		if allowsTopic(granted, rule.operation) && !allowsTopic(except, rule.operation) {
 			yield(rule.operation)

@@ -122,17 +122,17 @@ func topicRights(p iggcon.TopicPermissions) rights {
 	return rightsOf(p.ManageTopic, p.ReadTopic, p.PollMessages, p.SendMessages) &^ create
 }
 
-func rightsOf(managed, read, polls, sends bool) (r rights) {
-	if managed {
+func rightsOf(canManage, canRead, canPoll, canSend bool) (r rights) {
+	if canManage {
 		r |= all
 	}
-	if read {
+	if canRead {
 		r |= view | poll
 	}
-	if polls {
+	if canPoll {
 		r |= poll
 	}
-	if sends {
+	if canSend {
 		r |= send
 	}
 	return r

@@ -44,14 +44,14 @@ const (
 // Validate reports every invalid value, one per line.
 func (c Config) Validate() error {
 	var errs []error
-	check := func(wrong bool, key, format string, args ...any) {
+	invalidIf := func(wrong bool, key, format string, args ...any) {
 		if wrong {
 			errs = append(errs, fmt.Errorf("sasl.iggy.%s: %s", key, fmt.Sprintf(format, args...)))
 		}
 	}
-	check(c.CacheTime < 0 || c.CacheTime > maxCacheTime, "cache_time", "%s is out of range; set 0s to %s", c.CacheTime, maxCacheTime)
-	check(c.MaxLogins < 1 || c.MaxLogins > maxLogins, "max_logins", "%d is out of range; set 1 to %d", c.MaxLogins, maxLogins)
-	check(c.LoginRate < 1 || c.LoginRate > maxLogins, "login_rate", "%d is out of range; set 1 to %d", c.LoginRate, maxLogins)
-	check(c.Timeout <= 0 || c.Timeout > maxTimeout, "timeout", "%s is out of range; set above 0s, to %s", c.Timeout, maxTimeout)
+	invalidIf(c.CacheTime < 0 || c.CacheTime > maxCacheTime, "cache_time", "%s is out of range; set 0s to %s", c.CacheTime, maxCacheTime)
+	invalidIf(c.MaxLogins < 1 || c.MaxLogins > maxLogins, "max_logins", "%d is out of range; set 1 to %d", c.MaxLogins, maxLogins)
+	invalidIf(c.LoginRate < 1 || c.LoginRate > maxLogins, "login_rate", "%d is out of range; set 1 to %d", c.LoginRate, maxLogins)
+	invalidIf(c.Timeout <= 0 || c.Timeout > maxTimeout, "timeout", "%s is out of range; set above 0s, to %s", c.Timeout, maxTimeout)
 	return errors.Join(errs...)
 }

@@ -113,10 +113,10 @@ func (p *Passwords) Verify(ctx context.Context, _ security.Requester, user, pass
 
 // check asks the server whether a password is correct. Concurrent checks of one password share a call.
 func (p *Passwords) check(ctx context.Context, began time.Time, user, password string, hash passwordcache.Digest) error {
-	call := func(shared context.Context) error { return p.checkWithServer(shared, user, password, hash) }
+	call := func(taskCtx context.Context) error { return p.checkWithServer(taskCtx, user, password, hash) }
 	select {
-	case done := <-p.flights.DoChan(string(hash[:]), func() (any, error) { return nil, p.work.Do(call) }):
-		return p.verifyError(ctx, began, done.Err)
+	case result := <-p.flights.DoChan(string(hash[:]), func() (any, error) { return nil, p.work.Do(call) }):
+		return p.verifyError(ctx, began, result.Err)
 	case <-ctx.Done():
 		return ctx.Err()
 	}

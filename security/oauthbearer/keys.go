@@ -94,15 +94,15 @@ func (k *Keys) Start(ctx context.Context) error {
 // checkRemote reports an unusable CA or token file.
 func (k *Keys) checkRemote() (err error) {
 	if r, ok := k.source.(*remote); ok {
-		_, _, err = r.prepare()
+		_, _, err = r.prepare() // reads the files, and sends no request
 	}
 	return err
 }
 
 // isFile reports whether the set is in a file.
 func (k *Keys) isFile() bool {
-	_, is := k.source.(*file)
-	return is
+	_, ok := k.source.(*file)
+	return ok
 }
 
 // Check validates the local files as Start would. It does not contact a server,
@@ -238,8 +238,8 @@ func parseSet(raw []byte) ([]jwkset.JWK, error) {
 		return nil, fmt.Errorf("contains %d keys; the limit is %d", len(set.Keys), maxKeys)
 	}
 	var keys []jwkset.JWK
-	for _, one := range set.Keys {
-		if key, ok := parseKey(one); ok {
+	for _, rawKey := range set.Keys {
+		if key, ok := parseKey(rawKey); ok {
 			keys = append(keys, key)
 		}
 	}

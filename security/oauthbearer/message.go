@@ -79,8 +79,8 @@ func parseHeader(header string) (authzID string, err error) {
 	}
 	name, found := strings.CutPrefix(fields[1], "a=")
 	// "," and "=" are escaped as =2C and =3D. Any other "=" is invalid.
-	plain := strings.NewReplacer("=2C", "", "=3D", "").Replace(name)
-	if !found || name == "" || strings.Contains(plain, "=") {
+	withoutEscapes := strings.NewReplacer("=2C", "", "=3D", "").Replace(name)
+	if !found || name == "" || strings.Contains(withoutEscapes, "=") {
 		return "", errMessage
 	}
 	return strings.NewReplacer("=2C", ",", "=3D", "=").Replace(name), nil

@@ -19,7 +19,7 @@ type params struct {
 var Module = fx.Module("oauthbearer", fx.Provide(func(p params) (sasl.Out, error) {
 	p.Config.warn(p.Log.Named("oauthbearer"))
 	if p.Config.JWKS == "" {
-		return sasl.Out{Mechanism: New(nil)}, nil
+		return sasl.Out{Mechanism: New(nil)}, nil // without a verifier, the mechanism is disabled
 	}
 	if err := p.Config.Validate(); err != nil {
 		return sasl.Out{}, err

@@ -77,7 +77,7 @@ func (e *exchange) Next(ctx context.Context, message []byte) ([]byte, *sasl.Logi
 		return nil, nil, ctx.Err()
 	case errors.Is(err, sasl.ErrUnavailable):
 		return nil, nil, err
-	case errors.Is(err, errScope):
+	case errors.Is(err, errScope): // the token is valid, but lacks a required scope
 		return nil, nil, e.failure(claims.user, e.tokens.scopeChallenge, err)
 	case err != nil:
 		return nil, nil, e.failure("", invalidToken, err)

@@ -62,6 +62,7 @@ func (r *remote) prepare() (*http.Client, http.Header, error) {
 	if r.ca != "" {
 		pem, err := smallfile.Read(r.ca, maxKeySetSize)
 		roots := x509.NewCertPool()
+		// smallfile.PEM removes a byte order mark and indentation. If the read failed, pem is empty.
 		if !roots.AppendCertsFromPEM(smallfile.PEM(pem)) {
 			return nil, nil, fmt.Errorf("sasl.oauthbearer.jwks_ca: %s %w", r.ca, cmp.Or(err, errors.New("contains no PEM certificate")))
 		}
@@ -70,6 +71,7 @@ func (r *remote) prepare() (*http.Client, http.Header, error) {
 	header := http.Header{"Accept": {"application/jwk-set+json, application/json"}}
 	if r.tokenFile != "" {
 		content, err := smallfile.Read(r.tokenFile, maxKeySetSize)
+		// smallfile.Text removes a byte order mark. If the read failed, there are no words.
 		words := strings.Fields(string(smallfile.Text(content)))
 		if len(words) != 1 {
 			return nil, nil, fmt.Errorf("sasl.oauthbearer.jwks_token_file: %s %w", r.tokenFile, cmp.Or(err, errors.New("must contain only the token")))

@@ -57,14 +57,14 @@ func NewTokens(c Config, keys *Keys) (*Tokens, error) {
 	if len(c.Audience) > 0 {
 		options = append(options, jwt.WithAudience(c.Audience...))
 	}
-	lacks, err := json.Marshal(struct {
+	challenge, err := json.Marshal(struct {
 		Status string `json:"status"`
 		Scope  string `json:"scope"`
 	}{"insufficient_scope", strings.Join(c.Scope, " ")})
 	if err != nil {
 		return nil, err
 	}
-	return &Tokens{cfg: c, keys: keys, parser: jwt.NewParser(options...), scopeChallenge: string(lacks)}, nil
+	return &Tokens{cfg: c, keys: keys, parser: jwt.NewParser(options...), scopeChallenge: string(challenge)}, nil
 }
 
 // verify validates a token and returns its claims. With errScope, it returns
@@ -94,9 +94,9 @@ func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 	if !time.Now().Before(c.expiry) { // expired, but within the allowed clock skew
 		c.expiry = c.expiry.Add(t.cfg.ClockSkew)
 	}
-	has := scopes(tokenClaims[t.cfg.ScopeClaim])
+	granted := scopes(tokenClaims[t.cfg.ScopeClaim])
 	for _, wanted := range t.cfg.Scope {
-		if !slices.Contains(has, wanted) {
+		if !slices.Contains(granted, wanted) {
 			return c, errScope
 		}
 	}
@@ -109,22 +109,22 @@ func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 // have rotated its keys, so the key set is reloaded. If that fails, the error is
 // sasl.ErrUnavailable, because the token may well be valid.
 func (t *Tokens) parse(ctx context.Context, token string, tokenClaims jwt.MapClaims) (*jwt.Token, error) {
-	unnamed := false
+	lacksKeyID := false
 	keyOf := func(parsed *jwt.Token) (any, error) {
-		_, named := parsed.Header[jwkset.HeaderKID]
-		unnamed = !named
+		_, hasKeyID := parsed.Header[jwkset.HeaderKID]
+		lacksKeyID = !hasKeyID
 		return t.keysFor(ctx, parsed)
 	}
 	// A token that names no key is tried with all of them. If none fits, its key may be new.
 	keyUnknown := func(err error) bool {
-		return errors.Is(err, jwt.ErrTokenUnverifiable) || unnamed && errors.Is(err, jwt.ErrTokenSignatureInvalid)
+		return errors.Is(err, jwt.ErrTokenUnverifiable) || lacksKeyID && errors.Is(err, jwt.ErrTokenSignatureInvalid)
 	}
-	loads := t.keys.loads.Load() // how often the keys have been replaced so far
+	loadsBefore := t.keys.loads.Load() // how often the keys have been replaced so far
 	parsed, err := t.parser.ParseWithClaims(token, tokenClaims, keyOf)
 	// Reload the keys, and try again if they were replaced. For a token that names its key,
 	// Keys.KeyRead has already done that.
-	if unnamed && keyUnknown(err) {
-		if t.keys.reloadIfDue(ctx); t.keys.loads.Load() != loads {
+	if lacksKeyID && keyUnknown(err) {
+		if t.keys.reloadIfDue(ctx); t.keys.loads.Load() != loadsBefore {
 			parsed, err = t.parser.ParseWithClaims(token, tokenClaims, keyOf)
 		}
 	}
@@ -140,18 +140,18 @@ func (t *Tokens) parse(ctx context.Context, token string, tokenClaims jwt.MapCla
 // keysFor returns every key that may have signed a token. A key set can list one key ID several
 // times, for different uses, algorithms or key types.
 func (t *Tokens) keysFor(ctx context.Context, token *jwt.Token) (set jwt.VerificationKeySet, _ error) {
-	header, named := token.Header[jwkset.HeaderKID]
+	header, hasKeyID := token.Header[jwkset.HeaderKID]
 	id, isText := header.(string)
-	if named && !isText {
+	if hasKeyID && !isText {
 		return set, errKey
-	} else if named {
+	} else if hasKeyID {
 		if _, err := t.keys.KeyRead(ctx, id); err != nil {
 			return set, err
 		}
 	}
 	all, err := t.keys.KeyReadAll(ctx)
 	for _, key := range all {
-		if k := key.Marshal(); (!named || k.KID == id) && (k.USE == "" || k.USE == jwkset.UseSig) && (k.ALG == "" || k.ALG.String() == token.Method.Alg()) {
+		if k := key.Marshal(); (!hasKeyID || k.KID == id) && (k.USE == "" || k.USE == jwkset.UseSig) && (k.ALG == "" || k.ALG.String() == token.Method.Alg()) {
 			set.Keys = append(set.Keys, key.Key())
 		}
 	}
@@ -183,8 +183,8 @@ func scopes(claim any) []string {
 		return strings.Fields(claim)
 	case []any:
 		var out []string
-		for _, one := range claim {
-			if s, ok := one.(string); ok {
+		for _, item := range claim {
+			if s, ok := item.(string); ok {
 				out = append(out, s)
 			}
 		}

@@ -33,6 +33,7 @@ func Choose(name string, candidates []Candidate) (*Mechanism, error) {
 	if len(candidates) == 0 {
 		return &Mechanism{notReady: fmt.Errorf("this gateway was built without a password source for PLAIN")}, nil
 	}
+	// choice.Make creates the candidate with that name.
 	passwords, err := choice.Make(key, name, candidates, "password source", func(c Candidate) (Passwords, error) { return c.Make() })
 	if err != nil {
 		return nil, err

@@ -42,6 +42,7 @@ func (p params) candidates() []Candidate {
 	if p.Scram == nil {
 		return p.Candidates
 	}
+	// Limiting the capacity makes append copy the slice, which belongs to fx.
 	return append(p.Candidates[:len(p.Candidates):len(p.Candidates)], Candidate{
 		Name: Scram, Make: func() (Passwords, error) { return Checked(p.Scram), nil },
 	})

@@ -42,8 +42,8 @@ type shard struct {
 	// byKey. A user who invents client IDs therefore cannot use up the quota of
 	// other users.
 	byUser map[key]*account
-	// swept is when idle accounts were last removed.
-	swept time.Duration
+	// lastSweep is when idle accounts were last removed.
+	lastSweep time.Duration
 	// shared has one account per quota kind, for clients that do not fit in byUser
 	// either.
 	shared [security.PartitionChanges + 1]account
@@ -64,9 +64,9 @@ type account struct {
 }
 
 func newAccounts(w windows, limit int) *accounts {
-	each := limit / shards
-	users := max(1, each/overflowDivisor)
-	a := &accounts{windows: w, capacity: max(1, each-users), overflowCapacity: users, seed: maphash.MakeSeed()}
+	perShard := limit / shards
+	overflow := max(1, perShard/overflowDivisor)
+	a := &accounts{windows: w, capacity: max(1, perShard-overflow), overflowCapacity: overflow, seed: maphash.MakeSeed()}
 	for i := range a.shards {
 		a.shards[i].byKey, a.shards[i].byUser = map[key]*account{}, map[key]*account{}
 	}
@@ -86,8 +86,8 @@ func (a *accounts) get(k key, user string, now time.Duration) *account {
 		return found
 	}
 	// A sweep visits every account, so it runs at most once per window.
-	if now-s.swept >= a.windows.size {
-		s.swept = now
+	if now-s.lastSweep >= a.windows.size {
+		s.lastSweep = now
 		sweep(s.byKey, now, a.windows)
 		sweep(s.byUser, now, a.windows)
 	}

@@ -80,7 +80,7 @@ func (c Config) Validate() error {
 		{"controller_mutation_rate", c.ControllerMutationRate},
 		{"connection_creation_rate", c.ConnectionCreationRate},
 	} {
-		if !(rate.value >= 0) || math.IsInf(rate.value, 1) {
+		if !(rate.value >= 0) || math.IsInf(rate.value, 1) { // written this way to reject NaN too
 			invalid(rate.key, "%v is not a valid rate; set a positive number, or 0 for unlimited", rate.value)
 		}
 	}

@@ -21,8 +21,8 @@ type index struct {
 	defaultRate float64 // the quota of all other addresses
 }
 
-// levels are the quotas of one kind, such as produced bytes, in Kafka's order of precedence (see
-// the package comment). In field names, anyUser and anyClient stand for Kafka's default entities:
+// levels are the quotas of one kind, such as produced bytes, in Kafka's order of precedence: the
+// first match applies. In field names, anyUser and anyClient stand for Kafka's default entities:
 // userAnyClient has the quotas for a named user with the default client ID. The field configured is
 // the fallback from the gateway's configuration.
 type levels struct {
@@ -51,6 +51,7 @@ type appliedQuota struct {
 // find returns the quota of a client. An empty user name or client ID matches
 // no quota of that type, not even the default.
 func (l *levels) find(user, client string) appliedQuota {
+	// Each result lists the quota, byUser and byClient.
 	if user != "" {
 		if client != "" {
 			if q := l.pairs[pair{user, client}]; q > 0 {

@@ -87,7 +87,7 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 	errs := make([]error, len(changes))
 	list := map[string]security.QuotaEntry{}
 	maps.Copy(list, q.list)
-	stored := map[string][]byte{} // the backend entries to write; a nil value deletes one
+	writes := map[string][]byte{} // the backend entries to write; a nil value deletes one
 	for i, c := range changes {
 		if errs[i] = Check(c); errs[i] != nil {
 			continue
@@ -99,17 +99,17 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 		case maps.Equal(before.Values, after.Values):
 		case len(after.Values) == 0:
 			delete(list, name)
-			stored[name] = nil
+			writes[name] = nil
 		case len(before.Values) == 0 && q.config.MaxQuotas > 0 && len(list) >= q.config.MaxQuotas:
 			errs[i] = security.Refuse(kerr.PolicyViolation, "Quotas are already set for %d entities; quotas.max_quotas is %d.", len(list), q.config.MaxQuotas)
 		default:
-			list[name], stored[name] = after, mustJSON(after.Values)
+			list[name], writes[name] = after, mustJSON(after.Values)
 		}
 	}
-	if validateOnly || len(stored) == 0 {
+	if validateOnly || len(writes) == 0 {
 		return errs
 	}
-	if err := q.entries.ChangeEntries(ctx, kind, stored); err != nil {
+	if err := q.entries.ChangeEntries(ctx, kind, writes); err != nil {
 		// If the outcome of the write is unknown, this starts a reload.
 		q.reloader.Ended(err)
 		for i := range errs {

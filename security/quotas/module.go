@@ -97,6 +97,7 @@ func provide(p params) (results, error) {
 	if err := c.Validate(); err != nil {
 		return results{}, err
 	}
+	// choice.Make creates the candidate with the configured name. It returns nil for "none".
 	selected, err := choice.Make(managers, c.Keeper, p.Candidates, "quota manager", func(c Candidate) (security.Quotas, error) { return c.Make() })
 	if selected == nil {
 		return results{}, err

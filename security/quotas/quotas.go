@@ -76,37 +76,37 @@ func (q *Quotas) publish(list map[string]security.QuotaEntry) {
 
 // Use implements security.Quotas. It records usage, and returns how long to throttle the client.
 func (q *Quotas) Use(who security.Requester, kind security.QuotaKind, amount float64) time.Duration {
-	f := q.find(who, kind)
-	if f.quota == 0 {
+	applied := q.find(who, kind)
+	if applied.quota == 0 {
 		return 0
 	}
-	account, now := q.account(f, who, kind)
-	return account.use(now, q.windows, kind, f.quota, amount*unit(kind))
+	account, now := q.account(applied, who, kind)
+	return account.use(now, q.windows, kind, applied.quota, amount*unitFactor(kind))
 }
 
 // TryUse implements security.Quotas. It records usage only if the client is within its quota, and
 // otherwise returns how long the client must wait.
 func (q *Quotas) TryUse(who security.Requester, kind security.QuotaKind, amount float64) time.Duration {
-	f := q.find(who, kind)
-	if f.quota == 0 {
+	applied := q.find(who, kind)
+	if applied.quota == 0 {
 		return 0
 	}
-	account, now := q.account(f, who, kind)
-	return account.tryUse(now, q.windows, kind, f.quota, amount*unit(kind))
+	account, now := q.account(applied, who, kind)
+	return account.tryUse(now, q.windows, kind, applied.quota, amount*unitFactor(kind))
 }
 
 // Most implements security.Quotas. It returns the largest amount that an idle client can use at
 // once without being throttled.
 func (q *Quotas) Most(who security.Requester, kind security.QuotaKind) float64 {
-	f := q.find(who, kind)
-	if f.quota == 0 {
+	applied := q.find(who, kind)
+	if applied.quota == 0 {
 		return math.Inf(1)
 	}
 	n := q.windows.count
 	if kind != security.PartitionChanges {
 		n-- // the rate is measured over at least this many windows
 	}
-	return f.quota / unit(kind) * (time.Duration(n) * q.windows.size).Seconds()
+	return applied.quota / unitFactor(kind) * (time.Duration(n) * q.windows.size).Seconds()
 }
 
 // ConnectionRate implements security.Quotas.
@@ -121,21 +121,21 @@ func (q *Quotas) find(who security.Requester, kind security.QuotaKind) appliedQu
 }
 
 // account returns the account that tracks a client's usage of a quota, and the time since q.createdAt.
-func (q *Quotas) account(f appliedQuota, who security.Requester, kind security.QuotaKind) (*account, time.Duration) {
+func (q *Quotas) account(applied appliedQuota, who security.Requester, kind security.QuotaKind) (*account, time.Duration) {
 	k := key{kind: kind}
-	if f.byUser {
+	if applied.byUser {
 		k.user = who.Principal.Name
 	}
-	if f.byClient {
+	if applied.byClient {
 		k.client = who.ClientID
 	}
 	now := time.Since(q.createdAt)
 	return q.accounts.get(k, who.Principal.Name, now), now
 }
 
-// unit returns the factor that converts usage to the unit of a quota: one
+// unitFactor returns the factor that converts usage to the unit of a quota: one
 // second of request time per second is 100 percent of a processor.
-func unit(kind security.QuotaKind) float64 {
+func unitFactor(kind security.QuotaKind) float64 {
 	if kind == security.RequestTime {
 		return 100
 	}

@@ -67,8 +67,8 @@ func (r *rate) measure(now time.Duration, w windows) (sum float64, span time.Dur
 		oldest = min(oldest, s.start)
 	}
 	span = now - oldest
-	if full := int(span / w.size); full < w.count-1 {
-		span += time.Duration(w.count-1-full) * w.size
+	if fullWindows := int(span / w.size); fullWindows < w.count-1 {
+		span += time.Duration(w.count-1-fullWindows) * w.size
 	}
 	return sum, max(span, time.Millisecond)
 }
@@ -80,7 +80,7 @@ func (r *rate) throttleTime(now time.Duration, w windows, quota float64) time.Du
 	if sum/span.Seconds() <= quota {
 		return 0
 	}
-	return milliseconds(sum/quota - span.Seconds())
+	return roundToMillis(sum/quota - span.Seconds())
 }
 
 // idle reports whether all usage has left the windows.
@@ -122,7 +122,7 @@ func (b *bucket) throttleTime(quota float64) time.Duration {
 	if b.tokens >= 0 {
 		return 0
 	}
-	return milliseconds(-b.tokens / quota)
+	return roundToMillis(-b.tokens / quota)
 }
 
 // idle reports whether the bucket has had time to refill completely, even from
@@ -134,9 +134,9 @@ func (b *bucket) idle(now time.Duration, w windows, quota float64) bool {
 // maxThrottle is the largest throttle time that a response can carry.
 const maxThrottle = math.MaxInt32 * time.Millisecond
 
-// milliseconds rounds seconds to whole milliseconds, as Kafka does, within the
+// roundToMillis rounds seconds to whole milliseconds, as Kafka does, within the
 // bounds of the protocol.
-func milliseconds(seconds float64) time.Duration {
+func roundToMillis(seconds float64) time.Duration {
 	if seconds >= maxThrottle.Seconds() {
 		return maxThrottle
 	}

@@ -41,7 +41,7 @@ func decode(name string, value []byte) (security.QuotaEntry, error) {
 		return e, fmt.Errorf("the stored quota %q cannot be read: %w", name, err)
 	}
 	for key, v := range e.Values {
-		if !(v > 0) || math.IsInf(v, 1) {
+		if !(v > 0) || math.IsInf(v, 1) { // written this way to reject NaN too
 			return e, fmt.Errorf("the stored quota %q has an invalid value: %s=%v", name, key, v)
 		}
 	}

@@ -82,7 +82,7 @@ func (e *exchange) clientFirst(token []byte) ([]byte, error) {
 // lookup is the conversation's callback for a user's credential. It returns a
 // fake one for an unknown user.
 func (e *exchange) lookup(name string) (scram.StoredCredentials, error) {
-	user, err := prepare(name)
+	user, err := prepare(name) // normalizes it with SASLprep
 	if err != nil || user == "" {
 		return scram.StoredCredentials{}, errName
 	}

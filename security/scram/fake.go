@@ -45,8 +45,8 @@ func typicalParameters(users security.ScramCredentials, mechanism int8) security
 // credential returns the fake credential of a user, with the iteration count and salt format in
 // shape. hkdf.Expand cannot fail here, because the output is far below its limit of 16,320 bytes.
 func (f fakes) credential(mechanism int8, user string, shape security.ScramShape) security.ScramCredential {
-	size := security.ScramHash(mechanism)().Size()
-	raw, _ := hkdf.Expand(sha512.New, f.secret(), security.ScramName(mechanism)+"/"+user, shape.SaltLength+2*size)
+	keySize := security.ScramHash(mechanism)().Size()
+	raw, _ := hkdf.Expand(sha512.New, f.secret(), security.ScramName(mechanism)+"/"+user, shape.SaltLength+2*keySize)
 	salt := raw[:shape.SaltLength]
 	if shape.SaltIsText {
 		for i, b := range salt {
@@ -56,7 +56,7 @@ func (f fakes) credential(mechanism int8, user string, shape security.ScramShape
 	return security.ScramCredential{
 		Iterations: shape.Iterations,
 		Salt:       salt,
-		StoredKey:  raw[len(salt) : len(salt)+size],
-		ServerKey:  raw[len(salt)+size:],
+		StoredKey:  raw[len(salt) : len(salt)+keySize],
+		ServerKey:  raw[len(salt)+keySize:],
 	}
 }

@@ -93,10 +93,10 @@ func (p *Passwords) isCached(user string, hash passwordcache.Digest) bool {
 // matches reports whether a password matches a credential. It calls yield
 // periodically during the computation.
 func (m *Mechanism) matches(password string, c security.ScramCredential, yield func()) bool {
-	salted, err := pbkdf2.Key(yielding(m.hash, yield), password, c.Salt, int(c.Iterations), m.hash().Size())
+	saltedPassword, err := pbkdf2.Key(yielding(m.hash, yield), password, c.Salt, int(c.Iterations), m.hash().Size())
 	if err != nil {
 		return false
 	}
-	derived := security.NewScramCredential(m.number, salted, c.Salt, c.Iterations)
+	derived := security.NewScramCredential(m.number, saltedPassword, c.Salt, c.Iterations)
 	return subtle.ConstantTimeCompare(derived.StoredKey, c.StoredKey) == 1
 }

@@ -114,7 +114,7 @@ func testUnknownPrincipals(t *testing.T, a Authorizing) {
 // without a panic.
 func testInvalidChecks(t *testing.T, a Authorizing) {
 	for _, q := range a.May {
-		for _, n := range []int8{-128, -1, 0, 1, 32, 33, 100, 127} {
+		for _, n := range []int8{-128, -1, 0, 1, 32, 33, 100, 127} { // out of range, or UNKNOWN (0) and ANY (1)
 			invalid := q
 			invalid.Operation = kmsg.ACLOperation(n)
 			require.False(t, invalid.allowedBy(t.Context(), a.Authorizer), invalid)
@@ -139,9 +139,9 @@ func testAuthorizeCanceled(t *testing.T, a Authorizing) {
 
 // testConcurrentChecks checks that concurrent requests get the right decisions.
 func testConcurrentChecks(t *testing.T, a Authorizing) {
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for range 16 {
-		group.Go(func() {
+		wg.Go(func() {
 			for range 200 {
 				for _, q := range a.May {
 					if !q.allowedBy(t.Context(), a.Authorizer) {
@@ -161,7 +161,7 @@ func testConcurrentChecks(t *testing.T, a Authorizing) {
 			}
 		})
 	}
-	group.Wait()
+	wg.Wait()
 }
 
 // testPermissionSourceFails checks that a failing source of permissions grants no extra
@@ -274,9 +274,9 @@ func testConcurrentACLChanges(t *testing.T, a Authorizing) {
 	acls := managedACLs(t, a)
 	createACLs(t, acls, readACL("securitytest-a", prefix+"stays"))
 	done := make(chan struct{})
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for range 4 {
-		group.Go(func() {
+		wg.Go(func() {
 			for {
 				select {
 				case <-done:
@@ -310,5 +310,5 @@ func testConcurrentACLChanges(t *testing.T, a Authorizing) {
 	}
 	changes.Wait()
 	close(done)
-	group.Wait()
+	wg.Wait()
 }

@@ -55,7 +55,7 @@ func testValidThrottleTimes(t *testing.T, q security.Quotas) {
 	began := time.Now()
 	for _, who := range sampleClients() {
 		for _, kind := range security.QuotaKinds {
-			burst := q.Most(who, kind)
+			burst := q.Most(who, kind) // the largest unthrottled amount; infinite without a quota
 			require.False(t, math.IsNaN(burst) || burst < 0, "%v may use %v of %v", who, burst, kind)
 			for _, amount := range []float64{0, 1e-9, 1, 1e15, -1e15} {
 				requireThrottle(t, q.TryUse(who, kind, amount))

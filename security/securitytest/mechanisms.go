@@ -57,9 +57,9 @@ var mechanismName = regexp.MustCompile(`^[A-Z0-9_-]{1,20}$`)
 
 // attempt records one authentication.
 type attempt struct {
-	tokens     [][]byte // sent by the client
-	challenges [][]byte // sent by the server
-	done       *sasl.Login
+	tokens     [][]byte    // sent by the client
+	challenges [][]byte    // sent by the server
+	done       *sasl.Login // nil unless the authentication succeeded
 	err        error
 }
 
@@ -87,8 +87,8 @@ func Mechanisms(t *testing.T, open func(t *testing.T) Mechanism) {
 
 // authenticate performs an authentication. change, if not nil, may alter each token,
 // given its index.
-func (m Mechanism) authenticate(ctx context.Context, begin func() (Login, error), change func(int, []byte) []byte) (a attempt) {
-	client, err := begin()
+func (m Mechanism) authenticate(ctx context.Context, newClient func() (Login, error), change func(int, []byte) []byte) (a attempt) {
+	client, err := newClient()
 	if err != nil {
 		return attempt{err: fmt.Errorf("the test's client cannot begin: %w", err)}
 	}
@@ -157,9 +157,9 @@ func testValidCredentials(t *testing.T, m Mechanism) {
 
 func testInvalidCredentials(t *testing.T, m Mechanism) {
 	require.NotEmpty(t, m.Wrong)
-	for name, begin := range m.Wrong {
+	for name, newClient := range m.Wrong {
 		t.Run(name, func(t *testing.T) {
-			a := m.authenticate(t.Context(), begin, nil)
+			a := m.authenticate(t.Context(), newClient, nil)
 			m.requireFailure(t, a)
 			require.NotErrorIs(t, a.err, sasl.ErrUnavailable, "invalid credentials must not be reported as an outage")
 		})
@@ -170,10 +170,10 @@ func testInvalidCredentials(t *testing.T, m Mechanism) {
 // testGarbage replaces each token in turn with random bytes, or flips one of its bits.
 func testGarbage(t *testing.T, m Mechanism) {
 	random := rand.New(rand.NewPCG(1, 2))
-	for at := range len(m.requireSuccess(t).tokens) {
+	for position := range len(m.requireSuccess(t).tokens) {
 		for round := range corruptVariants {
 			a := m.authenticate(t.Context(), m.Right, func(i int, token []byte) []byte {
-				if i != at {
+				if i != position {
 					return token
 				}
 				if round%2 == 0 {
@@ -206,15 +206,15 @@ func randomBytes(random *rand.Rand, n int) []byte {
 // still be valid, such as one with a shorter nonce.
 func testTruncated(t *testing.T, m Mechanism) {
 	whole := m.requireSuccess(t).tokens
-	for at := range whole {
-		for n := 0; n < len(whole[at]); n += 1 + len(whole[at])/corruptVariants {
+	for position := range whole {
+		for n := 0; n < len(whole[position]); n += 1 + len(whole[position])/corruptVariants {
 			a := m.authenticate(t.Context(), m.Right, func(i int, token []byte) []byte {
-				if i == at {
+				if i == position {
 					return token[:min(n, len(token))]
 				}
 				return token
 			})
-			if at == len(whole)-1 {
+			if position == len(whole)-1 {
 				m.requireFailure(t, a)
 			}
 		}
@@ -223,10 +223,10 @@ func testTruncated(t *testing.T, m Mechanism) {
 
 // testOversized checks that an oversized token is rejected with a short error.
 func testOversized(t *testing.T, m Mechanism) {
-	for at := range len(m.requireSuccess(t).tokens) {
+	for position := range len(m.requireSuccess(t).tokens) {
 		for _, fill := range []string{"\x00", "a", ",", "=", "\x01", "."} {
 			a := m.authenticate(t.Context(), m.Right, func(i int, token []byte) []byte {
-				if i == at {
+				if i == position {
 					return append(bytes.Clone(token), strings.Repeat(fill, 1<<20)...)
 				}
 				return token
@@ -258,7 +258,7 @@ func testReplay(t *testing.T, m Mechanism) {
 // mechanism's tokens can be replayed, it checks the same after a success.
 func testTokenAfterEnd(t *testing.T, m Mechanism) {
 	a := m.requireSuccess(t)
-	for _, first := range []func(sasl.Exchange){
+	for _, makeFail := range []func(sasl.Exchange){
 		func(e sasl.Exchange) { // fails on garbage
 			_, _, err := e.Next(t.Context(), []byte("garbage"))
 			require.Error(t, err)
@@ -269,7 +269,7 @@ func testTokenAfterEnd(t *testing.T, m Mechanism) {
 		},
 	} {
 		e := m.Mechanism.Begin(security.Requester{})
-		first(e)
+		makeFail(e)
 		for _, token := range a.tokens {
 			_, done, err := e.Next(t.Context(), bytes.Clone(token))
 			require.Error(t, err, "a failed exchange accepted another token")
@@ -348,7 +348,7 @@ func testTokensNotRetained(t *testing.T, m Mechanism) {
 // testAbandonedExchanges abandons exchanges and checks for leaks, because an
 // Exchange is never closed.
 func testAbandonedExchanges(t *testing.T, m Mechanism) {
-	running := goleak.IgnoreCurrent()
+	ignoreExisting := goleak.IgnoreCurrent()
 	for range 1000 {
 		e := m.Mechanism.Begin(security.Requester{})
 		if client, err := m.Right(); err == nil {
@@ -357,5 +357,5 @@ func testAbandonedExchanges(t *testing.T, m Mechanism) {
 			}
 		}
 	}
-	goleak.VerifyNone(t, running)
+	goleak.VerifyNone(t, ignoreExisting)
 }

@@ -16,7 +16,8 @@ import (
 )
 
 // This file has the tests of the [Quotas] suite that list and change quotas. Each calls open to get
-// the quota manager under test.
+// the quota manager under test. The last argument of AlterQuotas is validateOnly, and that of
+// DescribeQuotas is strict.
 
 // formatQuotas formats entries as text, in order.
 func formatQuotas(entries []security.QuotaEntry) []string {
@@ -48,7 +49,7 @@ func quotaDescribe(t *testing.T, open func() QuotaKeeper) {
 		SetQuota(t, q, e, byteRate, 1)
 	}
 	SetQuota(t, q, Entity("ip", "10.0.0.1"), security.ConnectionRateQuota, 2)
-	any := func(kind string) security.QuotaFilter { return security.QuotaFilter{Type: kind, Any: true} }
+	anyOfType := func(kind string) security.QuotaFilter { return security.QuotaFilter{Type: kind, Any: true} }
 	named := func(kind, name string) security.QuotaFilter {
 		return security.QuotaFilter{Type: kind, Value: Entity(kind, name)[kind]}
 	}
@@ -60,15 +61,15 @@ func quotaDescribe(t *testing.T, open func() QuotaKeeper) {
 	}{
 		{"all", false, nil, "client-id=app, client-id+user, client-id=app+user=alice, ip=10.0.0.1, user, user=<default>, user=alice, user=bob"},
 		{"all, strictly", true, nil, ""},
-		{"users", true, []security.QuotaFilter{any("user")}, "user, user=<default>, user=alice, user=bob"},
-		{"users, not strict", false, []security.QuotaFilter{any("user")}, "client-id+user, client-id=app+user=alice, user, user=<default>, user=alice, user=bob"},
+		{"users", true, []security.QuotaFilter{anyOfType("user")}, "user, user=<default>, user=alice, user=bob"},
+		{"users, not strict", false, []security.QuotaFilter{anyOfType("user")}, "client-id+user, client-id=app+user=alice, user, user=<default>, user=alice, user=bob"},
 		{"one user", true, []security.QuotaFilter{named("user", "alice")}, "user=alice"},
 		{"one user, not strict", false, []security.QuotaFilter{named("user", "alice")}, "client-id=app+user=alice, user=alice"},
 		{"the default", true, []security.QuotaFilter{named("user", "*")}, "user"},
 		{"the default, not strict", false, []security.QuotaFilter{named("user", "*")}, "client-id+user, user"},
 		{"a user named <default>", true, []security.QuotaFilter{named("user", "<default>")}, "user=<default>"},
-		{"pairs", true, []security.QuotaFilter{any("client-id"), any("user")}, "client-id+user, client-id=app+user=alice"},
-		{"addresses", true, []security.QuotaFilter{any("ip")}, "ip=10.0.0.1"},
+		{"pairs", true, []security.QuotaFilter{anyOfType("client-id"), anyOfType("user")}, "client-id+user, client-id=app+user=alice"},
+		{"addresses", true, []security.QuotaFilter{anyOfType("ip")}, "ip=10.0.0.1"},
 		{"nobody", true, []security.QuotaFilter{named("user", "nobody")}, ""},
 	} {
 		found, err := q.DescribeQuotas(t.Context(), c.filters, c.strict)

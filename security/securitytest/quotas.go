@@ -94,7 +94,7 @@ func QuotaChange(e security.QuotaEntity, key string, value float64) security.Quo
 // SetQuota changes one quota, and fails the test on an error.
 func SetQuota(t testing.TB, q security.QuotaList, e security.QuotaEntity, key string, value float64) {
 	t.Helper()
-	errs := q.AlterQuotas(context.Background(), []security.QuotaChange{QuotaChange(e, key, value)}, false)
+	errs := q.AlterQuotas(context.Background(), []security.QuotaChange{QuotaChange(e, key, value)}, false) // false: not validate-only
 	require.Equal(t, []error{nil}, errs)
 }
 
@@ -115,7 +115,7 @@ func quotaUnset(t *testing.T, open func() QuotaKeeper) {
 	}
 	require.Zero(t, q.Use(Requester("alice", "app"), security.NoQuota, 1e15))
 	require.Zero(t, q.ConnectionRate("10.0.0.7"))
-	found, err := q.DescribeQuotas(t.Context(), nil, false)
+	found, err := q.DescribeQuotas(t.Context(), nil, false) // no filters and not strict: all quotas
 	require.NoError(t, err)
 	require.Empty(t, found)
 }
@@ -169,7 +169,7 @@ func quotaPartitions(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("client-id", "app"), "controller_mutation_rate", 2)
 	who := Requester("alice", "app")
-	require.Zero(t, q.TryUse(who, security.PartitionChanges, 30))
+	require.Zero(t, q.TryUse(who, security.PartitionChanges, 30)) // takes the bucket from 22 (11s at 2/s) to -8
 	require.Equal(t, 4*time.Second, q.TryUse(who, security.PartitionChanges, 1))
 	require.Equal(t, 5*time.Second, q.Use(who, security.PartitionChanges, 2))
 	time.Sleep(5 * time.Second)
@@ -218,11 +218,11 @@ func quotaRestart(t *testing.T, open func() QuotaKeeper) {
 	before, err := q.DescribeQuotas(t.Context(), nil, false)
 	require.NoError(t, err)
 	require.Len(t, before, 2)
-	again := open()
-	after, err := again.DescribeQuotas(t.Context(), nil, false)
+	reopened := open()
+	after, err := reopened.DescribeQuotas(t.Context(), nil, false)
 	require.NoError(t, err)
 	require.Equal(t, before, after)
-	require.NotZero(t, again.Use(Requester("bob", ""), security.RequestTime, 1))
+	require.NotZero(t, reopened.Use(Requester("bob", ""), security.RequestTime, 1))
 }
 
 // quotaConcurrent checks that concurrent calls neither exceed a quota nor lose a change.

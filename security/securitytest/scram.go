@@ -136,6 +136,7 @@ type scramHarness struct {
 	reopen func() security.ScramCredentials
 }
 
+// set stores a credential, or deletes it if c is nil.
 func (h *scramHarness) set(user string, mechanism int8, c *security.ScramCredential) {
 	h.Helper()
 	require.NoError(h, h.AlterScramCredentials(h.Context(), []security.ScramChange{{User: user, Mechanism: mechanism, Credential: c}}))

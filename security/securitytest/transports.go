@@ -46,9 +46,9 @@ const waitTimeout = 30 * time.Second
 // the call blocks, requireReturns closes that connection to release it, and fails the test.
 func requireReturns(t *testing.T, tcp net.Conn, name string, call func()) {
 	t.Helper()
-	release := time.AfterFunc(2*waitTimeout, func() { tcp.Close() })
+	watchdog := time.AfterFunc(2*waitTimeout, func() { tcp.Close() })
 	call()
-	require.Truef(t, release.Stop(), "%s blocked until the connection was closed", name)
+	require.Truef(t, watchdog.Stop(), "%s blocked until the connection was closed", name)
 }
 
 // Transports is the conformance suite for server.Transport. open creates a
@@ -56,7 +56,7 @@ func requireReturns(t *testing.T, tcp net.Conn, name string, call func()) {
 // leaks, so the calling test must not be parallel.
 func Transports(t *testing.T, open func(t *testing.T) Transported) {
 	forbidParallel(t)
-	before := goleak.IgnoreCurrent()
+	ignoreExisting := goleak.IgnoreCurrent()
 	for _, test := range []struct {
 		name string
 		run  func(*testing.T, Transported)
@@ -79,7 +79,7 @@ func Transports(t *testing.T, open func(t *testing.T) Transported) {
 			test.run(t, subject)
 			require.NoError(t, subject.Transport.Close())
 			require.NoError(t, subject.Transport.Close(), "a second Close does nothing")
-			goleak.VerifyNone(t, before)
+			goleak.VerifyNone(t, ignoreExisting)
 		})
 	}
 }
@@ -148,9 +148,9 @@ func testPrincipals(t *testing.T, subject Transported) {
 
 // requireRejected runs a client that must be rejected, and returns the transport's
 // error.
-func requireRejected(t *testing.T, subject Transported, within time.Duration, client func(ctx context.Context, raw net.Conn)) error {
+func requireRejected(t *testing.T, subject Transported, timeout time.Duration, client func(ctx context.Context, raw net.Conn)) error {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), within)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	tcp, raw := tcpPair(t)
 	var clients sync.WaitGroup
@@ -212,9 +212,9 @@ func testStalledHandshake(t *testing.T, subject Transported) {
 		return
 	}
 	// The client sends nothing, or only the start of a ClientHello.
-	for _, begin := range []string{"", "\x16\x03\x01\x02\x00\x01\x00"} {
+	for _, partialHello := range []string{"", "\x16\x03\x01\x02\x00\x01\x00"} {
 		err := requireRejected(t, subject, 100*time.Millisecond, func(_ context.Context, raw net.Conn) {
-			_, _ = raw.Write([]byte(begin))
+			_, _ = raw.Write([]byte(partialHello))
 			_, _ = io.Copy(io.Discard, raw)
 		})
 		require.ErrorIs(t, err, context.DeadlineExceeded)
@@ -274,9 +274,9 @@ func testHalfClose(t *testing.T, subject Transported) {
 	s, _ := secure(t, subject, subject.Clients[0])
 	_, err := s.client.Write([]byte("question"))
 	require.NoError(t, err)
-	half, can := s.client.(interface{ CloseWrite() error })
-	require.True(t, can, "the client's connection must support CloseWrite")
-	require.NoError(t, half.CloseWrite())
+	halfCloser, ok := s.client.(interface{ CloseWrite() error })
+	require.True(t, ok, "the client's connection must support CloseWrite")
+	require.NoError(t, halfCloser.CloseWrite())
 	require.NoError(t, s.tcp.SetReadDeadline(time.Now().Add(waitTimeout)))
 	got, err := io.ReadAll(s.server)
 	require.NoError(t, err)

@@ -14,19 +14,19 @@ type Authority struct {
 	Ends    time.Time // when it expires
 }
 
-// readClientCAs parses the content of the client CA file, which c names, into m. All certificates
+// readClientCAs parses the content of the client CA file into m. All certificates
 // are trusted, but one whose renewal is in the file too is left out of m.clientCAs, the list that
 // expiry warnings use.
-func (m *material) readClientCAs(c setting, content []byte, now time.Time) error {
-	all, err := certificates(c, content)
+func (m *material) readClientCAs(file setting, content []byte, now time.Time) error {
+	all, err := certificates(file, content)
 	if err != nil {
 		return err
 	}
 	m.clientPool = x509.NewCertPool()
-	for _, one := range all {
-		m.clientPool.AddCert(one)
-		if !slices.ContainsFunc(all, func(other *x509.Certificate) bool { return renews(other, one, now) }) {
-			m.clientCAs = append(m.clientCAs, Authority{one.Subject.String(), one.NotAfter})
+	for _, cert := range all {
+		m.clientPool.AddCert(cert)
+		if !slices.ContainsFunc(all, func(other *x509.Certificate) bool { return renews(other, cert, now) }) {
+			m.clientCAs = append(m.clientCAs, Authority{cert.Subject.String(), cert.NotAfter})
 		}
 	}
 	slices.SortStableFunc(m.clientCAs, func(a, b Authority) int { return a.Ends.Compare(b.Ends) })

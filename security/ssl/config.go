@@ -85,9 +85,9 @@ func oneOf[V any](key, word string, words map[string]V) error {
 // setting is a configuration value and the key that set it, for error messages.
 type setting struct{ key, value string }
 
-// prefer returns the listener's own value if it is set, and otherwise that of
+// listenerOrSection returns the listener's own value if it is set, and otherwise that of
 // the section tls. prefix is the key prefix of the listener's section.
-func prefer(prefix, name, own, section string) setting {
+func listenerOrSection(prefix, name, own, section string) setting {
 	if own != "" {
 		return setting{prefix + name, own}
 	}
@@ -96,7 +96,7 @@ func prefer(prefix, name, own, section string) setting {
 
 // clientAuth resolves and validates a listener's client_auth.
 func clientAuth(prefix, own, section string) (tls.ClientAuthType, setting, error) {
-	c := prefer(prefix, "client_auth", own, cmp.Or(section, "none"))
+	c := listenerOrSection(prefix, "client_auth", own, cmp.Or(section, "none"))
 	return clientAuths[c.value], c, oneOf(c.key, c.value, clientAuths)
 }
 
@@ -104,18 +104,18 @@ func clientAuth(prefix, own, section string) (tls.ClientAuthType, setting, error
 // settings override those of the section tls.
 func (c Config) forListener(l server.NamedListener) (f files, auth tls.ClientAuthType, err error) {
 	prefix := l.Section
-	auth, chosen, err := clientAuth(prefix, l.ClientAuth, c.ClientAuth)
-	f = files{certificate: prefer(prefix, "certificate", l.Certificate, c.Certificate), clientCA: prefer(prefix, "client_ca", l.ClientCA, c.ClientCA)}
+	auth, authSetting, err := clientAuth(prefix, l.ClientAuth, c.ClientAuth)
+	f = files{certificate: listenerOrSection(prefix, "certificate", l.Certificate, c.Certificate), clientCA: listenerOrSection(prefix, "client_ca", l.ClientCA, c.ClientCA)}
 	if l.Certificate != "" {
 		f.key = setting{prefix + "key", l.Key} // tls.key belongs to tls.certificate, so it is no fallback
 	} else {
-		f.key = prefer(prefix, "key", l.Key, c.Key)
+		f.key = listenerOrSection(prefix, "key", l.Key, c.Key)
 	}
 	switch {
 	case err == nil && auth == tls.NoClientCert:
 		f.clientCA = setting{} // client certificates are not requested
 	case f.clientCA.value == "" && err == nil:
-		err = fmt.Errorf("%s: %s needs CA certificates to verify clients; set tls.client_ca to a PEM file that contains them", chosen.key, chosen.value)
+		err = fmt.Errorf("%s: %s needs CA certificates to verify clients; set tls.client_ca to a PEM file that contains them", authSetting.key, authSetting.value)
 	}
 	if f.certificate.value == "" {
 		err = errors.Join(err, errors.New("tls.certificate: is not set; a listener with TLS needs a certificate; set it to a PEM file"))

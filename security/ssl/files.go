@@ -68,7 +68,7 @@ func (c setting) read() ([]byte, error) {
 	if err != nil {
 		return nil, c.errorf("%w; set %s to a PEM file", err, c.key)
 	}
-	return smallfile.PEM(content), nil
+	return smallfile.PEM(content), nil // removes a byte order mark and indentation
 }
 
 func (r rawFiles) sum() [sha256.Size]byte {
@@ -188,12 +188,12 @@ func (m *material) checkReplacement(file setting, next *material, now time.Time)
 	return nil
 }
 
-// expiredError returns the error for an expired certificate. number is its index in
+// expiredError returns the error for an expired certificate. index is its position in
 // the chain: above 0, it is an intermediate CA.
-func (c setting) expiredError(number int, expiry, now time.Time) error {
+func (c setting) expiredError(index int, expiry, now time.Time) error {
 	which := "has expired"
-	if number > 0 {
-		which = fmt.Sprintf("contains a certificate (number %d) that has expired", number+1)
+	if index > 0 {
+		which = fmt.Sprintf("contains a certificate (number %d) that has expired", index+1)
 	}
 	return c.errorf("%s at %s; renew it, or correct this machine's clock, which shows %s",
 		which, expiry.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
@@ -216,20 +216,20 @@ func (m *material) warn(format string, args ...any) {
 // key allows impersonating the gateway, and changing the client CAs allows
 // authenticating as anyone.
 func (m *material) warnAboutPermissions(key, clientCA setting) {
-	switch read, change := worldAccess(key); {
-	case change:
+	switch readable, writable := worldAccess(key); {
+	case writable:
 		m.warn("private key file %s is world-writable; remove that permission from the file and its directory (chmod o-w)", key.value)
-	case read:
+	case readable:
 		m.warn("private key file %s is world-readable; remove that permission (chmod o-r)", key.value)
 	}
-	if _, change := worldAccess(clientCA); change {
+	if _, writable := worldAccess(clientCA); writable {
 		m.warn("client CA file %s is world-writable; remove that permission from the file and its directory (chmod o-w)", clientCA.value)
 	}
 }
 
 // worldAccess reports whether the file is world-readable and world-writable. Both
 // are false if no file is set.
-func worldAccess(c setting) (read, change bool) {
+func worldAccess(c setting) (readable, writable bool) {
 	if c.value == "" {
 		return false, false
 	}

@@ -71,7 +71,7 @@ func parseMapping(text string) (mapping, error) {
 
 // parseRule parses one rule. empty is true if text is empty, as between two commas.
 func parseRule(text string) (r rule, empty bool, err error) {
-	found := ruleParser.FindStringSubmatch(text)
+	found := ruleParser.FindStringSubmatch(text) // 1: DEFAULT, 2: pattern, 3: replacement, 4: case suffix
 	if rest := text[len(found[0]):]; rest != "" {
 		return r, false, fmt.Errorf("%q is not a valid rule (error at %q); write RULE:pattern/replacement/ with an optional L or U suffix, or DEFAULT", text, rest)
 	}
@@ -106,21 +106,21 @@ func parseRule(text string) (r rule, empty bool, err error) {
 // RE2 interpret differently: a union such as [a-c[x]], or an intersection such
 // as [a-z&&[^b]].
 func hasJavaOnlyClass(pattern string) bool {
-	within := false
+	inClass := false
 	for i := 0; i < len(pattern); i++ {
 		rest := pattern[i:]
 		switch {
-		case !within && strings.HasPrefix(rest, `\Q`):
+		case !inClass && strings.HasPrefix(rest, `\Q`):
 			quoted, _, _ := strings.Cut(rest, `\E`)
 			i += len(quoted)
 		case rest[0] == '\\':
 			i++
-		case !within:
-			within = rest[0] == '['
+		case !inClass:
+			inClass = rest[0] == '['
 		case rest[0] == '[' || strings.HasPrefix(rest, "&&"):
 			return true
 		case rest[0] == ']':
-			within = false
+			inClass = false
 		}
 	}
 	return false
@@ -139,15 +139,15 @@ func upper(s string) string { return cases.Upper(language.English).String(s) }
 const lineEnds = "\r\u0085\u2028\u2029"
 
 // name returns the principal name for a certificate's subject, given as a distinguished name.
-func (m mapping) name(distinguished string) (string, error) {
+func (m mapping) name(subject string) (string, error) {
 	for _, r := range m {
 		switch {
 		case r.pattern == nil:
-			return distinguished, nil
-		case strings.ContainsAny(distinguished, lineEnds):
+			return subject, nil
+		case strings.ContainsAny(subject, lineEnds):
 			continue
-		case r.whole.MatchString(distinguished):
-			name, err := r.replaceAll(distinguished)
+		case r.whole.MatchString(subject):
+			name, err := r.replaceAll(subject)
 			if err != nil {
 				return "", err
 			}
@@ -175,6 +175,7 @@ func (r rule) replaceAll(text string) (string, error) {
 	// After a match that reaches the end of the text, Java also tries an empty
 	// match there.
 	if n := len(text); last == n && len(matches) > 0 && matches[len(matches)-1][0] < n {
+		// The first group of atEnd (match[2:4]) is the whole pattern, whose own groups follow.
 		if match := r.atEnd.FindStringSubmatchIndex(text); match != nil && match[2] == n {
 			if err := r.expand(&b, text, append([]int{n, n}, match[4:]...)); err != nil {
 				return "", err
@@ -225,15 +226,15 @@ func (r rule) group(text string) (number, length int, err error) {
 		}
 		return number, len(name) + 3, nil
 	}
-	digits := 1
-	for digits < len(text) && '0' <= text[digits] && text[digits] <= '9' {
-		digits++
+	digitsEnd := 1
+	for digitsEnd < len(text) && '0' <= text[digitsEnd] && text[digitsEnd] <= '9' {
+		digitsEnd++
 	}
-	if digits == 1 {
+	if digitsEnd == 1 {
 		return 0, 0, r.errorf("$ is not followed by a group number")
 	}
 	// Use the most digits that still name an existing group.
-	for length = 2; length <= digits; length++ {
+	for length = 2; length <= digitsEnd; length++ {
 		n, err := strconv.Atoi(text[1:length])
 		if err != nil || n > groups {
 			break

@@ -23,18 +23,18 @@ type metrics struct {
 }
 
 func newMetrics(reg prometheus.Registerer) (*metrics, error) {
-	const file = "certificate"
+	const certLabel = "certificate"
 	name := func(n string) string { return "kafka_gateway_tls_" + n }
 	m := &metrics{
 		failingSources: map[string]map[*source]bool{},
 		expires: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name("certificate_expires_timestamp_seconds"),
-			Help: "Earliest expiry time in the certificate chain in use, as a Unix timestamp."}, []string{file}),
+			Help: "Earliest expiry time in the certificate chain in use, as a Unix timestamp."}, []string{certLabel}),
 		caExpiry: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name("client_ca_expires_timestamp_seconds"),
 			Help: "Expiry time of the next client CA in the file to expire, or of the last one if all have expired, as a Unix timestamp."}, []string{"client_ca"}),
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{Name: name("file_reloads_total"),
-			Help: "Reloads of changed TLS files, by result: ok or failed."}, []string{file, "result"}),
+			Help: "Reloads of changed TLS files, by result: ok or failed."}, []string{certLabel, "result"}),
 		reloadFailing: prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: name("file_reload_failing"),
-			Help: "1 while the changed TLS files cannot be loaded and the previous ones remain in use, 0 otherwise."}, []string{file}),
+			Help: "1 while the changed TLS files cannot be loaded and the previous ones remain in use, 0 otherwise."}, []string{certLabel}),
 		handshakes: prometheus.NewCounterVec(prometheus.CounterOpts{Name: name("handshakes_total"),
 			Help: "TLS handshakes, by version and result: full, resumed or failed. Failed handshakes have no version."}, []string{"version", "result"}),
 	}
@@ -101,6 +101,7 @@ func (m *metrics) forget(s *source) {
 	m.reloadFailing.DeleteLabelValues(s.certFile)
 }
 
+// countHandshake counts a handshake. state is nil if it failed.
 func (m *metrics) countHandshake(state *tls.ConnectionState) {
 	switch {
 	case state == nil:

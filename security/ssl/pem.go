@@ -85,21 +85,21 @@ func keyPair(f files, r rawFiles, chain []*x509.Certificate) (tls.Certificate, e
 	if err := f.checkKey(r.key); err != nil {
 		return tls.Certificate{}, err
 	}
-	both, err := tls.X509KeyPair(r.certificate, r.key)
+	pair, err := tls.X509KeyPair(r.certificate, r.key)
 	if err == nil {
-		return both, nil
+		return pair, nil
 	}
 	reason := strings.TrimPrefix(err.Error(), "tls: ")
 	if !strings.Contains(reason, "does not match") {
-		return both, f.keyFile().errorf("contains an unusable private key: %s", reason)
+		return pair, f.keyFile().errorf("contains an unusable private key: %s", reason)
 	}
 	for i, c := range chain {
 		alone := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 		if _, err := tls.X509KeyPair(alone, r.key); err == nil {
-			return both, f.certificate.errorf("has the private key's certificate at position %d; put it first, before the CA certificates", i+1)
+			return pair, f.certificate.errorf("has the private key's certificate at position %d; put it first, before the CA certificates", i+1)
 		}
 	}
-	return both, f.keyFile().errorf("contains a private key that does not match the first certificate in %s; set %s to the PEM file with the matching key", f.certificate.value, f.key.key)
+	return pair, f.keyFile().errorf("contains a private key that does not match the first certificate in %s; set %s to the PEM file with the matching key", f.certificate.value, f.key.key)
 }
 
 // checkKey checks that the key file contains an unencrypted private key.
@@ -137,8 +137,8 @@ func certificates(c setting, content []byte) (all []*x509.Certificate, err error
 		return nil, c.errMissing("certificate", content)
 	}
 	// encoding/pem silently skips a malformed block, so compare the counts.
-	if begun := len(certificateBegins.FindAllIndex(content, -1)); begun > len(all) {
-		return nil, c.errorf("contains %d certificates, of which only %d can be read; the file is truncated or corrupt", begun, len(all))
+	if beginLines := len(certificateBegins.FindAllIndex(content, -1)); beginLines > len(all) {
+		return nil, c.errorf("contains %d certificates, of which only %d can be read; the file is truncated or corrupt", beginLines, len(all))
 	}
 	return all, nil
 }

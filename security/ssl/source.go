@@ -113,7 +113,7 @@ func (s *source) reload(now time.Time) {
 	}
 	next, err := s.parse(content, now)
 	if err == nil {
-		err = s.current.Load().checkReplacement(s.certificate, next, now)
+		err = s.current.Load().checkReplacement(s.certificate, next, now) // refuses an expired CA that clients need
 	}
 	if err != nil {
 		if s.invalidSum != sum { // not logged yet
@@ -124,7 +124,7 @@ func (s *source) reload(now time.Time) {
 	}
 	s.failing, s.invalidSum, s.warnedAt, s.expiredCAs = false, [32]byte{}, time.Time{}, 0
 	s.use(next)
-	s.metrics.countReload(s, true)
+	s.metrics.countReload(s, true) // a successful reload
 	expires := zap.Skip()
 	if !next.expiry.IsZero() {
 		expires = zap.Time("expires", next.expiry)
@@ -135,7 +135,7 @@ func (s *source) reload(now time.Time) {
 func (s *source) reloadFailed(why error) {
 	s.failing = true
 	s.metrics.setFailing(s, true)
-	s.metrics.countReload(s, false)
+	s.metrics.countReload(s, false) // a failed reload
 	s.log.Warn("cannot reload the changed TLS files; the previous ones stay in use", zap.Error(why))
 }
 
@@ -178,7 +178,7 @@ func (s *source) warnAboutCAExpiry(m *material, now time.Time) {
 // warnAboutCertificateExpiry warns about the listener's certificate. expiry is zero if
 // the source has none.
 func (s *source) warnAboutCertificateExpiry(expiry, now time.Time) {
-	if left := expiry.Sub(now); expiry.IsZero() || left > s.warnBefore || now.Sub(s.warnedAt) < expiryWarningInterval {
+	if remaining := expiry.Sub(now); expiry.IsZero() || remaining > s.warnBefore || now.Sub(s.warnedAt) < expiryWarningInterval {
 		return
 	}
 	s.warnedAt = now

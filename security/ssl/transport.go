@@ -94,8 +94,8 @@ func (p *Protocols) source(certFile string, f files) (*source, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	id := sourceKey{certFile, f.key.value, f.clientCA.value}
-	s, open := p.sources[id]
-	if !open {
+	s, isOpen := p.sources[id]
+	if !isOpen {
 		var err error
 		if s, err = openSource(certFile, f, p.cfg, p.log, p.metrics); err != nil {
 			return nil, err
@@ -143,10 +143,10 @@ func (t *transport) config() *tls.Config {
 	if t.clientCAs != nil {
 		clientCAs = t.clientCAs.current.Load()
 	}
-	if b := t.cached.Load(); b != nil && b.cert == cert && b.clientCAs == clientCAs {
-		return b.config
+	if entry := t.cached.Load(); entry != nil && entry.cert == cert && entry.clientCAs == clientCAs {
+		return entry.config
 	}
-	b := &cachedConfig{cert: cert, clientCAs: clientCAs, config: &tls.Config{
+	entry := &cachedConfig{cert: cert, clientCAs: clientCAs, config: &tls.Config{
 		Certificates: []tls.Certificate{cert.certificate},
 		ClientCAs:    clientCAs.clientPool,
 		ClientAuth:   t.auth,
@@ -155,15 +155,15 @@ func (t *transport) config() *tls.Config {
 		// client until they are complete.
 		DynamicRecordSizingDisabled: true,
 	}}
-	t.cached.Store(b)
-	return b.config
+	t.cached.Store(entry)
+	return entry.config
 }
 
 // Secure implements server.Transport.
 func (t *transport) Secure(ctx context.Context, nc net.Conn) (net.Conn, security.Principal, error) {
 	secured := tls.Server(nc, t.config())
 	if err := secured.HandshakeContext(ctx); err != nil {
-		t.protocols.metrics.countHandshake(nil)
+		t.protocols.metrics.countHandshake(nil) // counts a failed handshake
 		return nil, security.Anonymous, explain(ctx, err)
 	}
 	state := secured.ConnectionState()
@@ -191,10 +191,10 @@ func (p *Protocols) principal(state tls.ConnectionState) (security.Principal, er
 }
 
 // nameOrExplain maps a certificate's subject to a principal name. Its error quotes the subject.
-func (m mapping) nameOrExplain(distinguished string) (string, error) {
-	name, err := m.name(distinguished)
+func (m mapping) nameOrExplain(subject string) (string, error) {
+	name, err := m.name(subject)
 	if err != nil {
-		return "", fmt.Errorf("client certificate subject %q: %w", distinguished, err)
+		return "", fmt.Errorf("client certificate subject %q: %w", subject, err)
 	}
 	return name, nil
 }

@@ -62,7 +62,7 @@ func (s *Store) shareFakeSecret(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	// Even an empty change stores the secret; see ensureFakeSecret.
+	// Every change, even an empty one, also creates and stores the secret if there is none.
 	if err := s.AlterScramCredentials(ctx, nil); err != nil {
 		s.log.Warn("cannot store the secret for fake SCRAM challenges; a client that compares the challenges of two gateways can learn which users exist", zap.Error(err))
 	}

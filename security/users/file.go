@@ -50,7 +50,7 @@ func (s *Store) watchFile(w *filewatch.Watch) error {
 // poll reloads the file if it has changed. It also retries after an error,
 // whose cause may lie outside the content, such as in its permissions. If the
 // reload fails, the previous users stay in effect and the error is logged once.
-func (s *Store) poll(at time.Time) {
+func (s *Store) poll(now time.Time) {
 	info, _ := os.Stat(s.file)
 	changed := !sameFile(s.fileInfo, info)
 	if !changed && s.fileErr == "" {
@@ -58,8 +58,8 @@ func (s *Store) poll(at time.Time) {
 	}
 	s.fileInfo = info
 	if err := s.readFile(); err != nil {
-		if s.fileErr != err.Error() || changed && at.Sub(s.loggedAt) >= errorLogInterval {
-			s.loggedAt = at
+		if s.fileErr != err.Error() || changed && now.Sub(s.loggedAt) >= errorLogInterval {
+			s.loggedAt = now
 			s.log.Error("cannot reload the changed users file; the previous users stay in effect", zap.Error(err))
 		}
 		s.fileErr = err.Error()
@@ -112,22 +112,22 @@ func (s *Store) readFile() error {
 	s.warnAboutPermissions()
 	// Count how often each iteration count and salt format occurs. SCRAM answers an unknown user
 	// with a fake credential, which imitates the most common ones.
-	seen := shapes{}
+	shapeCounts := shapes{}
 	for key, c := range fixed {
-		seen.add(key.mechanism, c)
+		shapeCounts.add(key.mechanism, c)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.fixed, s.fileUsers, s.fixedShapes = fixed, names, seen
+	s.fixed, s.fileUsers, s.fixedShapes = fixed, names, shapeCounts
 	return nil
 }
 
 // warnAboutPermissions warns if the file is world-readable or world-writable.
 func (s *Store) warnAboutPermissions() {
-	switch read, change := permissions.Others(s.file); {
-	case change:
+	switch readable, writable := permissions.Others(s.file); {
+	case writable:
 		s.log.Warn("users file is world-writable, so any local user can authenticate as anyone; remove that permission from the file and its directory (chmod o-w)", zap.String("file", s.file))
-	case read:
+	case readable:
 		s.log.Warn("users file is world-readable, so any local user can brute-force its passwords; remove that permission (chmod o-r)", zap.String("file", s.file))
 	}
 }
@@ -154,7 +154,7 @@ func parseFile(raw []byte) (map[id]security.ScramCredential, map[string]bool, er
 		if err != nil {
 			return nil, nil, fmt.Errorf("line %d: the line %w; \"kafka-gateway scram NAME\" prints valid lines", n, err)
 		}
-		if _, twice := found[key]; twice {
+		if _, duplicate := found[key]; duplicate {
 			return nil, nil, fmt.Errorf("line %d: the user already has a credential for this mechanism; remove one of the two lines", n)
 		}
 		c.Fixed = true

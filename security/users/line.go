@@ -84,15 +84,15 @@ func parse(text string) (mechanism int8, c security.ScramCredential, err error) 
 			security.MinScramIterations, security.MaxScramIterations)
 	}
 	c.Iterations = int32(n)
-	length := security.ScramHash(mechanism)().Size()
+	keySize := security.ScramHash(mechanism)().Size()
 	for _, part := range []struct {
 		to             *[]byte
 		name, text     string
 		minLen, maxLen int
 	}{
 		{&c.Salt, "salt", salt, 0, security.MaxScramSalt},
-		{&c.StoredKey, "stored key", stored, length, length},
-		{&c.ServerKey, "server key", server, length, length},
+		{&c.StoredKey, "stored key", stored, keySize, keySize},
+		{&c.ServerKey, "server key", server, keySize, keySize},
 	} {
 		raw, err := base64.StdEncoding.DecodeString(part.text)
 		if err != nil {

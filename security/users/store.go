@@ -50,7 +50,7 @@ type Store struct {
 	// fixedShapes does the same for the file's credentials. SCRAM answers an unknown user with a
 	// fake credential, which imitates the most common iteration count and salt format.
 	fixedShapes shapes
-	// fakeSecret is the secret from which the fake salts of unknown users are derived; see fakes.go.
+	// fakeSecret is the secret from which the fake salts of unknown users are derived.
 	fakeSecret []byte
 }
 
@@ -106,7 +106,7 @@ func (s *Store) load(ctx context.Context) error {
 		return err
 	}
 	for name, value := range found {
-		if err := format.CheckEntry(kind, name, value); err != nil {
+		if err := format.CheckEntry(kind, name, value); err != nil { // fails if a newer release wrote it
 			return err
 		}
 	}
@@ -160,7 +160,7 @@ func (s *Store) put(key id, c *security.ScramCredential) {
 // credentials and the change cannot be loaded, those in memory may have been revoked. In that case,
 // only the users in the users file are found until a reload succeeds.
 func (s *Store) ScramCredential(user string, mechanism int8) (security.ScramCredential, bool) {
-	current := s.reloader.Await(context.Background()) == nil
+	upToDate := s.reloader.Await(context.Background()) == nil
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	key := id{user, mechanism}
@@ -168,7 +168,7 @@ func (s *Store) ScramCredential(user string, mechanism int8) (security.ScramCred
 		c, ok := s.fixed[key]
 		return c, ok
 	}
-	if !current {
+	if !upToDate {
 		return security.ScramCredential{}, false
 	}
 	c, ok := s.stored[key]
@@ -228,6 +228,7 @@ func (s *Store) AlterScramCredentials(ctx context.Context, changes []security.Sc
 	if err := s.checkLimit(changes); err != nil {
 		return err
 	}
+	// If the secret for fake salts does not exist yet, it is stored along with these changes.
 	secret := s.ensureFakeSecret(values)
 	if err := s.entries.ChangeEntries(ctx, kind, values); err != nil {
 		// If the outcome of the write is unknown, this starts a reload.

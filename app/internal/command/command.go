@@ -27,7 +27,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string) (r Result)
 	root.SetArgs(append([]string{}, args...)) // cobra reads os.Args for nil
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) {
 		if words := c.Flags().Args(); !c.HasParent() && len(words) > 0 {
-			r.Err = unknown(c, words[0])
+			r.Err = unknownCommandError(c, words[0])
 			return
 		}
 		WriteHelp(c)
@@ -41,7 +41,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string) (r Result)
 
 // prepare sets up a command and all its subcommands. It makes them set *started when they run, and
 // makes their flags use the parsers of package parse. It returns all their boolean flags.
-func prepare(c *cobra.Command, started *bool) (switches []*pflag.Flag) {
+func prepare(c *cobra.Command, started *bool) (boolFlags []*pflag.Flag) {
 	if run := c.RunE; run != nil {
 		c.RunE = func(c *cobra.Command, args []string) error {
 			*started = true
@@ -52,21 +52,21 @@ func prepare(c *cobra.Command, started *bool) (switches []*pflag.Flag) {
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		useSharedParser(f)
 		if f.NoOptDefVal != "" {
-			switches = append(switches, f)
+			boolFlags = append(boolFlags, f)
 		}
 	})
 	for _, sub := range c.Commands() {
-		switches = append(switches, prepare(sub, started)...)
+		boolFlags = append(boolFlags, prepare(sub, started)...)
 	}
 	// Cobra assumes that an unknown flag takes a value, so in "--json doctor" it would take the
 	// command for the value of --json. To prevent that, declare the subcommands' boolean flags on
 	// the parent too, as hidden placeholders.
-	for _, f := range switches {
+	for _, f := range boolFlags {
 		if c.Flags().Lookup(f.Name) == nil {
 			c.Flags().AddFlag(&pflag.Flag{Name: f.Name, NoOptDefVal: "true", Hidden: true, Value: misplacedFlag{}})
 		}
 	}
-	return switches
+	return boolFlags
 }
 
 // misplacedFlag is the value of such a placeholder flag. It is set only if the command line names no
@@ -90,9 +90,9 @@ func Family(use, short string, members ...*cobra.Command) *cobra.Command {
 // NeedsSubcommand rejects a command line that ends at a command with subcommands.
 func NeedsSubcommand(c *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return unknown(c, args[0])
+		return unknownCommandError(c, args[0])
 	}
-	return fmt.Errorf("%s needs a command: %s", Name(c), names(c))
+	return fmt.Errorf("%s needs a command: %s", Name(c), subcommandNames(c))
 }
 
 // NoArgs rejects all arguments.
@@ -103,14 +103,14 @@ func NoArgs(c *cobra.Command, args []string) error {
 	case slices.Contains([]string{"true", "false", "yes", "no"}, strings.ToLower(args[0])):
 		return fmt.Errorf("unexpected argument %q; write the value of a boolean flag as --flag=%s", args[0], args[0])
 	case c.HasSubCommands():
-		return unknown(c, args[0])
+		return unknownCommandError(c, args[0])
 	}
 	return fmt.Errorf("%s takes no %q", Name(c), args[0])
 }
 
-func unknown(parent *cobra.Command, word string) error {
+func unknownCommandError(parent *cobra.Command, word string) error {
 	if parent.HasParent() {
-		return fmt.Errorf("unknown command %q of %s; it has %s", word, Name(parent), names(parent))
+		return fmt.Errorf("unknown command %q of %s; it has %s", word, Name(parent), subcommandNames(parent))
 	}
 	parent.SuggestionsMinimumDistance = 2
 	if similar := parent.SuggestionsFor(word); len(similar) > 0 {
@@ -119,7 +119,7 @@ func unknown(parent *cobra.Command, word string) error {
 	return fmt.Errorf("unknown command %q", word)
 }
 
-func names(parent *cobra.Command) string {
+func subcommandNames(parent *cobra.Command) string {
 	var words []string
 	for _, c := range parent.Commands() {
 		words = append(words, c.Name())

@@ -93,14 +93,14 @@ func latin1(password string) ([]byte, error) {
 }
 
 // parseAll returns the valid certificates, and an error if there are others.
-func parseAll(entries []jks.Certificate) (certificates []*x509.Certificate, failed error) {
+func parseAll(entries []jks.Certificate) (certificates []*x509.Certificate, lastErr error) {
 	for _, entry := range entries {
 		c, err := x509.ParseCertificate(entry.Content)
 		if err != nil {
-			failed = fmt.Errorf("contains an invalid certificate: %w", err)
+			lastErr = fmt.Errorf("contains an invalid certificate: %w", err)
 			continue
 		}
 		certificates = append(certificates, c)
 	}
-	return certificates, failed
+	return certificates, lastErr
 }

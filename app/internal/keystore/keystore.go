@@ -80,12 +80,12 @@ func KeyPair(content []byte, password, keyPassword string) (tls.Certificate, err
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	return chain(key, certificates)
+	return buildKeyPair(key, certificates)
 }
 
-// chain builds a TLS certificate from a private key, the certificate that matches it, and that
+// buildKeyPair builds a TLS certificate from a private key, the certificate that matches it, and that
 // certificate's issuers. certificates may include unrelated ones, in any order.
-func chain(key crypto.PrivateKey, certificates []*x509.Certificate) (tls.Certificate, error) {
+func buildKeyPair(key crypto.PrivateKey, certificates []*x509.Certificate) (tls.Certificate, error) {
 	signer, ok := key.(crypto.Signer)
 	if !ok {
 		return tls.Certificate{}, errors.New("contains a private key that cannot sign")

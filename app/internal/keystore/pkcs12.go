@@ -29,7 +29,7 @@ func trustedPKCS12(content []byte, password string) ([]*x509.Certificate, error)
 	} else if err != nil {
 		return nil, err
 	}
-	pair, err := chain(key, slices.Clone(certificates))
+	pair, err := buildKeyPair(key, slices.Clone(certificates))
 	if err != nil {
 		return nil, err
 	}
@@ -47,12 +47,12 @@ func trustedPKCS12(content []byte, password string) ([]*x509.Certificate, error)
 // certificates outside that run are the marked ones. A certificate that could be either part of the
 // chain or marked is left out.
 func marked(certificates []*x509.Certificate, leaf *x509.Certificate) (found []*x509.Certificate) {
-	var issued *x509.Certificate // the latest certificate of the chain, or nil outside the chain
+	var lastInChain *x509.Certificate // the latest certificate of the chain, or nil outside the chain
 	for _, c := range certificates {
-		if c.Equal(leaf) || issued != nil && !c.Equal(issued) && issued.Issuer.String() == c.Subject.String() {
-			issued = c
+		if c.Equal(leaf) || lastInChain != nil && !c.Equal(lastInChain) && lastInChain.Issuer.String() == c.Subject.String() {
+			lastInChain = c
 		} else {
-			issued, found = nil, append(found, c)
+			lastInChain, found = nil, append(found, c)
 		}
 	}
 	if len(found) == 0 && !slices.ContainsFunc(certificates[1:], leaf.Equal) { // all look like the chain, but one is marked, so it is the last

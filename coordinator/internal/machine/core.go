@@ -47,7 +47,7 @@ type Core struct {
 
 	reconciled     int       // members that have reached the target assignment
 	nextAssignment time.Time // the earliest time at which the assignor may run again
-	due            time.Time // a lower bound for the next timeout of any member
+	nextExpiry     time.Time // a lower bound for the next timeout of any member
 	emptySince     time.Time // when the last member left
 	deleted        bool      // the group has been deleted; see Forget
 
@@ -130,7 +130,7 @@ func (c *Core) FinishRequest(now time.Time, assignor func() string) (emptied boo
 	if c.Idle() {
 		if emptied = c.emptySince.IsZero() || c.AssignmentEpoch != c.Epoch; emptied {
 			c.emptySince, c.AssignmentEpoch, c.inProgress = now, c.Epoch, nil
-			c.due, c.nextAssignment = time.Time{}, time.Time{}
+			c.nextExpiry, c.nextAssignment = time.Time{}, time.Time{}
 		}
 		return emptied
 	}
@@ -198,7 +198,7 @@ func (c *Core) List() coordinator.Listing {
 }
 
 // Next returns a time before which no timeout passes, or zero if there is none.
-func (c *Core) Next() time.Time { return c.due }
+func (c *Core) Next() time.Time { return c.nextExpiry }
 
 // Parked returns the number of requests that wait for other members. None does in these protocols.
 func (c *Core) Parked() int { return 0 }

@@ -56,7 +56,7 @@ func (c *Core) Reconcile(m *Member, h Holdings, rebalanceTimeout time.Duration, 
 			return false
 		}
 		m.StopRebalanceTimeout()
-		c.RecordChange(m)
+		c.RecordChange(m) // if groups are saved, the member's response waits for that
 	}
 	revoked, pending := h.Revoke()
 	if revoked {
@@ -119,13 +119,13 @@ func (m *Member) StopRebalanceTimeout() { m.rebalanceEnd = time.Time{} }
 // scheduleExpiry ensures that [Roster.ExpireMembers] checks the members no later than deadline. A
 // zero deadline is ignored.
 func (c *Core) scheduleExpiry(deadline time.Time) {
-	if !deadline.IsZero() && (c.due.IsZero() || deadline.Before(c.due)) {
-		c.due = deadline
+	if !deadline.IsZero() && (c.nextExpiry.IsZero() || deadline.Before(c.nextExpiry)) {
+		c.nextExpiry = deadline
 	}
 }
 
-// expired returns why a member must be removed, or "" if it stays.
-func (m *Member) expired(now time.Time) (reason string) {
+// expiryReason returns why a member must be removed, or "" if it stays.
+func (m *Member) expiryReason(now time.Time) (reason string) {
 	switch {
 	case DeadlinePassed(m.sessionEnd, now):
 		return "a member's session ended"

@@ -93,14 +93,14 @@ func (r *Roster[M]) FindForJoin(id string, instance *string, released func(M) bo
 // ExpireMembers calls remove for the members whose session or rebalance timeout has passed. It returns
 // false if no timeout can have passed.
 func (r *Roster[M]) ExpireMembers(now time.Time, remove func(M)) bool {
-	if !DeadlinePassed(r.due, now) {
+	if !DeadlinePassed(r.nextExpiry, now) {
 		return false
 	}
-	r.due = time.Time{}
+	r.nextExpiry = time.Time{}
 	reason := ""
 	for _, entry := range slices.Clone(r.Members) {
 		m := entry.AsMember()
-		if why := m.expired(now); why != "" {
+		if why := m.expiryReason(now); why != "" {
 			reason = why
 			remove(entry)
 		} else {
@@ -114,8 +114,8 @@ func (r *Roster[M]) ExpireMembers(now time.Time, remove func(M)) bool {
 	return true
 }
 
-// Postpone implements [Machine]. It need not change r.due, which is only a lower bound for the next
-// timeout.
+// Postpone implements [Machine]. It need not change r.nextExpiry, which is only a lower bound for
+// the next timeout.
 func (r *Roster[M]) Postpone(d time.Duration) {
 	for _, entry := range r.Members {
 		m := entry.AsMember()
@@ -129,7 +129,7 @@ func (r *Roster[M]) Postpone(d time.Duration) {
 
 // AllExpired implements [Machine].
 func (r *Roster[M]) AllExpired(now time.Time) bool {
-	return !slices.ContainsFunc(r.Members, func(m M) bool { return m.AsMember().expired(now) == "" })
+	return !slices.ContainsFunc(r.Members, func(m M) bool { return m.AsMember().expiryReason(now) == "" })
 }
 
 // ResumeMember validates a member that was read from a snapshot, starts its timeouts, and counts it

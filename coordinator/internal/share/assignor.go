@@ -14,21 +14,21 @@ import (
 func simpleAssign(members []*member, topics []coordinator.Topic) []assignment {
 	targets := make([]assignment, len(members))
 	subscribers := map[string][]int{}
-	uniform := true
+	sameTopics := true
 	for i, m := range members {
-		uniform = uniform && slices.Equal(m.topics, members[0].topics)
+		sameTopics = sameTopics && slices.Equal(m.topics, members[0].topics)
 		for _, name := range m.topics {
 			subscribers[name] = append(subscribers[name], i)
 		}
 	}
 	topics = slices.DeleteFunc(slices.Clone(topics), func(t coordinator.Topic) bool { return subscribers[t.Name] == nil || t.Partitions <= 0 })
-	perPool := 1
-	if uniform {
-		perPool = max(1, len(topics))
+	topicsPerPool := 1
+	if sameTopics {
+		topicsPerPool = max(1, len(topics))
 	}
 	load := make([]int, len(members))
-	for some := range slices.Chunk(topics, perPool) {
-		p, indexes := newPool(some), subscribers[some[0].Name]
+	for poolTopics := range slices.Chunk(topics, topicsPerPool) {
+		p, indexes := newPool(poolTopics), subscribers[poolTopics[0].Name]
 		// Partitions that do not divide evenly go to the members that got the fewest from
 		// earlier pools.
 		slices.SortStableFunc(indexes, func(a, b int) int { return cmp.Compare(load[a], load[b]) })
@@ -143,7 +143,7 @@ func distribute(partitions int, previous [][]int) [][]int {
 				break
 			}
 			give(queue[next], p)
-			queue[next] = queue[0]
+			queue[next] = queue[0] // with the next line, removes the served member without shifting the queue
 			queue = queue[1:]
 		}
 	}

@@ -31,9 +31,9 @@ type Group struct {
 
 	subscribed map[string]int // the number of members that subscribe to each topic
 
-	topics         []coordinator.Topic // the subscribed topics that exist, sorted by name
-	catalogVersion uint64              // the version of the last list of topics that refreshTopics applied
-	unresolved     bool                // a subscription has changed since then
+	topics              []coordinator.Topic // the subscribed topics that exist, sorted by name
+	catalogVersion      uint64              // the version of the last list of topics that refreshTopics applied
+	subscriptionChanged bool                // since that list was applied
 }
 
 var _ machine.Machine = (*Group)(nil)
@@ -105,7 +105,7 @@ func (g *Group) add(m *member) {
 func (g *Group) remove(m *member) {
 	g.RemoveMember(m)
 	g.addToTotals(m, -1)
-	g.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled)
+	g.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled) // no longer counts as reconciled
 }
 
 // addToTotals adds a member to the group's sums (n = 1) or subtracts it (n = −1).
@@ -116,7 +116,7 @@ func (g *Group) addToTotals(m *member, n int) {
 			delete(g.subscribed, name)
 		}
 	}
-	g.unresolved = true
+	g.subscriptionChanged = true
 }
 
 func (g *Group) setTopics(topics []coordinator.Topic) {
@@ -124,8 +124,8 @@ func (g *Group) setTopics(topics []coordinator.Topic) {
 	g.topics = topics
 }
 
-// finish runs at the end of every request or tick. It drops the topics of an empty group.
-func (g *Group) finish(now time.Time) {
+// finishRequest runs at the end of every request or tick. It drops the topics of an empty group.
+func (g *Group) finishRequest(now time.Time) {
 	if g.Idle() { // no members
 		g.setTopics(nil)
 	}
@@ -136,7 +136,7 @@ func (g *Group) finish(now time.Time) {
 // waits in a share group.
 func (g *Group) Tick(now time.Time) []group.Effect {
 	if g.ExpireMembers(now, g.remove) {
-		g.finish(now)
+		g.finishRequest(now)
 	}
 	return nil
 }

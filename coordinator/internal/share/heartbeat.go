@@ -64,7 +64,7 @@ func Check(cfg *coordinator.Config, r coordinator.ShareHeartbeatRequest) machine
 // Heartbeat applies a request that has passed [Check]. The caller has already removed expired
 // members with Tick.
 func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
-	defer g.finish(now)
+	defer g.finishRequest(now)
 	r := h.Request
 	m := g.Find(r.MemberID)
 	switch {
@@ -84,7 +84,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 	isNew := m == nil
 	m, reason, code := g.putMember(m, g.profileOf(m, h))
 	if code != coordinator.None {
-		return Response{Outcome: g.RefuseGrowth(code)}
+		return Response{Outcome: g.RefuseGrowth(code)} // the group has reached a size limit
 	}
 	g.RenewSession(&m.Member, now.Add(m.SessionTimeout))
 	if g.refreshTopics(r.Catalog) {
@@ -101,14 +101,14 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 
 	// Send the assignment even if it is unchanged when the member may have missed a response: its
 	// epoch is old, or it has sent its subscription, as clients do after an error.
-	send := r.Epoch != m.Epoch || r.Topics != nil
+	sendAssignment := r.Epoch != m.Epoch || r.Topics != nil
 	if !g.IsReconciled(&m.Member) {
 		// Give the member its target. Nothing has to be revoked, so the rebalance timeout is 0.
-		send = g.Reconcile(&m.Member, holdings{g, m}, 0, now) || send
+		sendAssignment = g.Reconcile(&m.Member, holdings{g, m}, 0, now) || sendAssignment
 		m.PreviousEpoch = r.Epoch
 	}
 	response := Response{Outcome: machine.Outcome{AwaitSave: g.HasUnsavedChange(&m.Member)}, Epoch: m.Epoch}
-	if send {
+	if sendAssignment {
 		response.Assignment = append([]coordinator.TopicPartitions{}, m.assigned...)
 	}
 	return response
@@ -118,14 +118,14 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 // administrator sets the offsets of a share group that does not exist yet.
 func (g *Group) Create(now time.Time) {
 	g.RecordChange(nil)
-	g.finish(now)
+	g.finishRequest(now)
 }
 
 // profileOf returns the settings that a member has after a heartbeat. m is nil for a new member.
 // Fields that the request omits keep their values.
 func (g *Group) profileOf(m *member, h Heartbeat) profile {
 	r := h.Request
-	p := profile{Identity: machine.NewIdentity(g.Env.Config, r.MemberID, nil, r.ClientID, r.ClientHost)}
+	p := profile{Identity: machine.NewIdentity(g.Env.Config, r.MemberID, nil, r.ClientID, r.ClientHost)} // nil: no instance ID
 	if r.Epoch != coordinator.JoinEpoch {
 		p = m.profile
 	}
@@ -163,7 +163,7 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string, _ coo
 		m.profile = p
 		g.addToTotals(m, 1)
 	}
-	g.RecordChange(&m.Member)
+	g.RecordChange(&m.Member) // if groups are saved, the member's next response waits for that
 	return m, reason, coordinator.None
 }
 
@@ -172,8 +172,8 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string, _ coo
 // memory limit, it is skipped, and a later heartbeat tries again.
 func (g *Group) refreshTopics(catalog *coordinator.Catalog) (changed bool) {
 	// Concurrent requests may arrive with an older catalog. The current one is applied again only if
-	// a subscription has changed since (g.unresolved).
-	if catalog == nil || catalog.Version < g.catalogVersion || catalog.Version == g.catalogVersion && !g.unresolved {
+	// a subscription has changed since.
+	if catalog == nil || catalog.Version < g.catalogVersion || catalog.Version == g.catalogVersion && !g.subscriptionChanged {
 		return false
 	}
 	var topics []coordinator.Topic
@@ -187,10 +187,10 @@ func (g *Group) refreshTopics(catalog *coordinator.Catalog) (changed bool) {
 	}
 	// Ignore topics that have lost their last subscriber: the group epoch was already incremented
 	// when that happened.
-	known := slices.DeleteFunc(slices.Clone(g.topics), func(t coordinator.Topic) bool { return g.subscribed[t.Name] == 0 })
-	g.catalogVersion, g.unresolved = catalog.Version, false
+	previous := slices.DeleteFunc(slices.Clone(g.topics), func(t coordinator.Topic) bool { return g.subscribed[t.Name] == 0 })
+	g.catalogVersion, g.subscriptionChanged = catalog.Version, false
 	g.setTopics(topics)
-	return !slices.Equal(topics, known)
+	return !slices.Equal(topics, previous)
 }
 
 // assign computes a new target assignment if the current one is outdated and the assignor is

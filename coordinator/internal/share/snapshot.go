@@ -25,7 +25,7 @@ import (
 // Adding 2 keeps a member's epoch from being negative. Progress is a [machine.Progress], which is
 // always Settled in a share group. The target is what the assignor has chosen for the member.
 func (g *Group) Snapshot() []byte {
-	b := codec.AppendNumber(g.AppendHeader(make([]byte, 0, 64+g.Bytes/4)), len(g.topics))
+	b := codec.AppendNumber(g.AppendHeader(make([]byte, 0, 64+g.Bytes/4)), len(g.topics)) // the capacity is an estimate
 	for _, t := range g.topics {
 		b = codec.AppendNumber(appendTopic(b, t.Name, t.ID), t.Partitions)
 	}
@@ -78,7 +78,7 @@ func Restore(id string, env machine.Env, r *codec.Reader, now time.Time) *Group 
 		}}
 		m.ReadProgress(r)
 		m.assigned, m.target = readAssignment(r), readAssignment(r)
-		g.ResumeMember(r, m, now)
+		g.ResumeMember(r, m, now) // validates the member and restarts its session
 		r.Require(m.Epoch > 0 && m.Progress == machine.Settled && ascending(m.topics), "a member's epoch or subscription is invalid")
 		g.add(m)
 	})

@@ -39,7 +39,7 @@ const (
 // DescriptionSize returns an upper bound for the size of what Describe returns.
 func (g *Group) DescriptionSize() int64 {
 	spec := g.plan.topology.Spec()
-	entries, text := topology.Measure(spec)
+	entries, textBytes := topology.Measure(spec)
 	longestID, tasks := 0, 0
 	for _, s := range spec.Subtopologies {
 		longestID = max(longestID, len(s.ID))
@@ -48,10 +48,9 @@ func (g *Group) DescriptionSize() int64 {
 		n := len(m.held) + len(m.target.Active) + len(m.target.Standby)
 		// Each subtopology has up to four lists: active and standby, in the assignment and the target.
 		lists := min(n, 4*len(spec.Subtopologies))
-		// m.pairs counts the member's client tags and task offsets.
-		tasks, entries, text = tasks+n, entries+lists+m.pairs(), text+lists*longestID+m.textSize()
+		tasks, entries, textBytes = tasks+n, entries+lists+m.tagAndOffsetCount(), textBytes+lists*longestID+m.textSize()
 	}
-	return int64(describedGroup + len(g.ID) + g.MemberCount*describedMember + entries*describedEntry + tasks*describedTask + text)
+	return int64(describedGroup + len(g.ID) + g.MemberCount*describedMember + entries*describedEntry + tasks*describedTask + textBytes)
 }
 
 // bySubtopology splits a sorted list of tasks by subtopology, and yields each subtopology with the
@@ -105,6 +104,7 @@ func (g *Group) endpointPartitions() []coordinator.EndpointPartitions {
 func (p *plan) sourcePartitions(tasks []task) (list []coordinator.TopicPartitions) {
 	for s, partitions := range p.bySubtopology(tasks) {
 		for _, name := range topology.Inputs(s) {
+			// n is the number of these tasks whose partition exists in the topic.
 			if n, _ := slices.BinarySearch(partitions, p.topics[name].Partitions); n > 0 {
 				list = append(list, coordinator.TopicPartitions{Name: name, Partitions: partitions[:n:n]})
 			}

@@ -32,11 +32,11 @@ const assignorName = "sticky"
 // These are the estimated memory sizes of a group's parts in bytes, excluding their strings. Each
 // is larger than the part's encoded size, so the total also bounds the size of a snapshot.
 const (
-	memberBytes    = 768
-	entryBytes     = 256 // a topic, config or subtopology, in the topology and its derived data
-	pairBytes      = 48  // a tag or a task offset
-	taskBytes      = 256 // an active or standby task, in the target assignment and on two members
-	partitionBytes = 8   // one mention of a source partition in the list of endpoints
+	memberBytes      = 768
+	entryBytes       = 256 // a topic, config or subtopology, in the topology and its derived data
+	tagOrOffsetBytes = 48  // a client tag or a task offset
+	taskBytes        = 256 // one active or standby task: its target, its old holder and its new holder
+	partitionBytes   = 8   // one source partition in the endpoint list for interactive queries
 )
 
 // Group is one streams group.
@@ -55,9 +55,9 @@ type Group struct {
 	initialDelayEnd time.Time // when the delay after the first member's join ends
 	assignedAt      time.Time // when the target assignment was last computed
 
-	endpointCount int    // how many members have an endpoint for interactive queries
-	endpointEpoch int32  // changes whenever members must fetch the endpoints again
-	shutdownBy    string // the ID of the member that asked the application to shut down
+	endpointCount     int    // how many members have an endpoint for interactive queries
+	endpointEpoch     int32  // changes whenever members must fetch the endpoints again
+	shutdownRequester string // the ID of the member that asked the application to shut down
 }
 
 var _ machine.Machine = (*Group)(nil)
@@ -73,7 +73,7 @@ func New(id string, env machine.Env) *Group {
 // State returns NotReady if the group has members but its topics are missing or have the wrong
 // partition counts. Otherwise it returns Empty, Assigning, Reconciling or Stable.
 func (g *Group) State() coordinator.State {
-	if !g.Idle() && g.plan.layout.Problem != nil {
+	if !g.Idle() && g.plan.layout.Problem != nil { // Idle: the group has no members
 		return coordinator.NotReady
 	}
 	return g.Core.State()
@@ -82,20 +82,20 @@ func (g *Group) State() coordinator.State {
 // Tick removes the members whose session or rebalance timeout has passed.
 func (g *Group) Tick(now time.Time) []group.Effect {
 	if g.ExpireMembers(now, g.remove) {
-		g.finish(now)
+		g.finishRequest(now)
 	}
 	return nil
 }
 
-// finish runs at the end of every request or tick. Once the group is stable or empty, no member has
-// tasks of an earlier plan, so only the current plan's memory is counted.
-func (g *Group) finish(now time.Time) {
+// finishRequest runs at the end of every request or tick. Once the group is stable or empty, no member
+// has tasks of an earlier plan, so only the current plan's memory is counted.
+func (g *Group) finishRequest(now time.Time) {
 	if g.Idle() || g.Core.State() == coordinator.Stable {
 		g.setPlanBytes(g.plan.bytes)
 	}
 	// FinishRequest reports whether the group has just lost its last member.
 	if g.FinishRequest(now, func() string { return assignorName }) {
-		g.shutdownBy, g.holders = "", map[task][]*member{}
+		g.shutdownRequester, g.holders = "", map[task][]*member{}
 	}
 }
 

@@ -39,7 +39,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	if refusal.Code != coordinator.None {
 		return result, refusal
 	}
-	if r.Epoch < 0 {
+	if r.Epoch < 0 { // the member leaves
 		g.leave(now, m, r)
 		result.MemberID, result.Epoch = r.MemberID, r.Epoch
 		return result, machine.Outcome{AwaitSave: g.Env.Persistent}
@@ -49,11 +49,11 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	}
 	g.RenewSession(&m.Member, now.Add(m.SessionTimeout))
 	g.recordShutdownRequest(r)
-	delay := g.assign(now, h.AssignmentInterval)
+	delay := g.assign(now, h.AssignmentInterval) // the name of the delay that holds the assignment back, or ""
 
 	// Send the assignment even if it is unchanged when the member may have missed a response: its
 	// epoch is old or, as checked below, it reports other tasks than it was assigned.
-	send := r.Epoch != m.Epoch
+	missedResponse := r.Epoch != m.Epoch
 	changed := r.Epoch == coordinator.JoinEpoch
 	if !g.IsReconciled(&m.Member) || changed {
 		before := m.Epoch
@@ -63,9 +63,9 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 		}
 	}
 	if changed && m.hasEndpoint() {
-		g.endpointsChanged()
+		g.endpointsChanged() // makes every member fetch the endpoints for interactive queries again
 	}
-	g.finish(now)
+	g.finishRequest(now)
 
 	result.MemberID, result.Epoch, result.EndpointEpoch = m.ID, m.Epoch, g.endpointEpoch
 	result.Statuses = g.statuses(m, delay)
@@ -75,7 +75,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	if !g.isStale(m) {
 		result.MissingTopics = g.plan.layout.Missing
 	}
-	if send || changed || owned.differFromAssignment(m) {
+	if missedResponse || changed || owned.differFromAssignment(m) {
 		result.Assignment = new(g.plan.toResponse(m.assignment()))
 	}
 	if r.EndpointEpoch != g.endpointEpoch || r.Epoch == coordinator.JoinEpoch && g.endpointCount > 0 {
@@ -119,17 +119,17 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 	}
 	next, planReason := g.nextPlan(h)
 	p := g.profileOf(m, h)
-	// growth is what the heartbeat adds to the group's members and memory. roster is what it adds
-	// to the bytes of member and instance IDs, which groups.max_roster_bytes limits.
-	growth, roster := group.Usage{Members: 1, Bytes: p.size()}, p.rosterSize()
+	// growth is what the heartbeat adds to the group's members and memory. rosterGrowth is what it
+	// adds to the bytes of member and instance IDs, which groups.max_roster_bytes limits.
+	growth, rosterGrowth := group.Usage{Members: 1, Bytes: p.size()}, p.rosterSize()
 	if m != nil {
 		if refusal := next.checkTasks(m, r.Owned); refusal.Code != coordinator.None {
 			return nil, refusal
 		}
-		growth, roster = group.Usage{Bytes: p.size() - m.size()}, roster-m.rosterSize()
+		growth, rosterGrowth = group.Usage{Bytes: p.size() - m.size()}, rosterGrowth-m.rosterSize()
 	}
 	growth.Bytes += max(0, next.bytes-g.planBytes)
-	if roster > 0 && g.rosterBytes+roster > g.Env.Config.MaxRosterBytes {
+	if rosterGrowth > 0 && g.rosterBytes+rosterGrowth > g.Env.Config.MaxRosterBytes {
 		return nil, g.RefuseGrowth(coordinator.GroupMaxSizeReached)
 	}
 	code := g.ReserveGrowth(growth)
@@ -202,15 +202,15 @@ func (g *Group) leave(now time.Time, m *member, r coordinator.StreamsHeartbeatRe
 		g.remove(m)
 		g.BumpEpoch(now, "a member left")
 	}
-	g.finish(now)
+	g.finishRequest(now)
 }
 
 // recordShutdownRequest records the first member that asks the whole application to shut down. All
 // members are then told to stop, until the group is empty.
 func (g *Group) recordShutdownRequest(r coordinator.StreamsHeartbeatRequest) {
-	if r.Shutdown && g.shutdownBy == "" {
+	if r.Shutdown && g.shutdownRequester == "" {
 		const longest = 256 // the ID becomes part of a status
-		g.shutdownBy = strings.ToValidUTF8(r.MemberID[:min(len(r.MemberID), longest)], "?")
+		g.shutdownRequester = strings.ToValidUTF8(r.MemberID[:min(len(r.MemberID), longest)], "?")
 		g.RecordChange(nil)
 	}
 }
@@ -233,8 +233,8 @@ func (g *Group) statuses(m *member, delay string) (list []coordinator.StreamsSta
 	if problem := g.plan.layout.Problem; problem != nil {
 		list = append(list, *problem)
 	}
-	if g.shutdownBy != "" {
-		add(coordinator.ShutdownApplication, "Streams group member %s encountered a fatal error and requested a shutdown for the entire application.", g.shutdownBy)
+	if g.shutdownRequester != "" {
+		add(coordinator.ShutdownApplication, "Streams group member %s encountered a fatal error and requested a shutdown for the entire application.", g.shutdownRequester)
 	}
 	missing := slices.DeleteFunc(slices.Clone(g.plan.tags), func(key string) bool {
 		_, ok := m.tag(key)

@@ -49,11 +49,13 @@ func (p *profile) textSize() int {
 	return n
 }
 
-// pairs returns the number of tags and task offsets, for size estimates.
-func (p *profile) pairs() int { return len(p.tags) + len(p.offsets) + len(p.endOffsets) }
+// tagAndOffsetCount returns the number of tags and task offsets, for size estimates.
+func (p *profile) tagAndOffsetCount() int { return len(p.tags) + len(p.offsets) + len(p.endOffsets) }
 
 // size returns the member's estimated memory in bytes, without its tasks.
-func (p *profile) size() int64 { return int64(memberBytes + p.pairs()*pairBytes + p.textSize()) }
+func (p *profile) size() int64 {
+	return int64(memberBytes + p.tagAndOffsetCount()*tagOrOffsetBytes + p.textSize())
+}
 
 // dropOffsets removes the task offsets, and returns the memory that they took.
 func (p *profile) dropOffsets() int64 {
@@ -97,22 +99,22 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string) {
 		}
 		g.removeFromRoster(m)
 	}
-	moved := m.process != p.process
+	processChanged := m.process != p.process
 	m.profile = p
 	g.addToRoster(m)
-	if moved {
+	if processChanged {
 		g.dropDuplicateTasks(m)
 	}
-	g.RecordChange(&m.Member)
+	g.RecordChange(&m.Member) // if groups are saved, the member's next response waits for that
 	return m, reason
 }
 
 // remove ends a membership and frees the member's tasks.
 func (g *Group) remove(m *member) {
 	g.removeFromRoster(m)
-	g.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled)
+	g.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled) // no longer counts as reconciled
 	for t := range m.held {
-		g.setHolding(m, t, holding{})
+		g.setHolding(m, t, holding{}) // the zero holding removes the task from the member
 	}
 	if m.hasEndpoint() {
 		g.endpointsChanged()

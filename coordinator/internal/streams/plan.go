@@ -38,11 +38,11 @@ func newPlan(t *topology.Topology, topics map[string]coordinator.Topic, standbys
 	for _, n := range p.layout.Tasks {
 		p.tasks += int(n)
 	}
-	entries, text := topology.Measure(t.Spec())
+	entries, textBytes := topology.Measure(t.Spec())
 	for _, tag := range tags {
-		entries, text = entries+1, text+len(tag)
+		entries, textBytes = entries+1, textBytes+len(tag)
 	}
-	p.bytes = int64(entries*entryBytes+text) + int64(1+standbys)*(int64(p.tasks)*taskBytes+int64(partitions)*partitionBytes)
+	p.bytes = int64(entries*entryBytes+textBytes) + int64(1+standbys)*(int64(p.tasks)*taskBytes+int64(partitions)*partitionBytes)
 	return p
 }
 

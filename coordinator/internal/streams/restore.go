@@ -11,11 +11,11 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
 )
 
-// Restore decodes a streams group; [Group.Snapshot] describes the format. The reader "from" is
-// positioned after the name of the group type in the snapshot. The caller must check from.Err.
-func Restore(id string, env machine.Env, from *codec.Reader, now time.Time) *Group {
-	g, r := New(id, env), reader{from}
-	g.ReadEpochs(from)
+// Restore decodes a streams group; [Group.Snapshot] describes the format. The reader source is
+// positioned after the name of the group type in the snapshot. The caller must check source.Err.
+func Restore(id string, env machine.Env, source *codec.Reader, now time.Time) *Group {
+	g, r := New(id, env), reader{source}
+	g.ReadEpochs(source)
 	t, err := topology.New(r.topology())
 	if r.Require(err == nil, "the topology is invalid"); r.Err() != nil {
 		return g
@@ -26,14 +26,16 @@ func Restore(id string, env machine.Env, from *codec.Reader, now time.Time) *Gro
 			topics[name] = coordinator.Topic{Name: name, ID: r.TopicID(), Partitions: partitions}
 		}
 	}
+	// The last two values are the number of standby replicas and the client tag keys. The argument of
+	// r.Number is the highest valid value.
 	g.plan = newPlan(t, topics, int(r.Number(math.MaxUint8)), r.Strings())
-	g.shutdownBy = r.Text()
+	g.shutdownRequester = r.Text()
 	r.Each(func() { g.restoreMember(r, now) })
 	g.setPlanBytes(max(g.plan.bytes, int64(len(g.holders))*taskBytes))
 	// The endpoint epoch is not saved. Derive it from the clock, so that it almost certainly
 	// differs from the value that members have, and they all fetch the endpoints again.
 	g.endpointEpoch = int32(now.UnixMilli() & math.MaxInt32) // #nosec G115 -- masked
-	g.FinishRestore(from)
+	g.FinishRestore(source)
 	return g
 }
 
@@ -56,7 +58,7 @@ func (g *Group) restoreMember(r reader, now time.Time) {
 		r.Require(!g.blocked(m, t, standby) && !(h.has(active) && g.blocked(m, t, active)), "members share a task")
 		g.setHolding(m, t, h)
 	}
-	g.ResumeMember(r.Reader, m, now)
+	g.ResumeMember(r.Reader, m, now) // validates the member and restarts its timeouts
 	g.addToRoster(m)
 }
 

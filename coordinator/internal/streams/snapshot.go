@@ -47,7 +47,7 @@ func (g *Group) Snapshot() []byte {
 	}
 	w.number(int64(p.standbys))
 	w.strings(p.tags)
-	w.text(g.shutdownBy)
+	w.text(g.shutdownRequester)
 	writeList(&w, g.Members, w.member)
 	return w
 }

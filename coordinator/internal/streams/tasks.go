@@ -63,7 +63,7 @@ func (g *Group) blocked(m *member, t task, r role) bool {
 // member's tasks that another member of that process already has.
 func (g *Group) dropDuplicateTasks(m *member) {
 	for t := range m.held {
-		if g.blocked(m, t, standby) {
+		if g.blocked(m, t, standby) { // for the standby role, only a member of the same process blocks
 			g.setHolding(m, t, holding{})
 		}
 	}

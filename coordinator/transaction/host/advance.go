@@ -23,8 +23,8 @@ func (h *Host) transition(ctx context.Context, e *entry, next *state.State) tran
 	if next == e.state.Load() {
 		return transaction.None
 	}
-	if err := h.table.admit(e, next); err != nil {
-		return h.overLimit(ctx, e, err)
+	if err := h.table.checkAndCount(e, next); err != nil {
+		return h.overLimit(ctx, e, err) // logs err and returns its error code
 	}
 	h.install(e, next)
 	e.saved, e.hitLimit = saveRequired, false

@@ -9,13 +9,14 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 )
 
-// release unlocks an entry, after setting its timer for the next background task: retrying a save,
-// completing a decided transaction, aborting one that times out, or expiring the ID.
-func (h *Host) release(e *entry) {
+// scheduleAndUnlock sets an entry's timer and unlocks it. The timer runs the next background
+// task: retrying a save, completing a decided transaction, aborting one that times out, or expiring
+// the ID.
+func (h *Host) scheduleAndUnlock(e *entry) {
 	defer h.table.unlock(e)
 	var wait time.Duration
 	switch s := e.state.Load(); {
-	case h.ctx.Err() != nil, s == nil && e.saved == saveDone:
+	case h.ctx.Err() != nil, s == nil && e.saved == saveDone: // the host has stopped, or the ID does not exist
 		if e.timer != nil {
 			e.timer.Stop()
 		}
@@ -47,7 +48,7 @@ func (h *Host) runTask(id string) {
 	if err != nil {
 		return // whoever holds the lock sets the timer again
 	}
-	defer h.release(e)
+	defer h.scheduleAndUnlock(e)
 	if !h.tick(ctx, e) {
 		e.retryAt = time.Now().Add(retryInterval)
 	}
@@ -60,7 +61,7 @@ func (h *Host) tick(ctx context.Context, e *entry) bool {
 		return false
 	}
 	if s := e.state.Load(); s != nil && !s.Prepared() && !time.Now().Before(h.deadline(e, s)) {
-		env, err := h.transitionEnv(ctx, s)
+		env, err := h.transitionEnv(ctx, s) // the time, and a new producer ID if one is needed
 		if err != nil {
 			h.warn(ctx, "cannot allocate a producer ID; retrying", e, err)
 			return false

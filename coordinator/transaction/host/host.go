@@ -61,7 +61,7 @@ type Host struct {
 	pending pendingOffsets
 	loaded  atomic.Bool
 	// mayHaveOrphans is set from TakeOver until all partitions have been searched for orphans:
-	// transactions that are open in a partition but unknown to the coordinator. See repair.go.
+	// transactions that are open in a partition but unknown to the coordinator.
 	mayHaveOrphans atomic.Bool
 	// expiredEarly counts the IDs that evictIdle has removed.
 	expiredEarly atomic.Uint64
@@ -86,7 +86,7 @@ var (
 func New(cfg transaction.Config, store Store, log *zap.Logger) *Host {
 	// Clients can trigger most messages as often as they like.
 	log = log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
-		return zapcore.NewSamplerWithOptions(core, time.Minute, 10, 0)
+		return zapcore.NewSamplerWithOptions(core, time.Minute, 10, 0) // each message at most 10 times a minute
 	}))
 	background := tasks.New()
 	return &Host{
@@ -108,7 +108,7 @@ func (h *Host) Start(ctx context.Context) error {
 	}
 	h.tasks.Go(func(context.Context) {
 		h.retryRecovery(err)
-		h.repair()
+		h.repair() // until the host stops, looks for the effects of lost writes
 	})
 	return nil
 }
@@ -140,6 +140,8 @@ func (h *Host) attemptRecovery() error {
 	return h.recover(ctx)
 }
 
+// retryRecovery repeats the recovery until it succeeds or the host stops. err is the result of the
+// first attempt, so it does nothing if err is nil.
 func (h *Host) retryRecovery(err error) {
 	for err != nil && h.ctx.Err() == nil {
 		h.log.Warn("cannot recover transactions yet; retrying", zap.Error(err))
@@ -181,15 +183,15 @@ func (h *Host) load(ctx context.Context) error {
 	h.started, h.epochsUnchecked = time.Now(), len(states) > 0
 	// Install the states oldest first, because the table evicts idle IDs in the order in which they
 	// were added.
-	byUse := func(a, b string) int { return states[a].Updated.Compare(states[b].Updated) }
-	for _, id := range slices.SortedFunc(maps.Keys(states), byUse) {
+	byLastUpdate := func(a, b string) int { return states[a].Updated.Compare(states[b].Updated) }
+	for _, id := range slices.SortedFunc(maps.Keys(states), byLastUpdate) {
 		s := states[id]
 		e, _ := h.table.lock(context.WithoutCancel(ctx), id) // fails only when the context ends
-		h.install(e, s)
+		h.install(e, s)                                      // makes s the entry's state, without saving it
 		h.resumeTimeout(e, s)
 		h.pending.markLoaded(id, s)
 		e.inputStatus = loadedInputStatus(s) // the producer may have consumed records before the restart
-		h.release(e)
+		h.scheduleAndUnlock(e)
 	}
 	return nil
 }
@@ -209,7 +211,7 @@ func (h *Host) Stop(ctx context.Context) error {
 		if h.save(ctx, e) != nil {
 			cancel() // the next start completes the rest
 		}
-		h.release(e)
+		h.scheduleAndUnlock(e)
 	}
 	return nil
 }

@@ -91,7 +91,7 @@ func (h *Host) evictIdle(ctx context.Context, e *entry) transaction.Code {
 		h.expiredEarly.Add(1)
 		h.log.Info("expiring an idle transactional ID early, because transactions.max_ids is reached", zap.String("transactional_id", oldest.id))
 		code := h.transition(ctx, oldest, nil) // a nil state deletes the ID
-		h.release(oldest)
+		h.scheduleAndUnlock(oldest)
 		if code != transaction.None {
 			return code
 		}

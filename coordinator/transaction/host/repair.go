@@ -26,8 +26,8 @@ func (h *Host) repair() {
 			h.epochsUnchecked = err != nil
 			h.logRepairError(err)
 		}
-		if backoff.Sleep(h.ctx, repairInterval) == nil {
-			h.logRepairError(h.attemptRecovery()) // calls endOrphans
+		if backoff.Sleep(h.ctx, repairInterval) == nil { // fails only if the host stops
+			h.logRepairError(h.attemptRecovery()) // ends orphans
 		}
 	}
 }
@@ -59,15 +59,16 @@ func (h *Host) removeOutdatedIDs() error {
 // removeID removes a transactional ID, after aborting its open transaction, unless the ID has been
 // given another producer ID in the meantime.
 func (h *Host) removeID(id string, outdated transaction.Producer) error {
-	code := h.serve(h.ctx, id, func(ctx context.Context, e *entry) transaction.Code {
+	code := h.withEntry(h.ctx, id, func(ctx context.Context, e *entry) transaction.Code {
 		for s := e.state.Load(); s != nil && s.Producer.ID == outdated.ID; s = e.state.Load() {
-			if s.Prepared() {
+			if s.Prepared() { // a commit or abort is still being completed
 				return transaction.ConcurrentTransactions
 			}
 			env, err := h.transitionEnv(ctx, s)
 			if err != nil {
 				return h.unavailable(ctx, e, err)
 			}
+			// Retire aborts an ongoing transaction, and otherwise returns nil, which deletes the ID.
 			if code := h.transition(ctx, e, s.Retire(env)); code != transaction.None {
 				return code
 			}
@@ -93,7 +94,7 @@ func (h *Host) endOrphans(ctx context.Context) error {
 	if len(open) == 0 {
 		return nil
 	}
-	owners := map[int64]string{}
+	owners := map[int64]string{} // transactional IDs by producer ID, including the previous one
 	for _, e := range h.table.all() {
 		if s := e.state.Load(); s != nil {
 			if s.Previous.ID >= 0 && owners[s.Previous.ID] == "" {
@@ -116,7 +117,7 @@ func (h *Host) endIfOrphan(ctx context.Context, id string, t OpenTransaction) er
 	if err != nil {
 		return err
 	}
-	defer h.release(e)
+	defer h.scheduleAndUnlock(e)
 	return h.endOrphan(ctx, e, t)
 }
 

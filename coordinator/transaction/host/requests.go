@@ -25,7 +25,7 @@ func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction
 		return transaction.NoProducer(), transaction.InvalidTransactionTimeout
 	}
 	producer := transaction.NoProducer()
-	code := h.serve(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
+	code := h.withEntry(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
 		if e.state.Load() == nil { // a new ID; at transactions.max_ids, an idle one must make room
 			if code := h.evictIdle(ctx, e); code != transaction.None {
 				return code
@@ -41,8 +41,8 @@ func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction
 			if next == s {
 				return code
 			}
-			if failed := h.transition(ctx, e, next); failed != transaction.None {
-				return failed
+			if transitionCode := h.transition(ctx, e, next); transitionCode != transaction.None {
+				return transitionCode
 			}
 			if code == transaction.None {
 				producer = next.Producer
@@ -56,7 +56,7 @@ func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction
 
 // Add implements transaction.Coordinator.
 func (h *Host) Add(ctx context.Context, r transaction.AddRequest) transaction.Code {
-	return h.serve(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
+	return h.withEntry(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
 		next, code := e.state.Load().Add(time.Now(), r)
 		if code != transaction.None {
 			return code
@@ -73,7 +73,7 @@ func (h *Host) Add(ctx context.Context, r transaction.AddRequest) transaction.Co
 // Verify implements transaction.Coordinator.
 func (h *Host) Verify(ctx context.Context, id string, p transaction.Producer, partitions []transaction.Partition) []transaction.Code {
 	var s *state.State
-	code := h.serve(ctx, id, func(_ context.Context, e *entry) transaction.Code {
+	code := h.withEntry(ctx, id, func(_ context.Context, e *entry) transaction.Code {
 		s = e.state.Load()
 		return s.Check(p)
 	})
@@ -88,7 +88,7 @@ func (h *Host) Verify(ctx context.Context, id string, p transaction.Producer, pa
 
 // CommitOffsets implements transaction.Coordinator.
 func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) transaction.Code {
-	return h.serve(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
+	return h.withEntry(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
 		s := e.state.Load()
 		if code := s.Check(r.Producer); code != transaction.None {
 			return code
@@ -150,7 +150,7 @@ func (h *Host) DropPending(ctx context.Context, group string, partitions []trans
 		named[p] = true
 	}
 	for _, id := range h.pending.transactionalIDs(group) {
-		code := h.serve(ctx, id, func(ctx context.Context, e *entry) transaction.Code {
+		code := h.withEntry(ctx, id, func(ctx context.Context, e *entry) transaction.Code {
 			s := e.state.Load()
 			next := s.DropOffsets(group, func(p transaction.Partition) bool { return partitions == nil || named[p] })
 			dropped = dropped || next != s
@@ -166,7 +166,7 @@ func (h *Host) DropPending(ctx context.Context, group string, partitions []trans
 // End implements transaction.Coordinator.
 func (h *Host) End(ctx context.Context, r transaction.EndRequest) (transaction.Producer, transaction.Code) {
 	producer := transaction.NoProducer()
-	code := h.serve(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
+	code := h.withEntry(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
 		s := e.state.Load()
 		if s == nil {
 			return transaction.InvalidProducerIDMapping // without using up a producer ID
@@ -222,15 +222,15 @@ func (h *Host) Pending(group string) (map[transaction.Partition]bool, transactio
 	if !h.loaded.Load() {
 		return nil, transaction.CoordinatorLoadInProgress
 	}
-	return h.pending.partitions(group, false), transaction.None
+	return h.pending.partitions(group, false), transaction.None // false: not only those loaded at startup
 }
 
 func validID(id string) bool { return id != "" && len(id) <= MaxIDLength }
 
-// serve does the work that all requests share. It validates the ID, locks its entry, finishes any
+// withEntry does the work that all requests share. It validates the ID, locks its entry, finishes any
 // outstanding save, tries to complete a transaction whose outcome is decided, and then calls request
 // with the locked entry.
-func (h *Host) serve(ctx context.Context, id string, request func(context.Context, *entry) transaction.Code) transaction.Code {
+func (h *Host) withEntry(ctx context.Context, id string, request func(context.Context, *entry) transaction.Code) transaction.Code {
 	switch {
 	case !validID(id):
 		return transaction.InvalidRequest
@@ -245,7 +245,7 @@ func (h *Host) serve(ctx context.Context, id string, request func(context.Contex
 	if err != nil {
 		return transaction.ConcurrentTransactions
 	}
-	defer h.release(e)
+	defer h.scheduleAndUnlock(e)
 	if code := h.finishOutstanding(ctx, e); code != transaction.None {
 		return code
 	}

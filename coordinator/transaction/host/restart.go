@@ -59,7 +59,7 @@ func (a inputStatus) after(next *state.State) inputStatus {
 		return inputAfterRestart
 	case next.Phase == transaction.PrepareCommit:
 		// The old transaction is over, but the application may have buffered more old input.
-		return min(a, inputUnknown)
+		return min(a, inputUnknown) // inputBeforeRestart becomes inputUnknown; the others stay
 	}
 	return a
 }
@@ -84,7 +84,7 @@ func (h *Host) checkStaleInput(e *entry, r transaction.OffsetsRequest, committed
 	//     conflict. This producer's consumer may have read the same records, unless it requires
 	//     stable offsets.
 	unknown := e.inputStatus == inputUnknown
-	// With true as its second argument, partitions considers only transactions loaded at the restart.
+	// If the second argument is true, partitions considers only transactions loaded at the restart.
 	pending := h.pending.partitions(r.Group, !unknown)
 	for _, o := range r.Offsets {
 		if pending[o.Partition] || unknown && committed[o.Partition].Time > h.started.UnixMilli() {

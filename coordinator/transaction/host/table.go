@@ -155,43 +155,44 @@ func (t *table) all() []*entry {
 	return slices.Collect(maps.Values(t.entries))
 }
 
-// admit checks the limits for the next state of a locked entry, and updates the totals if they
-// allow it. Only growth is refused, so a transaction can always end. The limits on a single
+// checkAndCount checks the limits for the next state of a locked entry, and updates the totals if
+// they allow it. Only growth is refused, so a transaction can always end. The limits on a single
 // transaction are checked first, because no retry can overcome them.
-func (t *table) admit(e *entry, next *state.State) error {
-	was, want := e.counted, usageOf(next)
+func (t *table) checkAndCount(e *entry, next *state.State) error {
+	before, after := e.counted, usageOf(next)
 	ongoing := next != nil && next.Phase == transaction.Ongoing
-	grows := ongoing && want.openSize > was.openSize
+	grows := ongoing && after.openSize > before.openSize
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
 	case grows && len(next.Partitions) > t.cfg.MaxPartitions:
 		return fmt.Errorf("the transaction would have more than %d partitions (transactions.max_partitions)", t.cfg.MaxPartitions)
-	case grows && want.openSize > MaxStateSize:
+	case grows && after.openSize > MaxStateSize:
 		return fmt.Errorf("the partitions and offsets of the transaction would take more than %d bytes", MaxStateSize)
-	case want.ids > was.ids && t.total.ids >= t.cfg.MaxIDs:
+	case after.ids > before.ids && t.total.ids >= t.cfg.MaxIDs:
 		return fmt.Errorf("%w: there are already %d transactional IDs (transactions.max_ids)", errSharedLimit, t.total.ids)
-	case ongoing && was.open == 0 && t.total.open >= t.cfg.MaxOpen:
+	case ongoing && before.open == 0 && t.total.open >= t.cfg.MaxOpen:
 		return fmt.Errorf("%w: there are already %d open transactions (transactions.max_open)", errSharedLimit, t.total.open)
-	case grows && t.total.openSize-was.openSize+want.openSize > MaxOpenSize:
+	case grows && t.total.openSize-before.openSize+after.openSize > MaxOpenSize:
 		return fmt.Errorf("%w: the open transactions would take more than %d bytes", errSharedLimit, MaxOpenSize)
 	}
-	t.replace(e, want)
+	t.setUsage(e, after)
 	return nil
 }
 
 // count updates the totals and the idle lists for the state of a locked entry, without checking the
 // limits.
 func (t *table) count(e *entry, s *state.State) {
-	want := usageOf(s)
+	after := usageOf(s)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.replace(e, want)
+	t.setUsage(e, after)
 	t.idle.update(e, s)
 }
 
 // lockEvictable reports whether the table has reached transactions.max_ids. If so, it also locks
-// and returns the idle entry that should expire first, if any; see [idleIDs.lockOldest].
+// and returns the idle entry that should expire first, if any. An ID that has completed a
+// transaction qualifies only if it has been idle since before usedBefore.
 func (t *table) lockEvictable(usedBefore time.Time) (oldest *entry, full bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -201,7 +202,8 @@ func (t *table) lockEvictable(usedBefore time.Time) (oldest *entry, full bool) {
 	return t.idle.lockOldest(usedBefore), true
 }
 
-func (t *table) replace(e *entry, u usage) {
+// setUsage changes what an entry contributes to the totals. The caller holds t.mu.
+func (t *table) setUsage(e *entry, u usage) {
 	t.total.ids += u.ids - e.counted.ids
 	t.total.open += u.open - e.counted.open
 	t.total.openSize += u.openSize - e.counted.openSize

@@ -23,15 +23,15 @@ func refused(err error) backend.Appended {
 
 // append writes a producer's batch. It also returns the sync that must complete before the batch is
 // acknowledged, if any. guard holds the token that a transactional batch needs to be accepted. The
-// argument follows is true if an earlier batch of the same producer was still in flight.
-func (p *partition) append(b *record.Batch, guard backend.Guard, follows bool) (backend.Appended, *pendingSync) {
+// argument earlierInFlight is true if an earlier batch of the same producer was still in flight.
+func (p *partition) append(b *record.Batch, guard backend.Guard, earlierInFlight bool) (backend.Appended, *pendingSync) {
 	p.w.Lock()
 	defer p.w.Unlock()
 	if err := p.checkUsable(); err != nil {
 		return refused(err), nil
 	}
 	now := p.clock.ms()
-	offset, duplicate, err := p.admit(b, guard, follows, now)
+	offset, duplicate, err := p.admit(b, guard, earlierInFlight, now)
 	if duplicate {
 		// The original batch may not have been synced yet.
 		return backend.Appended{BaseOffset: offset, LogStart: p.start, AppendTime: -1, Duplicate: true}, p.needsSync(p.last())
@@ -48,10 +48,10 @@ func (p *partition) append(b *record.Batch, guard backend.Guard, follows bool) (
 
 // admit applies the rules for idempotent and transactional producers. For a duplicate,
 // it returns the offset of the original; w is held.
-func (p *partition) admit(b *record.Batch, guard backend.Guard, follows bool, now int64) (offset int64, duplicate bool, err error) {
+func (p *partition) admit(b *record.Batch, guard backend.Guard, earlierInFlight bool, now int64) (offset int64, duplicate bool, err error) {
 	index := p.txnIndex()
 	if b.ProducerID < 0 {
-		return 0, false, index.Admit(b, guard, false)
+		return 0, false, index.Admit(b, guard, false) // false: the sequence number has not been checked
 	}
 	if err := cmp.Or(p.loadProducers(), index.CheckEpoch(b.ProducerID, b.ProducerEpoch)); err != nil {
 		return 0, false, err
@@ -65,7 +65,7 @@ func (p *partition) admit(b *record.Batch, guard backend.Guard, follows bool, no
 	known := p.producers.Knows(b.ProducerID, now, expiration)
 	// An earlier batch of this producer was in flight and has left no state, so it was rejected.
 	// This batch must not overtake it.
-	if follows && !known {
+	if earlierInFlight && !known {
 		return 0, false, backend.ErrOutOfOrderSequence
 	}
 	return 0, false, index.Admit(b, guard, known)
@@ -96,7 +96,7 @@ func (p *partition) appendBatch(b *record.Batch, now int64) (backend.Appended, *
 // store adds a batch that begins at the next offset to the log; w is held.
 func (p *partition) store(b *record.Batch, now int64) error {
 	cfg, size := &p.topic.info.Load().Config, int64(len(b.Bytes))
-	g, err := p.writable(b, now, cfg.SegmentBytes, compaction.SegmentMs(cfg))
+	g, err := p.segmentForAppend(b, now, cfg.SegmentBytes, compaction.SegmentMs(cfg))
 	if err == nil {
 		err = p.write(g, b.Bytes)
 	}
@@ -122,13 +122,13 @@ func (p *partition) store(b *record.Batch, now int64) error {
 		p.watchers.Wake()
 	}
 	p.mu.Unlock()
-	p.checkpoints.markDirty(p, size)
+	p.checkpoints.markDirty(p, size) // schedules a snapshot of the partition's state
 	return nil
 }
 
 // write appends bytes to a segment's file; w is held.
 func (p *partition) write(g *segment, b []byte) error {
-	h, err := p.files.acquire(&g.slot, g.name, true)
+	h, err := p.files.acquire(&g.slot, g.name, true) // true: open it for writing
 	if err != nil {
 		return err
 	}
@@ -136,32 +136,32 @@ func (p *partition) write(g *segment, b []byte) error {
 	if _, err := h.WriteAt(b, g.size); err != nil {
 		// The write may have been partial. Start a new segment for the next batch,
 		// so that leftover bytes are never read as records that follow it.
-		p.torn = true
+		p.mustRoll = true
 		return err
 	}
 	return nil
 }
 
-// writable returns the segment for the next batch. It rolls a new one if the active segment is
-// full, is too old, or may end with the remains of a failed write (p.torn); w is held.
-func (p *partition) writable(b *record.Batch, now, maxBytes, maxMs int64) (*segment, error) {
+// segmentForAppend returns the segment for the next batch. It rolls a new one if the active segment is
+// full, is too old, or must get no more appends, as after a failed write (p.mustRoll); w is held.
+func (p *partition) segmentForAppend(b *record.Batch, now, maxBytes, maxMs int64) (*segment, error) {
 	g := p.last()
 	switch {
 	case g == nil:
-	case p.torn:
+	case p.mustRoll:
 	case g.size > 0 && g.size+int64(len(b.Bytes)) > maxBytes:
-	case g.size > 0 && p.age(g, b.MaxTimestamp, now) > maxMs:
+	case g.size > 0 && p.segmentAge(g, b.MaxTimestamp, now) > maxMs:
 	default:
 		return g, nil
 	}
 	return p.roll(now)
 }
 
-// age returns how old a segment is for segment.ms when a batch with a timestamp
+// segmentAge returns a segment's age in ms, for segment.ms, when a batch with a timestamp
 // arrives. As in Kafka, it counts from the timestamp of the segment's first batch,
 // so that backfilled records do not share a segment with current ones. If that timestamp is missing
 // or was in the future, the time since the segment's creation counts too; w is held.
-func (p *partition) age(g *segment, timestamp, now int64) int64 {
+func (p *partition) segmentAge(g *segment, timestamp, now int64) int64 {
 	if !g.firstKnown {
 		g.firstTime, g.firstKnown = -1, true
 		if first, err := p.headerAt(g, 0); err == nil { // headerAt logs its errors
@@ -204,8 +204,8 @@ func (p *partition) roll(now int64) (*segment, error) {
 		name: p.fs.PathJoin(p.topic.dir, segmentFile(p.index, p.next, 0)),
 	}
 	// If a step below fails, the new file may remain. The old segment must then get no more
-	// records, because their offsets would overlap the new file's. Setting torn ensures that.
-	p.torn = old != nil
+	// records, because their offsets would overlap the new file's. mustRoll ensures that.
+	p.mustRoll = old != nil
 	file, err := p.fs.Create(g.name, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err
@@ -216,6 +216,7 @@ func (p *partition) roll(now int64) (*segment, error) {
 			return nil, err
 		}
 	}
+	// Hand the open file to the cache of open segment files.
 	p.files.adopt(&g.slot, file)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -233,6 +234,6 @@ func (p *partition) roll(now int64) (*segment, error) {
 		}
 	}
 	p.segments = append(p.segments, g)
-	p.torn = false
+	p.mustRoll = false
 	return g, nil
 }

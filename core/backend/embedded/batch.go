@@ -32,16 +32,16 @@ func (b *batch) change(key, value []byte) {
 	}
 }
 
-// clearMax is the maximum number of keys that batch.clear deletes one by one.
-const clearMax = 10_000
+// maxPointDeletions is the maximum number of keys that batch.clear deletes one by one.
+const maxPointDeletions = 10_000
 
 // clear deletes the keys in [from, to). It uses point deletions unless there
-// are more than clearMax keys, because each range deletion slows down every
+// are more than maxPointDeletions keys, because each range deletion slows down every
 // reader for as long as it is in the memtable.
 func (b *batch) clear(from, to []byte) {
 	n := 0
 	err := b.meta.scanRange(from, to, func(key, _ []byte) error {
-		if n++; n > clearMax {
+		if n++; n > maxPointDeletions {
 			return errStopScan
 		}
 		return b.changes.Delete(key, nil)

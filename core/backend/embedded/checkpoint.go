@@ -19,14 +19,14 @@ func (p *partition) addCheckpoint(b *batch, synced bool) {
 func (p *partition) addCheckpointLocked(b *batch, synced bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.usable() != nil {
+	if p.checkUsableLocked() != nil {
 		return false
 	}
 	for _, g := range p.segments {
-		if g.inMetadata {
+		if g.inMetadata { // it is sealed, and an earlier checkpoint has saved all about it
 			continue
 		}
-		n := len(g.unsavedIndex)
+		saved := len(g.unsavedIndex)
 		p.saveIndex(b, g)
 		if g.sealed {
 			b.set(numberKey(keySegment, p.topic.id, p.index, g.base), g.value().encode())
@@ -36,7 +36,7 @@ func (p *partition) addCheckpointLocked(b *batch, synced bool) bool {
 			defer p.mu.Unlock()
 			// Copy to a new slice, so that the entries that readers are using stay
 			// in place.
-			g.unsavedIndex = append([]indexEntry(nil), g.unsavedIndex[n:]...)
+			g.unsavedIndex = append([]indexEntry(nil), g.unsavedIndex[saved:]...)
 			g.inMetadata = g.sealed && len(g.unsavedIndex) == 0
 		})
 	}

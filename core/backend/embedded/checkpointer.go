@@ -19,9 +19,9 @@ const (
 	checkpointBytes    = 64 << 20
 )
 
-// checkpointBatch is how large a batch of checkpoints grows, in bytes, before it
+// checkpointBatchBytes is how large a batch of checkpoints grows, in bytes, before it
 // is committed.
-const checkpointBatch = 1 << 20
+const checkpointBatchBytes = 1 << 20
 
 // checkpointer tracks the work that appends leave to the background. It writes checkpoints, the
 // snapshots of a partition's state from which recovery starts (checkpoint.go), and it syncs
@@ -92,7 +92,7 @@ func (c *checkpointer) save(ps []*partition, synced bool) error {
 	}
 	b := c.meta.batch()
 	for _, p := range ps {
-		if p.addCheckpoint(b, synced); b.changes.Len() >= checkpointBatch {
+		if p.addCheckpoint(b, synced); b.changes.Len() >= checkpointBatchBytes {
 			if err := b.commit(how); err != nil {
 				return err
 			}
@@ -117,16 +117,16 @@ func (c *checkpointer) syncFullSegments() {
 	list := c.unsynced
 	c.unsynced = nil
 	c.mu.Unlock()
-	var again []fullSegment
-	waiting := map[*partition]bool{}
+	var requeued []fullSegment
+	hasRequeued := map[*partition]bool{}
 	for _, f := range list {
-		if retry := c.syncFullSegment(&f); retry || f.synced && waiting[f.p] {
-			again, waiting[f.p] = append(again, f), true
+		if retry := c.syncFullSegment(&f); retry || f.synced && hasRequeued[f.p] {
+			requeued, hasRequeued[f.p] = append(requeued, f), true
 		}
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.unsynced = append(again, c.unsynced...)
+	c.unsynced = append(requeued, c.unsynced...)
 }
 
 // syncFullSegment syncs one segment, and reports whether that has to be
@@ -161,14 +161,14 @@ func (c *checkpointer) syncFullSegment(f *fullSegment) (retry bool) {
 func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
 	c.syncFullSegments()
 	var ps []*partition
-	dirs := map[string]bool{}
-	offline := false
+	dirHasFiles := map[string]bool{}
+	anyOffline := false
 	for _, t := range topics {
 		for _, p := range *t.partitions.Load() {
-			offline = offline || p.failure != nil
+			anyOffline = anyOffline || p.failure != nil
 			if p.unsynced || p.dirty {
 				ps = append(ps, p)
-				dirs[t.dir] = len(p.segments) > 0 || dirs[t.dir]
+				dirHasFiles[t.dir] = len(p.segments) > 0 || dirHasFiles[t.dir]
 			}
 		}
 	}
@@ -182,18 +182,18 @@ func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
 			}
 		}
 	}
-	dirs[c.dir.fs.PathJoin(c.dir.path, topicsDir)] = true
-	for dir, hasFiles := range dirs {
+	dirHasFiles[c.dir.fs.PathJoin(c.dir.path, topicsDir)] = true
+	for dir, hasFiles := range dirHasFiles {
 		if hasFiles && !c.syncWrites {
 			work.Go(func() error { return syncDir(c.dir.fs, dir) })
 		}
 	}
 	if err := work.Wait(); err != nil {
 		// Leave the shutdown unclean, so that the next start checks for lost
-		// records.
+		// records. The checkpoints are saved as not synced (false).
 		return errors.Join(err, c.save(ps, false))
 	}
-	if err := c.save(ps, true); err != nil || offline {
+	if err := c.save(ps, true); err != nil || anyOffline {
 		return err // the files of an offline partition need recovery
 	}
 	return c.meta.saveProcess(processRecord{Boot: bootID(), Clean: true})

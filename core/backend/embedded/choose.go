@@ -21,12 +21,12 @@ func (f *storedPartition) chooseFiles() {
 	slices.SortFunc(f.present, func(a, b segmentID) int {
 		return cmp.Or(cmp.Compare(a.base, b.base), cmp.Compare(a.generation, b.generation))
 	})
-	// The map exists says, by base offset, whether there is a file to use for the segment.
-	exists := map[int64]bool{}
+	// hasFile says, by base offset, whether there is a file to use for the segment.
+	hasFile := map[int64]bool{}
 	for _, id := range f.present {
-		exists[id.base] = exists[id.base] || id.generation == f.generations[id.base] && !f.obsolete[id]
+		hasFile[id.base] = hasFile[id.base] || id.generation == f.generations[id.base] && !f.obsolete[id]
 	}
-	missing := slices.DeleteFunc(f.recordedBases(), func(base int64) bool { return exists[base] })
+	missing := slices.DeleteFunc(f.recordedBases(), func(base int64) bool { return hasFile[base] })
 	// needed reports whether a file begins within the offsets of a missing segment.
 	needed := func(id segmentID) bool {
 		return slices.ContainsFunc(missing, func(base int64) bool {
@@ -35,10 +35,10 @@ func (f *storedPartition) chooseFiles() {
 	}
 	for _, id := range f.present {
 		switch {
-		case f.obsolete[id] && (exists[id.base] || !needed(id)):
+		case f.obsolete[id] && (hasFile[id.base] || !needed(id)): // obsolete: marked for deletion
 			continue
-		case !exists[id.base]:
-			exists[id.base], f.substitute[id.base], f.generations[id.base] = true, true, id.generation
+		case !hasFile[id.base]:
+			hasFile[id.base], f.substitute[id.base], f.generations[id.base] = true, true, id.generation
 			delete(f.obsolete, id)
 		case id.generation != f.generations[id.base]:
 			f.p.dir.reportStray(f.file(id), "ignoring a segment file whose compaction generation does not match the metadata")

@@ -82,7 +82,7 @@ func (c *compactor) run(ctx context.Context) {
 // round compacts all partitions that need it, the dirtiest first. An error of one
 // does not stop the others.
 func (c *compactor) round(ctx context.Context) {
-	var all []compactionPlan
+	var plans []compactionPlan
 	for _, t := range c.topics.all() {
 		cfg := t.info.Load().Config
 		if !cfg.Compact {
@@ -90,18 +90,18 @@ func (c *compactor) round(ctx context.Context) {
 		}
 		for _, p := range *t.partitions.Load() {
 			c.handleError(p, p.rollStale(cfg))
-			if d, ok := p.planCompaction(cfg, c.clock.ms()); ok {
-				all = append(all, d)
+			if plan, ok := p.planCompaction(cfg, c.clock.ms()); ok {
+				plans = append(plans, plan)
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b compactionPlan) int { return cmp.Compare(b.ratio, a.ratio) })
-	for _, d := range all {
-		// Compaction copies segments, so stop if the disk is full.
+	slices.SortStableFunc(plans, func(a, b compactionPlan) int { return cmp.Compare(b.ratio, a.ratio) })
+	for _, plan := range plans {
+		// Compaction copies segments, so stop if the disk is full (disk.room then returns an error).
 		if ctx.Err() != nil || c.disk.room() != nil {
 			return
 		}
-		c.handleError(d.p, c.compact(ctx, d))
+		c.handleError(plan.p, c.compact(ctx, plan))
 	}
 }
 
@@ -142,28 +142,28 @@ type compactionPlan struct {
 func (p *partition) planCompaction(cfg topicconfig.Config, now int64) (compactionPlan, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.usable() != nil || p.uncompactable {
+	if p.checkUsableLocked() != nil || p.uncompactable {
 		return compactionPlan{}, false
 	}
 	if p.compactedBelow > p.next {
 		p.compactedBelow = 0 // the log has lost records that had been compacted
 	}
-	d := compactionPlan{p: p, cfg: cfg, start: p.start, firstDirty: max(p.compactedBelow, p.start), stable: p.stable()}
-	work := compaction.Plan(cfg, now, d.firstDirty, func(yield func(compaction.Segment) bool) {
+	plan := compactionPlan{p: p, cfg: cfg, start: p.start, firstDirty: max(p.compactedBelow, p.start), stable: p.stable()}
+	decision := compaction.Plan(cfg, now, plan.firstDirty, func(yield func(compaction.Segment) bool) {
 		for _, g := range p.segments[:max(len(p.segments)-1, 0)] {
-			if !g.sealed || g.visibleSize < g.size || g.next > d.stable.LastStable ||
+			if !g.sealed || g.visibleSize < g.size || g.next > plan.stable.LastStable ||
 				!yield(compaction.Segment{Next: g.next, Size: g.size, Created: g.created, MaxTime: g.lastTimestamp()}) {
 				return
 			}
 		}
 	})
-	if work.Due {
-		d.segments, d.ratio = slices.Clone(p.segments[:work.Segments]), work.DirtyRatio
+	if decision.Due {
+		plan.segments, plan.ratio = slices.Clone(p.segments[:decision.Segments]), decision.DirtyRatio
 		if p.txns.everUsed() {
-			d.markersIn = slices.Clone(p.segments[work.Segments:])
+			plan.markersIn = slices.Clone(p.segments[decision.Segments:])
 		}
 	}
-	return d, work.Due
+	return plan, decision.Due
 }
 
 // lastTimestamp returns the time, in ms, from which the segment's age counts:
@@ -185,8 +185,8 @@ func (p *partition) rollStale(cfg topicconfig.Config) error {
 	p.w.Lock()
 	defer p.w.Unlock()
 	p.mu.Lock()
-	g, unusable := p.last(), p.usable()
-	stale := unusable == nil && g != nil && g.size > 0 && p.clock.ms()-g.created >= cfg.MaxCompactionLagMs
+	g, unusableErr := p.last(), p.checkUsableLocked()
+	stale := unusableErr == nil && g != nil && g.size > 0 && p.clock.ms()-g.created >= cfg.MaxCompactionLagMs
 	p.mu.Unlock()
 	if !stale {
 		return nil
@@ -194,11 +194,11 @@ func (p *partition) rollStale(cfg topicconfig.Config) error {
 	if _, err := p.roll(p.clock.ms()); err != nil {
 		return err
 	}
-	p.checkpoints.markDirty(p, 0)
+	p.checkpoints.markDirty(p, 0) // schedules a checkpoint; 0 bytes were appended
 	return nil
 }
 
 // storeCompactedBelow adds to a metadata batch the offset below which the log is compacted.
 func (p *partition) storeCompactedBelow(b *batch, offset int64) {
-	b.set(partitionKey(keyClean, p.topic.id, p.index), binary.BigEndian.AppendUint64(nil, uint64(offset)))
+	b.set(partitionKey(keyCompactedBelow, p.topic.id, p.index), binary.BigEndian.AppendUint64(nil, uint64(offset)))
 }

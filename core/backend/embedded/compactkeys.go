@@ -40,8 +40,8 @@ func (c *rewriter) indexBatch(ctx context.Context, b record.Batch) error {
 	if b.LastOffset() < c.firstDirty || b.Control() {
 		return nil
 	}
-	limit, outcome := int32(min(c.memory, math.MaxInt32)), c.outcome(b)
-	return b.Read(ctx, limit, func(r *record.Record) error {
+	maxDecompressed, outcome := int32(min(c.memory, math.MaxInt32)), c.outcome(b)
+	return b.Read(ctx, maxDecompressed, func(r *record.Record) error {
 		if !c.pass.Index(toCompactionRecord(b, r, outcome)) {
 			return errPassEnded
 		}

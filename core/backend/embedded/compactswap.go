@@ -43,7 +43,7 @@ func (r *segmentReplacer) rewrite(p *partition, group []*segment, g *segment, fi
 	if err := r.meta.raiseLayout(layoutCompacted); err != nil {
 		return err
 	}
-	if err := r.change(p, func(b *batch) { b.set(droppedKey(p.topic.id, p.index, g.base, g.generation), nil) }); err != nil {
+	if err := r.commitChange(p, func(b *batch) { b.set(droppedKey(p.topic.id, p.index, g.base, g.generation), nil) }); err != nil {
 		return err
 	}
 	err := r.write(p, g, fill)
@@ -70,9 +70,9 @@ func (r *segmentReplacer) write(p *partition, g *segment, fill func(io.Writer) e
 	return errors.Join(w.Flush(), file.Sync(), file.Close(), syncTopicDir(r.fs, p.topic.dir))
 }
 
-// change durably commits what fn adds to a batch. It returns errSegmentDeleted if the
+// commitChange durably commits what fn adds to a batch. It returns errSegmentDeleted if the
 // topic has been deleted.
-func (r *segmentReplacer) change(p *partition, fn func(*batch)) error {
+func (r *segmentReplacer) commitChange(p *partition, fn func(*batch)) error {
 	r.topics.committing.RLock() // so that no metadata is written for a deleted topic
 	defer r.topics.committing.RUnlock()
 	if _, err := r.topics.get(p.topic.id); err != nil {
@@ -101,17 +101,17 @@ func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) er
 	r.checkpoints.saving.Lock() // keeps retention and topic deletion from removing segments
 	defer r.checkpoints.saving.Unlock()
 	p.mu.Lock()
-	at := p.position(group)
+	at := p.indexOfGroup(group)
 	p.mu.Unlock()
 	if at < 0 {
 		return errSegmentDeleted
 	}
-	if err := r.change(p, func(b *batch) { r.swapMetadata(p, b, group, g) }); err != nil {
+	if err := r.commitChange(p, func(b *batch) { r.swapMetadata(p, b, group, g) }); err != nil {
 		return err
 	}
 	p.w.Lock() // appends read the segment list too
 	p.mu.Lock()
-	p.swap(p.position(group), group, g)
+	p.swap(p.indexOfGroup(group), group, g)
 	p.mu.Unlock()
 	p.w.Unlock()
 	for _, old := range group {
@@ -121,12 +121,12 @@ func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) er
 	return nil
 }
 
-// position returns the index of a group's first segment; mu is held. It returns
+// indexOfGroup returns the index of a group's first segment; mu is held. It returns
 // −1 if the partition is unusable, if part of the group is no longer in the log,
 // or if the group includes the log's last segment.
-func (p *partition) position(group []*segment) int {
+func (p *partition) indexOfGroup(group []*segment) int {
 	at := slices.Index(p.segments, group[0])
-	if p.usable() != nil || at < 0 || len(p.segments)-at <= len(group) || !slices.Equal(p.segments[at:at+len(group)], group) {
+	if p.checkUsableLocked() != nil || at < 0 || len(p.segments)-at <= len(group) || !slices.Equal(p.segments[at:at+len(group)], group) {
 		return -1
 	}
 	return at

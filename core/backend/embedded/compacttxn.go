@@ -34,24 +34,24 @@ func (c *rewriter) outcome(b record.Batch) compaction.Outcome {
 
 // expireMarker handles a marker whose transaction has no records left in the log. Such a marker is
 // removed in two steps, like a tombstone: one pass sets its delete horizon (KIP-534), and the first
-// pass after that time drops it. last says that it is the last batch of the new segment.
-func (c *rewriter) expireMarker(ctx context.Context, b record.Batch, last bool) (err error) {
-	horizon, known := b.DeleteHorizon()
-	if known && c.now < horizon {
-		return c.put(ctx, b.Bytes)
+// pass after that time drops it. endsSegment says that it is the last batch of the new segment.
+func (c *rewriter) expireMarker(ctx context.Context, b record.Batch, endsSegment bool) (err error) {
+	horizon, hasHorizon := b.DeleteHorizon()
+	if hasHorizon && c.now < horizon {
+		return c.put(ctx, b.Bytes) // keeps the marker: put writes to the new segment
 	}
 	c.changed = true
 	switch {
-	case known && last: // readers must get past the end of the segment
+	case hasHorizon && endsSegment: // readers must get past the end of the segment
 		return c.put(ctx, emptyBatch(b.BaseOffset, b.LastOffset()+1, b.LeaderEpoch).Bytes)
-	case known:
+	case hasHorizon:
 		return nil
 	}
 	// Copy the batch with all its records, and with a delete horizon.
-	if _, err := c.retain.Select(ctx, b, len(b.Bytes), func(*record.Record) bool { return true }); err != nil {
+	if _, err := c.retainer.Select(ctx, b, len(b.Bytes), func(*record.Record) bool { return true }); err != nil {
 		return err
 	}
-	if c.buf, err = c.retain.Append(ctx, c.buf[:0], b, compaction.DeleteHorizon(&c.cfg, c.now)); err != nil {
+	if c.buf, err = c.retainer.Append(ctx, c.buf[:0], b, compaction.DeleteHorizon(&c.cfg, c.now)); err != nil {
 		return err
 	}
 	return c.put(ctx, c.buf)
@@ -67,7 +67,7 @@ func (c *rewriter) shrinkAbortIndex() {
 		return
 	}
 	p.mu.Lock()
-	p.txns.Compacted(&c.markers)
+	p.txns.Compacted(&c.markers) // c.markers knows which transactions have no records left
 	p.mu.Unlock()
-	c.checkpoints.markDirty(p, 0)
+	c.checkpoints.markDirty(p, 0) // schedules a checkpoint; 0 bytes were appended
 }

@@ -28,8 +28,8 @@ type rewriter struct {
 	now       int64            // ms since the epoch
 	producers map[int64]int64  // producer ID → base offset of its last batch
 	pass      *compaction.Pass // has the latest offset of each record key, and judges records
-	// retain copies a batch with only the selected records.
-	retain   record.Retainer
+	// retainer copies a batch with only the selected records.
+	retainer record.Retainer
 	throttle *compaction.Throttle
 	// findAborted looks up the aborted transaction that a batch belongs to. It is recreated for
 	// each scan of the log.
@@ -48,16 +48,16 @@ type rewriter struct {
 // (compactkeys.go), rewrites the segments without the superseded records, and stores the offset up
 // to which the log is now compacted. If it stops early, the log is still consistent, and the next
 // pass starts over.
-func (c *compactor) compact(ctx context.Context, d compactionPlan) error {
-	p := d.p
-	began, end := time.Now(), d.segments[len(d.segments)-1].next
+func (c *compactor) compact(ctx context.Context, plan compactionPlan) error {
+	p := plan.p
+	began, end := time.Now(), plan.segments[len(plan.segments)-1].next
 	w := &rewriter{
-		compactionPlan: d, logStorage: c.logStorage, replacer: c.replacer, memory: c.limits.Memory,
+		compactionPlan: plan, logStorage: c.logStorage, replacer: c.replacer, memory: c.limits.Memory,
 		now:      c.clock.ms(),
-		pass:     compaction.NewPass(d.firstDirty, end, c.keyLimit),
+		pass:     compaction.NewPass(plan.firstDirty, end, c.keyLimit),
 		throttle: compaction.NewThrottle(c.limits.Rate),
 	}
-	var before, after int64
+	var bytesBefore, bytesAfter int64
 	if err := w.prepare(); err != nil {
 		return err
 	}
@@ -70,14 +70,14 @@ func (c *compactor) compact(ctx context.Context, d compactionPlan) error {
 	}
 	w.findAborted = w.stable.AbortFinder()
 	for rest := w.segments; len(rest) > 0 && rest[0].base < w.pass.End(); {
-		group := w.group(rest)
+		group := w.nextGroup(rest)
 		rest = rest[len(group):]
 		g, err := w.rewrite(ctx, group)
 		if err != nil {
 			return err
 		}
-		before += sizeOf(group)
-		after += g.size
+		bytesBefore += sizeOf(group)
+		bytesAfter += g.size
 	}
 	w.shrinkAbortIndex()
 	b := c.meta.batch()
@@ -86,8 +86,8 @@ func (c *compactor) compact(ctx context.Context, d compactionPlan) error {
 		return err
 	}
 	p.compactedBelow = w.pass.End()
-	p.logger().Debug("compacted", zap.Int64("to", w.pass.End()), zap.Int("keys", w.pass.Keys()), zap.Int64("bytes_before", before),
-		zap.Int64("bytes_after", after), zap.Duration("took", time.Since(began)))
+	p.logger().Debug("compacted", zap.Int64("to", w.pass.End()), zap.Int("keys", w.pass.Keys()), zap.Int64("bytes_before", bytesBefore),
+		zap.Int64("bytes_after", bytesAfter), zap.Duration("took", time.Since(began)))
 	return nil
 }
 
@@ -98,9 +98,9 @@ func (c *rewriter) prepare() error {
 	p := c.p
 	for _, g := range c.segments {
 		p.mu.Lock()
-		done := g.next <= p.syncedBelow
+		synced := g.next <= p.syncedBelow
 		p.mu.Unlock()
-		if done {
+		if synced {
 			continue
 		}
 		if err := p.syncFiles(g); err != nil {
@@ -125,15 +125,15 @@ func (c *rewriter) prepare() error {
 	}
 	c.producers = p.producers.lastBatches(c.now, c.producerExpiration)
 	b := c.meta.batch()
-	if !p.addCheckpointLocked(b, false) {
+	if !p.addCheckpointLocked(b, false) { // false: not all of the log is synced
 		return errSegmentDeleted
 	}
 	return b.commit(buffered)
 }
 
-// group returns the leading segments of rest that are merged into one: as many
+// nextGroup returns the leading segments of rest that are merged into one: as many
 // as fit in segment.bytes, and at least one.
-func (c *rewriter) group(rest []*segment) []*segment {
+func (c *rewriter) nextGroup(rest []*segment) []*segment {
 	size := rest[0].size
 	for i, g := range rest[1:] {
 		if size += g.size; size > c.cfg.SegmentBytes || g.base >= c.pass.End() {
@@ -146,7 +146,7 @@ func (c *rewriter) group(rest []*segment) []*segment {
 // eachBatch calls fn for the batches of a segment in order, after checking their
 // CRCs.
 func (c *rewriter) eachBatch(ctx context.Context, g *segment, fn func(b record.Batch, last bool) error) error {
-	h, err := c.files.acquire(&g.slot, g.name, false)
+	h, err := c.files.acquire(&g.slot, g.name, false) // false: open it read-only
 	if err != nil {
 		return err
 	}
@@ -216,26 +216,26 @@ func (c *rewriter) write(ctx context.Context, group []*segment, to io.Writer) er
 // copy writes the retained records of a batch. The last batch of a segment is
 // kept even if it becomes empty, so that readers can advance past it. So is the
 // last batch of each producer, as in Kafka.
-func (c *rewriter) copy(ctx context.Context, b record.Batch, last bool) error {
+func (c *rewriter) copy(ctx context.Context, b record.Batch, endsSegment bool) error {
 	// A commit or abort marker is obsolete once no record of its transaction is left.
 	if obsolete := c.markers.Observe(&b); obsolete && b.BaseOffset < c.pass.End() {
-		return c.expireMarker(ctx, b, last)
+		return c.expireMarker(ctx, b, endsSegment)
 	}
 	if b.Control() {
 		return c.put(ctx, b.Bytes)
 	}
 	outcome := c.outcome(b)
 	// The delete horizon is the time after which the batch's tombstones may be removed (KIP-534).
-	horizon, known := b.DeleteHorizon()
-	known = known && b.BaseOffset < c.firstDirty // in a dirty batch, the producer set it, not compaction
-	tombstones := false
-	kept, err := c.retain.Select(ctx, b, int(min(c.memory, math.MaxInt32)), func(r *record.Record) bool {
+	horizon, hasHorizon := b.DeleteHorizon()
+	hasHorizon = hasHorizon && b.BaseOffset < c.firstDirty // in a dirty batch, the producer set it, not compaction
+	keepsTombstones := false
+	kept, err := c.retainer.Select(ctx, b, int(min(c.memory, math.MaxInt32)), func(r *record.Record) bool {
 		if b.BaseOffset+int64(r.OffsetDelta) < c.start {
 			return false // below the log start offset
 		}
 		verdict := c.pass.Judge(toCompactionRecord(b, r, outcome))
-		if verdict == compaction.Tombstone && (!known || c.now < horizon) {
-			tombstones = true
+		if verdict == compaction.Tombstone && (!hasHorizon || c.now < horizon) {
+			keepsTombstones = true
 			return true
 		}
 		return verdict == compaction.Keep
@@ -244,19 +244,19 @@ func (c *rewriter) copy(ctx context.Context, b record.Batch, last bool) error {
 		return err
 	}
 	// Drop a batch that has become empty, unless it is the last of its segment or producer.
-	if at, ok := c.producers[b.ProducerID]; kept == 0 && !last && (!ok || at != b.BaseOffset) {
+	if producersLast, ok := c.producers[b.ProducerID]; kept == 0 && !endsSegment && (!ok || producersLast != b.BaseOffset) {
 		c.changed = true
 		return nil
 	}
-	horizon = -1
-	if tombstones && !known {
+	horizon = -1 // set no new horizon
+	if keepsTombstones && !hasHorizon {
 		horizon = compaction.DeleteHorizon(&c.cfg, c.now)
 	}
 	if kept == int(b.Count) && horizon < 0 {
 		return c.put(ctx, b.Bytes)
 	}
 	c.changed = true
-	if c.buf, err = c.retain.Append(ctx, c.buf[:0], b, horizon); err != nil {
+	if c.buf, err = c.retainer.Append(ctx, c.buf[:0], b, horizon); err != nil {
 		return err
 	}
 	return c.put(ctx, c.buf)

@@ -65,8 +65,8 @@ func (d *dataDir) acquire() error {
 	var errno syscall.Errno
 	// EAGAIN and EACCES mean that another process has the lock. An error without an errno means
 	// that this process has it.
-	taken := !errors.As(err, &errno) || errno == syscall.EAGAIN || errno == syscall.EACCES
-	if errors.As(err, new(*fs.PathError)) || !taken {
+	alreadyLocked := !errors.As(err, &errno) || errno == syscall.EAGAIN || errno == syscall.EACCES
+	if errors.As(err, new(*fs.PathError)) || !alreadyLocked {
 		return d.unusable(err)
 	}
 	return fmt.Errorf("storage.dir %s is in use by another gateway: stop it, or give this one a directory of its own", d.name)
@@ -74,16 +74,16 @@ func (d *dataDir) acquire() error {
 
 // unusable wraps an error that makes the directory unusable, and adds advice.
 func (d *dataDir) unusable(err error) error {
-	what := "check the disk, or choose another directory"
+	advice := "check the disk, or choose another directory"
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		what = "give the gateway's user read and write permission on the directory, or choose another directory"
+		advice = "give the gateway's user read and write permission on the directory, or choose another directory"
 	case vfs.IsNoSpaceError(err):
-		what = "free some space on the disk"
+		advice = "free some space on the disk"
 	case errors.Is(err, syscall.ENOTDIR), errors.Is(err, fs.ErrExist):
-		what = "the path is not a directory; choose another"
+		advice = "the path is not a directory; choose another"
 	}
-	return fmt.Errorf("storage.dir %s cannot be used: %w: %s", d.name, err, what)
+	return fmt.Errorf("storage.dir %s cannot be used: %w: %s", d.name, err, advice)
 }
 
 // unreadable wraps an error from a metadata store that is damaged or in a newer
@@ -107,9 +107,9 @@ func (d *dataDir) probe() error {
 	}
 	name := d.fs.PathJoin(d.path, probeFile)
 	err := errors.Join(writeFile(d.fs, name, make([]byte, probeSize)), d.fs.Remove(name))
-	// The ballast file reserves disk space for emergencies.
 	if vfs.IsNoSpaceError(err) {
-		d.space.deleteBallastFile() // for the next probe
+		// The ballast file reserves disk space for emergencies. Free that for the next probe.
+		d.space.deleteBallastFile()
 	}
 	return err
 }

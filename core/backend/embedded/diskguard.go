@@ -19,7 +19,7 @@ type diskGuard struct {
 	meta *meta
 	wake watch.Watcher // wakes the maintainer
 
-	logged rate.Sometimes // limits logging, because every append may fail
+	logLimit rate.Sometimes // limits logging, because every append may fail
 }
 
 // full reports whether the last measurement or write found the disk full.
@@ -49,13 +49,14 @@ func (g *diskGuard) wakeIfFull() {
 	}
 }
 
-// poll measures the free space, and checks that the directory still exists:
+// checkDisk measures the free space, and checks that the directory still exists:
 // writes to open files keep succeeding after they have been removed.
-func (g *diskGuard) poll() {
+func (g *diskGuard) checkDisk() {
 	if _, err := g.dir.fs.Stat(g.dir.fs.PathJoin(g.dir.path, lockFile)); errors.Is(err, fs.ErrNotExist) {
 		g.meta.fail(fmt.Errorf("%s %w", g.dir.name, errRemoved))
 	}
 	// The ballast file reserves disk space, and is deleted if another program fills the disk.
+	// Growing it leaves at least metadataReserve bytes free.
 	g.dir.space.growBallastFile(metadataReserve)
 	g.dir.space.measure()
 }
@@ -66,7 +67,7 @@ func (g *diskGuard) writeError(err error) error {
 	if vfs.IsNoSpaceError(err) {
 		g.dir.space.setFull(true)
 	} else {
-		g.logged.Do(func() { g.dir.log.Error("disk write failed; the operation was rejected", errorField(err)) })
+		g.logLimit.Do(func() { g.dir.log.Error("disk write failed; the operation was rejected", errorField(err)) })
 	}
 	return storageError(err)
 }

@@ -117,9 +117,9 @@ func (c *epochCache) boundary(epoch int32) (epochBoundary, bool) {
 
 // epochAt returns the leader epoch of the record at an offset.
 func (p *partition) epochAt(offset int64) (int32, error) {
-	mirror := p.topic.mirrorSource() != ""
+	isMirror := p.topic.mirrorSource() != ""
 	p.mu.Lock()
-	bounds, err, cache := p.bounds(), p.usable(), epochCache{offset: -1}
+	bounds, err, cache := p.bounds(), p.checkUsableLocked(), epochCache{offset: -1}
 	if p.epochs != nil {
 		cache = *p.epochs
 	}
@@ -129,7 +129,7 @@ func (p *partition) epochAt(offset int64) (int32, error) {
 		return -1, err
 	case offset < bounds.Start || offset > bounds.End:
 		return -1, backend.ErrOffsetOutOfRange
-	case mirror: // also at the end, where the next import continues
+	case isMirror: // also at the end, where the next import continues
 		return 0, nil
 	case offset >= p.epochStart:
 		return p.topic.epoch.Load(), nil
@@ -148,9 +148,9 @@ func (p *partition) epochAt(offset int64) (int32, error) {
 
 // epochEnd returns the offset at which a leader epoch ends, as OffsetForLeaderEpoch needs it.
 func (p *partition) epochEnd(ctx context.Context, epoch int32) (backend.EpochEnd, error) {
-	mirror := p.topic.mirrorSource() != ""
+	isMirror := p.topic.mirrorSource() != ""
 	p.mu.Lock()
-	bounds, err := p.bounds(), p.usable()
+	bounds, err := p.bounds(), p.checkUsableLocked()
 	b, cached := p.cachedEpochs().boundary(epoch)
 	p.mu.Unlock()
 	switch {
@@ -160,7 +160,7 @@ func (p *partition) epochEnd(ctx context.Context, epoch int32) (backend.EpochEnd
 		return backend.EpochEnd{Epoch: p.topic.epoch.Load(), Offset: bounds.End}, nil
 	case epoch < 0:
 		return backend.EpochEnd{Epoch: epoch, Offset: bounds.Start}, nil
-	case mirror:
+	case isMirror:
 		return backend.EpochEnd{Epoch: 0, Offset: bounds.End}, nil
 	case !cached:
 		if b, err = p.searchBoundary(ctx, epoch, bounds.Start); err != nil {
@@ -172,7 +172,7 @@ func (p *partition) epochEnd(ctx context.Context, epoch int32) (backend.EpochEnd
 		}
 		p.mu.Unlock()
 	}
-	if b.before < 0 || b.offset <= bounds.Start {
+	if b.before < 0 || b.offset <= bounds.Start { // no record is left before the boundary
 		b.before = epoch
 	}
 	return backend.EpochEnd{Epoch: b.before, Offset: max(b.offset, bounds.Start)}, nil

@@ -37,7 +37,7 @@ func (s *Store) Retain() { _ = s.whileUp(func() error { s.retention.apply(); ret
 // Tick runs one round of the maintainer's work.
 func (s *Store) Tick() error {
 	return s.whileUp(func() error {
-		s.disk.poll()
+		s.disk.checkDisk()
 		s.checkpoints.syncFullSegments()
 		return s.checkpoints.save(s.checkpoints.takeDirty(), false)
 	})

@@ -25,10 +25,10 @@ type failStopFS struct {
 	// freeSpace tries to free disk space and reports whether it did.
 	freeSpace func() bool
 
-	// listed is the last successful result of List.
-	listed   atomic.Pointer[[]string]
-	detached atomic.Bool
-	memory   *vfs.MemFS // files created since detaching, by base name
+	// lastListing is the last successful result of List.
+	lastListing atomic.Pointer[[]string]
+	detached    atomic.Bool
+	memory      *vfs.MemFS // files created since detaching, by base name
 }
 
 var errDetached = errors.New("the metadata store no longer writes to disk")
@@ -73,9 +73,9 @@ func (fs *failStopFS) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (
 }
 
 func (fs *failStopFS) create(name string, c vfs.DiskWriteCategory, onDisk func() (vfs.File, error)) (vfs.File, error) {
-	f := &failStopFile{fs: fs, report: fs.detachOnError}
+	f := &failStopFile{fs: fs, filterError: fs.detachOnError}
 	if strings.HasSuffix(name, ".sst") {
-		f.report = func(err error) error { return err }
+		f.filterError = func(err error) error { return err }
 	}
 	err := fs.try(func() (err error) {
 		f.File, err = onDisk()
@@ -84,7 +84,7 @@ func (fs *failStopFS) create(name string, c vfs.DiskWriteCategory, onDisk func()
 	if err == nil {
 		return f, nil
 	}
-	if !errors.Is(err, errDetached) && f.report(err) != nil {
+	if !errors.Is(err, errDetached) && f.filterError(err) != nil {
 		return nil, err
 	}
 	return fs.memory.Create(fs.PathBase(name), c)
@@ -95,7 +95,7 @@ func (fs *failStopFS) OpenDir(name string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &failStopFile{File: dir, fs: fs, report: fs.detachOnError}, nil
+	return &failStopFile{File: dir, fs: fs, filterError: fs.detachOnError}, nil
 }
 
 func (fs *failStopFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
@@ -119,8 +119,8 @@ func (fs *failStopFS) List(dir string) ([]string, error) {
 	names, err := fs.FS.List(dir)
 	if err == nil {
 		listed := slices.Clone(names)
-		fs.listed.Store(&listed)
-	} else if last := fs.listed.Load(); last != nil {
+		fs.lastListing.Store(&listed)
+	} else if last := fs.lastListing.Load(); last != nil {
 		return slices.Clone(*last), nil
 	}
 	return names, err
@@ -160,13 +160,13 @@ func (fs *failStopFS) Unwrap() vfs.FS { return fs.FS }
 type failStopFile struct {
 	vfs.File
 	fs *failStopFS
-	// report maps a disk error to the error that Pebble sees.
-	report func(error) error
+	// filterError maps a disk error to the error that Pebble sees.
+	filterError func(error) error
 }
 
 func (f *failStopFile) Write(p []byte) (int, error) {
 	written := 0
-	err := f.report(f.fs.try(func() error {
+	err := f.filterError(f.fs.try(func() error {
 		n, err := f.File.Write(p[written:])
 		written += n
 		return err
@@ -193,15 +193,15 @@ func (f *failStopFile) sync(sync func() error) error {
 	if f.fs.detached.Load() {
 		return nil
 	}
-	return f.report(sync())
+	return f.filterError(sync())
 }
 
 func (f *failStopFile) Stat() (vfs.FileInfo, error) {
 	info, err := f.File.Stat()
-	if err != nil && f.report(err) == nil {
+	if err != nil && f.filterError(err) == nil {
 		return f.fs.memory.Stat("/") // Pebble uses the size only for statistics
 	}
 	return info, err
 }
 
-func (f *failStopFile) Close() error { return f.report(f.File.Close()) }
+func (f *failStopFile) Close() error { return f.filterError(f.File.Close()) }

@@ -43,7 +43,7 @@ type handle struct {
 	slot     *slot
 	writable bool
 	used     atomic.Bool // used since the clock hand last passed
-	at       int         // index in files.open
+	index    int         // index in files.open
 	refs     int         // guarded by slot.mu
 }
 
@@ -56,8 +56,8 @@ type slot struct {
 
 var errSegmentDeleted = errors.New("segment has been deleted")
 
-// acquire returns the handle in a slot, and opens the file if necessary. The
-// caller must release it.
+// acquire returns the handle in a slot, and opens the file if necessary. If write is true, the
+// handle is writable. The caller must release it.
 func (f *files) acquire(s *slot, name string, write bool) (*handle, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,7 +65,7 @@ func (f *files) acquire(s *slot, name string, write bool) (*handle, error) {
 		return nil, errSegmentDeleted
 	}
 	if s.h != nil && s.h.refs == 0 && write && !s.h.writable {
-		f.forget(s.h)
+		f.unlist(s.h)
 		s.h.Close()
 		s.h = nil
 	}
@@ -96,7 +96,7 @@ func (f *files) openFile(name string, write bool) (vfs.File, error) {
 func (f *files) adopt(s *slot, file vfs.File) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f.put(s, file, true)
+	f.put(s, file, true) // true: the file is open for writing
 }
 
 // put stores a file in a slot, evicting others if necessary; s.mu is held. If
@@ -105,10 +105,10 @@ func (f *files) put(s *slot, file vfs.File, writable bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s.h != nil {
-		f.remove(s.h)
+		f.unlistLocked(s.h)
 	}
 	f.evictUnused()
-	s.h = &handle{File: file, slot: s, writable: writable, at: len(f.open)}
+	s.h = &handle{File: file, slot: s, writable: writable, index: len(f.open)}
 	f.open = append(f.open, s.h)
 }
 
@@ -134,24 +134,24 @@ func (f *files) evict(h *handle) {
 		return
 	}
 	h.slot.h = nil
-	f.remove(h)
+	f.unlistLocked(h)
 	h.Close()
 }
 
-func (f *files) forget(h *handle) {
+func (f *files) unlist(h *handle) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.remove(h)
+	f.unlistLocked(h)
 }
 
-// remove takes a handle off the list; f.mu is held.
-func (f *files) remove(h *handle) {
-	if h.at >= len(f.open) || f.open[h.at] != h {
+// unlistLocked takes a handle off the list of open files; f.mu is held.
+func (f *files) unlistLocked(h *handle) {
+	if h.index >= len(f.open) || f.open[h.index] != h {
 		return
 	}
 	last := len(f.open) - 1
-	f.open[h.at] = f.open[last]
-	f.open[h.at].at = h.at
+	f.open[h.index] = f.open[last]
+	f.open[h.index].index = h.index
 	f.open[last] = nil
 	f.open = f.open[:last]
 }
@@ -177,7 +177,7 @@ func (f *files) drop(s *slot) {
 	if s.h == nil {
 		return
 	}
-	f.forget(s.h)
+	f.unlist(s.h)
 	if s.h.refs == 0 {
 		s.h.Close()
 	}
@@ -186,7 +186,7 @@ func (f *files) drop(s *slot) {
 
 // sync syncs a segment's file to disk.
 func (f *files) sync(g *segment) error {
-	h, err := f.acquire(&g.slot, g.name, true)
+	h, err := f.acquire(&g.slot, g.name, true) // true: open it for writing
 	if err != nil {
 		return err
 	}

@@ -26,8 +26,8 @@ func (ts timeSearch) first(ctx context.Context, ms int64) (backend.Found, error)
 	start := ts.p.start
 	ts.p.mu.Unlock()
 	return ts.findTime(ctx, start, ms, func(b record.Batch) (backend.Found, bool, error) {
-		delta, at, ok, err := record.FindTimeFrom(b, offsetsBelow(b, start), ms)
-		return backend.Found{Offset: b.BaseOffset + int64(delta), Timestamp: at}, ok, err
+		delta, timestamp, ok, err := record.FindTimeFrom(b, offsetsBelow(b, start), ms)
+		return backend.Found{Offset: b.BaseOffset + int64(delta), Timestamp: timestamp}, ok, err
 	})
 }
 
@@ -41,8 +41,8 @@ func (ts timeSearch) findTime(ctx context.Context, start, ms int64, match func(r
 	ts.p.mu.Lock()
 	end := ts.p.next
 	ts.p.mu.Unlock()
-	for at := start; ; {
-		g, next, err := ts.segmentFrom(at)
+	for offset := start; ; {
+		g, next, err := ts.segmentFrom(offset)
 		if err != nil || g == nil || g.base >= end {
 			return notFound, err
 		}
@@ -53,7 +53,7 @@ func (ts timeSearch) findTime(ctx context.Context, start, ms int64, match func(r
 		if err != nil || ok {
 			return found, err
 		}
-		at = next
+		offset = next
 	}
 }
 
@@ -63,7 +63,7 @@ func (ts timeSearch) segmentFrom(offset int64) (g *segment, next int64, err erro
 	ts.p.mu.Lock()
 	defer ts.p.mu.Unlock()
 	i := sort.Search(len(ts.p.segments), func(i int) bool { return ts.p.segments[i].next > offset })
-	if err := ts.p.usable(); err != nil || i == len(ts.p.segments) {
+	if err := ts.p.checkUsableLocked(); err != nil || i == len(ts.p.segments) {
 		return nil, 0, err
 	}
 	g = ts.p.segments[i]
@@ -78,18 +78,18 @@ func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms in
 	if limit == 0 || latest < ms {
 		return notFound, false, nil
 	}
-	from, err := ts.startPosition(g.id(), next, ms, unsaved)
+	fromPos, err := ts.startPosition(g.id(), next, ms, unsaved)
 	if err != nil {
 		return notFound, false, err
 	}
 	if start > g.base {
-		first, err := ts.p.entryAt(g, start)
+		entry, err := ts.p.indexEntryAt(g, start)
 		if err != nil {
 			return notFound, false, err
 		}
-		from = max(from, first.pos)
+		fromPos = max(fromPos, entry.pos)
 	}
-	for h, err := range ts.p.headers(g, from, limit) {
+	for h, err := range ts.p.headers(g, fromPos, limit) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return notFound, false, err
 		}
@@ -123,8 +123,8 @@ func (ts timeSearch) startPosition(id segmentID, next, ms int64, unsaved []index
 	err := ts.p.meta.scanRange(
 		numberKey(keyIndex, ts.p.topic.id, ts.p.index, id.base), numberKey(keyIndex, ts.p.topic.id, ts.p.index, next),
 		func(key, value []byte) error {
-			found, e, err := decodeIndex(key, value)
-			if err == nil && (e.maxTime >= ms || found != id) {
+			entrySegment, e, err := decodeIndex(key, value)
+			if err == nil && (e.maxTime >= ms || entrySegment != id) {
 				return errStopScan
 			}
 			pos = e.pos

@@ -146,24 +146,24 @@ func (f *flusher) flush(offset int64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p.mu.Lock()
-	done := p.syncedBelow >= offset
+	synced := p.syncedBelow >= offset
 	p.mu.Unlock()
-	if done {
+	if synced {
 		return nil
 	}
-	p.flushSlots <- struct{}{}
+	p.flushSlots <- struct{}{} // a semaphore with concurrentFlushes slots
 	defer func() { <-p.flushSlots }()
 
 	p.mu.Lock()
-	next, err := p.next, p.usable()
+	next, err := p.next, p.checkUsableLocked()
 	segments := slices.Clone(p.segments[p.segmentIndexFor(p.syncedBelow):])
 	p.mu.Unlock()
 	if err != nil || len(segments) == 0 {
 		return err
 	}
 	for _, g := range segments {
-		if failed := p.files.sync(g); !errors.Is(failed, errSegmentDeleted) { // else deleted or compacted
-			err = errors.Join(err, failed)
+		if syncErr := p.files.sync(g); !errors.Is(syncErr, errSegmentDeleted) { // a deleted segment needs no sync
+			err = errors.Join(err, syncErr)
 		}
 	}
 	last := segments[len(segments)-1]
@@ -194,5 +194,5 @@ func (f *flusher) handleError(err error) error {
 	}
 	p.logger().Error("cannot flush a partition to disk; the partition is offline until the gateway restarts", errorField(err))
 	p.fail(err)
-	return p.usable()
+	return p.checkUsableLocked()
 }

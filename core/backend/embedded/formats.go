@@ -70,8 +70,8 @@ func checkLayout(value []byte) error {
 	return format.EmbeddedLayout.CheckVersion(version)
 }
 
-// partitionValues names the values that belong to a partition and begin with a version byte.
-var partitionValues = map[byte]string{
+// partitionValueNames names the values that belong to a partition and begin with a version byte.
+var partitionValueNames = map[byte]string{
 	keyState: "state", keyStart: "log start offset", keySegment: "segment", keyCompacted: "compacted segment",
 	keyProducer: "producer state", keyIndex: "index entry", keyTransactions: "transaction index", keyAborted: "aborted transaction",
 }
@@ -92,15 +92,15 @@ func (m *meta) checkFormats() error {
 	return cmp.Or(m.checkRange(nil, plainKey(keyIndex)), m.checkRange(plainKey(keyIndex+1), nil), m.checkIndex())
 }
 
-// checkRange returns the first error in a range of keys.
+// checkRange checks the version markers of the values in a range of keys, and returns the first error.
 func (m *meta) checkRange(from, to []byte) error {
-	var newer error
+	var versionErr error
 	err := m.scanRange(from, to, func(key, value []byte) error {
-		newer = m.checkValue(key, value)
-		return newer
+		versionErr = m.checkValue(key, value)
+		return versionErr
 	})
-	if newer != nil {
-		return newer // without scanRange's report of a storage error
+	if versionErr != nil {
+		return versionErr // without scanRange's report of a storage error
 	}
 	return err
 }
@@ -115,8 +115,8 @@ func (m *meta) checkIndex() error {
 	}
 	for ok := it.Last(); ok && err == nil; {
 		err = m.checkValue(it.Key(), it.Value())
-		partition := slices.Clone(it.Key()[:min(len(it.Key()), partitionKeySize)])
-		ok = it.SeekLT(partition)
+		partitionPrefix := slices.Clone(it.Key()[:min(len(it.Key()), partitionKeySize)])
+		ok = it.SeekLT(partitionPrefix)
 	}
 	return errors.Join(err, it.Close())
 }
@@ -150,7 +150,7 @@ func (m *meta) checkValue(key, value []byte) error {
 		}
 	case keyState, keyStart, keySegment, keyCompacted, keyProducer, keyIndex, keyTransactions, keyAborted:
 		if err := format.EmbeddedValue.Check(value); err != nil {
-			return fmt.Errorf("%s of %s: %w", partitionValues[kind], m.describeTopic(key), err)
+			return fmt.Errorf("%s of %s: %w", partitionValueNames[kind], m.describeTopic(key), err)
 		}
 	}
 	return nil

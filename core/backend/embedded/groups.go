@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// groupsPage and groupsPageBytes bound the memory of EachGroup. A page ends
+	// groupsPerPage and groupsPageBytes bound the memory of EachGroup. A page ends
 	// when it reaches either this number of groups or this number of bytes.
-	groupsPage      = 1000
+	groupsPerPage   = 1000
 	groupsPageBytes = 1 << 20
 )
 
@@ -31,6 +31,7 @@ type savedGroup struct {
 // save stores a group's state, or deletes the stored one if state is nil.
 func (gs groupStore) save(group string, state []byte) error {
 	if state == nil {
+		// An "acknowledged" write survives kill -9, and with storage.sync a power failure.
 		return gs.meta.set(groupStateKey(group), nil, acknowledged)
 	}
 	if len(state) > backend.MaxGroupState {
@@ -61,21 +62,21 @@ func (gs groupStore) page(start string) (page []savedGroup, err error) {
 	}
 	defer names.close()
 	// Merge two sorted sequences: the groups with a saved state, and those with committed offsets.
-	saved := states.First()
-	for size := 0; len(page) < groupsPage && size < groupsPageBytes; {
-		committed, ok := names.first()
-		if !ok && !saved {
+	moreStates := states.First()
+	for size := 0; len(page) < groupsPerPage && size < groupsPageBytes; {
+		nextWithOffsets, moreOffsets := names.current()
+		if !moreOffsets && !moreStates {
 			break
 		}
-		g := savedGroup{name: committed}
-		if saved && (!ok || string(states.Key()[1:]) <= committed) {
+		g := savedGroup{name: nextWithOffsets}
+		if moreStates && (!moreOffsets || string(states.Key()[1:]) <= nextWithOffsets) {
 			g.name = string(states.Key()[1:])
 			if g.state, err = decodeGroup(states.Value()); err != nil {
 				return nil, fmt.Errorf("%w: state of group %q: %w", backend.ErrStorage, g.name, err)
 			}
-			saved = states.Next()
+			moreStates = states.Next()
 		}
-		if ok && g.name == committed {
+		if moreOffsets && g.name == nextWithOffsets {
 			names.advance()
 		}
 		page = append(page, g)
@@ -89,7 +90,7 @@ func (gs groupStore) page(start string) (page []savedGroup, err error) {
 
 func decodeGroup(value []byte) ([]byte, error) {
 	if len(value) < 1 || value[0] != valueVersion {
-		return nil, errValue
+		return nil, errBadValue
 	}
 	return append([]byte{}, value[1:]...), nil
 }

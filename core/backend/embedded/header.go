@@ -32,7 +32,7 @@ func parseHeader(b []byte) (header, error) {
 	}
 	delta := int32(binary.BigEndian.Uint32(b[23:]))
 	h.last = h.base + int64(delta)
-	if b[16] != 2 || h.size < record.HeaderSize || h.base < 0 || delta < 0 {
+	if b[16] != 2 || h.size < record.HeaderSize || h.base < 0 || delta < 0 { // b[16] is the magic byte
 		return h, errDamaged
 	}
 	return h, nil

@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// idBlock is how many producer ids are reserved at a time.
-const idBlock = 1000
+// idBlockSize is how many producer ids are reserved at a time.
+const idBlockSize = 1000
 
 // producerIDs allocates producer IDs from a reserved block.
 type producerIDs struct {
@@ -38,22 +38,22 @@ func (ids *producerIDs) take(m *meta) (int64, error) {
 
 // reserve durably reserves the next block, so that its IDs are never reused.
 func (ids *producerIDs) reserve(m *meta) error {
-	v, err := m.get(plainKey(keyProducers))
+	v, err := m.get(plainKey(keyNextProducerID))
 	if err != nil {
 		return err
 	}
 	var first int64
 	if v != nil {
 		if len(v) != 8 {
-			return fmt.Errorf("%w: producer ids: %w", backend.ErrStorage, errValue)
+			return fmt.Errorf("%w: producer ids: %w", backend.ErrStorage, errBadValue)
 		}
 		first = int64(binary.BigEndian.Uint64(v))
 	}
-	end := binary.BigEndian.AppendUint64(nil, uint64(first+idBlock))
-	if err := m.set(plainKey(keyProducers), end, durable); err != nil {
+	end := binary.BigEndian.AppendUint64(nil, uint64(first+idBlockSize))
+	if err := m.set(plainKey(keyNextProducerID), end, durable); err != nil {
 		return err
 	}
-	ids.next, ids.end = first, first+idBlock
+	ids.next, ids.end = first, first+idBlockSize
 	return nil
 }
 

@@ -14,26 +14,26 @@ import (
 // is the 16-byte topic ID. Numbers are big-endian, so that keys sort in numeric order. values.go
 // has the encodings of most values. A segment's "generation" counts the rewrites of its file.
 const (
-	keyFormat       = 'f' // → version of the store's format
-	keyCluster      = 'c' // → cluster id
-	keyProducers    = 'n' // → first producer id that is not reserved
-	keyLastProcess  = 'm' // → processRecord: the last process's boot ID, and whether it shut down cleanly
-	keyEpoch        = 'p' // → leader epoch of the last start
-	keyTopic        = 't' // topic → topicValue
-	keyDeletedTopic = 'x' // topic → "": deleted, but its files may remain
-	keyState        = 's' // topic, partition → partitionState
-	keyDropped      = 'd' // topic, partition, base offset, generation unless 0 → "": deletion marker of a segment file
-	keySegment      = 'g' // topic, partition, base offset → segmentValue
-	keyCompacted    = 'l' // topic, partition, base offset → compactedValue: the segment is one that compaction wrote
-	keyClean        = 'k' // topic, partition → offset before which the log is compacted
-	keyIndex        = 'i' // topic, partition, offset → indexEntry
-	keyProducer     = 'r' // topic, partition, producer id → see encodeProducer
-	keyTransactions = 'y' // topic, partition → txnCheckpoint
-	keyAborted      = 'a' // topic, partition, first offset → producer id and marker offset of an aborted transaction
-	keyOffset       = 'o' // length of group, group, topic, partition → see package offsetvalue
-	keyStart        = 'b' // topic, partition → log start that DeleteRecords has set
-	keyGroup        = 'u' // group → version, state
-	keyEntry        = 'e' // length of kind, kind, name → value of backend.Entries
+	keyFormat         = 'f' // → version of the store's format
+	keyCluster        = 'c' // → cluster id
+	keyNextProducerID = 'n' // → first producer id that is not reserved
+	keyLastProcess    = 'm' // → processRecord: the last process's boot ID, and whether it shut down cleanly
+	keyEpoch          = 'p' // → leader epoch of the last start
+	keyTopic          = 't' // topic → topicValue
+	keyDeletedTopic   = 'x' // topic → "": deleted, but its files may remain
+	keyState          = 's' // topic, partition → partitionState
+	keyDropped        = 'd' // topic, partition, base offset, generation unless 0 → "": deletion marker of a segment file
+	keySegment        = 'g' // topic, partition, base offset → segmentValue
+	keyCompacted      = 'l' // topic, partition, base offset → compactedValue: the segment is one that compaction wrote
+	keyCompactedBelow = 'k' // topic, partition → offset before which the log is compacted
+	keyIndex          = 'i' // topic, partition, offset → indexEntry
+	keyProducer       = 'r' // topic, partition, producer id → see encodeProducer
+	keyTransactions   = 'y' // topic, partition → txnCheckpoint
+	keyAborted        = 'a' // topic, partition, first offset → producer id and marker offset of an aborted transaction
+	keyOffset         = 'o' // length of group, group, topic, partition → see package offsetvalue
+	keyStart          = 'b' // topic, partition → log start that DeleteRecords has set
+	keyGroup          = 'u' // group → version, state
+	keyEntry          = 'e' // length of kind, kind, name → value of backend.Entries
 )
 
 func plainKey(kind byte) []byte { return []byte{kind} }
@@ -87,15 +87,15 @@ func splitPartition(key []byte) (uuid.UUID, int32) {
 	return uuid.UUID(key[1:17]), int32(binary.BigEndian.Uint32(key[17:21]))
 }
 
-// groupKey returns the key prefix of a group's offsets. The name is
+// groupOffsetsPrefix returns the key prefix of a group's offsets. The name is
 // length-prefixed, so that no group's prefix is a prefix of another's.
-func groupKey(group string) []byte {
+func groupOffsetsPrefix(group string) []byte {
 	key := binary.BigEndian.AppendUint32([]byte{keyOffset}, uint32(len(group)))
 	return append(key, group...)
 }
 
 func offsetKey(group string, p backend.Partition) []byte {
-	key := append(groupKey(group), p.Topic[:]...)
+	key := append(groupOffsetsPrefix(group), p.Topic[:]...)
 	return binary.BigEndian.AppendUint32(key, uint32(p.Index))
 }
 

@@ -28,6 +28,7 @@ type loader struct {
 // loadAll reads the topics and reconciles their partitions with the segment
 // files. If the metadata cannot be written, it does so in memory only.
 func (l *loader) loadAll(ctx context.Context) error {
+	// While recovering is set, commits succeed in memory even if the disk rejects them.
 	l.meta.recovering.Store(true)
 	defer l.meta.recovering.Store(false)
 	last, err := l.meta.lastProcess()
@@ -77,7 +78,7 @@ var loadedKeys = []struct {
 	size int
 }{
 	{keyState, partitionKeySize}, {keyStart, partitionKeySize}, {keySegment, numberKeySize}, {keyCompacted, numberKeySize},
-	{keyClean, partitionKeySize}, {keyTransactions, partitionKeySize}, {keyAborted, numberKeySize}, {keyDropped, numberKeySize},
+	{keyCompactedBelow, partitionKeySize}, {keyTransactions, partitionKeySize}, {keyAborted, numberKeySize}, {keyDropped, numberKeySize},
 }
 
 // decodeKey decodes a key of one of the kinds in loadedKeys, and its value, into f.
@@ -94,9 +95,9 @@ func (f *storedPartition) decodeKey(key, value []byte) (err error) {
 		var v compactedValue
 		v, err = decodeCompacted(value)
 		f.sealed[lastNumber(key)], f.generations[lastNumber(key)] = v.segmentValue, v.generation
-	case keyClean:
+	case keyCompactedBelow:
 		if len(value) != 8 {
-			return errValue
+			return errBadValue
 		}
 		f.p.compactedBelow = int64(binary.BigEndian.Uint64(value))
 	case keyTransactions:
@@ -116,7 +117,7 @@ func (f *storedPartition) decodeKey(key, value []byte) (err error) {
 // recovers each partition. last describes the process that opened the store before this one.
 func (l *loader) load(ctx context.Context, last processRecord) error {
 	all := map[backend.Partition]*storedPartition{}
-	at := func(id backend.Partition) *storedPartition {
+	storedFor := func(id backend.Partition) *storedPartition {
 		p, err := l.topics.partition(id)
 		if err != nil {
 			return nil
@@ -131,10 +132,10 @@ func (l *loader) load(ctx context.Context, last processRecord) error {
 		err := l.meta.scan(plainKey(k.kind), func(key, value []byte) error {
 			// The key that marks a file for deletion may end in a 4-byte generation.
 			if len(key) != k.size && (k.kind != keyDropped || len(key) != k.size+4) {
-				return errValue
+				return errBadValue
 			}
 			id, index := splitPartition(key)
-			if f := at(backend.Partition{Topic: id, Index: index}); f != nil {
+			if f := storedFor(backend.Partition{Topic: id, Index: index}); f != nil {
 				return f.decodeKey(key, value)
 			}
 			return nil
@@ -143,7 +144,7 @@ func (l *loader) load(ctx context.Context, last processRecord) error {
 			return err
 		}
 	}
-	if err := l.listFiles(at); err != nil {
+	if err := l.listFiles(storedFor); err != nil {
 		return err
 	}
 	if l.syncWrites && !last.Clean && l.meta.failure() == nil {
@@ -165,8 +166,9 @@ func (l *loader) load(ctx context.Context, last processRecord) error {
 	return l.recoverAll(ctx, all, last)
 }
 
-// listFiles finds the segment files of all topics.
-func (l *loader) listFiles(at func(backend.Partition) *storedPartition) error {
+// listFiles finds the segment files of all topics, and adds each to the storedPartition that
+// storedFor returns. storedFor returns nil for a partition that does not exist.
+func (l *loader) listFiles(storedFor func(backend.Partition) *storedPartition) error {
 	dirs, err := l.fs.List(l.fs.PathJoin(l.dir.path, topicsDir))
 	if err != nil {
 		return err
@@ -190,7 +192,7 @@ func (l *loader) listFiles(at func(backend.Partition) *storedPartition) error {
 			if !ok {
 				continue
 			}
-			if f := at(backend.Partition{Topic: id, Index: index}); f != nil {
+			if f := storedFor(backend.Partition{Topic: id, Index: index}); f != nil {
 				f.present = append(f.present, segmentID{base, generation})
 			} else {
 				l.dir.reportStray(l.fs.PathJoin(t.dir, name), "ignoring a segment file that belongs to no partition")

@@ -17,10 +17,10 @@ import (
 // task that copies the topic may, and passes that cluster as source.
 func (r *retention) deleteRecords(id backend.Partition, before int64, source string) (int64, error) {
 	p, start, err := r.moveStart(id, before, source)
-	if p == nil {
+	if p == nil { // an error, or the offset has not changed
 		return start, err
 	}
-	if err := r.retain(p, topicconfig.Config{}, r.clock.ms()); err != nil { // an empty config drops only segments below the log start
+	if err := r.applyTo(p, topicconfig.Config{}, r.clock.ms()); err != nil { // an empty config drops only segments below the log start
 		p.logger().Warn("cannot delete the segment files of deleted records; retention will retry", errorField(err))
 	}
 	return start, nil
@@ -39,7 +39,7 @@ func (r *retention) moveStart(id backend.Partition, before int64, source string)
 	p.w.Lock()
 	defer p.w.Unlock()
 	p.mu.Lock()
-	bounds, err := p.bounds(), cmp.Or(p.usable(), p.topic.checkSource(source))
+	bounds, err := p.bounds(), cmp.Or(p.checkUsableLocked(), p.topic.checkSource(source))
 	p.mu.Unlock()
 	switch {
 	case err != nil:
@@ -56,7 +56,7 @@ func (r *retention) moveStart(id backend.Partition, before int64, source string)
 	p.start = before
 	p.watchers.Wake() // waiting fetches below the new start are now out of range
 	p.mu.Unlock()
-	r.checkpoints.markDirty(p, 0)
+	r.checkpoints.markDirty(p, 0) // schedules a checkpoint; 0 bytes were appended
 	return p, before, nil
 }
 
@@ -90,6 +90,7 @@ func (p *partition) removeOldest(n int) (old []*segment) {
 	p.watchers.Wake() // fetch sessions report the new start
 	// Dropped records no longer need to be synced.
 	p.syncedBelow = max(p.syncedBelow, first)
-	p.torn = p.torn && len(p.segments) > 0
+	// If the last segment is gone, so is any reason to avoid appending to it.
+	p.mustRoll = p.mustRoll && len(p.segments) > 0
 	return old
 }

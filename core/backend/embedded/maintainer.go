@@ -32,7 +32,7 @@ func (k *maintainer) start() {
 	case <-k.wake: // work queued by recovery waits for the first tick
 	default:
 	}
-	k.disk.poll()
+	k.disk.checkDisk()
 	// Start the flush.ms timers for records that the previous process left unsynced.
 	for _, t := range k.topics.all() {
 		k.topics.scheduleFlushes(t)
@@ -64,10 +64,11 @@ func (k *maintainer) run() {
 			k.retention.apply()
 			continue
 		}
-		if k.disk.poll(); k.disk.full() {
+		if k.disk.checkDisk(); k.disk.full() {
 			k.retention.apply()
 		}
 		k.checkpoints.syncFullSegments()
+		// Checkpoint the partitions that have changed. Their logs may have unsynced writes (false).
 		err := k.checkpoints.save(k.checkpoints.takeDirty(), false)
 		if err != nil && k.meta.failure() == nil { // a failure of the metadata store is already logged
 			k.log.Warn("checkpoint failed; recovery at the next start will take longer", errorField(err))

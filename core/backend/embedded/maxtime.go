@@ -23,51 +23,51 @@ func (ts timeSearch) maxTimestampRecord(ctx context.Context) (backend.Found, err
 	// The first batch with that time holds the record, so the search ends there,
 	// unless its records with that time were deleted or compacted away.
 	return ts.findTime(ctx, start, latest, func(b record.Batch) (backend.Found, bool, error) {
-		if from := offsetsBelow(b, start); from > 0 {
-			delta, at, ok, err := record.MaxTimeFrom(b, from)
-			return backend.Found{Offset: b.BaseOffset + int64(delta), Timestamp: at}, ok && at >= latest, err
+		if deleted := offsetsBelow(b, start); deleted > 0 {
+			delta, timestamp, ok, err := record.MaxTimeFrom(b, deleted)
+			return backend.Found{Offset: b.BaseOffset + int64(delta), Timestamp: timestamp}, ok && timestamp >= latest, err
 		}
-		delta, at, err := record.MaxTime(b)
-		return backend.Found{Offset: b.BaseOffset + int64(delta), Timestamp: at}, b.Count > 0, err
+		delta, timestamp, err := record.MaxTime(b)
+		return backend.Found{Offset: b.BaseOffset + int64(delta), Timestamp: timestamp}, b.Count > 0, err
 	})
 }
 
 // maxTimestamp returns the log start offset and the largest timestamp at or after it.
 func (ts timeSearch) maxTimestamp(ctx context.Context) (start, latest int64, err error) {
 	for {
-		var first *segment // the segment that the log start offset splits, if any
+		var split *segment // the segment that the log start offset splits, if any
 		latest = -1
 		ts.p.mu.Lock()
-		start, err = ts.p.start, ts.p.usable()
+		start, err = ts.p.start, ts.p.checkUsableLocked()
 		for _, g := range ts.p.segments {
 			switch {
 			case ts.p.belowStart(g):
 			case g.base < start:
-				first = g
+				split = g
 			default:
 				latest = max(latest, g.visibleMaxTime)
 			}
 		}
 		ts.p.mu.Unlock()
-		if err != nil || first == nil {
+		if err != nil || split == nil {
 			return start, latest, err
 		}
-		at, err := ts.maxTimestampIn(ctx, first, start)
+		latestInSplit, err := ts.maxTimestampIn(ctx, split, start)
 		if errors.Is(err, errSegmentDeleted) {
 			continue // retention or compaction has removed the segment meanwhile
 		}
-		return start, max(latest, at), err
+		return start, max(latest, latestInSplit), err
 	}
 }
 
 // maxTimestampIn returns a segment's largest timestamp at or after the log start
 // offset.
 func (ts timeSearch) maxTimestampIn(ctx context.Context, g *segment, start int64) (int64, error) {
-	latest, done, err := ts.maxTimestampFromIndex(g, start)
-	if err != nil || done {
+	latest, proven, err := ts.maxTimestampFromIndex(g, start)
+	if err != nil || proven {
 		return latest, err
 	}
-	from, err := ts.p.entryAt(g, start)
+	entry, err := ts.p.indexEntryAt(g, start)
 	if err != nil {
 		return -1, err
 	}
@@ -75,7 +75,7 @@ func (ts timeSearch) maxTimestampIn(ctx context.Context, g *segment, start int64
 	limit := g.visibleSize
 	ts.p.mu.Unlock()
 	latest = -1
-	for h, err := range ts.p.headers(g, from.pos, limit) {
+	for h, err := range ts.p.headers(g, entry.pos, limit) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return -1, err
 		}
@@ -100,7 +100,7 @@ func (ts timeSearch) maxTimestampFromIndex(g *segment, start int64) (latest int6
 	ts.p.mu.Lock()
 	latest, next := g.visibleMaxTime, g.next
 	ts.p.mu.Unlock()
-	e, err := ts.p.entryAt(g, next)
+	e, err := ts.p.indexEntryAt(g, next)
 	return latest, e.offset >= start && e.maxTime < latest, err
 }
 
@@ -111,9 +111,9 @@ func (ts timeSearch) maxTimestampOf(g *segment, h positionedHeader, start int64)
 	if err != nil {
 		return -1, err
 	}
-	_, at, ok, err := record.MaxTimeFrom(b, offsetsBelow(b, start))
+	_, timestamp, ok, err := record.MaxTimeFrom(b, offsetsBelow(b, start))
 	if err != nil || !ok {
 		return -1, ts.p.readError(g, h.pos, err)
 	}
-	return at, nil
+	return timestamp, nil
 }

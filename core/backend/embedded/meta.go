@@ -39,18 +39,18 @@ type meta struct {
 	// recovering lets commits go on in memory after a failure, so that the store
 	// can open for reading on a full disk.
 	recovering atomic.Bool
-	// blocked counts the operations that are waiting for a memtable flush. Pebble
+	// flushWaiters counts the operations that are waiting for a memtable flush. Pebble
 	// retries a failed flush for ever, so a background error fails the store while
 	// this is above zero.
-	blocked atomic.Int32
+	flushWaiters atomic.Int32
 	// lastSynced is the sequence number of the last batch synced to disk. The next batch notes it in
 	// the write-ahead log and resets it to 0. The note lets the next start distinguish damage from
 	// writes lost in a power failure; see pebblefile.SyncNote.
 	lastSynced atomic.Uint64
 	// layoutMu serializes changes of the version of the on-disk format; see raiseLayout.
 	layoutMu sync.Mutex
-	// stuck is set after a panic in Pebble, which may never release its locks.
-	stuck atomic.Bool
+	// panicked is set after a panic in Pebble, which may never release its locks.
+	panicked atomic.Bool
 }
 
 // durability is what a commit guarantees when it returns.
@@ -113,17 +113,17 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func
 	}
 	// Commits must not wait for compactions that a damaged table keeps failing.
 	opts.L0StopWritesThreshold = math.MaxInt32
-	logged := rate.Sometimes{Interval: time.Minute} // Pebble retries failed work indefinitely
+	logLimit := rate.Sometimes{Interval: time.Minute} // Pebble retries failed work indefinitely
 	opts.EventListener = &pebble.EventListener{
-		WriteStallBegin: func(pebble.WriteStallBeginInfo) { m.blocked.Add(1) },
-		WriteStallEnd:   func() { m.blocked.Add(-1) },
+		WriteStallBegin: func(pebble.WriteStallBeginInfo) { m.flushWaiters.Add(1) },
+		WriteStallEnd:   func() { m.flushWaiters.Add(-1) },
 		BackgroundError: func(err error) {
-			if m.blocked.Load() > 0 {
+			if m.flushWaiters.Load() > 0 {
 				m.fail(err)
 				return
 			}
 			m.fs.lastFailure.Store(time.Now().UnixNano())
-			logged.Do(func() {
+			logLimit.Do(func() {
 				log.Warn("background work of the metadata store failed; will retry", zap.String("dir", dir), errorField(err))
 			})
 		},
@@ -135,9 +135,9 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func
 				zap.String("file", info.Path), errorField(info.Details))
 		},
 	}
-	m.blocked.Add(1)
+	m.flushWaiters.Add(1) // Open may wait for a memtable flush
 	db, err := pebble.Open(dir, opts)
-	m.blocked.Add(-1)
+	m.flushWaiters.Add(-1)
 	if err != nil {
 		m.cache.Unref()
 		return nil, err
@@ -151,7 +151,7 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func
 func (m *meta) apply(b *pebble.Batch, how durability) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			m.stuck.Store(true)
+			m.panicked.Store(true)
 			m.fail(fmt.Errorf("pebble: %v", r))
 		}
 		if m.rejectsCommits() {
@@ -258,13 +258,13 @@ func (m *meta) failure() error {
 // rejectsCommits reports whether commits must fail. After a write error they do, except during
 // recovery, which may continue in memory as long as Pebble has not panicked.
 func (m *meta) rejectsCommits() bool {
-	return m.failed.Load() != nil && (!m.recovering.Load() || m.stuck.Load())
+	return m.failed.Load() != nil && (!m.recovering.Load() || m.panicked.Load())
 }
 
 // close closes Pebble. It does not try after a panic, because the call could
 // block for ever.
 func (m *meta) close() (err error) {
-	if m.stuck.Load() {
+	if m.panicked.Load() {
 		return *m.failed.Load()
 	}
 	defer func() {
@@ -276,7 +276,7 @@ func (m *meta) close() (err error) {
 	// like a crash, but in a table it is always detected. A failed flush loses
 	// data only if the store is volatile.
 	if !m.readOnly && m.failure() == nil {
-		m.blocked.Add(1)
+		m.flushWaiters.Add(1)
 		if err = m.db.Flush(); err == nil && m.volatile {
 			err = m.failure()
 		}

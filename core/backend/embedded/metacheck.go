@@ -119,11 +119,11 @@ func (o metaOpener) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, er
 	if err != nil {
 		return nil, err
 	}
-	found, err := pebble.Peek(dir, files)
+	db, err := pebble.Peek(dir, files)
 	if err != nil {
 		return nil, err
 	}
-	if !found.Exists {
+	if !db.Exists {
 		return nil, errEmpty
 	}
 	m, err := openMeta(dir, files, readOnly, o.log, o.space.deleteBallastFile)

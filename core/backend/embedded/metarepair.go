@@ -42,19 +42,19 @@ type metaRepair struct{ metaOpener }
 // Problem and returns an in-memory file system with a repaired copy of the metadata directory.
 func (r metaRepair) plan() (vfs.FS, error) {
 	dir := r.fs.PathJoin(r.path, metaDir)
-	damage := r.readAllMeta(r.fs)
+	readErr := r.readAllMeta(r.fs)
 	switch {
-	case damage == nil:
+	case readErr == nil:
 		return nil, nil
 	// The files may be intact in these cases, so a repair could only do harm.
-	case errors.Is(damage, format.ErrNewer), errors.Is(damage, fs.ErrPermission), errors.Is(damage, syscall.EIO):
-		return nil, r.unreadable(damage)
+	case errors.Is(readErr, format.ErrNewer), errors.Is(readErr, fs.ErrPermission), errors.Is(readErr, syscall.EIO):
+		return nil, r.unreadable(readErr)
 	}
 	source := dir
 	if replacement := r.fs.PathJoin(r.path, newMetaDir); !exists(r.fs, dir) && exists(r.fs, replacement) {
 		source = replacement // a repair was interrupted
 	}
-	problem := Problem{Path: dir, Description: oneLine{damage}.Error()}
+	problem := Problem{Path: dir, Description: oneLine{readErr}.Error()}
 	repaired, err := r.correctMeta(source)
 	if err != nil {
 		return nil, err
@@ -120,15 +120,15 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 		case keyState:
 			keepLogStart(values, []byte(key))
 			delete(values, key)
-		case keySegment, keyCompacted, keyDropped, keyIndex, keyClean, keyProducer, keyTransactions, keyAborted, keyLastProcess:
+		case keySegment, keyCompacted, keyDropped, keyIndex, keyCompactedBelow, keyProducer, keyTransactions, keyAborted, keyLastProcess:
 			delete(values, key)
 		}
 	}
 	var firstID uint64
-	if v := values[string(plainKey(keyProducers))]; len(v) == 8 {
+	if v := values[string(plainKey(keyNextProducerID))]; len(v) == 8 {
 		firstID = binary.BigEndian.Uint64(v)
 	}
-	values[string(plainKey(keyProducers))] = binary.BigEndian.AppendUint64(nil, firstID+lostProducerIDs)
+	values[string(plainKey(keyNextProducerID))] = binary.BigEndian.AppendUint64(nil, firstID+lostProducerIDs)
 	// The layout version (formats.go) may be lost too, so assume that there are compacted segments.
 	// Recovery raises the version further if it finds transactional records.
 	layout, _ := strconv.Atoi(string(values[string(plainKey(keyFormat))]))
@@ -141,7 +141,7 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 		return nil, err
 	}
 	mem := vfs.NewMem()
-	m, err := openMeta(r.fs.PathJoin(r.path, metaDir), mem, writeUnsynced, zap.NewNop(), func() bool { return false })
+	m, err := openMeta(r.fs.PathJoin(r.path, metaDir), mem, writeUnsynced, zap.NewNop(), func() bool { return false }) // no space can be freed
 	if err != nil {
 		return nil, err
 	}

@@ -57,6 +57,7 @@ func (s *Store) WhileMirror(ctx context.Context, id uuid.UUID, source string, ch
 // RaiseEpoch implements mirror.Store. It raises the mirror's leader epoch above sourceEpoch. The
 // batches of a mirror all have epoch 0, and this does not change them.
 func (s *Store) RaiseEpoch(_ context.Context, p backend.Partition, source string, sourceEpoch int32) error {
+	// Store.do keeps the store open while the function runs.
 	return s.do(func() error {
 		a := s.admin
 		return a.changeTopic(p.Topic, func(t *topic) error {
@@ -87,22 +88,23 @@ func (s *Store) Import(ctx context.Context, imports []backend.Import) []backend.
 		if err != nil {
 			return refused(err), nil
 		}
-		var wait *pendingSync
-		out[i], wait = p.importBatches(&imports[i])
-		return backend.Appended{Err: out[i].Err}, wait
+		var pending *pendingSync
+		out[i], pending = p.importBatches(&imports[i])
+		return backend.Appended{Err: out[i].Err}, pending
 	})
 	for i, in := range imports {
 		result := &out[i]
 		result.Err = written[i].Err
 		// Advance the log start offset even if the batches did not fit on the disk. Retention does
 		// not apply to a mirror, so deleting its old records here is what frees space.
-		before := min(in.LogStart, result.Bounds.End)
-		if errors.Is(result.Err, backend.ErrOffsetOutOfRange) || before <= result.Bounds.Start {
+		newStart := min(in.LogStart, result.Bounds.End)
+		if errors.Is(result.Err, backend.ErrOffsetOutOfRange) || newStart <= result.Bounds.Start {
 			continue
 		}
 		// This must come after the sync. With Config.Sync, the high watermark advances only then,
 		// and the log start offset cannot be moved beyond it.
-		start, err := call(s, func() (int64, error) { return s.retention.deleteRecords(in.Partition, before, in.Source) })
+		// The helper named call keeps the store open while the function runs.
+		start, err := call(s, func() (int64, error) { return s.retention.deleteRecords(in.Partition, newStart, in.Source) })
 		switch {
 		case result.Err != nil:
 		case err == nil:
@@ -139,7 +141,7 @@ func (p *partition) importBatches(in *backend.Import) (backend.Imported, *pendin
 	for i := 0; mismatch == nil && i < len(in.Batches); i++ {
 		b := &in.Batches[i]
 		b.SetLeaderEpoch(0)
-		// Check that the disk is not full, and that the batch fits.
+		// disk.room returns an error if the disk is full, and space.take if the batch does not fit.
 		err := p.disk.room()
 		if err == nil {
 			err = p.dir.space.take(int64(len(b.Bytes)))

@@ -18,11 +18,11 @@ import (
 // (it is "charged"), and nothing is subtracted when an offset is overwritten or deleted. When the
 // estimate gets close to the limit, a background scan (a "recount") replaces it with the real size.
 
-// maxOffsets bounds the total size of committed offsets, keys and values, in
+// maxOffsetsBytes bounds the total size of committed offsets, keys and values, in
 // bytes. Clients choose group names freely, so without expiry offsets could
 // fill the disk. The limit holds about four million offsets, and equals that of
 // the Iggy backend.
-const maxOffsets = 256 << 20
+const maxOffsetsBytes = 256 << 20
 
 const (
 	// nearLimitDivisor sets offsetBudget.threshold, which is limit - limit/nearLimitDivisor.
@@ -35,8 +35,8 @@ const (
 	// limits recounts to about a tenth of a processor. It also determines how soon a store at the
 	// limit notices that offsets were deleted.
 	recountPauseFactor = 10
-	// countAfterError is the minimum pause after a failed recount.
-	countAfterError = time.Minute
+	// pauseAfterFailedRecount is the minimum pause after a failed recount.
+	pauseAfterFailedRecount = time.Minute
 )
 
 // offsetBudget holds the estimated size of the committed offsets, and decides whether a commit fits
@@ -112,8 +112,8 @@ func (r *offsetBudget) recountDue(rejected bool) bool {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	half := max(r.counted, r.counted+(r.limit-r.counted)/2)
-	if r.counting || !rejected && used <= half || time.Now().Before(r.nextRecount) {
+	halfway := max(r.counted, r.counted+(r.limit-r.counted)/2)
+	if r.counting || !rejected && used <= halfway || time.Now().Before(r.nextRecount) {
 		return false
 	}
 	r.counting = true
@@ -129,7 +129,7 @@ func (r *offsetBudget) recount(count func() (int64, error)) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
-		wait = max(wait, countAfterError)
+		wait = max(wait, pauseAfterFailedRecount)
 	} else {
 		r.estimate.Add(actual - before) // keeps the charges made during the count
 		r.counted = actual
@@ -206,14 +206,14 @@ func (o *offsetStore) growth(changes []offsetChange) (more int64, err error) {
 		if c.value == nil {
 			continue
 		}
-		before, err := o.meta.get(c.key)
+		oldValue, err := o.meta.get(c.key)
 		if err != nil {
 			return 0, err
 		}
-		if before == nil {
+		if oldValue == nil {
 			more += int64(len(c.key) + len(c.value))
 		} else {
-			more += max(0, int64(len(c.value)-len(before)))
+			more += max(0, int64(len(c.value)-len(oldValue)))
 		}
 	}
 	return more, nil

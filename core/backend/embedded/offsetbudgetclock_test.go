@@ -55,7 +55,7 @@ func (r *fullRoom) commit(more int64) bool {
 func TestReplacedOffsetsLeaveRoom(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := &fullRoom{offsetBudget: newOffsetBudget(maxOffsets), t: t}
+		r := &fullRoom{offsetBudget: newOffsetBudget(maxOffsetsBytes), t: t}
 		r.there.Store(240 << 20)
 		require.True(t, r.commit(0))
 		for i := range 2 * 15_000 { // ms; 20,000 offsets and 500 new ones a second
@@ -70,8 +70,8 @@ func TestReplacedOffsetsLeaveRoom(t *testing.T) {
 		require.Equal(t, 1, r.counts, "what is charged is what there is")
 		for r.commit(sizeOfOffset) {
 		}
-		require.LessOrEqual(t, r.there.Load(), int64(maxOffsets))
-		require.Greater(t, r.there.Load(), int64(maxOffsets-2*sizeOfOffset))
+		require.LessOrEqual(t, r.there.Load(), int64(maxOffsetsBytes))
+		require.Greater(t, r.there.Load(), int64(maxOffsetsBytes-2*sizeOfOffset))
 		require.True(t, r.commit(0))
 
 		// Deletions free capacity at the next recount.
@@ -88,15 +88,15 @@ func TestReplacedOffsetsLeaveRoom(t *testing.T) {
 func TestCountsOfAFullStore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := &fullRoom{offsetBudget: newOffsetBudget(maxOffsets), t: t, failed: errors.New("disk")}
-		r.there.Store(maxOffsets)
+		r := &fullRoom{offsetBudget: newOffsetBudget(maxOffsetsBytes), t: t, failed: errors.New("disk")}
+		r.there.Store(maxOffsetsBytes)
 		for range 600 { // ten minutes
 			require.True(t, r.commit(0))
 			time.Sleep(time.Second)
 		}
 		require.Equal(t, 10, r.counts, "one a minute, and the time that it takes")
 		r.failed = nil
-		time.Sleep(countAfterError)
+		time.Sleep(pauseAfterFailedRecount)
 		require.True(t, r.commit(0))
 		time.Sleep(2 * timeOfCount)
 		r.counts = 0

@@ -12,7 +12,7 @@ import (
 
 // offsetNames iterates over the names of the groups that have committed offsets, in sorted order.
 //
-// An offset's key begins with the length of the group's name (see groupKey), so the metadata store
+// An offset's key begins with the length of the group's name (see groupOffsetsPrefix), so the metadata store
 // is sorted by name only among names of the same length. The iterator therefore keeps the next name
 // of each length, and merges those sequences. It records the first error that it meets.
 type offsetNames struct {
@@ -38,7 +38,7 @@ func newOffsetNames(store pebble.Reader, from string) (*offsetNames, error) {
 		length = len(name)
 		if name, ok = n.seek(append(lengthKey(length), from...), length); ok && name < from {
 			// name is a proper prefix of from, and so sorts before it.
-			name, ok = n.seek(prefixEnd(groupKey(name)), length)
+			name, ok = n.seek(prefixEnd(groupOffsetsPrefix(name)), length)
 		}
 		if ok {
 			n.heads = append(n.heads, name)
@@ -56,7 +56,7 @@ func (n *offsetNames) nameFrom(key []byte) (string, bool) {
 	}
 	group, _, ok := splitOffset(n.it.Key())
 	if !ok && n.firstErr == nil {
-		n.firstErr = fmt.Errorf("key %x: %w", bytes.Clone(n.it.Key()), errValue)
+		n.firstErr = fmt.Errorf("key %x: %w", bytes.Clone(n.it.Key()), errBadValue)
 	}
 	return group, ok
 }
@@ -67,8 +67,8 @@ func (n *offsetNames) seek(key []byte, length int) (string, bool) {
 	return name, ok && len(name) == length
 }
 
-// first returns the current name, or false at the end.
-func (n *offsetNames) first() (string, bool) {
+// current returns the current name, or false at the end.
+func (n *offsetNames) current() (string, bool) {
 	if len(n.heads) == 0 {
 		return "", false
 	}
@@ -79,7 +79,7 @@ func (n *offsetNames) first() (string, bool) {
 func (n *offsetNames) advance() {
 	name := n.heads[0]
 	n.heads = slices.Delete(n.heads, 0, 1)
-	if next, ok := n.seek(prefixEnd(groupKey(name)), len(name)); ok {
+	if next, ok := n.seek(prefixEnd(groupOffsetsPrefix(name)), len(name)); ok {
 		at, _ := slices.BinarySearch(n.heads, next)
 		n.heads = slices.Insert(n.heads, at, next)
 	}

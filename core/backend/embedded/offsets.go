@@ -29,7 +29,7 @@ type offsetStore struct {
 
 // commit stores a group's offsets atomically. A negative offset deletes the stored one. A commit
 // with a MirrorSource was copied from another cluster, and is rejected unless its topic is still a
-// mirror of that source (mirror.go).
+// mirror, that is, a read-only copy, of the topic in that cluster.
 func (o *offsetStore) commit(ctx context.Context, group string, commits []backend.Commit) error {
 	o.topics.committing.RLock()
 	defer o.topics.committing.RUnlock()
@@ -53,7 +53,7 @@ func (o *offsetStore) commit(ctx context.Context, group string, commits []backen
 	for _, c := range changes {
 		b.change(c.key, c.value)
 	}
-	return b.commit(acknowledged)
+	return b.commit(acknowledged) // survives kill -9, and with storage.sync a power failure
 }
 
 // offsetChanges encodes the commits whose partitions exist.
@@ -76,10 +76,10 @@ func (o *offsetStore) offsetChanges(group string, commits []backend.Commit) []of
 func (o *offsetStore) fetch(group string, ps []backend.Partition) (map[backend.Partition]backend.CommittedOffset, error) {
 	found := map[backend.Partition]backend.CommittedOffset{}
 	if ps == nil {
-		return found, o.meta.scan(groupKey(group), func(key, value []byte) error {
+		return found, o.meta.scan(groupOffsetsPrefix(group), func(key, value []byte) error {
 			_, p, ok := splitOffset(key)
 			if !ok {
-				return errValue
+				return errBadValue
 			}
 			c, err := offsetvalue.Decode(value)
 			found[p] = c
@@ -105,7 +105,7 @@ func (o *offsetStore) fetch(group string, ps []backend.Partition) (map[backend.P
 
 func (o *offsetStore) delete(group string) error {
 	b := o.meta.batch()
-	b.clearPrefix(groupKey(group))
+	b.clearPrefix(groupOffsetsPrefix(group))
 	return b.commit(acknowledged)
 }
 
@@ -117,7 +117,7 @@ func offsetGroups(m *meta) (groups []string, _ error) {
 		return nil, err
 	}
 	defer names.close()
-	for name, ok := names.first(); ok; name, ok = names.first() {
+	for name, ok := names.current(); ok; name, ok = names.current() {
 		groups = append(groups, name)
 		names.advance()
 	}

@@ -38,17 +38,17 @@ type partition struct {
 	dirty bool
 	// unsynced is true if the partition may have writes that have not been synced to disk.
 	unsynced bool
-	// torn is true if the last segment's file may end with the remains of a failed write. The next
-	// append then starts a new segment.
-	torn bool
+	// mustRoll is true if the next append must start a new segment: the last one is sealed, its
+	// file may end with the remains of a failed write, or a roll has failed.
+	mustRoll bool
 	// closed is true once the topic has been deleted. Changing it takes both w and mu.
 	closed bool
 	// txns tracks open and aborted transactions. It is nil until first use. Changing it takes both
 	// w and mu.
 	txns *transactions
-	// undeleted lists the segment files that have been removed from the log but may still be on
+	// pendingDeletes lists the segment files that have been removed from the log but may still be on
 	// disk. It maps each file name to the metadata key that marks the file for deletion.
-	undeleted map[string][]byte
+	pendingDeletes map[string][]byte
 
 	mu            sync.Mutex
 	failure       error      // why the partition is offline, or nil
@@ -94,8 +94,8 @@ func (p *partition) logger() *zap.Logger {
 	return p.log.With(zap.String("topic", p.topic.name), zap.Int32("partition", p.index))
 }
 
-// usable returns why the partition cannot be used, or nil; mu is held.
-func (p *partition) usable() error {
+// checkUsableLocked returns why the partition cannot be used, or nil; mu is held.
+func (p *partition) checkUsableLocked() error {
 	switch {
 	case p.closed:
 		return backend.ErrUnknownTopic
@@ -105,14 +105,14 @@ func (p *partition) usable() error {
 	return nil
 }
 
-// checkUsable is usable for a caller that does not hold mu.
+// checkUsable is checkUsableLocked for a caller that does not hold mu.
 func (p *partition) checkUsable() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.usable()
+	return p.checkUsableLocked()
 }
 
-// last returns the active segment, or nil if there are no segments.
+// last returns the last segment, normally the active one, or nil if there are no segments.
 func (p *partition) last() *segment {
 	if len(p.segments) == 0 {
 		return nil

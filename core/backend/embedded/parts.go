@@ -57,7 +57,7 @@ type components struct {
 func (s *Store) load(ctx context.Context, m *meta) error {
 	dir, wake := s.dir, watch.New()
 	files := &files{fs: dir.fs, limit: s.cfg.OpenFiles, ranges: &s.ranges}
-	disk := &diskGuard{dir: dir, meta: m, wake: wake, logged: rate.Sometimes{Interval: time.Minute}}
+	disk := &diskGuard{dir: dir, meta: m, wake: wake, logLimit: rate.Sometimes{Interval: time.Minute}}
 	checkpoints := &checkpointer{dir: dir, meta: m, files: files, wake: wake, syncWrites: s.cfg.Sync}
 	tasks := new(tasks)
 	tasks.ctx, tasks.stop = context.WithCancel(context.Background())

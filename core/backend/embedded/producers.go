@@ -33,8 +33,8 @@ func (p *partition) saveProducers(b *batch) {
 		b.delete(numberKey(keyProducer, p.topic.id, p.index, id))
 	}
 	for id := range ps.dirty {
-		if one := ps.Get(id); one != nil {
-			b.set(numberKey(keyProducer, p.topic.id, p.index, id), encodeProducer(one))
+		if producer := ps.Get(id); producer != nil {
+			b.set(numberKey(keyProducer, p.topic.id, p.index, id), encodeProducer(producer))
 		}
 	}
 	ps.forgotten = nil
@@ -55,12 +55,12 @@ func encodeProducer(p *producerstate.Producer) []byte {
 }
 
 func decodeProducer(id int64, b []byte) (*producerstate.Producer, error) {
-	const head, each = 11, 16 // bytes before the recent batches, and for each of them
-	if len(b) < head+each || (len(b)-head)%each != 0 || len(b) > head+producerstate.Window*each || b[0] != valueVersion {
-		return nil, errValue
+	const headerSize, sentSize = 11, 16 // bytes before the recent batches, and for each of them
+	if len(b) < headerSize+sentSize || (len(b)-headerSize)%sentSize != 0 || len(b) > headerSize+producerstate.Window*sentSize || b[0] != valueVersion {
+		return nil, errBadValue
 	}
 	var sent []producerstate.Sent
-	for v := b[head:]; len(v) > 0; v = v[each:] {
+	for v := b[headerSize:]; len(v) > 0; v = v[sentSize:] {
 		sent = append(sent, producerstate.Sent{
 			First: int32(binary.BigEndian.Uint32(v)), Last: int32(binary.BigEndian.Uint32(v[4:])),
 			Offset: int64(binary.BigEndian.Uint64(v[8:])),
@@ -86,9 +86,9 @@ func (p *partition) storedProducers() (*producers, error) {
 	ps.Pinned = p.inTransaction
 	prefix := partitionKey(keyProducer, p.topic.id, p.index)
 	err := p.meta.scan(prefix, func(key, value []byte) error {
-		one, err := decodeProducer(lastNumber(key), value)
+		producer, err := decodeProducer(lastNumber(key), value)
 		if err == nil {
-			ps.Put(one)
+			ps.Put(producer)
 		}
 		return err
 	})

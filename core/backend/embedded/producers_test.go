@@ -40,7 +40,7 @@ func TestProducerValue(t *testing.T) {
 	good := encodeProducer(ps.Get(3))
 	for _, bad := range [][]byte{nil, good[:len(good)-1], append(good[:11:11], 0), good[:11], append([]byte{9}, good[1:]...)} {
 		_, err := decodeProducer(3, bad)
-		require.ErrorIs(t, err, errValue)
+		require.ErrorIs(t, err, errBadValue)
 	}
 }
 

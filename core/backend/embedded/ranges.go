@@ -43,19 +43,19 @@ type ranges struct {
 func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batches, ok bool) {
 	at, bounds, err := p.seek(offset)
 	g := at.segment
-	if err != nil || g == nil || at.pos < g.sizeAtOpen {
+	if err != nil || g == nil || at.pos < g.sizeAtOpen { // sizeAtOpen: the size at the last recovery
 		return b, false
 	}
-	h, err := p.files.acquire(&g.slot, g.name, false)
+	file, err := p.files.acquire(&g.slot, g.name, false) // false: open it read-only
 	if err != nil {
 		return b, false
 	}
-	defer h.release()
-	b, size := at.checkHeaders(h, offset, int64(maxBytes))
+	defer file.release()
+	b, size := at.checkHeaders(file, offset, int64(maxBytes))
 	if size < minRange || !p.files.reserveRange() {
 		return b, false
 	}
-	b.Range, err = filerange.New(h.Fd(), at.pos, int(size), func(failure error) { r.closed(g, failure) })
+	b.Range, err = filerange.New(file.Fd(), at.pos, int(size), func(failure error) { r.onClose(g, failure) })
 	if err != nil {
 		r.open.Add(-1)
 		return b, false
@@ -80,12 +80,14 @@ func (at readPosition) checkHeaders(file vfs.File, offset, maxBytes int64) (b ra
 		if size == 0 {
 			next = h.base
 		}
+		// The first batch must be the one for the offset, and each later one must continue the offsets.
 		if err != nil || size == 0 && !at.startsWith(h, offset) || !at.follows(h, next) || h.size > at.limit-at.pos-size {
 			return b, 0
 		}
 		if size+h.size > maxBytes {
 			break
 		}
+		// The record count is the last field of the header.
 		records := int64(binary.BigEndian.Uint32(buf[record.HeaderSize-4:]))
 		if size += h.size; size < batches*minRangeBatch || records == 0 {
 			return b, 0
@@ -106,9 +108,9 @@ func (f *files) reserveRange() bool {
 	return true
 }
 
-// closed is called when a range of segment g is closed. failure is the error from sending it, if
+// onClose is called when a range of segment g is closed. failure is the error from sending it, if
 // any.
-func (r *ranges) closed(g *segment, failure error) {
+func (r *ranges) onClose(g *segment, failure error) {
 	r.open.Add(-1)
 	if failure != nil && r.disabled.CompareAndSwap(false, true) {
 		r.log.Warn("sendfile failed; fetches copy records until the next restart", zap.String("file", g.name), errorField(failure))

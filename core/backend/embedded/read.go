@@ -64,20 +64,20 @@ func (p *partition) readFrom(at readPosition, r backend.Read) ([]byte, error) {
 // batches before the one that failed.
 func (p *partition) readBatches(at readPosition, r backend.Read, checkCRC bool) ([]byte, error) {
 	g := at.segment
-	h, err := p.files.acquire(&g.slot, g.name, false)
+	file, err := p.files.acquire(&g.slot, g.name, false) // false: open it read-only
 	if err != nil {
 		return nil, err
 	}
-	defer h.release()
+	defer file.release()
 	n := min(at.limit-at.pos, max(int64(r.MaxBytes), record.HeaderSize))
 	b := slices.Grow(r.Buf[:0], int(n))[:n]
-	got, err := h.ReadAt(b, at.pos)
+	got, err := file.ReadAt(b, at.pos)
 	if got < record.HeaderSize {
 		return nil, cmp.Or(err, errDamaged)
 	}
 	b = b[:got]
-	first, invalid := parseHeader(b)
-	if invalid != nil || first.size > at.limit-at.pos || !at.startsWith(first, r.Offset) {
+	first, batchErr := parseHeader(b)
+	if batchErr != nil || first.size > at.limit-at.pos || !at.startsWith(first, r.Offset) {
 		return nil, errDamaged
 	}
 	if first.size > int64(r.MaxBytes) && !r.AtLeastOne {
@@ -85,12 +85,12 @@ func (p *partition) readBatches(at readPosition, r backend.Read, checkCRC bool) 
 	}
 	if first.size > n && err == nil {
 		b = slices.Grow(b, int(first.size-n))[:first.size]
-		if _, err := h.ReadAt(b[n:], at.pos+n); err != nil {
+		if _, err := file.ReadAt(b[n:], at.pos+n); err != nil {
 			return nil, err
 		}
 	}
-	end, next, invalid := at.wholeBatches(b, first.base, checkCRC)
-	if err = cmp.Or(invalid, err); err == nil {
+	end, next, batchErr := at.wholeBatches(b, first.base, checkCRC)
+	if err = cmp.Or(batchErr, err); err == nil {
 		p.cacheNextPosition(g, next, at.pos+end)
 	}
 	return b[:end:end], err
@@ -137,7 +137,7 @@ func (p *partition) available(offset, limit int64) (int64, backend.Bounds, error
 		return 0, bounds, err
 	}
 	if at.segment == nil && offset < bounds.End {
-		at.ahead = record.HeaderSize // see readGap
+		at.laterBytes = record.HeaderSize // the size of the empty batch that readGap returns
 	}
-	return min(at.limit-at.pos+at.ahead, max(limit, 0)), bounds, nil
+	return min(at.limit-at.pos+at.laterBytes, max(limit, 0)), bounds, nil
 }

@@ -97,7 +97,7 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*stor
 			changed = append(changed, f.p)
 		}
 	}
-	return l.checkpoints.save(changed, false)
+	return l.checkpoints.save(changed, false) // false: the logs may have unsynced writes
 }
 
 // recovery reconciles one partition's metadata with its segment files.
@@ -191,11 +191,11 @@ func (r *recovery) buildSegments() error {
 			continue
 		}
 		// An empty file does not end the segment before it: a failed roll can have left it.
-		following := int64(math.MaxInt64)
+		nextBase := int64(math.MaxInt64)
 		if k := slices.IndexFunc(lengths[i+1:], func(n int64) bool { return n > 0 }); k >= 0 {
-			following = r.chosenBases[i+1+k]
+			nextBase = r.chosenBases[i+1+k]
 		}
-		if err := r.loadSegment(g, lengths[i], following); err != nil {
+		if err := r.loadSegment(g, lengths[i], nextBase); err != nil {
 			return err
 		}
 		if g.size == 0 && (g.sealed || overlaps || i+1 < len(r.chosenBases)) {
@@ -227,27 +227,27 @@ func (r *recovery) buildSegments() error {
 }
 
 // loadSegment fills in g from the metadata, where that is trusted, and scans the
-// rest of the file. following is the base offset of the next segment, or
+// rest of the file. nextBase is the base offset of the next segment, or
 // math.MaxInt64.
-func (r *recovery) loadSegment(g *segment, length, following int64) error {
+func (r *recovery) loadSegment(g *segment, length, nextBase int64) error {
 	st := r.state
 	v, sealed := r.sealed[g.base]
-	switch recorded := !r.substitute[g.base]; {
-	case recorded && sealed && (g.base < r.trustedBelow || g.generation > 0): // compaction syncs its output before installing it
+	switch matchesMetadata := !r.substitute[g.base]; {
+	case matchesMetadata && sealed && (g.base < r.trustedBelow || g.generation > 0): // compaction syncs its output before installing it
 		g.size, g.next, g.maxTime, g.created = v.size, v.next, v.maxTime, v.created
 		g.inMetadata = true
-	case recorded && r.activeTrusted && g.base == st.active:
+	case matchesMetadata && r.activeTrusted && g.base == st.active:
 		g.size, g.next, g.maxTime, g.created = st.size, st.next, st.maxTime, st.created
 	default:
 		r.changed = true
 	}
-	g.indexed, g.sealed = g.size, g.inMetadata || g.generation > 0
+	g.lastIndexedPos, g.sealed = g.size, g.inMetadata || g.generation > 0
 	if length < g.size {
 		r.reportTruncated(g, length)
-		g.size, g.next, g.maxTime, g.indexed, g.inMetadata = 0, g.base, -1, 0, false
+		g.size, g.next, g.maxTime, g.lastIndexedPos, g.inMetadata = 0, g.base, -1, 0, false
 	}
-	if length > g.size && (!g.inMetadata || g.next < following) {
-		return r.scan(g, length, following)
+	if length > g.size && (!g.inMetadata || g.next < nextBase) {
+		return r.scan(g, length, nextBase)
 	}
 	return nil
 }
@@ -301,7 +301,7 @@ func (r *recovery) finish() error {
 			p.next = g.next
 		}
 		g.sealed = g.sealed || p.next != g.next
-		p.torn = g.sealed
+		p.mustRoll = g.sealed
 	}
 	p.syncedBelow = min(p.syncedBelow, p.next)
 	p.highWatermark, p.start = p.next, p.next
@@ -309,13 +309,13 @@ func (r *recovery) finish() error {
 		p.start = p.segments[0].base
 	}
 	p.start = max(p.start, min(r.start, p.next))
-	replayed, err := r.recoverTransactions()
+	txnsChanged, err := r.recoverTransactions()
 	if err != nil {
 		return err
 	}
 	// After a power failure, producers and index entries may be ahead of the state.
 	noPowerLoss := r.cleanShutdown || r.sameBoot
-	if noPowerLoss && !r.changed && !replayed && p.next == r.state.next && p.start == r.state.start {
+	if noPowerLoss && !r.changed && !txnsChanged && p.next == r.state.next && p.start == r.state.start {
 		return nil
 	}
 	p.dirty = true
@@ -334,7 +334,7 @@ func (r *recovery) finish() error {
 	if err := r.correctSegmentMetadata(b); err != nil {
 		return err
 	}
-	p.saveTransactions(b, false)
+	p.saveTransactions(b, false) // false: the log may have unsynced writes
 	return b.commit(buffered)
 }
 

@@ -32,12 +32,12 @@ func (r *fileRemover) removeDropped(markers map[string][]byte) error {
 		return err
 	}
 	var removed []string
-	var failed error
+	var removeErr error
 	dirs, freed := map[string]bool{}, false
 	for name := range markers {
 		err := r.fs.Remove(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			failed = err
+			removeErr = err
 			continue
 		}
 		removed, freed = append(removed, name), freed || err == nil
@@ -58,7 +58,7 @@ func (r *fileRemover) removeDropped(markers map[string][]byte) error {
 		b.delete(markers[name])
 		delete(markers, name)
 	}
-	return cmp.Or(b.commit(buffered), failed)
+	return cmp.Or(b.commit(buffered), removeErr)
 }
 
 // removeTopic deletes the directory of a deleted topic, and then its deletion
@@ -75,5 +75,5 @@ func (r *fileRemover) removeTopic(id uuid.UUID) error {
 	if err := syncDir(r.fs, dir); err != nil {
 		return err
 	}
-	return r.meta.set(topicKey(keyDeletedTopic, id), nil, buffered)
+	return r.meta.set(topicKey(keyDeletedTopic, id), nil, buffered) // a nil value deletes the key
 }

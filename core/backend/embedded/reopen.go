@@ -52,6 +52,7 @@ func (s *Store) supervise(ctx context.Context) {
 	retries := backoff.Policy{First: reopenInterval, Max: reopenIntervalMax}
 	for failures := 0; backoff.Sleep(ctx, retries.Delay(failures+1)) == nil; {
 		err := s.Healthy(ctx)
+		// probe writes a test file to find out whether the disk works.
 		if err == nil || errors.Is(err, errRemoved) || errors.Is(err, errMetaDamaged) || s.dir.probe() != nil {
 			continue
 		}

@@ -61,7 +61,8 @@ func (r *segmentReplacer) repair(ctx context.Context, p *partition, g *segment) 
 			return err
 		}
 	}
-	// Save the partition's state to the metadata store before the segment changes.
+	// Save the partition's state to the metadata store before the segment changes. No bytes were
+	// appended (0), and the log may have unsynced writes (false).
 	r.checkpoints.markDirty(p, 0)
 	if err := r.checkpoints.save([]*partition{p}, false); err != nil {
 		return err

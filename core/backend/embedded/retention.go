@@ -19,17 +19,17 @@ func (r *retention) apply() {
 	for _, t := range topics {
 		cfg := t.info.Load().Config
 		for _, p := range *t.partitions.Load() {
-			if err := r.retain(p, cfg, now); err != nil {
+			if err := r.applyTo(p, cfg, now); err != nil {
 				p.logger().Warn("retention failed; will retry", errorField(err))
 			}
 		}
 	}
 }
 
-// retain drops whole segments from the front of the log. That includes the
+// applyTo drops whole segments from the front of the log. That includes the
 // active segment, if all of its records have expired or are below the log start
 // offset.
-func (r *retention) retain(p *partition, cfg topicconfig.Config, now int64) error {
+func (r *retention) applyTo(p *partition, cfg topicconfig.Config, now int64) error {
 	r.checkpoints.saving.Lock()
 	defer r.checkpoints.saving.Unlock()
 	p.w.Lock()
@@ -37,33 +37,33 @@ func (r *retention) retain(p *partition, cfg topicconfig.Config, now int64) erro
 	if p.producers != nil && p.producers.Len() > 0 {
 		p.producers.Expire(now, r.producerExpiration)
 		if len(p.producers.forgotten) > 0 { // expired producers, which the next checkpoint deletes
-			r.checkpoints.markDirty(p, 0)
+			r.checkpoints.markDirty(p, 0) // schedules a checkpoint; 0 bytes were appended
 		}
 	}
-	p.expireTransactional(now, r.producerExpiration)
+	p.expireTxnProducers(now, r.producerExpiration)
 	p.mu.Lock()
-	old := p.removeOldest(p.countExpired(cfg, now))
+	old := p.removeOldest(p.countDroppable(cfg, now))
 	p.mu.Unlock()
 	if len(old) == 0 { // retry any deletions that failed earlier
-		return r.remover.removeDropped(p.undeleted)
+		return r.remover.removeDropped(p.pendingDeletes)
 	}
 	return p.dropSegments(old)
 }
 
-// countExpired returns the number of leading segments that can be dropped; mu is
+// countDroppable returns the number of leading segments that can be dropped; mu is
 // held.
-func (p *partition) countExpired(cfg topicconfig.Config, now int64) int {
-	if p.usable() != nil {
+func (p *partition) countDroppable(cfg topicconfig.Config, now int64) int {
+	if p.checkUsableLocked() != nil {
 		return 0
 	}
 	total := sizeOf(p.segments)
 	for i, g := range p.segments {
-		old := cfg.RetentionMs >= 0 && now-g.lastTimestamp() > cfg.RetentionMs
-		large := cfg.RetentionBytes >= 0 && total-g.size >= cfg.RetentionBytes
+		tooOld := cfg.RetentionMs >= 0 && now-g.lastTimestamp() > cfg.RetentionMs
+		overSize := cfg.RetentionBytes >= 0 && total-g.size >= cfg.RetentionBytes
 		// Retention does not apply to a mirror, a copy of another cluster's topic. Its log start
 		// offset follows that of the original.
-		goes := cfg.Delete && cfg.MirrorSource == "" && (old || large) || p.belowStart(g)
-		if !goes || !g.droppable() {
+		due := cfg.Delete && cfg.MirrorSource == "" && (tooOld || overSize) || p.belowStart(g)
+		if !due || !g.droppable() {
 			return i
 		}
 		total -= g.size
@@ -93,15 +93,17 @@ func (p *partition) dropSegments(old []*segment) error {
 		p.meta.fail(b.err)
 		return b.err
 	}
-	p.addCheckpointLocked(b, false) // this clears pending changes, so the batch must be committed
+	// Add a checkpoint of a log that may have unsynced writes (false). That clears the partition's
+	// pending changes, so the batch must be committed.
+	p.addCheckpointLocked(b, false)
 	if err := b.commit(durable); err != nil {
 		return err
 	}
-	if p.undeleted == nil {
-		p.undeleted = map[string][]byte{}
+	if p.pendingDeletes == nil {
+		p.pendingDeletes = map[string][]byte{}
 	}
 	for _, g := range old {
-		p.undeleted[g.name] = droppedKey(id, p.index, g.base, g.generation)
+		p.pendingDeletes[g.name] = droppedKey(id, p.index, g.base, g.generation)
 	}
-	return p.remover.removeDropped(p.undeleted)
+	return p.remover.removeDropped(p.pendingDeletes)
 }

@@ -13,18 +13,18 @@ import (
 // checkpoint, and decides what to do about invalid bytes in it.
 
 // scan checks the batches that a file has beyond g.size and adds them to the
-// segment. following is the base offset of the next segment, or math.MaxInt64.
+// segment. nextBase is the base offset of the next segment, or math.MaxInt64.
 //
 // Invalid bytes end the segment if nothing intact follows, or if they are pages
 // that a power failure has lost. Otherwise they are damage and stay part of the
 // segment: reading their offsets fails, and all others are served.
-func (r *recovery) scan(g *segment, length, following int64) error {
+func (r *recovery) scan(g *segment, length, nextBase int64) error {
 	file, err := r.p.fs.Open(g.name)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	in := newScanner(file, g, length, indexEntry{offset: g.next, pos: g.size}, following)
+	in := newScanner(file, g, length, indexEntry{offset: g.next, pos: g.size}, nextBase)
 	defer in.release()
 	for {
 		b, bad, err := in.next()
@@ -38,16 +38,16 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 			return nil
 		}
 		if bad != nil {
-			lost, err := r.lostPages(in, g, bad)
+			pagesLost, err := r.looksLikeLostPages(in, g, bad)
 			if err != nil {
 				return err
 			}
-			if lost || b.Bytes == nil {
-				return r.truncateAtDamage(g, length, bad, lost, b.Bytes != nil)
+			if pagesLost || b.Bytes == nil {
+				return r.truncateAtDamage(g, length, bad, pagesLost, b.Bytes != nil)
 			}
 			_ = r.p.readError(g, bad.from, bad.cause) // logs it
 			g.size = bad.to
-			if b, err = in.batch(bad.to); err != nil { // lostPages has reused the buffer
+			if b, err = in.batch(bad.to); err != nil { // looksLikeLostPages has reused the buffer
 				return err
 			}
 		}
@@ -63,10 +63,10 @@ func (r *recovery) scan(g *segment, length, following int64) error {
 	}
 }
 
-// lostPages reports whether invalid bytes look like unsynced writes that a power failure has lost,
+// looksLikeLostPages reports whether invalid bytes look like unsynced writes that a power failure has lost,
 // which leave zeroed sectors. That is impossible if the machine has not rebooted, or if the records
 // had been synced. Segments written by compaction are always synced.
-func (r *recovery) lostPages(in *scanner, g *segment, bad *damage) (bool, error) {
+func (r *recovery) looksLikeLostPages(in *scanner, g *segment, bad *damage) (bool, error) {
 	if r.sameBoot || bad.first < r.p.syncedBelow || g.generation > 0 {
 		return false, nil
 	}

@@ -69,14 +69,15 @@ func isInvalidBatch(err error) bool { return errors.Is(err, errDamaged) || error
 // out most random bytes before their CRC is computed.
 const maxGap = 1 << 40
 
-// candidate returns the batch at a position if it is intact and its offsets fit.
-// The CRC does not cover the base offset.
-func (s *scanner) candidate(pos int64, afterGap bool) (record.Batch, error) {
+// candidate returns the batch at a position if it is intact and its offsets fit. They need their
+// own check, because the CRC does not cover the base offset. gapAllowed means that the batch may
+// begin above the expected offset, as it does after damage or compaction.
+func (s *scanner) candidate(pos int64, gapAllowed bool) (record.Batch, error) {
 	h, err := s.header(pos)
 	if err != nil {
 		return record.Batch{}, err
 	}
-	if gap := h.base - s.offset; gap < 0 || gap > maxGap || gap > 0 && !afterGap || h.last >= s.end {
+	if gap := h.base - s.offset; gap < 0 || gap > maxGap || gap > 0 && !gapAllowed || h.last >= s.end {
 		return record.Batch{}, errOffsets
 	}
 	return s.batch(pos)
@@ -91,8 +92,8 @@ func (s *scanner) resume() (record.Batch, int64, error) {
 	if err != nil && !isInvalidBatch(err) {
 		return record.Batch{}, 0, err
 	}
-	plausible := err == nil
-	if plausible && s.pos+h.size < s.length {
+	validHeader := err == nil
+	if validHeader && s.pos+h.size < s.length {
 		if b, err := s.candidate(s.pos+h.size, true); !isInvalidBatch(err) {
 			return b, s.pos + h.size, err
 		}
@@ -102,7 +103,7 @@ func (s *scanner) resume() (record.Batch, int64, error) {
 	// by the end of the file (torn), a batch found inside it is accepted only if the invalid
 	// batch's CRC matches the bytes up to there. That proves that only its length field was
 	// corrupt.
-	torn := plausible && h.base == s.offset && s.pos+h.size > s.length
+	torn := validHeader && h.base == s.offset && s.pos+h.size > s.length
 	for pos := s.pos + record.HeaderSize; pos+record.HeaderSize <= s.length; pos++ {
 		err := s.skipToMagic(&pos)
 		if err == nil {
@@ -167,16 +168,16 @@ var errLost = errors.New("its records are unreadable")
 // the position after them.
 func (p *partition) findPositionWithCRCs(at readPosition, offset int64) (int64, error) {
 	g := at.segment
-	from, err := p.entryAt(g, max(offset, g.base))
+	from, err := p.indexEntryAt(g, max(offset, g.base))
 	if err != nil {
 		return 0, err
 	}
-	h, err := p.files.acquire(&g.slot, g.name, false)
+	file, err := p.files.acquire(&g.slot, g.name, false) // false: open it read-only
 	if err != nil {
 		return 0, p.readError(g, from.pos, err)
 	}
-	defer h.release()
-	in := newScanner(h, g, at.limit, from, at.next)
+	defer file.release()
+	in := newScanner(file, g, at.limit, from, at.next)
 	defer in.release()
 	for {
 		b, bad, err := in.next()

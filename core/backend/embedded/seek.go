@@ -22,8 +22,8 @@ type readPosition struct {
 	pos     int64
 	limit   int64
 	next    int64 // the segment's offsets are below it
-	// ahead is the number of readable bytes in later segments.
-	ahead int64
+	// laterBytes is the number of readable bytes in later segments.
+	laterBytes int64
 }
 
 // seek finds the batch that contains the offset, or else the first one after
@@ -33,7 +33,7 @@ func (p *partition) seek(offset int64) (readPosition, backend.Bounds, error) {
 	if err != nil || exact {
 		return at, bounds, err
 	}
-	from, err := p.entryAt(at.segment, offset)
+	from, err := p.indexEntryAt(at.segment, offset)
 	if err != nil {
 		return at, bounds, err
 	}
@@ -55,7 +55,7 @@ func (p *partition) seek(offset int64) (readPosition, backend.Bounds, error) {
 func (p *partition) seekInMemory(offset int64) (at readPosition, exact bool, _ backend.Bounds, _ error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err := p.usable(); err != nil {
+	if err := p.checkUsableLocked(); err != nil {
 		return at, false, backend.Bounds{}, err
 	}
 	bounds := p.bounds()
@@ -76,7 +76,7 @@ func (p *partition) seekInMemory(offset int64) (at readPosition, exact bool, _ b
 		return at, true, bounds, nil
 	}
 	g := p.segments[i]
-	at = readPosition{segment: g, limit: g.visibleSize, next: g.next, ahead: p.readableEnd() - (g.logPosition + g.visibleSize)}
+	at = readPosition{segment: g, limit: g.visibleSize, next: g.next, laterBytes: p.readableEnd() - (g.logPosition + g.visibleSize)}
 	if c := p.cursor(g, offset); c != nil {
 		at.pos = c.pos
 		return at, true, bounds, nil
@@ -108,9 +108,9 @@ func (p *partition) cursor(g *segment, offset int64) *cursor {
 	return nil
 }
 
-// entryAt returns the last index entry of a segment at or before an offset. The
+// indexEntryAt returns the last index entry of a segment at or before an offset. The
 // beginning of the segment counts as one.
-func (p *partition) entryAt(g *segment, offset int64) (indexEntry, error) {
+func (p *partition) indexEntryAt(g *segment, offset int64) (indexEntry, error) {
 	p.mu.Lock()
 	if k := sort.Search(len(g.unsavedIndex), func(k int) bool { return g.unsavedIndex[k].offset > offset }); k > 0 {
 		defer p.mu.Unlock()
@@ -118,16 +118,16 @@ func (p *partition) entryAt(g *segment, offset int64) (indexEntry, error) {
 	}
 	p.mu.Unlock()
 	// All earlier entries are in the metadata store.
-	e, err := p.storedEntry(g.id(), offset)
+	e, err := p.storedIndexEntry(g.id(), offset)
 	e.offset = max(e.offset, g.base)
 	return e, err
 }
 
-// storedEntry is entryAt for the entries in the metadata. The zero entry stands
+// storedIndexEntry is indexEntryAt for the entries in the metadata. The zero entry stands
 // for the beginning of the segment.
-func (p *partition) storedEntry(of segmentID, offset int64) (indexEntry, error) {
+func (p *partition) storedIndexEntry(id segmentID, offset int64) (indexEntry, error) {
 	it, err := p.meta.db.NewIter(&pebble.IterOptions{
-		LowerBound: numberKey(keyIndex, p.topic.id, p.index, of.base),
+		LowerBound: numberKey(keyIndex, p.topic.id, p.index, id.base),
 		UpperBound: numberKey(keyIndex, p.topic.id, p.index, offset+1),
 	})
 	if err != nil {
@@ -135,10 +135,10 @@ func (p *partition) storedEntry(of segmentID, offset int64) (indexEntry, error) 
 	}
 	var e indexEntry
 	if it.Last() {
-		var found segmentID
+		var entrySegment segmentID
 		// The entry may belong to another segment or generation that covers the
 		// same offsets.
-		if found, e, err = decodeIndex(it.Key(), it.Value()); found != of {
+		if entrySegment, e, err = decodeIndex(it.Key(), it.Value()); entrySegment != id {
 			e = indexEntry{}
 		}
 	}

@@ -23,7 +23,7 @@ type segment struct {
 	// positions have a meaning: they give the number of bytes available to a fetch.
 	logPosition int64
 
-	size        int64 // valid bytes; the file may be longer, see partition.torn
+	size        int64 // valid bytes; the file may be longer after a failed write
 	visibleSize int64 // bytes that readers may see
 	next        int64 // offset after the last record
 	maxTime     int64 // largest timestamp, ms; −1: none
@@ -40,10 +40,10 @@ type segment struct {
 	firstTime  int64
 	firstKnown bool
 
-	unsavedIndex []indexEntry // index entries that are not in the metadata yet
-	indexed      int64        // position of the last entry; the first batch needs none
-	sealed       bool         // it gets no more appends; they go to a later segment
-	inMetadata   bool         // the metadata has its segmentValue
+	unsavedIndex   []indexEntry // index entries that are not in the metadata yet
+	lastIndexedPos int64        // position of the last entry; the first batch needs none
+	sealed         bool         // it gets no more appends; they go to a later segment
+	inMetadata     bool         // the metadata has its segmentValue
 
 	slot        slot        // holds the open file, if any; has its own lock
 	errorLogged atomic.Bool // a read error has been logged
@@ -51,9 +51,9 @@ type segment struct {
 
 // add updates the segment's size, offsets and index for an appended batch.
 func (g *segment) add(offset, size, next, maxTime int64) {
-	if g.size-g.indexed >= indexInterval {
+	if g.size-g.lastIndexedPos >= indexInterval {
 		g.unsavedIndex = append(g.unsavedIndex, indexEntry{offset: offset, pos: g.size, maxTime: g.maxTime})
-		g.indexed = g.size
+		g.lastIndexedPos = g.size
 	}
 	g.size += size
 	g.next = next

@@ -113,13 +113,13 @@ func (s *space) checkMetadataFits() error {
 	return nil
 }
 
-// growBallastFile grows ballastFile to half of the free space beyond keep bytes, up to ballastMax.
+// growBallastFile grows ballastFile to half of the free space beyond keepFree bytes, up to ballastMax.
 // The file is an extra safeguard that not every file system supports, so errors are ignored.
-func (s *space) growBallastFile(keep int64) {
+func (s *space) growBallastFile(keepFree int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	free, known := s.free()
-	size := min((free-keep)/2, ballastMax)
+	size := min((free-keepFree)/2, ballastMax)
 	if !known || size <= s.ballast {
 		return
 	}

@@ -58,7 +58,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		cfg: cfg, configs: configs, opts: opts, log: opts.Log,
 		dir:          newDataDir(opts.FS, cfg.Dir, opts.Log, opts.Now()),
 		ranges:       ranges{log: opts.Log},
-		offsetBudget: newOffsetBudget(maxOffsets),
+		offsetBudget: newOffsetBudget(maxOffsetsBytes),
 		recompressor: make(recompressor, runtime.GOMAXPROCS(0)),
 		keyLimit:     int(max(cfg.Compaction.Memory/compaction.BytesPerKey, 1)),
 	}
@@ -136,7 +136,7 @@ func (s *Store) Close() error {
 		s.maintainer.stop()
 		err = s.shutDown()
 		// Reserve disk space in the ballast file, so that the next start works even on a full disk.
-		s.dir.space.growBallastFile(0)
+		s.dir.space.growBallastFile(0) // 0: no bytes have to stay free
 	}
 	s.up, s.reopenErr, s.stopSupervisor = false, nil, nil
 	if err := errors.Join(err, s.dir.lock.Close()); err != nil {
@@ -223,7 +223,7 @@ func readPartitionState[T any](s *Store, id backend.Partition, read func(*partit
 	return onPartition(s, id, func(p *partition) (zero T, _ error) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if err := p.usable(); err != nil {
+		if err := p.checkUsableLocked(); err != nil {
 			return zero, err
 		}
 		return read(p), nil

@@ -30,7 +30,8 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 		a := &batches[i]
 		p, err := s.topics.partition(a.Partition)
 		if err == nil {
-			// checkSource rejects producers if the topic is a read-only mirror.
+			// checkSource rejects producers, which have no source cluster (""), if the topic is a
+			// mirror: a read-only copy of another cluster's topic.
 			err = cmp.Or(ctx.Err(), p.topic.checkSource(""))
 		}
 		if err == nil {
@@ -68,10 +69,10 @@ func (s *Store) appendAll(ctx context.Context, n int, write func(i int) (backend
 	defer s.lifecycle.RUnlock()
 	var syncs []*pendingSync
 	for i := range out {
-		var wait *pendingSync
-		if out[i], wait = write(i); wait != nil {
-			wait.result = &out[i]
-			syncs = append(syncs, wait)
+		var pending *pendingSync
+		if out[i], pending = write(i); pending != nil {
+			pending.result = &out[i]
+			syncs = append(syncs, pending)
 		}
 	}
 	if len(syncs) > 0 {
@@ -157,8 +158,8 @@ func (s *Store) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
 
 // OnChange implements backend.WatchCallbacks.
 func (s *Store) OnChange(id backend.Partition, grown <-chan struct{}, changed func()) bool {
-	set, _ := onPartition(s, id, func(p *partition) (bool, error) { return p.watchers.OnWake(grown, changed), nil })
-	return set
+	registered, _ := onPartition(s, id, func(p *partition) (bool, error) { return p.watchers.OnWake(grown, changed), nil })
+	return registered
 }
 
 // Bounds implements backend.Logs.
@@ -223,7 +224,7 @@ func (s *Store) EpochEnd(ctx context.Context, id backend.Partition, epoch int32)
 	defer s.lifecycle.RUnlock()
 	for {
 		end, err := p.epochEnd(ctx, epoch)
-		if !errors.Is(err, backend.ErrOffsetOutOfRange) { // else retention moved the log start
+		if !errors.Is(err, backend.ErrOffsetOutOfRange) { // out of range: retention moved the log start, so retry
 			return end, err
 		}
 	}
@@ -275,7 +276,7 @@ func (s *Store) OpenTransactions(context.Context) ([]backend.TransactionalProduc
 	for _, t := range s.topics.all() {
 		for _, p := range *t.partitions.Load() {
 			p.mu.Lock()
-			if p.usable() == nil {
+			if p.checkUsableLocked() == nil {
 				all = append(all, p.txnIndex().Open(p.id())...)
 			}
 			p.mu.Unlock()
@@ -292,5 +293,5 @@ func (s *Store) DeleteRecords(_ context.Context, id backend.Partition, before in
 		return -1, err
 	}
 	defer s.lifecycle.RUnlock()
-	return s.retention.deleteRecords(id, before, "")
+	return s.retention.deleteRecords(id, before, "") // "": the request is from a client, not from a mirror's source
 }

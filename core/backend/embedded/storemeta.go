@@ -155,9 +155,10 @@ func (s *Store) ExpireOffsets(ctx context.Context, group string, before time.Tim
 	for p, c := range present {
 		if _, checked := expiring[p.Topic]; !checked && expired(c, before) {
 			t, err := s.TopicByID(ctx, p.Topic)
-			if err != nil && !errors.Is(err, backend.ErrUnknownTopic) { // a topic that is gone has the name ""
+			if err != nil && !errors.Is(err, backend.ErrUnknownTopic) {
 				return 0, err
 			}
+			// If the topic is gone, t.Name is "".
 			expiring[p.Topic] = keep == nil || !keep(t.Name)
 		}
 	}

@@ -20,7 +20,7 @@ type batchReader struct {
 	in       io.ReaderAt
 	length   int64
 	buf      *[]byte
-	at       int64 // position of the first byte in buf
+	bufStart int64 // position of the first byte in buf
 	buffered int64 // number of valid bytes in buf
 }
 
@@ -33,35 +33,35 @@ var readBuffers = sync.Pool{New: func() any {
 }}
 
 // release returns the buffer to the pool, unless it was enlarged for a large batch.
-func (t *batchReader) release() {
-	if len(*t.buf) == readBufferSize {
-		readBuffers.Put(t.buf)
+func (r *batchReader) release() {
+	if len(*r.buf) == readBufferSize {
+		readBuffers.Put(r.buf)
 	}
 }
 
 // bytes returns n bytes at a position. They are valid until the next call.
-func (t *batchReader) bytes(pos, n int64) ([]byte, error) {
-	if pos+n > t.length {
+func (r *batchReader) bytes(pos, n int64) ([]byte, error) {
+	if pos+n > r.length {
 		return nil, errTorn
 	}
-	if pos < t.at || pos+n > t.at+t.buffered {
-		if n > int64(len(*t.buf)) {
+	if pos < r.bufStart || pos+n > r.bufStart+r.buffered {
+		if n > int64(len(*r.buf)) {
 			grown := make([]byte, n)
-			t.buf = &grown
+			r.buf = &grown
 		}
 		// This reads ahead to fill the buffer. An error, such as an unreadable sector, is ignored
 		// if the n requested bytes were read before it.
-		got, err := t.in.ReadAt((*t.buf)[:min(int64(len(*t.buf)), t.length-pos)], pos)
-		if t.at, t.buffered = pos, int64(got); t.buffered < n {
+		got, err := r.in.ReadAt((*r.buf)[:min(int64(len(*r.buf)), r.length-pos)], pos)
+		if r.bufStart, r.buffered = pos, int64(got); r.buffered < n {
 			return nil, err
 		}
 	}
-	return (*t.buf)[pos-t.at:][:n], nil
+	return (*r.buf)[pos-r.bufStart:][:n], nil
 }
 
 // header returns the header at a position; errTorn or errDamaged if there is none.
-func (t *batchReader) header(pos int64) (header, error) {
-	head, err := t.bytes(pos, record.HeaderSize)
+func (r *batchReader) header(pos int64) (header, error) {
+	head, err := r.bytes(pos, record.HeaderSize)
 	if err != nil {
 		return header{}, err
 	}
@@ -74,15 +74,15 @@ const hugeBatch = 16 << 20
 
 // batch returns the batch at a position, checked by its CRC; errTorn or
 // errDamaged if there is none.
-func (t *batchReader) batch(pos int64) (record.Batch, error) {
-	h, err := t.header(pos)
+func (r *batchReader) batch(pos int64) (record.Batch, error) {
+	h, err := r.header(pos)
 	if err == nil && h.size > hugeBatch {
-		err = t.checkCRC(pos, pos+h.size)
+		err = r.checkCRC(pos, pos+h.size)
 	}
 	if err != nil {
 		return record.Batch{}, err
 	}
-	whole, err := t.bytes(pos, h.size)
+	whole, err := r.bytes(pos, h.size)
 	if err != nil {
 		return record.Batch{}, err
 	}
@@ -106,17 +106,17 @@ const crcAt = 17
 
 // checkCRC checks the CRC of the batch at pos, assuming that the batch ends at position end,
 // whatever its length field says. It returns errCRC for a mismatch.
-func (t *batchReader) checkCRC(pos, end int64) error {
-	if end > t.length {
+func (r *batchReader) checkCRC(pos, end int64) error {
+	if end > r.length {
 		return errTorn
 	}
-	stored, err := t.bytes(pos+crcAt, 4)
+	stored, err := r.bytes(pos+crcAt, 4)
 	if err != nil {
 		return err
 	}
 	want, sum := binary.BigEndian.Uint32(stored), uint32(0)
 	for pos += crcAt + 4; pos < end; pos += readBufferSize {
-		b, err := t.bytes(pos, min(readBufferSize, end-pos))
+		b, err := r.bytes(pos, min(readBufferSize, end-pos))
 		if err != nil {
 			return err
 		}

@@ -28,18 +28,18 @@ type topicAdmin struct {
 
 // loadTopics reads the topics and removes what is left of deleted ones.
 func (a *topicAdmin) loadTopics() error {
-	var doomed []uuid.UUID
+	var deleted []uuid.UUID
 	err := a.meta.scan(plainKey(keyDeletedTopic), func(key, _ []byte) error {
-		if len(key) != 17 {
-			return errValue
+		if len(key) != 17 { // the kind byte and a 16-byte topic ID
+			return errBadValue
 		}
-		doomed = append(doomed, uuid.UUID(key[1:]))
+		deleted = append(deleted, uuid.UUID(key[1:]))
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	for _, id := range doomed {
+	for _, id := range deleted {
 		if err := a.remover.removeTopic(id); err != nil {
 			a.log.Warn("files of a deleted topic cannot be removed", zap.Stringer("id", id), errorField(err))
 		}
@@ -47,7 +47,7 @@ func (a *topicAdmin) loadTopics() error {
 	return a.meta.scan(plainKey(keyTopic), func(key, value []byte) error {
 		v, err := decodeTopic(value)
 		if err != nil || len(key) != 17 || v.Partitions < 1 {
-			return errors.Join(errValue, err)
+			return errors.Join(errBadValue, err)
 		}
 		a.topics.add(a.topics.newTopic(uuid.UUID(key[1:]), v))
 		a.partitions += int(v.Partitions)
@@ -64,14 +64,14 @@ func (a *topicAdmin) create(n backend.NewTopic) (backend.Topic, error) {
 	if n.Partitions < 1 {
 		return backend.Topic{}, backend.ErrPartitionCount
 	}
-	if err := a.checkPartitionLimit(n.Partitions); err != nil {
+	if err := a.checkRoomForPartitions(n.Partitions); err != nil {
 		return backend.Topic{}, err
 	}
 	v := topicValue{Name: n.Name, Partitions: n.Partitions, Overrides: maps.Clone(n.Overrides)}
 	t := a.topics.newTopic(uuid.New(), v)
 	epoch := a.identity.epoch
 	// A mirror, a read-only copy of another cluster's topic, needs a leader epoch above any that
-	// its source can have used. epochAfter derives one from the clock.
+	// its source can have used. epochAfter derives one from the clock; 0 is the previous epoch.
 	if t.mirrorSource() != "" {
 		var err error
 		if epoch, err = a.identity.epochAfter(a.meta, 0, a.clock); err != nil {
@@ -87,8 +87,8 @@ func (a *topicAdmin) create(n backend.NewTopic) (backend.Topic, error) {
 	return *t.info.Load(), nil
 }
 
-// checkPartitionLimit returns an error if more partitions cannot be added; mu is held.
-func (a *topicAdmin) checkPartitionLimit(more int32) error {
+// checkRoomForPartitions returns an error if more partitions cannot be added; mu is held.
+func (a *topicAdmin) checkRoomForPartitions(more int32) error {
 	if a.partitions+int(more) > partitionsMax {
 		return fmt.Errorf("%w: the limit is %d partitions across all topics", backend.ErrTooManyTopics, partitionsMax)
 	}
@@ -121,7 +121,7 @@ func (a *topicAdmin) addPartitions(id uuid.UUID, total int32) error {
 		if total <= info.Partitions {
 			return backend.ErrPartitionCount
 		}
-		if err := a.checkPartitionLimit(total - info.Partitions); err != nil {
+		if err := a.checkRoomForPartitions(total - info.Partitions); err != nil {
 			return err
 		}
 		v := topicValue{Name: t.name, Partitions: total, Overrides: info.Overrides}
@@ -217,7 +217,7 @@ func (a *topicAdmin) retireTopic(t *topic) error {
 	a.checkpoints.saving.Lock()
 	defer a.checkpoints.saving.Unlock()
 	a.topics.committing.Lock()
-	err := a.forgetTopic(t)
+	err := a.deleteTopicKeys(t)
 	if err == nil {
 		a.topics.remove(t)
 	}
@@ -240,9 +240,9 @@ func (a *topicAdmin) retireTopic(t *topic) error {
 	return nil
 }
 
-// forgetTopic atomically deletes all keys of a topic, and marks its files for
+// deleteTopicKeys atomically deletes all keys of a topic, and marks its files for
 // deletion.
-func (a *topicAdmin) forgetTopic(t *topic) error {
+func (a *topicAdmin) deleteTopicKeys(t *topic) error {
 	groups, err := offsetGroups(a.meta)
 	if err != nil {
 		return err
@@ -250,11 +250,11 @@ func (a *topicAdmin) forgetTopic(t *topic) error {
 	b := a.meta.batch()
 	b.set(topicKey(keyDeletedTopic, t.id), nil)
 	b.delete(topicKey(keyTopic, t.id))
-	for _, kind := range []byte{keyState, keyStart, keySegment, keyCompacted, keyClean, keyDropped, keyIndex, keyProducer, keyTransactions, keyAborted} {
+	for _, kind := range []byte{keyState, keyStart, keySegment, keyCompacted, keyCompactedBelow, keyDropped, keyIndex, keyProducer, keyTransactions, keyAborted} {
 		b.clearPrefix(topicKey(kind, t.id))
 	}
 	for _, group := range groups {
-		b.clearPrefix(append(groupKey(group), t.id[:]...))
+		b.clearPrefix(append(groupOffsetsPrefix(group), t.id[:]...))
 	}
 	return b.commit(durable)
 }

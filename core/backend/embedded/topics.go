@@ -150,12 +150,12 @@ func (tt *topicTable) newTopic(id uuid.UUID, v topicValue) *topic {
 	t := &topic{name: v.Name, id: id, dir: tt.fs.PathJoin(tt.dir.path, topicsDir, id.String())}
 	t.partitions.Store(&[]*partition{})
 	tt.grow(t, v.Partitions)
-	tt.describe(t, v)
+	tt.publishInfo(t, v)
 	return t
 }
 
-// describe resolves a topic's configs and publishes them in t.info.
-func (tt *topicTable) describe(t *topic, v topicValue) {
+// publishInfo resolves a topic's configs and publishes them in t.info.
+func (tt *topicTable) publishInfo(t *topic, v topicValue) {
 	t.info.Store(&backend.Topic{
 		Name: t.name, ID: t.id, Partitions: v.Partitions,
 		Overrides: v.Overrides, Config: tt.configs.Resolve(v.Overrides),
@@ -175,7 +175,7 @@ func (tt *topicTable) grow(t *topic, total int32) {
 
 // republish makes a topic's changed metadata visible, and invalidates the cached topic list.
 func (tt *topicTable) republish(t *topic, v topicValue) {
-	tt.describe(t, v)
+	tt.publishInfo(t, v)
 	tt.mu.Lock()
 	defer tt.mu.Unlock()
 	tt.sorted = nil

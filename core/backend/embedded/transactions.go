@@ -14,7 +14,7 @@ type transactions struct {
 	txnindex.Index
 	// trimmed is the offset below which the index has forgotten aborted transactions.
 	trimmed int64
-	// rewinds are the offsets from which recovery could rebuild the index; see txncheckpoint.go.
+	// rewinds are the offsets from which recovery could reread the log to rebuild the index.
 	// The list is empty until the log has a transactional batch.
 	rewinds []rewindPoint
 }
@@ -65,8 +65,9 @@ func (p *partition) guardAppend(w backend.TransactionalWrite) (backend.Guard, er
 	defer p.w.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// checkSource rejects producers if the topic is a read-only mirror.
-	if err := cmp.Or(p.usable(), p.topic.checkSource("")); err != nil {
+	// checkSource rejects producers, which have no source cluster (""), if the topic is a mirror: a
+	// read-only copy of another cluster's topic.
+	if err := cmp.Or(p.checkUsableLocked(), p.topic.checkSource("")); err != nil {
 		return backend.Guard{}, err
 	}
 	return p.ensureTransactions().Guard(w, p.clock.ms())
@@ -94,8 +95,8 @@ func (p *partition) appendMarker(m backend.Marker) (backend.Appended, *pendingSy
 	return p.appendBatch(&b, now)
 }
 
-// expireTransactional forgets idle transactional producers; w is held.
-func (p *partition) expireTransactional(now, expiration int64) {
+// expireTxnProducers forgets idle transactional producers; w is held.
+func (p *partition) expireTxnProducers(now, expiration int64) {
 	if p.txns == nil {
 		return
 	}
@@ -103,6 +104,6 @@ func (p *partition) expireTransactional(now, expiration int64) {
 	expired := p.txns.Expire(now, expiration)
 	p.mu.Unlock()
 	if expired && p.txns.everUsed() {
-		p.checkpoints.markDirty(p, 0)
+		p.checkpoints.markDirty(p, 0) // schedules a checkpoint; 0 bytes were appended
 	}
 }

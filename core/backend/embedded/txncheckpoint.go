@@ -77,15 +77,15 @@ func (p *partition) saveTransactions(b *batch, synced bool) {
 // failure. Later points are kept as candidates, about one for each unsynced segment, and take its
 // place as the syncs catch up. The caller holds p.w and p.mu.
 func (p *partition) advanceRewind(synced bool) rewindPoint {
-	t, durable := p.txns, p.syncedBelow
+	t, syncedEnd := p.txns, p.syncedBelow
 	if synced || p.syncWrites {
-		durable = p.highWatermark
+		syncedEnd = p.highWatermark
 	}
 	last, g := t.rewinds[len(t.rewinds)-1], p.last()
-	if last.end <= durable || g != nil && last.end < g.base {
+	if last.end <= syncedEnd || g != nil && last.end < g.base {
 		t.rewinds = append(t.rewinds, rewindPoint{p.next, t.FirstUnstable(p.next)})
 	}
-	for len(t.rewinds) > 1 && t.rewinds[1].end <= durable {
+	for len(t.rewinds) > 1 && t.rewinds[1].end <= syncedEnd {
 		t.rewinds = t.rewinds[1:]
 	}
 	return t.rewinds[0]
@@ -138,16 +138,16 @@ func (r *recovery) replay(from int64, apply func(*record.Batch)) error {
 		if g.next <= from {
 			continue
 		}
-		at, err := p.entryAt(g, max(from, g.base))
+		entry, err := p.indexEntryAt(g, max(from, g.base))
 		if err != nil {
 			return err
 		}
-		err = p.scanSegment(context.Background(), g, at, func(b *record.Batch) error {
+		err = p.scanSegment(context.Background(), g, entry, func(b *record.Batch) error {
 			if b.LastOffset() >= from {
 				apply(b)
 			}
 			return nil
-		}, func(*damage) {})
+		}, func(*damage) {}) // damaged bytes are skipped
 		if err != nil {
 			return err
 		}

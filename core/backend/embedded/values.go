@@ -10,13 +10,13 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// valueVersion is the first byte of most values in the metadata store, whose encodings are in this
-// file. Fixed-size, big-endian fields follow it. A value with an unexpected length is corrupt.
-// formats.go detects values of a later version.
+// This file has the encodings of most values in the metadata store.
 
+// valueVersion is the first byte of a binary value. Fixed-size, big-endian fields follow it. A value
+// with an unexpected length is corrupt. A store with values of a later version is refused at startup.
 const valueVersion = 1
 
-var errValue = errors.New("stored value is corrupt or has an unsupported format version")
+var errBadValue = errors.New("stored value is corrupt or has an unsupported format version")
 
 // topicValue is a topic's metadata. It is stored as JSON, because it is small,
 // rarely written, and the one thing that a person may need to read in a damaged
@@ -68,7 +68,7 @@ func (v partitionState) encode() []byte {
 
 func decodeState(b []byte) (v partitionState, err error) {
 	if len(b) != 1+7*8+1 {
-		return v, errValue
+		return v, errBadValue
 	}
 	err = decodeNumbers(b[:len(b)-1], &v.start, &v.next, &v.active, &v.size, &v.maxTime, &v.created, &v.durable)
 	v.synced = b[len(b)-1] == 1
@@ -110,7 +110,7 @@ func decodeCompacted(b []byte) (v compactedValue, err error) {
 	err = decodeNumbers(b, &v.next, &v.size, &v.maxTime, &v.created, &generation)
 	v.generation = uint32(generation)
 	if err == nil && (generation < 1 || generation != int64(v.generation)) {
-		err = errValue
+		err = errBadValue
 	}
 	return v, err
 }
@@ -129,27 +129,27 @@ type segmentID struct {
 	generation uint32
 }
 
-// encode gives the value of the entry; its offset is in the key.
-func (e indexEntry) encode(of segmentID) []byte {
-	b := appendNumbers(nil, of.base, e.pos, e.maxTime)
-	if of.generation == 0 {
+// encode returns the value of the entry, for the segment id. The entry's offset is in the key.
+func (e indexEntry) encode(id segmentID) []byte {
+	b := appendNumbers(nil, id.base, e.pos, e.maxTime)
+	if id.generation == 0 {
 		return b
 	}
-	return binary.BigEndian.AppendUint32(b, of.generation)
+	return binary.BigEndian.AppendUint32(b, id.generation)
 }
 
-func decodeIndex(key, b []byte) (of segmentID, e indexEntry, err error) {
-	const plain = 1 + 3*8
+func decodeIndex(key, b []byte) (id segmentID, e indexEntry, err error) {
+	const sizeWithoutGeneration = 1 + 3*8
 	if len(key) != numberKeySize {
-		return of, e, errValue
+		return id, e, errBadValue
 	}
 	e.offset = lastNumber(key)
-	if len(b) == plain+4 {
-		of.generation = binary.BigEndian.Uint32(b[plain:])
-		b = b[:plain]
+	if len(b) == sizeWithoutGeneration+4 {
+		id.generation = binary.BigEndian.Uint32(b[sizeWithoutGeneration:])
+		b = b[:sizeWithoutGeneration]
 	}
-	err = decodeNumbers(b, &of.base, &e.pos, &e.maxTime)
-	return of, e, err
+	err = decodeNumbers(b, &id.base, &e.pos, &e.maxTime)
+	return id, e, err
 }
 
 // appendNumbers appends a value that consists of valueVersion and the given numbers.
@@ -167,7 +167,7 @@ func decodeNumbers(b []byte, ns ...*int64) error {
 		return err
 	}
 	if len(b) != 1+8*len(ns) || b[0] != valueVersion {
-		return errValue
+		return errBadValue
 	}
 	for i, n := range ns {
 		*n = int64(binary.BigEndian.Uint64(b[1+8*i:]))

@@ -72,8 +72,8 @@ func lockOffline(cfg Config, opts Options) (*Store, error) {
 	return s, d.acquire()
 }
 
-// checkSegments reads every batch, and calls damaged for segments with invalid ones.
-func checkSegments(ctx context.Context, dir *dataDir, topics []*topic, damaged func(*partition, *segment) error) (Report, error) {
+// checkSegments reads every batch, and calls onDamaged for segments with invalid ones.
+func checkSegments(ctx context.Context, dir *dataDir, topics []*topic, onDamaged func(*partition, *segment) error) (Report, error) {
 	report := Report{Topics: len(topics)}
 	for _, t := range topics {
 		for _, p := range *t.partitions.Load() {
@@ -82,16 +82,16 @@ func checkSegments(ctx context.Context, dir *dataDir, topics []*topic, damaged f
 			}
 			for _, g := range slices.Clone(p.segments) {
 				report.Segments++
-				found := false
+				hasDamage := false
 				err := p.scanSegment(ctx, g, indexEntry{offset: g.base}, func(b *record.Batch) error {
 					report.Records += int64(b.Count)
 					return nil
 				}, func(bad *damage) {
-					found = true
+					hasDamage = true
 					dir.report(p.newProblem(g.name, bad.String(), "rewrite the segment without these offsets; keep the original in "+quarantineDir))
 				})
-				if err == nil && found {
-					err = damaged(p, g)
+				if err == nil && hasDamage {
+					err = onDamaged(p, g)
 				}
 				if err != nil {
 					return Report{}, fmt.Errorf("%s: %w", g.name, err)
@@ -104,9 +104,9 @@ func checkSegments(ctx context.Context, dir *dataDir, topics []*topic, damaged f
 	return report, nil
 }
 
-// scanSegment calls intact for each valid batch and damaged for each invalid
+// scanSegment calls onBatch for each valid batch and onDamage for each invalid
 // range of a segment, in order, beginning at an index entry.
-func (p *partition) scanSegment(ctx context.Context, g *segment, from indexEntry, intact func(*record.Batch) error, damaged func(*damage)) error {
+func (p *partition) scanSegment(ctx context.Context, g *segment, from indexEntry, onBatch func(*record.Batch) error, onDamage func(*damage)) error {
 	file, err := p.fs.Open(g.name)
 	if err != nil {
 		return err
@@ -120,12 +120,12 @@ func (p *partition) scanSegment(ctx context.Context, g *segment, from indexEntry
 			return err
 		}
 		if bad != nil {
-			damaged(bad)
+			onDamage(bad)
 		}
 		if b.Bytes == nil {
 			return nil
 		}
-		if err := intact(&b); err != nil {
+		if err := onBatch(&b); err != nil {
 			return err
 		}
 	}

@@ -24,7 +24,7 @@ type positionedHeader struct {
 // extends beyond a block.
 func (p *partition) headers(g *segment, pos, limit int64) iter.Seq2[positionedHeader, error] {
 	return func(yield func(positionedHeader, error) bool) {
-		file, err := p.files.acquire(&g.slot, g.name, false)
+		file, err := p.files.acquire(&g.slot, g.name, false) // false: open it read-only
 		if err != nil {
 			yield(positionedHeader{}, p.readError(g, pos, err))
 			return

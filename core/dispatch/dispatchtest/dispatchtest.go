@@ -16,8 +16,9 @@ import (
 )
 
 // Each handler below declares its request schema with guard.Body, whose arguments are the first
-// flexible version and then the fields in wire order. The argument after the schema says whether a
-// malformed request gets an error response or closes the connection.
+// flexible version and then the fields in wire order. handler.New takes the lowest and highest
+// version, the schema, and a policy that says whether a malformed request gets an error response or
+// closes the connection.
 
 // Func handles the requests of one API.
 type Func[Q, R any] func(context.Context, handler.Call, Q) (R, error)
@@ -33,7 +34,7 @@ func ApiVersions() handler.Handler {
 		r.ErrorCode = kerr.UnsupportedVersion.Code
 		for _, api := range call.APIs {
 			if api.Key == r.Key() {
-				r.ApiKeys = append(r.ApiKeys, row(api))
+				r.ApiKeys = append(r.ApiKeys, toAPIKey(api))
 			}
 		}
 		return r
@@ -44,12 +45,12 @@ func ApiVersions() handler.Handler {
 func apiVersions(_ context.Context, call handler.Call, _ *kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, error) {
 	r := kmsg.NewPtrApiVersionsResponse()
 	for _, api := range call.APIs {
-		r.ApiKeys = append(r.ApiKeys, row(api))
+		r.ApiKeys = append(r.ApiKeys, toAPIKey(api))
 	}
 	return r, nil
 }
 
-func row(api handler.Range) kmsg.ApiVersionsResponseApiKey {
+func toAPIKey(api handler.Range) kmsg.ApiVersionsResponseApiKey {
 	return kmsg.ApiVersionsResponseApiKey{ApiKey: api.Key, MinVersion: api.Min, MaxVersion: api.Max}
 }
 
@@ -80,6 +81,7 @@ func Produce() handler.Handler {
 	shape := guard.Body(9, guard.String().Nullable(), guard.Int16(), guard.Int32(),
 		guard.Array[kmsg.ProduceRequestTopic](guard.String(),
 			guard.Array[kmsg.ProduceRequestTopicPartition](guard.Int32(), guard.Bytes().Nullable())))
+	// AdvertiseFrom(0) makes ApiVersions list versions from 0, although they are served only from 3.
 	return handler.New(3, 11, shape, handler.CloseConnection, produce, handler.AdvertiseFrom(0))
 }
 
@@ -126,6 +128,8 @@ func Fetch(records func(context.Context, handler.Call, *kmsg.FetchRequest) ([]by
 		resp.Topics = append(resp.Topics, topic)
 		return resp, nil
 	}
+	// Sized estimates the encoded response in bytes. Parts names the fields that are sent without
+	// copying.
 	return handler.New(4, 11, shape, handler.CloseConnection, fn, handler.Sized(fetchSize), handler.Parts(fetchParts))
 }
 

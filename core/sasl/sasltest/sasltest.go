@@ -31,7 +31,7 @@ type Login struct {
 	Told    int      // how often Versions was called
 }
 
-// Versions implements handler.Login.
+// Versions implements handler.Login, where it reports that an ApiVersions request has succeeded.
 func (l *Login) Versions() { l.Told++ }
 
 // Handshake implements handler.Login.

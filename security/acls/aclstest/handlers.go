@@ -48,9 +48,9 @@ func Errors(t *testing.T, newHandler func(security.ACLs) handler.Handler, reques
 		for v := h.Spec().Min; v <= h.Spec().Max; v++ {
 			resp, err := h.Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, request(v))
 			require.NoErrorf(t, err, "v%d", v)
-			back, err := handlertest.RoundTrip(resp, v)
+			decoded, err := handlertest.RoundTrip(resp, v)
 			require.NoErrorf(t, err, "v%d", v)
-			require.Equalf(t, []Result{c.want, c.want}, results(back), "v%d", v)
+			require.Equalf(t, []Result{c.want, c.want}, results(decoded), "v%d", v)
 		}
 	}
 }

@@ -126,13 +126,13 @@ func newAssignor(members []Member, subtopologies []Subtopology) *assignor {
 // its state, and otherwise to the least loaded member. The tasks are divided evenly, and the
 // remainder goes to some members as one extra task each.
 func (a *assignor) assignActive() {
-	share, extra := len(a.tasks)/len(a.members), len(a.tasks)%len(a.members)
-	hasRoom := func(m *member) bool { return len(m.Active) < share || len(m.Active) == share && extra > 0 }
+	fairShare, extra := len(a.tasks)/len(a.members), len(a.tasks)%len(a.members)
+	hasRoom := func(m *member) bool { return len(m.Active) < fairShare || len(m.Active) == fairShare && extra > 0 }
 	give := func(t *placement, m *member) {
 		if m == nil || !hasRoom(m) {
 			return
 		}
-		if len(m.Active) == share {
+		if len(m.Active) == fairShare {
 			extra--
 		}
 		m.Active = append(m.Active, t.Task)
@@ -161,7 +161,7 @@ func (a *assignor) assignActive() {
 // that have the task's state, up to an even share of all tasks, and then any member.
 func (a *assignor) assignStandby(standbys int) {
 	stateful := slices.DeleteFunc(slices.Clone(a.tasks), func(t *placement) bool { return !t.stateful })
-	share := (len(a.tasks) + standbys*len(stateful) + len(a.members) - 1) / len(a.members)
+	fairShare := (len(a.tasks) + standbys*len(stateful) + len(a.members) - 1) / len(a.members)
 	// fill gives a task standbys until it has enough or no candidate is suitable.
 	fill := func(t *placement, candidates []*member, limit int) {
 		for len(t.copies) <= standbys {
@@ -178,9 +178,9 @@ func (a *assignor) assignStandby(standbys int) {
 	}
 	for _, t := range stateful {
 		if t.previous != nil {
-			fill(t, []*member{t.previous}, share)
+			fill(t, []*member{t.previous}, fairShare)
 		}
-		fill(t, t.warm, share)
+		fill(t, t.warm, fairShare)
 	}
 	for _, t := range stateful {
 		fill(t, a.members, len(a.tasks))

@@ -115,7 +115,7 @@ func (t *Topology) partitionCounts(existing func(string) int32) (counts, *coordi
 		s := t.spec.Subtopologies[i]
 		n := wanted.largest(Inputs(s))
 		for _, sink := range s.RepartitionSinks {
-			if count, repartition := fixed[sink]; repartition && count == 0 {
+			if count, isRepartition := fixed[sink]; isRepartition && count == 0 {
 				wanted[sink] = max(wanted[sink], n)
 			}
 		}
@@ -147,19 +147,19 @@ func (t *Topology) partitionCounts(existing func(string) int32) (counts, *coordi
 func (c counts) copartition(group []string, fixed counts) *coordinator.StreamsStatus {
 	var sources, pinned []string
 	for _, name := range group {
-		if n, repartition := fixed[name]; !repartition {
+		if n, isRepartition := fixed[name]; !isRepartition {
 			sources = append(sources, name)
 		} else if n > 0 {
 			pinned = append(pinned, name)
 		}
 	}
-	// binding holds the topics that determine the count, and shown those that an error lists.
-	binding, shown := sources, sources
+	// deciding holds the topics that determine the count, and shown those that an error lists.
+	deciding, shown := sources, sources
 	if sources == nil {
-		binding, shown = pinned, group
+		deciding, shown = pinned, group
 	}
-	n := cmp.Or(c.largest(binding), c.largest(group))
-	if slices.ContainsFunc(binding, func(name string) bool { return c[name] != n }) {
+	n := cmp.Or(c.largest(deciding), c.largest(group))
+	if slices.ContainsFunc(deciding, func(name string) bool { return c[name] != n }) {
 		return incorrectPartitioning("Following topics do not have the same number of partitions: [%s]", c.format(shown))
 	}
 	for _, name := range pinned {

@@ -19,7 +19,7 @@ type Topology struct {
 	spec    coordinator.Topology
 	topics  []string         // the topics that must exist, sorted
 	readers map[string][]int // the subtopologies that read a topic
-	order   []int            // subtopology indexes, in the order in which partition counts are derived; see sort
+	order   []int            // subtopology indexes, writers of a repartition topic before its readers where possible
 }
 
 // New validates a topology. It does not keep the argument's slices.
@@ -85,20 +85,20 @@ func (t *Topology) sort() error {
 			known[topic.Name] = known[topic.Name] || topic.Partitions > 0
 		}
 	}
-	var ready, partly []int // subtopologies with all, and with some, of their input counts
+	var ready, partlyReady []int // subtopologies with all, and with some, of their input counts
 	// unknown holds, for each subtopology, the number of inputs whose count is not known yet.
 	unknown, done := make([]int, len(subtopologies)), make([]bool, len(subtopologies))
 	enqueue := func(i int) {
 		if unknown[i] == 0 {
 			ready = append(ready, i)
 		} else {
-			partly = append(partly, i)
+			partlyReady = append(partlyReady, i)
 		}
 	}
 	for i, s := range subtopologies {
 		inputs := Inputs(s)
 		for _, name := range inputs {
-			if counted, repartition := known[name]; repartition && !counted {
+			if hasCount, isRepartition := known[name]; isRepartition && !hasCount {
 				unknown[i]++
 			}
 		}
@@ -106,19 +106,19 @@ func (t *Topology) sort() error {
 			enqueue(i)
 		}
 	}
-	for len(ready)+len(partly) > 0 {
+	for len(ready)+len(partlyReady) > 0 {
 		var i int
 		if len(ready) > 0 {
 			i, ready = ready[0], ready[1:]
 		} else {
-			i, partly = partly[0], partly[1:]
+			i, partlyReady = partlyReady[0], partlyReady[1:]
 		}
 		if done[i] {
 			continue
 		}
 		done[i], t.order = true, append(t.order, i)
 		for _, sink := range subtopologies[i].RepartitionSinks {
-			if counted, repartition := known[sink]; repartition && !counted {
+			if hasCount, isRepartition := known[sink]; isRepartition && !hasCount {
 				known[sink] = true
 				for _, reader := range t.readers[sink] {
 					unknown[reader]--
@@ -132,7 +132,7 @@ func (t *Topology) sort() error {
 			return invalid("Failed to compute number of partitions for all repartition topics. There may be loops in the topology that cannot be resolved.")
 		}
 	}
-	if slices.Max(append(unknown, 0)) > 0 {
+	if slices.Max(append(unknown, 0)) > 0 { // the extra 0 keeps Max from panicking on an empty list
 		return invalid("Failed to compute number of partitions for all repartition topics, because a repartition source topic is never used as a sink topic.")
 	}
 	return nil

@@ -88,12 +88,12 @@ func (s *State) DropOffsets(id string, selected func(transaction.Partition) bool
 		return nil
 	}
 	group, _ := s.Group(id)
-	left := slices.DeleteFunc(slices.Clone(group.Offsets), func(o PendingOffset) bool { return selected(o.Partition) })
-	if len(left) == len(group.Offsets) {
+	remaining := slices.DeleteFunc(slices.Clone(group.Offsets), func(o PendingOffset) bool { return selected(o.Partition) })
+	if len(remaining) == len(group.Offsets) {
 		return s
 	}
 	next := *s
-	next.Groups = merge([]Group{{ID: id, Offsets: left}}, s.Groups, compareGroups)
+	next.Groups = merge([]Group{{ID: id, Offsets: remaining}}, s.Groups, compareGroups)
 	return &next
 }
 
@@ -107,7 +107,7 @@ func (s *State) Group(id string) (Group, bool) {
 
 // begin returns a copy of s with an ongoing transaction.
 func (s *State) begin(now time.Time) *State {
-	next := s.updated(now)
+	next := s.updated(now) // a copy, with a new update time
 	if s.Phase != transaction.Ongoing {
 		next.Phase, next.Started, next.Previous = transaction.Ongoing, now, transaction.NoProducer()
 	}

@@ -88,7 +88,7 @@ var ErrCorrupt = errors.New("corrupt transaction state")
 
 // Decode parses a stored state. Its error is ErrCorrupt or wraps format.ErrNewer.
 func Decode(b []byte) (*State, error) {
-	if err := format.Transaction.Check(b); err != nil {
+	if err := format.Transaction.Check(b); err != nil { // fails if a newer gateway wrote b
 		return nil, err
 	}
 	if len(b) == 0 || b[0] != version {

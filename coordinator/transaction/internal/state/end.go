@@ -17,8 +17,8 @@ func (s *State) End(env Env, r transaction.EndRequest) (*State, transaction.Code
 	// Detect a retry of a request that has already completed. With transaction version 2
 	// (BumpEpoch), ending a transaction bumps the epoch, so the retry has the epoch from before the
 	// bump (s.Previous). With older versions, the retry has the current epoch.
-	retry := s.complete() && !r.BumpEpoch && r.Producer == s.Producer ||
-		s.complete() && r.BumpEpoch && s.bumped() && r.Producer == s.Previous
+	retry := s.isComplete() && !r.BumpEpoch && r.Producer == s.Producer ||
+		s.isComplete() && r.BumpEpoch && s.bumped() && r.Producer == s.Previous
 	switch code := s.Check(r.Producer); {
 	case retry && s.Phase == complete:
 		return s, transaction.None
@@ -30,7 +30,7 @@ func (s *State) End(env Env, r transaction.EndRequest) (*State, transaction.Code
 		return s.prepare(env, prepared, r.BumpEpoch), transaction.None
 	case r.BumpEpoch && !r.Commit:
 		// The producer cannot know whether a failed write began the transaction, so it may
-		// abort one that never began. The new epoch fences that write.
+		// abort one that never began. The argument true bumps the epoch, which fences that write.
 		return s.begin(env.Now).prepare(env, prepared, true), transaction.None
 	}
 	return s, transaction.InvalidTxnState
@@ -38,12 +38,12 @@ func (s *State) End(env Env, r transaction.EndRequest) (*State, transaction.Code
 
 // prepare records the decision on an ongoing transaction.
 func (s *State) prepare(env Env, phase transaction.State, bumpEpoch bool) *State {
-	next := s.updated(env.Now)
+	next := s.updated(env.Now) // a copy, with a new update time
 	next.Phase = phase
 	if bumpEpoch {
 		next.Previous = s.Producer
 		next.Producer.Epoch++
-		if s.NeedsProducerID() {
+		if s.NeedsProducerID() { // the epochs of this producer ID are exhausted
 			next.NextProducerID = env.NewProducerID
 		}
 	}
@@ -104,7 +104,7 @@ func (s *State) OrphanMarker(p transaction.Producer, partition transaction.Parti
 	return Marker{Producer: p, Commit: commit}, true
 }
 
-func (s *State) complete() bool {
+func (s *State) isComplete() bool {
 	return s != nil && (s.Phase == transaction.CompleteCommit || s.Phase == transaction.CompleteAbort)
 }
 

@@ -103,7 +103,7 @@ func (s *State) Retire(env Env) *State {
 	switch {
 	case s == nil, s.Prepared():
 		return s
-	case s.Phase == transaction.Ongoing:
+	case s.Phase == transaction.Ongoing: // the argument true bumps the epoch, which fences the producer
 		return s.prepare(env, transaction.PrepareAbort, true)
 	}
 	return nil

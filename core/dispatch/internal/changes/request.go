@@ -37,7 +37,7 @@ type entry struct {
 
 // Audited reports whether the requests of req's API are audited.
 func Audited(req kmsg.Request) bool {
-	return (&List{reserve: func(int64) error { return nil }}).describe(req)
+	return (&List{reserve: func(int64) error { return nil }}).addChanges(req)
 }
 
 // Requested lists the changes in a request. A validate-only request has none. It calls reserve with
@@ -45,11 +45,12 @@ func Audited(req kmsg.Request) bool {
 func Requested(req kmsg.Request, reserve func(bytes int64) error) (*List, error) {
 	l := &List{reserve: reserve}
 	if validateOnly := reflect.ValueOf(req).Elem().FieldByName("ValidateOnly"); !validateOnly.IsValid() || !validateOnly.Bool() {
-		l.describe(req)
+		l.addChanges(req)
 	}
 	return l, l.err
 }
 
+// add appends a change. id identifies the item of the response that reports on it.
 func (l *List) add(id, resourceType, resource string, details ...string) {
 	if l.err == nil {
 		l.err = l.reserve(changeMemory + detailMemory*int64(len(details)))
@@ -59,58 +60,58 @@ func (l *List) add(id, resourceType, resource string, details ...string) {
 	}
 }
 
-func (l *List) topic(name string, details ...string) { l.add(name, "TOPIC", name, details...) }
+func (l *List) addTopic(name string, details ...string) { l.add(name, "TOPIC", name, details...) }
 
-// describe adds the changes in a request. It returns false if the API is not audited.
-func (l *List) describe(req kmsg.Request) bool {
+// addChanges adds the changes in a request. It returns false if the API is not audited.
+func (l *List) addChanges(req kmsg.Request) bool {
 	switch req := req.(type) {
 	case *kmsg.CreateTopicsRequest:
 		for _, t := range req.Topics {
-			l.topic(t.Topic, each(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) string { return config(c.Name, c.Value) })...)
+			l.addTopic(t.Topic, describeEach(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) string { return config(c.Name, c.Value) })...)
 		}
 	case *kmsg.DeleteTopicsRequest:
 		for _, name := range req.TopicNames {
-			l.topic(name)
+			l.addTopic(name)
 		}
 		for _, t := range req.Topics {
-			l.topic(valueOr(t.Topic, topicID(t.TopicID)))
+			l.addTopic(valueOr(t.Topic, topicID(t.TopicID)))
 		}
 	case *kmsg.CreatePartitionsRequest:
 		for _, t := range req.Topics {
-			l.topic(t.Topic, fmt.Sprint("partitions=", t.Count))
+			l.addTopic(t.Topic, fmt.Sprint("partitions=", t.Count))
 		}
 	case *kmsg.DeleteRecordsRequest:
 		for _, t := range req.Topics {
-			l.topic(t.Topic, each(t.Partitions, func(p kmsg.DeleteRecordsRequestTopicPartition) string {
+			l.addTopic(t.Topic, describeEach(t.Partitions, func(p kmsg.DeleteRecordsRequestTopicPartition) string {
 				return fmt.Sprintf("partition %d before offset %d", p.Partition, p.Offset)
 			})...)
 		}
 	case *kmsg.AlterPartitionAssignmentsRequest:
 		for _, t := range req.Topics {
-			l.topic(t.Topic, each(t.Partitions, func(p kmsg.AlterPartitionAssignmentsRequestTopicPartition) string {
+			l.addTopic(t.Topic, describeEach(t.Partitions, func(p kmsg.AlterPartitionAssignmentsRequestTopicPartition) string {
 				return fmt.Sprintf("partition %d to %d", p.Partition, p.Replicas[:min(len(p.Replicas), maxDetails)])
 			})...)
 		}
 	case *kmsg.ElectLeadersRequest:
 		for _, t := range req.Topics {
-			l.topic(t.Topic, each(t.Partitions, func(p int32) string { return fmt.Sprintf("partition %d, election type %d", p, req.ElectionType) })...)
+			l.addTopic(t.Topic, describeEach(t.Partitions, func(p int32) string { return fmt.Sprintf("partition %d, election type %d", p, req.ElectionType) })...)
 		}
 	case *kmsg.WriteTxnMarkersRequest:
 		for _, m := range req.Markers {
 			id := fmt.Sprint(m.ProducerID)
-			l.add(id, "PRODUCER", id, each(m.Topics, func(t kmsg.WriteTxnMarkersRequestMarkerTopic) string {
+			l.add(id, "PRODUCER", id, describeEach(m.Topics, func(t kmsg.WriteTxnMarkersRequestMarkerTopic) string {
 				return fmt.Sprintf("topic %s, commit=%t", t.Topic, m.Committed)
 			})...)
 		}
 	case *kmsg.AlterConfigsRequest:
 		for _, r := range req.Resources {
 			l.add(configID(r.ResourceType, r.ResourceName), r.ResourceType.String(), r.ResourceName,
-				each(r.Configs, func(c kmsg.AlterConfigsRequestResourceConfig) string { return config(c.Name, c.Value) })...)
+				describeEach(r.Configs, func(c kmsg.AlterConfigsRequestResourceConfig) string { return config(c.Name, c.Value) })...)
 		}
 	case *kmsg.IncrementalAlterConfigsRequest:
 		for _, r := range req.Resources {
 			l.add(configID(r.ResourceType, r.ResourceName), r.ResourceType.String(), r.ResourceName,
-				each(r.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) string {
+				describeEach(r.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) string {
 					return c.Op.String() + " " + config(c.Name, c.Value)
 				})...)
 		}
@@ -133,7 +134,7 @@ func (l *List) describe(req kmsg.Request) bool {
 	case *kmsg.AlterClientQuotasRequest:
 		for _, e := range req.Entries {
 			name := entity(e.Entity)
-			l.add(name, "QUOTA", name, each(e.Ops, quota)...)
+			l.add(name, "QUOTA", name, describeEach(e.Ops, quota)...)
 		}
 	case *kmsg.DeleteGroupsRequest:
 		for _, group := range req.Groups {
@@ -141,13 +142,13 @@ func (l *List) describe(req kmsg.Request) bool {
 		}
 	case *kmsg.OffsetDeleteRequest:
 		for _, t := range req.Topics {
-			l.add(t.Topic, "GROUP", req.Group, each(t.Partitions, func(p kmsg.OffsetDeleteRequestTopicPartition) string {
+			l.add(t.Topic, "GROUP", req.Group, describeEach(t.Partitions, func(p kmsg.OffsetDeleteRequestTopicPartition) string {
 				return fmt.Sprintf("topic %s partition %d", t.Topic, p.Partition)
 			})...)
 		}
 	case *kmsg.AlterShareGroupOffsetsRequest:
 		for _, t := range req.Topics {
-			l.add(t.Topic, "GROUP", req.GroupID, each(t.Partitions, func(p kmsg.AlterShareGroupOffsetsRequestTopicPartition) string {
+			l.add(t.Topic, "GROUP", req.GroupID, describeEach(t.Partitions, func(p kmsg.AlterShareGroupOffsetsRequestTopicPartition) string {
 				return fmt.Sprintf("topic %s partition %d to offset %d", t.Topic, p.Partition, p.StartOffset)
 			})...)
 		}
@@ -167,6 +168,7 @@ var scramMechanisms = map[int8]string{1: "SCRAM-SHA-256", 2: "SCRAM-SHA-512"}
 // secret: clients send configs that the gateway does not know, and plugins add their own.
 var plainSuffixes = []string{".ms", ".bytes", ".messages", ".policy", ".type", ".enable", ".replicas", ".ratio"}
 
+// config describes a config, with its value only if that cannot be a secret.
 func config(name string, value *string) string {
 	if value == nil || !slices.Contains(plainSuffixes, path.Ext(name)) {
 		return name
@@ -192,7 +194,7 @@ func quota(op kmsg.AlterClientQuotasRequestEntryOp) string {
 
 // entity names a quota's entity, whatever the order of its parts.
 func entity[E kmsg.AlterClientQuotasRequestEntryEntity | kmsg.AlterClientQuotasResponseEntryEntity](parts []E) string {
-	names := each(parts, func(e E) string {
+	names := describeEach(parts, func(e E) string {
 		part := kmsg.AlterClientQuotasRequestEntryEntity(e)
 		return part.Type + "=" + valueOr(part.Name, "<default>")
 	})
@@ -200,8 +202,8 @@ func entity[E kmsg.AlterClientQuotasRequestEntryEntity | kmsg.AlterClientQuotasR
 	return strings.Join(names, ",")
 }
 
-// each describes the first maxDetails items, and counts the rest.
-func each[T any](items []T, describe func(T) string) (details []string) {
+// describeEach describes the first maxDetails items, and counts the rest.
+func describeEach[T any](items []T, describe func(T) string) (details []string) {
 	for i, item := range items {
 		if i == maxDetails {
 			return append(details, fmt.Sprintf("and %d more", len(items)-i))

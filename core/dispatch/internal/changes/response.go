@@ -15,12 +15,13 @@ import (
 // Outcomes yields the changes with their outcomes. resp is nil if the handler has failed.
 func (l *List) Outcomes(resp kmsg.Response) iter.Seq[security.Change] {
 	return func(yield func(security.Change) bool) {
-		overall, results := resultsOf(resp)
+		topLevelCode, results := resultsOf(resp)
 		for i, e := range l.entries {
 			r := results[e.id]
-			if len(r.codes) == 0 && overall != 0 {
-				r.codes = []int16{overall}
+			if len(r.codes) == 0 && topLevelCode != 0 {
+				r.codes = []int16{topLevelCode}
 			}
+			// outcome.Of derives from the error codes whether the change was made.
 			e.Resource, e.Outcome = valueOr(r.name, e.Resource), outcome.Of(r.codes...)
 			e.Errors = slices.DeleteFunc(slices.Clone(r.codes), func(code int16) bool { return code == 0 })
 			changes := []security.Change{e.Change}
@@ -54,7 +55,7 @@ type result struct {
 
 // resultsOf returns a response's top-level error code, and the result of each item in its lists,
 // keyed by the ID of the change (entry.id).
-func resultsOf(resp kmsg.Response) (overall int16, results map[string]result) {
+func resultsOf(resp kmsg.Response) (topLevelCode int16, results map[string]result) {
 	results = map[string]result{}
 	v := reflect.Indirect(reflect.ValueOf(resp))
 	if v.Kind() != reflect.Struct {
@@ -68,8 +69,8 @@ func resultsOf(resp kmsg.Response) (overall int16, results map[string]result) {
 			results[topicID(t.TopicID)] = result{r.codes, t.Topic}
 		}
 	}
-	overall, _ = codeOf(v)
-	return overall, results
+	topLevelCode, _ = codeOf(v)
+	return topLevelCode, results
 }
 
 // idOf returns the ID of the change that an item of a response reports on.

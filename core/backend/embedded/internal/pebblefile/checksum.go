@@ -24,10 +24,10 @@ func checksum(b []byte) uint32 {
 // distance from the end. The loop computes that amount for each bit, from the last to the first,
 // and compares it with the observed difference.
 func findFlip(b []byte, stored uint32) int {
-	want := bits.RotateLeft32(stored-checksumDelta, -checksumShift) ^ crc32.Checksum(b, castagnoli)
+	observed := bits.RotateLeft32(stored-checksumDelta, -checksumShift) ^ crc32.Checksum(b, castagnoli)
 	difference := uint32(1)
 	for bit := 8*len(b) - 1; bit >= 0; bit-- {
-		if difference = difference>>1 ^ (difference&1)*crc32.Castagnoli; difference == want {
+		if difference = difference>>1 ^ (difference&1)*crc32.Castagnoli; difference == observed {
 			return bit
 		}
 	}

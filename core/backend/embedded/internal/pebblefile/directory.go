@@ -58,7 +58,7 @@ type numbered struct {
 	number uint64
 }
 
-// withSuffix returns the numbered files from a number on, in order.
+// withSuffix returns the files that have the suffix and a number of at least from, in order.
 func (d directory) withSuffix(suffix string, from uint64) (files []numbered) {
 	for _, name := range d.names {
 		stem, ok := strings.CutSuffix(name, suffix)

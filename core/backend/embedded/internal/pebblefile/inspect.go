@@ -77,8 +77,8 @@ func Inspect(fs vfs.FS, path string) (Findings, error) {
 		return Findings{}, gap.Err()
 	}
 	v := readVersion(manifest.records)
-	findings := Findings{NoLog: len(d.withSuffix(".log", 0)) == 0}
-	next := v.lastSequence + 1
+	findings := Findings{NoLog: len(d.withSuffix(".log", 0)) == 0} // 0: the lowest file number
+	nextSequence := v.lastSequence + 1
 	for _, file := range d.withSuffix(".log", v.firstLog) {
 		if findings.Gap != nil { // a log is synced before the next one begins
 			return Findings{}, findings.Gap.Err()
@@ -87,14 +87,14 @@ func Inspect(fs vfs.FS, path string) (Findings, error) {
 		if log, findings.Gap, err = d.inspect(file); err != nil {
 			return Findings{}, err
 		}
-		for _, record := range log.records[:log.before] { // those before the first invalid byte
+		for _, record := range log.records[:log.recordsBeforeInvalid] {
 			h, _ := batchrepr.ReadHeader(record)
-			if uint64(h.SeqNum) > next {
+			if uint64(h.SeqNum) > nextSequence {
 				return Findings{}, fmt.Errorf("the database is %w: commits that precede %s are missing", ErrDamaged, file.name)
 			}
-			next = max(next, uint64(h.SeqNum)+uint64(h.Count))
+			nextSequence = max(nextSequence, uint64(h.SeqNum)+uint64(h.Count))
 		}
-		if findings.Gap != nil && lastSynced(findings.Gap.later) >= next {
+		if findings.Gap != nil && lastSynced(findings.Gap.later) >= nextSequence {
 			return Findings{}, findings.Gap.Err()
 		}
 	}
@@ -109,17 +109,17 @@ func (d directory) inspect(file numbered) (logContent, *Gap, error) {
 	}
 	l := logFile{data, uint32(file.number)}
 	c := l.read()
-	if c.invalid < 0 { // the log has no invalid chunk
+	if c.invalidAt < 0 { // the log has no invalid chunk
 		return c, nil, nil
 	}
 	// A bit in a sector of zeros does not count, because that sector was probably never written.
-	if bit := l.flippedBit(c.invalid); bit >= 0 && !l.unwritten(c.invalid, bit) {
+	if bit := l.flippedBit(c.invalidAt); bit >= 0 && !l.unwritten(c.invalidAt, bit) {
 		return c, nil, fmt.Errorf("%s is %w: a bit of byte %d is flipped", file.name, ErrDamaged, bit/8)
 	}
 	if !c.resumes() { // nothing valid follows: a torn final write
 		return c, nil, nil
 	}
-	return c, &Gap{File: file.name, Offset: c.invalid, Closed: c.closed, later: c.records[c.before:]}, nil
+	return c, &Gap{File: file.name, Offset: c.invalidAt, Closed: c.closed, later: c.records[c.recordsBeforeInvalid:]}, nil
 }
 
 // lastSynced returns the highest sequence number in a SyncNote, or 0.

@@ -12,8 +12,8 @@ import (
 
 // A write-ahead log or manifest is a sequence of blocks. A record is split into
 // chunks that do not cross a block boundary. Each chunk begins with a checksum, a
-// length and a type, and in a write-ahead log with the number of the log, because
-// a reused file still holds chunks of older logs.
+// length and a type, at bytes 0, 4 and 6. In a write-ahead log, the number of the log
+// follows, because a reused file still holds chunks of older logs.
 const (
 	blockSize      = 32 << 10
 	manifestHeader = 4 + 2 + 1
@@ -38,38 +38,37 @@ type logFile struct {
 
 // logContent is what is intact in a logFile.
 type logContent struct {
-	records [][]byte
-	// invalid is the position of the first invalid chunk, or -1. The first
-	// `before` records precede it.
-	invalid, before int
-	closed          bool // the end-of-file marker of a write-ahead log was found
+	records              [][]byte
+	invalidAt            int  // position of the first invalid chunk, or -1
+	recordsBeforeInvalid int  // number of records that precede it; all, if there is none
+	closed               bool // the end-of-file marker of a write-ahead log was found
 }
 
 // resumes reports whether something valid follows the first invalid chunk.
 func (c logContent) resumes() bool {
-	return c.invalid >= 0 && (c.closed || c.before < len(c.records))
+	return c.invalidAt >= 0 && (c.closed || c.recordsBeforeInvalid < len(c.records))
 }
 
-// header returns the size of a chunk's header in this file.
-func (l logFile) header() int {
+// headerSize returns the size of a chunk's header in this file.
+func (l logFile) headerSize() int {
 	if l.number == 0 {
 		return manifestHeader
 	}
 	return walHeader
 }
 
-// span returns the bytes from a position to the end of its block.
-func (l logFile) span(pos int) []byte {
+// restOfBlock returns the bytes from a position to the end of its block.
+func (l logFile) restOfBlock(pos int) []byte {
 	return l.data[pos:min(pos-pos%blockSize+blockSize, len(l.data))]
 }
 
 // chunk returns the chunk that b begins with, or nil, and which part of its record it holds. The
 // chunk may be of an older log.
 func (l logFile) chunk(b []byte) (chunk []byte, part int) {
-	if len(b) < l.header() {
+	if len(b) < l.headerSize() {
 		return nil, 0
 	}
-	size := l.header() + int(binary.LittleEndian.Uint16(b[4:]))
+	size := l.headerSize() + int(binary.LittleEndian.Uint16(b[4:]))
 	if part = int(b[6]); l.number != 0 {
 		part -= lastChunk
 	}
@@ -87,16 +86,16 @@ func (l logFile) owns(chunk []byte) bool {
 // endsAt reports whether b begins with the end-of-file marker of a write-ahead log: an empty chunk
 // that has the next log number.
 func (l logFile) endsAt(b []byte) bool {
-	return l.number != 0 && len(b) >= walHeader && zero(b[:6]) && b[6] == lastChunk+wholeChunk &&
+	return l.number != 0 && len(b) >= walHeader && allZero(b[:6]) && b[6] == lastChunk+wholeChunk &&
 		binary.LittleEndian.Uint32(b[manifestHeader:]) == l.number+1
 }
 
 // read returns every complete record, including those after invalid bytes.
 func (l logFile) read() logContent {
-	c := logContent{invalid: -1}
+	c := logContent{invalidAt: -1}
 	var record []byte // nil unless the chunks of a record have been valid so far
 	for pos := 0; pos < len(l.data) && !c.closed; {
-		b := l.span(pos)
+		b := l.restOfBlock(pos)
 		chunk, part := l.chunk(b)
 		switch {
 		case l.owns(chunk):
@@ -104,7 +103,7 @@ func (l logFile) read() logContent {
 				record = []byte{}
 			}
 			if record != nil {
-				record = append(record, chunk[l.header():]...)
+				record = append(record, chunk[l.headerSize():]...)
 			}
 			if record != nil && (part == wholeChunk || part == lastChunk) {
 				c.records, record = append(c.records, record), nil
@@ -112,18 +111,18 @@ func (l logFile) read() logContent {
 			pos += len(chunk)
 		case l.endsAt(b):
 			c.closed = true
-		case len(b) < manifestHeader, len(b) < l.header() && zero(b[:manifestHeader]): // padding
+		case len(b) < manifestHeader, len(b) < l.headerSize() && allZero(b[:manifestHeader]): // padding
 			pos += len(b)
 		default:
-			if c.invalid < 0 {
-				c.invalid, c.before = pos, len(c.records)
+			if c.invalidAt < 0 {
+				c.invalidAt, c.recordsBeforeInvalid = pos, len(c.records)
 			}
 			record = nil
 			pos += max(len(chunk), 1)
 		}
 	}
-	if c.invalid < 0 {
-		c.before = len(c.records)
+	if c.invalidAt < 0 {
+		c.recordsBeforeInvalid = len(c.records)
 	}
 	return c
 }
@@ -131,11 +130,11 @@ func (l logFile) read() logContent {
 // flippedBit returns the bit of the file whose correction makes the invalid chunk
 // at pos valid, or -1.
 func (l logFile) flippedBit(pos int) int {
-	b := append([]byte{}, l.span(pos)...)
-	if len(b) < l.header() {
+	b := append([]byte{}, l.restOfBlock(pos)...)
+	if len(b) < l.headerSize() {
 		return -1
 	}
-	works := func(bit int) bool {
+	flipFixes := func(bit int) bool {
 		flip(b, bit)
 		chunk, _ := l.chunk(b)
 		ok := l.owns(chunk)
@@ -143,15 +142,15 @@ func (l logFile) flippedBit(pos int) int {
 		return ok
 	}
 	for bit := range 8 * manifestHeader {
-		if works(bit) {
+		if flipFixes(bit) {
 			return 8*pos + bit
 		}
 	}
-	size := l.header() + int(binary.LittleEndian.Uint16(b[4:]))
+	size := l.headerSize() + int(binary.LittleEndian.Uint16(b[4:]))
 	if size > len(b) {
 		return -1
 	}
-	if bit := findFlip(b[6:size], binary.LittleEndian.Uint32(b)); bit >= 0 && works(8*6+bit) {
+	if bit := findFlip(b[6:size], binary.LittleEndian.Uint32(b)); bit >= 0 && flipFixes(8*6+bit) {
 		return 8*(pos+6) + bit
 	}
 	return -1
@@ -162,7 +161,7 @@ func (l logFile) flippedBit(pos int) int {
 // missing end had only one bit set would be mistaken for a chunk with a flipped bit.
 func (l logFile) unwritten(pos, bit int) bool {
 	start := bit / 8 / sectorSize * sectorSize
-	return zero(l.data[max(start, pos):min(start+sectorSize, len(l.data))])
+	return allZero(l.data[max(start, pos):min(start+sectorSize, len(l.data))])
 }
 
-func zero(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }
+func allZero(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }

@@ -30,7 +30,7 @@ func wal(t testing.TB, records ...[]byte) []byte {
 func TestReadsWhatPebbleWrites(t *testing.T) {
 	for padding := range walHeader + 2 {
 		records := [][]byte{make([]byte, blockSize-walHeader-padding), bytes.Repeat([]byte("x"), 3*blockSize), []byte("last")}
-		require.Equal(t, logContent{records: records, invalid: -1, before: 3, closed: true}, logFile{wal(t, records...), 7}.read())
+		require.Equal(t, logContent{records: records, invalidAt: -1, recordsBeforeInvalid: 3, closed: true}, logFile{wal(t, records...), 7}.read())
 	}
 }
 
@@ -93,9 +93,9 @@ func FuzzLog(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte, number uint32) {
 		l := logFile{bytes.Clone(data), number}
 		before := l.read()
-		require.LessOrEqual(t, before.before, len(before.records))
+		require.LessOrEqual(t, before.recordsBeforeInvalid, len(before.records))
 		l.correct()
-		require.GreaterOrEqual(t, l.read().before, before.before)
+		require.GreaterOrEqual(t, l.read().recordsBeforeInvalid, before.recordsBeforeInvalid)
 		readVersion([][]byte{data})
 		lastSynced(append(before.records, data))
 	})

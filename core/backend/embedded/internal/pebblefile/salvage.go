@@ -35,12 +35,12 @@ func Salvage(fs vfs.FS, path string) (map[string][]byte, error) {
 		return nil, err
 	}
 	latest := map[string]operation{}
-	var ranges []operation
+	var rangeDeletes []operation
 	err = d.each(func(string, []byte, bool) {}, func(op operation) {
 		switch op.kind {
 		case pebble.InternalKeyKindLogData:
 		case pebble.InternalKeyKindRangeDelete:
-			ranges = append(ranges, op)
+			rangeDeletes = append(rangeDeletes, op)
 		default:
 			// Compaction can reset sequence numbers to 0; then the later file wins.
 			if op.sequence >= latest[string(op.key)].sequence {
@@ -51,7 +51,7 @@ func Salvage(fs vfs.FS, path string) (map[string][]byte, error) {
 	values := map[string][]byte{}
 	for key, op := range latest {
 		live := op.kind == pebble.InternalKeyKindSet || op.kind == pebble.InternalKeyKindSetWithDelete
-		for _, r := range ranges {
+		for _, r := range rangeDeletes {
 			live = live && (r.sequence <= op.sequence || key < string(r.key) || key >= string(r.value))
 		}
 		if live {
@@ -62,12 +62,12 @@ func Salvage(fs vfs.FS, path string) (map[string][]byte, error) {
 }
 
 // each reads the manifest, the tables and the current write-ahead logs, corrects
-// flipped bits, and calls file for each file and visit for each intact operation.
-func (d directory) each(file func(name string, data []byte, changed bool), visit func(operation)) error {
+// flipped bits, and calls onFile for each file and visit for each intact operation.
+func (d directory) each(onFile func(name string, data []byte, changed bool), visit func(operation)) error {
 	readLog := func(f numbered) ([][]byte, error) {
 		data, err := d.read(f.name)
 		l := logFile{data, uint32(f.number)}
-		file(f.name, data, l.correct())
+		onFile(f.name, data, l.correct())
 		return l.read().records, err
 	}
 	var v version
@@ -83,7 +83,7 @@ func (d directory) each(file func(name string, data []byte, changed bool), visit
 		if err != nil {
 			return err
 		}
-		file(f.name, data, correctTable(data))
+		onFile(f.name, data, correctTable(data))
 		readTable(data, visit)
 	}
 	for _, f := range d.withSuffix(".log", v.firstLog) {
@@ -102,7 +102,7 @@ func (d directory) each(file func(name string, data []byte, changed bool), visit
 // changed anything.
 func (l logFile) correct() (changed bool) {
 	for {
-		pos := l.read().invalid
+		pos := l.read().invalidAt
 		if pos < 0 {
 			return changed
 		}
