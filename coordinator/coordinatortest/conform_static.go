@@ -14,7 +14,8 @@ import (
 // sessions last 10s and the initial rebalance delay is 3s.
 //
 // In this file, the string "s" is the static member's instance ID, and "ps" is its assignment. "pa"
-// is the assignment of the dynamic member.
+// is the assignment of the dynamic member. The first argument of join names the client, and also
+// serves as its protocol metadata.
 
 // staticRules covers static membership (KIP-345 and KIP-814).
 func staticRules() rules {
@@ -55,10 +56,10 @@ func staticRules() rules {
 		},
 		"a restarted static leader gets the member list only from v9 on": func(s *suite) {
 			static, a := s.pairWithStaticLeader()
-			v8 := s.requireJoined(s.join("s", withInstanceID("s"), joinV4))
-			require.Equal(s, static.MemberID, v8.LeaderID, "before v9, the response must name the leader's old member ID")
-			require.Empty(s, v8.Members)
-			require.False(s, v8.SkipAssignment)
+			old := s.requireJoined(s.join("s", withInstanceID("s"), joinV4))
+			require.Equal(s, static.MemberID, old.LeaderID, "before v9, the response must name the leader's old member ID")
+			require.Empty(s, old.Members)
+			require.False(s, old.SkipAssignment)
 			r := s.requireJoined(s.join("other", withInstanceID("s"), joinV9))
 			require.Equal(s, r.MemberID, r.LeaderID)
 			require.Len(s, r.Members, 2)

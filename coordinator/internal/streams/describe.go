@@ -27,13 +27,13 @@ func (g *Group) Describe() coordinator.StreamsDescription {
 	return d
 }
 
-// The size of a description's parts in bytes, in memory and encoded, without their strings. An
-// entry is an item in a list of the topology, a list of tasks, a client tag or a task offset.
+// Upper bounds for the bytes that the parts of a description take, without their strings. Each of
+// these counts as one entry: an element of the topology, a whole task list, a client tag, a task offset.
 const (
-	describedGroup  = 1024
-	describedMember = 1024
-	describedEntry  = 256
-	describedTask   = 40
+	describedGroupBytes  = 1024
+	describedMemberBytes = 1024
+	describedEntryBytes  = 256
+	describedTaskBytes   = 40
 )
 
 // DescriptionSize returns an upper bound for the size of what Describe returns.
@@ -50,7 +50,7 @@ func (g *Group) DescriptionSize() int64 {
 		lists := min(n, 4*len(spec.Subtopologies))
 		tasks, entries, textBytes = tasks+n, entries+lists+m.tagAndOffsetCount(), textBytes+lists*longestID+m.textSize()
 	}
-	return int64(describedGroup + len(g.ID) + g.MemberCount*describedMember + entries*describedEntry + tasks*describedTask + textBytes)
+	return int64(describedGroupBytes + len(g.ID) + g.MemberCount*describedMemberBytes + entries*describedEntryBytes + tasks*describedTaskBytes + textBytes)
 }
 
 // bySubtopology splits a sorted list of tasks by subtopology, and yields each subtopology with the

@@ -79,8 +79,8 @@ func (c *checkpointer) takeDirty() []*partition {
 	return dirty
 }
 
-// save writes the checkpoints of partitions. A crash may lose them, because
-// recovery can rebuild them from the segment files. If synced is set, the files
+// save writes the checkpoints of partitions. It does no harm if a crash loses
+// them, because recovery can rebuild them from the segment files. If synced is set, the files
 // have been synced, and the checkpoints are committed durably.
 func (c *checkpointer) save(ps []*partition, synced bool) error {
 	c.saving.Lock()
@@ -111,7 +111,8 @@ func (c *checkpointer) queueSync(p *partition, g *segment) {
 }
 
 // syncFullSegments syncs the queued segments, so that recovery never has to
-// rescan them. After any error but a failed fsync, the next call tries again.
+// rescan them. If a file cannot be opened, the next call tries again. A failed
+// fsync is never retried, because the kernel may have dropped the unwritten pages.
 func (c *checkpointer) syncFullSegments() {
 	c.mu.Lock()
 	list := c.unsynced
@@ -176,7 +177,8 @@ func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
 	work.SetLimit(16) // the file system can batch concurrent syncs
 	for _, p := range ps {
 		for _, g := range p.segments {
-			// With storage.sync, a segment has invisible records if it could not be opened for its sync.
+			// With storage.sync, records become visible to readers once they are synced. If
+			// visibleSize is less than size, an earlier sync could not open the file, and is still due.
 			if p.failure == nil && (g.next > p.syncedBelow && !c.syncWrites || g.visibleSize < g.size) {
 				work.Go(func() error { return c.files.sync(g) })
 			}

@@ -31,7 +31,7 @@ type Login struct {
 	Told    int      // how often Versions was called
 }
 
-// Versions implements handler.Login, where it reports that an ApiVersions request has succeeded.
+// Versions implements handler.Login. The ApiVersions handler calls it after a successful request.
 func (l *Login) Versions() { l.Told++ }
 
 // Handshake implements handler.Login.
@@ -46,14 +46,15 @@ func (l *Login) Authenticate(_ context.Context, token []byte) handler.Authentica
 	return l.Answer
 }
 
-// Words is a fake mechanism whose value is its name. A token is "user word",
-// and the word selects the outcome:
+// Words is a fake mechanism: Words("NAME") has the name NAME. A token is a user
+// name and a keyword, separated by a space. The keyword selects the outcome:
 //
 //   - "right" succeeds.
 //   - "brief" succeeds for one second, and "late" with an expired credential.
 //   - "more" asks for another token.
 //   - "wrong" fails, and "told" fails with an error challenge.
-//   - "broken", "away" and "slow" cannot be checked.
+//   - "broken", "away" and "slow" leave the credentials unchecked. They return
+//     sasl.ErrUnavailable, a *sasl.Unavailable and a timeout, respectively.
 //
 // Anything else is an error.
 type Words string
@@ -111,8 +112,9 @@ func New(t testing.TB, change func(*sasl.Config)) *sasl.Sasl {
 }
 
 // Scenario returns the session of one connection, and datadriven commands for
-// it. "handshake mechanism=WORDS version=1" and "token version=1", with the
-// token as input, advance the session. "session" prints its state.
+// it. "handshake mechanism=WORDS version=1" and "token", with the token as
+// input, advance the session. "session" prints its state, in which "bare" means
+// that tokens arrive without a Kafka request header, as after a v0 handshake.
 func Scenario(t *testing.T) (handler.Login, map[string]func(*testing.T, *datadriven.TestData) string) {
 	s := New(t, func(c *sasl.Config) { c.MaxReauth = time.Hour }).
 		Session(security.Requester{Principal: security.Anonymous, Host: "10.0.0.7"}, nil)
