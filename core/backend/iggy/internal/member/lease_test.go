@@ -72,3 +72,29 @@ func TestLapsedLeaseServesNothingUntilItIsRenewed(t *testing.T) {
 		})
 	}
 }
+
+// A grant can be older than the grace when it arrives, and then confirms nothing.
+func TestLapsedLeaseNeedsAConfirmationBesideItsGrant(t *testing.T) {
+	t.Parallel()
+	const duration, grace = time.Minute, time.Second
+	synctest.Test(t, func(t *testing.T) {
+		l := newLease(duration, grace, zap.NewNop())
+		defer l.end(errClosed)
+		require.NoError(t, l.begin(time.Now()))
+		time.Sleep(duration)
+		requested := time.Now().Add(-2 * grace)
+		l.observe(requested, true)
+		require.True(t, l.lapsed())
+
+		result := make(chan error, 1)
+		go func() { result <- l.current(t.Context()) }()
+		synctest.Wait()
+		require.NoError(t, l.extend(requested))
+		synctest.Wait()
+		require.False(t, l.lapsed())
+		require.Empty(t, result)
+
+		l.observe(time.Now(), true)
+		require.NoError(t, <-result)
+	})
+}
