@@ -270,6 +270,8 @@ func (j *Journal) claim(ctx context.Context, l *topicLog) error {
 	rec := record{kind: kindClaim, after: s.last, lease: j.lease(ctx)}
 	if s.last == none {
 		rec.kind, rec.number = kindBegin, generationOf(l.at.Name)
+		// Only the first generation is valid without content. Another is empty if the server has lost it.
+		rec.previous = rec.number - 1
 	}
 	entries := []*entry{newEntry(rec)}
 	if s.marked { // in the same send, or a crash in between would cost a whole lease

@@ -43,7 +43,7 @@
 //     new generation (generation.go). It then appends a seal to the old generation, which names the
 //     new one, and a mark to the new one, which confirms the seal. The seal is the commit point: it
 //     is an ordinary record, so a gateway that has been replaced cannot complete a cut.
-//     Commits continue during the copy, and the new generation gets their changes before the seal.
+//     Commits continue during the copy, and the new generation gets their changes before the checksum.
 //  5. If the server restarts and has lost the end of the log, the owner still has every commit in
 //     memory. Journal.heal repairs the loss with a cut.
 //

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -47,8 +49,8 @@ func (j *Journal) cutDue() bool {
 // cut compacts the log into a new generation that starts with the current
 // content. Each step is durable before the next:
 //
-//  1. the new topic gets the content, a record of its size and checksum, and then
-//     what has changed meanwhile
+//  1. the new topic gets the content, what has changed meanwhile, and then a
+//     record of the result's size and checksum
 //  2. the old topic is sealed with the new one's number: the new one is now
 //     authoritative, and later writes to the old one are ignored
 //  3. the new topic gets its mark
@@ -106,22 +108,14 @@ func (j *Journal) cut(ctx context.Context, serving bool) error {
 }
 
 // fill creates a generation that has the content and lacks only its mark. Between its writes it calls
-// between, which may change the content. Those changes follow in one record, so that a log that loses
-// its end still has each commit entirely or not at all. If they do not fit, it returns backend.ErrTooLarge.
+// between, which may change the content.
 func (j *Journal) fill(ctx context.Context, between func(context.Context) error) (*topicLog, error) {
 	next, err := j.begin(ctx, between)
 	if err != nil {
 		return nil, err
 	}
-	changed := j.content.track()
-	err = j.copy(ctx, next, j.content.snapshot(), between)
-	if err == nil {
-		err = between(ctx)
-	}
-	if changes := changed(); err == nil && len(changes) > 0 {
-		if err = CheckSize(changes); err == nil {
-			err = j.append(ctx, next, newEntry(record{kind: kindChanges, changes: appendChanges(nil, changes)}))
-		}
+	if err = between(ctx); err == nil {
+		err = j.copy(ctx, next, j.content.snapshot(), between)
 	}
 	if err != nil {
 		j.discard(next)
@@ -156,34 +150,49 @@ func (j *Journal) begin(ctx context.Context, between func(context.Context) error
 	}
 }
 
-// copy writes the pairs in messages of bounded size, and then the record that completes them.
+// copy writes a snapshot of the current content, the changes that between makes meanwhile, and the record
+// that completes them. That record comes last and in a send of its own, so a generation that has it
+// has every commit of the old one, even if the server has lost its end.
 func (j *Journal) copy(ctx context.Context, to *topicLog, content *pairs.Map, between func(context.Context) error) error {
+	changed := j.content.track()
+	err := j.appendChunks(ctx, to, content.Scan(""), between)
+	changes := changed()
+	if err != nil {
+		return err
+	}
+	if err := j.appendChunks(ctx, to, maps.All(changes), j.keepLeaseUntilSeal); err != nil {
+		return err
+	}
+	for key, value := range changes {
+		content.Set(key, value)
+	}
+	return j.append(ctx, to, newEntry(record{kind: kindComplete, pairs: uint64(content.Len()), sum: sum(content)}))
+}
+
+// appendChunks writes changes in messages of bounded size, and calls after once each is stored.
+func (j *Journal) appendChunks(ctx context.Context, to *topicLog, changes iter.Seq2[string, []byte], after func(context.Context) error) error {
 	var chunk []Change
 	size := 0
 	flush := func() error {
-		err := between(ctx)
-		if err == nil && len(chunk) > 0 {
-			err = j.append(ctx, to, newEntry(record{kind: kindChanges, changes: appendChanges(make([]byte, 0, size), chunk)}))
+		if len(chunk) == 0 {
+			return nil
+		}
+		if err := j.append(ctx, to, newEntry(record{kind: kindChanges, changes: appendChanges(make([]byte, 0, size), chunk)})); err != nil {
+			return err
 		}
 		chunk, size = chunk[:0], 0
-		return err
+		return after(ctx)
 	}
-	for key, value := range content.Scan("") {
+	for key, value := range changes {
 		c := Change{key, value}
-		if size > 0 && size+changeSize(c) > chunkSize {
+		if size+changeSize(c) > chunkSize {
 			if err := flush(); err != nil {
 				return err
 			}
 		}
 		chunk, size = append(chunk, c), size+changeSize(c)
 	}
-	if err := flush(); err != nil {
-		return err
-	}
-	if err := between(ctx); err != nil {
-		return err
-	}
-	return j.append(ctx, to, newEntry(record{kind: kindComplete, pairs: uint64(content.Len()), sum: sum(content)}))
+	return flush()
 }
 
 // discard schedules a generation for deletion.

@@ -179,6 +179,15 @@ func (j *Journal) keepLease(ctx context.Context) error {
 	return j.grant(ctx, j.log, newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))
 }
 
+// keepLeaseUntilSeal is keepLease for the last writes of a cut, during which commits wait. It saves a slow
+// write if the lease outlasts two more, of a fifth of its time each. The second is the seal, which renews it.
+func (j *Journal) keepLeaseUntilSeal(ctx context.Context) error {
+	if j.slowWrite() > 0 && j.held.GrantedWithin(j.opts.LeaseTime*3/7) {
+		return nil
+	}
+	return j.keepLease(ctx)
+}
+
 // ours reports whether a replayed log belongs to us or to an earlier owner. In
 // the second case, the server has lost our claim.
 func (j *Journal) ours(s *state) bool {

@@ -5,8 +5,6 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"iter"
-	"maps"
-	"slices"
 	"sync"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
@@ -74,20 +72,18 @@ func (l *live) watch(watcher func([]Change)) {
 	watcher(all)
 }
 
-// track returns a function that ends the tracking, and returns the last change of each key since this call.
-func (l *live) track() func() []Change {
+// track returns a function that ends the tracking, and returns the last value of each key that has
+// changed since this call. That of a deleted key is nil.
+func (l *live) track() func() map[string][]byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	changed := map[string][]byte{}
 	l.changed = changed
-	return func() (changes []Change) {
+	return func() map[string][]byte {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.changed = nil
-		for _, key := range slices.Sorted(maps.Keys(changed)) {
-			changes = append(changes, Change{key, changed[key]})
-		}
-		return changes
+		return changed
 	}
 }
 

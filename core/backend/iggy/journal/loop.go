@@ -68,11 +68,7 @@ func (j *Journal) step(ctx context.Context) bool {
 
 // tryCut is cut, and delays the next one if it fails.
 func (j *Journal) tryCut(ctx context.Context) {
-	err := j.cut(ctx, !j.log.obsolete && !j.log.misread)
-	if errors.Is(err, backend.ErrTooLarge) { // the commits have outrun it
-		err = j.cut(ctx, false)
-	}
-	if err != nil {
+	if err := j.cut(ctx, !j.log.obsolete && !j.log.misread); err != nil {
 		j.retryCut = time.Now().Add(retryAfter)
 	}
 }

@@ -180,8 +180,7 @@ func TestCutThatCommitsOutrun(t *testing.T) {
 			require.NoError(t, j.Commit(t.Context(), []Change{{fmt.Sprint(i), value}}))
 		}
 		time.Sleep(time.Second)
-		require.NotContains(t, s.names(), topicName(1))
-		require.Contains(t, s.names(), topicName(3), "the second attempt")
+		require.Equal(t, []string{topicName(2)}, s.names(), "one attempt is enough")
 		require.NoError(t, j.Close())
 		require.Len(t, reopen(t, s), 4)
 	})
@@ -213,6 +212,22 @@ func TestWritersShareASend(t *testing.T) {
 		work.Wait()
 		require.Equal(t, []string{"map[a:in flight]", "map[a:in flight]", "map[a:in flight b:committed c:amended]"}, seen)
 		require.EqualValues(t, 3, disk.sends.Load())
+		require.NoError(t, j.Close())
+	})
+}
+
+// The last four writes of a cut take longer than the lease.
+func TestLeaseOutlastsTheEndOfABusyCut(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		s := newFakeServer()
+		j, disk := openOnDisk(t, s, withGrace, func(o *Options) { o.FloorRecords = 1 })
+		disk.delay.Store(int64(testLease / 4))
+		time.Sleep(testLease)
+		for i := range 100 {
+			set(t, j, "a", fmt.Sprint(i))
+		}
+		require.NotContains(t, s.names(), topicName(1))
 		require.NoError(t, j.Close())
 	})
 }

@@ -135,6 +135,8 @@ func (j *Journal) verify(ctx context.Context, l *topicLog, es []*entry, sure boo
 			if err := j.present(ctx, l); errors.Is(err, errGone) {
 				return err
 			}
+		case driver.IsUnreachable(err) && !errors.Is(err, errStale):
+			j.held.Doubt()
 		}
 		if err := pause(ctx, attempt); err != nil {
 			return unknown(err)

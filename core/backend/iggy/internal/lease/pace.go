@@ -11,7 +11,7 @@ const (
 	// notable is the time of the fastest write that a Pace remembers. It needs no longer grace than minGrace.
 	notable = minGrace / 5
 	// maxAllowance bounds Allowance, because a client's heartbeats wait behind its commit.
-	maxAllowance = 10 * time.Second
+	maxAllowance = 12 * time.Second
 )
 
 // Pace predicts how long the journal's next write takes. The zero value is ready to use.
@@ -69,6 +69,6 @@ func (p *Pace) Grace(now time.Time, usual, leaseTime time.Duration) time.Duratio
 }
 
 // Allowance returns what slow writes add to a timeout. A commit waits for the write in flight and for
-// its own. At the end of a compaction of the journal, two more come in between. A member's commit
-// also waits for the member's previous call.
-func Allowance(write time.Duration) time.Duration { return min(6*write, maxAllowance) }
+// its own. At the end of a compaction of the journal, three more come in between. A member's
+// commit also waits for the member's previous call.
+func Allowance(write time.Duration) time.Duration { return min(7*write, maxAllowance) }
