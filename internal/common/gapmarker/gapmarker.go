@@ -39,17 +39,21 @@ func Leading(batches []byte) []byte {
 	return batches[:end]
 }
 
+// maxPlaceholders limits the batches for one gap, which stored data can make as wide as it likes.
+const maxPlaceholders = 1024
+
 // AppendPlaceholder appends batches that cover the offsets from first to last, for a consumer that
 // asked for first and cannot get a marker. It is one batch, unless there are more than 2^31 offsets.
+// It covers at most about 2^41, and the consumer then asks for the rest.
 //
 // The batch has one record, at the offset before first. Consumers drop it, as they do whenever a
 // batch begins before the offset that they asked for, and continue after the batch. kafka-go would
 // not continue after a batch without records. There is no offset before 0, so that batch is empty.
 func AppendPlaceholder(dst []byte, first, last int64) []byte {
 	var b record.Builder
-	for first <= last {
+	for n := 0; first <= last && n < maxPlaceholders; n++ {
 		base := max(first-1, 0)
-		end := min(last, base+math.MaxInt32)
+		end := base + min(last-base, math.MaxInt32)
 		b.Begin(dst, record.Start{BaseOffset: base, BaseTimestamp: -1})
 		if base < first {
 			b.Add(&record.Record{})

@@ -1,6 +1,7 @@
 package gapmarker_test
 
 import (
+	"math"
 	"slices"
 	"testing"
 
@@ -61,4 +62,15 @@ func TestForReplacesOnlyGaps(t *testing.T) {
 		require.False(t, b.Control(), name)
 		require.Equal(t, []int64{offset - 1, last, 3}, []int64{b.BaseOffset, b.LastOffset(), int64(b.LeaderEpoch)}, name)
 	}
+}
+
+// On Iggy, a native client can make a gap of any width.
+func TestPlaceholderOfAHugeGapIsSmall(t *testing.T) {
+	t.Parallel()
+	require.Less(t, len(gapmarker.AppendPlaceholder(nil, 1, 1<<48)), 100<<10)
+
+	b, rest, err := record.Parse(gapmarker.AppendPlaceholder(nil, math.MaxInt64-9, math.MaxInt64-1))
+	require.NoError(t, err)
+	require.Empty(t, rest)
+	require.EqualValues(t, math.MaxInt64-1, b.LastOffset())
 }
