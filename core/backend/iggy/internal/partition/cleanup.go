@@ -62,6 +62,9 @@ func (l cleanerLog) Scan(ctx context.Context, from, to int64, visit func(cleaner
 	if err != nil {
 		return err
 	}
+	if head := p.bounds.Snapshot().Head; from <= head.Offset {
+		span.Start = min(span.Start, head.Position) // native messages may precede the first batch
+	}
 	var r cleaner.Record
 	visitKey := func(k format.Keyed) bool {
 		r.Offset, r.Key, r.Tombstone, r.Size = k.Offset, k.Key, k.Tombstone, k.Size

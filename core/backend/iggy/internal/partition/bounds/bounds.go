@@ -81,6 +81,8 @@ type State struct {
 	// Head and Tail are the marks at Start and at Shown, if Numbered is true. Otherwise they are the
 	// last ones that were known.
 	Head, Tail message.Mark
+	// loadedTail is the position of the stored checkpoint that Tail began with, or 0.
+	loadedTail message.Position
 	// A bound is marked when the server's statistics suggest that it has changed. It then needs
 	// a poll that begins after that time.
 	startMarkedAt, endMarkedAt time.Time
@@ -342,7 +344,9 @@ func (b *Tracker) Freshness(offset int64) (visible backend.Bounds, startOK, endO
 		endAt = s.endAt // the statistics may be from a node that lags behind
 	}
 	recent := offset == visible.End && current || b.stats.SoleWriter || now.Sub(endAt) < endTTL
-	endOK = unmarked && (offset < visible.End || recent && s.Tail.Position >= s.Shown())
+	numbered := s.Tail.Position >= s.Shown()
+	// Clients may have seen a higher end than the checkpoint has, so it does not do even for those that lag.
+	endOK = unmarked && (offset < visible.End && (numbered || s.Tail.Position != s.loadedTail) || recent && numbered)
 	// A send in flight is about to show the end, and wakes the watchers then.
 	return visible, startOK, endOK || s.Sending != nil && offset <= visible.End, nil
 }

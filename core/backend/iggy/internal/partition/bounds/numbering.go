@@ -60,6 +60,7 @@ func (b *Tracker) loadTail() {
 		b.who.Log.Error("ignoring the stored log end offset of a partition", zap.Error(err))
 	}
 	b.state.Tail, b.native = message.Mark{Position: end.Position, Offset: end.Offset, MaxTime: end.MaxTime}, end.Native
+	b.state.loadedTail = end.Position
 }
 
 // tailCheckpoint returns the stored form of the tail; mu is held.
@@ -126,6 +127,14 @@ func (b *Tracker) NativeMessages() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.native
+}
+
+// ObserveNative records that there is a native message before the tail. ObserveTail misses those
+// between the checkpoint and the last batch of a gateway that was killed.
+func (b *Tracker) ObserveNative() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.native = max(b.native, 1)
 }
 
 // ObserveHead records the mark at the start of the log, as read after a number of truncations.

@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
@@ -104,7 +105,10 @@ func (*Batches) Transactional(m *message.Message) (record.Batch, bool) {
 	return b, ok && b.Transactional()
 }
 
-func (*Batches) Keys(ctx context.Context, m *message.Message, visit func(Keyed) bool) (bool, error) {
+func (f *Batches) Keys(ctx context.Context, m *message.Message, visit func(Keyed) bool) (bool, error) {
+	if _, _, ok := message.UnwrapBatch(m); !ok {
+		f.Bounds.ObserveNative() // so that the cleaner keeps its segment
+	}
 	return eachRecord(ctx, m, math.MinInt64, func(b *record.Batch, r *record.Record) bool {
 		return visit(Keyed{Offset: b.BaseOffset + int64(r.OffsetDelta), Key: r.Key, Tombstone: r.Value == nil, Size: StoredSize(m) / int64(b.Count)})
 	})
@@ -167,7 +171,8 @@ func (f *Batches) Located(offset int64) bool {
 }
 
 func (f *Batches) Fetch(ctx context.Context, at, until int64, count int) (driver.Polled, int64, error) {
-	bytes := float64(count) * f.OffsetSize()
+	// The caller may have derived the count from a much smaller size, such as that of a marker.
+	bytes := min(float64(count)*f.OffsetSize(), bounds.SafePollBytes)
 	response, next, err := f.fetch(ctx, at, until, bytes)
 	if !errors.Is(err, backend.ErrOffsetOutOfRange) {
 		return response, next, err

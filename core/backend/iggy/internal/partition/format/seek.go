@@ -108,11 +108,21 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 				s.displaced.at, s.displaced.expected = message.PositionOf(m), expected
 			}
 		}
-		from, count = message.PositionOf(&later[len(later)-1])+1, min(2*count, maxProbeCount)
+		from = message.PositionOf(&later[len(later)-1]) + 1
+		count = s.nextCount(from, later)
 		polled.Release()
 	}
 	s.native += native
 	return before, after, false, nil
+}
+
+// nextCount returns the count for the poll that follows some messages. It doubles, as far as the
+// response is safe if it has more such messages, or the batches that gateways have written.
+func (s *search) nextCount(from message.Position, crossed []message.Message) message.Position {
+	n := int64(len(crossed))
+	count := max(1, min(2*n, maxProbeCount, n*bounds.SafePollBytes/bounds.ResponseSize(crossed)))
+	count, _ = s.Bounds.Sizes.Profile.Fit(from, count, bounds.SafePollBytes)
+	return message.Position(count)
 }
 
 // explainAbsence handles a poll before the end of the log that has returned no message. It returns

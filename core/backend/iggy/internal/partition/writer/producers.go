@@ -2,6 +2,7 @@ package writer
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -19,6 +20,8 @@ import (
 
 // expiryInterval is the time between two removals of idle producers.
 const expiryInterval = 10 * time.Minute
+
+var errNoOffsets = fmt.Errorf("%w: the partition has no offsets left, because a native Iggy client has imitated a batch", backend.ErrStorage)
 
 // appendState is the writer's view of the log: where the next batch goes, and what its
 // producers have stored. It belongs to the writer's goroutine.
@@ -129,6 +132,9 @@ func (s *appendState) plan(batches []*pending) *request {
 // request. For a duplicate it returns the offset of the original. drafted is true if the
 // result depends on the request's earlier batches.
 func (s *appendState) judge(r *request, b *pending, now, expiration int64) (offset int64, duplicate, drafted bool, err error) {
+	if r.next.Offset >= math.MaxInt64-int64(b.batch.LastOffsetDelta) {
+		return 0, false, len(r.batches) > 0, errNoOffsets
+	}
 	if b.imported != nil {
 		return 0, false, len(r.batches) > 0, s.admitImported(r, b)
 	}
