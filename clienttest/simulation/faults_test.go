@@ -109,8 +109,6 @@ var faults = []fault{
 	{"Iggy node killed", cluster, func(t target) effect {
 		return t.node(iggytest.Node.Kill, func(n iggytest.Node) { n.Kill(); n.Start() })
 	}},
-	{"native writes", batchFormat, writeNatively},
-	{"sends arrive late", both(batchFormat, fenced), delaySends},
 	{"topic recreated", always, func(t target) effect {
 		t.run.background.Go(func() { t.run.scratch.recreate(t.run.t) })
 		return effect{func() {}, atOnce, func() bool { return true }}

@@ -74,16 +74,39 @@ func (r *run) requireCompressedBatches() {
 	})
 }
 
+// displacements take the positions at which a gateway expects its batches. In the batch format,
+// one fault in four is one of them.
+var displacements = []fault{
+	{"native writes", always, writeNatively},
+	{"sends arrive late", fenced, delaySends},
+}
+
 // fenced reports whether messages carry their writer's epoch. Only then can a send outlive its connection.
 func fenced(p plan) bool { return p.Gateways > 1 || p.Cluster || p.Iggy == iggytest.V010 }
 
 // delaySends closes the connections of sends to the workload's topic, and stores them later. If it holds
-// their repetitions too, a late send finds its expected position free, and only a fence voids it.
-// Otherwise the log has grown meanwhile. Either way, it may displace the next send.
+// all sends until then, the first finds its expected position free, and only a fence voids it. If it
+// holds a few, the log grows meanwhile. Either way, they may displace the next send.
 func delaySends(t target) effect {
-	held := t.run.Iggy.Inject(standintest.Fault{Code: wiretest.SendMessages, Topic: topic, Kind: standintest.Delayed, Times: pick(t.random, 1, 3, 12, 40)})
-	release := time.AfterFunc(pick(t.random, clientPause, 3*clientPause, time.Hour), held.Release)
-	return effect{func() { release.Stop(); held.Release() }, afterHealing(silent), func() bool { return held.Hits() > 0 }}
+	times, delay := 1+t.random.IntN(3), pick(t.random, clientPause, time.Hour)
+	if t.random.IntN(2) == 0 {
+		times, delay = -1, clientPause/pick[time.Duration](t.random, 25, 5, 1)
+	}
+	held := t.run.Iggy.Inject(standintest.Fault{Code: wiretest.SendMessages, Topic: topic, Kind: standintest.Delayed, Times: times})
+	var releaser sync.WaitGroup
+	ctx, heal := context.WithCancel(context.Background())
+	releaser.Go(func() {
+		defer held.Release()
+		select {
+		case <-held.Struck():
+		case <-ctx.Done():
+		}
+		select {
+		case <-time.After(delay):
+		case <-ctx.Done():
+		}
+	})
+	return effect{func() { heal(); releaser.Wait() }, afterHealing(silent), func() bool { return held.Hits() > 0 }}
 }
 
 // writeNatively has a native client write to topics in the batch format, a few times or steadily. It sends
@@ -128,9 +151,9 @@ func (t target) writeOnce(native *iggytest.Native, name string) error {
 	if t.random.IntN(2) == 0 {
 		return native.Send(t.run.stream(), name, partition, slices.Repeat([]string{"native"}, int(count))...)
 	}
-	last, err := native.PollLast(t.run.stream(), name, partition, count)
+	last, err := native.PollLast(t.run.stream(), name, partition, count+t.random.Uint32N(4))
 	if len(last.Messages) == 0 {
 		return cmp.Or(err, errNotYet)
 	}
-	return native.SendMessages(t.run.stream(), name, partition, last.Messages...)
+	return native.SendMessages(t.run.stream(), name, partition, last.Messages[:min(int(count), len(last.Messages))]...)
 }

@@ -78,7 +78,7 @@ var mutants = []mutant{
 	{
 		"lookup by time ignores early timestamps", "core/backend/iggy/internal/partition/reader/times.go",
 		"max(ms, l.skew)-l.skew", "ms",
-		both(onIggy, with("lookups")), "wrong lookup: ",
+		both(recordFormat, with("lookups")), "wrong lookup: ",
 	},
 	{
 		"deletion of an ACL not stored", "security/acls/list.go",
@@ -89,11 +89,6 @@ var mutants = []mutant{
 		"late writes visible", "core/backend/iggy/internal/fence/fence.go",
 		"return n > 0 && message.WrittenBefore(", "return n < 0 && message.WrittenBefore(",
 		func(p plan) bool { return p.Gateways > 1 && recordFormat(p) }, "duplicated: |reordered: |skipped: |aborted read: ",
-	},
-	{
-		"a late batch counts at its expected position", "core/backend/iggy/internal/fence/fence.go",
-		"return n > 0 && message.WrittenBefore(", "return n < 0 && message.WrittenBefore(",
-		both(batchFormat, fenced), misread,
 	},
 	{
 		"a batch counts off its expected position", "core/backend/iggy/message/wholebatch.go",

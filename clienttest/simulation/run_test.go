@@ -195,7 +195,11 @@ func (r *run) heal(effects []effect) {
 // inject draws a fault that the deployment can have, and its target: half the time, the gateway
 // that was the controller when the round began.
 func (r *run) inject(random *rand.Rand, controller *sim.Gateway) effect {
-	f := pick(random, slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return !f.applies(r.plan) })...)
+	kinds := faults
+	if batchFormat(r.plan) && random.IntN(4) == 0 {
+		kinds = displacements
+	}
+	f := pick(random, slices.DeleteFunc(slices.Clone(kinds), func(f fault) bool { return !f.applies(r.plan) })...)
 	g := controller
 	if n, other := random.Int(), random.IntN(2) == 0; other && len(r.Running()) > 0 {
 		g = r.Running()[n%len(r.Running())]
