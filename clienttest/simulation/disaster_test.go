@@ -24,7 +24,6 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/internal/test/simnet"
-	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
 var replicatorIP = netip.MustParseAddr("10.0.3.1")
@@ -61,11 +60,6 @@ func TestDisaster(t *testing.T) {
 		replica := replicaKinds[seed%uint64(len(replicaKinds))]
 		t.Run(fmt.Sprint("seed-", seed), func(t *testing.T) { sim.Run(t, func(t *testing.T) { disaster(t, seed, replica) }) })
 	}
-}
-
-func TestDisasterWithARealIggy(t *testing.T) {
-	tier.Long(t)
-	disaster(t, *first, sim.Spec{Mode: sim.Active, Gateways: 3, Server: iggytest.Real(t, iggytest.At(iggytest.V09), iggytest.NoFsync())})
 }
 
 func newReplication(t *testing.T, seed uint64, replica sim.Spec) *replication {

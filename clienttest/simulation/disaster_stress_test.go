@@ -1,0 +1,15 @@
+//go:build synctests && stress
+
+package simulation
+
+import (
+	"testing"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/test/sim"
+)
+
+// TestStressDisaster is TestDisaster in real time, with three gateways on a real Iggy 0.9 as the replica.
+func TestStressDisaster(t *testing.T) {
+	disaster(t, *first, sim.Spec{Mode: sim.Active, Gateways: 3, Server: iggytest.Real(t, iggytest.At(iggytest.V09), iggytest.NoFsync())})
+}
