@@ -27,7 +27,7 @@ const (
 // which it was appended, by the server's.
 type Write struct{ Sent, Appended time.Time }
 
-// Clock estimates the server's time. It is safe for concurrent use. A nil Clock has no skew.
+// Clock estimates the server's time. It is safe for concurrent use.
 type Clock struct {
 	now    func() time.Time
 	latest func(context.Context) (Write, error)
@@ -76,9 +76,6 @@ func (c *Clock) Sync(ctx context.Context) error {
 
 // Skew returns how far the server's clock is ahead. It is negative if that is behind.
 func (c *Clock) Skew() time.Duration {
-	if c == nil {
-		return 0
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.skew()
@@ -104,7 +101,7 @@ func (c *Clock) Reliable() bool {
 // Before returns an append time in µs that the server's clock had passed at a moment, or 0 if that is
 // unknown.
 func (c *Clock) Before(ctx context.Context, moment time.Time) uint64 {
-	if c == nil || !c.Confirm(ctx) {
+	if !c.Confirm(ctx) {
 		return 0
 	}
 	return uint64(c.now().Add(c.Skew() - time.Since(moment) - negligible).UnixMicro()) // #nosec G115 -- after 1970

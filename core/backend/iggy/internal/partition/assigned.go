@@ -117,9 +117,7 @@ func (a *Assigned) open(id backend.Partition, old *Partition, stats *topicStats)
 		return nil
 	}
 	p := (&tenure{term: h.term, epochs: &h.epoch, acquired: true, tasks: a.env.Tasks.Subgroup()}).open(a.env, id, stats)
-	if cache := a.env.caps.Cache; cache != nil {
-		cache.Invalidate(p.At, p.Index)
-	}
+	remediesOf(&a.env.caps).cache.Invalidate(p.At, p.Index)
 	a.unfenced[id.Topic] = true
 	select {
 	case a.acquired <- struct{}{}:

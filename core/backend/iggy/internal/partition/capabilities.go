@@ -16,6 +16,8 @@ type remedies struct {
 	incarnations driver.Incarnations
 	failedWrites driver.FailedWrites
 	salvager     recovery.Salvager
+	arrivals     driver.Arrivals
+	cache        driver.Cache
 }
 
 func remediesOf(caps *driver.Capabilities) remedies {
@@ -23,6 +25,7 @@ func remediesOf(caps *driver.Capabilities) remedies {
 	return remedies{
 		barrier: orElse[driver.Barrier](caps.Barrier, none), incarnations: orElse[driver.Incarnations](caps.Incarnations, none),
 		failedWrites: orElse[driver.FailedWrites](caps.FailedWrites, none), salvager: orElse[recovery.Salvager](caps.TornWrites, none),
+		arrivals: orElse[driver.Arrivals](caps.Arrivals, none), cache: orElse[driver.Cache](caps.Cache, none),
 	}
 }
 
@@ -46,6 +49,9 @@ func (n noRemedy) Sync(context.Context, driver.Topic, uint32) error {
 func (noRemedy) Incarnation(driver.Topic, uint32) uint64     { return 0 }
 func (noRemedy) SetIncarnation(driver.Topic, uint32, uint64) {}
 func (noRemedy) TopicChangeUnsaved(error) bool               { return false }
+
+func (noRemedy) Watch(context.Context, driver.Topic, driver.Watcher) {}
+func (noRemedy) Invalidate(driver.Topic, uint32)                     {}
 
 func (noRemedy) Unsaved(context.Context, driver.Topic, uint32, driver.FailedSend) (uint64, bool, error) {
 	return 0, false, nil

@@ -121,7 +121,7 @@ func New(cfg Config, deps Deps) *Logs {
 	env.resources = &resources{
 		poller: &bounds.Poller{
 			Source:   bounds.Source{Server: fence.Guard(deps.Server, deps.Lease), Generation: deps.Generation, StaleReads: env.caps.StaleReads, SoleWriter: cfg.SoleWriter},
-			Arrivals: env.caps.Arrivals, TopicCount: deps.Catalog.TopicCount, Tasks: deps.Tasks, Interval: cfg.PollInterval,
+			Arrivals: remediesOf(&env.caps).arrivals, TopicCount: deps.Catalog.TopicCount, Tasks: deps.Tasks, Interval: cfg.PollInterval,
 		},
 		formats:       &format.Shared{Config: cfg},
 		readers:       reader.NewShared(cfg, deps.Cache),

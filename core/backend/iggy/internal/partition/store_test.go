@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/epochs"
@@ -94,6 +95,7 @@ func newFakes(t testing.TB, prepare ...func(*fakes)) *fakes {
 	f.cfg = testConfig{CacheBytes: 64 << 20, Config: Config{
 		SendBytes: 4 << 20, MaxReplyBytes: 128 << 20, PollInterval: 100 * time.Millisecond, Prefetches: 4,
 		RequestTimeout: 5 * time.Second, ProducerExpiration: 24 * time.Hour,
+		Clock: clock.New(time.Now, func(context.Context) (clock.Write, error) { return clock.Write{}, nil }), // it has no skew
 	}}
 	f.opts = testOptions{Log: zap.New(core), Now: time.Now, checkpointInterval: time.Hour}
 	for _, p := range prepare {

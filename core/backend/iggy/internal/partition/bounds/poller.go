@@ -56,7 +56,7 @@ type Source struct {
 // Poller follows the topics that are being read. It has one goroutine while there are any.
 type Poller struct {
 	Source
-	Arrivals   driver.Arrivals // may be nil
+	Arrivals   driver.Arrivals
 	TopicCount func(stream string) int
 	Tasks      *tasks.Group
 	// Interval is the longest time between two checks.
@@ -227,7 +227,7 @@ func (o *Poller) list(ctx context.Context, stream string, followed []*Stats) (ma
 // watchArrivals lets the server announce a topic's native messages, if it can. That only wakes
 // readers sooner. The poller's checks still find whatever is not announced.
 func (o *Poller) watchArrivals(t *Stats) (stop func()) {
-	if o.Arrivals == nil || o.SoleWriter {
+	if o.SoleWriter {
 		return func() {}
 	}
 	watching, stop := context.WithCancel(context.Background())

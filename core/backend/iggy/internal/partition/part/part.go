@@ -43,7 +43,7 @@ type Config struct {
 	Prefetches         int
 	RequestTimeout     time.Duration
 	ProducerExpiration time.Duration
-	// Clock relates append times to the gateway's time. It may be nil.
+	// Clock relates append times to the gateway's time.
 	Clock *clock.Clock
 	// MaxAborted replaces txn.MaxAborted, unless it is 0.
 	MaxAborted int64

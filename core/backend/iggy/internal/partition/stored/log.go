@@ -43,7 +43,7 @@ type Log struct {
 	Server     driver.Storage
 	Barrier    driver.Barrier
 	StaleReads bool
-	Clock      *clock.Clock // may be nil
+	Clock      *clock.Clock
 	Bounds     *bounds.Tracker
 	Loss       Loss
 
