@@ -75,10 +75,11 @@ func (r *run) requireCompressedBatches() {
 }
 
 // displacements take the positions at which a gateway expects its batches. In the batch format,
-// one fault in four is one of them.
+// one fault in three is one of them.
 var displacements = []fault{
 	{"native writes", always, writeNatively},
 	{"sends arrive late", fenced, delaySends},
+	{"a send arrives behind a fence", fenced, sendBehindFence},
 }
 
 // fenced reports whether messages carry their writer's epoch. Only then can a send outlive its connection.

@@ -91,6 +91,11 @@ var mutants = []mutant{
 		func(p plan) bool { return p.Gateways > 1 && recordFormat(p) }, "duplicated: |reordered: |skipped: |aborted read: ",
 	},
 	{
+		"a late batch counts at its expected position", "core/backend/iggy/internal/fence/fence.go",
+		"return n > 0 && message.WrittenBefore(", "return n < 0 && message.WrittenBefore(",
+		both(batchFormat, fenced), misread,
+	},
+	{
 		"a batch counts off its expected position", "core/backend/iggy/message/wholebatch.go",
 		"ok && before.Position == PositionOf(m)", "ok && before.Position <= PositionOf(m)",
 		both(batchFormat, uncached), misread,

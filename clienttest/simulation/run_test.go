@@ -46,6 +46,7 @@ type run struct {
 	probe    *probe
 	scratch  *scratchTopic
 	idle     *idleProducer // nil unless planned
+	late     *lateWriter   // nil in the record format
 	// compactions counts the rounds that have waited for a compaction of the journal.
 	compactions int
 	// background is the work of clients and probes that a round has started.
@@ -90,6 +91,7 @@ func simulate(t *testing.T, seed uint64, dir string) {
 	}
 	if batchFormat(p) {
 		p.compress(&config)
+		r.late = newLateWriter(t, r.Deployment)
 	}
 	r.workload = history.Start(t, config)
 	defer r.saveHistory(dir)
@@ -111,6 +113,7 @@ func simulate(t *testing.T, seed uint64, dir string) {
 	verify(t)
 	if batchFormat(p) {
 		r.requireCompressedBatches()
+		r.late.verify(t)
 	}
 	if p.Embedded && !p.Sync {
 		r.loseUnsyncedWrites(config)
@@ -196,7 +199,7 @@ func (r *run) heal(effects []effect) {
 // that was the controller when the round began.
 func (r *run) inject(random *rand.Rand, controller *sim.Gateway) effect {
 	kinds := faults
-	if batchFormat(r.plan) && random.IntN(4) == 0 {
+	if batchFormat(r.plan) && random.IntN(3) == 0 {
 		kinds = displacements
 	}
 	f := pick(random, slices.DeleteFunc(slices.Clone(kinds), func(f fault) bool { return !f.applies(r.plan) })...)
