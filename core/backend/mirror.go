@@ -30,7 +30,8 @@ var (
 // backendtest.Conform tests the capability if a backend has it.
 type Mirrors interface {
 	// Import applies each import and returns one result for each, in the same order. It returns
-	// once the batches are as durable as those of Logs.Append.
+	// once the batches are as durable as those of Logs.Append. With several active gateways, only a
+	// partition's leader imports. The others return ErrNotLeader.
 	Import(ctx context.Context, imports []Import) []Imported
 }
 

@@ -16,6 +16,14 @@ func (h *harness) epochs() backend.LeaderEpochs {
 	return epochs
 }
 
+// leaderEpoch returns a partition's epoch, which is its topic's unless several gateways are active.
+func (h *harness) leaderEpoch(p backend.Partition) int32 {
+	if gateways, ok := backend.As[backend.Gateways](h.Backend); ok {
+		return gateways.Leader(p).Epoch
+	}
+	return h.epochs().LeaderEpoch(p.Topic)
+}
+
 func (h *harness) epochEnd(p backend.Partition, epoch int32) backend.EpochEnd {
 	h.Helper()
 	end, err := h.epochs().EpochEnd(h.Context(), p, epoch)
@@ -27,7 +35,7 @@ func (h *harness) epochEnd(p backend.Partition, epoch int32) backend.EpochEnd {
 // from 0 on.
 func (h *harness) requireEpochs(p backend.Partition, byOffset []int32) {
 	h.Helper()
-	bounds, current := h.bounds(p), h.epochs().LeaderEpoch(p.Topic)
+	bounds, current := h.bounds(p), h.leaderEpoch(p)
 	require.EqualValues(h, len(byOffset), bounds.End)
 	for offset := bounds.Start; offset < bounds.End; offset++ {
 		epoch, err := h.epochs().EpochAt(h.Context(), p, offset)

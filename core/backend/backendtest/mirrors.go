@@ -169,13 +169,15 @@ func promotionFences(h *harness) {
 	var writers sync.WaitGroup
 	var stored atomic.Int64
 	busy := make(chan struct{})
+	promote := sync.OnceFunc(func() { close(busy) })
 	for range 2 {
 		writers.Go(func() {
+			defer promote() // so that a failed import does not hang the test
 			for end := int64(0); ; {
 				got := mirrors.Import(h.Context(), []backend.Import{h.importOf(p, end, end+1, atOffset(end, keyed("k", "v")))})[0]
 				switch {
 				case got.Err == nil && stored.Add(1) == 20:
-					close(busy)
+					promote()
 				case got.Err != nil && !errors.Is(got.Err, backend.ErrOffsetOutOfRange):
 					assert.ErrorIs(h, got.Err, backend.ErrNotMirror)
 					return
@@ -205,6 +207,7 @@ func promotionFences(h *harness) {
 	require.Equal(h, bounds, laterBounds)
 	require.Equal(h, commits, laterCommits)
 	require.Equal(h, stored.Load(), bounds.End, "each offset was imported once")
+	require.GreaterOrEqual(h, bounds.End, int64(20))
 
 	if h.Crash != nil {
 		h.Backend = h.Crash()
@@ -217,7 +220,7 @@ func promotionFences(h *harness) {
 
 func mirrorEpochs(h *harness) {
 	p := h.mirror("t")
-	created := h.epochs().LeaderEpoch(p.Topic)
+	created := h.leaderEpoch(p)
 	require.Greater(h, created, int32(1_000_000), "above any Kafka's")
 	requireEnd := func(end int64, sourceEpochs ...int32) {
 		h.Helper()
@@ -238,9 +241,9 @@ func mirrorEpochs(h *harness) {
 	require.NoError(h, err)
 	require.Zero(h, epoch, "the next import has epoch 0 too")
 
-	before := h.epochs().LeaderEpoch(p.Topic)
+	before := h.leaderEpoch(p)
 	require.NoError(h, h.setSource(p, ""))
-	promoted := h.epochs().LeaderEpoch(p.Topic)
+	promoted := h.leaderEpoch(p)
 	require.Greater(h, promoted, before)
 	requireEnd(4, before)
 	h.store(p, recordtest.Values("own"))
@@ -249,7 +252,7 @@ func mirrorEpochs(h *harness) {
 	if h.Crash != nil {
 		running := h.Backend
 		if h.Backend = h.Crash(); h.Backend != running { // otherwise only its server has crashed
-			require.Greater(h, h.epochs().LeaderEpoch(p.Topic), promoted)
+			require.Greater(h, h.leaderEpoch(p), promoted)
 		}
 		requireEnd(4, before)
 	}

@@ -64,6 +64,11 @@ func (e elsewhere) Watch(partitions []backend.Partition) (<-chan struct{}, func(
 	return e.leader.store().Watch(partitions)
 }
 
+// Import goes to the leader, as a migration's requests do. Commits and promotions do not.
+func (e elsewhere) Import(ctx context.Context, imports []backend.Import) []backend.Imported {
+	return as[backend.Mirrors](e.leader).Import(ctx, imports)
+}
+
 func TestConformsThroughAnotherGateway(t *testing.T) {
 	backendtest.ConformWithin(t, func(t testing.TB) backendtest.Setup {
 		c := newCluster(t.(*testing.T))
