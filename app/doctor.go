@@ -55,21 +55,26 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 		if selfTest {
 			return p.selfTest(p.interruptible(ctx), l, json)
 		}
+		// fromProperties is the bootstrap.servers setting in the --command-config file, or nil.
 		fromProperties, err := connection.Brokers()
 		if err != nil {
 			return err
 		}
 		// l.origin lists the configuration keys that are set. If none is, there is no local gateway
-		// to check.
+		// to check, so treat the addresses from the file as if they came from --bootstrap.
 		if len(bootstrap) == 0 && len(l.origin) == 0 && !production {
 			bootstrap = fromProperties
 		}
 		// Collect the settings that must be equal on all gateways that use the same Iggy streams,
 		// so that inspectIggy can compare them with those stored in Iggy.
 		l.shared = &iggy.SharedSettings{Values: l.sharedValues()}
-		_ = inspect(p.modules, func(plugins wiring.Plugins) { l.shared.Values["plugins"] = sortedList(plugins.Names) }) // examine reports the error
+		// The list of plugins is one of those settings. If the modules cannot be inspected, ignore
+		// the error here: examine builds the gateway and reports it.
+		_ = inspect(p.modules, func(plugins wiring.Plugins) { l.shared.Values["plugins"] = sortedList(plugins.Names) })
 		setup := l.setup(bootstrap)
 		if setup.Connection = connection; setup.Local {
+			// Connect to the local gateway at the file's addresses, or at its listener if there are
+			// none.
 			setup.Bootstrap = fromProperties
 		}
 		return p.examine(p.interruptible(ctx), l, setup, production, json)
@@ -85,16 +90,22 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 	return c
 }
 
-// examine checks a setup and prints the report.
+// examine checks a setup and prints the report. For a local gateway, it also checks the
+// configuration.
 func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, production, json bool) error {
 	progress := terminal.StartProgress(p.err, "checking")
 	var report doctor.Report
 	if setup.Local {
+		// Warn about settings that have no effect: keys of a backend that is not selected, and
+		// environment variables meant for Apache Iggy's own gateway or for Kafka. Then check the
+		// secret files, and the external servers that plugins and the web console use.
 		report = append(l.otherBackendSettings(), apacheVariables(p.environ)...)
 		report = slices.Concat(report, kafkaVariables(p.environ), trailingBlanks(setup.Files), l.diagnoseDependencies(ctx))
-		// Build the gateway without starting it, to find the errors that would prevent a start.
+		// tableOf builds the gateway without starting it, which finds the errors that would prevent
+		// a start. Its result, the table of APIs, is not needed.
 		_, err := tableOf(l, p.modules)
-		if filesErr := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); filesErr != nil { // otherwise these files are read only at startup
+		// Building opens no files, so check the files of SASL users and OAUTHBEARER separately.
+		if filesErr := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); filesErr != nil {
 			err = errors.Join(err, l.cause(filesErr)) // cause adds where each key was set
 		}
 		setup.Fault = err
@@ -107,8 +118,8 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, prod
 	return p.printReport(report, json)
 }
 
-// trailingBlanks reports the single-secret files that have whitespace after the secret, other than
-// a line ending.
+// trailingBlanks checks the files that hold one secret, such as a password or token. It warns if
+// the secret is followed by whitespace other than a line ending.
 func trailingBlanks(files []doctor.File) (findings []doctor.Finding) {
 	for _, f := range files {
 		if !strings.HasSuffix(f.Key, "_file") || f.Key == "sasl.users_file" {
@@ -122,7 +133,8 @@ func trailingBlanks(files []doctor.File) (findings []doctor.Finding) {
 	return findings
 }
 
-// printReport returns errReported if a check has failed.
+// printReport prints the report as text or JSON. If a check has failed, it returns errReported,
+// which fails the command without another message.
 func (p program) printReport(report doctor.Report, json bool) error {
 	write := report.Text
 	if json {
@@ -137,9 +149,9 @@ func (p program) printReport(report doctor.Report, json bool) error {
 // setup describes the gateway for doctor. With bootstrap addresses, the cluster is remote and
 // nothing else is known about it. Otherwise the configuration describes a local gateway.
 //
-// Strangers means that unauthenticated clients may have some access, and Forgets that a group is
-// deleted when its last member leaves. OtherFiles counts the file descriptors that are needed
-// besides those of client connections.
+// In the result, the field Strangers is true if unauthenticated clients may have some access. The
+// field Forgets is true if a group is deleted when its last member leaves. OtherFiles is the number
+// of file descriptors needed besides those of client connections.
 func (l loaded) setup(bootstrap []string) doctor.Setup {
 	if len(bootstrap) > 0 {
 		return doctor.Setup{Bootstrap: bootstrap}
@@ -164,13 +176,14 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 		Files:          l.files(),
 	}
 	if l.Storage.Backend == string(chosen.Iggy) {
+		// Backend is the function that doctor calls to check the storage server.
 		s.Backend, s.Standby = l.inspectIggy, l.Iggy.Standby || l.ScaleOut.Enabled
 	}
 	return s
 }
 
-// listeners converts the configured listeners to doctor's type. Its field Plain means that a
-// SASL mechanism sends the password or token itself.
+// listeners converts the configured listeners to doctor.Listener. That type's field Plain is true
+// if the listener offers a SASL mechanism in which the client sends its password or token as is.
 func (l loaded) listeners() (all []doctor.Listener) {
 	for _, configured := range l.Server.All() {
 		offered := configured.Mechanisms
@@ -210,6 +223,7 @@ func (l loaded) files() (all []doctor.File) {
 		add("iggy.token_file", l.Iggy.TokenFile, true)
 		add("iggy.tls.ca_file", l.Iggy.TLS.CAFile, false)
 	}
+	// Without a separate key file, a certificate file contains the private key, and so is secret.
 	add("admin.certificate", l.Admin.Certificate, l.Admin.Key == "")
 	add("admin.key", l.Admin.Key, true)
 	registry := l.Admin.SchemaRegistry
@@ -225,6 +239,7 @@ func (l loaded) files() (all []doctor.File) {
 	if !strings.Contains(l.SASL.OAuthBearer.JWKS, "://") {
 		add("sasl.oauthbearer.jwks", l.SASL.OAuthBearer.JWKS, false)
 	}
+	// The tls section has the same keys as a listener, so treat it as one.
 	for _, listener := range append([]server.NamedListener{{Section: "tls.", ListenerConfig: server.ListenerConfig{
 		Certificate: l.TLS.Certificate, Key: l.TLS.Key, ClientCA: l.TLS.ClientCA,
 	}}}, l.Server.All()...) {
@@ -251,6 +266,8 @@ func (l loaded) inspectIggy(ctx context.Context) []doctor.Finding {
 		case a.Serious:
 			finding.Status = doctor.Warn
 		}
+		// The advice has the form "problem; remedy". Its Fields are zap log fields, which are
+		// appended to the problem as text.
 		finding.Text, finding.Remedy, _ = strings.Cut(a.Text, "; ")
 		for _, f := range a.Fields {
 			value := zapcore.NewMapObjectEncoder()

@@ -37,7 +37,10 @@ func newLogger(c Log, w io.Writer) (*zap.Logger, error) {
 			dropped.Add(1)
 		}
 	})
-	// Each minute, the sampler passes the first maxRepeatsPerMinute equal messages, and then none (0).
+	// Each minute, the sampler passes the first maxRepeatsPerMinute equal messages. The argument 0
+	// makes it drop all the rest. The truncatingCore inside it shortens long fields, and adds the
+	// number of dropped lines to the next line. samplingCore sends audit lines directly to core, so
+	// that they are never sampled.
 	return zap.New(samplingCore{zapcore.NewSamplerWithOptions(truncatingCore{core.Core, dropped}, time.Minute, maxRepeatsPerMinute, 0, countDropped), core}), nil
 }
 
@@ -54,6 +57,7 @@ func fxEvents(log *zap.Logger) fxevent.Logger {
 	return fxFilter{events}
 }
 
+// fxFilter passes on only the events about constructors, hooks, startup and shutdown.
 type fxFilter struct{ fxevent.Logger }
 
 func (f fxFilter) LogEvent(event fxevent.Event) {

@@ -11,7 +11,11 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// enumChoices holds the valid values of the enum keys that do not select a module.
+// This file rewrites configuration values in their standard form. Some keys, such as
+// sasl.mechanisms, select among implementations that fx modules provide. The valid values of such a
+// key are known only if fx can wire the modules together.
+
+// enumChoices holds the valid values of the enum keys that have a built-in list.
 var enumChoices = map[string][]string{
 	"storage.backend":               chosen.Choices(),
 	"groups.retain_client_identity": {string(coordinator.Auto), string(coordinator.On), string(coordinator.Off)},
@@ -20,8 +24,8 @@ var enumChoices = map[string][]string{
 	"log.format":                    {"console", "json"},
 }
 
-// spellings holds the standard spelling of enum values that their own configuration section
-// validates. They are only normalized here, never rejected.
+// spellings holds the standard spellings for further enum keys. Their values are only normalized
+// here. An invalid one is rejected when the key's configuration section is validated.
 var spellings = map[string][]string{
 	"iggy.fetch_compression":      {"producer", "none", "gzip", "snappy", "lz4", "zstd"},
 	"iggy.protocol":               {"auto"},
@@ -39,7 +43,8 @@ func normalizeChoices(keys []config.Key, ofModules map[string][]string) map[stri
 	for _, k := range keys {
 		// A key's Pattern is its name with NAME for any part that the user chooses.
 		choices, builtIn := ofModules[k.Pattern], enumChoices[k.Pattern]
-		// Modules can add backends, so the built-in list may be incomplete if their graph failed.
+		// Fall back to the built-in list. The exception is storage.backend if the modules could not be
+		// wired: its value may name a module's backend, which the built-in list lacks.
 		if choices == nil && (ofModules != nil || k.Name != "storage.backend") {
 			choices = builtIn
 		}
@@ -57,7 +62,7 @@ func normalizeChoices(keys []config.Key, ofModules map[string][]string) map[stri
 				errs[k.Name] = append(errs[k.Name], err)
 			}
 		}
-		_ = k.Set(strings.Join(values, ",")) // text is always valid
+		_ = k.Set(strings.Join(values, ",")) // cannot fail, because the key accepts any string
 	}
 	return errs
 }
@@ -89,7 +94,7 @@ func normalizeAddresses(keys []config.Key, r *config.Report) {
 			continue
 		}
 		if !strings.Contains(k.String(), "://") {
-			continue // the section validates it
+			continue // no scheme to remove; the key's section validates the address
 		}
 		entries := []string{k.String()}
 		// A Joined key holds a comma-separated list of addresses.
@@ -110,6 +115,6 @@ func normalizeAddresses(keys []config.Key, r *config.Report) {
 			}
 			entries[i] = address
 		}
-		_ = k.Set(strings.Join(entries, ",")) // text is always valid
+		_ = k.Set(strings.Join(entries, ",")) // cannot fail, because the key accepts any string
 	}
 }

@@ -29,7 +29,7 @@ var errWrongSecret = errors.New("scale_out.secret_file: the controller has anoth
 
 // serveWithStandbys runs one term after another, until the program has to exit. Each term has a new
 // graph, which is the gateway's fx application, so a gateway that loses its lease keeps no
-// connection and no cached state. g is the graph of the first term.
+// connection and no cached state. g is the graph of the first term, and l is the configuration.
 func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logger, g *graph) error {
 	if l.Groups.Coordinator == "memory" {
 		log.Warn("consumer groups have to rejoin after every takeover; set groups.coordinator to durable to keep them")
@@ -62,13 +62,14 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *graph) (again bool, err error) {
 	stopping, err := p.standBy(ctx, log, g)
 	switch {
-	case stopping && err == nil:
+	case stopping && err == nil: // asked to exit, but the start had already succeeded
 		return false, p.stop(g.app, l.shutdownTimeout())
-	case stopping && errors.Is(err, iggy.ErrWithdrawn):
+	case stopping && errors.Is(err, iggy.ErrWithdrawn): // asked to exit while still a standby
 		return false, nil
 	case errors.Is(err, peer.ErrSecret):
-		return false, l.cause(errWrongSecret) // cause adds where the key in the message was set
+		return false, l.cause(errWrongSecret) // cause adds where the named configuration key was set
 	case !stopping && err != nil && (g.iggy.LeaseLost() || errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown)):
+		// The start failed because the lease was lost or Iggy did not respond, so try again.
 		time.Sleep(restartDelay)
 		return true, rootCause(err)
 	case err != nil:
@@ -79,7 +80,7 @@ func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *gr
 			return false, errors.Join(err, p.stop(g.app, l.shutdownTimeout()))
 		}
 	}
-	// Stopping may have to wait for a few requests to Iggy to time out.
+	// The lease is lost. Stopping may have to wait for a few requests to Iggy to time out.
 	if err := g.abandon(log, closeTimeout+3*l.Iggy.RequestTimeout); err != nil {
 		return false, err
 	}
@@ -109,8 +110,8 @@ func (p program) standBy(ctx context.Context, log *zap.Logger, g *graph) (stoppi
 	}
 }
 
-// abandon stops a gateway that has lost its lease. It disconnects the clients without a drain,
-// because only the next gateway can serve them.
+// abandon stops a gateway that has lost its lease. It disconnects the clients without waiting
+// for their requests to finish (a "drain"), because only the next gateway can serve them.
 func (g *graph) abandon(log *zap.Logger, within time.Duration) error {
 	expired, expire := context.WithCancel(context.Background())
 	expire()

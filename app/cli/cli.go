@@ -93,12 +93,12 @@ func AddCommands(root *cobra.Command, environ []string) {
 			continue
 		}
 		if singular := strings.TrimSuffix(c.Name(), "s"); singular != c.Name() {
-			c.Aliases = append(c.Aliases, singular) // as in rpk
+			c.Aliases = append(c.Aliases, singular) // as in Redpanda's rpk, "topic" means "topics"
 		}
 		flags := c.PersistentFlags()
 		if c.Name() == "offsets" {
-			// Only "offsets list" gets the flags. The subcommands that are added later open the
-			// store directly and are not Kafka clients.
+			// Only the first subcommand, "offsets list", gets the flags. Package app adds "export"
+			// and "import", which open the store directly and are not Kafka clients.
 			flags = c.Commands()[0].Flags()
 		}
 		o.addFlags(flags, "timeout for the whole command")
@@ -158,7 +158,7 @@ type options struct {
 	connection     Connection
 	json           bool
 	timeout        time.Duration
-	wrapConn       func(net.Conn) net.Conn // if set, wraps each connection, above any TLS
+	wrapConn       func(net.Conn) net.Conn // if set, wraps each connection; it sees unencrypted bytes
 }
 
 // action is the body of a command. It sends requests to the cluster and returns the result to
@@ -198,13 +198,16 @@ func (o *options) runAction(ctx context.Context, work action, args []string) (re
 	return o.existenceFlags.apply(found, err)
 }
 
-// connect returns a client with the given options, within --timeout.
+// connect returns an admin client that is connected to the cluster, or fails after --timeout. opts
+// are additional options for the Kafka client.
 func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (adminClient, error) {
 	if o.timeout <= 0 {
 		return adminClient{}, UsageError{errors.New("--timeout must be above 0")}
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
+	// An attempt holds the TLS and SASL settings and the --command-config properties, and records
+	// what is needed to explain a failure to connect.
 	attempt, err := o.connection.newAttempt()
 	if err != nil {
 		return adminClient{}, err

@@ -34,6 +34,8 @@ func migratePromote(o *migrateOptions) *cobra.Command {
 			})
 		},
 	}
+	// Add the flags that select topics. The string describes their default in the help: the topics
+	// that earlier executions of "migrate run" selected.
 	o.addSelection(c, "those of the runs")
 	c.Flags().BoolVar(&o.SkipQuotas, "skip-quotas", false, "do not set the quotas that the runs have left out")
 	return c

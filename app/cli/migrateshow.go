@@ -38,6 +38,8 @@ func migratePlan(o *migrateOptions) *cobra.Command {
 			})
 		},
 	}
+	// Add the flags that select topics and groups ("all" is their default, as the help shows it),
+	// the --offsets flag, and the flags for what to create on the target.
 	o.addSelection(c, "all")
 	o.addOffsets(c)
 	o.addCreation(c)
@@ -99,7 +101,7 @@ func migrateStatus(o *migrateOptions) *cobra.Command {
 				// producers.
 				if status.Diverged {
 					err = errors.New("the source has received records or commits that the promoted topics lack")
-				} else if step != "" {
+				} else if step != "" { // --ready-for is set
 					if err = status.Ready(step); err != nil {
 						err = fmt.Errorf("not ready for %s: %w", step, err)
 					}
@@ -110,6 +112,8 @@ func migrateStatus(o *migrateOptions) *cobra.Command {
 			})
 		},
 	}
+	// Add the flags that select topics and groups. The string describes their default in the help:
+	// those that earlier executions of "migrate run" selected.
 	o.addSelection(c, "those of the runs")
 	addObserve(c, &observeFor)
 	c.Flags().Var(command.Enum(&step, migrate.StepConsumers, migrate.StepFinish, migrate.StepProducers), "ready-for",
@@ -172,7 +176,7 @@ func migrateVerify(o *migrateOptions) *cobra.Command {
 			})
 		},
 	}
-	o.addSelection(c, "those of the runs")
+	o.addSelection(c, "those of the runs") // adds the flags that select topics, as in migrateStatus
 	return c
 }
 
@@ -186,6 +190,8 @@ func (v migrateVerified) table(t *table) {
 	}
 	showFindings(t, v.Findings)
 	t.gap()
+	// SourceOnly counts the records that the target has removed but the source still has. remover
+	// is the subject of the sentence that reports them.
 	remover := "since finish, the target"
 	if v.Offsets == migrate.Same {
 		remover = "the target's compaction or retention"

@@ -17,6 +17,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
+// This file implements "groups reset". The command computes a new offset for each partition and
+// shows the plan. With --execute, it also commits those offsets or, for a share group, sets them as
+// the start offsets.
+
 // resetRow is one row in the output of "groups reset": a partition's committed offset before and
 // after the reset.
 type resetRow struct {
@@ -81,7 +85,8 @@ func groupsReset(o *options) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		// With --share, treat a group that is not a share group yet as one without offsets.
+		// --share is for a share group that does not exist yet. It has no offsets, and setting its
+		// start offsets creates it.
 		if asShare && !isShareGroup {
 			committed, isShareGroup = nil, true
 		}
@@ -150,11 +155,13 @@ func planReset(ctx context.Context, admin adminClient, c *cobra.Command, group s
 	return moves, nil
 }
 
-// offsetIn returns −1 and an error for a partition that has failed or is not listed.
+// offsetIn returns a partition's offset from a ListOffsets result. It returns −1 and an error if
+// the partition has an error or is missing.
 func offsetIn(offsets kadm.ListedOffsets, topic string, partition int32) (int64, error) {
 	listed, ok := offsets.Lookup(topic, partition)
 	if !ok {
-		listed.Err = cmp.Or[error](offsets[topic][-1].Err, kerr.UnknownTopicOrPartition) // kadm lists a failed topic as -1
+		// kadm reports the error of a whole topic under the partition number -1.
+		listed.Err = cmp.Or[error](offsets[topic][-1].Err, kerr.UnknownTopicOrPartition)
 	}
 	if listed.Err != nil {
 		return -1, fmt.Errorf("%s/%d: %w", topic, partition, simplifyError(listed.Err))
@@ -199,7 +206,8 @@ func (to resetTarget) resolve(ctx context.Context, admin adminClient, c *cobra.C
 			return m.Before + min(to.shift, math.MaxInt64-m.Before), nil
 		}, nil
 	}
-	// If no record is that recent, this returns the end offset, as Kafka's own tool does.
+	// The remaining flags, --to-time and --by-duration, both set to.at. If no record is that
+	// recent, the lookup returns the end offset, as Kafka's own tool does.
 	offsets, err := admin.ListOffsetsAfterMilli(ctx, to.at.UnixMilli(), topics...)
 	return listed(offsets), err
 }
@@ -219,7 +227,9 @@ func commitOffsets(ctx context.Context, admin adminClient, group string, moves r
 		switch {
 		case errors.Is(response.Err, kerr.GroupAuthorizationFailed):
 			return addNamesIfDenied(response.Err, group)
-		case errors.Is(response.Err, kerr.UnknownMemberID): // DescribeGroups does not show groups of the consumer protocol
+		case errors.Is(response.Err, kerr.UnknownMemberID):
+			// The check above misses members that use the consumer protocol (KIP-848), because
+			// DescribeGroups does not show them. The commit then fails with this code.
 			return hasMembersError(group)
 		}
 	}

@@ -15,6 +15,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
+// This file explains authorization failures to the user. It recognizes them, removes text that only
+// repeats the error code, and adds the permissions that the command needs. It also prints notes
+// about a result, such as that a missing permission hides part of it.
+
 // requiredPermissions describes the ACL operations and resources that each command needs, by
 // command name.
 var requiredPermissions = map[string]string{
@@ -72,6 +76,7 @@ func nameOf(c *cobra.Command) string { return command.Name(c) }
 // The error already names the resources.
 func (o *options) explainDenial(c *cobra.Command, err error) error {
 	hint := fmt.Sprintf("%s ran as %s; it needs %s %s", nameOf(c), o.connection.describeUser(), requiredPermissions[nameOf(c)], o.permissionsHint())
+	// If err joins several errors, each on its own line, the hint gets its own line too.
 	if strings.Contains(escape.Error(err).Error(), "\n") {
 		return errors.Join(err, errors.New(hint))
 	}

@@ -16,7 +16,8 @@ import (
 // LeaveGroup) take part in a consumer group, which happens while an application migrates from one
 // protocol to the other. A member is classic if its protocols field is not nil. A member's
 // "profile" is the IDs, timeouts and subscription that it sends, and its "target" is the partitions
-// that the assignor has chosen for it.
+// that the assignor has chosen for it. It "holds" a partition from when it is given the partition
+// until it has revoked it.
 
 // Step responds to a request of the classic protocol. An event is a request, and an effect is the
 // response with the same Call number. Unlike in a classic group, no request waits for other
@@ -57,8 +58,9 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	if !ok {
 		return refusal(coordinator.InconsistentGroupProtocol)
 	}
-	// An unknown member that reports owned partitions has been removed from the group, and still
-	// consumes them. UNKNOWN_MEMBER_ID tells it that it has lost them.
+	// If a member has an unknown ID but reports owned partitions, it was removed from the group and
+	// has not noticed. UNKNOWN_MEMBER_ID tells it that it has lost those partitions. The exception
+	// is a new member that returns with an ID that it has just been given; see issuedIDs.
 	ownsPartitions := len(metadata.owned) > 0
 	if m == nil && r.MemberID != "" && ownsPartitions && !s.issuedIDs.has(r.MemberID) {
 		return refusal(coordinator.UnknownMemberID)
@@ -70,11 +72,12 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	p.SessionTimeout = r.SessionTimeout
 	p.SetRebalanceTimeout(s.env.Config, r.RebalanceTimeout)
 	s.setMetadata(&p, slices.Clone(r.Protocols), metadata)
-	// Check the size limits and reserve memory. nil stands for the list of the cluster's topics,
-	// which a JoinGroup does not come with.
+	// Check the size limits and reserve memory. The last argument is the list of the cluster's
+	// topics. It is nil because the handler of JoinGroup does not supply one.
 	if code := s.reserveForProfile(m, &p, nil); code != coordinator.None {
 		return refusal(code)
 	}
+	// A new dynamic member first gets its ID, and must then join again with it (KIP-394).
 	if r.MemberID == "" && r.InstanceID == nil && r.RequireMemberID {
 		if ownsPartitions {
 			s.issuedIDs.add(e.NewID)
@@ -89,12 +92,14 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 		metadata.owned = nil
 	}
 	s.issuedIDs.remove(p.ID)
-	m, reason := s.putMember(m, p) // adds or updates it; a reason means that a rebalance is needed
+	// putMember adds or updates the member. reason is empty unless that requires a rebalance.
+	m, reason := s.putMember(m, p)
 	if reason != "" {
 		s.BumpEpoch(now, reason)
 	}
-	_ = s.assign(now) // reported to Env.AssignorFailed; the previous assignment stays
-	// Move the member one step towards its target.
+	_ = s.assign(now) // assign reports its own errors, and then keeps the previous targets
+	// reconcile revokes the partitions that are not in the member's target or, if there are none,
+	// gives it the partitions of its target that are free.
 	s.reconcile(m, ownedPartitionsOf(metadata.owned, m.heldTopics()), now)
 	s.restartSession(m, now)
 	m.StopRebalanceTimeout()
@@ -156,8 +161,9 @@ func (s *state) setMetadata(p *profile, list []coordinator.Protocol, md metadata
 	p.subscription = s.subscribe(nil, md.topics, "", nil) // only topic names, without a regular expression
 }
 
-// heldTopics returns a lookup by name among the topics that the member holds. A
-// classic member knows no topic IDs, and a name may have been reused.
+// heldTopics returns a function that finds a topic by name, among the topics of which the member
+// holds partitions. A classic member sends no topic IDs, and a search of all topics could find a
+// newer topic with the same name.
 func (m *member) heldTopics() func(coordinator.TopicPartitions) *topic {
 	byName := map[string]*topic{}
 	for t := range byTopic(m.held) {
@@ -208,7 +214,8 @@ func (s *state) sync(now time.Time, r coordinator.SyncRequest) coordinator.SyncR
 	}
 	s.restartSession(m, now)
 	m.StopRebalanceTimeout()
-	// A member that has partitions to revoke learns them from this response.
+	// A member whose epoch is behind the target assignment must rejoin. If it has partitions to
+	// revoke, however, it first needs its assignment, which tells it which ones to give up.
 	if m.Epoch != s.AssignmentEpoch && m.Progress != machine.Revoking {
 		s.startRebalanceTimeout(m, now)
 		return coordinator.SyncResult{Code: coordinator.RebalanceInProgress}
@@ -227,7 +234,9 @@ func (s *state) classicHeartbeat(now time.Time, r coordinator.HeartbeatRequest) 
 		return code
 	}
 	s.restartSession(m, now)
-	_ = s.assign(now) // as in join
+	_ = s.assign(now) // assign reports its own errors
+	// awaitsRelease is true if the member is up to date, except that another member still holds a
+	// partition of its target. p.slot().holder is the member that holds p, or nil.
 	awaitsRelease := m.Progress == machine.AwaitingRelease && m.Epoch == s.AssignmentEpoch &&
 		slices.ContainsFunc(m.target, func(p partition) bool { return p.slot().holder != nil && p.slot().holder != m })
 	if s.IsReconciled(&m.Member) || awaitsRelease {

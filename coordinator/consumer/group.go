@@ -107,6 +107,8 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (Response, []group.Effect)
 	if h.Request.Epoch != coordinator.JoinEpoch {
 		return g.refuseUnknownMember(h.Request), effects
 	}
+	// The member joins a classic group. upgrade builds a consumer group from it and applies the
+	// heartbeat to that. g switches to the new group only if the heartbeat succeeds.
 	upgraded, response := g.upgrade(now, h)
 	if response.Code == coordinator.None {
 		effects = append(effects, g.classic.Abandon()...) // tells the parked calls to join again
@@ -123,10 +125,10 @@ func (g *Group) isStatic(memberID string) bool {
 	return m != nil && m.Instance != ""
 }
 
-// refuseUnknownMember responds to a member of a consumer group that no longer exists. Clients
-// treat Kafka's GROUP_ID_NOT_FOUND as fatal, so it is returned only for a persistent group
-// that was deleted. A group may also have been lost in a restart, and then UNKNOWN_MEMBER_ID
-// makes its members rejoin.
+// refuseUnknownMember responds to a member of a consumer group that no longer exists. Clients treat
+// Kafka's GROUP_ID_NOT_FOUND as fatal, so it is returned only if groups are persistent, where a
+// missing group must have been deleted. Otherwise the group may have been lost in a restart, and
+// UNKNOWN_MEMBER_ID makes its members rejoin.
 func (g *Group) refuseUnknownMember(r coordinator.ConsumerHeartbeatRequest) Response {
 	switch {
 	case !g.env.Keep || !g.Empty(): // groups are not persistent, or a classic group has this ID
@@ -162,7 +164,7 @@ func (g *Group) Mark() group.Mark {
 	return mark
 }
 
-// Next returns a time before which no timeout passes, or zero if there is none.
+// Next returns a lower bound for the time of the next timeout, or zero if there is none.
 func (g *Group) Next() time.Time { return g.current().Next() }
 
 // AllExpired reports whether Tick would leave no member. It changes nothing.
@@ -211,8 +213,8 @@ func (g *Group) History() []coordinator.Rebalance { return g.current().History()
 // Snapshot returns the state to save; see [Restore].
 func (g *Group) Snapshot() []byte { return g.current().Snapshot() }
 
-// Spoiled reports whether the group has a change that needs saving. Unlike [Group.Unsaved], it does
-// not clear that flag.
+// Spoiled reports whether the group is dirty: it has changed since the last call of
+// [Group.Unsaved]. Unlike Unsaved, it does not clear the dirty flag.
 func (g *Group) Spoiled() bool {
 	if g.classic != nil {
 		return g.classic.Spoiled()
@@ -220,7 +222,8 @@ func (g *Group) Spoiled() bool {
 	return g.account.Spoiled()
 }
 
-// Unsaved returns the kind of change that needs saving since the last call.
+// Unsaved reports whether and how the group has changed since the last call, so that the caller can
+// save it. It clears the dirty flag.
 func (g *Group) Unsaved() group.Unsaved {
 	if g.classic != nil {
 		return g.classic.Unsaved()
@@ -228,7 +231,8 @@ func (g *Group) Unsaved() group.Unsaved {
 	return g.account.Unsaved()
 }
 
-// Revision identifies the state that Snapshot returns now.
+// Revision returns the number of the group's latest change. A caller that saves a Snapshot passes
+// this number to MarkSaved afterwards.
 func (g *Group) Revision() uint64 { return g.account.Revision() }
 
 // MarkSaved records that the snapshot of a revision is stored.

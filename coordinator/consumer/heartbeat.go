@@ -8,10 +8,16 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
+// This file handles ConsumerGroupHeartbeat (KIP-848). A member's "profile" is the IDs, timeouts and
+// subscription that it sends, and its "target" is the partitions that the assignor has chosen for
+// it. A request comes with a Catalog, the list of the cluster's topics, whose version grows
+// whenever that list changes. A negative epoch in a request means that the member leaves.
+
 // Heartbeat is a ConsumerGroupHeartbeat request, together with the values that the coordinator
 // determines for it.
 type Heartbeat struct {
-	// Request always has a member ID. The group does not call Request.Match; see Matched.
+	// Request always has a member ID. The group never calls the function Request.Match, which
+	// matches a regular expression against the topics. The caller does, and sets Matched.
 	Request        coordinator.ConsumerHeartbeatRequest
 	SessionTimeout time.Duration
 	// Pattern is the regular expression that [Group.PatternToMatch] returned, and Matched holds the
@@ -48,6 +54,8 @@ func (g *Group) PatternToMatch(now time.Time, r coordinator.ConsumerHeartbeatReq
 		return ""
 	}
 	pattern := machine.ValueOr(r.Pattern, m.subscription.pattern)
+	// Match if the pattern is new, the topics have changed since the last match (matchedCatalog is
+	// the catalog version of that match), or rematchInterval has passed.
 	if pattern != m.subscription.pattern || r.Catalog != nil && (r.Catalog.Version > m.matchedCatalog || machine.DeadlinePassed(m.rematchAt, now)) {
 		return pattern
 	}
@@ -101,11 +109,14 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 		return refuse(coordinator.UnknownServerError, "Failed to compute a new target assignment for epoch %d: %v", s.Epoch, err)
 	}
 
-	// Send the assignment even if it is unchanged when the member may have missed a response: its
-	// epoch is old, or it has sent every field, as clients do after an error.
+	// Send the assignment even if it is unchanged when the member may have missed a response. That
+	// is the case if its epoch is old, or if it has sent its rebalance timeout, owned partitions
+	// and subscription together, as clients do after an error.
 	sendAssignment := r.Epoch != m.Epoch || r.RebalanceTimeout >= 0 && r.Owned != nil && (r.Topics != nil || r.Pattern != nil)
 	if !s.IsReconciled(&m.Member) || memberChange != "" {
 		before := m.Epoch
+		// reconcile moves the member towards its target, and reports whether its assignment
+		// changed.
 		sendAssignment = s.reconcile(m, owned, now) || sendAssignment
 		if m.Epoch != before {
 			m.PreviousEpoch = r.Epoch
@@ -176,8 +187,8 @@ func (s *state) profileOf(m *member, h Heartbeat) (p profile, matched bool) {
 	return p, matched
 }
 
-// leave removes a member. A static member that will return keeps its assignment
-// until its session ends.
+// leave removes a member. A static member that sends StaticLeaveEpoch (-2) intends to return, so it
+// stays in the group and keeps its assignment until its session expires.
 func (s *state) leave(now time.Time, m *member, epoch int32) Response {
 	if epoch == coordinator.StaticLeaveEpoch {
 		s.resetStaticMember(m, epoch)

@@ -9,6 +9,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
+// This file defines the members of a consumer group (KIP-848), and adds, updates and removes them.
+// Each change also updates the group's totals, such as its estimated memory, which are checked
+// against the configured limits. "Roster" means the group's member list.
+
 // profile holds the settings that a member sends in its requests. It is comparable, so == detects
 // whether a heartbeat has changed anything.
 type profile struct {
@@ -65,14 +69,17 @@ func (s *state) indexMembers() {
 	}
 }
 
-// reserveForProfile checks the size limits, and reserves capacity, for replacing the profile of m
-// with p. m is nil for a new member. The catalog, which lists the cluster's topics, may be nil.
+// reserveForProfile checks that the group stays within its size limits if the profile of m is
+// replaced with p, and reserves the additional memory. m is nil for a new member. The catalog,
+// which lists the cluster's topics, may be nil.
 func (s *state) reserveForProfile(m *member, p *profile, catalog *coordinator.Catalog) coordinator.Code {
 	growth, rosterGrowth := group.Usage{Members: 1, Bytes: p.size()}, p.rosterSize()
 	if m != nil {
 		growth, rosterGrowth = group.Usage{Bytes: p.size() - m.size()}, rosterGrowth-m.rosterSize()
 	}
-	if p.subscription.members == 0 { // no member has this subscription yet
+	// Members with equal subscriptions share one object, whose memory is counted once. So add the
+	// new subscription only if no member has it yet, and subtract the old one if only m uses it.
+	if p.subscription.members == 0 {
 		growth.Bytes += p.subscription.size() + s.newTopicsSize(p.subscription.topics, catalog)
 		if m != nil && m.subscription.members == 1 {
 			growth.Bytes -= m.subscription.size()
@@ -100,7 +107,9 @@ func (s *state) putMember(m *member, p profile) (_ *member, reason string) {
 	}
 	m.profile = p
 	s.addToRoster(m)
-	s.RecordChange(&m.Member) // if groups are saved, the member's next response waits for that
+	// If the coordinator persists groups, the member's next response waits until this change is
+	// saved.
+	s.RecordChange(&m.Member)
 	if reason == "" && previousAssignor != s.assignor() {
 		reason = "the preferred assignor changed"
 	}
@@ -110,8 +119,12 @@ func (s *state) putMember(m *member, p profile) (_ *member, reason string) {
 // remove ends a membership and frees the member's partitions.
 func (s *state) remove(m *member) {
 	s.removeFromRoster(m)
-	s.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled) // no longer counts as reconciled
-	m.dropTargets(&subscription{})                                    // an empty subscription drops the whole target
+	// The group counts the members that have reached their target assignment. Setting LeaveEpoch
+	// takes this member out of that count.
+	s.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled)
+	// dropTargets keeps only the subscription's topics, so an empty one clears the member's target.
+	m.dropTargets(&subscription{})
+	// Free every partition that the member holds. A slot is the state of one partition.
 	m.release(func(*slot) bool { return true })
 }
 
@@ -127,7 +140,8 @@ func (s *state) removeFromRoster(m *member) {
 	s.addToTotals(m, -1)
 }
 
-// addToTotals adds a profile to the group's sums (n = 1) or subtracts it (n = −1).
+// addToTotals adds a member to the group's totals (n = 1) or subtracts it (n = −1). The totals are
+// the group's sizes, and the number of members with each subscription, assignor and protocol.
 func (s *state) addToTotals(m *member, n int) {
 	s.Bytes += int64(n) * m.size()
 	s.rosterBytes += int64(n) * m.rosterSize()

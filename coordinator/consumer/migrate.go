@@ -28,6 +28,7 @@ func (g *Group) upgrade(now time.Time, h Heartbeat) (*state, Response) {
 }
 
 // adopt adds the members of a classic group, with the partitions that they own.
+// The returned Response has an error code if the group cannot be converted.
 func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.Catalog) Response {
 	cannot := func(why string) Response {
 		return refuse(coordinator.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", s.ID, why)
@@ -40,7 +41,11 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 	case catalog == nil:
 		return refuse(coordinator.CoordinatorNotAvailable, "The list of topics is not available.")
 	}
+	// The classic group's generation becomes the epoch of the group, its assignment and its
+	// members.
 	s.Epoch, s.AssignmentEpoch, s.protocol = max(from.Generation, s.FirstEpoch), from.Generation, from.Protocol
+	// assigned is what the classic leader gave the member. owned is what the member reported owning
+	// in its last JoinGroup.
 	type ownership struct {
 		member          *member
 		assigned, owned []coordinator.TopicPartitions
@@ -60,6 +65,7 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 			SessionTimeout: old.SessionTimeout, RebalanceTimeout: old.RebalanceTimeout,
 		}}
 		s.setMetadata(&p, old.Protocols, md)
+		// Add p as a new member (nil). Settled means that it has no partitions to revoke or wait for.
 		m, _ := s.putMember(nil, p)
 		s.SetProgress(&m.Member, from.Generation, machine.Settled)
 		s.restartSession(m, now)
@@ -89,7 +95,7 @@ func (s *state) adoptPartitions(m *member, named []coordinator.TopicPartitions, 
 	for _, tp := range named {
 		t := s.byName[tp.Name]
 		for _, index := range tp.Partitions {
-			sl := t.slot(index)
+			sl := t.slot(index) // the partition's state; nil if the topic or partition is unknown
 			if sl == nil || sl.holder != nil {
 				continue
 			}
@@ -113,6 +119,7 @@ func (g *Group) afterRequest(now time.Time) {
 		return
 	}
 	s.finishRequest(now)
+	// switchProtocol takes the new classic group and the new consumer group, one of which is nil.
 	switch {
 	case s.Idle() && !g.env.Keep: // no members, and not persistent
 		g.switchProtocol(g.env.newClassic(g.id), nil)
@@ -126,7 +133,7 @@ func (g *Group) afterRequest(now time.Time) {
 func (g *Group) joinEmpty(now time.Time, e group.Join) []group.Effect {
 	classic := g.consumer.toClassic(now)
 	effects := classic.Step(now, e)
-	if !classic.Idle() {
+	if !classic.Idle() { // the request added a member, or was given a member ID to join with
 		g.switchProtocol(classic, nil)
 	}
 	return effects
@@ -141,8 +148,8 @@ func (s *state) toClassic(now time.Time) *group.Group {
 		to.Protocol, _ = s.commonProtocol(append([]coordinator.Protocol{{Name: s.protocol}}, s.Members[0].protocols.list...), nil)
 	}
 	for _, m := range s.Members {
-		// With the newest member epoch as the generation, the members that have it can commit before
-		// they rejoin.
+		// Use the highest member epoch as the generation. A commit must carry the current
+		// generation, so the members with that epoch can still commit before they rejoin.
 		to.Generation = max(to.Generation, m.Epoch)
 		to.Members = append(to.Members, group.HandoverMember{
 			MemberID: m.ID, InstanceID: machine.NilIfZero(m.Instance), ClientID: m.ClientID, ClientHost: m.ClientHost,

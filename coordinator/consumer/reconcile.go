@@ -15,8 +15,8 @@ import (
 // current holder and its target member.
 
 // ownedPartitions iterates over the slots of the partitions that a heartbeat reports as owned. It
-// yields nil for a partition that the group does not know. A nil value means that the heartbeat did
-// not include the list.
+// yields nil for a partition that the group does not know. The iterator itself is nil if the
+// heartbeat did not include the list.
 type ownedPartitions iter.Seq[*slot]
 
 // ownedPartitionsOf converts the owned partitions of a request to an iterator. find looks up a
@@ -67,7 +67,8 @@ func (s *state) reconcile(m *member, owned ownedPartitions, now time.Time) (chan
 	return s.Reconcile(&m.Member, holdings{m, owned}, m.RebalanceTimeout, now)
 }
 
-// holdings implements [machine.Holdings] for partitions.
+// holdings implements [machine.Holdings] for partitions. Its methods are the three steps that
+// Reconcile chooses from: confirm a revocation, revoke partitions, and acquire partitions.
 type holdings struct {
 	m     *member
 	owned ownedPartitions
@@ -126,7 +127,9 @@ func (h holdings) Acquire(epoch int32) (changed, waits bool) {
 func (s *state) resetStaticMember(m *member, epoch int32) {
 	m.release(isRevoking)
 	for _, p := range m.held {
-		p.slot().epoch = s.FirstEpoch // accept commits with any epoch of this group
+		// An offset commit needs a member epoch no lower than the slot's. With the group's first
+		// epoch there, every epoch of this group passes.
+		p.slot().epoch = s.FirstEpoch
 	}
 	m.StopRebalanceTimeout()
 	s.SetProgress(&m.Member, epoch, machine.Settled)

@@ -21,6 +21,7 @@ type state struct {
 
 	assignors counts // how many members request each assignor
 
+	// Members that use the classic protocol (JoinGroup and SyncGroup) can be in the group too.
 	classicMembers int
 	protocols      counts // how many classic members support each protocol
 	protocol       string // the protocol in the most recent JoinGroup response
@@ -33,10 +34,10 @@ type state struct {
 	topics         []*topic          // sorted by name, then by ID
 	byName         map[string]*topic // without deleted topics
 	byID           map[uuid.UUID]*topic
-	catalogVersion uint64 // the version of the last list of topics that refreshTopics applied
-	unresolved     bool   // some subscribed topics have yet to be looked up in that list
+	catalogVersion uint64 // the version of the last catalog (the cluster's topic list) that was applied
+	unresolved     bool   // some subscribed topics have yet to be looked up in the catalog
 
-	rosterBytes int64 // what the members count towards groups.max_roster_bytes
+	rosterBytes int64 // the size of the members' IDs and metadata, limited by groups.max_roster_bytes
 }
 
 // newState returns the state of a group without members. env.Keep is set if groups are saved and
@@ -45,7 +46,7 @@ func (g *Group) newState() *state {
 	roster := machine.NewRoster[*member](g.id, coordinator.TypeConsumer, machine.Env{
 		Config: g.env.Config, Persistent: g.env.Keep, FirstEpoch: g.env.FirstEpoch, Reserve: g.env.Reserve,
 	})
-	roster.Account = &g.account
+	roster.Account = &g.account // tracks the group's share of the limits on members and memory
 	return &state{
 		Roster: roster, env: g.env,
 		assignors: counts{}, protocols: counts{},
@@ -63,16 +64,17 @@ func (c counts) add(name string, n int) {
 	}
 }
 
-// finishRequest runs at the end of every request. It adds a completed rebalance to the history. If
-// the last member has just left, it drops the group's topics.
+// finishRequest runs at the end of every request. If a rebalance has just completed, it is added
+// to the group's rebalance history. A group that has become empty drops its topics.
 func (s *state) finishRequest(now time.Time) {
-	if s.FinishRequest(now, s.assignor) {
+	if s.FinishRequest(now, s.assignor) { // true if the last member has just left
 		s.pruneTopics()
 	}
 }
 
 // Tick removes the members whose session or rebalance timeout has passed.
-// It returns no responses, because no request waits in a consumer group.
+// Its result lists responses to waiting requests. That is always nil here, because the consumer
+// group protocol never makes a request wait for other members.
 func (s *state) Tick(now time.Time) []group.Effect {
 	s.ExpireMembers(now, s.remove)
 	return nil

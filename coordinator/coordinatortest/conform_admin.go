@@ -8,10 +8,11 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Each rule is a subtest of Conform, and uses the helpers in conform.go. Time is virtual:
-// s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
-// in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
-// sessions last 10s and the initial rebalance delay is 3s.
+// A rule is a named test that every coordinator must pass. Conform runs each as a subtest, with the
+// helpers in conform.go. Time is virtual: s.advanceTo(d) sets the clock to d after the start.
+// s.openWith(nil) opens a coordinator with the default configuration, in which the initial
+// rebalance delay is 3s. s.join and s.sync send a request for the group "g" in the background, and
+// sessions last 10s. s.stablePair sets up a stable group of two members, which takes until 6s.
 
 // adminRules covers the calls behind admin tools, status pages and metrics.
 func adminRules() rules {
@@ -29,6 +30,8 @@ func adminRules() rules {
 		},
 		"a group with a pending member ID cannot be removed": func(s *suite) {
 			s.openWith(nil)
+			// With JoinGroup v4, a new member first gets only an ID. The ID is pending until the
+			// member joins again with it.
 			pending := s.join("a", joinV4).response()
 			require.Equal(s, coordinator.NonEmptyGroup, s.Remove(s.Context(), "g"))
 			s.rejoin(pending, "a", joinV4).requireBlocked()
@@ -91,6 +94,7 @@ func adminRules() rules {
 			}
 			require.Equal(s, afterLeave, s.groupCounts())
 			require.EqualValues(s, 2, s.Count().Rebalances)
+			// The session of "b", the only member of the group "other", began at 3s and ends now.
 			s.advanceTo(13 * time.Second)
 			s.requireNoMembers("other")
 			if s.traits.Keeps {
@@ -104,7 +108,7 @@ func adminRules() rules {
 	}
 }
 
-// counts are groups by state, and members.
+// counts holds the number of groups in each state, and the total number of members.
 type counts struct{ empty, preparing, completing, stable, members int }
 
 func (s *suite) groupCounts() counts {

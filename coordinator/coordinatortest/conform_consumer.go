@@ -20,8 +20,9 @@ func (s *suite) consumers() coordinator.ConsumerGroups {
 	return groups
 }
 
-// consumerHeartbeat sends a full ConsumerGroupHeartbeat to the group "g". It subscribes to a topic
-// with two partitions. owned lists the partitions that the member reports.
+// consumerHeartbeat sends a ConsumerGroupHeartbeat to the group "g", with a subscription to a topic
+// that has two partitions. The epoch 0 joins the group. owned lists the partitions that the member
+// reports as its own.
 func (s *suite) consumerHeartbeat(member string, epoch int32, owned ...int32) coordinator.ConsumerHeartbeatResult {
 	topic := coordinator.Topic{Name: "t", ID: uuid.UUID{1}, Partitions: 2}
 	r := coordinator.ConsumerHeartbeatRequest{
@@ -34,7 +35,11 @@ func (s *suite) consumerHeartbeat(member string, epoch int32, owned ...int32) co
 	return s.consumers().ConsumerHeartbeat(s.Context(), r)
 }
 
+// describeConsumer returns the description of the group "g". It names the group twice, to check
+// that a repeated ID gives only one result.
 func (s *suite) describeConsumer() coordinator.ConsumerDescription {
+	// A ConsumerBill limits the size of a response: Price gives the size of one group, and Limit is
+	// the maximum total.
 	unlimitedSize := coordinator.ConsumerBill{Limit: math.MaxInt64, Price: func(coordinator.ConsumerLengths) int64 { return 1 }}
 	found, err := s.consumers().DescribeConsumers(s.Context(), []string{"g", "g"}, unlimitedSize)
 	require.NoError(s, err)
@@ -52,11 +57,13 @@ func consumerRules() rules {
 			a := s.consumerHeartbeat("a", 0)
 			require.Equal(s, []int32{0, 1}, a.Assignment[0].Partitions)
 			require.Equal(s, s.cfg.ConsumerHeartbeatInterval, a.HeartbeatInterval)
+			// Once "b" has joined, "a" is told to revoke one partition. "b" does not get it yet.
 			b := s.consumerHeartbeat("b", 0)
 			retained := s.consumerHeartbeat("a", a.Epoch, 0, 1).Assignment[0].Partitions
 			require.Len(s, retained, 1)
 			require.Empty(s, s.consumerHeartbeat("b", b.Epoch).Assignment)
 			require.Equal(s, 1, s.Count().Groups[coordinator.Reconciling])
+			// "a" confirms by reporting only the retained partition. "b" then gets the other one.
 			require.Equal(s, b.Epoch, s.consumerHeartbeat("a", a.Epoch, retained...).Epoch)
 			require.Equal(s, []int32{1 - retained[0]}, s.consumerHeartbeat("b", b.Epoch).Assignment[0].Partitions)
 			require.Equal(s, coordinator.Stable, s.describeConsumer().State)
@@ -87,6 +94,7 @@ func consumerRules() rules {
 			s.openWith(func(c *coordinator.Config) { c.MaxTotalMembers = 1 })
 			s.consumerHeartbeat("a", 0)
 			require.Equal(s, coordinator.CoordinatorNotAvailable, s.consumerHeartbeat("b", 0).Code)
+			// When the session of "a" expires, there is room for "b".
 			s.advanceTo(s.cfg.ConsumerSessionTimeout)
 			require.Equal(s, coordinator.None, s.consumerHeartbeat("b", 0).Code)
 			require.Equal(s, coordinator.None, s.consumerHeartbeat("b", coordinator.LeaveEpoch).Code)

@@ -8,10 +8,19 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Each rule is a subtest of Conform, and uses the helpers in conform.go. Time is virtual:
-// s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
-// in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
-// sessions last 10s and the initial rebalance delay is 3s.
+// Each rule is a subtest of Conform, the conformance suite for coordinators. By default, sessions
+// last 10s and the initial rebalance delay is 3s. The rules use these helpers:
+//
+//   - s.openWith(nil) opens a coordinator with the default configuration.
+//   - s.advanceTo(d) moves the virtual clock to d after the start of the test.
+//   - s.join("a") sends JoinGroup for the group "g", as a new member with the client ID "a".
+//     s.rejoin(m, "a") does so with the member ID of m, and s.sync(m) sends SyncGroup.
+//   - Those requests run in the background, and each returns a call. Its method requireBlocked
+//     asserts that it is still waiting. disconnect cancels it, and returns its response.
+//   - s.stablePair opens a coordinator and forms a stable group of two members, the leader first.
+//     The clock is then at 6s.
+//
+// s.traits.OnTime is true for a coordinator whose timers apply timeouts even if no request arrives.
 
 // disconnectRules covers connections that close while a call waits.
 func disconnectRules() rules {
@@ -30,7 +39,7 @@ func disconnectRules() rules {
 			c := s.join("c").requireBlocked()
 			again := s.rejoin(a, "a").requireBlocked()
 			c.disconnect()
-			again.requireBlocked() // for b
+			again.requireBlocked() // a still waits for b to rejoin
 			r := s.requireJoined(s.rejoin(b, "b"))
 			require.EqualValues(s, 2, r.Generation)
 			require.Len(s, s.requireJoined(again).Members, 2)
@@ -56,6 +65,7 @@ func disconnectRules() rules {
 			gone.disconnect()
 			s.advanceTo(24 * time.Second)
 			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(a))
+			// b's session restarted at 17s, so b is still a member 1ns before 27s, and gone at 27s.
 			s.advanceTo(27*time.Second - 1)
 			require.Len(s, s.describe("g").Members, 3)
 			s.advanceTo(27 * time.Second)
@@ -80,6 +90,7 @@ func disconnectRules() rules {
 			b = s.requireJoined(s.rejoin(b, "b"))
 			a = s.requireJoined(leader)
 			require.Equal(s, coordinator.SyncResult{Code: coordinator.NotCoordinator}, s.sync(b).requireBlocked().disconnect())
+			// The leader gives b the assignment "p", which b receives when it repeats SyncGroup.
 			s.requireSynced(s.sync(a, b.MemberID, "p"))
 			require.Equal(s, "p", s.requireSynced(s.sync(b)))
 		},
@@ -87,6 +98,8 @@ func disconnectRules() rules {
 			s.openWith(nil)
 			var all []*call[coordinator.JoinResult]
 			for range 5 {
+				// From JoinGroup v4, the first request only obtains a member ID. The second one
+				// joins.
 				pending := s.join("a", joinV4).response()
 				all = append(all, s.rejoin(pending, "a", joinV4))
 			}

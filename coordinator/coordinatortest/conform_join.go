@@ -13,6 +13,10 @@ import (
 // s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
 // in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
 // sessions last 10s and the initial rebalance delay is 3s.
+//
+// The first argument of s.join is the client ID, which is also the member's metadata. withTimeouts
+// sets the session timeout and the rebalance timeout, in that order. A pending member ID is one
+// that was returned with MEMBER_ID_REQUIRED, and has not been used to join yet.
 
 // joinRules covers JoinGroup, the initial delay and the join phase.
 func joinRules() rules {
@@ -43,7 +47,7 @@ func joinRules() rules {
 			s.openWith(nil)
 			pending := s.join("a", joinV4).response()
 			state := coordinator.PreparingRebalance
-			if s.traits.StableOnly { // DescribeGroups follows Kafka
+			if s.traits.StableOnly { // like Kafka, it reports a group with only pending IDs as Empty
 				state = coordinator.Empty
 			}
 			require.Equal(s, state, s.describe("g").State)
@@ -56,6 +60,8 @@ func joinRules() rules {
 			a := s.join("a", withTimeouts(10*time.Second, 4*time.Second))
 			s.advanceTo(2 * time.Second)
 			b := s.join("b", withTimeouts(10*time.Second, 4*time.Second))
+			// b's join would extend the delay from 3s to 6s, but the rebalance timeout caps it at
+			// 4s.
 			s.advanceTo(3999 * time.Millisecond)
 			a.requireBlocked()
 			s.advanceTo(4 * time.Second)
@@ -68,7 +74,7 @@ func joinRules() rules {
 			for _, client := range []string{"x", "x", "y", "y", "z", "z"} {
 				all = append(all, s.join(client))
 			}
-			s.advanceTo(6 * time.Second)
+			s.advanceTo(6 * time.Second) // the later joins extend the initial delay once, by 3s
 			ids := map[string]bool{}
 			for _, c := range all {
 				r := s.requireJoined(c)
@@ -115,8 +121,11 @@ func joinRules() rules {
 		"the protocol with the most votes wins, and the leader breaks a tie": func(s *suite) {
 			s.openWith(nil)
 			a, b := coordinator.Protocol{Name: "a", Metadata: []byte("ma")}, coordinator.Protocol{Name: "b", Metadata: []byte("mb")}
+			// In the group "g", b is the only protocol that all members support, so it wins. A
+			// member that offers only a is rejected.
 			x, y, z := s.join("x", withProtocols(a, b)), s.join("y", withProtocols(b, a)), s.join("z", withProtocols(b))
 			require.Equal(s, coordinator.InconsistentGroupProtocol, s.join("w", withProtocols(a)).response().Code)
+			// In the group "h", a and b get one vote each, and the leader v prefers a.
 			v, w := s.join("v", inGroup("h"), withProtocols(a, b)), s.join("w", inGroup("h"), withProtocols(b, a))
 			s.advanceTo(6 * time.Second)
 			require.Equal(s, "b", s.requireJoined(y).Protocol)
@@ -142,6 +151,7 @@ func joinRules() rules {
 		},
 		"the join phase ends without members that did not rejoin": func(s *suite) {
 			s.openWith(nil)
+			// Form a stable group of a dynamic member, which is the leader, and a static member.
 			d := s.join("d", withTimeouts(time.Minute, 20*time.Second))
 			static := s.join("s", withInstanceID("s"), withTimeouts(time.Minute, 20*time.Second))
 			s.advanceTo(6 * time.Second)
@@ -149,6 +159,9 @@ func joinRules() rules {
 			follower := s.sync(silent)
 			s.requireSynced(s.sync(leader))
 			s.requireSynced(follower)
+			// A new member starts a rebalance at 6s, and neither of the others rejoins. The join
+			// phase ends after the longest rebalance timeout, 20s. The dynamic member is then
+			// removed, while the static one stays in the group.
 			n := s.join("n", withTimeouts(time.Minute, 10*time.Second))
 			s.advanceTo(26*time.Second - 1)
 			n.requireBlocked()
@@ -163,13 +176,17 @@ func joinRules() rules {
 		},
 		"a join phase with only absent static members restarts": func(s *suite) {
 			s.openWithoutDelay()
+			// The static members r and s form generation 2. Their sessions outlast the test.
 			long := withTimeouts(5*time.Minute, 20*time.Second)
 			r := s.requireJoined(s.join("r", withInstanceID("r"), long))
 			static := s.join("s", withInstanceID("s"), long)
 			s.requireJoined(s.rejoin(r, "r", withInstanceID("r"), long))
 			s.requireJoined(static)
+			// r leaves, which starts a rebalance, and s does not rejoin. When the rebalance timeout
+			// ends at 20s, no member has joined that could be the leader, so the join phase starts
+			// again. It ends at 40s, with the new member n.
 			who := []coordinator.Identity{{InstanceID: ptr("r")}}
-			_, codes := s.Leave(s.Context(), "g", who) // s is silent from now on
+			_, codes := s.Leave(s.Context(), "g", who)
 			require.Equal(s, []coordinator.Code{coordinator.None}, codes)
 			s.advanceTo(20 * time.Second)
 			require.Equal(s, coordinator.PreparingRebalance, s.describe("g").State)
@@ -202,7 +219,7 @@ func joinRules() rules {
 			s.openWithoutDelay()
 			r := joinRequest("a")
 			a := s.requireJoined(s.sendJoin(r))
-			copy(r.Protocols[0].Metadata, "X")
+			copy(r.Protocols[0].Metadata, "X") // overwriting the request must not change the group
 			data := []byte("p")
 			sync := coordinator.SyncRequest{Group: "g", MemberID: a.MemberID, Generation: 1, Assignments: []coordinator.Assignment{{MemberID: a.MemberID, Data: data}}}
 			require.Equal(s, coordinator.None, s.Sync(s.Context(), sync).Code)

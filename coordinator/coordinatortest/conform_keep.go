@@ -9,9 +9,14 @@ import (
 )
 
 // Each rule is a subtest of Conform, and uses the helpers in conform.go. Time is virtual:
-// s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
-// in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
-// sessions last 10s and the initial rebalance delay is 3s.
+// s.advanceTo(d) moves it to d after the start. By default, the group is "g", sessions last 10s,
+// and the initial rebalance delay is 3s. A commit with generation -1 comes from a non-member.
+//
+// s.join(clientID), s.rejoin(member, clientID) and s.sync(member) send a request in the background.
+// Any further arguments of s.sync are pairs of a member ID and its assignment. s.stablePair sets up
+// a stable group at 6s, and returns its leader and follower, with the assignments "pa" and "pb".
+// s.pairWithStaticFollower does the same, but the follower has the instance ID "s" and is assigned
+// "ps".
 
 // emptyGroupRules covers groups that outlive their members.
 func emptyGroupRules() rules {
@@ -45,6 +50,8 @@ func emptyGroupRules() rules {
 		},
 		"a member that never joined leaves no state": func(s *suite) {
 			s.openWith(nil)
+			// Neither client completes its join: a disconnects, and b does not retry with the member ID
+			// that JoinGroup v4 gives it. The group is gone after the session timeout.
 			s.join("a").disconnect()
 			s.join("b", joinV4).response()
 			require.Equal(s, []string{"g"}, s.listedGroups())
@@ -98,21 +105,24 @@ func restartRules() rules {
 			s.advanceTo(15 * time.Second)
 			s.restart()
 			require.Equal(s, before, s.describe("g"))
-			s.advanceTo(24 * time.Second) // the sessions restarted
+			// The sessions would have ended at 16s, but the restart at 15s renewed them until 25s.
+			s.advanceTo(24 * time.Second)
 			require.Equal(s, coordinator.None, s.heartbeat(a))
 			require.Equal(s, coordinator.None, s.CheckCommit(s.Context(), staticRequestFrom(static, "s")))
 			require.Equal(s, "pa", s.requireSynced(s.sync(a)))
-			s.advanceTo(34 * time.Second)
+			s.advanceTo(34 * time.Second) // one session timeout after the last requests
 			s.requireNoMembers("g")
 		},
 		"a static member can rejoin after a restart": func(s *suite) {
 			a, static := s.pairWithStaticFollower()
 			s.restart()
+			// A new process with the same instance ID replaces the static member, without a rebalance.
 			r := s.requireJoined(s.join("s", withInstanceID("s"), joinV4))
 			require.EqualValues(s, 1, r.Generation)
 			require.Equal(s, "ps", s.requireSynced(s.sync(r)))
 			require.Equal(s, coordinator.None, s.heartbeat(a))
 			s.restart()
+			// The replacement survives the restart: the old member ID is fenced, and the new one works.
 			require.Equal(s, coordinator.FencedInstanceID, s.Heartbeat(s.Context(), staticRequestFrom(static, "s")))
 			require.Equal(s, coordinator.None, s.Heartbeat(s.Context(), staticRequestFrom(r, "s")))
 		},
@@ -125,6 +135,7 @@ func restartRules() rules {
 			c := s.join("c")
 			s.advanceTo(begun + 3*time.Second)
 			require.Greater(s, s.requireJoined(c).Generation, a.Generation)
+			// The stored state must still load after this join, and again with no request in between.
 			s.restart()
 			s.restart()
 		},

@@ -12,6 +12,12 @@ import (
 // s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
 // in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
 // sessions last 10s and the initial rebalance delay is 3s.
+//
+// The first argument of s.join, and the second of s.rejoin, is the client ID, which also serves as
+// the member's metadata. With the option joinV4, a new dynamic member first gets MEMBER_ID_REQUIRED
+// and a "pending" member ID, with which it must join again. response returns the result of a
+// request, and requireBlocked requires that it is still waiting. s.traits.Keeps is set if the
+// coordinator under test keeps a group after its last member has gone.
 
 // limitRules covers the per-group and global limits. Before a global limit fails a request with
 // CoordinatorNotAvailable, the coordinator must remove the expired members of all groups.
@@ -31,6 +37,7 @@ func limitRules() rules {
 			pending := s.join("a", joinV4).response()
 			s.join("b", joinV4).response()
 			require.Equal(s, coordinator.GroupMaxSizeReached, s.join("c", joinV4).response().Code)
+			// The group is full, but a's pending ID already counts, so a may join with it.
 			s.rejoin(pending, "a", joinV4).requireBlocked()
 			s.advanceTo(10 * time.Second)
 			require.Equal(s, coordinator.MemberIDRequired, s.join("c", joinV4).response().Code, "b's pending ID must have expired")
@@ -41,6 +48,7 @@ func limitRules() rules {
 			s.advanceTo(time.Second)
 			s.requireJoined(s.join("a", inGroup("b")))
 			require.Equal(s, coordinator.JoinResult{Code: coordinator.CoordinatorNotAvailable}, s.join("a", inGroup("c")).response())
+			// The limit does not affect an existing group, or the error for an unknown member ID.
 			s.join("b", inGroup("b")).requireBlocked()
 			require.Equal(s, coordinator.UnknownMemberID, s.join("a", inGroup("c"), withMemberID("x")).response().Code)
 			s.advanceTo(10 * time.Second) // the session in group a expires
@@ -59,6 +67,8 @@ func limitRules() rules {
 			require.Equal(s, coordinator.CoordinatorNotAvailable, s.join("c", inGroup("c")).response().Code)
 			require.Equal(s, coordinator.CoordinatorNotAvailable, s.join("c", inGroup("a")).response().Code)
 			require.Len(s, s.List(s.Context(), coordinator.Filter{}), 2)
+			// An existing member may rejoin at the limit, even with new metadata. By 12s, the sessions
+			// of both members have expired, which makes room for c.
 			s.requireJoined(s.rejoin(a, "changed", inGroup("a")))
 			s.advanceTo(12 * time.Second)
 			s.requireJoined(s.join("c", inGroup("c")))
@@ -79,6 +89,8 @@ func limitRules() rules {
 		},
 		"expired members of other groups are removed to free capacity": func(s *suite) {
 			s.openWith(func(c *coordinator.Config) { c.MaxTotalMembers, c.InitialRebalanceDelay = 100, 0 })
+			// Fill the limit with 100 groups of one member each, named "a", "b" and so on. Their
+			// sessions expire at 10s, so the later join of the default group "g" must succeed.
 			for i := range 100 {
 				s.requireJoined(s.join("a", inGroup(string(rune('a'+i)))))
 			}

@@ -12,6 +12,11 @@ import (
 // s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
 // in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
 // sessions last 10s and the initial rebalance delay is 3s.
+//
+// s.openWith(nil) opens a coordinator with the default configuration. s.rejoin(m, client) sends
+// another JoinGroup for the member m under the given client name. requireBlocked checks that a
+// request has no response yet, and response returns it. A time such as 16*time.Second-1 is one
+// nanosecond before a deadline.
 
 // memberRules covers Heartbeat, LeaveGroup, the check of OffsetCommit, and sessions.
 func memberRules() rules {
@@ -96,6 +101,8 @@ func memberRules() rules {
 		},
 		"LeaveGroup removes a member ID that was issued but has not joined": func(s *suite) {
 			a, b := s.stablePair()
+			// From JoinGroup v4 on, a new member first gets only an ID, and must join again with
+			// it.
 			pending := s.join("c", joinV4).response()
 			_, codes := s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: pending.MemberID}})
 			require.Equal(s, []coordinator.Code{coordinator.None}, codes)
@@ -128,11 +135,13 @@ func memberRules() rules {
 			check(coordinator.None, requestFrom(a))
 			check(coordinator.UnknownMemberID, nonMember)
 			check(coordinator.UnknownMemberID, staticRequestFrom(a, "i"))
+			// A commit with any other generation is rejected.
 			for _, off := range []int32{-2, -1, 1} {
 				wrong := requestFrom(a)
 				wrong.Generation += off
 				check(coordinator.IllegalGeneration, wrong)
 			}
+			// A new member starts a rebalance. Until its join phase ends, a may still commit.
 			s.join("b")
 			check(coordinator.None, requestFrom(a))
 		},

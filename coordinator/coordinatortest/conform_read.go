@@ -15,6 +15,11 @@ import (
 // in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
 // sessions last 10s and the initial rebalance delay is 3s. s.traits describes the coordinator under
 // test: with StableOnly, it reports the protocol and metadata only for a stable group.
+//
+// The first argument of s.join, and the second of s.rejoin, is the client ID, which also serves as
+// the member's metadata. The option joinV4 makes the request a JoinGroup v4. response returns the
+// result of a request, and requireBlocked requires that it is still waiting. The members of
+// s.stablePair have the client IDs "a" and "b", and the assignments "pa" and "pb".
 
 // readRules covers DescribeGroups and ListGroups.
 func readRules() rules {
@@ -42,7 +47,7 @@ func readRules() rules {
 			hideUnlessStable()
 			want.State = coordinator.CompletingRebalance
 			require.Equal(s, want, s.describe("g"))
-			s.requireSynced(s.sync(a, a.MemberID, "p"))
+			s.requireSynced(s.sync(a, a.MemberID, "p")) // the leader gives itself the assignment "p"
 			expectProtocol()
 			want.State, want.Members[0].Assignment = coordinator.Stable, []byte("p")
 			require.Equal(s, want, s.describe("g"))
@@ -107,7 +112,8 @@ func readRules() rules {
 			a, b := s.stablePair()
 			var seen []coordinator.Lengths
 			var reserved []int64
-			// A Bill is a size budget for the response. Price returns the size of one group.
+			// A Bill is a size budget for the response. Describe calls Price for the size of each
+			// group, compares the total with Limit, and passes it to Reserve to reserve memory.
 			bill := coordinator.Bill{
 				Limit:   20,
 				Price:   func(l coordinator.Lengths) int64 { seen = append(seen, l); return 10 },
@@ -140,6 +146,8 @@ func readRules() rules {
 		},
 		"the size limit also applies to a group that grows after it is measured": func(s *suite) {
 			s.openWith(nil)
+			// Each member has the size 1. Reserve runs after the group has been measured, and adds a
+			// second member, which takes the group over the limit.
 			first := s.join("a")
 			bill := coordinator.Bill{
 				Limit: 1,

@@ -10,10 +10,12 @@ import (
 )
 
 // Each rule is a subtest of Conform, and uses the helpers in conform.go. Time is virtual:
-// s.advanceTo(d) moves it to d after the start. s.join and s.sync send a request for the group "g"
-// in the background, and s.stablePair sets up a stable group of two members, at 6s. By default,
-// sessions last 10s and the initial rebalance delay is 3s. The arguments of s.sync after the member
-// are pairs of a member ID and its assignment. s.stablePair assigns "pa" and "pb".
+// s.advanceTo(d) moves it to d after the start. By default, the group is "g", sessions last 10s,
+// and the initial rebalance delay is 3s. That delay is extended once if more members join during it.
+//
+// s.join(clientID), s.rejoin(member, clientID) and s.sync(member) send a request in the background.
+// Any further arguments of s.sync are pairs of a member ID and its assignment. s.stablePair sets up
+// a stable group at 6s, and returns its leader and follower, with the assignments "pa" and "pb".
 
 // syncRules covers SyncGroup and its deadline.
 func syncRules() rules {
@@ -29,6 +31,7 @@ func syncRules() rules {
 			b = s.requireJoined(s.rejoin(b, "b"))
 			a = s.requireJoined(leader)
 			follower := s.sync(b).requireBlocked()
+			// The leader omits b, names an unknown member, and names itself twice. The last entry wins.
 			require.Equal(s, "last", s.requireSynced(s.sync(a, "nobody", "x", a.MemberID, "first", a.MemberID, "last")))
 			require.Empty(s, s.requireSynced(follower))
 			require.Equal(s, coordinator.None, s.heartbeat(b))
@@ -55,6 +58,7 @@ func syncRules() rules {
 			a := s.requireJoined(s.join("a"))
 			big := []coordinator.Assignment{{MemberID: "nobody", Data: make([]byte, 1001)}}
 			other := "other"
+			// Most requests have several faults, and the code shows which one is checked first.
 			for _, c := range []struct {
 				request coordinator.SyncRequest
 				code    coordinator.Code
@@ -85,18 +89,21 @@ func syncRules() rules {
 			s.advanceTo(6 * time.Second)
 			leaderSync := coordinator.SyncRequest{Group: "g", Generation: 1}
 			for _, c := range all {
-				if r := s.requireJoined(c); len(r.Members) > 0 {
+				if r := s.requireJoined(c); len(r.Members) > 0 { // only the leader gets the member list
 					leaderSync.MemberID = r.MemberID
 					for _, m := range r.Members {
 						leaderSync.Assignments = append(leaderSync.Assignments, coordinator.Assignment{MemberID: m.MemberID, Data: make([]byte, 525)})
 					}
 				}
 			}
+			// Together, the 2000 assignments of 525 bytes are just over 1 MiB.
 			require.Len(s, leaderSync.Assignments, 2000)
 			require.Len(s, s.Sync(s.Context(), leaderSync).Assignment, 525)
 			r := coordinator.SyncRequest{Group: "g", Generation: 1, MemberID: leaderSync.Assignments[1999].MemberID}
 			require.Len(s, s.Sync(s.Context(), r).Assignment, 525)
 		},
+		// In the next two rules, sessions last 30s and the rebalance timeout is 20s. The joins complete
+		// at 6s, so SyncGroup is due by 26s. Heartbeats do not extend that deadline.
 		"a member that does not sync is removed": func(s *suite) {
 			s.openWith(nil)
 			timeouts := withTimeouts(30*time.Second, 20*time.Second)
@@ -131,7 +138,7 @@ func syncRules() rules {
 			require.Equal(s, coordinator.None, s.CheckCommit(s.Context(), requestFrom(a)))
 			d := s.join("d", inGroup("other")).requireBlocked()
 			waits := s.rejoin(b, "b").requireBlocked()
-			s.advanceTo(9 * time.Second)
+			s.advanceTo(9 * time.Second) // the initial delay of the other group ends
 			s.requireJoined(d)
 			c.requireBlocked()
 			s.requireJoined(s.rejoin(a, "a"))

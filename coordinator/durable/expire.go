@@ -44,21 +44,27 @@ func (c *Coordinator) expireAll() {
 }
 
 // expireGroup deletes a group's expired offsets, and then the group itself if it has neither members
-// nor offsets. The offsets of a share group never expire. An empty share group that has some is
-// kept for the retention time and then deleted, while its offsets remain.
+// nor offsets.
+//
+// A share group has share offsets instead of committed offsets. They are stored separately and never
+// expire. An empty share group that has share offsets is deleted only once it has been empty for the
+// retention time. That deletes the group's own state, and leaves its share offsets in the store.
 func (c *Coordinator) expireGroup(id string, hasShareOffsets func(id string) bool) error {
 	now := c.clock.Now()
 	var plan expiry
 	c.host.InspectGroup(id, func(g host.Summary) { plan = c.expiryOf(g, now) })
+	// Skip the group if none of its offsets can expire, or if it is an empty share group that must
+	// still be kept.
 	if !plan.scan || plan.share && now.Sub(plan.emptySince) < c.cfg.OffsetsRetention && hasShareOffsets(id) {
 		return nil
 	}
+	// ExpireOffsets deletes the expired offsets, and returns how many the group has left.
 	remaining, err := c.store.ExpireOffsets(c.ctx, id, plan.before, plan.keep)
 	if err != nil || remaining > 0 || !plan.idle {
 		return err
 	}
-	// No lock was held during the call above. Keep the group if a member has come and gone, or if a
-	// client has committed recently.
+	// No lock was held during the call above. So RemoveGroup deletes the group only if the callback
+	// confirms that no member has joined in the meantime, and that no client has committed recently.
 	code := c.host.RemoveGroup(c.ctx, id, func(g host.Summary) bool {
 		return g.EmptySince().Equal(plan.emptySince) && c.clock.Now().Sub(g.LastCommit()) >= keepAfterCommit
 	})
@@ -81,18 +87,21 @@ type expiry struct {
 // expiryOf decides which of a group's offsets may expire. An offset expires when the retention time has
 // passed since its commit (KIP-211), if the group's state allows it:
 //
-//	empty, with a protocol type      all, once it has been empty for one retention
-//	empty, without one               all
-//	Stable classic consumer group,   those of topics that no member subscribes to
-//	or a consumer or streams group
-//	all others                       none
+//   - In an empty group with a protocol type (one that has had members), any offset may expire, but
+//     only once the group has been empty for the retention time.
+//   - In an empty group without a protocol type (one that only stores offsets), any offset may expire.
+//   - In a consumer or streams group with members, and in a Stable classic group of consumers, only
+//     the offsets of topics that no member subscribes to may expire.
+//   - In all other groups, no offset expires.
 //
 // Kafka expires all offsets of an empty group one retention time after the last member left.
-// The gateway keeps those that were committed later, by an offset reset or while the memory
-// coordinator was in use, until their own retention time has passed.
+// The gateway differs for offsets that were committed after that member left: it keeps them for the
+// full retention time after their commit. Such commits come from an offset reset, or from a period
+// in which the gateway ran with groups.coordinator set to memory.
 //
-// An unreadable subscription is assumed to include every topic.
+// If a classic member's subscription cannot be parsed, it is assumed to include every topic.
 func (c *Coordinator) expiryOf(g host.Summary, now time.Time) expiry {
+	// List returns the group's entry in ListGroups: its state, type and protocol type.
 	l := g.List()
 	switch {
 	case l.State == coordinator.Empty && g.Idle(): // no members and no pending member IDs

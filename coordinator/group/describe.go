@@ -4,10 +4,14 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
+// This file builds a classic group's entries for DescribeGroups and ListGroups. Some of their
+// fields depend on whether the group is persistent, which means that the coordinator saves it to
+// storage.
+
 // state returns the group's state as Kafka reports it. Dead means that the group does not exist.
 func (g *Group) state() coordinator.State {
 	switch {
-	case g.Empty(): // no members and nothing stored
+	case g.Empty(): // no members and nothing stored, unlike Kafka's state Empty
 		return coordinator.Dead
 	case g.persistent && len(g.members) == 0:
 		return coordinator.Empty
@@ -25,8 +29,9 @@ func (g *Group) reportedProtocol() (protocol string, withMetadata bool) {
 	return g.protocol, true
 }
 
-// Describe returns the group as DescribeGroups shows it. It applies no timeouts. Assignments are
-// those of the leader's last Sync in this generation.
+// Describe returns the group as DescribeGroups shows it. It does not apply timeouts, so it may
+// include members whose sessions have expired. The assignments are those from the leader's last
+// SyncGroup in this generation.
 func (g *Group) Describe() coordinator.Description {
 	protocol, withMetadata := g.reportedProtocol()
 	d := coordinator.Description{

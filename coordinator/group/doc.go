@@ -36,7 +36,9 @@
 //	                 ▲     ▲                          │                              │
 //	  last member ───┘     └── join, leave, expiry ───┴──────────────────────────────┘
 //
-// When its last member leaves, a group starts over with the initial delay.
+// Preparing and Completing are Kafka's states PreparingRebalance and CompletingRebalance. The first
+// member to join starts an initial delay, in which others can join too. When its last member
+// leaves, a group starts over with that delay.
 //
 // Timeouts are applied only inside Step and Tick; [Group.Next] returns when one may be due. A
 // deadline has passed as soon as it is not after now, regardless of when the last Tick ran.
@@ -46,7 +48,9 @@
 // The group copies what it keeps of an event, and never modifies the copy. Results share those
 // bytes with the group, so callers must not modify them.
 //
-// KIP-62 (rebalance timeout), KIP-134 (initial delay), KIP-345 (static members), KIP-394
-// (member ID required), KIP-559 (protocol in SyncGroup), KIP-814 (skip the assignment).
-// Package consumer has the consumer group protocol (KIP-848).
+// # Protocol features
+//
+// The package implements KIP-62 (rebalance timeout), KIP-134 (initial delay), KIP-345 (static
+// members), KIP-394 (member ID required), KIP-559 (protocol in SyncGroup) and KIP-814 (a returning
+// static leader skips the assignment). Package consumer has the consumer group protocol (KIP-848).
 package group

@@ -54,11 +54,12 @@ func CheckJoin(cfg *coordinator.Config, r coordinator.JoinRequest) coordinator.C
 //	over max_members (if new) or max_roster_bytes        GROUP_MAX_SIZE_REACHED
 //	over the limits for all groups                       COORDINATOR_NOT_AVAILABLE
 //	protocols that do not fit the group                  INCONSISTENT_GROUP_PROTOCOL
-//	no member id, instance id of a member                replaces it (KIP-345)
-//	no member id otherwise                               MEMBER_ID_REQUIRED, or admitted
+//	no member id, instance id of a member                replaces that member (KIP-345)
+//	no member id otherwise                               MEMBER_ID_REQUIRED; admitted before v4
 //	pending member id, no instance id                    admitted
-//	instance id of another member, or unknown            FENCED_INSTANCE_ID, UNKNOWN_MEMBER_ID
-//	member id unknown, or known                          UNKNOWN_MEMBER_ID, or joins again
+//	instance id of another member                        FENCED_INSTANCE_ID
+//	unknown instance id or member id                     UNKNOWN_MEMBER_ID
+//	known member id                                      joins again
 //
 // A pending ID is a member ID that was issued with MEMBER_ID_REQUIRED and has not joined yet. One
 // that comes with an instance ID is treated as unknown, because only dynamic members get pending
@@ -133,7 +134,8 @@ func (g *Group) checkLimits(e Join, caller *member, hasPendingID bool) coordinat
 	if caller != nil {
 		instance = caller.instance // a member keeps its instance ID even if the request omits it
 	}
-	// The roster is the member list that the leader receives. Both growths are in bytes.
+	// Compute how many bytes the join adds to the roster, which is the member list that the leader
+	// receives, and to the group's memory.
 	rosterGrowth := rosterSize(id, instance, r.Protocols)
 	memoryGrowth := joinSize(id, instance, r.Protocols)
 	switch {
@@ -141,19 +143,22 @@ func (g *Group) checkLimits(e Join, caller *member, hasPendingID bool) coordinat
 		rosterGrowth -= rosterSize(caller.id, caller.instance, caller.protocols)
 		memoryGrowth -= joinSize(caller.id, caller.instance, caller.protocols)
 	case isNew && r.InstanceID == nil && r.RequireMemberID:
-		memoryGrowth = pendingSize(id)
+		memoryGrowth = pendingSize(id) // only a pending ID is kept for now
 	default:
 		memoryGrowth += g.identitySize(r)
 	}
 	if g.Empty() {
 		memoryGrowth += groupBytes + int64(len(g.id))
 	}
+	// The first case checks the group's own limits; canSave is false if a persistent group would
+	// become too large to store. The second checks the limits for all groups: e.Room is the
+	// capacity that the coordinator has reserved for this request.
 	switch {
 	case isNew && len(g.members)+len(g.pendingIDs) >= g.cfg.MaxMembers,
 		rosterGrowth > 0 && g.rosterBytes+rosterGrowth > g.cfg.MaxRosterBytes,
 		memoryGrowth > 0 && !g.canSave(memoryGrowth):
 		return coordinator.GroupMaxSizeReached
-	case isNew && e.Room.Members < 1, memoryGrowth > 0 && memoryGrowth > e.Room.Bytes: // Room: the capacity reserved for e
+	case isNew && e.Room.Members < 1, memoryGrowth > 0 && memoryGrowth > e.Room.Bytes:
 		return coordinator.CoordinatorNotAvailable
 	}
 	return coordinator.None

@@ -7,6 +7,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
+// This file has the rules for persistent ("kept") groups, whose state the coordinator saves. A
+// "pending ID" is a member ID that was returned with MEMBER_ID_REQUIRED, and with which its client
+// has not joined yet. A "non-member" is a client that commits offsets without joining the group.
+
 // NewKept returns an empty persistent group, which follows the rules of a Kafka broker:
 //
 //   - The group outlives its members. When the last one leaves, it becomes
@@ -15,7 +19,7 @@ import (
 //     discarded.
 //   - A commit by a non-member creates the group if it does not exist.
 //   - DescribeGroups reports the selected protocol and the metadata only while Stable.
-//   - Pending IDs are not members: a group that has only those is Empty.
+//   - Pending IDs are not members: a group that has only those is in the state Empty.
 //   - [Group.Unsaved] reports what must be saved.
 //
 // As with [New], the configuration is shared, and must be valid.
@@ -31,19 +35,20 @@ type Unsaved uint8
 
 // The kinds of unsaved change. A larger value includes the smaller ones.
 const (
-	Saved      Unsaved = iota
-	Changed            // a member was replaced, or the group is empty
-	Generation         // a generation began, or has its assignments
+	Saved      Unsaved = iota // nothing has changed
+	Changed                   // a member was replaced, or the last member left
+	Generation                // a generation began, or received its assignments
 )
 
-// Unsaved returns what has changed since the last call.
+// Unsaved returns what has changed since the last call, and resets it to Saved.
 func (g *Group) Unsaved() Unsaved {
 	u := g.unsaved
 	g.unsaved = Saved
 	return u
 }
 
-// Spoiled reports whether there is an unsaved change. Unlike Unsaved, it does not clear it.
+// Spoiled reports whether the saved state is out of date, that is, whether the group has an unsaved
+// change. Unlike [Group.Unsaved], it resets nothing.
 func (g *Group) Spoiled() bool { return g.unsaved != Saved }
 
 // markUnsaved marks the saved state as outdated. It does nothing unless the group is persistent.
@@ -53,9 +58,9 @@ func (g *Group) markUnsaved(u Unsaved) {
 	}
 }
 
-// SaveFailed reports that a generation's state could not be saved. The caller fails the
+// SaveFailed is the event that a generation's state could not be saved. The caller fails the
 // responses that waited for the save. As in Kafka, the group abandons the generation and
-// starts a rebalance. The event has no Effect of its own.
+// starts a rebalance. The event itself gets no response.
 type SaveFailed struct {
 	Generation int32
 }
@@ -68,11 +73,12 @@ func (e SaveFailed) apply(g *Group, now time.Time) {
 	for _, m := range g.members {
 		g.setAssignment(m, nil)
 	}
-	g.startRebalance(now, nil, notSaved)
+	g.startRebalance(now, nil, notSaved) // nil: no JoinGroup caused it; notSaved is the reason
 }
 
-// Forget discards the persistent state of a group, so that [Group.Empty] is true if the group has
-// no members or pending IDs. It is the last step in deleting a group.
+// Forget is the last step in deleting a group. From then on, the group exists only while it has
+// members or pending IDs. Without them, [Group.Empty] returns true, which means that the group may
+// be discarded. That method is not a test for Kafka's state Empty.
 func (g *Group) Forget() {
 	g.existsWhenEmpty = false
 	if g.Empty() {

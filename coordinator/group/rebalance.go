@@ -7,6 +7,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
+// This file moves a classic group through a rebalance. In the phase "preparing", the members send
+// JoinGroup. In "completing", they send SyncGroup and wait for the leader's assignments. The group
+// is then "stable". A member has "joined" or "synced" once it has sent the respective request.
+
 // startRebalance starts a rebalance with its join phase, in which all members must rejoin.
 // caller is the member whose JoinGroup caused it, or nil, and already counts as joined. The deadline
 // is the longest rebalance timeout of the current members, and does not change if members come or go.
@@ -35,23 +39,26 @@ func (g *Group) startRebalance(now time.Time, caller *member, why reason) {
 // passed or a member has joined or left. The phases are Kafka's PreparingRebalance (the join
 // phase), CompletingRebalance and Stable.
 //
-//	preparing, all have joined, no pending IDs    complete
-//	preparing, first generation, delay over       extend the delay, or complete
-//	preparing, join deadline passed               complete without the missing members
+//	phase and condition                           action
+//	preparing, all have joined, no pending IDs    end the join phase
+//	preparing, first generation, delay over       extend the delay, or end the join phase
+//	preparing, join deadline passed               end the join phase without the missing members
 //	completing or stable, sync deadline passed    rebalance without the missing members
+//
+// A pending ID is a member ID that was given to a client which has not joined with it yet.
 //
 // In a group's first generation, the initial delay runs to its end even if all members have
 // joined, because it waits for members that are not known yet.
 func (g *Group) advancePhase(now time.Time) {
 	switch {
-	case len(g.members) == 0:
+	case len(g.members) == 0: // nothing to do
 	case g.phase != preparing:
 		if passed(g.syncDeadline, now) {
 			g.removeUnsynced(now)
 		}
 	case !g.firstRebalance && g.joinedCount == len(g.members) && len(g.pendingIDs) == 0:
 		g.completeJoin(now)
-	case !passed(g.joinDeadline, now):
+	case !passed(g.joinDeadline, now): // keep waiting
 	case g.firstRebalance:
 		g.endOrExtendDelay(now)
 	default:
@@ -114,10 +121,10 @@ func (g *Group) completeJoin(now time.Time) {
 		g.setAssignment(m, nil)
 		m.synced = false
 		if m.joined {
-			m.firstJoinDeadline = time.Time{}
+			m.firstJoinDeadline = time.Time{} // it is no longer a new member
 		}
 		g.restartSession(m, now)
-		if len(m.joins) > 0 {
+		if len(m.joins) > 0 { // it has JoinGroup requests that wait for a response
 			g.releaseJoins(m, g.joinResult(m))
 		}
 	}
@@ -125,7 +132,7 @@ func (g *Group) completeJoin(now time.Time) {
 
 // electLeader keeps the leader if it has rejoined, and otherwise picks the joined member with
 // the smallest ID (Kafka picks any). Leadership is kept stable so that consecutive assignments
-// are computed from the same client's local knowledge.
+// are computed by the same client, whose assignor may remember the previous one.
 func (g *Group) electLeader() {
 	if g.leader.joined {
 		return

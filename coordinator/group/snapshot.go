@@ -31,12 +31,13 @@ import (
 // Deadlines and waiting requests are not saved.
 const snapshotVersion = 1
 
+// phases maps the saved phase byte to the group's state.
 var phases = [...]coordinator.State{coordinator.Empty, preparing, completing, stable}
 
 // Snapshot returns the state to save.
 func (g *Group) Snapshot() []byte {
 	members := g.members
-	// firstJoinDeadline is set until a member has completed a join.
+	// Omit the members that have never completed a join. Only they have a firstJoinDeadline.
 	if slices.ContainsFunc(members, func(m *member) bool { return !m.firstJoinDeadline.IsZero() }) {
 		members = slices.DeleteFunc(slices.Clone(members), func(m *member) bool { return !m.firstJoinDeadline.IsZero() })
 	}
@@ -84,9 +85,9 @@ func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*
 	if len(state) == 0 {
 		return g, nil
 	}
-	// This package reads only version 1. Version 2 is a consumer group, and is rejected as invalid
-	// below. Package host reads the later versions. Here they are reported as a newer format, which
-	// keeps the caller from discarding them as corrupt.
+	// The first byte is the version. This package reads only version 1, a classic group. Check
+	// reports versions above 2, which package host reads, as a newer format, so that the caller
+	// does not discard them as corrupt. Version 2, a consumer group, is rejected as invalid below.
 	upToVersion2 := format.GroupSnapshot
 	upToVersion2.Latest = 2
 	if err := upToVersion2.Check(state); err != nil {
@@ -103,6 +104,8 @@ func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*
 	return g, nil
 }
 
+// restore reads the fields that follow the version byte. Errors are recorded in r: r.Require
+// records one, with the given message, if its condition is false.
 func (g *Group) restore(r *codec.Reader, now time.Time) {
 	phase := r.Number(math.MaxInt8) // the argument is the highest accepted value
 	g.generation = r.Int32()
@@ -110,7 +113,7 @@ func (g *Group) restore(r *codec.Reader, now time.Time) {
 	g.protocolType = r.Text()
 	protocol, leader := r.Text(), r.Text()
 
-	r.Each(func() {
+	r.Each(func() { // reads the number of members, and calls the function for each
 		m, n := readMember(r), len(g.members)
 		r.Require((n == 0 || g.members[n-1].id < m.id) && g.memberByInstance(m.instance) == nil, "members are out of order or share an instance id")
 		g.restartSession(m, now)
@@ -135,7 +138,8 @@ func (g *Group) resume(r *codec.Reader, phase coordinator.State, protocol, leade
 	if g.leader = g.find(leader); g.leader == nil {
 		g.leader = g.members[0]
 	}
-	// During the join phase, members may have rejoined without the selected protocol.
+	// Every member must support the selected protocol, except during the join phase, when members
+	// may have rejoined without it. protocolSupport counts the members that support each protocol.
 	protocolSupported := phase == preparing || g.protocolSupport[protocol] == len(g.members)
 	if g.protocolType == "" || g.generation == 0 || !protocolSupported || !g.hasCommonProtocol(g.members[0].protocols, g.members[0]) {
 		r.Require(false, "members have no common protocol or generation")
@@ -143,12 +147,14 @@ func (g *Group) resume(r *codec.Reader, phase coordinator.State, protocol, leade
 	}
 	g.selectProtocol(protocol)
 	g.phase, g.firstRebalance = phase, false
+	// Restart the deadline of the phase. The constant restored is the reason given for the
+	// rebalance.
 	switch phase {
 	case preparing:
 		g.rebalanceStart, g.joinDeadline, g.reason = now, now.Add(g.longestRebalanceTimeout()), restored
 	case completing:
 		g.syncDeadline = now.Add(g.longestRebalanceTimeout())
-	default: // no sync deadline: a member that never syncs is subject only to its session timeout
+	default: // stable: all members count as synced, so only their session timeouts apply
 		for _, m := range g.members {
 			m.synced = true
 		}

@@ -5,13 +5,15 @@ import (
 	"time"
 )
 
-// tick applies the timeouts that have passed: first those of pending IDs and members, then the
-// join and sync deadlines. It runs before every request and, while a JoinGroup or SyncGroup
-// waits, at every deadline. Otherwise it runs only if the coordinator keeps a timer for the group.
-// Without one, the members may all be dead, and the group stays listed until a request names it.
+// tick applies the timeouts that have passed. First it expires members and pending IDs, which are
+// member IDs that were issued to clients that have not joined with them yet. Then it applies the
+// join and sync deadlines.
 //
-// Clients cannot observe this laziness. A heartbeat that arrives after the session has expired
-// finds no member, whether or not a tick ran in between.
+// Timeouts are applied lazily. tick runs before every request and, while a JoinGroup or SyncGroup
+// waits, at every deadline. At other times it runs only if the coordinator keeps a timer for the
+// group. If there is no timer, a group whose sessions have all expired stays listed until a request
+// names it. Members cannot observe the delay: a heartbeat that arrives after the session has
+// expired finds no member, whether or not a tick ran in between.
 func (g *Group) tick(now time.Time) {
 	if passed(g.nextExpiry, now) {
 		g.expire(now)

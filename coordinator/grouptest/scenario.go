@@ -29,15 +29,19 @@ import (
 //	3s a1 joined gen=1 ...             responses, with their times
 //	g: Stable generation=1 ...         the state after the last event
 //
-// An event goes to the group g unless group= says otherwise. Generated member ids are <client
-// or instance>-<n>, n counting per file. A waiting call gets its response at its deadline,
-// because the driver applies timeouts when they are due. The field `times=` repeats a line, the
-// field `lost` disconnects each call immediately, and `run brief` prints only the number of
+// <call> is a name that ties an event to its response. An event goes to the group g unless group=
+// says otherwise. Generated member IDs are <client or instance>-<n>, where n counts up within a
+// file. A waiting call gets its response at its deadline, because the driver applies timeouts when
+// they are due. The field `times=N` sends an event N times, and appends 1 to N to the call's name.
+// The field `lost` disconnects each call immediately. `run brief` prints only the number of
 // responses of each kind.
 
 // Driver runs the events of a scenario. Each response is a line of text.
 type Driver interface {
+	// Submit advances the time to at, and sends the event ev to a group as the call with the given
+	// name. It returns the responses that have arrived since the previous Submit.
 	Submit(at time.Duration, name, group string, ev any) []string
+	// State returns the state of the groups as text.
 	State() string
 }
 
@@ -73,6 +77,8 @@ func Run(t *testing.T, d Driver, td *datadriven.TestData) string {
 			}
 			answers = append(answers, d.Submit(at, call, groupID, event(fields[2], groupID, a))...)
 			if _, lost := a.lookup("lost"); lost { // the client disconnects immediately
+				// If the driver can count members, check that this caller is the only one, which
+				// shows that earlier disconnected callers have left no members behind.
 				if m, ok := d.(interface{ Members(group string) int }); ok {
 					require.Equal(t, 1, m.Members(groupID), td.Pos)
 				}
@@ -94,6 +100,7 @@ func Run(t *testing.T, d Driver, td *datadriven.TestData) string {
 func summarize(answers []string) string {
 	counts := map[string]int{}
 	for _, line := range answers {
+		// A response line begins with its time, the name of the call, and the kind of response.
 		f := strings.Fields(line)
 		counts[f[0]+" "+f[2]]++
 	}
@@ -104,7 +111,8 @@ func summarize(answers []string) string {
 	return b.String()
 }
 
-// args are the key=value fields of an event line.
+// args are the key=value fields of an event line. Its methods return the value of one field, or a
+// fallback if the field is absent. pos and line are used in failure messages.
 type args struct {
 	t         *testing.T
 	pos, line string
@@ -173,6 +181,7 @@ func event(verb, name string, a args) any {
 	}
 	switch verb {
 	case "join":
+		// v is the version of the JoinGroup request, and protocols is a list of name:metadata.
 		version := a.number("v", 9)
 		r := coordinator.JoinRequest{
 			Group: name, MemberID: sender.MemberID, InstanceID: sender.InstanceID, ClientID: a.text("client", "x"),
@@ -197,6 +206,7 @@ func event(verb, name string, a args) any {
 			Group: name, MemberID: sender.MemberID, InstanceID: sender.InstanceID, Generation: sender.Generation,
 			ProtocolType: a.pointer("type"), Protocol: a.pointer("protocol"),
 		}
+		// assign is a list of member:assignment.
 		for _, s := range a.list("assign") {
 			id, data, _ := strings.Cut(s, ":")
 			r.Assignments = append(r.Assignments, coordinator.Assignment{MemberID: id, Data: []byte(data)})
@@ -206,6 +216,7 @@ func event(verb, name string, a args) any {
 			id := fmt.Sprintf("%s-%d", a.text("client", "x"), i+1)
 			r.Assignments = append(r.Assignments, coordinator.Assignment{MemberID: id, Data: make([]byte, a.number("bytes", 0))})
 		}
+		// "bytes-to=a-1 bytes=100" gives the member a-1 an assignment of 100 bytes.
 		if id, ok := a.lookup("bytes-to"); ok {
 			r.Assignments = append(r.Assignments, coordinator.Assignment{MemberID: id, Data: make([]byte, a.number("bytes", 0))})
 		}
@@ -255,8 +266,7 @@ func Configure(t *testing.T, cfg *coordinator.Config, line string) {
 	cfg.RetainClientIdentity = coordinator.Switch(a.text("retain-client-identity", string(cfg.RetainClientIdentity)))
 }
 
-// The functions below format responses as lines.
-
+// JoinLine formats a JoinGroup response. Of more than eight members, it lists only the first four.
 func JoinLine(r coordinator.JoinResult) string {
 	if r.Code != coordinator.None {
 		return fmt.Sprintf("%s member=%s", r.Code, quoted(r.MemberID))
@@ -286,6 +296,7 @@ func JoinLine(r coordinator.JoinResult) string {
 	return s
 }
 
+// SyncLine formats a SyncGroup response. Of a long assignment, it shows only the size.
 func SyncLine(r coordinator.SyncResult) string {
 	if r.Code != coordinator.None {
 		return r.Code.String()
@@ -297,10 +308,12 @@ func SyncLine(r coordinator.SyncResult) string {
 	return fmt.Sprintf("synced type=%s protocol=%s assignment=%s", r.ProtocolType, r.Protocol, data)
 }
 
+// LeaveLine formats a LeaveGroup response: the top-level code, and the code for each member.
 func LeaveLine(code coordinator.Code, codes []coordinator.Code) string {
 	return strings.TrimSpace(fmt.Sprintf("%s %v", code, codes))
 }
 
+// DescriptionLines formats a DescribeGroups response, with a line for each group and member.
 func DescriptionLines(ds []coordinator.Description) []string {
 	var out []string
 	for _, d := range ds {
@@ -317,6 +330,7 @@ func DescriptionLines(ds []coordinator.Description) []string {
 	return out
 }
 
+// ListingLines formats a ListGroups response: the number of groups, and a line for each.
 func ListingLines(ls []coordinator.Listing) []string {
 	out := []string{fmt.Sprintf("%d groups", len(ls))}
 	for _, l := range ls {
@@ -325,6 +339,7 @@ func ListingLines(ls []coordinator.Listing) []string {
 	return out
 }
 
+// quoted makes an empty string visible as "". It returns other strings unchanged.
 func quoted(s string) string {
 	if s == "" {
 		return `""`

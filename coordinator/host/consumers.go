@@ -59,13 +59,15 @@ func (c *Host) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHear
 	}
 	h := consumer.Heartbeat{Request: r, SessionTimeout: session}
 	result, saved := c.heartbeat(&h)
-	if result.Code == coordinator.CoordinatorNotAvailable {
+	if result.Code == coordinator.CoordinatorNotAvailable { // a limit on groups, members or memory was hit
 		c.sweepExpired() // frees the capacity that expired members of all groups still hold
 		result, saved = c.heartbeat(&h)
 	}
 	if result.Code != coordinator.None {
 		return result
 	}
+	// Wait for any save that the response depends on. A negative epoch means that the member is
+	// leaving, which succeeds even if the save fails.
 	if failure := awaitSave(ctx, saved, r.Epoch); failure.Code != coordinator.None {
 		return consumerRefusal(failure)
 	}
@@ -124,7 +126,9 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group,
 			return nil, nil, consumerRefusal(machine.Refuse(coordinator.CoordinatorNotAvailable, tooManyGroups))
 		}
 	}
-	c.tickShareOrStreams(e) // applies such a group's timeouts, which may free its ID for a consumer group
+	// The ID may belong to a share or streams group. Apply that group's timeouts first: if all its
+	// members have expired, it may cease to exist, which frees the ID for a consumer group.
+	c.tickShareOrStreams(e)
 	g, ok := e.machine.(*consumer.Group)
 	if !ok {
 		c.unlockUnchanged(e)
@@ -157,7 +161,7 @@ func (c *Host) CheckFetch(_ context.Context, id, memberID string, epoch int32) c
 	if e == nil {
 		return coordinator.None
 	}
-	c.tickShareOrStreams(e)
+	c.tickShareOrStreams(e) // applies the timeouts of a share or streams group
 	defer c.unlockUnchanged(e)
 	return e.machine.CheckFetch(memberID, epoch)
 }

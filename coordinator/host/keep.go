@@ -14,27 +14,28 @@ import (
 // Save replaces the stored state of a group. A nil state deletes it.
 type Save func(ctx context.Context, group string, state []byte) error
 
-// Kept makes the host's groups persistent. They outlive their members, by the rules of
-// [group.NewKept], and their state is saved. From [Host.Run] on, each has a timer that applies
-// its timeouts. Client identities are retained as the configuration says; package durable
-// turns that on by default.
+// Kept returns the option that makes the host's groups persistent. Their state is saved, and
+// they still exist after their last member has left; see [group.NewKept]. Once [Host.Run] has
+// been called, each has a timer that applies its timeouts. Members' client IDs and hosts are
+// kept only with groups.retain_client_identity, which package durable turns on by default.
 //
 // # Saves
 //
 // A goroutine saves the changes of a step, which is the handling of one request or timeout. The
-// step's responses wait for the save, and so do those of later steps that reveal a generation.
+// step's responses wait for the save, and so do later successful JoinGroup and SyncGroup responses.
 // Heartbeats and commits do not wait. No client therefore acts on a generation that is not stored,
 // and a generation number is never reused for other members after a crash. (Kafka stores a
-// generation when its leader has synced. The host also stores it when it begins.)
+// generation only after the leader's SyncGroup. The host also stores it when the join phase ends.)
 //
 // A group's saves run one at a time. While one is in flight, later changes replace the queued
 // one. If a save fails, the waiting responses become COORDINATOR_NOT_AVAILABLE and, as in
 // Kafka, a generation that had just begun or received its assignments ends with a new
 // rebalance. The save of a group that became empty is retried until it succeeds.
 //
-// A group of any type other than classic changes with many heartbeats, so its snapshot is
-// taken only when a save begins, and one save covers all earlier changes. A heartbeat waits
-// only if its own member has changed. A failed save is retried until it succeeds.
+// Consumer (KIP-848), share and streams groups differ, because heartbeats change them often.
+// Their snapshot is taken only when a save begins, so that it covers all earlier changes. A
+// heartbeat waits for the save only if its own member has changed. A failed save is retried
+// until it succeeds.
 func Kept(save Save) Option {
 	return func(h *Host) {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -77,8 +78,9 @@ func (c *Host) Restore(id string, state []byte) error {
 	if err != nil {
 		g, _ = c.restore(id, nil)
 	}
-	// Add the group to the totals, as a change from a group that does not exist. A Mark is a
-	// summary of what a group contributes to them.
+	// Add the group to the host's totals. A Mark summarizes a group's size and state, and
+	// commitReservation applies the difference between two Marks. The state Dead stands for a
+	// group that does not exist, and the zero Usage says that no capacity was reserved.
 	before := group.Mark{State: coordinator.Dead, Rebalances: g.Mark().Rebalances}
 	c.totals.commitReservation(group.Usage{}, before, g.Mark())
 	c.mu.Lock()
@@ -94,7 +96,7 @@ func (c *Host) Reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, e := range c.groups {
-		// Subtract the group from the totals, as a change to a group that does not exist.
+		// Subtract the group from the totals, by reversing what Restore did.
 		dead := group.Mark{State: coordinator.Dead, Rebalances: e.stats().Rebalances}
 		c.totals.commitReservation(group.Usage{}, e.stats(), dead)
 	}

@@ -12,6 +12,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
+// This file has the host's queries about groups. An "entry" is one group in the host, with its state
+// machine and its lock. To "tick" a group is to apply the timeouts that have passed.
+
 // A describer measures and copies groups for one of the describe APIs. D is that API's description of
 // a group. Sizes are in bytes.
 type describer[D any] interface {
@@ -25,7 +28,8 @@ type describer[D any] interface {
 // describe copies the descriptions of groups if their total size is within a limit. Each
 // description is consistent, but they are not all from the same instant. The first pass
 // applies timeouts and adds up the sizes. The second copies the groups, if the total fits. No
-// lock is held in between, so the second pass measures them again.
+// lock is held in between, so the second pass measures them again. Between the passes, reserve
+// (if not nil) is called to reserve memory for the copies.
 func describe[D any](
 	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error, f describer[D],
 ) ([]D, error) {
@@ -67,7 +71,8 @@ func (f lockingDescriber[D]) size(id string, e *entry) int64 {
 		return f.sizeOf(&entry{id: id, machine: f.host.newMachine(id)})
 	}
 	before := e.stats()
-	// Tick runs now, before sizeOf. Only the handling of its effects is deferred.
+	// The arguments of a deferred call are evaluated at once, so Tick runs before sizeOf. Only the
+	// delivery of its responses and the unlocking are deferred.
 	defer f.host.finishAndUnlock(e, before, group.Usage{}, e.machine.Tick(f.host.clock.Now()))
 	return f.sizeOf(e)
 }
@@ -163,7 +168,8 @@ func (c *Host) CountMembers(id string) int {
 // Count returns totals for all groups; see [coordinator.Counter].
 func (c *Host) Count() coordinator.Counts { return c.totals.count() }
 
-// FindAbandoned implements [coordinator.AbandonedFinder].
+// FindAbandoned implements [coordinator.AbandonedFinder]. It returns the groups that still have
+// members although all their sessions have expired.
 func (c *Host) FindAbandoned() map[string]coordinator.Abandoned {
 	found, now := map[string]coordinator.Abandoned{}, c.clock.Now()
 	for _, e := range c.entries() {

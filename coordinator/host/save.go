@@ -12,9 +12,11 @@ import (
 
 // This file saves persistent groups. A group with unsaved changes has one goroutine, which writes
 // one state at a time. A response that depends on a change is held until that write has finished.
-// A "step" is the handling of one request or timeout by the group's state machine, and an "effect"
-// is a response. An "entry" is one group in the host, with its state machine and its lock. An
-// "idle" group has no members. See [Kept] for the guarantees.
+// See [Kept] for the guarantees.
+//
+// An "entry" is one group in the host, with its state machine and its lock. A "step" is the handling
+// of one request or timeout by that machine, and an "effect" is a response. A machine is Idle if it
+// has no members, and Empty if it has no persistent state either, so that the group no longer exists.
 
 // saveQueue is the save queue of one entry. The entry's lock guards it.
 type saveQueue struct {
@@ -71,8 +73,8 @@ func (s *saveQueue) last() *save {
 	return cmp.Or(s.next, s.inFlight)
 }
 
-// revealsGeneration reports whether a response reveals a generation, and so must not be sent
-// before that generation is saved.
+// revealsGeneration reports whether a response tells a member about a generation or its
+// assignment, and so must not be sent before that generation is saved.
 func revealsGeneration(eff group.Effect) bool {
 	return eff.Join.Generation > 0 || eff.Sync.ProtocolType != "" // a successful JoinGroup or SyncGroup
 }
@@ -83,8 +85,8 @@ func (c *Host) mustAwaitSave(e *entry, eff group.Effect) bool {
 	if c.persister == nil {
 		return false
 	}
-	dirty := e.machine.Spoiled() // the group has a change for which no save is queued yet
-	isLeave := len(eff.Codes) > 0
+	dirty := e.machine.Spoiled()  // the group has a change for which no save is queued yet
+	isLeave := len(eff.Codes) > 0 // only LeaveGroup has a code for each member
 	return dirty && isLeave || (dirty || e.saves.last() != nil) && revealsGeneration(eff)
 }
 
@@ -135,6 +137,7 @@ func (c *Host) enqueue(e *entry, state []byte, unsaved group.Unsaved) *save {
 		e.saves.next = &save{}
 	}
 	s := e.saves.next
+	// The new state replaces any queued one. A larger Unsaved value includes the smaller ones.
 	s.state, s.unsaved, s.generation = state, max(s.unsaved, unsaved), e.machine.Generation()
 	s.deferred = false
 	e.saves.wake()
@@ -186,7 +189,7 @@ func (c *Host) runSaves(e *entry) {
 // deletion, removes the group. The entry must be locked, and onSaved unlocks it.
 func (c *Host) onSaved(e *entry, s *save) {
 	before := e.stats()
-	code := coordinator.NonEmptyGroup
+	code := coordinator.NonEmptyGroup // the result for calls of Remove, unless the deletion completes below
 	if s.machine != nil {
 		s.machine.MarkSaved(s.revision)
 	}
@@ -205,7 +208,7 @@ func (c *Host) onSaved(e *entry, s *save) {
 		e.respond(eff)
 	}
 	c.finishAndUnlock(e, before, group.Usage{}, nil)
-	// Respond only after finishAndUnlock has recorded the deletion, so that a caller that lists
+	// Respond only after finishAndUnlock has dropped a deleted group, so that a caller that lists
 	// groups next does not see this one.
 	for _, ch := range s.removals {
 		ch <- code // never blocks: the channel is buffered
@@ -223,19 +226,21 @@ func (c *Host) onSaveFailed(e *entry, s *save) (retry *saveQueue) {
 	}
 	before := e.stats()
 	var effects []group.Effect
+	// If the failed save had a new generation or its assignments, the group must rebalance again.
 	if s.unsaved == group.Generation {
 		effects = e.machine.Step(c.clock.Now(), group.SaveFailed{Generation: s.generation})
 	}
-	// A classic group with members needs no retry, because its next generation will be saved.
-	// An empty one will not change again, so it is retried. If the gateway stops before that
-	// succeeds, the last members are restored and then expire. A failed deletion is followed
-	// by a save too, because it may have replaced a queued change.
+	// Decide whether to retry. A classic group with members needs no retry, because its next
+	// generation will be saved. One without members will not change again, so its save is retried.
+	// If the gateway stops before that succeeds, the next start loads the old state, whose members
+	// then time out. After a failed deletion the current state is saved too, because the deletion
+	// may have replaced an unsaved change in the queue.
 	switch {
-	case e.saves.next != nil || !c.isOpen():
+	case e.saves.next != nil || !c.isOpen(): // another save is queued already, or the host is closed
 	case classicOf(e.machine) == nil: // not a classic group
 		e.saves.next = &save{deferred: true, unsaved: group.Changed}
 		retry = e.saves
-	case e.machine.Idle() && !e.machine.Empty():
+	case e.machine.Idle() && !e.machine.Empty(): // the group has no members, but still exists
 		e.saves.next = &save{state: e.machine.Snapshot(), unsaved: group.Changed, generation: e.machine.Generation()}
 		retry = e.saves
 	}

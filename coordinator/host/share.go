@@ -27,8 +27,9 @@ var shareType = groupType{
 
 // ShareHeartbeat implements [coordinator.ShareGroups].
 func (c *Host) ShareHeartbeat(ctx context.Context, r coordinator.ShareHeartbeatRequest) coordinator.ShareHeartbeatResult {
-	// groupconfig.Of returns the configs set on the group, and In reads one of them or its default.
 	session, interval := c.timeouts(r.Group, groupconfig.ShareTimeouts)
+	// groupconfig.Of returns the configs that are set on the group. In reads the assignment
+	// interval from them, or returns its default.
 	h := share.Heartbeat{
 		Request: r, SessionTimeout: session, AssignmentInterval: groupconfig.ShareAssignmentInterval.In(groupconfig.Of(c.settings, r.Group)),
 	}
@@ -63,9 +64,10 @@ func (c *Host) CheckShareGroupEmpty(ctx context.Context, id string, create bool)
 		return coordinator.InvalidGroupID, ""
 	}
 	// The check runs as if it were a heartbeat, to reuse the lookup, creation and saving of the
-	// group. Only the join epoch creates a missing group.
-	epoch := coordinator.LeaveEpoch // never creates a group
-	if create && c.persister != nil {
+	// group. The epoch only selects what happens if the group does not exist: JoinEpoch creates it,
+	// and LeaveEpoch returns an error without calling the function below.
+	epoch := coordinator.LeaveEpoch
+	if create && c.persister != nil { // only a host that saves its groups keeps empty ones
 		epoch = coordinator.JoinEpoch
 	}
 	outcome := applyHeartbeat(ctx, c, shareType, id, epoch, func(g *share.Group, now time.Time) machine.Outcome {
@@ -82,7 +84,9 @@ func (c *Host) CheckShareGroupEmpty(ctx context.Context, id string, create bool)
 		g.Create(now)
 		return machine.Outcome{AwaitSave: true}
 	})
-	if outcome.Code == coordinator.UnknownMemberID { // groups are not persistent, so this one has no members and does not exist
+	// A host that does not save its groups reports a missing group as UnknownMemberID. Such a host
+	// discards a group when its last member leaves, so a missing group counts as empty.
+	if outcome.Code == coordinator.UnknownMemberID {
 		return coordinator.None, ""
 	}
 	return outcome.Code, outcome.Message

@@ -19,8 +19,12 @@ import (
 // This file has the generic code for share groups and streams groups: it creates and restores their
 // state machines, and applies heartbeats and describe requests to them. Classic and consumer groups
 // share one machine, [consumer.Group], and have their own code.
+//
+// The host keeps an entry for each group, with its lock and its state machine. A machine is Idle if
+// it has no members, and Empty if it has no persistent state either, so that the group does not
+// exist. The host's totals count the members and memory of all groups, to enforce the limits.
 
-// groupType describes one of these types of group. groupTypes lists them.
+// groupType describes the share or the streams group type. The map groupTypes has both, by name.
 type groupType struct {
 	name string
 	// create returns a group without members.
@@ -48,12 +52,14 @@ func classicOf(m machine.Machine) *group.Group {
 	return nil
 }
 
-// machineEnv converts the host's [consumer.Env], in which Keep means that groups are persistent.
+// machineEnv returns the configuration and callbacks for a share or streams state machine. They
+// are the same as for consumer groups, whose Env has the name Keep for Persistent.
 func (c *Host) machineEnv() machine.Env {
 	return machine.Env{Config: c.env.Config, Persistent: c.env.Keep, FirstEpoch: c.env.FirstEpoch, Reserve: c.env.Reserve}
 }
 
-// restore returns the group of a snapshot of any version.
+// restore decodes a group's saved state. The snapshot of a share or streams group begins with the
+// byte TypedSnapshot and the type's name. Any other is that of a classic or consumer group.
 func (c *Host) restore(id string, snapshot []byte) (machine.Machine, error) {
 	if err := format.GroupSnapshot.Check(snapshot); err != nil {
 		return nil, err
@@ -90,8 +96,9 @@ func (c *Host) convertEmptyToClassic(e *entry) {
 	c.tickShareOrStreams(e)
 	if groupTypes[e.machine.List().Type].commitsOffsets && e.machine.Idle() {
 		next := c.newMachine(e.id)
+		// Import initializes the classic group, and carries over the time since which it has been empty.
 		next.Classic().Import(group.Handover{ProtocolType: coordinator.TypeConsumer, EmptySince: e.machine.EmptySince()}, c.clock.Now())
-		c.updateTotals(e, e.replace(next, e.stats()), group.Usage{})
+		c.updateTotals(e, e.replace(next, e.stats()), group.Usage{}) // Usage{}: no capacity was reserved
 	}
 }
 
@@ -171,8 +178,8 @@ func attemptHeartbeat[M machine.Machine](
 	before, now := e.stats(), c.clock.Now()
 	effects := e.machine.Tick(now)
 	var unused group.Usage // capacity that a discarded new group has reserved
-	// A classic group without members only stands for committed offsets, so another type that
-	// commits offsets may take it over.
+	// A classic group without members has nothing but its committed offsets. It may be converted
+	// to type t if groups of that type commit offsets too.
 	convertible := t.commitsOffsets && classicOf(e.machine) != nil && e.machine.Idle()
 	switch g, hasType := e.machine.(M); {
 	case hasType && !g.Empty(): // the group exists, and has type t
@@ -181,7 +188,7 @@ func attemptHeartbeat[M machine.Machine](
 		outcome = c.respondUnknownGroup(t, id, epoch)
 	case !joins && convertible: // only the group's offsets have survived a restart
 		outcome = noMembers(id)
-	case e.machine.Empty(), convertible:
+	case e.machine.Empty(), convertible: // a member joins: create the group, and keep it if the join succeeds
 		created := t.create(id, c.machineEnv())
 		if outcome = step(created.(M), now); outcome.Code == coordinator.None {
 			before = e.replace(created, before)
@@ -191,7 +198,7 @@ func attemptHeartbeat[M machine.Machine](
 	default:
 		outcome = machine.WrongType(id, t.name)
 	}
-	c.afterStep(e, before, unused, effects)
+	c.afterStep(e, before, unused, effects) // updates the totals and the timer, and queues any save
 	if outcome.Code == coordinator.None && outcome.AwaitSave {
 		saved = e.saves.await()
 	}
@@ -211,7 +218,7 @@ func (c *Host) respondUnknownGroup(t groupType, id string, epoch int32) machine.
 	return machine.Refuse(coordinator.GroupIDNotFound, "%s%s group %s not found.", strings.ToUpper(t.name[:1]), t.name[1:], id)
 }
 
-// noMembers makes the sender of a heartbeat rejoin.
+// noMembers returns UNKNOWN_MEMBER_ID, which makes the sender of a heartbeat rejoin.
 func noMembers(id string) machine.Outcome {
 	return machine.Refuse(coordinator.UnknownMemberID, "Group %s has no members.", id)
 }

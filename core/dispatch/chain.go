@@ -13,9 +13,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
-// This file wraps each API's handler in its middleware. There are two kinds. A request first passes
-// through the wrappers of plugins, each of which is a chain.Link, then through the plain
-// [Middleware] functions, and finally reaches the handler.
+// This file wraps each API's handler in two kinds of middleware. A request first passes through the
+// wrappers that plugins have registered (each is a chain.Link), then through the [Middleware]
+// functions, and finally reaches the handler.
 
 // Chain returns the names of the plugins and the [Middleware] functions around the handler of an
 // API, outermost first. The caller must not modify the slice.
@@ -25,8 +25,8 @@ func (t *Table) Chain(key int16) []string { return t.entries[key].chain }
 // the wrappers' names in e.chain.
 //
 // It also decides whether several requests for the API may be in progress on one connection
-// (e.overlaps). That requires the handler and every wrapper to allow it. disableOverlap turns it
-// off, and remembers which wrapper was the reason.
+// (e.overlaps). The handler and every wrapper must allow that. If a wrapper does not,
+// disableOverlap clears e.overlaps and records the name of that wrapper.
 func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler]) {
 	e.overlaps = handler.Overlaps(e.Handler)
 	for _, mw := range slices.Backward(middleware) {
@@ -36,8 +36,9 @@ func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler
 			e.disableOverlap(mw.name())
 		}
 	}
-	// Remember the handler as it is before the plugins wrap it. The handler receives this value in
-	// handler.Call.Served; if the value is not the handler itself, something else wraps it.
+	// Save the handler with its Middleware, but without the plugins' wrappers. The dispatcher
+	// passes this value in handler.Call.Served. A handler compares it with itself to find out
+	// whether any Middleware wraps it.
 	e.served = e.Handler
 	var next handler.Handler = &layer{Handler: e.Handler, spec: e.spec}
 	for _, link := range chain.InnermostFirst(links) {
@@ -56,11 +57,11 @@ func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler
 // name returns the function's name as it appears in stack traces.
 func (m Middleware) name() string { return runtime.FuncForPC(reflect.ValueOf(m).Pointer()).Name() }
 
-// layer wraps one plugin's handler, or the handler inside all plugins, so that a panic can be
-// attributed to the code that caused it.
+// layer attributes a panic to the code that caused it. There is one layer around each plugin's
+// wrapper, and an innermost one around the API's handler and its Middleware.
 type layer struct {
 	handler.Handler
-	plugin string // the plugin's name; empty for the handler inside all plugins
+	plugin string // the plugin's name; empty in the innermost layer
 	spec   handler.Spec
 }
 
@@ -68,8 +69,9 @@ type layer struct {
 // handler's own Spec method returns.
 func (l *layer) Spec() handler.Spec { return l.spec }
 
-// Handle calls the wrapped handler. If that panics, the innermost layer adds its plugin's name and
-// panics again. Outer layers pass the panic on unchanged, and the Dispatcher recovers it.
+// Handle calls the wrapped handler. If that panics, the layer nearest to the panic adds its
+// plugin's name and panics again. Outer layers pass the panic on unchanged, and the Dispatcher
+// recovers it.
 func (l *layer) Handle(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
 	defer func() {
 		switch p := recover().(type) {

@@ -10,13 +10,14 @@ import (
 // This file lets a response refer to a range of a file, which the server sends with sendfile(2)
 // instead of copying it. The handler attaches the range to the request's memory, gets a short
 // placeholder, and puts that into the response. The server later exchanges the placeholder for the
-// range with Answer.Range. See package filerange.
+// range with Answer.Range. See package filerange. The type memory tracks the buffers and ranges of
+// one request.
 
 // rangeHandler is a handler with a variant whose responses may refer to files.
 type rangeHandler interface {
-	// WithRanges returns the variant. self is the handler on which it is called. If self is not the
-	// receiver, it is a wrapper that inherited this method by embedding; WithRanges then returns
-	// nil, because the variant would bypass the wrapper.
+	// WithRanges returns the variant. The caller passes the registered handler as self. If that is
+	// not the receiver, it is a wrapper that inherited this method by embedding. WithRanges then
+	// returns nil, because the variant would bypass the wrapper.
 	WithRanges(self handler.Handler) handler.Handler
 }
 
@@ -42,6 +43,8 @@ const placeholderSize = 8
 
 var _ filerange.Sink = (*memory)(nil)
 
+// Attach implements filerange.Sink. It keeps r for the response, and returns the placeholder that
+// the handler puts into a byte field instead of the data.
 func (m *memory) Attach(r *filerange.Range) []byte {
 	placeholder := binary.BigEndian.AppendUint64(nil, uint64(len(m.ranges)))
 	m.ranges = append(m.ranges, attachedRange{r, placeholder})

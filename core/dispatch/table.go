@@ -55,8 +55,8 @@ func NewTable(handlers, replacements []handler.Handler, middleware ...Middleware
 	return newTable(handlers, replacements, middleware, nil)
 }
 
-// newTable is NewTable with the middleware of plugins, which wraps all other
-// middleware.
+// newTable is NewTable with one more argument, links. These are the wrappers that
+// plugins add, and they go around all other middleware.
 func newTable(handlers, replacements []handler.Handler, middleware []Middleware, links []chain.Link[handler.Handler]) (*Table, error) {
 	var probs problems
 	served := probs.collect("handler", handlers)
@@ -66,8 +66,9 @@ func newTable(handlers, replacements []handler.Handler, middleware []Middleware,
 		if !ok {
 			probs.add(key, "the replacement %s replaces nothing: no handler serves this API key", h.spec.Origin)
 		} else if h.spec.Origin == old.spec.Origin && typeOf(h) != typeOf(old) {
-			// Spec.Origin names the handler's function in messages. This replacement wraps the
-			// original and returns its Spec, so give it a distinct name.
+			// Spec.Origin is the handler's name in error messages. The same name with a different
+			// type means that the replacement wraps the original handler and returns that
+			// handler's Spec. Rename it, so that messages can tell the two apart.
 			h.spec.Origin = typeOf(h) + " around " + h.spec.Origin
 		}
 		inherit(&h.spec, old.spec) // fills in what the replacement leaves unset
@@ -209,7 +210,8 @@ func (probs *problems) check(e entry) {
 	}
 }
 
-// Handler returns the handler of an API inside all its middleware and record filters, or nil
-// if the API is not served. A caller gets the response that a client would get, but must
-// validate its request and set the call's Access itself.
+// Handler returns the handler of an API wrapped in all its middleware and record filters, or
+// nil if the API is not served. Calling it gives the response that a client would get. The
+// caller must validate the request itself, and set handler.Call.Access, which does the
+// authorization checks.
 func (t *Table) Handler(key int16) handler.Handler { return t.entries[key].Handler }

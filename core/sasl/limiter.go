@@ -13,14 +13,18 @@ import (
 // This file protects against password guessing and against floods of authentication attempts. Its
 // limits are semaphores, whose permits are called slots. An "account" is a user name as claimed
 // from one IP address. A "token" is one SASL message from a client.
+//
+// There are two kinds of slots. A "running slot" is held only while a token is checked, so these
+// limit concurrency. A "failure slot" is also kept for a while after a check has failed, so these
+// limit the rate of wrong guesses.
 
 const (
 	// The numbers of failure slots, which a failed attempt keeps for sasl.max_failure_delay.
 	slotsPerAccount = 32
 	slotsPerAddress = 64
 	sharedSlots     = 256
-	// sharedSlotThreshold is the number of recent failures after which an address needs
-	// the shared slots.
+	// sharedSlotThreshold is the number of recent failures after which an address must also
+	// take one of the shared slots, for which all repeatedly failing addresses compete.
 	sharedSlotThreshold = 3
 )
 
@@ -29,11 +33,11 @@ const (
 // A token needs failure slots before it is checked. A failed check keeps them for maxDelay, even if
 // its client disconnects; any other outcome releases them at once. So the slots bound the rate of
 // guesses, and nobody waits for them until failures have used them up. A client that waits for its
-// delayed error response before it retries holds only about one slot per connection. Slots are kept
-// for a fixed time, and not for longer after a slow check, which would penalize the clients of a
-// busy gateway.
+// delayed error response before it retries holds only about one slot per connection. The time for
+// which slots are kept is fixed. If it grew with the duration of the check, it would penalize the
+// clients of a busy gateway.
 //
-// The slots are taken in this order:
+// The failure slots are taken in this order:
 //
 //  1. A slot of the account, so that guesses at one user leave slots for the address's other users.
 //  2. A slot of the address. Users that have authenticated from it before have a separate set,
@@ -50,8 +54,8 @@ type limiter struct {
 	addresses *slots[addressKey]
 	shared    *slots[struct{}]
 
-	// These two limit the number of checks that run at once, for each address and in total. The
-	// three semaphores above hold the failure slots.
+	// The three semaphores above hold the failure slots. The next two hold the running slots, which
+	// limit the number of checks that run at once, for each address and in total.
 	checksPerAddress *slots[netip.Addr]
 	checks           security.Places // a plain semaphore: Take acquires, Give releases
 }
@@ -90,13 +94,13 @@ const (
 	badGuess              // the attempt counts as a failure
 )
 
-// check is the permission to check one token.
+// check holds the slots that have been taken for checking one token.
 type check struct {
 	limiter *limiter
 	account account
-	// lowDemand is true if the check holds failure slots, and at most slotsPerAccount of its
-	// address's slots were held or waited for when it asked. Such an address is probably a
-	// misconfigured client, not an attacker, and gets priority for the shared slots.
+	// lowDemand is set when the check takes its failure slots, if its address is making few attempts:
+	// at most slotsPerAccount checks hold or wait for the address's slots. Such an address is probably
+	// a misconfigured client, not an attacker, and gets priority for the shared slots.
 	lowDemand                  bool
 	failureSlots, runningSlots heldSlots
 }
@@ -114,8 +118,8 @@ func (l *limiter) begin(ctx context.Context, a account, priority bool) (*check, 
 	return c, nil
 }
 
-// acquire takes the failure slots, unless sasl.failure_delay is 0, and then the slots that limit
-// concurrent checks.
+// acquire takes the failure slots, unless sasl.failure_delay is 0, and then the running slots.
+// Users that have authenticated from the address before get priority for its running slots.
 func (c *check) acquire(ctx context.Context, priority bool) error {
 	l := c.limiter
 	known := l.history.isKnown(c.account)
@@ -130,8 +134,12 @@ func (c *check) acquire(ctx context.Context, priority bool) error {
 	return l.checks.Take(ctx)
 }
 
+// takeFailureSlots takes the failure slots in the order that [limiter] describes. known means that
+// the user has authenticated from this address before.
 func (c *check) takeFailureSlots(ctx context.Context, known bool, rank security.Rank) error {
 	l, source := c.limiter, c.account.source
+	// take waits for a slot and adds it to c.failureSlots. It returns the demand: the number of
+	// checks that hold or wait for the slots of that account or address, including this check.
 	accountDemand, err := l.accounts.take(ctx, c.account, rank, &c.failureSlots)
 	if err != nil {
 		return err
@@ -147,7 +155,8 @@ func (c *check) takeFailureSlots(ctx context.Context, known bool, rank security.
 	return err
 }
 
-// priorityOf returns the queue priority for a check: security.Begun is served ahead of security.Before.
+// priorityOf returns the queue priority for a check. Here, security.Begun means high priority and
+// security.Before normal priority; they are named for their other use, in TLS handshakes.
 func priorityOf(priority bool) security.Rank {
 	if priority {
 		return security.Begun
@@ -178,7 +187,8 @@ func (l *limiter) keepsFailing(source netip.Addr) bool {
 	return l.history.recentFailures(source) >= sharedSlotThreshold || l.throttled != nil && l.throttled.Has(source)
 }
 
-// failureDelay returns how long the response to a failure from host is delayed.
+// failureDelay returns how long the response to a failure from host is delayed. The delay is
+// l.delay for the first recent failure, and doubles with each further one, up to l.maxDelay.
 func (l *limiter) failureDelay(host string) time.Duration {
 	earlierFailures := max(0, l.history.recentFailures(security.Source(host))-1)
 	return min(l.delay<<earlierFailures, l.maxDelay)

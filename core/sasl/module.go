@@ -21,7 +21,8 @@ type params struct {
 	Mechanisms []Mechanism    `group:"gateway.mechanisms"`
 	Audit      security.Audit `optional:"true"`
 	Metrics    prometheus.Registerer
-	// Turns limits the CPU time of TLS handshakes. Its Suspects are the IP addresses that it throttles.
+	// Turns is the semaphore that limits concurrent TLS handshakes and password checks. Its field
+	// Suspects tracks the IP addresses that are throttled because their connections mostly fail.
 	Turns *security.Turns `optional:"true"`
 }
 
@@ -40,7 +41,7 @@ var Module = fx.Module("sasl", fx.Provide(
 		},
 		fx.As(fx.Self()), fx.As(new(server.Logins)),
 	),
-	// Tell the configuration check which values these keys accept.
+	// Declare the mechanisms' names as the valid values of the three configuration keys.
 	func(p params) choice.Out {
 		return choice.Tell(namesOf(p.Mechanisms), "sasl.mechanisms", "mechanisms", "listeners.NAME.mechanisms")
 	},

@@ -15,14 +15,18 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
+// This file tracks the authentication of one connection. The client chooses a mechanism with
+// SaslHandshake, and then exchanges tokens (SASL messages) with it until the mechanism accepts or
+// rejects the client. That sequence of tokens is an "exchange". A limiter, which all connections
+// share, restricts the number of concurrent and of failed attempts.
+
 const (
 	// maxVersionsRequests is how many ApiVersions requests a client may send before
 	// it authenticates: one that fails, and one that succeeds.
 	maxVersionsRequests = 2
 	// maxTokensPerExchange is the maximum number of tokens in one exchange.
 	maxTokensPerExchange = 8
-	// stepTimeout bounds the processing of one token, including the wait for the limiter. The
-	// limiter restricts the number of concurrent and of failed authentication attempts.
+	// stepTimeout bounds the processing of one token, including the wait for the limiter.
 	stepTimeout = 10 * time.Second
 	// minReauthInterval is the minimum time between the starts of two
 	// re-authentications on a connection, as in Kafka.
@@ -94,14 +98,16 @@ type session struct {
 	elapsed        time.Duration // time spent on them, for the metrics
 	pendingFailure *Refused      // a failure to report once the client replies to Refused.Answer
 
-	// failedWithinLimit is set if the failure came from an address with few other attempts in
-	// progress or recently failed.
+	// failedWithinLimit is set if authentication failed while the client's address had few other
+	// attempts in progress or recently failed. That suggests a misconfigured client, not an attack,
+	// so the server does not count the failure when it throttles TLS handshakes.
 	failedWithinLimit bool
 }
 
 var _ dispatch.LimitedSession = (*session)(nil)
 
-// Bare implements dispatch.Session.
+// Bare implements dispatch.Session. It reports whether the next frame is a SASL token without a
+// Kafka request header.
 func (s *session) Bare() bool {
 	return s.bareTokens && (s.stage == beforeToken || s.stage == wrongMechanism)
 }
@@ -123,7 +129,8 @@ func (s *session) Principal() security.Principal {
 	return security.Anonymous
 }
 
-// Admit implements dispatch.Session.
+// Admit implements dispatch.Session. It returns an error, which closes the connection, if the API
+// that spec describes is not allowed at the current stage.
 func (s *session) Admit(spec handler.Spec, _ int16, clientID string) error {
 	s.who.ClientID = clientID
 	switch s.stage {
@@ -200,6 +207,7 @@ func (s *session) Handshake(version int16, mechanism string) (mechanisms []strin
 		s.reauthenticating, s.lastReauth = true, now
 	case beforeHandshake:
 	default:
+		// The user name is not known yet. refused is the result that the metrics show.
 		s.recordFailure(nameOf(s.mechanism), "", errIllegalState, refused)
 		return nil, kerr.IllegalSaslState.Code
 	}
@@ -283,10 +291,14 @@ func (s *session) next(ctx context.Context, token []byte) (challenge []byte, log
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: waiting for an authentication slot: %w", ErrUnavailable, err)
 	}
+	// Tell the limiter how the check ended. It is undecided if more tokens follow, or if the
+	// credentials could not be checked.
 	defer func() {
 		how := undecided
 		switch {
-		// A client that disconnects during the check has still made a guess.
+		// badGuess counts the attempt as a failure. That includes a client that disconnects during
+		// the check, and a credential that could not be checked but differs from the cached one
+		// (ErrCacheMismatch). lowDemand means that the address had few other attempts.
 		case err != nil && (clientCtx.Err() != nil || !couldNotCheck(err) || errors.Is(err, ErrCacheMismatch)):
 			how, s.failedWithinLimit = badGuess, check.lowDemand
 		case err == nil && login != nil:

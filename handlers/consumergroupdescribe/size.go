@@ -33,7 +33,8 @@ type size struct {
 	wire, memory int64
 }
 
-// newSize counts the header and the refused groups. more is the number of groups still to be added.
+// newSize returns the size of a response that has only its header and the groups that were already
+// refused with an error. more is the number of groups still to be added.
 func newSize(version int16, refused []kmsg.ConsumerGroupDescribeResponseGroup, more int) *size {
 	// The 4 bytes are the throttle time.
 	s := &size{version: version, wire: layout.Header() + 4 + layout.Array(len(refused)+more) + layout.Tags()}
@@ -52,6 +53,8 @@ func (s *size) budget(call handler.Call) coordinator.ConsumerBill {
 		Limit: int64(call.MaxFrame) - base,
 		Price: func(l coordinator.ConsumerLengths) int64 {
 			var message *string
+			// Dead means that there is no such consumer group. Its result has an error message and
+			// no state.
 			if l.State == coordinator.Dead {
 				l.State, message = "", groupapi.NotFound(l.Group, l.Type, coordinator.TypeConsumer)
 			}
@@ -61,7 +64,9 @@ func (s *size) budget(call handler.Call) coordinator.ConsumerBill {
 			return n
 		},
 		Reserve: func(ctx context.Context, sum int64) error {
-			s.wire = base // Price adds each group again while the coordinator copies it
+			// The coordinator calls Price again for each group as it copies it. Reset the total, so
+			// that no group is counted twice.
+			s.wire = base
 			return call.Reserve(ctx, base+sum+s.memory)
 		},
 	}

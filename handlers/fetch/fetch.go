@@ -51,8 +51,9 @@ func newHandler(store Store, limits settings.Fetch, sessions *cache) handler.Han
 	f.leaders = topology.LeadersOf(store)
 	f.maxReaders = backend.ConcurrencyOf(store).Reads
 	f.callbacks, _ = backend.As[backend.WatchCallbacks](store)
-	// f.handler copies f. The first copy has no f.ranges, so its handler copies records into the
-	// response. The second has it, so its handler can send them directly from the store's files.
+	// f.self is the handler to return, and has up to two variants. Each call of f.handler takes a
+	// copy of f. The first is made before f.ranges is set, so that variant copies records into the
+	// response. The second variant uses f.ranges to send them directly from the store's files.
 	f.self.Handler = f.handler()
 	if f.ranges = rangelog.Of(store); f.ranges != nil {
 		f.self.rangeHandler = f.handler()
@@ -75,9 +76,10 @@ func (h *fetchHandler) is(other handler.Handler) bool {
 	return same == h
 }
 
-// handler builds a handler from a copy of f. With Parts, large record batches are sent without a
-// copy into the encoded response. Uses charges responses to the client's fetch quota. WhenReceived
-// hashes each request before middleware runs, so that fetch can tell whether it was changed.
+// handler builds a handler from a copy of f. The option Parts lets large record batches be sent
+// without being copied into the encoded response. Uses charges responses to the client's fetch
+// quota. WhenReceived hashes each request before middleware runs, so that fetch can tell whether
+// middleware has changed the request.
 func (f fetcher) handler() handler.Handler {
 	return handler.New(4, 18, guard.Of(new(kmsg.FetchRequest)), handler.CloseConnection, f.fetch,
 		handler.Sized(estimateSize), handler.Parts(eachRecordsField), handler.Uses(security.FetchedBytes),
@@ -116,8 +118,10 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 		f.txns = txnapi.From(ctx).StableReader(f.store)
 	}
 	fs := &fetchState{fetcher: f, call: call, req: req, readCommitted: req.IsolationLevel == readCommitted && f.txns != nil}
-	// A session assumes that the handler and the client see the same partitions. So the last
-	// argument forbids one if middleware wraps the handler, or has changed the request.
+	// acquire takes the client's session from the cache, or creates one; slot is nil if the request
+	// has no session. The last argument says whether a session is allowed. It is not if middleware
+	// wraps the handler or has changed the request, because a session assumes that the handler and
+	// the client see the same partitions.
 	slot, code := f.sessions.acquire(call.Principal, req, !f.handlerWrapped(call) && !requestRewritten(ctx, req))
 	switch {
 	case slot != nil:
@@ -159,6 +163,7 @@ func (fs *fetchState) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	}
 	if fs.session != nil {
 		fs.sortByRank() // the session rotates its partitions, so that none starves
+		// Charge the memory budget for the partitions that come from the session.
 		if err := fs.reserveResponse(ctx); err != nil {
 			return nil, err
 		}
@@ -167,9 +172,12 @@ func (fs *fetchState) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	if err := fs.read(ctx); err != nil {
 		return nil, err
 	}
+	// If the store reported available bytes but the reads returned no records, delay the empty
+	// response. The client would otherwise retry in a busy loop.
 	if fs.countedButReadNothing() {
-		fs.backOff(ctx, time.Until(deadline)) // or the client would retry in a busy loop
+		fs.backOff(ctx, time.Until(deadline))
 	}
+	// Every response includes the last stable offsets, whatever its isolation level.
 	fs.findLastStable(ctx)
 	fs.recheckEpochs() // fail the partitions whose leader epoch has changed meanwhile
 	if fs.session != nil {
@@ -179,19 +187,22 @@ func (fs *fetchState) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	return resp, nil
 }
 
-// sizeLimit returns how many bytes of records the response may hold. A negative limit counts
-// as 0, which still lets one batch pass.
+// sizeLimit returns how many bytes of records the response may hold. A negative limit counts as 0.
+// Even with a limit of 0, the response includes the first batch.
 func (fs *fetchState) sizeLimit() int {
 	// call.MaxBytes is the most that the client's quota allows in one response.
 	n := min(max(0, int(min(fs.req.MaxBytes, fs.limits.MaxBytes))), fs.call.MaxBytes())
 	if fs.call.MaxFrame > 0 {
+		// The response must also fit into max_frame_size. overhead is its size without records, and
+		// recordsWithin leaves room for the list of aborted transactions.
 		n = max(0, min(n, fs.recordsWithin(fs.call.MaxFrame-fs.overhead())))
 	}
 	return n
 }
 
-// throttledResponse returns the response for a client that is over its quota. As in Kafka, it has
-// no topics: the records wait until the client may have them.
+// throttledResponse returns the response that replaces withheld when the client is over its quota.
+// As in Kafka, it has no topics, and the client fetches the records again later. retractResponse
+// makes the session report the withheld partitions in its next response.
 func (f fetcher) throttledResponse(withheld *kmsg.FetchResponse) *kmsg.FetchResponse {
 	resp := kmsg.NewPtrFetchResponse()
 	resp.ErrorCode, resp.SessionID = withheld.ErrorCode, f.sessions.retractResponse(withheld.SessionID)

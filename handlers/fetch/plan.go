@@ -16,7 +16,8 @@ import (
 
 // This file holds the state of one Fetch request. plan turns the request into entries, one for each
 // partition. resolve looks up and authorizes their topics. respond turns the finished entries into
-// the response.
+// the response. With a fetch session (KIP-227), the inSession fields link topics and entries to the
+// state that the session keeps between requests.
 
 // position is what the client requested for one partition. Unlike the kmsg type, it does not refer
 // to the request's buffer, so a fetch session can keep it.
@@ -43,6 +44,7 @@ type topic struct {
 	key       topicKey
 	inSession *sessionTopic // nil without a session
 
+	// resolve sets these when it looks the topic up. current is the topic's ID and leader epoch.
 	lookedUp   bool
 	current    topicEpoch
 	partitions int32
@@ -77,7 +79,8 @@ func (e *entry) limit() int { return max(0, int(e.requested.PartitionMaxBytes)) 
 // live reports whether the partition is to be read.
 func (e *entry) live() bool { return e.code == 0 && e.diverging == nil }
 
-// watched reports whether the backend reports the partition's changes to the session.
+// watched reports whether the fetch session has subscribed to the backend's notifications of
+// changes to the partition.
 func (e *entry) watched() bool { return e.inSession != nil && e.inSession.stopWatch != nil }
 
 // fetchState is the state of one in-flight request. It holds each partition once, in order of
@@ -150,15 +153,19 @@ func (fs *fetchState) resolve(ctx context.Context, from int) {
 	}
 	isBroker := fromBroker(fs.req)
 	brokerDenied := isBroker && !fs.call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction)
-	for i := from; i < len(fs.entries); i++ { // addTopicIfChanged appends entries
+	for i := from; i < len(fs.entries); i++ { // the list can grow during the loop
 		t := &fs.topics[fs.entries[i].topic]
 		if !t.lookedUp {
-			t.lookedUp, t.err = true, errDenied // stays only if brokerDenied
+			// A broker without CLUSTER_ACTION is denied every topic. For all other callers, the
+			// result of the lookup replaces this error.
+			t.lookedUp, t.err = true, errDenied
 			if !brokerDenied {
 				var found backend.Topic
 				found, t.err = fs.lookUp(ctx, t.key, !isBroker)
 				t.current, t.partitions = topicEpoch{found.ID, fs.epochs.LeaderEpoch(found.ID)}, found.Partitions
 			}
+			// If the lookup failed, or the topic's ID or leader epoch has changed, the client must be
+			// told for all of the session's partitions of the topic. So add entries for them.
 			if t.inSession != nil {
 				fs.addTopicIfChanged(*t)
 			}
@@ -172,7 +179,7 @@ func (fs *fetchState) resolve(ctx context.Context, from int) {
 			fs.fail(e, t.err)
 		case e.requested.Partition < 0 || e.requested.Partition >= t.partitions:
 			fs.fail(e, backend.ErrUnknownPartition)
-		case isBroker: // no gateway has followers
+		case isBroker: // a follower's fetch is refused, because gateways do not replicate
 			e.code, fs.respondNow = kerr.NotLeaderForPartition.Code, true
 		default:
 			fs.checkEpochs(ctx, e)

@@ -26,6 +26,8 @@ import (
 // that wait times out, the response has no records and the client fetches again. An error closes
 // the connection.
 func (fs *fetchState) read(ctx context.Context) error {
+	// ElasticMemory is the request's access to the memory budget. BufferUpTo may return less than
+	// it is asked for, whereas AwaitBuffer waits for the full size.
 	memory := fs.call.ElasticMemory()
 	buf, err := memory.BufferUpTo(ctx, fs.bufferSize())
 	if err != nil {
@@ -131,6 +133,8 @@ func (fs *fetchState) fill(ctx context.Context, s space) (needed int, err error)
 func (fs *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []entry, needed int, err error) {
 	var reads []partitionRead
 	rest = fs.entries
+	// undivided is a copy of s that tracks the room not yet given to an entry. s itself changes
+	// only below, when the actual sizes are known.
 	for undivided := *s; len(rest) > 0 && (undivided.noRecords || min(undivided.left, len(undivided.buf)) > 0); rest = rest[1:] {
 		if request, ok := undivided.nextRead(&rest[0]); ok {
 			reads = append(reads, partitionRead{entry: &rest[0], request: request})
@@ -184,7 +188,7 @@ func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (n
 	}
 	records = fs.markGap(ctx, s, e, records)
 	// The first batch may be larger than its slice of the buffer. Charge the excess to the memory
-	// budget at twice its size, as is done for every buffer.
+	// budget. Like every response buffer, it counts twice, to allow for spare capacity and copying.
 	if excess := len(records) - r.request.MaxBytes; excess > 0 {
 		switch reserved, err := s.memory.TryReserve(ctx, 2*int64(excess)); {
 		case err != nil:
@@ -192,8 +196,9 @@ func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (n
 		case !reserved:
 			return len(records), nil
 		}
-		// A response that is larger than the burst size of the client's quota would be throttled to
-		// an empty one on every retry. So return only a part of the batch.
+		// MaxBytes is the largest response that the client's quota allows at once. A larger one
+		// would be throttled to an empty response on every retry. So split cuts the batch down to
+		// about half of that size.
 		if burst := fs.call.MaxBytes(); len(records) > burst {
 			// In a compacted batch, that part may have no records, so check for a gap again.
 			records = fs.markGap(ctx, s, e, split(ctx, s.memory, records, e.requested.FetchOffset, burst/2))
@@ -211,6 +216,7 @@ func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (n
 // Otherwise it only removes the empty batches.
 func (fs *fetchState) markGap(ctx context.Context, s *space, e *entry, records []byte) []byte {
 	if gap := gapmarker.For(ctx, fs.req.Version, records, e.requested.FetchOffset); gap != nil {
+		// Like any batch but the response's first, the marker is left out if it exceeds a limit.
 		if records, e.aborted = gap, nil; !s.noRecords && len(gap) > min(e.limit(), s.left) {
 			records = nil
 		}

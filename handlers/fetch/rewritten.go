@@ -12,21 +12,21 @@ import (
 // This file detects the requests that must be served without a fetch session (KIP-227), because
 // middleware or a plugin could conflict with the session.
 
-// handlerWrapped reports whether another handler or a dispatch.Middleware wraps this handler. Such
-// a wrapper may not know about sessions, and may look only at the topics named in the request when
-// it decides what to hide. An incremental response also has topics that the request does not name,
-// and the wrapper would miss those. call.Served is the outermost handler, which the dispatcher
-// calls.
+// handlerWrapped reports whether another handler or a dispatch.Middleware wraps this handler. That
+// is so if call.Served, the outermost handler, is not this handler (f.self).
+//
+// A wrapper that hides topics from a client may check only those named in the request. In a session,
+// the response also has topics that the request does not name, and the wrapper would miss those.
 func (f fetcher) handlerWrapped(call handler.Call) bool {
 	return call.Served != nil && !f.self.is(call.Served)
 }
 
 // fingerprintKey is the context key for the hash of the request as the client sent it.
 //
-// A session works only if the handler sees the same partitions and offsets. If middleware removes a
-// partition from a request, the client still believes that it is in the session, and never sends it
-// again. So a request whose hash has changed is served without a session.
-
+// A session works only if the handler sees the partitions and offsets that the client sent. If
+// middleware removes a partition from a request, the client still believes that the partition is in
+// the session, and never sends it again. So a request whose hash has changed is served without a
+// session.
 type fingerprintKey struct{}
 
 var fingerprintSeed = maphash.MakeSeed()
@@ -45,7 +45,7 @@ func requestRewritten(ctx context.Context, req *kmsg.FetchRequest) bool {
 	return ok && sent != fingerprint(req)
 }
 
-// fingerprint hashes the partitions and offsets of a request, in any order.
+// fingerprint hashes the partitions and offsets of a request. Their order does not affect the hash.
 func fingerprint(req *kmsg.FetchRequest) (sum uint64) {
 	type partition struct {
 		topic         uint64

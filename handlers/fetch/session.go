@@ -22,7 +22,9 @@ const recheckedTopics = 16
 // has agreed to report the next change. Sending records never makes a partition idle, so a
 // response that is lost, emptied or truncated loses nothing.
 //
-// The cache lends a session to one request at a time. Only the fields below mu are shared.
+// Only one request uses a session at a time, so most fields need no lock. mu guards the fields
+// below it, which the backend's callbacks also use. A ring is a map whose values can also be
+// visited round-robin.
 type session struct {
 	topics    ring[topicKey, *sessionTopic]
 	size      sessionSize
@@ -37,7 +39,7 @@ type session struct {
 	mu      sync.Mutex
 	pending []*sessionPartition
 	closed  bool
-	wake    watch.Watcher // signaled when a partition becomes pending or the session closes
+	wake    watch.Watcher // a channel; signaled when a partition becomes pending or the session closes
 }
 
 type sessionTopic struct {
@@ -205,6 +207,7 @@ func (s *session) watch(p *sessionPartition, id backend.Partition, logs backend.
 	if fired := p.fired.Swap(false); callbacks == nil || p.watchDeclined || p.stopWatch != nil && !fired {
 		return false
 	}
+	// grown is the channel on which the backend would signal that the partition has changed.
 	grown, stop := logs.Watch([]backend.Partition{id})
 	// Stop the old watch only after the new one exists. A backend that polls for changes would
 	// otherwise stop polling in between.
@@ -213,8 +216,8 @@ func (s *session) watch(p *sessionPartition, id backend.Partition, logs backend.
 		p.fired.Store(true)
 		s.markPending(p)
 	}
-	// OnChange makes the backend call changed instead of signaling grown. It declines if grown is
-	// not the backend's own channel, as when a wrapper implements Watch.
+	// OnChange makes the backend call the function changed instead of signaling that channel. It
+	// returns false if the channel is not the backend's own, as when a wrapper implements Watch.
 	if !callbacks.OnChange(id, grown, changed) {
 		stop()
 		p.watchDeclined = true

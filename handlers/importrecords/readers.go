@@ -11,10 +11,13 @@ import (
 	"github.com/iggykafka/gateway/internal/common/router"
 )
 
-// An import also copies the source's log start offset, which deletes older records from the mirror
-// topic. This file holds that offset back, so that it does not delete records which a group on this
-// gateway is still consuming. Only active groups count, so an abandoned group cannot keep records
-// forever.
+// An import copies records from a source cluster into a mirror topic. It also copies the source's
+// log start offset, which deletes older records from the mirror. This file caps that offset, so that
+// it does not delete records which a group in this cluster is still consuming. Only active groups,
+// those with live members, count, so an abandoned group cannot keep records forever.
+//
+// If several gateways are active, one of them, the controller, hosts all groups. The others ask it
+// for the groups' offsets.
 
 // rejoinTime is how long group members are given to rejoin after the gateway starts, or becomes the
 // controller. During that time, a group without members may still count as active.
@@ -35,15 +38,15 @@ type readers struct {
 	groups  coordinator.Lister          // may be nil
 	shares  coordinator.SharePartitions // may be nil
 	started time.Time                   // when the groups could begin to join
-	// route reaches the controller, which has the groups of several active gateways. Its Roles are
-	// nil if this is the only one.
+	// route sends calls to the controller. route.Roles is nil if this is the only active gateway.
 	route router.Router
 }
 
-// lowestCall is readers.lowestCommits on the controller.
+// lowestCall is the remote call with which a gateway runs readers.lowestCommits on the controller.
 const lowestCall peer.Method[[]backend.Partition, map[backend.Partition]int64] = "importrecords.LowestCommits"
 
-// serve makes the controller find the readers for all of several active gateways.
+// serve sets r up for a cluster of several active gateways. It registers the handler of lowestCall,
+// and restarts the rejoinTime period when this gateway becomes the controller.
 func (r *readers) serve(gateways roles.Roles, peers *peer.Node) {
 	r.route = router.Router{Roles: gateways, Peers: peers, Timeout: askTimeout}
 	gateways.OnPromotion(func(context.Context) error {
@@ -58,7 +61,7 @@ func (r *readers) serve(gateways roles.Roles, peers *peer.Node) {
 	})
 }
 
-// ask runs lowestCommits where the groups are.
+// ask runs lowestCommits locally if this gateway hosts the groups, and otherwise on the controller.
 func (r *readers) ask(ctx context.Context, ps []backend.Partition) (map[backend.Partition]int64, error) {
 	if roles.Coordinates(r.route.Roles) {
 		return r.lowestCommits(ctx, ps)
@@ -70,7 +73,7 @@ func (r *readers) ask(ctx context.Context, ps []backend.Partition) (map[backend.
 // has committed. If the committed offsets cannot be read, it sets every LogStart to 0, which
 // deletes nothing. A later import then advances the log start.
 func (r *readers) limitLogStarts(ctx context.Context, imports []backend.Import) {
-	var moving []backend.Partition
+	var moving []backend.Partition // those whose log start offset may advance
 	for _, in := range imports {
 		if bounds, err := r.store.Bounds(ctx, in.Partition); err != nil || in.LogStart > bounds.Start {
 			moving = append(moving, in.Partition)
@@ -99,6 +102,7 @@ func (r *readers) lowestCommits(ctx context.Context, ps []backend.Partition) (ma
 			lowest[p] = offset
 		}
 	}
+	// noteCommits includes those of a group's committed offsets for which counts returns true.
 	noteCommits := func(group string, counts func(backend.CommittedOffset) bool) error {
 		commits, err := r.store.FetchOffsets(ctx, group, ps)
 		for p, c := range commits {
@@ -114,6 +118,7 @@ func (r *readers) lowestCommits(ctx context.Context, ps []backend.Partition) (ma
 				return nil, err
 			}
 		} else if r.shares != nil {
+			// A share group commits no offsets. Its start offsets mark what it has yet to process.
 			offsets, err := r.shares.Offsets(ctx, g.Group)
 			if err != nil {
 				return nil, err

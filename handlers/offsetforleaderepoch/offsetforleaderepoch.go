@@ -39,6 +39,8 @@ const none = -1
 func checks() []handler.Check {
 	broker := topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	client := topicadmin.TopicCheck(kmsg.ACLOperationDescribe)
+	// The topic check is made only if the cluster check fails, so a denial always has the topic
+	// check's error code.
 	broker.Code, client.When = client.Code, "the previous check is denied"
 	return []handler.Check{broker, client}
 }
@@ -94,6 +96,7 @@ func (f finder) findEpochEnd(ctx context.Context, topics *topicadmin.Finder, top
 	}
 	// The client's current leader epoch, if it sent one, must match the partition's.
 	out.ErrorCode = errcode.LeaderEpoch(p.CurrentLeaderEpoch, current)
+	// If the requested epoch is missing or newer than the current one, the epoch and offset stay −1.
 	if out.ErrorCode != 0 || p.LeaderEpoch > current || p.LeaderEpoch == none {
 		return out
 	}

@@ -98,7 +98,8 @@ type order struct {
 	logs     backend.Logs
 }
 
-// scope hashes a principal and a topic into the value of sequenceKey.scope.
+// scope hashes a principal and a topic into one number, which this file calls a scope. With a
+// partition and a producer ID, it forms a key of the refusals table.
 func (o order) scope(principal security.Principal, topic string, topicID [16]byte) uint64 {
 	type scope struct {
 		principal security.Principal
@@ -116,6 +117,7 @@ func (o order) batches(principal security.Principal, req *kmsg.ProduceRequest) [
 		scope := o.scope(principal, t.Topic, t.TopicID)
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
+			// Only the batches of idempotent producers have a producer ID and a sequence number.
 			if b, _, err := record.Parse(p.Records); err == nil && b.ProducerID >= 0 && b.BaseSequence >= 0 {
 				all = append(all, sentBatch{t.Topic, t.TopicID, sequenceKey{scope, p.Partition, b.ProducerID}, spanOf(b), b.Transactional()})
 			}
@@ -141,7 +143,8 @@ func (o order) observe(
 	ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler,
 ) (kmsg.Response, error) {
 	batches := o.batches(call.Principal, req) // before middleware changes the request
-	// Even a successful response matters if the producer has an entry, because it may clear it.
+	// If the producer has an entry in the table, a successful response must be recorded too,
+	// because a stored batch may clear the entry.
 	hasRefusals := func() bool {
 		return slices.ContainsFunc(batches, func(b sentBatch) bool { return o.refusals.has(b.key.producerID) })
 	}
@@ -189,8 +192,9 @@ func (o order) recordResults(batches []sentBatch, resp *kmsg.ProduceResponse) er
 	return err
 }
 
-// recordLeaderTerms runs after recordResults. It records the partition's leader epoch under which
-// each batch was refused.
+// recordLeaderTerms runs after recordResults. For each refused batch, it records the partition's
+// leader epoch (its "term"), so that a later change of leader can be detected. e.term is 0 unless
+// several gateways are active.
 func (o order) recordLeaderTerms(principal security.Principal, entries []entry) {
 	for i := range entries {
 		if e := &entries[i]; e.term != 0 && e.batch.ProducerID >= 0 && retriable(e.code) {
@@ -205,7 +209,8 @@ func (o order) recordLeaderTerms(principal security.Principal, entries []entry) 
 }
 
 // postpone reports whether an out-of-order batch should get a retriable error, because it must wait
-// for the retry of an earlier one. It returns true only once for each batch.
+// for the retry of an earlier one. It returns true only once for each batch: a producer that
+// repeats the batch without retrying the earlier one has given up on that one (invariant 3).
 func (o order) postpone(b *sentBatch) (postponed bool) {
 	o.refusals.update(b.key, func(f *failedBatches) { postponed = f.postpone(b.span) })
 	return postponed
@@ -221,6 +226,8 @@ func (o order) recordResult(b *sentBatch, code int16) bool {
 		case retriable(code):
 			f.mustRetry(b.span, time.Now())
 		default:
+			// The error is permanent, so stop waiting for a retry of this batch. If the batch is
+			// transactional, the producer's next transaction may skip its sequences.
 			if f.abandon(b.span); b.transactional && !slices.Contains(producerErrors, code) {
 				f.markSkippable(b.span, time.Now())
 			}
@@ -279,12 +286,14 @@ func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.Produce
 		if e.code != 0 || e.batch.ProducerID < 0 {
 			continue
 		}
+		// Look the batch up under its current principal and topic, and under those that the client
+		// sent, if middleware has changed them.
 		keyIn := func(scope uint64) sequenceKey { return sequenceKey{scope, e.index, e.batch.ProducerID} }
 		scopes := append([]uint64{o.scope(call.Principal, e.topic.Topic, e.topic.TopicID)},
 			renamed[renamedBatchID{e.index, e.batch.ProducerID, spanOf(e.batch)}]...)
-		// call.Overlap is nil unless several requests of the connection may be in progress. Claimed
-		// reports whether an unfinished earlier one has a batch that ends just before this sequence
-		// number.
+		// call.Overlap is nil unless several requests of the connection may be in progress. Its
+		// Claimed method reports whether an earlier, unfinished request has the batch that directly
+		// precedes this one.
 		e.follows = call.Overlap != nil && slices.ContainsFunc(scopes, func(scope uint64) bool {
 			return call.Overlap.Claimed(o.claim(keyIn(scope), e.batch.ProducerEpoch, e.batch.BaseSequence))
 		})
@@ -318,8 +327,9 @@ func (o order) originalScopes(ctx context.Context, principal security.Principal,
 	}
 	scopes := map[renamedBatchID][]uint64{}
 	for _, b := range batches {
-		// Limit the list, to bound the work for one request. A producer's batches for different
-		// topics rarely have the same partition and sequences.
+		// Middleware has renamed a batch if its original scope is no longer in the request. Batches
+		// for different topics can have the same ID, although that is rare, so an ID has a list of
+		// scopes. Its length is limited, to bound the work for one request.
 		if id := (renamedBatchID{b.key.partition, b.key.producerID, b.span}); !present[b.key.scope] && len(scopes[id]) < maxOriginalScopes {
 			scopes[id] = append(scopes[id], b.key.scope)
 		}
@@ -334,6 +344,8 @@ const maxOriginalScopes = 64
 // skip the sequences that failed in an earlier transaction, or leaves it unchanged.
 func (o order) enforceKey(ctx context.Context, req *kmsg.ProduceRequest, txns transaction.Describer, key sequenceKey, e *entry) {
 	f, batch := o.refusals.get(key), spanOf(e.batch)
+	// ofEarlierTransaction reports whether the failure r happened before the producer's current
+	// transaction began.
 	ofEarlierTransaction := func(r refusal) bool { return e.batch.Transactional() && beganAfter(ctx, req, txns, r.at) }
 	if f.firstRefused.exists() && batch.after(f.firstRefused.span) && !f.retriedElsewhere(batch, e.term) {
 		if !ofEarlierTransaction(f.firstRefused) {

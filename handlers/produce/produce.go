@@ -1,10 +1,10 @@
 // Package produce handles Produce (key 0): it checks the record batches of a request and has
 // the backend append them.
 //
-// Versions 3–13 are served; 0–2, whose message formats are gone (KIP-724), are advertised all
-// the same, because older librdkafka reads a minimum above 0 as a broker without compression.
-// v7 brings zstd (KIP-110), v8 record errors and messages (KIP-467), v9 is flexible, v13 names
-// topics by id (KIP-516).
+// Versions 3–13 are served. Versions 0–2 use message formats that Kafka has removed (KIP-724). They
+// are still advertised, because older librdkafka disables compression if the minimum version is
+// above 0. v7 adds zstd (KIP-110), v8 adds record errors and messages (KIP-467), v9 is flexible,
+// and v13 names topics by ID (KIP-516).
 //
 // A batch goes to the backend as it was sent, still compressed. The backend handles idempotent
 // producers (KIP-98). The first transactional batch for a partition is verified with the
@@ -70,16 +70,18 @@ func NewHandler(p Params) handler.Handler {
 }
 
 // newHandler builds the handler. If params has no transaction coordinator, fallback is asked for
-// one on each request; only the deprecated constructors rely on that.
+// one on each request; only the deprecated constructors rely on that. table remembers each
+// producer's failed batches, so that later ones cannot overtake their retries (see order.go).
 func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handler.Handler {
 	store := params.Store
 	p := server{store: store, leaders: topology.LeadersOf(store), fallback: fallback, order: order{refusals: table, logs: store}}
 	if logs, ok := backend.As[backend.Transactions](store); ok {
 		p.txns = transactions{params.Transactions, logs}
 	}
-	// outermost runs outside all middleware, so that p.order, which keeps each producer's batches
-	// in sequence, also sees those that middleware refuses. self is the handler that this function
-	// returns.
+	// Plugins may wrap this handler in middleware, which can reject batches before the handler sees
+	// them. p.order keeps each producer's batches in sequence, and must know of those failures too.
+	// So the function outermost is registered to run around all middleware. Its argument next is
+	// the wrapped handler. Without middleware, that is self, the handler that newHandler returns.
 	var self handler.Handler
 	outermost := func(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler) (kmsg.Response, error) {
 		if next == self { // there is no middleware
@@ -87,8 +89,8 @@ func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handle
 		}
 		return p.order.observe(ctx, call, req, next)
 	}
-	// ApiVersions advertises the versions from 0, and Uses charges requests to the client's produce
-	// quota.
+	// AdvertiseFrom(0) makes ApiVersions list the versions from 0 on. Uses charges each request to
+	// the client's produce quota.
 	h := handler.New(3, 13, guard.Of(new(kmsg.ProduceRequest)), handler.CloseConnection, p.produce,
 		handler.AdvertiseFrom(0), handler.Uses(security.ProducedBytes), handler.Authorizes(checks...),
 		handler.Outermost(outermost))
@@ -171,6 +173,7 @@ func (p server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 		if err := p.order.recordResults(p.order.batches(call.Principal, req), resp); err != nil {
 			return nil, err
 		}
+		// For each batch that must be retried, also record the leader epoch in which it failed.
 		p.order.recordLeaderTerms(call.Principal, set.entries)
 	}
 	return resp, nil
@@ -237,7 +240,7 @@ type entry struct {
 	term    leaderTerm // the leader epoch when the batch was checked; set only if several gateways are active
 	batch   record.Batch
 	guard   backend.Guard // the store's permission to append a transactional batch
-	skipped int32         // how many sequence numbers of permanently failed batches it may skip
+	skipped int32         // size of the allowed sequence gap before the batch, left by permanently failed batches
 	follows bool          // the producer's previous batch is still in progress
 
 	code         int16

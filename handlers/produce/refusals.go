@@ -102,7 +102,9 @@ func (f *failedBatches) markStored(s span) {
 func (f *failedBatches) mustRetry(s span, now time.Time) {
 	if !f.firstRefused.exists() || s.epoch >= f.firstRefused.epoch && !s.after(f.firstRefused.span) {
 		f.firstRefused, f.postponed = refusal{s, now}, s
-	} else if f.postponed.after(s) { // another gateway may have stored firstRefused meanwhile
+	} else if f.postponed.after(s) {
+		// Move postponed back to s, so that the batches after s can be postponed again. They may
+		// now have to wait for s alone, if another gateway has stored firstRefused meanwhile.
 		f.postponed = s
 	}
 }
@@ -126,7 +128,8 @@ func (f *failedBatches) retriedElsewhere(s span, current leaderTerm) bool {
 	return current != 0 && current != f.term && !s.after(f.postponed)
 }
 
-// abandon notes that a batch will not be sent again.
+// abandon records that the batch s will not be sent again. If it is f.firstRefused, later batches
+// no longer wait for it.
 func (f *failedBatches) abandon(s span) {
 	if s.epoch == f.firstRefused.epoch && s.first == f.firstRefused.first {
 		f.firstRefused = refusal{}
@@ -136,7 +139,9 @@ func (f *failedBatches) abandon(s span) {
 // markSkippable records that a transactional batch got a non-retriable error. If the batch
 // directly follows f.skippable, or is already its last batch, that range keeps its start.
 func (f *failedBatches) markSkippable(s span, now time.Time) {
-	if old := f.skippable; old.exists() && (s.follows(old.span) || s.after(old.span) && s.last == old.last) { // one result may be recorded twice
+	// s may already be the last batch of the range, because both the handler and order.observe
+	// record each result.
+	if old := f.skippable; old.exists() && (s.follows(old.span) || s.after(old.span) && s.last == old.last) {
 		s.first = f.skippable.first
 	}
 	f.skippable = refusal{s, now}

@@ -17,10 +17,11 @@ import (
 
 // This file checks that a transactional batch belongs to an open transaction before it is appended
 // (KIP-890). Otherwise a late batch could start a transaction in the partition that the coordinator
-// never ends.
+// never ends. An "entry" is one partition of the request, with its batch and its result.
 
-// The first Produce versions with each part of KIP-890: the error TRANSACTION_ABORTABLE, and adding
-// a partition to the transaction implicitly.
+// These are the first Produce versions that support two parts of KIP-890. From abortableVersion on,
+// clients know the error TRANSACTION_ABORTABLE. From implicitAddVersion on, Produce itself adds the
+// partition to the transaction, without AddPartitionsToTxn.
 const (
 	abortableVersion   = 11
 	implicitAddVersion = 12
@@ -86,9 +87,9 @@ func (t transactions) admit(ctx context.Context, req *kmsg.ProduceRequest, entri
 	}
 }
 
-// acquireGuard gets the entry's backend.Guard from the store, or sets the entry's error code.
-// e.skipped is the gap that the batch may leave in its producer's sequence numbers, because the
-// batches with those numbers failed permanently in an earlier transaction.
+// acquireGuard gets the entry's backend.Guard from the store, or sets the entry's error code. It
+// copies e.skipped to the guard. That lets the batch skip the sequence numbers of batches that
+// failed permanently in an earlier transaction, which the store would otherwise reject as a gap.
 func (t transactions) acquireGuard(ctx context.Context, version int16, e *entry) {
 	var err error
 	e.guard, err = t.logs.GuardAppend(ctx, backend.TransactionalWrite{

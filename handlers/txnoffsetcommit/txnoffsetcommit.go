@@ -84,8 +84,9 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 		CheckMember:   func(ctx context.Context) transaction.Code { return transaction.Code(c.checkMember(ctx, req, offsets)) },
 	})
 	for _, to := range codes {
-		// AddCode also replaces codes that this version's clients do not know or could not abort
-		// after.
+		// txnapi.Errors says which newer error codes the client knows. AddCode replaces the codes
+		// that it does not know. It also replaces POLICY_VIOLATION, which clients treat as fatal,
+		// with a code that lets them abort the transaction.
 		*to = codeForVersion(req.Version, txnapi.Errors{TransactionAbortable: req.Version >= abortableSince}.AddCode(code))
 	}
 	return resp, nil
@@ -98,7 +99,7 @@ func codeForVersion(version, code int16) int16 {
 	case version < loadInProgressSince && code == kerr.CoordinatorLoadInProgress.Code:
 		return kerr.CoordinatorNotAvailable.Code
 	case version < namesMemberSince && code == kerr.UnknownMemberID.Code:
-		return txnapi.LegacyAbortable // GROUP_AUTHORIZATION_FAILED, after which every client can abort
+		return txnapi.LegacyAbortable // GROUP_AUTHORIZATION_FAILED, which lets any client abort its transaction
 	}
 	return code
 }
@@ -171,7 +172,8 @@ func (c committer) checkMember(ctx context.Context, req *kmsg.TxnOffsetCommitReq
 		// Producers from before KIP-447 do not name the consumer, although its group is active.
 		return coordinator.None
 	case code == coordinator.RebalanceInProgress:
-		// The member has the current generation, and only its assignment is outstanding.
+		// The member has the current generation and is only waiting for its assignment, so its
+		// commit is accepted.
 		return coordinator.None
 	case req.Version < topicIDsSince && (code == coordinator.StaleMemberEpoch || code == coordinator.GroupIDNotFound):
 		return coordinator.IllegalGeneration

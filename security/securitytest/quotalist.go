@@ -19,7 +19,8 @@ import (
 // the quota manager under test. The last argument of AlterQuotas is validateOnly, and that of
 // DescribeQuotas is strict.
 
-// formatQuotas formats entries as text, in order.
+// formatQuotas formats each entry as its entity followed by its values, such as
+// "client-id=app+user=alice map[producer_byte_rate:1]".
 func formatQuotas(entries []security.QuotaEntry) []string {
 	var lines []string
 	for _, e := range entries {
@@ -49,6 +50,8 @@ func quotaDescribe(t *testing.T, open func() QuotaKeeper) {
 		SetQuota(t, q, e, byteRate, 1)
 	}
 	SetQuota(t, q, Entity("ip", "10.0.0.1"), security.ConnectionRateQuota, 2)
+	// anyOfType matches every entity that has a type. named matches one name, or with "*" the
+	// default. A strict request omits the entities that have types besides those in its filters.
 	anyOfType := func(kind string) security.QuotaFilter { return security.QuotaFilter{Type: kind, Any: true} }
 	named := func(kind, name string) security.QuotaFilter {
 		return security.QuotaFilter{Type: kind, Value: Entity(kind, name)[kind]}
@@ -76,7 +79,7 @@ func quotaDescribe(t *testing.T, open func() QuotaKeeper) {
 		require.NoError(t, err, c.name)
 		var names []string
 		for _, line := range formatQuotas(found) {
-			names = append(names, line[:strings.Index(line, " map[")])
+			names = append(names, line[:strings.Index(line, " map[")]) // the entity without its values
 		}
 		require.Equal(t, c.want, strings.Join(names, ", "), c.name)
 	}
@@ -96,10 +99,12 @@ func quotaAlter(t *testing.T, open func() QuotaKeeper) {
 	SetQuota(t, q, alice, "consumer_byte_rate", 6)
 	require.Equal(t, []string{"user=alice map[consumer_byte_rate:6 producer_byte_rate:5]"}, all())
 	SetQuota(t, q, alice, byteRate, 0)
+	// Removing a quota that is unknown or not set succeeds, and changes nothing.
 	SetQuota(t, q, alice, "no such quota", 0)
 	SetQuota(t, q, Entity("user", "nobody"), byteRate, 0)
 	require.Equal(t, []string{"user=alice map[consumer_byte_rate:6]"}, all())
 
+	// The second of these changes is invalid. They are first only validated, and then applied.
 	changes := []security.QuotaChange{QuotaChange(alice, byteRate, 7), QuotaChange(alice, byteRate, -7), QuotaChange(Entity("user", "bob"), byteRate, 8)}
 	check := func(errs []error) {
 		require.Len(t, errs, 3)
@@ -175,7 +180,10 @@ func quotaStoreFails(t *testing.T, open func(t *testing.T, entries backend.Entri
 	}, false)
 	require.ErrorIs(t, errs[0], broken)
 	require.EqualError(t, errs[1], "Invalid configuration key nope")
+	// Use records that alice has produced 1 MB, and returns how long to throttle her. Her old quota
+	// of 1 MB/s still applies, so she is not throttled.
 	require.Zero(t, q.Use(Requester("alice", ""), security.ProducedBytes, 1e6))
+	// Once the store works again, a quota of 1 byte/s takes effect and throttles her.
 	entries.FailWith(nil)
 	SetQuota(t, q, Entity("user", "alice"), byteRate, 1)
 	require.NotZero(t, q.Use(Requester("alice", ""), security.ProducedBytes, 1e6))

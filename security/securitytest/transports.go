@@ -26,7 +26,8 @@ type Transported struct {
 	Clients []TransportClient
 	// Strangers are clients that must be rejected.
 	Strangers []TransportClient
-	// Listens means that the transport waits for a handshake from the client.
+	// Listens means that the transport waits for a handshake from the client, as TLS does. If it is
+	// false, the tests of invalid and stalled handshakes are skipped.
 	Listens bool
 }
 
@@ -105,11 +106,12 @@ func tcpPair(t *testing.T) (server, client net.Conn) {
 	return server, client
 }
 
-// secured holds both ends of a secured connection, and the server's underlying
-// connection.
+// secured is a connection after its handshake. server and client are its two ends, and tcp is the
+// plain TCP connection underneath server.
 type secured struct{ server, client, tcp net.Conn }
 
-// secure connects a client.
+// secure runs the handshake between a client and the transport over a new TCP connection. It returns
+// the connection, and the principal that the transport reports.
 func secure(t *testing.T, subject Transported, c TransportClient) (secured, security.Principal) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
@@ -298,7 +300,7 @@ func testConnectionReset(t *testing.T, subject Transported) {
 	go func() {
 		_, err := subject.Clients[0].Connect(ctx, raw)
 		if err == nil {
-			_ = raw.(*net.TCPConn).SetLinger(0)
+			_ = raw.(*net.TCPConn).SetLinger(0) // makes Close send a TCP reset
 			raw.Close()
 		}
 	}()
@@ -355,6 +357,7 @@ func testCloseUnblocksRead(t *testing.T, subject Transported) {
 func testCloseWithFullBuffer(t *testing.T, subject Transported) {
 	for _, writing := range []bool{true, false} {
 		s, _ := secure(t, subject, subject.Clients[0])
+		// Without a write in flight, a deadline ends the blocked write before Close is called.
 		if !writing {
 			require.NoError(t, s.tcp.SetWriteDeadline(time.Now().Add(200*time.Millisecond)))
 		}

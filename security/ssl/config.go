@@ -85,8 +85,9 @@ func oneOf[V any](key, word string, words map[string]V) error {
 // setting is a configuration value and the key that set it, for error messages.
 type setting struct{ key, value string }
 
-// listenerOrSection returns the listener's own value if it is set, and otherwise that of
-// the section tls. prefix is the key prefix of the listener's section.
+// listenerOrSection resolves the setting with the given name. It returns own, the listener's value,
+// if that is set, and otherwise section, the value in the section tls. prefix is the key prefix of
+// the listener's section.
 func listenerOrSection(prefix, name, own, section string) setting {
 	if own != "" {
 		return setting{prefix + name, own}
@@ -107,7 +108,7 @@ func (c Config) forListener(l server.NamedListener) (f files, auth tls.ClientAut
 	auth, authSetting, err := clientAuth(prefix, l.ClientAuth, c.ClientAuth)
 	f = files{certificate: listenerOrSection(prefix, "certificate", l.Certificate, c.Certificate), clientCA: listenerOrSection(prefix, "client_ca", l.ClientCA, c.ClientCA)}
 	if l.Certificate != "" {
-		f.key = setting{prefix + "key", l.Key} // tls.key belongs to tls.certificate, so it is no fallback
+		f.key = setting{prefix + "key", l.Key} // tls.key would not match the listener's certificate
 	} else {
 		f.key = listenerOrSection(prefix, "key", l.Key, c.Key)
 	}
@@ -123,18 +124,20 @@ func (c Config) forListener(l server.NamedListener) (f files, auth tls.ClientAut
 	return f, auth, err
 }
 
-// Ends holds the expiry times of a listener's certificates.
+// Ends says when a listener's certificates expire: its own chain, and each of the CAs (Authorities)
+// with which it verifies clients.
 type Ends struct {
 	Certificate string    // path of the certificate file
 	Expires     time.Time // the earliest expiry in the chain
 	ClientCA    string    // path of the CA file; "" if client certificates are not requested
 	Authorities []Authority
-	// ExpiredIssuer describes an expired certificate of the chain that clients may not need.
+	// ExpiredIssuer is a warning about an expired CA certificate in the chain, or "". Expires
+	// ignores that certificate, because clients may reach a trusted root without it.
 	ExpiredIssuer string
 }
 
 // Ends reads a listener's files and returns their expiry times. The error has
-// one line for each invalid key.
+// one line for each invalid setting.
 func (c Config) Ends(l server.NamedListener) (Ends, error) {
 	f, _, err := c.forListener(l)
 	ends := Ends{Certificate: f.certificate.value, ClientCA: f.clientCA.value}

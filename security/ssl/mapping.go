@@ -134,8 +134,8 @@ func keepCase(s string) string { return s }
 func lower(s string) string { return cases.Lower(language.English).String(s) }
 func upper(s string) string { return cases.Upper(language.English).String(s) }
 
-// lineEnds are the characters that a dot matches in RE2 but not in Java. No
-// legitimate subject contains one, so such a subject matches no pattern.
+// lineEnds are the characters that a dot matches in RE2 but not in Java. No legitimate subject
+// contains one, so name skips all rules except DEFAULT for a subject that does.
 const lineEnds = "\r\u0085\u2028\u2029"
 
 // name returns the principal name for a certificate's subject, given as a distinguished name.
@@ -172,10 +172,12 @@ func (r rule) replaceAll(text string) (string, error) {
 		last = match[1]
 	}
 	b.WriteString(text[last:])
-	// After a match that reaches the end of the text, Java also tries an empty
-	// match there.
+	// After a match that reaches the end of the text, Java also tries an empty match there, but Go
+	// does not. For example, Java replaces the pattern (.*) twice in "abc".
 	if n := len(text); last == n && len(matches) > 0 && matches[len(matches)-1][0] < n {
-		// The first group of atEnd (match[2:4]) is the whole pattern, whose own groups follow.
+		// match holds a start and an end index for each group. Group 1 of atEnd is the rule's
+		// pattern, so match[2] == n means that the pattern matched the empty string at the end. The
+		// pattern's own groups begin at match[4].
 		if match := r.atEnd.FindStringSubmatchIndex(text); match != nil && match[2] == n {
 			if err := r.expand(&b, text, append([]int{n, n}, match[4:]...)); err != nil {
 				return "", err
@@ -233,7 +235,8 @@ func (r rule) group(text string) (number, length int, err error) {
 	if digitsEnd == 1 {
 		return 0, 0, r.errorf("$ is not followed by a group number")
 	}
-	// Use the most digits that still name an existing group.
+	// Use the most digits that still name an existing group: with fewer than 12 groups, $12 means
+	// group 1 followed by "2". length includes the $, and the loop leaves it one too high.
 	for length = 2; length <= digitsEnd; length++ {
 		n, err := strconv.Atoi(text[1:length])
 		if err != nil || n > groups {
@@ -244,6 +247,7 @@ func (r rule) group(text string) (number, length int, err error) {
 	if length--; length > 1 {
 		return number, length, nil
 	}
+	// Even the first digit names no group.
 	if groups == 0 {
 		return 0, 0, r.errorf("there is no group " + text[1:2])
 	}

@@ -41,7 +41,8 @@ type source struct {
 	expiredCAs    int // number of client CAs whose expiry has been logged
 }
 
-// openSource loads the files and starts watching them.
+// openSource loads the files and starts watching them. Each field of f has a path in its value, which
+// is empty if the source has no such file.
 func openSource(certFile string, f files, c Config, log *zap.Logger, m *metrics) (*source, error) {
 	log = log.With(zap.String("certificate", certFile))
 	if f.clientCA.value != "" {
@@ -94,6 +95,7 @@ func (s *source) reload(now time.Time) {
 		return
 	}
 	s.lastReadError = ""
+	// Compare the content, by its hash, with the one in use and with the last one that was rejected.
 	sum := content.sum()
 	switch sum {
 	case s.current.Load().sum:
@@ -105,15 +107,17 @@ func (s *source) reload(now time.Time) {
 		}
 		return
 	case s.invalidSum:
-		// Files that were rejected in favor of those in use are tried again once the latter have
-		// expired.
+		// This content has been rejected before. Try it again only if the certificate in use has
+		// expired, because checkReplacement below then no longer objects to it.
 		if !now.After(s.current.Load().expiry) {
 			return
 		}
 	}
 	next, err := s.parse(content, now)
 	if err == nil {
-		err = s.current.Load().checkReplacement(s.certificate, next, now) // refuses an expired CA that clients need
+		// Keep a working certificate if the new chain has an expired CA certificate that clients
+		// probably need to verify it.
+		err = s.current.Load().checkReplacement(s.certificate, next, now)
 	}
 	if err != nil {
 		if s.invalidSum != sum { // not logged yet
@@ -139,6 +143,7 @@ func (s *source) reloadFailed(why error) {
 	s.log.Warn("cannot reload the changed TLS files; the previous ones stay in use", zap.Error(why))
 }
 
+// use makes m the content that new connections use, and logs the warnings from parsing it.
 func (s *source) use(m *material) {
 	s.current.Store(m)
 	s.metrics.setExpiry(s, m.expiry)

@@ -17,7 +17,11 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 )
 
-// Protocols opens the listeners that speak TLS.
+// This file implements TLS for listeners. Each listener has a transport, which performs its
+// handshakes. A source watches and reloads either a certificate with its key, or a file of client
+// CAs, and may be shared by listeners. The type material is the parsed content of those files.
+
+// Protocols provides the two security protocols that use TLS: SSL and SASL_SSL.
 type Protocols struct {
 	cfg     Config
 	rules   mapping // tls.principal_mapping_rules
@@ -53,11 +57,15 @@ func (p *Protocols) SASLSSL() server.Protocol {
 }
 
 // Open returns the transport for a listener, whose settings override those of
-// the section tls. The error has one line for each invalid key.
+// the configuration section "tls". The error has one line for each invalid key.
 func (p *Protocols) Open(l server.NamedListener) (server.Transport, error) {
+	// f lists the listener's files, each with its path in .value. auth says whether clients
+	// must present a certificate. parts splits f into the certificate with its key, and the client
+	// CAs.
 	f, auth, err := p.cfg.forListener(l)
 	cert, clientCAs := f.parts()
 	if err != nil {
+		// Also validate the files, so that all problems are reported at once.
 		return nil, errors.Join(err, cert.check(), clientCAs.check())
 	}
 	t := &transport{protocols: p, auth: auth}
@@ -73,8 +81,8 @@ func (p *Protocols) Open(l server.NamedListener) (server.Transport, error) {
 	return t, nil
 }
 
-// ServerConfig is like Open, for a server that performs its own handshakes. The configuration follows
-// changes of the files until the closer is closed.
+// ServerConfig is like Open, for a server that performs its own handshakes. The returned
+// tls.Config picks up changes to the files until the returned io.Closer is closed.
 func (p *Protocols) ServerConfig(l server.NamedListener) (*tls.Config, io.Closer, error) {
 	opened, err := p.Open(l)
 	if err != nil {
@@ -84,8 +92,9 @@ func (p *Protocols) ServerConfig(l server.NamedListener) (*tls.Config, io.Closer
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: current}, opened, nil
 }
 
-// sourceKey identifies a source by its file paths. Listeners with the same paths share one source,
-// whichever configuration keys set them. Its errors name the configuration keys of the first listener.
+// sourceKey identifies a source by the paths of its certificate, private key and client CA files.
+// Listeners with the same paths share one source, even if different settings name those paths. The
+// errors of a shared source mention the settings of the listener that opened it first.
 type sourceKey struct{ certFile, key, clientCA string }
 
 // source returns the shared source that watches and reloads the files f, and opens it on first use.
@@ -106,6 +115,7 @@ func (p *Protocols) source(certFile string, f files) (*source, error) {
 	return s, nil
 }
 
+// release ends one listener's use of a source, and closes the source if no other listener uses it.
 func (p *Protocols) release(s *source) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -23,6 +23,7 @@ func trustedPKCS12(content []byte, password string) ([]*x509.Certificate, error)
 	if err == nil {
 		return certificates, nil
 	}
+	// It is not a pure truststore, so read it as a keystore.
 	key, certificates, err := keyPKCS12(content, password)
 	if errors.Is(err, errNoKey) { // Java finds no certificate in such a store either
 		return nil, errors.New("has certificates that are not marked as trusted; use them as PEM, or add them with keytool -importcert")
@@ -34,6 +35,8 @@ func trustedPKCS12(content []byte, password string) ([]*x509.Certificate, error)
 		return nil, err
 	}
 	trusted := []*x509.Certificate{pair.Leaf}
+	// The library does not expose attributes. But ToPEM fails on an attribute that it does not know,
+	// and its error ends with that attribute's identifier. This shows whether any certificate is marked.
 	//lint:ignore SA1019 Only this function's error reveals that a store has a marked certificate.
 	if _, err := pkcs12.ToPEM(content, password); err != nil && strings.HasSuffix(err.Error(), trustedAttribute) {
 		trusted = append(trusted, marked(certificates, pair.Leaf)...)
@@ -55,7 +58,9 @@ func marked(certificates []*x509.Certificate, leaf *x509.Certificate) (found []*
 			lastInChain, found = nil, append(found, c)
 		}
 	}
-	if len(found) == 0 && !slices.ContainsFunc(certificates[1:], leaf.Equal) { // all look like the chain, but one is marked, so it is the last
+	// If all certificates seem to belong to the chain, the marked one must be the last, because it
+	// follows the chain. The exception is a second copy of leaf, which may itself be the marked one.
+	if len(found) == 0 && !slices.ContainsFunc(certificates[1:], leaf.Equal) {
 		return certificates[len(certificates)-1:]
 	}
 	return found

@@ -2,24 +2,24 @@ package machine
 
 import "github.com/iggykafka/gateway/coordinator/group"
 
-// Account does two kinds of bookkeeping for a group. It tracks the members and bytes that the group
-// has reserved against the coordinator's limits for all groups. It also numbers the group's
-// changes, so that the coordinator knows which of them have been saved. The zero value is ready to
-// use.
+// Account does two kinds of bookkeeping for a group. First, the coordinator limits the total
+// members and bytes of all groups, and Account tracks how much of that capacity this group has
+// reserved. Second, it gives each change of the group a number, its revision, so that the
+// coordinator knows which changes have been saved. The zero value is ready to use.
 type Account struct {
 	allowance group.Usage // the total that the group may use without reserving more
 	reserved  group.Usage // obtained from Env.Reserve since the last call of Reserved
 
-	revision uint64 // counts the changes that must be saved
-	reported uint64 // the revision that Unsaved last saw
+	revision uint64 // the number of the group's latest change
+	reported uint64 // the revision at the last call of Unsaved
 	saved    uint64 // the highest revision that is stored
 }
 
 // SetAllowance sets what the group may use without reserving more.
 func (a *Account) SetAllowance(total group.Usage) { a.allowance = total }
 
-// canGrowTo reports whether the group may grow to the given total usage. It reserves the part that
-// exceeds what has already been granted.
+// canGrowTo reports whether the group may grow to the given total usage. If that exceeds the
+// allowance, it tries to reserve the difference from the coordinator.
 func (a *Account) canGrowTo(env *Env, total group.Usage) bool {
 	more := group.Usage{Members: max(0, total.Members-a.allowance.Members), Bytes: max(0, total.Bytes-a.allowance.Bytes)}
 	if more == (group.Usage{}) {
@@ -37,17 +37,20 @@ func AddUsage(a, b group.Usage) group.Usage {
 	return group.Usage{Members: a.Members + b.Members, Bytes: a.Bytes + b.Bytes}
 }
 
-// Reserved returns the capacity that has been reserved since the last call.
+// Reserved returns the capacity that has been reserved since the last call, and resets that count.
 func (a *Account) Reserved() group.Usage {
 	reserved := a.reserved
 	a.reserved = group.Usage{}
 	return reserved
 }
 
-// Spoiled reports whether the group has changed since the last call of Unsaved.
+// Spoiled reports whether the group is dirty: it has changed since the last call of Unsaved, so no
+// save is queued for that change yet. Unlike Unsaved, it does not reset anything.
 func (a *Account) Spoiled() bool { return a.reported != a.revision }
 
-// Unsaved returns Changed if the group has changed since the last call, and otherwise Saved.
+// Unsaved tells the coordinator whether to queue a save of the group. It returns group.Changed if
+// the group has changed since the last call. Otherwise it returns group.Saved, which means that
+// there is nothing new to save; an earlier save may still be in progress.
 func (a *Account) Unsaved() group.Unsaved {
 	if !a.Spoiled() {
 		return group.Saved

@@ -74,6 +74,7 @@ func (c *Core) RecordChange(m *Member) {
 	if !c.Env.Persistent {
 		return
 	}
+	// c.revision numbers the changes, and c.saved is the last one stored. Both belong to Account.
 	c.revision++
 	if m != nil {
 		m.revision = c.revision
@@ -126,8 +127,12 @@ func (c *Core) DelayAssignment(until time.Time) { c.nextAssignment = until }
 // FinishRequest adds it to the history, with the name that the assignor callback returns. It reports
 // whether the group has just lost its last member, so that the caller can free memory.
 func (c *Core) FinishRequest(now time.Time, assignor func() string) (emptied bool) {
+	// The allowance is the size to which the group may grow without reserving more. Reset it to the
+	// current size, because the caller releases any reserved capacity that was not used.
 	c.SetAllowance(c.Usage())
 	if c.Idle() {
+		// The group is newly empty if it had members after the previous request, or if its epoch
+		// has changed since then. It needs no assignment, so its rebalance and timers are dropped.
 		if emptied = c.emptySince.IsZero() || c.AssignmentEpoch != c.Epoch; emptied {
 			c.emptySince, c.AssignmentEpoch, c.inProgress = now, c.Epoch, nil
 			c.nextExpiry, c.nextAssignment = time.Time{}, time.Time{}
@@ -181,7 +186,7 @@ func (c *Core) ReserveGrowth(growth group.Usage) coordinator.Code {
 	case growth.Members > 0 && total.Members > c.Env.Config.MaxMembers,
 		growth.Bytes > 0 && c.Env.Persistent && total.Bytes > maxSavedBytes:
 		return coordinator.GroupMaxSizeReached
-	case !c.canGrowTo(&c.Env, total):
+	case !c.canGrowTo(&c.Env, total): // tries to reserve the capacity from the limits on all groups
 		return coordinator.CoordinatorNotAvailable
 	}
 	return coordinator.None
@@ -197,10 +202,11 @@ func (c *Core) List() coordinator.Listing {
 	return coordinator.Listing{Group: c.ID, ProtocolType: c.Type, State: c.reportedState(), Type: c.Type}
 }
 
-// Next returns a time before which no timeout passes, or zero if there is none.
+// Next returns a lower bound for the time of the next member timeout, or zero if there is none.
 func (c *Core) Next() time.Time { return c.nextExpiry }
 
-// Parked returns the number of requests that wait for other members. None does in these protocols.
+// Parked returns the number of requests that wait for other members. It is always 0, because only
+// the classic protocol makes requests wait.
 func (c *Core) Parked() int { return 0 }
 
 // Idle reports whether the group has no members.

@@ -1,12 +1,14 @@
-// Package machine defines what package host requires of a group's state machine, and
-// holds what the protocols with server-side assignment have in common: epochs,
-// reconciliation, timeouts, capacity and the encoding of snapshots.
+// Package machine defines the interface of a group's state machine. Package host, which
+// locks, times and saves the groups, calls that interface. This package also has the code
+// that consumer (KIP-848), share and streams groups have in common: epochs, timeouts, size
+// limits, snapshots, and reconciliation, which moves a member to its target assignment.
 //
 // A machine has no clock, lock or goroutine. The host makes one call at a time, with
 // times that never go back.
 //
-// To add a type of group, embed a [Roster] in its state, and an [Identity] and a [Member] in
-// each member, and register the type in package host.
+// To add a type of group, embed a [Roster] (the member list) in its state. In each member,
+// embed an [Identity] (its IDs and timeouts) and a [Member] (its epoch and deadlines). Then
+// register the type in package host.
 package machine
 
 import (
@@ -35,9 +37,10 @@ type Machine interface {
 	// Parked returns the number of calls that wait for a response.
 	Parked() int
 
-	// Mark returns the group's size, state and rebalance count, for the coordinator's totals.
+	// Mark returns a summary of the group: its size, state and rebalance count. The host compares
+	// the summaries from before and after a request to update its totals for all groups.
 	Mark() group.Mark
-	// Reserved returns the capacity that the group has reserved since the last call.
+	// Reserved returns the members and bytes reserved through Env.Reserve since the last call.
 	Reserved() group.Usage
 	// List returns the group as ListGroups shows it.
 	List() coordinator.Listing
@@ -48,7 +51,8 @@ type Machine interface {
 
 	// Idle reports whether the group has no members.
 	Idle() bool
-	// Empty reports whether the group holds nothing and may be discarded.
+	// Empty reports whether the group has neither members nor persistent state, and so may be
+	// discarded. Kafka's group state "Empty" corresponds to Idle, not to this method.
 	Empty() bool
 	// Forget discards the persistent state of a group without members, so that Empty becomes true.
 	Forget()
@@ -59,14 +63,16 @@ type Machine interface {
 	// SubscribedTopics returns the sorted names of the topics whose offsets must not expire.
 	SubscribedTopics() []string
 
-	// Snapshot returns the state to save, and Revision identifies it.
+	// Snapshot returns the encoded state to save.
 	Snapshot() []byte
+	// Revision returns a number that identifies the state that Snapshot would return now.
 	Revision() uint64
 	// MarkSaved records that the snapshot of a revision is stored.
 	MarkSaved(revision uint64)
 	// Unsaved reports what kind of change, if any, has occurred since the last call and must be saved.
 	Unsaved() group.Unsaved
-	// Spoiled reports whether there is such a change. Unlike Unsaved, it does not clear it.
+	// Spoiled reports whether the group is dirty: it has a change that Unsaved has not reported
+	// yet. Unlike Unsaved, it does not reset the flag.
 	Spoiled() bool
 }
 
@@ -78,6 +84,7 @@ type Env struct {
 	Persistent bool
 	// FirstEpoch returns the epoch at which a new group starts. If it is nil, that is 1.
 	FirstEpoch func() int32
-	// Reserve sets aside capacity for a group that grows, or reports that there is none.
+	// Reserve is called before a group grows. It counts the additional members and bytes towards
+	// the limits for all groups, and returns false if they do not fit.
 	Reserve func(group.Usage) bool
 }

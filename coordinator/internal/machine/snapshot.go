@@ -8,9 +8,12 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
-// TypedSnapshot is the version of the group snapshot that names the group's type.
-// Classic groups stay version 1, and consumer groups version 2. Numbers are unsigned
-// varints. Strings and lists start with their length.
+// A snapshot is the saved state of a group. This file encodes and decodes the parts of it that
+// several types of groups have in common.
+
+// TypedSnapshot is the format version of the snapshots of share groups and streams groups, which
+// include the name of the group's type. Classic groups use version 1, and consumer groups version 2.
+// Numbers are unsigned varints. Strings and lists start with their length. The layout is:
 //
 //	version        1 byte, 3
 //	type           "share" or "streams"
@@ -21,7 +24,8 @@ import (
 // Timeouts are not saved. They start again when the group is restored.
 const TypedSnapshot = 3
 
-// epochOffset makes every member epoch a non-negative number.
+// epochOffset is 2. It is added to a member epoch, which can be as low as -2 (StaticLeaveEpoch), so
+// that the epoch can be stored as an unsigned varint.
 const epochOffset = -int64(coordinator.StaticLeaveEpoch)
 
 // AppendHeader appends the start of a typed snapshot, including the epochs.
@@ -49,20 +53,21 @@ func (c *Core) ReadEpochs(r *codec.Reader) {
 }
 
 // FinishRestore must be called after a snapshot has been read. It checks that no bytes remain, and that
-// the group has either members or a time at which it became empty. It also records the group's
-// current size as already reserved.
+// the group has either members or a time at which it became empty. It also marks the group's
+// current size as reserved against the limits for all groups.
 func (c *Core) FinishRestore(r *codec.Reader) {
 	r.Require(c.Idle() != c.emptySince.IsZero(), "members do not fit the time since the group is empty")
 	r.End()
 	c.SetAllowance(c.Usage())
 }
 
-// AppendProgress appends the member's epoch + 2, its previous epoch and its progress.
+// AppendProgress appends the member's epoch (plus epochOffset), its previous epoch and its
+// [Progress], which is its stage in moving to its target assignment.
 func (m *Member) AppendProgress(b []byte) []byte {
 	return codec.AppendNumber(codec.AppendNumber(codec.AppendNumber(b, int64(m.Epoch)+epochOffset), m.PreviousEpoch), m.Progress)
 }
 
-// ReadProgress reads what AppendProgress wrote.
+// ReadProgress reads what AppendProgress wrote. The argument of r.Number is the highest valid value.
 func (m *Member) ReadProgress(r *codec.Reader) {
 	m.Epoch = int32(r.Number(math.MaxInt32+epochOffset) - epochOffset) // #nosec G115 -- within the limit
 	m.PreviousEpoch = r.Int32()

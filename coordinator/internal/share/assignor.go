@@ -77,7 +77,8 @@ func (p pool) partitionNumbers(a assignment) (numbers []int) {
 	return numbers
 }
 
-// assignment is the inverse of partitionNumbers. It sorts its argument.
+// assignment converts the pool's partition numbers back to topics and partitions. It sorts its
+// argument.
 func (p pool) assignment(numbers []int) (a assignment) {
 	slices.Sort(numbers)
 	for _, n := range numbers {
@@ -104,11 +105,14 @@ func distribute(partitions int, previous [][]int) [][]int {
 	// member. extras is how many members get one partition more than quota.
 	sharing := (members + partitions - 1) / partitions
 	quota, extras := sharing*partitions/members, sharing*partitions%members
+	// out[m] is the result for member m, and sharers[p] counts the members that have partition p.
 	out, sharers := make([][]int, members), make([]int, partitions)
 	give := func(m, p int) {
 		out[m] = append(out[m], p)
 		sharers[p]++
 	}
+	// keep gives member m its earlier partitions until it has limit of them. It skips those that
+	// already have enough members.
 	keep := func(m, limit int) {
 		for ; len(previous[m]) > 0 && len(out[m]) < limit; previous[m] = previous[m][1:] {
 			if p := previous[m][0]; sharers[p] < sharing {
@@ -116,6 +120,8 @@ func distribute(partitions int, previous [][]int) [][]int {
 			}
 		}
 	}
+	// First, each member keeps up to quota partitions. Then, while extras remain, members that had
+	// more keep one more.
 	for m := range members {
 		keep(m, quota)
 	}
@@ -138,6 +144,7 @@ func distribute(partitions int, previous [][]int) [][]int {
 	}
 	for p := range partitions {
 		for sharers[p] < sharing {
+			// Find the first queued member that does not have this partition yet.
 			next := slices.IndexFunc(queue, func(m int) bool { return sharers[p] == 0 || !slices.Contains(out[m], p) })
 			if next < 0 { // every member that still needs a partition already has this one
 				break

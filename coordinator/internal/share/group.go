@@ -32,8 +32,8 @@ type Group struct {
 	subscribed map[string]int // the number of members that subscribe to each topic
 
 	topics              []coordinator.Topic // the subscribed topics that exist, sorted by name
-	catalogVersion      uint64              // the version of the last list of topics that refreshTopics applied
-	subscriptionChanged bool                // since that list was applied
+	catalogVersion      uint64              // the version of the last catalog (the cluster's topic list) applied
+	subscriptionChanged bool                // a subscription has changed since that catalog was applied
 }
 
 var _ machine.Machine = (*Group)(nil)
@@ -105,10 +105,13 @@ func (g *Group) add(m *member) {
 func (g *Group) remove(m *member) {
 	g.RemoveMember(m)
 	g.addToTotals(m, -1)
-	g.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled) // no longer counts as reconciled
+	// The roster counts the members that have reached the group's assignment epoch. Giving this
+	// member the leave epoch takes it out of that count.
+	g.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled)
 }
 
-// addToTotals adds a member to the group's sums (n = 1) or subtracts it (n = −1).
+// addToTotals adds a member to the group's memory size and subscription counts (n = 1), or
+// subtracts it (n = −1).
 func (g *Group) addToTotals(m *member, n int) {
 	g.Bytes += int64(n) * (m.size() + assignmentsSize(m.assigned, m.target))
 	for _, name := range m.topics {
@@ -124,7 +127,8 @@ func (g *Group) setTopics(topics []coordinator.Topic) {
 	g.topics = topics
 }
 
-// finishRequest runs at the end of every request or tick. It drops the topics of an empty group.
+// finishRequest runs at the end of every request or tick. It drops the topics of an empty group,
+// and records a completed rebalance, with the assignor's name, in the group's history.
 func (g *Group) finishRequest(now time.Time) {
 	if g.Idle() { // no members
 		g.setTopics(nil)
@@ -132,8 +136,8 @@ func (g *Group) finishRequest(now time.Time) {
 	g.FinishRequest(now, func() string { return coordinator.ShareAssignor })
 }
 
-// Tick removes the members whose sessions have ended. It returns no responses, because no request
-// waits in a share group.
+// Tick removes the members whose sessions have ended. Its result lists responses to waiting
+// requests. That is always nil, because a share group never makes a request wait for other members.
 func (g *Group) Tick(now time.Time) []group.Effect {
 	if g.ExpireMembers(now, g.remove) {
 		g.finishRequest(now)
@@ -144,7 +148,8 @@ func (g *Group) Tick(now time.Time) []group.Effect {
 // Step refuses the classic protocol and offset commits.
 func (g *Group) Step(_ time.Time, e group.Event) []group.Effect { return machine.RefuseClassic(e) }
 
-// CheckFetch accepts every caller. As in Kafka, a share group has no committed offsets to return.
+// CheckFetch accepts every OffsetFetch request. As in Kafka, a share group has no committed offsets
+// to return.
 func (g *Group) CheckFetch(string, int32) coordinator.Code { return coordinator.None }
 
 // SubscribedTopics implements [machine.Machine].

@@ -13,6 +13,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
+// This file handles the heartbeats of a share group (KIP-932). A change of members, subscriptions or
+// topics raises the group epoch. The assignor then computes each member's target, the partitions
+// that it should have, and the member receives them with its next heartbeat.
+
 // Heartbeat is a ShareGroupHeartbeat request with the group's configs.
 type Heartbeat struct {
 	Request            coordinator.ShareHeartbeatRequest
@@ -68,7 +72,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 	r := h.Request
 	m := g.Find(r.MemberID)
 	switch {
-	case r.Epoch == coordinator.JoinEpoch:
+	case r.Epoch == coordinator.JoinEpoch: // a join needs no check of the member or its epoch
 	case m == nil:
 		return Response{Outcome: machine.UnknownMember(g.ID, r.MemberID)}
 	case r.Epoch == coordinator.LeaveEpoch:
@@ -76,6 +80,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 		g.BumpEpoch(now, "a member left")
 		return Response{Outcome: machine.Outcome{AwaitSave: g.Env.Persistent}, Epoch: r.Epoch}
 	case r.Epoch > m.Epoch:
+		// Fenced builds FENCED_MEMBER_EPOCH. Its last argument is extra text for the message.
 		return Response{Outcome: g.Fenced(&m.Member, r.Epoch, "")}
 	case r.Epoch != m.Epoch && r.Epoch != m.PreviousEpoch: // the previous epoch is valid, because a response may be lost
 		return Response{Outcome: g.Fenced(&m.Member, r.Epoch, fmt.Sprintf(", and it does not match the previous member epoch (%d)", m.PreviousEpoch))}
@@ -93,7 +98,8 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 	if reason != "" {
 		g.BumpEpoch(now, reason)
 	}
-	// Only a new member learns that there is no capacity. The others keep their assignments.
+	// If the new assignment would exceed a memory limit, a new member is removed again and gets the
+	// error. An existing member gets no error, and keeps its assignment.
 	if code := g.assign(now, h.AssignmentInterval); code != coordinator.None && isNew {
 		g.remove(m)
 		return Response{Outcome: g.RefuseGrowth(code)}
@@ -102,7 +108,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 	// Send the assignment even if it is unchanged when the member may have missed a response: its
 	// epoch is old, or it has sent its subscription, as clients do after an error.
 	sendAssignment := r.Epoch != m.Epoch || r.Topics != nil
-	if !g.IsReconciled(&m.Member) {
+	if !g.IsReconciled(&m.Member) { // the member does not have the latest target yet
 		// Give the member its target. Nothing has to be revoked, so the rebalance timeout is 0.
 		sendAssignment = g.Reconcile(&m.Member, holdings{g, m}, 0, now) || sendAssignment
 		m.PreviousEpoch = r.Epoch
@@ -117,7 +123,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) Response {
 // Create marks a new group without members as changed, so that it is saved. It is used when an
 // administrator sets the offsets of a share group that does not exist yet.
 func (g *Group) Create(now time.Time) {
-	g.RecordChange(nil)
+	g.RecordChange(nil) // nil: the change concerns no particular member
 	g.finishRequest(now)
 }
 
@@ -159,11 +165,13 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string, _ coo
 		m = &member{profile: p}
 		g.add(m)
 	} else {
+		// Subtract the old profile from the group's size and subscriber counts, and add the new
+		// one.
 		g.addToTotals(m, -1)
 		m.profile = p
 		g.addToTotals(m, 1)
 	}
-	g.RecordChange(&m.Member) // if groups are saved, the member's next response waits for that
+	g.RecordChange(&m.Member) // if groups are persistent, the response waits until this is saved
 	return m, reason, coordinator.None
 }
 

@@ -2,7 +2,7 @@
 // scenario files in testdata show the rules at work.
 // As in a consumer group (KIP-848), the coordinator computes a target assignment for each
 // group epoch, and members move to it on their heartbeats. The members hold tasks instead
-// of partitions. The first member brings the topology, which never changes. Tasks are
+// of partitions. The first member sends the topology, which never changes. Tasks are
 // assigned only while all its topics exist with the right partition counts. Until then
 // the group is NotReady, and its members are told why.
 //
@@ -46,9 +46,9 @@ type Group struct {
 	plan *plan // the topology and its tasks; nil until the first member joins
 
 	holders     map[task][]*member // the members that run each task, or have yet to revoke it
-	rosterBytes int64              // what the members count towards groups.max_roster_bytes
-	// planBytes is the part of Bytes that accounts for the plan and its tasks. When a smaller plan
-	// replaces a larger one, it is reduced only after the members have released the old tasks.
+	rosterBytes int64              // the members' total size, as limited by groups.max_roster_bytes
+	// planBytes is the plan's share of Bytes, the group's estimated memory. When a smaller plan
+	// replaces a larger one, planBytes is reduced only after the members have released the old tasks.
 	planBytes int64
 
 	catalogVersion  uint64    // the version of the last list of topics that was applied
@@ -93,7 +93,8 @@ func (g *Group) finishRequest(now time.Time) {
 	if g.Idle() || g.Core.State() == coordinator.Stable {
 		g.setPlanBytes(g.plan.bytes)
 	}
-	// FinishRequest reports whether the group has just lost its last member.
+	// The embedded FinishRequest records a completed rebalance under the name of the assignor. It
+	// reports whether the group has just lost its last member.
 	if g.FinishRequest(now, func() string { return assignorName }) {
 		g.shutdownRequester, g.holders = "", map[task][]*member{}
 	}

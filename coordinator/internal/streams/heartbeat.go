@@ -13,6 +13,11 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
 )
 
+// This file handles the heartbeats of a Kafka Streams group (KIP-1071). A heartbeat identifies its
+// sender, updates that member's settings and the group's plan, and moves the member towards its
+// target assignment. The plan is what assignments are computed from: the topology, its topics and
+// the group's configs. Package machine has the steps shared with consumer and share groups.
+
 // Settings holds a group's configs at the time of a heartbeat.
 type Settings struct {
 	SessionTimeout     time.Duration
@@ -29,11 +34,11 @@ type Heartbeat struct {
 	topology *topology.Topology // the validated topology of a join request, or nil
 }
 
-// Heartbeat applies a StreamsGroupHeartbeat request. An error is returned in the Outcome, not in
-// result. The caller fills in the fields of result that come directly from the group's configs,
-// such as the heartbeat interval.
+// Heartbeat applies a StreamsGroupHeartbeat request. The Outcome holds the error, if any, and says
+// whether the response must wait until the group is saved (AwaitSave). The caller fills in the
+// fields of result that come directly from the group's configs, such as the heartbeat interval.
 func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.StreamsHeartbeatResult, _ machine.Outcome) {
-	g.Tick(now)
+	g.Tick(now) // applies the timeouts that have passed
 	r := h.Request
 	m, owned, refusal := g.sender(r)
 	if refusal.Code != coordinator.None {
@@ -49,7 +54,9 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	}
 	g.RenewSession(&m.Member, now.Add(m.SessionTimeout))
 	g.recordShutdownRequest(r)
-	delay := g.assign(now, h.AssignmentInterval) // the name of the delay that holds the assignment back, or ""
+	// Compute a new target assignment if one is needed. If InitialDelay or AssignmentInterval
+	// postpones that, delay names the setting; otherwise it is "".
+	delay := g.assign(now, h.AssignmentInterval)
 
 	// Send the assignment even if it is unchanged when the member may have missed a response: its
 	// epoch is old or, as checked below, it reports other tasks than it was assigned.
@@ -57,6 +64,8 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	changed := r.Epoch == coordinator.JoinEpoch
 	if !g.IsReconciled(&m.Member) || changed {
 		before := m.Epoch
+		// Reconcile moves the member one step towards its target, and reports whether its
+		// assignment has changed. It revokes and assigns the member's tasks through holdings.
 		changed = g.Reconcile(&m.Member, holdings{g, m, owned}, m.RebalanceTimeout, now) || changed
 		if m.Epoch != before {
 			m.PreviousEpoch = r.Epoch
@@ -65,13 +74,13 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	if changed && m.hasEndpoint() {
 		g.endpointsChanged() // makes every member fetch the endpoints for interactive queries again
 	}
-	g.finishRequest(now)
+	g.finishRequest(now) // updates the group's bookkeeping, as after every request
 
 	result.MemberID, result.Epoch, result.EndpointEpoch = m.ID, m.Epoch, g.endpointEpoch
 	result.Statuses = g.statuses(m, delay)
-	// Topics are created with the member's permissions, so a member with an older topology
-	// must not create those of the current one. layout is the result of checking the group's
-	// topology against the topics that exist.
+	// MissingTopics lists the topics that the group's topology needs and that do not exist yet. The
+	// caller creates them with this member's permissions, so they are left out for a member that
+	// has an older topology.
 	if !g.isStale(m) {
 		result.MissingTopics = g.plan.layout.Missing
 	}
@@ -90,6 +99,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 // recorded as its own.
 func (g *Group) sender(r coordinator.StreamsHeartbeatRequest) (*member, ownedTaskSet, machine.Outcome) {
 	if r.Epoch == coordinator.JoinEpoch {
+		// A static member may be replaced only after it has left with StaticLeaveEpoch.
 		m, refusal := g.FindForJoin(r.MemberID, r.InstanceID, func(m *member) bool { return m.Epoch == coordinator.StaticLeaveEpoch })
 		return m, ownedTaskSet{}, refusal
 	}
@@ -141,6 +151,7 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 		return nil, g.RefuseGrowth(code)
 	}
 
+	// If this is the first member, start the delay before the first assignment.
 	if g.Idle() {
 		g.initialDelayEnd, g.assignedAt = now.Add(h.InitialDelay), time.Time{}
 	}
@@ -151,9 +162,12 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 		g.endpointsChanged()
 	}
 	g.plan = next
+	// Members may still run tasks of the old plan, so count the memory of the larger plan for now.
+	// finishRequest lowers it once the group is stable.
 	g.setPlanBytes(max(g.planBytes, next.bytes))
 	m, reason := g.putMember(m, p)
 	if reason = cmp.Or(reason, planReason); reason != "" {
+		// A new group epoch makes the group compute a new assignment.
 		g.BumpEpoch(now, reason)
 	}
 	return m, machine.Outcome{}
@@ -209,9 +223,9 @@ func (g *Group) leave(now time.Time, m *member, r coordinator.StreamsHeartbeatRe
 // members are then told to stop, until the group is empty.
 func (g *Group) recordShutdownRequest(r coordinator.StreamsHeartbeatRequest) {
 	if r.Shutdown && g.shutdownRequester == "" {
-		const longest = 256 // the ID becomes part of a status
+		const longest = 256 // bytes; every response repeats the ID in a status message
 		g.shutdownRequester = strings.ToValidUTF8(r.MemberID[:min(len(r.MemberID), longest)], "?")
-		g.RecordChange(nil)
+		g.RecordChange(nil) // the change must be saved; nil: it concerns no single member
 	}
 }
 

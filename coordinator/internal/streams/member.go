@@ -10,6 +10,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/streams/sticky"
 )
 
+// This file adds, updates and removes the members of a streams group. It also maintains the group's
+// size totals. The "roster" is the group's list of members.
+
 // profile holds the values that a member sends in its requests.
 type profile struct {
 	attributes
@@ -102,17 +105,21 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string) {
 	processChanged := m.process != p.process
 	m.profile = p
 	g.addToRoster(m)
+	// A process must not have a task twice, so drop those that its other members already have.
 	if processChanged {
 		g.dropDuplicateTasks(m)
 	}
-	g.RecordChange(&m.Member) // if groups are saved, the member's next response waits for that
+	// If the group is persistent, the member's next response must wait until this change is saved.
+	g.RecordChange(&m.Member)
 	return m, reason
 }
 
 // remove ends a membership and frees the member's tasks.
 func (g *Group) remove(m *member) {
 	g.removeFromRoster(m)
-	g.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled) // no longer counts as reconciled
+	// The group counts the members that have reached their target assignment. Setting the epoch to
+	// LeaveEpoch takes m out of that count.
+	g.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled)
 	for t := range m.held {
 		g.setHolding(m, t, holding{}) // the zero holding removes the task from the member
 	}
@@ -133,7 +140,7 @@ func (g *Group) removeFromRoster(m *member) {
 	g.addToTotals(m, -1)
 }
 
-// addToTotals adds a profile to the group's sums (n = 1) or subtracts it (n = −1).
+// addToTotals adds a member to the group's totals (n = 1) or subtracts it (n = −1).
 func (g *Group) addToTotals(m *member, n int) {
 	g.Bytes += int64(n) * m.size()
 	g.rosterBytes += int64(n) * m.rosterSize()
@@ -142,5 +149,6 @@ func (g *Group) addToTotals(m *member, n int) {
 	}
 }
 
-// endpointsChanged makes every member fetch the endpoints for interactive queries again.
+// endpointsChanged increments the endpoint epoch, which wraps around to 1. Every member then gets
+// the endpoints for interactive queries again.
 func (g *Group) endpointsChanged() { g.endpointEpoch = g.endpointEpoch%math.MaxInt32 + 1 }

@@ -9,7 +9,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// Step checks an offset commit, and refuses the requests of the classic protocol.
+// Step handles one request (an event) and returns its response (an effect). The only event that a
+// streams group accepts is the membership check of OffsetCommit. It refuses the others, which
+// belong to the classic protocol.
 func (g *Group) Step(now time.Time, event group.Event) []group.Effect {
 	g.Tick(now)
 	if e, ok := event.(group.CheckCommit); ok {
@@ -37,6 +39,8 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 	case r.Generation > m.Epoch || r.Commit == nil:
 		return coordinator.StaleMemberEpoch
 	}
+	// The request has an older epoch. For each partition, the member must hold a task that reads
+	// it, as an active task, and must have got that task (at h.epoch) no later than that epoch.
 	for _, p := range r.Commit.Partitions {
 		heldSince := func(subtopology int) bool {
 			h := m.held[task{Subtopology: subtopology, Partition: p.Index}]

@@ -11,6 +11,10 @@ import (
 // This file records which member runs which task, and moves a member towards its target assignment.
 // It maintains two rules: a task is active on at most one member, and at most one member of a
 // process (an application instance) has it in any role.
+//
+// A member "holds" a task from when it is assigned until the member confirms that it has given the
+// task up. m.held lists the tasks of a member, and g.holders the members that hold a task. "Owned"
+// tasks are those that a member reports as running in its heartbeat.
 
 type task = sticky.Task
 
@@ -74,11 +78,12 @@ func (g *Group) dropDuplicateTasks(m *member) {
 // keeps the rest of its assignment, and gets the given epoch.
 func (g *Group) resetStaticMember(m *member, epoch int32) {
 	for t, h := range m.held {
-		// A commit with an older epoch than the task's is rejected. Setting the task's epoch to the
-		// group's first one lets the member commit with any epoch of this group.
+		// Keep only the assigned role. An offset commit is rejected if its epoch is older than the
+		// task's, so use the group's first epoch, which lets the member commit with any later one.
 		g.setHolding(m, t, holding{assigned: h.assigned, epoch: g.FirstEpoch})
 	}
 	m.StopRebalanceTimeout()
+	// Settled means that the member has no tasks to revoke or to wait for.
 	g.SetProgress(&m.Member, epoch, machine.Settled)
 }
 
@@ -172,7 +177,8 @@ func (c ownedTaskSet) differFromAssignment(m *member) bool {
 	return n != len(c)
 }
 
-// holdings implements [machine.Holdings] for one heartbeat.
+// holdings implements [machine.Holdings] for one heartbeat of m, which reported the tasks in owned.
+// Package machine calls Confirm, Revoke and Acquire to move the member towards its target.
 type holdings struct {
 	g     *Group
 	m     *member
@@ -191,6 +197,7 @@ func (s holdings) Confirm() bool {
 	return true
 }
 
+// releaseRevoked completes the member's revocations, so that other members can take those tasks.
 func (s holdings) releaseRevoked() {
 	for t, h := range s.m.held {
 		h.revoking = none

@@ -28,7 +28,9 @@ func (h *Host) transition(ctx context.Context, e *entry, next *state.State) tran
 	}
 	h.install(e, next)
 	e.saved, e.hitLimit = saveRequired, false
-	e.inputStatus = e.inputStatus.after(next) // whether the producer may still use records read before a restart
+	// inputStatus tracks whether the producer may be processing records that it consumed before the
+	// gateway restarted. Committing their offsets could break exactly-once processing.
+	e.inputStatus = e.inputStatus.after(next)
 	return h.finishOutstanding(ctx, e)
 }
 

@@ -63,7 +63,8 @@ type Host struct {
 	// mayHaveOrphans is set from TakeOver until all partitions have been searched for orphans:
 	// transactions that are open in a partition but unknown to the coordinator.
 	mayHaveOrphans atomic.Bool
-	// expiredEarly counts the IDs that evictIdle has removed.
+	// expiredEarly counts the idle IDs that were removed before their expiry, to make room for new
+	// ones under transactions.max_ids.
 	expiredEarly atomic.Uint64
 	// started is when the states were loaded. It is set before loaded.
 	started time.Time
@@ -113,10 +114,11 @@ func (h *Host) Start(ctx context.Context) error {
 	return nil
 }
 
-// TakeOver replaces Start when this gateway becomes the coordinator for several gateways, so that
-// partitions may be on other machines. It loads the states, but waits for no partition.
-// Transactions that are open in a partition but in no state are ended in the background, while
-// requests are served. Until that is done, Add looks for them in each partition that it adds.
+// TakeOver is called instead of Start when this gateway becomes the coordinator of a cluster of
+// gateways. It loads the states, but does not wait for the partitions, which may be on other
+// machines. Orphans (transactions that are open in a partition but in no state) are ended in the
+// background, while requests are served. Until that is done, Add checks each partition that it adds
+// to a transaction for an orphan.
 func (h *Host) TakeOver(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lifecycleTimeout)
 	defer cancel()
@@ -151,8 +153,9 @@ func (h *Host) retryRecovery(err error) {
 	}
 }
 
-// recover loads the states, unless that is done, and ends orphaned transactions. A partition whose
-// marker cannot be written does not keep the others from being served.
+// recover loads the states if they are not loaded yet, and ends orphaned transactions. The host
+// starts serving requests even if some orphan could not be ended, so that one unavailable partition
+// does not block all transactions.
 func (h *Host) recover(ctx context.Context) error {
 	if !h.loaded.Load() {
 		if err := h.load(ctx); err != nil {
@@ -163,6 +166,7 @@ func (h *Host) recover(ctx context.Context) error {
 	return h.endOrphans(ctx)
 }
 
+// load reads the saved states into the table, which has one entry for each transactional ID.
 func (h *Host) load(ctx context.Context) error {
 	saved, err := h.store.Load(ctx)
 	if err != nil {
@@ -188,10 +192,14 @@ func (h *Host) load(ctx context.Context) error {
 		s := states[id]
 		e, _ := h.table.lock(context.WithoutCancel(ctx), id) // fails only when the context ends
 		h.install(e, s)                                      // makes s the entry's state, without saving it
+		// After a failover, give an open transaction more time before it times out.
 		h.resumeTimeout(e, s)
+		// Record that the transaction's pending offsets date from before the restart.
 		h.pending.markLoaded(id, s)
-		e.inputStatus = loadedInputStatus(s) // the producer may have consumed records before the restart
-		h.scheduleAndUnlock(e)
+		// inputStatus tracks whether the application may have consumed the transaction's input
+		// records before the restart, in which case the transaction may be unsafe to commit.
+		e.inputStatus = loadedInputStatus(s)
+		h.scheduleAndUnlock(e) // sets the timer for the entry's next background task
 	}
 	return nil
 }

@@ -17,7 +17,8 @@ import (
 
 // This file serves the transaction requests. Each transactional ID has an entry with a lock and an
 // immutable state, which is nil for an unknown ID. A request computes the next state, and
-// h.transition saves it.
+// h.transition saves it. Offsets that are committed in a transaction are "pending" until it ends,
+// and h.pending indexes them by group.
 
 // Init implements transaction.Coordinator.
 func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction.Producer, transaction.Code) {
@@ -102,7 +103,9 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 		if code != transaction.None {
 			return code
 		}
-		// If a restart lost the group, another consumer may have processed the same records.
+		// With the memory group coordinator, transactions survive a restart but groups do not. Another
+		// consumer may then have read the same records, so committing these offsets could process
+		// them twice.
 		if err := h.checkStaleInput(e, r, committed); err != nil {
 			h.warn(ctx, "refusing offsets that may be stale; the application must abort the transaction", e, err)
 			return transaction.UnknownMemberID
@@ -119,16 +122,19 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 		if code == transaction.None {
 			code = h.transition(ctx, e, next)
 		}
-		if e.state.Load() != next { // the offsets were refused
+		if e.state.Load() != next { // the offsets were refused, so they are no longer pending
 			h.pending.replace(e.id, next, s)
 		} else {
-			e.inputStatus = inputAfterRestart // later offsets of this producer are not stale either
+			// These offsets passed checkStaleInput, so from now on the producer is trusted to work
+			// on records that it has read since the restart.
+			e.inputStatus = inputAfterRestart
 		}
 		return code
 	})
 }
 
-// admitOffsets asks the store whether it can take a group's pending offsets at the commit.
+// admitOffsets checks in advance that the store has room for a group's pending offsets, which it
+// must store when the transaction commits.
 func (h *Host) admitOffsets(ctx context.Context, e *entry, s *state.State, group string) transaction.Code {
 	g, _ := s.Group(group)
 	switch err := h.store.AdmitOffsets(ctx, group, lists.Map(g.Offsets, toCommitted)); {
@@ -169,7 +175,7 @@ func (h *Host) End(ctx context.Context, r transaction.EndRequest) (transaction.P
 	code := h.withEntry(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
 		s := e.state.Load()
 		if s == nil {
-			return transaction.InvalidProducerIDMapping // without using up a producer ID
+			return transaction.InvalidProducerIDMapping // before transitionEnv allocates a producer ID
 		}
 		// librdkafka sends an abort even if a limit kept the transaction from beginning. There is
 		// nothing to abort, so report success.
@@ -222,7 +228,8 @@ func (h *Host) Pending(group string) (map[transaction.Partition]bool, transactio
 	if !h.loaded.Load() {
 		return nil, transaction.CoordinatorLoadInProgress
 	}
-	return h.pending.partitions(group, false), transaction.None // false: not only those loaded at startup
+	// With false, all open transactions count, whether they began before or after the last restart.
+	return h.pending.partitions(group, false), transaction.None
 }
 
 func validID(id string) bool { return id != "" && len(id) <= MaxIDLength }

@@ -15,6 +15,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
 )
 
+// This file holds the transaction coordinator's table of transactional IDs. Each ID has an entry with
+// its own lock. The table keeps totals over all entries, to enforce the limits on IDs and on open
+// transactions.
+
 // The limits that are not configurable, in bytes.
 const (
 	// MaxIDLength limits a transactional ID.
@@ -34,22 +38,25 @@ type entry struct {
 	id string
 	// state may be read at any time. It is written with the lock held.
 	state atomic.Pointer[state.State]
-	// idle is the entry's element in the table's idleIDs, or nil. The table's mutex guards it.
+	// idle is the entry's element in table.idle, the lists of IDs without an open transaction, or nil.
+	// The table's mutex guards it.
 	idle *list.Element
 
 	// lock guards the fields below. It is a channel so that a wait can be cancelled.
 	lock    chan struct{}
 	saved   saveStatus
 	counted usage // what the entry currently contributes to table.total
-	// inputStatus records whether the producer may still use records that it read before a restart.
+	// inputStatus records whether the producer may be processing records that it consumed before the
+	// coordinator restarted; see restart.go.
 	inputStatus inputStatus
 	// hitLimit is set if a limit has refused a request since the state last changed.
 	hitLimit bool
 	timer    *time.Timer
 	// retryAt is the earliest time for more background work, after some has failed.
 	retryAt time.Time
-	// downtimeBefore is the host's total downtime when the open transaction began. Only later
-	// downtime extends the transaction's timeout.
+	// Downtime, during which the gateway is unavailable to producers, does not count towards a
+	// transaction's timeout. downtimeBefore is the total downtime at the start of the open
+	// transaction, so that only later downtime extends its timeout.
 	downtimeBefore time.Duration
 	removed        bool // the entry is no longer in the table; look the ID up again
 }
@@ -128,7 +135,8 @@ func (t *table) lock(ctx context.Context, id string) (*entry, error) {
 	}
 }
 
-// unlock releases an entry, and removes it if its ID does not exist.
+// unlock releases an entry. It removes an entry that has no state and nothing left to save, such as
+// one that lock created for an unknown ID.
 func (t *table) unlock(e *entry) {
 	if e.state.Load() == nil && e.saved == saveDone {
 		e.removed = true

@@ -22,8 +22,9 @@ func refused(err error) backend.Appended {
 }
 
 // append writes a producer's batch. It also returns the sync that must complete before the batch is
-// acknowledged, if any. guard holds the token that a transactional batch needs to be accepted. The
-// argument earlierInFlight is true if an earlier batch of the same producer was still in flight.
+// acknowledged, if any. A transactional batch is accepted only with a valid guard, which shows that
+// it belongs to its producer's ongoing transaction (KIP-890).
+// earlierInFlight is true if an earlier batch of the same producer was still in flight.
 func (p *partition) append(b *record.Batch, guard backend.Guard, earlierInFlight bool) (backend.Appended, *pendingSync) {
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -49,6 +50,7 @@ func (p *partition) append(b *record.Batch, guard backend.Guard, earlierInFlight
 // admit applies the rules for idempotent and transactional producers. For a duplicate,
 // it returns the offset of the original; w is held.
 func (p *partition) admit(b *record.Batch, guard backend.Guard, earlierInFlight bool, now int64) (offset int64, duplicate bool, err error) {
+	// index tracks the partition's transactions. Its Admit checks a batch against them.
 	index := p.txnIndex()
 	if b.ProducerID < 0 {
 		return 0, false, index.Admit(b, guard, false) // false: the sequence number has not been checked
@@ -63,8 +65,8 @@ func (p *partition) admit(b *record.Batch, guard backend.Guard, earlierInFlight 
 		return offset, duplicate, err
 	}
 	known := p.producers.Knows(b.ProducerID, now, expiration)
-	// An earlier batch of this producer was in flight and has left no state, so it was rejected.
-	// This batch must not overtake it.
+	// If an earlier batch was in flight but the producer is still unknown, that batch must have been
+	// rejected. Reject this one too, so that it is not stored ahead of the earlier one's retry.
 	if earlierInFlight && !known {
 		return 0, false, backend.ErrOutOfOrderSequence
 	}
@@ -226,7 +228,9 @@ func (p *partition) roll(now int64) (*segment, error) {
 		if p.syncWrites {
 			p.syncedBelow = g.base
 		}
-		if old.size == 0 { // its first write failed, and the new file has just replaced it
+		// An empty old segment is one whose first write failed. It has the same base offset as the
+		// new segment, which replaces it.
+		if old.size == 0 {
 			p.files.drop(&old.slot)
 			p.segments = slices.Clone(p.segments[:len(p.segments)-1])
 		} else if !p.syncWrites {

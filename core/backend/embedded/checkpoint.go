@@ -2,20 +2,23 @@ package embedded
 
 // A checkpoint is a snapshot of a partition's state in the metadata store: its offsets, segments,
 // index entries, producers and transactions. It spares recovery from reading the log up to that
-// point. This file builds one checkpoint, and checkpointer.go schedules them. w and mu are the
-// partition's two locks.
+// point. This file builds one checkpoint, and checkpointer.go schedules them.
+//
+// A partition has two locks: p.w serializes appends, and p.mu guards the state that readers use. A
+// segment is "sealed" once it takes no more appends. The last segment, unless it is sealed, is the
+// active one.
 
 // addCheckpoint adds the partition's checkpoint to a metadata batch. synced means that the whole
 // log has been synced to disk.
 func (p *partition) addCheckpoint(b *batch, synced bool) {
 	p.w.Lock()
 	defer p.w.Unlock()
-	p.dirty = false // the checkpointer has already removed it from its queue
+	p.dirty = false // the checkpointer has already removed the partition from its queue
 	p.addCheckpointLocked(b, synced)
 }
 
-// addCheckpointLocked is addCheckpoint for a caller that holds w and checkpointer.saving. It
-// returns false, and adds nothing, if the partition is unusable.
+// addCheckpointLocked is addCheckpoint for a caller that holds the locks p.w and
+// checkpointer.saving. It returns false, and adds nothing, if the partition is deleted or offline.
 func (p *partition) addCheckpointLocked(b *batch, synced bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -23,14 +26,17 @@ func (p *partition) addCheckpointLocked(b *batch, synced bool) bool {
 		return false
 	}
 	for _, g := range p.segments {
-		if g.inMetadata { // it is sealed, and an earlier checkpoint has saved all about it
+		if g.inMetadata { // an earlier checkpoint has saved this sealed segment and its whole index
 			continue
 		}
 		saved := len(g.unsavedIndex)
 		p.saveIndex(b, g)
+		// A sealed segment gets a key of its own. The active one is described by p.state below.
 		if g.sealed {
 			b.set(numberKey(keySegment, p.topic.id, p.index, g.base), g.value().encode())
 		}
+		// Once the batch is committed, remove the entries that it saved from the unsaved ones.
+		// Appends may have added more by then.
 		b.onCommit = append(b.onCommit, func() {
 			p.mu.Lock()
 			defer p.mu.Unlock()
@@ -54,9 +60,11 @@ func (p *partition) saveIndex(b *batch, g *segment) {
 }
 
 // state returns the partition's offsets and the size of its active segment, which tell recovery up
-// to where the log is known to be valid; mu is held. With storage.sync, that covers only the
-// records that are synced and visible to readers.
+// to where the log is known to be valid. With storage.sync (p.syncWrites), they cover only the
+// records that are synced and visible to readers. The caller holds p.mu.
 func (p *partition) state(synced bool) partitionState {
+	// active is the base offset of the active segment, and maxTime its largest timestamp. Both stay
+	// -1 if there is no active segment. The records below the offset durable are known to be on disk.
 	v := partitionState{
 		start: p.start, next: p.next, active: -1, maxTime: -1, durable: p.syncedBelow,
 		synced: synced || p.syncWrites,
@@ -67,9 +75,9 @@ func (p *partition) state(synced bool) partitionState {
 			v.next, v.size, v.maxTime = p.highWatermark, g.visibleSize, g.visibleMaxTime
 		}
 	}
-	// Recovery, including that of earlier releases, does not reread a sealed (full) segment that
-	// begins below the offset v.durable. If such a segment is only partly synced, save its base
-	// offset instead.
+	// Recovery assumes that a sealed segment is entirely on disk if it begins below v.durable, and
+	// does not check it. Earlier releases assume the same. So if v.durable falls inside a sealed
+	// segment, lower it to the segment's base offset, which makes recovery check that segment.
 	if len(p.segments) > 0 {
 		if g := p.segments[p.segmentIndexFor(p.syncedBelow)]; g.sealed && g.holds(p.syncedBelow) {
 			v.durable = g.base

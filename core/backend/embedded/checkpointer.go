@@ -121,6 +121,8 @@ func (c *checkpointer) syncFullSegments() {
 	var requeued []fullSegment
 	hasRequeued := map[*partition]bool{}
 	for _, f := range list {
+		// Requeue a segment whose sync must be retried. Also requeue the synced segments after it in
+		// the same partition, so that syncedBelow can advance past them once the retry succeeds.
 		if retry := c.syncFullSegment(&f); retry || f.synced && hasRequeued[f.p] {
 			requeued, hasRequeued[f.p] = append(requeued, f), true
 		}
@@ -177,8 +179,9 @@ func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
 	work.SetLimit(16) // the file system can batch concurrent syncs
 	for _, p := range ps {
 		for _, g := range p.segments {
-			// With storage.sync, records become visible to readers once they are synced. If
-			// visibleSize is less than size, an earlier sync could not open the file, and is still due.
+			// Without storage.sync (c.syncWrites), sync each segment that has unsynced records. With
+			// it, records become visible to readers once they are synced. A visibleSize below size
+			// then means that an earlier sync could not open the file, and is still due.
 			if p.failure == nil && (g.next > p.syncedBelow && !c.syncWrites || g.visibleSize < g.size) {
 				work.Go(func() error { return c.files.sync(g) })
 			}
@@ -198,5 +201,6 @@ func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
 	if err := c.save(ps, true); err != nil || anyOffline {
 		return err // the files of an offline partition need recovery
 	}
+	// Record the clean shutdown, together with the operating system's boot ID.
 	return c.meta.saveProcess(processRecord{Boot: bootID(), Clean: true})
 }

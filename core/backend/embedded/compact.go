@@ -129,9 +129,12 @@ type compactionPlan struct {
 	// segments are the segments that may be rewritten, including clean ones.
 	segments []*segment
 	ratio    float64 // dirty bytes as a fraction of all bytes in segments
-	// stable gives the outcome of every transaction in segments.
+	// stable holds the partition's last stable offset and its aborted transactions. All segments
+	// end at or before that offset, so each of their transactions is committed unless listed as
+	// aborted.
 	stable backend.Stable
-	// markersIn are the later segments, if they may hold markers of those transactions.
+	// markersIn are the segments after those, which may hold the commit and abort markers of their
+	// transactions. It is nil if the partition has never had a transaction.
 	markersIn []*segment
 }
 
@@ -146,9 +149,12 @@ func (p *partition) planCompaction(cfg topicconfig.Config, now int64) (compactio
 		return compactionPlan{}, false
 	}
 	if p.compactedBelow > p.next {
-		p.compactedBelow = 0 // the log has lost records that had been compacted
+		p.compactedBelow = 0 // the log now ends below that offset, so treat it all as dirty
 	}
 	plan := compactionPlan{p: p, cfg: cfg, start: p.start, firstDirty: max(p.compactedBelow, p.start), stable: p.stable()}
+	// Pass the segments to compaction.Plan, oldest first. Stop at the first one that still gets
+	// appends (it is not sealed), has bytes that readers may not see yet, or extends beyond the
+	// last stable offset. decision.Segments is how many of them may be compacted.
 	decision := compaction.Plan(cfg, now, plan.firstDirty, func(yield func(compaction.Segment) bool) {
 		for _, g := range p.segments[:max(len(p.segments)-1, 0)] {
 			if !g.sealed || g.visibleSize < g.size || g.next > plan.stable.LastStable ||
@@ -198,7 +204,8 @@ func (p *partition) rollStale(cfg topicconfig.Config) error {
 	return nil
 }
 
-// storeCompactedBelow adds to a metadata batch the offset below which the log is compacted.
+// storeCompactedBelow saves the offset below which the log is compacted. It adds the write to b, a
+// batch of changes to the metadata store.
 func (p *partition) storeCompactedBelow(b *batch, offset int64) {
 	b.set(partitionKey(keyCompactedBelow, p.topic.id, p.index), binary.BigEndian.AppendUint64(nil, uint64(offset)))
 }

@@ -9,15 +9,23 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Replacing segments is crash-safe. The new segment has a new generation, and
-// so a new file name. A deletion marker (keyDropped) for that name is committed
-// before the file is created. The commit that installs the segment removes this
-// marker and adds markers for the old files. After a crash, recovery therefore
-// finds either the old segments or the new one, and deletes the marked files.
+// This file replaces a run of adjacent segments, called a "group", with one rewritten segment,
+// which the code calls g. The new segment has a higher generation (its count of rewrites), and so a
+// new file name.
+//
+// The replacement is crash-safe because of deletion markers: keys in the metadata store (keyDropped)
+// that tell recovery to delete a file. The steps are:
+//
+//  1. Commit a marker for the new file.
+//  2. Write and sync the new file.
+//  3. In one commit, install the new segment, remove its marker, and add markers for the old files.
+//  4. Delete the old files.
+//
+// After a crash, recovery therefore keeps either the old segments or the new one.
 
-// segmentReplacer installs rewritten segments in a log, for compaction and for Repair. A "group" is
-// a run of adjacent segments that one new segment replaces. w and mu are the partition's two locks.
-// The type batch is a set of metadata changes that commit atomically, not a record batch.
+// segmentReplacer installs rewritten segments in a log, for compaction and for Repair. In the comments
+// below, w is the partition's write lock, which appends hold, and mu guards its in-memory state. The
+// type batch is a set of metadata changes that commit atomically, not a record batch.
 type segmentReplacer struct {
 	*logStorage
 	topics *topicTable
@@ -36,8 +44,8 @@ func (r *segmentReplacer) newReplacement(p *partition, group []*segment) *segmen
 // started, so that a client's fsync never waits behind a whole segment.
 const syncStep = 1 << 20
 
-// rewrite calls fill to write the file of g, and then replaces the group with
-// g. After any error, including one from fill, it deletes the new file.
+// rewrite calls fill to write the file of the new segment g, and then replaces the
+// group with g. After any error, including one from fill, it deletes the new file.
 func (r *segmentReplacer) rewrite(p *partition, group []*segment, g *segment, fill func(io.Writer) error) error {
 	// Raise the store's format version, so that releases without compaction refuse to open it.
 	if err := r.meta.raiseLayout(layoutCompacted); err != nil {
@@ -115,7 +123,7 @@ func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) er
 	p.mu.Unlock()
 	p.w.Unlock()
 	for _, old := range group {
-		r.files.drop(&old.slot)
+		r.files.drop(&old.slot) // releases the segment's open file
 	}
 	r.remove(p, group...)
 	return nil
@@ -136,6 +144,8 @@ func (p *partition) indexOfGroup(group []*segment) int {
 // old segments, and marks their files for deletion.
 func (r *segmentReplacer) swapMetadata(p *partition, b *batch, group []*segment, g *segment) {
 	id, last := p.topic.id, group[len(group)-1]
+	// Delete the offset index entries of the whole group. A segment's own metadata is under
+	// keySegment, or under keyCompacted if it has been rewritten.
 	b.clear(numberKey(keyIndex, id, p.index, g.base), numberKey(keyIndex, id, p.index, last.next))
 	for _, old := range group {
 		b.delete(numberKey(keySegment, id, p.index, old.base))
@@ -163,5 +173,5 @@ func (p *partition) swap(at int, group []*segment, g *segment) {
 		next, p.segments[i].logPosition = p.segments[i], next.logPosition-p.segments[i].size
 	}
 	p.segments = slices.Concat(p.segments[:at], []*segment{g}, p.segments[at+len(group):])
-	p.cursors = nil // they may point to the old segments
+	p.cursors = nil // these cached read positions may point to the old segments
 }

@@ -14,7 +14,8 @@ import (
 // failure lost a commit marker, its transaction could still be aborted after
 // its records had superseded others.
 func (c *rewriter) syncMarkers() error {
-	// markersIn lists the segments after the compacted ones, which may hold such markers.
+	// A marker can be in a later segment than those that this pass rewrites. markersIn lists
+	// these later segments.
 	if len(c.markersIn) == 0 {
 		return nil
 	}
@@ -42,12 +43,13 @@ func (c *rewriter) expireMarker(ctx context.Context, b record.Batch, endsSegment
 	}
 	c.changed = true
 	switch {
-	case hasHorizon && endsSegment: // readers must get past the end of the segment
+	case hasHorizon && endsSegment:
+		// Replace the marker with an empty batch, so that readers can advance to the next segment.
 		return c.put(ctx, emptyBatch(b.BaseOffset, b.LastOffset()+1, b.LeaderEpoch).Bytes)
-	case hasHorizon:
+	case hasHorizon: // the horizon has passed, so drop the marker
 		return nil
 	}
-	// Copy the batch with all its records, and with a delete horizon.
+	// The marker has no horizon yet. Select all its records, and encode it again with one.
 	if _, err := c.retainer.Select(ctx, b, len(b.Bytes), func(*record.Record) bool { return true }); err != nil {
 		return err
 	}

@@ -16,6 +16,10 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// This file runs a compaction pass and writes its output. The pass merges each "group" of
+// consecutive segments into one new segment, without the records that newer ones supersede. A
+// record or batch is "dirty" if no earlier pass has compacted it.
+
 // rewriter is one compaction pass over a partition. It rewrites segments oldest
 // first, so that a tombstone is never removed before the records that it
 // deletes.
@@ -79,10 +83,10 @@ func (c *compactor) compact(ctx context.Context, plan compactionPlan) error {
 		bytesBefore += sizeOf(group)
 		bytesAfter += g.size
 	}
-	w.shrinkAbortIndex()
+	w.shrinkAbortIndex() // forgets the aborted transactions that have no records left
 	b := c.meta.batch()
 	p.storeCompactedBelow(b, w.pass.End())
-	if err := b.commit(buffered); err != nil {
+	if err := b.commit(buffered); err != nil { // buffered: without waiting for a sync
 		return err
 	}
 	p.compactedBelow = w.pass.End()
@@ -176,6 +180,7 @@ func (c *rewriter) rewrite(ctx context.Context, group []*segment) (*segment, err
 	if err := c.checkSpace(group); err != nil {
 		return nil, err
 	}
+	// Merging several segments counts as a change, even if no record is removed.
 	c.out, c.changed = c.replacer.newReplacement(c.p, group), len(group) > 1
 	err := c.replacer.rewrite(c.p, group, c.out, func(to io.Writer) error { return c.write(ctx, group, to) })
 	if errors.Is(err, errUnchanged) {
@@ -227,7 +232,8 @@ func (c *rewriter) copy(ctx context.Context, b record.Batch, endsSegment bool) e
 	outcome := c.outcome(b)
 	// The delete horizon is the time after which the batch's tombstones may be removed (KIP-534).
 	horizon, hasHorizon := b.DeleteHorizon()
-	hasHorizon = hasHorizon && b.BaseOffset < c.firstDirty // in a dirty batch, the producer set it, not compaction
+	// Ignore the horizon of a dirty batch: its producer has set it, not an earlier pass.
+	hasHorizon = hasHorizon && b.BaseOffset < c.firstDirty
 	keepsTombstones := false
 	kept, err := c.retainer.Select(ctx, b, int(min(c.memory, math.MaxInt32)), func(r *record.Record) bool {
 		if b.BaseOffset+int64(r.OffsetDelta) < c.start {

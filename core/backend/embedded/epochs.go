@@ -41,6 +41,7 @@ func (i *identity) beginEpoch(m *meta, topics []*topic, now clock) error {
 	if err != nil {
 		return fmt.Errorf("leader epoch: %w", err)
 	}
+	// A new store has no records that it could have lost, so it stays at epoch 0.
 	if len(topics) == 0 && previous == 0 && i.epoch == 0 {
 		return nil
 	}
@@ -79,8 +80,8 @@ func (t *topic) beginEpoch(epoch int32) {
 	}
 }
 
-// epochCache holds the results of lookups in the part of a log that earlier epochs
-// wrote. That part only ever loses records.
+// epochCache holds the results of lookups in the part of a log that was written before the current
+// epoch. Records there can be deleted but none are added, so the results stay usable.
 type epochCache struct {
 	boundaries []epochBoundary
 	// offset and epoch are the last result of epochAt. Monitoring tools ask for the
@@ -96,10 +97,11 @@ type epochBoundary struct {
 	after  int32
 }
 
-// ends reports whether the boundary is where an epoch ends.
+// ends reports whether the given epoch ends at this boundary: the records before it have at most
+// that epoch, and those after it have a higher one.
 func (b epochBoundary) ends(epoch int32) bool { return b.before <= epoch && epoch < b.after }
 
-// cachedEpochs returns the partition's cache; mu is held.
+// cachedEpochs returns the partition's cache, creating it if necessary. The caller holds p.mu.
 func (p *partition) cachedEpochs() *epochCache {
 	if p.epochs == nil {
 		p.epochs = &epochCache{offset: -1}
@@ -129,7 +131,7 @@ func (p *partition) epochAt(offset int64) (int32, error) {
 		return -1, err
 	case offset < bounds.Start || offset > bounds.End:
 		return -1, backend.ErrOffsetOutOfRange
-	case isMirror: // also at the end, where the next import continues
+	case isMirror: // a mirror has epoch 0 everywhere, even at the log end offset
 		return 0, nil
 	case offset >= p.epochStart:
 		return p.topic.epoch.Load(), nil
@@ -146,7 +148,8 @@ func (p *partition) epochAt(offset int64) (int32, error) {
 	return b.epoch, nil
 }
 
-// epochEnd returns the offset at which a leader epoch ends, as OffsetForLeaderEpoch needs it.
+// epochEnd answers OffsetForLeaderEpoch. It returns the offset at which an epoch ends, and the
+// highest epoch up to that one that has records. If none has, it returns the requested epoch.
 func (p *partition) epochEnd(ctx context.Context, epoch int32) (backend.EpochEnd, error) {
 	isMirror := p.topic.mirrorSource() != ""
 	p.mu.Lock()

@@ -17,14 +17,14 @@ func expired(c backend.CommittedOffset, before time.Time) bool {
 	return c.CommitTime.UnixMilli() < before.UnixMilli()
 }
 
-// removeExpired deletes a group's expired offsets in the topics that are true
-// in expiring, and returns how many offsets remain. It rereads them with the
-// group's commits blocked, so that it never deletes a new commit.
+// removeExpired deletes the offsets that a group committed before the given time, but only for the
+// topics in the set expiring. It returns how many offsets the group has left. It blocks the group's
+// commits while it reads and deletes, so that it never deletes a new commit.
 func (o *offsetStore) removeExpired(group string, before time.Time, expiring map[uuid.UUID]bool) (left int, err error) {
 	lock := o.groupLocks.of(group)
 	lock.Lock()
 	defer lock.Unlock()
-	present, err := o.fetch(group, nil)
+	present, err := o.fetch(group, nil) // nil: all partitions
 	if err != nil {
 		return 0, fmt.Errorf("offsets of group %q: %w", group, err)
 	}
@@ -36,11 +36,12 @@ func (o *offsetStore) removeExpired(group string, before time.Time, expiring map
 			left++
 		}
 	}
+	// acknowledged makes the deletion as durable as any write that is acknowledged to a client.
 	return left, b.commit(acknowledged)
 }
 
-// groupLocks are striped locks that keep a group's commits out of the
-// read-then-delete of offset expiry. Commits take the read lock.
+// groupLocks are striped locks, chosen by a hash of the group ID. Offset commits take the read lock
+// and removeExpired the write lock, so no commit happens between its read and its deletion.
 type groupLocks struct {
 	seed  maphash.Seed
 	locks [64]sync.RWMutex

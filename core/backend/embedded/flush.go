@@ -16,7 +16,7 @@ import (
 // This file implements the topic configs flush.messages and flush.ms, which sync a topic's
 // partitions to disk when storage.sync is off. (sync.go handles storage.sync.) As in Kafka, the
 // append that reaches flush.messages is acknowledged after the sync, and consumers can read records
-// before they are synced. w is the partition's write lock.
+// before they are synced.
 
 // concurrentFlushes bounds the partitions that are synced at a time. Each sync
 // blocks a thread.
@@ -33,7 +33,7 @@ var mirrorFlushes = topicconfig.Config{FlushMessages: 1}
 type flusher struct {
 	p *partition
 
-	// The partition's w guards these.
+	// The partition's write lock, p.w, guards these two fields.
 	requested int64     // records below this offset are synced, or about to be
 	deadline  time.Time // of the flush.ms timer; zero if none runs
 
@@ -41,8 +41,8 @@ type flusher struct {
 	dirSynced *segment   // the last segment whose directory entry is synced
 }
 
-// ensureFlusher returns the partition's flusher, creating it if necessary; w is
-// held.
+// ensureFlusher returns the partition's flusher, creating it if necessary. The
+// caller holds the write lock p.w.
 func (p *partition) ensureFlusher() *flusher {
 	if p.flusher == nil {
 		p.flusher = &flusher{p: p}
@@ -51,12 +51,12 @@ func (p *partition) ensureFlusher() *flusher {
 }
 
 // needsFlush applies the topic's flush settings to what has been written. It
-// returns what an append has to wait for, or nil; w is held.
+// returns the sync that an append must wait for, or nil. The caller holds p.w.
 func (p *partition) needsFlush() *pendingSync {
 	cfg := &p.topic.info.Load().Config
 	if p.topic.mirrorSource() != "" {
-		// An import resumes at the log end offset, so it would never notice that a power failure
-		// had lost earlier records.
+		// Copying into a mirror resumes at the log end offset. If a power failure lost unsynced
+		// records below that offset, they would never be copied again. So sync every import.
 		cfg = &mirrorFlushes
 	}
 	if !cfg.Flushes() {
@@ -82,7 +82,8 @@ func (p *partition) needsFlush() *pendingSync {
 	return &pendingSync{p: p, offset: f.requested}
 }
 
-// scheduleIn starts a timer for a flush, unless an earlier one runs; w is held.
+// scheduleIn starts a timer for a flush in ms milliseconds, unless a timer is already set to fire
+// by then. The caller holds the partition's write lock.
 func (f *flusher) scheduleIn(ms int64) {
 	wait := time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 	deadline := time.Now().Add(wait)
@@ -109,12 +110,13 @@ func (f *flusher) onTimer(deadline time.Time) {
 	offset := f.requested
 	p.w.Unlock()
 
-	err := f.flush(offset) // an error has been logged
+	err := f.flush(offset) // flush logs its own errors
 
 	p.w.Lock()
 	defer p.w.Unlock()
 	if err == nil {
-		p.checkpoints.markDirty(p, 0) // the next checkpoint records how much is synced
+		// Schedule a checkpoint, which records how much is synced. 0 is the number of new bytes.
+		p.checkpoints.markDirty(p, 0)
 	} else if p.checkUsable() == nil {
 		f.scheduleIn(flushRetryMs)
 	}

@@ -32,8 +32,9 @@ func checkPebbleFormat(fs vfs.FS, dir string) error {
 	return format.Format{Name: "Pebble", Latest: int(pebbleFormat)}.CheckVersion(version)
 }
 
-// The versions of the layout: of keys, values and file names. A store has the lowest
-// one that describes it, so that earlier releases can open it for as long as possible.
+// The layout version says which kinds of keys, values and file names a store may contain. It is
+// raised only when the store first uses a newer feature, so that earlier releases can open the
+// store for as long as possible.
 const (
 	layoutFirst = 1
 	// layoutCompacted is for a store that compaction has written to. Earlier
@@ -50,7 +51,8 @@ func (m *meta) raiseLayout(version int) error {
 	defer m.layoutMu.Unlock()
 	stored, err := m.get(plainKey(keyFormat))
 	if current, _ := strconv.Atoi(string(stored)); err != nil || current >= version {
-		// If the metadata store has failed, the version that was read may be in memory only.
+		// After a write error, the version that was just read may not be on disk. So return that
+		// error instead of success.
 		if err == nil && m.rejectsCommits() {
 			err = m.failure()
 		}
@@ -89,6 +91,7 @@ func (m *meta) checkFormats() error {
 	if err := checkLayout(layout); err != nil {
 		return err
 	}
+	// Check the keys before the offset index, those after it, and then the index itself.
 	return cmp.Or(m.checkRange(nil, plainKey(keyIndex)), m.checkRange(plainKey(keyIndex+1), nil), m.checkIndex())
 }
 
@@ -100,7 +103,7 @@ func (m *meta) checkRange(from, to []byte) error {
 		return versionErr
 	})
 	if versionErr != nil {
-		return versionErr // without scanRange's report of a storage error
+		return versionErr // scanRange would present it as a storage error
 	}
 	return err
 }
@@ -113,6 +116,7 @@ func (m *meta) checkIndex() error {
 	if err != nil {
 		return err
 	}
+	// Go backwards. Seeking to just before a partition's keys finds the previous one's last entry.
 	for ok := it.Last(); ok && err == nil; {
 		err = m.checkValue(it.Key(), it.Value())
 		partitionPrefix := slices.Clone(it.Key()[:min(len(it.Key()), partitionKeySize)])

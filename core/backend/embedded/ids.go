@@ -19,7 +19,7 @@ const idBlockSize = 1000
 // producerIDs allocates producer IDs from a reserved block.
 type producerIDs struct {
 	mu        sync.Mutex
-	next, end int64 // equal: a block must be reserved
+	next, end int64 // the unused IDs are next to end-1; if there are none, take reserves a block
 }
 
 // take returns an ID that has never been returned.
@@ -74,8 +74,9 @@ func (i *identity) loadCluster(m *meta) error {
 	id := uuid.New()
 	i.cluster = base64.RawURLEncoding.EncodeToString(id[:])
 	err = m.set(plainKey(keyCluster), []byte(i.cluster), durable)
-	// During recovery, set succeeds in memory even after a disk error, so check for one. errDetached
-	// is not a disk error: it means that writes are kept in memory on purpose, as Verify does.
+	// While the store is recovering, a write that fails on disk is kept in memory and m.set returns
+	// nil. The cluster ID must reach the disk, so ask m.failure whether it did. Ignore errDetached:
+	// it means that disk writes are off on purpose, as in the read-only check Verify.
 	if failure := m.failure(); !errors.Is(failure, errDetached) {
 		err = cmp.Or(err, failure)
 	}

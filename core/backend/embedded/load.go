@@ -10,6 +10,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
+// This file loads the store at startup. Records are in segment files, and everything else is in a
+// key-value store, the "metadata". For each partition, the loader collects its metadata and its
+// files, and then recovers it, because the two can disagree after a crash.
+
 // loader recovers a store whose metadata is open. It runs a recovery for each
 // partition; recover.go describes the procedure.
 type loader struct {
@@ -28,9 +32,11 @@ type loader struct {
 // loadAll reads the topics and reconciles their partitions with the segment
 // files. If the metadata cannot be written, it does so in memory only.
 func (l *loader) loadAll(ctx context.Context) error {
-	// While recovering is set, commits succeed in memory even if the disk rejects them.
+	// While recovering is set, metadata writes take effect in memory even if the disk rejects them.
 	l.meta.recovering.Store(true)
 	defer l.meta.recovering.Store(false)
+	// last says whether the previous process shut down cleanly, and has the operating system's boot
+	// ID at that time. After an unclean stop, a different boot ID means that power may have failed.
 	last, err := l.meta.lastProcess()
 	if err != nil {
 		return l.dir.unreadable(err)
@@ -41,6 +47,7 @@ func (l *loader) loadAll(ctx context.Context) error {
 	if err := l.load(ctx, last); err != nil {
 		return l.dir.unreadable(err)
 	}
+	// Each start begins a new leader epoch in every partition.
 	if err := l.identity.beginEpoch(l.meta, l.topics.all(), l.clock); err != nil {
 		return l.dir.unreadable(err)
 	}
@@ -71,8 +78,9 @@ type storedPartition struct {
 	substitute  map[int64]bool
 }
 
-// loadedKeys are the keys of a partition that a start reads, with their lengths, in the order
-// in which storedPartition.decodeKey needs them.
+// loadedKeys lists the kinds of per-partition metadata keys that are read at startup, with the
+// length of each kind in bytes. They are in the order in which storedPartition.decodeKey needs
+// them.
 var loadedKeys = []struct {
 	kind byte
 	size int
@@ -153,9 +161,11 @@ func (l *loader) load(ctx context.Context, last processRecord) error {
 			return err
 		}
 	}
+	// dropped maps the name of each obsolete file to the metadata key that marks it for deletion.
+	// removeDropped deletes the files, and then those keys.
 	dropped := map[string][]byte{}
 	for _, f := range all {
-		f.chooseFiles()
+		f.chooseFiles() // selects one file for each segment, since compaction can leave several
 		for id := range f.obsolete {
 			dropped[f.file(id)] = droppedKey(f.p.topic.id, f.p.index, id.base, id.generation)
 		}

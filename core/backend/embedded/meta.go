@@ -17,12 +17,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/pebblefile"
 )
 
-// meta is the metadata store: a Pebble database, with its durability levels and
-// its handling of write errors.
+// meta is the metadata store, a Pebble key-value database. Each commit chooses its own durability.
+// After the first write error the store has "failed": it still serves reads, but writes nothing to
+// disk until it is reopened.
 type meta struct {
 	db *pebble.DB
-	// Pebble writes through fs, which skips unneeded fsyncs. fs in turn writes through the field
-	// disk, which hides write errors from Pebble and stops all writes after the first error.
+	// Pebble's writes pass through two file system wrappers. The first, fs, skips unneeded fsyncs.
+	// The second, disk, hides write errors from Pebble. Once disk.detached is set, as it is after
+	// the first error, no write reaches the real disk.
 	fs    *walFS
 	disk  *failStopFS
 	cache *pebble.Cache
@@ -34,7 +36,7 @@ type meta struct {
 	readOnly bool
 	// failed holds the first write error. Nothing reaches the disk after it.
 	failed atomic.Pointer[error]
-	// damaged is set once a table has failed its checksum. Reopening does not help.
+	// damaged is set once a Pebble table file has failed its checksum. Reopening does not help.
 	damaged atomic.Bool
 	// recovering lets commits go on in memory after a failure, so that the store
 	// can open for reading on a full disk.
@@ -43,9 +45,10 @@ type meta struct {
 	// retries a failed flush for ever, so a background error fails the store while
 	// this is above zero.
 	flushWaiters atomic.Int32
-	// lastSynced is the sequence number of the last batch synced to disk. The next batch notes it in
-	// the write-ahead log and resets it to 0. The note lets the next start distinguish damage from
-	// writes lost in a power failure; see pebblefile.SyncNote.
+	// lastSynced is the sequence number of the last batch synced to disk. The next commit writes
+	// that number to the write-ahead log, and resets this field to 0. At the next start, the number
+	// shows whether unreadable log entries had been synced, which means damage, or may have been
+	// lost in a power failure; see pebblefile.SyncNote.
 	lastSynced atomic.Uint64
 	// layoutMu serializes changes of the version of the on-disk format; see raiseLayout.
 	layoutMu sync.Mutex
@@ -53,7 +56,8 @@ type meta struct {
 	panicked atomic.Bool
 }
 
-// durability is what a commit guarantees when it returns.
+// durability is what a commit guarantees when it returns. The level "acknowledged" is for changes
+// that are confirmed to a client.
 type durability int
 
 const (
@@ -70,7 +74,7 @@ const (
 	writeUnsynced               // only durable commits are synced to disk
 	writeSynced                 // acknowledged commits are synced too
 	volatile                    // changes persist only on close
-	dryRun                      // commits succeed while recovering, and stay in memory
+	dryRun                      // recovery may commit, but nothing reaches the disk
 )
 
 // The memory sizes of the metadata store, in bytes. Pebble charges the memtable
@@ -272,9 +276,9 @@ func (m *meta) close() (err error) {
 			err = fmt.Errorf("pebble: %v", r)
 		}
 	}()
-	// Flush the memtable to a table file: corruption at the end of a log looks
-	// like a crash, but in a table it is always detected. A failed flush loses
-	// data only if the store is volatile.
+	// Flush the memtable to a table file: corruption at the end of the write-ahead
+	// log looks like a crash, but in a table it is always detected. A failed flush
+	// loses data only if the store is volatile.
 	if !m.readOnly && m.failure() == nil {
 		m.flushWaiters.Add(1)
 		if err = m.db.Flush(); err == nil && m.volatile {

@@ -76,6 +76,8 @@ func (r metaRepair) plan() (vfs.FS, error) {
 // every key, because Start skips most of the offset index.
 func (r metaRepair) readAllMeta(files vfs.FS) error {
 	dir := r.fs.PathJoin(r.path, metaDir)
+	// inspectMeta checks Pebble's files. checkMeta does that too, and also detects metadata that is
+	// missing or empty although there are segment files, so it needs the real file system.
 	if files == r.fs {
 		if _, err := r.checkMeta(dir); err != nil {
 			return err
@@ -83,6 +85,7 @@ func (r metaRepair) readAllMeta(files vfs.FS) error {
 	} else if _, err := r.inspectMeta(files, dir); err != nil {
 		return err
 	}
+	// dryRun keeps all writes in memory. The last argument is a callback for a full disk.
 	m, err := openMeta(dir, files, dryRun, r.log, r.space.deleteBallastFile)
 	if err != nil {
 		return err
@@ -115,6 +118,7 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The first byte of a key is its kind. keyState is a partition's checkpoint.
 	for _, key := range slices.Collect(maps.Keys(values)) {
 		switch key[0] {
 		case keyState:
@@ -129,13 +133,14 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 		firstID = binary.BigEndian.Uint64(v)
 	}
 	values[string(plainKey(keyNextProducerID))] = binary.BigEndian.AppendUint64(nil, firstID+lostProducerIDs)
-	// The layout version (formats.go) may be lost too, so assume that there are compacted segments.
+	// The layout version (formats.go) records which on-disk features the store uses. It may be lost
+	// too, so raise it to at least the version that allows compacted segments.
 	// Recovery raises the version further if it finds transactional records.
 	layout, _ := strconv.Atoi(string(values[string(plainKey(keyFormat))]))
 	values[string(plainKey(keyFormat))] = encodeLayout(max(layout, layoutCompacted))
-	// Record the last run as one in the current boot of the operating system. Recovery then rules
-	// out a power failure, and treats zeroed sectors in a segment as damage to skip instead of as
-	// the end of the log.
+	// Recovery suspects a power failure if the machine has rebooted since the store was last open,
+	// and then takes zeroed sectors in a segment for the end of the log. Store the current boot ID,
+	// so that recovery instead skips such sectors as damage and keeps the records after them.
 	values[string(plainKey(keyLastProcess))] = processRecord{Boot: r.bootID()}.encode()
 	if err := r.adoptDirectories(values); err != nil {
 		return nil, err

@@ -20,7 +20,8 @@ import (
 //
 // Nothing from the source may be written after a promotion. Imports, and commits of consumer
 // offsets that are copied from the source, therefore hold the read lock of topicTable.committing
-// while they check the source and write. A promotion takes the write lock.
+// while they check the source and write. A promotion takes the write lock. Other changes go through
+// WhileMirror, which holds off a promotion with a different lock, Store.altering.
 
 var (
 	_ backend.Mirrors = (*Store)(nil)
@@ -54,8 +55,9 @@ func (s *Store) WhileMirror(ctx context.Context, id uuid.UUID, source string, ch
 	return change()
 }
 
-// RaiseEpoch implements mirror.Store. It raises the mirror's leader epoch above sourceEpoch. The
-// batches of a mirror all have epoch 0, and this does not change them.
+// RaiseEpoch implements mirror.Store. It raises the mirror's leader epoch above sourceEpoch, the
+// leader epoch in the source cluster. Imported batches are always stored with epoch 0, whatever the
+// topic's epoch is, so no batch changes.
 func (s *Store) RaiseEpoch(_ context.Context, p backend.Partition, source string, sourceEpoch int32) error {
 	// Store.do keeps the store open while the function runs.
 	return s.do(func() error {
@@ -64,6 +66,7 @@ func (s *Store) RaiseEpoch(_ context.Context, p backend.Partition, source string
 			if err := t.checkSource(source); err != nil || t.epoch.Load() > sourceEpoch {
 				return err
 			}
+			// epochAfter returns an epoch above sourceEpoch, and ensures that the metadata store has it.
 			epoch, err := a.identity.epochAfter(a.meta, sourceEpoch, a.clock)
 			if err == nil {
 				t.epoch.Store(epoch)
@@ -78,6 +81,8 @@ func (s *Store) RaiseEpoch(_ context.Context, p backend.Partition, source string
 // how the source's retention reaches the mirror.
 func (s *Store) Import(ctx context.Context, imports []backend.Import) []backend.Imported {
 	out := make([]backend.Imported, len(imports))
+	// appendAll calls the function for each import, and then waits for the syncs that it returned.
+	// The errors in written therefore include failed syncs.
 	written := s.appendAll(ctx, len(imports), func(i int) (backend.Appended, *pendingSync) {
 		s.topics.committing.RLock()
 		defer s.topics.committing.RUnlock()
@@ -101,12 +106,12 @@ func (s *Store) Import(ctx context.Context, imports []backend.Import) []backend.
 		if errors.Is(result.Err, backend.ErrOffsetOutOfRange) || newStart <= result.Bounds.Start {
 			continue
 		}
-		// This must come after the sync. With Config.Sync, the high watermark advances only then,
-		// and the log start offset cannot be moved beyond it.
-		// The helper named call keeps the store open while the function runs.
+		// deleteRecords moves the log start offset, which cannot pass the high watermark. With
+		// Config.Sync, the high watermark advances only after the sync, so this step comes last.
+		// Like Store.do, call keeps the store open while the function runs.
 		start, err := call(s, func() (int64, error) { return s.retention.deleteRecords(in.Partition, newStart, in.Source) })
 		switch {
-		case result.Err != nil:
+		case result.Err != nil: // the error of the append takes precedence
 		case err == nil:
 			result.Bounds.Start = start
 		// The store was reopened after a disk error in the meantime, and has lost the new batches.
@@ -120,10 +125,11 @@ func (s *Store) Import(ctx context.Context, imports []backend.Import) []backend.
 	return out
 }
 
-// importBatches appends the batches of one import, provided that the log ends where the import
-// expects. It also returns the sync that the caller must wait for, if any. There can be one even if
-// the log ends at another offset and nothing is written: the importer resumes from the log end
-// offset in the result, so the records before that offset must be on disk.
+// importBatches appends the batches of one import, provided that the log end offset (p.next) equals
+// in.ExpectedEnd. It also returns the sync that the caller must wait for, if any.
+//
+// If the offsets differ, nothing is written, but a sync may still be needed. The migration tool then
+// resumes from the log end offset in the result, so the records before that offset must be on disk.
 func (p *partition) importBatches(in *backend.Import) (backend.Imported, *pendingSync) {
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -147,7 +153,7 @@ func (p *partition) importBatches(in *backend.Import) (backend.Imported, *pendin
 			err = p.dir.space.take(int64(len(b.Bytes)))
 		}
 		if err == nil {
-			err = p.store(b, now)
+			err = p.store(b, now) // appends the batch to the log
 		}
 		if err != nil {
 			return backend.Imported{Err: err, Bounds: backend.Bounds{Start: p.start, End: in.ExpectedEnd}}, nil
@@ -178,7 +184,7 @@ func (a *topicAdmin) promote(t *topic, v topicValue) error {
 		return err
 	}
 	t.beginEpoch(epoch)
-	a.topics.republish(t, v)
+	a.topics.republish(t, v) // makes the new metadata visible to requests
 	return nil
 }
 
@@ -190,6 +196,8 @@ func (t *topic) syncAll() error {
 		work.Go(func() error {
 			p.w.Lock()
 			defer p.w.Unlock()
+			// g is the last segment, or nil if there is none. With Config.Sync, wait for the sync that
+			// covers its end. Otherwise flush all records below the log end offset, p.next.
 			g := p.last()
 			switch err := p.checkUsable(); {
 			case err != nil || g == nil:

@@ -7,8 +7,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 )
 
-// producers is a partition's idempotent producer state, with the changes that
-// the next checkpoint must write. The partition's write lock, w, guards it.
+// producers is a partition's idempotent producer state. It also tracks what has changed since the
+// last checkpoint, which saves that state in the metadata store: dirty holds the IDs of the
+// producers to write again. The partition's write lock, p.w, guards it.
 type producers struct {
 	producerstate.Table
 	forgotten []int64 // IDs whose keys the next checkpoint deletes
@@ -23,7 +24,8 @@ func newProducers() *producers {
 	return ps
 }
 
-// saveProducers adds what has changed to a batch of metadata writes; w is held.
+// saveProducers adds the producer state that has changed to a batch of metadata writes. The caller
+// holds p.w.
 func (p *partition) saveProducers(b *batch) {
 	ps := p.producers
 	if ps == nil {
@@ -70,8 +72,7 @@ func decodeProducer(id int64, b []byte) (*producerstate.Producer, error) {
 	return producerstate.NewProducer(id, epoch, seen, sent...), nil
 }
 
-// loadProducers loads the producer state from the metadata on first use; w is
-// held.
+// loadProducers loads the producer state from the metadata on first use. The caller holds p.w.
 func (p *partition) loadProducers() (err error) {
 	if p.producers == nil {
 		p.producers, err = p.storedProducers()
@@ -115,8 +116,8 @@ func (p *partition) describeProducers() (_ []backend.ProducerState, err error) {
 	return ps.Describe(p.clock.ms(), p.producerExpiration), nil
 }
 
-// lastBatches returns the base offset of the last batch of each producer that has
-// not expired.
+// lastBatches returns the base offset of the last batch of each producer that has not expired, by
+// producer ID. now and expiration are in milliseconds.
 func (ps *producers) lastBatches(now, expiration int64) map[int64]int64 {
 	last := make(map[int64]int64, ps.Len())
 	for _, state := range ps.Describe(now, expiration) {

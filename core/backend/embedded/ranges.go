@@ -41,9 +41,11 @@ type ranges struct {
 // does. ok is false if the caller must use Store.Read instead: after any error, for a small read,
 // and for batches from before the last recovery, whose CRCs have to be verified.
 func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batches, ok bool) {
+	// at is the position of the batch with that offset. Its segment is nil at the end of the log.
 	at, bounds, err := p.seek(offset)
 	g := at.segment
-	if err != nil || g == nil || at.pos < g.sizeAtOpen { // sizeAtOpen: the size at the last recovery
+	// The first g.sizeAtOpen bytes of the segment were written before the last recovery.
+	if err != nil || g == nil || at.pos < g.sizeAtOpen {
 		return b, false
 	}
 	file, err := p.files.acquire(&g.slot, g.name, false) // false: open it read-only
@@ -57,9 +59,10 @@ func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batc
 	}
 	b.Range, err = filerange.New(file.Fd(), at.pos, int(size), func(failure error) { r.onClose(g, failure) })
 	if err != nil {
-		r.open.Add(-1)
+		r.open.Add(-1) // undo reserveRange
 		return b, false
 	}
+	// Remember where the range ends, so that the consumer's next fetch needs no search.
 	p.cacheNextPosition(g, b.LastOffset+1, at.pos+size)
 	b.Bounds = bounds
 	return b, true
@@ -97,7 +100,9 @@ func (at readPosition) checkHeaders(file vfs.File, offset, maxBytes int64) (b ra
 	return b, size
 }
 
-// reserveRange counts the descriptor of a new range, if the limit allows one.
+// reserveRange reserves a file descriptor for a new range, and reports whether it could. It fails
+// if ranges already use their share of the descriptors, or if the store is at its limit on open
+// files even after closing unused ones.
 func (f *files) reserveRange() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -16,8 +16,9 @@ import (
 
 // Recovery
 //
-// Records are in segment files, and what describes them is in Pebble: sizes,
-// the sparse index, producer state and transaction state. The two are not
+// Records are in segment files. Their metadata is in Pebble, a key-value store:
+// sizes, the sparse index, producer state and transaction state. A checkpoint
+// saves this metadata for one partition. Records and metadata are not
 // written atomically. An append writes only its segment, and a checkpoint
 // follows within checkpointInterval or checkpointBytes. After a crash, the files
 // are therefore ahead of the metadata. After a power failure, or in a copy of a
@@ -46,7 +47,8 @@ import (
 //  1. metaOpener inspects Pebble's files before opening them, because Pebble
 //     would silently drop whatever follows a damaged byte in its log.
 //  2. loader reads the topics and checkpoints, lists the segment files, chooses
-//     the current version of each (chooseFiles), and deletes those that are marked.
+//     the current version of each (chooseFiles), and deletes the files that have
+//     a deletion marker.
 //  3. recovery.run decides how much of a partition's checkpoint to trust. After a
 //     clean shutdown, in the same boot of the operating system, or if the log was
 //     synced up to the checkpoint, it trusts all of it and scans only what the
@@ -72,7 +74,7 @@ import (
 // steps 3 and 4, which tells a lost write from damage.
 
 // recoverAll recovers the partitions concurrently, and checkpoints those that
-// changed.
+// changed. last is what the previous process recorded about its boot and shutdown.
 func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*storedPartition, last processRecord) error {
 	sameBoot := last.inBoot(l.bootID())
 	var work errgroup.Group
@@ -91,9 +93,10 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*stor
 		return err
 	}
 	for _, f := range all {
-		// The next start must still check this partition for a power failure.
+		// A partition that could not be read after a reboot has not been checked for lost writes.
+		// Setting unrecovered makes the next start repeat that check.
 		l.unrecovered = l.unrecovered || f.p.failure != nil && !sameBoot
-		if f.p.dirty {
+		if f.p.dirty { // it differs from its last checkpoint
 			changed = append(changed, f.p)
 		}
 	}
@@ -102,10 +105,15 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*stor
 
 // recovery reconciles one partition's metadata with its segment files.
 //
-// The embedded storedPartition is the input. Its field state is the checkpoint, in which active is
-// the base offset of the active segment, or −1. chosenBases has the base offsets of the files to
-// use. A segment is "sealed" once it takes no more appends, and its "generation" counts its
-// rewrites by compaction. substitute marks the files of another generation than the metadata names.
+// A segment is "sealed" once it takes no more appends. Its "generation" counts how often compaction
+// has rewritten it. The input is the embedded storedPartition, whose main fields are:
+//
+//   - p: the partition that recovery fills in.
+//   - state: the last checkpoint, or nil. In it, next is the log end offset, and active is the base
+//     offset of the active segment, or −1. The records below durable are known to be synced.
+//   - sealed: the metadata of the sealed segments, by base offset.
+//   - chosenBases: the base offsets of the files to use, in order.
+//   - substitute: true for a file that is used because the generation in the metadata is missing.
 type recovery struct {
 	*storedPartition
 	// cleanShutdown is set if the previous process shut down cleanly.
@@ -124,6 +132,7 @@ type recovery struct {
 // error.
 func (r *recovery) run() error {
 	p := r.p
+	// Without a checkpoint, start from an empty one, so that all files are scanned.
 	if r.state == nil {
 		if len(r.chosenBases) == 0 && r.start == 0 {
 			return nil
@@ -185,6 +194,8 @@ func (r *recovery) buildSegments() error {
 	for i, base := range r.chosenBases {
 		g := &segment{base: base, generation: r.generations[base], name: r.path(base), next: base, maxTime: -1, visibleMaxTime: -1, created: p.clock.ms()}
 		prev := p.last()
+		// Compaction can merge several segments into one. A file that begins inside the previous,
+		// compacted segment is left over from such a merge.
 		overlaps := prev != nil && base < prev.next
 		if overlaps && prev.generation > 0 {
 			r.p.dir.reportStray(g.name, "ignoring a segment file that compaction has replaced")
@@ -214,6 +225,8 @@ func (r *recovery) buildSegments() error {
 		g.sizeAtOpen = g.size
 		g.makeVisible(g.size, g.maxTime)
 	}
+	// Look for segments that the metadata lists but that have no file. Report each one, unless
+	// another segment covers its base offset.
 	for _, base := range r.recordedBases() {
 		if base == r.state.active && !r.activeTrusted || slices.Contains(r.chosenBases, base) {
 			continue
@@ -246,6 +259,8 @@ func (r *recovery) loadSegment(g *segment, length, nextBase int64) error {
 		r.reportTruncated(g, length)
 		g.size, g.next, g.maxTime, g.lastIndexedPos, g.inMetadata = 0, g.base, -1, 0, false
 	}
+	// Scan the bytes beyond the known size. inMetadata means that the metadata describes the whole
+	// sealed segment, so its extra bytes matter only if offsets are missing before the next one.
 	if length > g.size && (!g.inMetadata || g.next < nextBase) {
 		return r.scan(g, length, nextBase)
 	}
@@ -324,7 +339,7 @@ func (r *recovery) finish() error {
 	}
 	// Forget the producers' batches that the log has lost, so that they can be sent again.
 	p.producers.Cut(p.next)
-	// Index entries beyond the trusted position may point to lost records.
+	// Delete the index entries beyond the trusted position, which may point to lost records.
 	b := p.meta.batch()
 	from := r.state.next
 	if !r.activeTrusted {
@@ -335,6 +350,7 @@ func (r *recovery) finish() error {
 		return err
 	}
 	p.saveTransactions(b, false) // false: the log may have unsynced writes
+	// The commit need not be synced, because recovery can be repeated.
 	return b.commit(buffered)
 }
 
@@ -343,6 +359,7 @@ func (r *recovery) finish() error {
 func (r *recovery) correctSegmentMetadata(b *batch) (err error) {
 	p := r.p
 	key := func(kind byte, offset int64) []byte { return numberKey(kind, p.topic.id, p.index, offset) }
+	// Delete the metadata of sealed segments that are gone or were rescanned.
 	for base := range r.sealed {
 		if !slices.ContainsFunc(p.segments, func(g *segment) bool { return g.base == base && g.inMetadata }) {
 			b.delete(key(keySegment, base))
@@ -350,12 +367,17 @@ func (r *recovery) correctSegmentMetadata(b *batch) (err error) {
 		}
 	}
 	for _, g := range p.segments {
+		// A substitute file may be less compacted than the missing one, so compaction starts over
+		// at offset 0. Also delete the file's deletion marker, and the missing file's index
+		// entries.
 		if r.substitute[g.base] {
 			p.compactedBelow = 0
 			p.storeCompactedBelow(b, 0)
 			b.delete(droppedKey(p.topic.id, p.index, g.base, g.generation))
 			b.clear(key(keyIndex, g.base), key(keyIndex, g.next))
 		}
+		// Record a compacted segment that the metadata does not describe. raiseLayout first raises
+		// the store's format version to one that allows compacted segments.
 		if g.generation > 0 && !g.inMetadata {
 			err = errors.Join(err, p.meta.raiseLayout(layoutCompacted))
 			b.set(key(keyCompacted, g.base), compactedValue{g.value(), g.generation}.encode())

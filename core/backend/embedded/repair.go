@@ -7,9 +7,9 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Repair takes the actions that Verify reports, on a store that no gateway has open.
-// It keeps every file that it replaces in Report.Quarantine. If it is interrupted,
-// it can be run again.
+// Repair fixes the problems that Verify reports. No gateway may have the store open. The original
+// of every file that it replaces is kept in a quarantine directory, whose path is in
+// Report.Quarantine. If Repair is interrupted, it can be run again.
 func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	s, err := lockOffline(cfg, opts)
 	if err != nil {
@@ -61,8 +61,9 @@ func (r *segmentReplacer) repair(ctx context.Context, p *partition, g *segment) 
 			return err
 		}
 	}
-	// Save the partition's state to the metadata store before the segment changes. No bytes were
-	// appended (0), and the log may have unsynced writes (false).
+	// Write the partition's checkpoint to the metadata store before the segment changes. The
+	// argument 0 is the number of bytes appended, and false says that the segment files have not
+	// been synced.
 	r.checkpoints.markDirty(p, 0)
 	if err := r.checkpoints.save([]*partition{p}, false); err != nil {
 		return err
@@ -70,6 +71,7 @@ func (r *segmentReplacer) repair(ctx context.Context, p *partition, g *segment) 
 	if _, err := r.dir.quarantine.keep(g.name); err != nil {
 		return err
 	}
+	// Compaction replaces a group of segments with one new segment. Here the group is only g.
 	group := []*segment{g}
 	out := r.newReplacement(p, group)
 	return r.rewrite(p, group, out, func(w io.Writer) error { return copyIntact(ctx, p, g, out, w) })
@@ -85,8 +87,12 @@ func copyIntact(ctx context.Context, p *partition, g, out *segment, w io.Writer)
 		_, err := w.Write(b.Bytes)
 		return err
 	}
+	// Scan from the start of the segment. put copies each intact batch, and damaged ranges are
+	// ignored.
 	err := p.scanSegment(ctx, g, indexEntry{offset: g.base}, put, func(*damage) {})
-	if err == nil && out.size == 0 { // epochs must not decrease along the log
+	// The empty batches get the leader epoch of the last intact batch. If there was none, use the
+	// epoch of the record after this segment, because epochs must not decrease along the log.
+	if err == nil && out.size == 0 {
 		epoch, err = p.epochAt(max(g.next, p.start))
 	}
 	for err == nil && out.next < g.next {

@@ -30,6 +30,8 @@ func (r *retention) apply() {
 // active segment, if all of its records have expired or are below the log start
 // offset.
 func (r *retention) applyTo(p *partition, cfg topicconfig.Config, now int64) error {
+	// Holding checkpoints.saving excludes a concurrent checkpoint. p.w serializes writes to
+	// the partition, and p.mu, taken below, guards the state that readers use.
 	r.checkpoints.saving.Lock()
 	defer r.checkpoints.saving.Unlock()
 	p.w.Lock()
@@ -50,8 +52,8 @@ func (r *retention) applyTo(p *partition, cfg topicconfig.Config, now int64) err
 	return p.dropSegments(old)
 }
 
-// countDroppable returns the number of leading segments that can be dropped; mu is
-// held.
+// countDroppable returns the number of leading segments that can be dropped. The
+// caller holds p.mu.
 func (p *partition) countDroppable(cfg topicconfig.Config, now int64) int {
 	if p.checkUsableLocked() != nil {
 		return 0
@@ -71,15 +73,15 @@ func (p *partition) countDroppable(cfg topicconfig.Config, now int64) int {
 	return len(p.segments)
 }
 
-// dropSegments deletes segments that removeOldest has removed from the log; w, the
-// partition's write lock, is held. It first replaces their metadata with keys that
-// mark the files for deletion, so that a crash can leave extra files, which are
-// marked, but never missing ones.
+// dropSegments deletes segments that removeOldest has removed from the log. The caller holds p.w.
+// It first replaces their metadata with deletion markers, and only then deletes the files. A crash
+// in between leaves marked files, which the next start deletes. It never leaves metadata that lists
+// a deleted file.
 func (p *partition) dropSegments(old []*segment) error {
 	id := p.topic.id
 	b := p.meta.batch()
 	for _, g := range old {
-		p.files.drop(&g.slot)
+		p.files.drop(&g.slot) // closes the segment's file once no reader uses it
 		b.set(droppedKey(id, p.index, g.base, g.generation), nil)
 	}
 	// The log start offset may be inside the first remaining segment, whose keys
@@ -93,12 +95,14 @@ func (p *partition) dropSegments(old []*segment) error {
 		p.meta.fail(b.err)
 		return b.err
 	}
-	// Add a checkpoint of a log that may have unsynced writes (false). That clears the partition's
-	// pending changes, so the batch must be committed.
+	// Add a checkpoint to the batch; false means that the log may have unsynced writes. The
+	// partition now considers its changes saved, so there must be no return before the commit.
 	p.addCheckpointLocked(b, false)
 	if err := b.commit(durable); err != nil {
 		return err
 	}
+	// pendingDeletes maps each file that is still to be deleted to the key of its deletion marker.
+	// removeDropped deletes the files, and then their markers.
 	if p.pendingDeletes == nil {
 		p.pendingDeletes = map[string][]byte{}
 	}

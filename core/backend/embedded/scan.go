@@ -10,14 +10,17 @@ import (
 )
 
 // This file is the part of recovery (recover.go) that reads a segment file beyond its last
-// checkpoint, and decides what to do about invalid bytes in it.
+// checkpoint, the size that the metadata store has recorded. It also decides what to do about
+// invalid bytes. A damage value describes them: from and to are positions in the file, and first
+// and next bound the offsets that they held. A "sealed" segment gets no more appends.
 
-// scan checks the batches that a file has beyond g.size and adds them to the
-// segment. nextBase is the base offset of the next segment, or math.MaxInt64.
+// scan checks the batches from g.size, the known size of the segment, to length, the size of its
+// file, and adds them to the segment. nextBase is the base offset of the next segment, or
+// math.MaxInt64.
 //
-// Invalid bytes end the segment if nothing intact follows, or if they are pages
-// that a power failure has lost. Otherwise they are damage and stay part of the
-// segment: reading their offsets fails, and all others are served.
+// Invalid bytes end the segment if nothing intact follows, or if they are pages that a power
+// failure has lost. Otherwise they stay part of the segment: reading their offsets fails, and all
+// other offsets are served.
 func (r *recovery) scan(g *segment, length, nextBase int64) error {
 	file, err := r.p.fs.Open(g.name)
 	if err != nil {
@@ -33,8 +36,9 @@ func (r *recovery) scan(g *segment, length, nextBase int64) error {
 		}
 		// bad describes the invalid bytes before b, if any. b has no Bytes at the end of the file.
 		if bad != nil && g.inMetadata {
-			// The metadata says that the segment was sealed at this size. Valid batches beyond
-			// it could come from a restored file, but invalid bytes are ignored.
+			// The metadata says that the segment was sealed at this size, so ignore invalid bytes
+			// beyond it. Valid batches there are still accepted, because the file may have been
+			// replaced by a longer copy from a backup.
 			return nil
 		}
 		if bad != nil {
@@ -45,15 +49,15 @@ func (r *recovery) scan(g *segment, length, nextBase int64) error {
 			if pagesLost || b.Bytes == nil {
 				return r.truncateAtDamage(g, length, bad, pagesLost, b.Bytes != nil)
 			}
-			_ = r.p.readError(g, bad.from, bad.cause) // logs it
+			_ = r.p.readError(g, bad.from, bad.cause) // called only to log the damage
 			g.size = bad.to
 			if b, err = in.batch(bad.to); err != nil { // looksLikeLostPages has reused the buffer
 				return err
 			}
 		}
 		if b.Bytes == nil {
-			// If bytes remain, they are from a failed write, after which a new
-			// segment was rolled.
+			// The scan is complete. If the file has more bytes, a failed write left them, and
+			// appends continued in a new segment. So this one is sealed.
 			g.sealed = g.sealed || g.size < length
 			return nil
 		}
@@ -63,9 +67,10 @@ func (r *recovery) scan(g *segment, length, nextBase int64) error {
 	}
 }
 
-// looksLikeLostPages reports whether invalid bytes look like unsynced writes that a power failure has lost,
-// which leave zeroed sectors. That is impossible if the machine has not rebooted, or if the records
-// had been synced. Segments written by compaction are always synced.
+// looksLikeLostPages reports whether invalid bytes look like unsynced writes that a power failure
+// has lost, which leave zeroed sectors. That is impossible if the machine has not rebooted, or if
+// the records had been synced. Segments written by compaction, whose generation is above 0, are
+// always synced.
 func (r *recovery) looksLikeLostPages(in *scanner, g *segment, bad *damage) (bool, error) {
 	if r.sameBoot || bad.first < r.p.syncedBelow || g.generation > 0 {
 		return false, nil
@@ -103,10 +108,12 @@ func (r *recovery) truncateAtDamage(g *segment, length int64, bad *damage, lost,
 	fields := []zap.Field{
 		zap.String("file", g.name), zap.Int64("offset", bad.first), zap.Int64("byte", g.size), zap.Int64("bytes", length-g.size), errorField(bad.cause),
 	}
+	// errTorn means that the file ends in the middle of a batch. That is normal after a crash.
 	if !intactFollows && (lost || errors.Is(bad.cause, errTorn)) {
 		p.logger().Warn("ignoring an incomplete record batch at the end of a segment, left by an interrupted write", fields...)
 		return nil
 	}
+	// Anything else is data loss. Report it, and keep a copy of the file for the operator.
 	p.dir.report(r.p.newProblem(g.name, bad.String(), "end the segment before these bytes; keep the original in "+quarantineDir))
 	if p.meta.failure() == nil { // a failed store changes nothing on disk; the next recovery repeats this
 		kept, err := p.dir.keepInQuarantine(g.name)

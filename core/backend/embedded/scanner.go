@@ -11,19 +11,20 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// scanner reads the intact batches of a segment file and steps over damage.
+// scanner reads the intact batches of a segment file and skips damaged bytes. In this file, a
+// position counts bytes in the segment file, and an offset is a Kafka record offset.
 type scanner struct {
 	batchReader
-	pos    int64 // of the next batch
+	pos    int64 // position of the next batch
 	offset int64 // expected base offset of the next batch
-	end    int64 // all offsets are below it; math.MaxInt64 if unknown
+	end    int64 // exclusive upper bound of the offsets; math.MaxInt64 if unknown
 	sparse bool  // compaction may have left gaps between batches
 }
 
 // damage is a range of bytes without an intact batch.
 type damage struct {
 	from, to int64 // positions
-	// first and next bound the offsets that were there; next may be math.MaxInt64.
+	// The range held the offsets from first to next−1. next is math.MaxInt64 if it is unknown.
 	first, next int64
 	cause       error
 }
@@ -36,7 +37,9 @@ func (d *damage) String() string {
 	return fmt.Sprintf("bytes %d to %d are damaged (%s)", d.from, d.to-1, offsets)
 }
 
-// newScanner begins at an index entry. The caller calls release.
+// newScanner returns a scanner for the first length bytes of in, the file of segment g. It starts
+// at the batch that the index entry from points to, and accepts only offsets below end. The caller
+// must call release, which returns the read buffer to its pool.
 func newScanner(in io.ReaderAt, g *segment, length int64, from indexEntry, end int64) *scanner {
 	return &scanner{
 		batchReader: batchReader{in: in, length: length, buf: readBuffers.Get().(*[]byte)},
@@ -45,7 +48,7 @@ func newScanner(in io.ReaderAt, g *segment, length int64, from indexEntry, end i
 }
 
 // next returns the next intact batch, and the damage that precedes it, if any. At
-// the end, the batch has no Bytes. It is valid until the next read.
+// the end, b.Bytes is nil. The batch is valid only until the next read.
 func (s *scanner) next() (b record.Batch, bad *damage, err error) {
 	if s.pos >= s.length || s.offset >= s.end {
 		return b, nil, nil
@@ -93,6 +96,7 @@ func (s *scanner) resume() (record.Batch, int64, error) {
 		return record.Batch{}, 0, err
 	}
 	validHeader := err == nil
+	// First try the position at which the invalid batch ends according to its own header.
 	if validHeader && s.pos+h.size < s.length {
 		if b, err := s.candidate(s.pos+h.size, true); !isInvalidBatch(err) {
 			return b, s.pos + h.size, err
@@ -126,7 +130,8 @@ func (s *scanner) resume() (record.Batch, int64, error) {
 // magicAt is where a batch has its magic byte, which is 2.
 const magicAt = 16
 
-// skipToMagic advances pos over some bytes at which no batch can begin.
+// skipToMagic advances pos to the next position at which a batch could begin, judging by the magic
+// byte. It looks at most one sector ahead, and skips the positions it has checked if none fits.
 func (s *scanner) skipToMagic(pos *int64) error {
 	b, err := s.bytes(*pos, min(sectorSize, s.length-*pos))
 	if err != nil {
@@ -143,9 +148,9 @@ func (s *scanner) skipToMagic(pos *int64) error {
 // sectorSize is the smallest unit in which a disk loses writes.
 const sectorSize = 512
 
-// hasZeroSector reports whether the damaged range has zeros up to the end of a
-// sector or of the range, as lost writes leave them. Five or fewer zeros at its
-// start do not count, because a base offset begins with zeros anyway.
+// hasZeroSector reports whether the damaged range looks like a lost write. It splits the range at
+// sector boundaries, and looks for a piece that has only zeros. The first piece counts only if it
+// is longer than five bytes, because the base offset that begins a batch has leading zeros anyway.
 func (s *scanner) hasZeroSector(bad *damage) (bool, error) {
 	for pos := bad.from; pos < bad.to; {
 		b, err := s.bytes(pos, min(sectorSize-pos%sectorSize, bad.to-pos))
@@ -165,7 +170,7 @@ var errLost = errors.New("its records are unreadable")
 
 // findPositionWithCRCs is the slow path for finding the batch for an offset: it checks CRCs
 // and skips damage. If the offset lies in damaged bytes, it returns errLost together with
-// the position after them.
+// the position after them. at names the segment, and limits the bytes and offsets to search.
 func (p *partition) findPositionWithCRCs(at readPosition, offset int64) (int64, error) {
 	g := at.segment
 	from, err := p.indexEntryAt(g, max(offset, g.base))

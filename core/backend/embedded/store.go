@@ -16,8 +16,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
-// Store is the embedded backend. It manages the life cycle of its parts, and passes each call
-// on to one of them.
+// Store is the embedded backend. It opens and closes its components, such as the topic table and
+// the offset store, and passes each call on to one of them.
 type Store struct {
 	cfg     Config
 	configs Resolver
@@ -33,9 +33,9 @@ type Store struct {
 	recompressor recompressor  // limits how many batches are recompressed at a time
 	keyLimit     int           // maximum number of record keys that a compaction pass indexes
 
-	// altering keeps AlterTopic from running during WhileMirror. AlterTopic can turn a mirror, a
-	// read-only copy of another cluster's topic, into an ordinary topic, and WhileMirror guarantees
-	// that this does not happen. The lock is taken before lifecycle.
+	// A mirror is a read-only copy of another cluster's topic. The method AlterTopic can turn it
+	// into an ordinary topic. The method WhileMirror runs a callback during which the topic must
+	// remain a mirror. altering keeps the two from overlapping. It is taken before lifecycle.
 	altering iolock.Mutex
 
 	// lifecycle guards the fields below. Every call holds the read lock, so that Close and reopen,
@@ -75,7 +75,7 @@ func (s *Store) Start(ctx context.Context) error {
 		s.abandon()
 		return err
 	}
-	s.maintainer.start()
+	s.maintainer.start() // starts the goroutine for background work, such as checkpoints
 	s.log.Info("store opened", zap.String("dir", s.cfg.Dir), zap.Int("topics", len(s.topics.all())),
 		zap.Duration("took", time.Since(began)))
 	s.lifecycle.Lock()
@@ -135,8 +135,8 @@ func (s *Store) Close() error {
 	if s.up {
 		s.maintainer.stop()
 		err = s.shutDown()
-		// Reserve disk space in the ballast file, so that the next start works even on a full disk.
-		s.dir.space.growBallastFile(0) // 0: no bytes have to stay free
+		// The ballast file only reserves disk space, so that the next start works even on a full disk.
+		s.dir.space.growBallastFile(0) // the argument is the free space to set aside first
 	}
 	s.up, s.reopenErr, s.stopSupervisor = false, nil, nil
 	if err := errors.Join(err, s.dir.lock.Close()); err != nil {

@@ -14,6 +14,9 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
+// This file checks a store for damage while no gateway runs. Verify runs the same recovery as a
+// normal start without writing to the disk, and then reads every record batch.
+
 // Report is the result of Verify or Repair.
 type Report struct {
 	Topics, Segments int
@@ -33,7 +36,8 @@ func Verify(ctx context.Context, cfg Config, opts Options) (Report, error) {
 		return Report{}, err
 	}
 	defer s.abandon() // closes and unlocks the store without saving anything
-	// If the metadata is damaged, plan returns a file system in memory with a repaired copy.
+	// If the metadata is damaged, plan returns a file system in memory with a repaired copy. It
+	// returns nil if the metadata is intact.
 	files, err := metaRepair{s.metaOpener()}.plan()
 	if err != nil {
 		return Report{}, err
@@ -41,7 +45,8 @@ func Verify(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	if files == nil {
 		files = s.dir.fs
 	}
-	// Recovery runs in memory, on the metadata as a repair would leave it.
+	// Open the metadata as a repair would leave it, and run recovery on it with s.load. dryRun keeps
+	// all writes in memory. The last argument of openMeta is a callback for a full disk.
 	m, err := openMeta(s.dir.fs.PathJoin(s.dir.path, metaDir), files, dryRun, s.log, s.dir.space.deleteBallastFile)
 	if err != nil {
 		return Report{}, s.dir.unreadable(err)
@@ -57,7 +62,8 @@ type noConfigs struct{}
 
 func (noConfigs) Resolve(map[string]string) topicconfig.Config { return topicconfig.Config{} }
 
-// lockOffline returns a store that has locked its directory and collects problems.
+// lockOffline locks the data directory, and returns a store that has not been started. That store
+// collects the damage that it finds in a list, for the Report.
 func lockOffline(cfg Config, opts Options) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -112,9 +118,11 @@ func (p *partition) scanSegment(ctx context.Context, g *segment, from indexEntry
 		return err
 	}
 	defer file.Close()
+	// Scan up to the segment's size in bytes. All offsets in the segment are below g.next.
 	in := newScanner(file, g, g.size, from, g.next)
 	defer in.release()
 	for {
+		// b is the next intact batch, and has no Bytes at the end. bad is any damage before it.
 		b, bad, err := in.next()
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err

@@ -56,10 +56,12 @@ func Flow(t *testing.T, addr, steps string) string {
 	return out.String()
 }
 
-// step runs one step and describes the response.
+// step runs one line of a script, and returns a short description of the response.
 func step(c *rawclient.Conn, line string) (string, error) {
 	word, rest, _ := strings.Cut(line, " ")
-	if word == "wait" { // for the session to expire, which neither side announces
+	if word == "wait" {
+		// Scripts use this to let a SASL session expire. No message signals the expiry, so a sleep
+		// is the only way to wait for it.
 		d, err := time.ParseDuration(rest + "ms")
 		time.Sleep(d)
 		return "over", err
@@ -108,6 +110,7 @@ func step(c *rawclient.Conn, line string) (string, error) {
 	return describe(resp), nil
 }
 
+// describe formats the fields of a response that a script checks.
 func describe(resp kmsg.Response) string {
 	switch r := resp.(type) {
 	case *kmsg.ApiVersionsResponse:
@@ -124,7 +127,8 @@ func describe(resp kmsg.Response) string {
 	return "answered"
 }
 
-// bare sends a token without a header, and reads one.
+// bare sends a SASL token with only a length prefix and no request header, as clients do after
+// SaslHandshake v0. It returns the server's token, quoted.
 func bare(c *rawclient.Conn, token string) (string, error) {
 	frame := binary.BigEndian.AppendUint32(nil, uint32(len(token)))
 	if _, err := c.Write(append(frame, token...)); err != nil {

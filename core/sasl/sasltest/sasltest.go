@@ -26,7 +26,8 @@ type Login struct {
 	Code       int16
 	Answer     handler.Authenticated
 
-	Version int16    // of the last handshake
+	// The remaining fields record the calls, for a test to check.
+	Version int16    // the request version of the last handshake
 	Asked   []string // the mechanisms and tokens received, in order
 	Told    int      // how often Versions was called
 }
@@ -67,7 +68,8 @@ func (w Words) Begin(security.Requester) sasl.Exchange { return words{} }
 
 type words struct{}
 
-// Next implements sasl.Exchange.
+// Next implements sasl.Exchange. It returns the token for the client, and the login if the exchange
+// has succeeded. Neither a login nor an error means that another token is needed.
 func (words) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login, error) {
 	user, word, _ := strings.Cut(string(token), " ")
 	login := &sasl.Login{Principal: security.User(user)}
@@ -96,8 +98,8 @@ func (words) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login, error
 	return nil, nil, fmt.Errorf("no word that I know")
 }
 
-// New returns a Sasl with the mechanisms WORDS and OTHER, and no delay after
-// failures. change may be nil.
+// New returns a SASL authenticator that offers two [Words] mechanisms, WORDS and OTHER, and has no
+// delay after failures. Unless change is nil, New calls it to modify the configuration.
 func New(t testing.TB, change func(*sasl.Config)) *sasl.Sasl {
 	t.Helper()
 	cfg := sasl.DefaultConfig()
@@ -106,18 +108,26 @@ func New(t testing.TB, change func(*sasl.Config)) *sasl.Sasl {
 	if change != nil {
 		change(&cfg)
 	}
+	// The two nils mean no audit log and no metrics.
 	s, err := sasl.New(cfg, []sasl.Mechanism{Words("WORDS"), Words("OTHER")}, nil, nil)
 	require.NoError(t, err)
 	return s
 }
 
-// Scenario returns the session of one connection, and datadriven commands for
-// it. "handshake mechanism=WORDS version=1" and "token", with the token as
-// input, advance the session. "session" prints its state, in which "bare" means
-// that tokens arrive without a Kafka request header, as after a v0 handshake.
+// Scenario returns the SASL session of one connection, and three datadriven commands for it:
+//
+//   - "handshake mechanism=WORDS version=1" performs a SaslHandshake.
+//   - "token" performs a SaslAuthenticate, with the command's input as the token.
+//   - "session" prints the session's state. In it, "bare" means that tokens arrive without a Kafka
+//     request header, as after a v0 handshake.
+//
+// Output that begins with "close:" means that the server would close the connection.
 func Scenario(t *testing.T) (handler.Login, map[string]func(*testing.T, *datadriven.TestData) string) {
+	// The nil list of mechanisms makes the session offer all that are enabled.
 	s := New(t, func(c *sasl.Config) { c.MaxReauth = time.Hour }).
 		Session(security.Requester{Principal: security.Anonymous, Host: "10.0.0.7"}, nil)
+	// admit asks the session whether it accepts a request in its current state, as the dispatcher
+	// does before it calls a handler. "app" is the client ID.
 	admit := func(key kmsg.Key, version int) error {
 		return s.Admit(handler.Spec{Range: handler.Range{Key: int16(key), Max: 5}, BeforeLogin: true}, int16(version), "app")
 	}

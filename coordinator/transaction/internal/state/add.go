@@ -8,6 +8,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 )
 
+// This file has the transitions that add partitions, groups and offsets to a transaction. Offsets
+// from TxnOffsetCommit are "pending" until the transaction ends.
+
 // Group is a consumer group in a transaction.
 type Group struct {
 	ID string
@@ -21,8 +24,8 @@ type PendingOffset struct {
 	// Time is when the producer sent the offset, in ms since the epoch. It becomes the
 	// commit time.
 	Time int64
-	// Replaces identifies the offset that was committed at that moment. It is zero if
-	// there was none.
+	// Replaces identifies the partition's committed offset at the time when this one was
+	// sent. It is zero if there was none.
 	Replaces Committed
 }
 
@@ -36,8 +39,8 @@ type Committed struct {
 // As in Kafka, the offset that was sent last wins, no matter when its transaction ends. The
 // rule also makes it safe to complete a transaction twice.
 //
-// The comparison with Replaces keeps a clock that was set back, or two commits within one
-// millisecond, from dropping the offset.
+// If current equals Replaces, it is known to be older, whatever its time says. The times alone
+// would mislead if the clock was set back, or if both were sent within one millisecond.
 func (p PendingOffset) SupersededBy(current Committed) bool {
 	return current != p.Replaces && current.Time >= p.Time
 }
@@ -61,7 +64,8 @@ func (s *State) Add(now time.Time, r transaction.AddRequest) (*State, transactio
 }
 
 // CommitOffsets makes a group's offsets pending. committed holds the group's committed
-// offsets for the request's partitions. The request's CheckMember is not called.
+// offsets for the request's partitions. Validating the consumer's group membership
+// (r.CheckMember) is left to the caller.
 func (s *State) CommitOffsets(now time.Time, r transaction.OffsetsRequest, committed map[transaction.Partition]Committed) (*State, transaction.Code) {
 	if code := s.Check(r.Producer); code != transaction.None {
 		return s, code
@@ -109,6 +113,7 @@ func (s *State) Group(id string) (Group, bool) {
 func (s *State) begin(now time.Time) *State {
 	next := s.updated(now) // a copy, with a new update time
 	if s.Phase != transaction.Ongoing {
+		// Previous serves retries of the last epoch bump. A new transaction makes it obsolete.
 		next.Phase, next.Started, next.Previous = transaction.Ongoing, now, transaction.NoProducer()
 	}
 	return next

@@ -10,13 +10,18 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// The stored form of a state. Numbers are signed varints, strings and lists start with
-// their length, and times are in ms since the epoch. A producer is an ID and a producer epoch.
+// version is the first byte of the stored form of a [State], which is laid out as follows. Numbers
+// are signed varints, strings and lists start with their length, and times are in Unix
+// milliseconds. A producer is a producer ID followed by a producer epoch.
 //
 //	version (1 byte), phase, producer, previous producer, next producer ID
 //	timeout in ms, time started, time updated
-//	partitions: topic ID (16 bytes), index
-//	groups: ID, offsets: partition, offset, leader epoch, metadata, time, replaced offset and time
+//	list of partitions, each: topic ID (16 bytes), index
+//	list of groups, each:
+//	  group ID
+//	  list of pending offsets, each:
+//	    partition, offset, leader epoch, metadata, time sent
+//	    offset and time of the earlier commit that it replaces
 const version = 1
 
 // phases lists the phases by their stored number.
@@ -25,8 +30,8 @@ var phases = []transaction.State{
 	transaction.CompleteCommit, transaction.CompleteAbort,
 }
 
-// Upper bounds of the encoded sizes, without strings. Each also covers the memory that
-// the part takes.
+// Upper bounds of the encoded size in bytes of the fixed fields, and of one partition, group and
+// offset, without strings. Each is also an upper bound of the size in memory.
 const (
 	headerSize    = 192
 	partitionSize = 21

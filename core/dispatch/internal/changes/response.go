@@ -12,7 +12,12 @@ import (
 	"github.com/iggykafka/gateway/internal/common/outcome"
 )
 
-// Outcomes yields the changes with their outcomes. resp is nil if the handler has failed.
+// A "change" is one thing that an admin request asks for, such as the creation of one topic. For
+// the audit log, this file finds the item of the response that reports on each change, and reads
+// its error codes. It uses reflection, so that the same code works for every type of response.
+
+// Outcomes yields each requested change with the outcome that resp reports for it. resp is nil if
+// the handler has failed.
 func (l *List) Outcomes(resp kmsg.Response) iter.Seq[security.Change] {
 	return func(yield func(security.Change) bool) {
 		topLevelCode, results := resultsOf(resp)
@@ -65,6 +70,7 @@ func resultsOf(resp kmsg.Response) (topLevelCode int16, results map[string]resul
 		id := idOf(item, i)
 		r := result{codes: appendCodes(results[id].codes, item)}
 		results[id] = r
+		// DeleteTopics may identify a topic by ID instead of by name, so add that key too.
 		if t, ok := item.Interface().(kmsg.DeleteTopicsResponseTopic); ok {
 			results[topicID(t.TopicID)] = result{r.codes, t.Topic}
 		}
@@ -73,7 +79,9 @@ func resultsOf(resp kmsg.Response) (topLevelCode int16, results map[string]resul
 	return topLevelCode, results
 }
 
-// idOf returns the ID of the change that an item of a response reports on.
+// idOf returns the ID of the change that an item of a response reports on. Configs and
+// quotas have compound IDs. Any other item is identified by the topic, group, user or producer that
+// it names or, failing that, by its index in the response.
 func idOf(item reflect.Value, index int) string {
 	switch r := item.Interface().(type) {
 	case kmsg.AlterConfigsResponseResource:
@@ -91,7 +99,8 @@ func idOf(item reflect.Value, index int) string {
 	return fmt.Sprint(index)
 }
 
-// appendCodes adds an item's error code or, if it has none, those of its own items.
+// appendCodes adds an item's error code to codes, unless it is already there. For an item without
+// an ErrorCode field, it adds the codes of the nested items, such as a topic's partitions.
 func appendCodes(codes []int16, item reflect.Value) []int16 {
 	if code, ok := codeOf(item); !ok {
 		for _, inner := range items(item) {
@@ -103,6 +112,7 @@ func appendCodes(codes []int16, item reflect.Value) []int16 {
 	return codes
 }
 
+// codeOf returns the ErrorCode field of a struct. ok is false if there is no such field.
 func codeOf(v reflect.Value) (code int16, ok bool) {
 	if field := v.FieldByName("ErrorCode"); field.IsValid() {
 		return reflect.TypeAssert[int16](field)
@@ -110,7 +120,7 @@ func codeOf(v reflect.Value) (code int16, ok bool) {
 	return 0, false
 }
 
-// items yields the structs in the lists of a struct, each with its index.
+// items yields the elements of every field of v that is a slice of structs, each with its index.
 func items(v reflect.Value) iter.Seq2[int, reflect.Value] {
 	return func(yield func(int, reflect.Value) bool) {
 		for field, list := range v.Fields() {

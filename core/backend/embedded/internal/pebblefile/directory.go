@@ -24,9 +24,10 @@ type directory struct {
 	fs       vfs.FS
 	path     string
 	names    []string // sorted
-	manifest string   // the current one, or "" if there is none
+	manifest string   // the name of the current manifest file, or "" if there is none
 }
 
+// list returns the files of the database at path. A missing directory counts as empty.
 func list(files vfs.FS, path string) (directory, error) {
 	names, err := files.List(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -36,6 +37,7 @@ func list(files vfs.FS, path string) (directory, error) {
 		return directory{}, err
 	}
 	slices.Sort(names)
+	// Pebble records which manifest is current in the name of a marker file.
 	manifest, err := atomicfs.ReadMarker(files, path, "manifest")
 	if !slices.Contains(names, manifest) {
 		manifest = ""
@@ -70,9 +72,10 @@ func (d directory) withSuffix(suffix string, from uint64) (files []numbered) {
 	return files
 }
 
-// version is what the manifest says about write-ahead logs.
+// A "version" is Pebble's term for the state of a database that its manifest describes. This type
+// has only the fields that tell which write-ahead logs and writes are still needed.
 type version struct {
-	firstLog     uint64 // older logs are obsolete
+	firstLog     uint64 // the file number of the oldest log that is still needed
 	lastSequence uint64 // no key in a table has a higher sequence number
 }
 
@@ -93,8 +96,9 @@ func readVersion(records [][]byte) version {
 	return v
 }
 
-// apply reads the leading fields of one manifest record. Each is a tag and a varint, which for the
-// comparer is the length of a name. It stops at the first other tag, as no later field is needed.
+// apply updates v from the leading fields of one manifest record. Each field is a tag and a varint.
+// After tagComparer, the varint is the length of a name, which is skipped. apply stops at the first
+// tag that is not listed above, because no later field is needed.
 func (v *version) apply(record []byte) {
 	for len(record) > 1 {
 		tag := record[0]

@@ -11,6 +11,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
+// This file checks a Pebble database for damage before Pebble opens it and drops
+// what it cannot read. The manifest and the write-ahead logs are both sequences of
+// records, stored in checksummed chunks. Each record of a write-ahead log is one
+// committed batch, whose changes have consecutive sequence numbers.
+
 // ErrDamaged means that opening the database would drop committed changes.
 var ErrDamaged = errors.New("damaged")
 
@@ -28,7 +33,7 @@ func SyncNote(sequence uint64) []byte {
 type Findings struct {
 	// NoLog means that there is no write-ahead log at all.
 	NoLog bool
-	// Gap is nil unless the last write-ahead log has one.
+	// Gap is the gap in the last write-ahead log, or nil if it has none.
 	Gap *Gap
 }
 
@@ -38,7 +43,8 @@ type Findings struct {
 type Gap struct {
 	File   string
 	Offset int
-	// Closed means that the end-of-file marker follows.
+	// Closed means that the log ends with the marker that Pebble writes when it
+	// closes a log in an orderly way.
 	Closed bool
 	later  [][]byte // the intact records after the gap
 }
@@ -68,7 +74,8 @@ func Inspect(fs vfs.FS, path string) (Findings, error) {
 	if err != nil || d.manifest == "" {
 		return Findings{}, err
 	}
-	// Each record of a manifest is synced before the next is written.
+	// Each record of a manifest is synced before the next is written, so a gap in
+	// it is always damage.
 	manifest, gap, err := d.inspect(numbered{name: d.manifest})
 	if err != nil {
 		return Findings{}, err
@@ -76,17 +83,22 @@ func Inspect(fs vfs.FS, path string) (Findings, error) {
 	if gap != nil {
 		return Findings{}, gap.Err()
 	}
+	// v has the number of the oldest write-ahead log that is still needed, and the
+	// last sequence number that is already in the database's tables.
 	v := readVersion(manifest.records)
-	findings := Findings{NoLog: len(d.withSuffix(".log", 0)) == 0} // 0: the lowest file number
+	findings := Findings{NoLog: len(d.withSuffix(".log", 0)) == 0} // 0 includes obsolete logs
 	nextSequence := v.lastSequence + 1
 	for _, file := range d.withSuffix(".log", v.firstLog) {
-		if findings.Gap != nil { // a log is synced before the next one begins
+		// A log is synced before the next one begins, so a gap in the previous log
+		// is damage.
+		if findings.Gap != nil {
 			return Findings{}, findings.Gap.Err()
 		}
 		var log logContent
 		if log, findings.Gap, err = d.inspect(file); err != nil {
 			return Findings{}, err
 		}
+		// A jump in the sequence numbers means that commits were lost.
 		for _, record := range log.records[:log.recordsBeforeInvalid] {
 			h, _ := batchrepr.ReadHeader(record)
 			if uint64(h.SeqNum) > nextSequence {
@@ -94,6 +106,8 @@ func Inspect(fs vfs.FS, path string) (Findings, error) {
 			}
 			nextSequence = max(nextSequence, uint64(h.SeqNum)+uint64(h.Count))
 		}
+		// If a SyncNote after the gap says that a missing commit had reached the
+		// disk, a power failure cannot explain the gap.
 		if findings.Gap != nil && lastSynced(findings.Gap.later) >= nextSequence {
 			return Findings{}, findings.Gap.Err()
 		}
@@ -101,7 +115,8 @@ func Inspect(fs vfs.FS, path string) (Findings, error) {
 	return findings, nil
 }
 
-// inspect reads one log, and returns an error if it has a flipped bit.
+// inspect reads a manifest or write-ahead log, and returns its records and its gap,
+// if any. It returns an error if a single flipped bit made a chunk invalid.
 func (d directory) inspect(file numbered) (logContent, *Gap, error) {
 	data, err := d.read(file.name)
 	if err != nil {
@@ -112,7 +127,9 @@ func (d directory) inspect(file numbered) (logContent, *Gap, error) {
 	if c.invalidAt < 0 { // the log has no invalid chunk
 		return c, nil, nil
 	}
-	// A bit in a sector of zeros does not count, because that sector was probably never written.
+	// If changing one bit makes the chunk valid, the file is damaged. The exception is
+	// a bit in a disk sector that holds only zeros: that sector was probably never
+	// written, so the chunk is merely incomplete.
 	if bit := l.flippedBit(c.invalidAt); bit >= 0 && !l.unwritten(c.invalidAt, bit) {
 		return c, nil, fmt.Errorf("%s is %w: a bit of byte %d is flipped", file.name, ErrDamaged, bit/8)
 	}

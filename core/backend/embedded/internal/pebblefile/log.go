@@ -30,7 +30,8 @@ const (
 	lastChunk
 )
 
-// logFile is a write-ahead log, or with number 0 a manifest.
+// logFile is the content of a write-ahead log or a manifest. number is the number of the log, and 0
+// for a manifest.
 type logFile struct {
 	data   []byte
 	number uint32
@@ -62,16 +63,17 @@ func (l logFile) restOfBlock(pos int) []byte {
 	return l.data[pos:min(pos-pos%blockSize+blockSize, len(l.data))]
 }
 
-// chunk returns the chunk that b begins with, or nil, and which part of its record it holds. The
-// chunk may be of an older log.
+// chunk returns the chunk that b begins with, including its header, and which part of its record it
+// holds. It returns nil if there is no valid chunk. The chunk may belong to an older log.
 func (l logFile) chunk(b []byte) (chunk []byte, part int) {
 	if len(b) < l.headerSize() {
 		return nil, 0
 	}
 	size := l.headerSize() + int(binary.LittleEndian.Uint16(b[4:]))
 	if part = int(b[6]); l.number != 0 {
-		part -= lastChunk
+		part -= lastChunk // the types in a write-ahead log are 4 higher
 	}
+	// The checksum covers everything from the type at byte 6 to the end of the chunk.
 	if part < wholeChunk || part > lastChunk || size > len(b) || binary.LittleEndian.Uint32(b) != checksum(b[6:size]) {
 		return nil, 0
 	}
@@ -83,8 +85,9 @@ func (l logFile) owns(chunk []byte) bool {
 	return chunk != nil && (l.number == 0 || binary.LittleEndian.Uint32(chunk[manifestHeader:]) == l.number)
 }
 
-// endsAt reports whether b begins with the end-of-file marker of a write-ahead log: an empty chunk
-// that has the next log number.
+// endsAt reports whether b begins with the end-of-file marker of a write-ahead log. That is a chunk
+// header with a zero checksum and length, the type of a whole record (wholeChunk plus 4), and the
+// next log number.
 func (l logFile) endsAt(b []byte) bool {
 	return l.number != 0 && len(b) >= walHeader && allZero(b[:6]) && b[6] == lastChunk+wholeChunk &&
 		binary.LittleEndian.Uint32(b[manifestHeader:]) == l.number+1
@@ -111,12 +114,15 @@ func (l logFile) read() logContent {
 			pos += len(chunk)
 		case l.endsAt(b):
 			c.closed = true
-		case len(b) < manifestHeader, len(b) < l.headerSize() && allZero(b[:manifestHeader]): // padding
+		case len(b) < manifestHeader, len(b) < l.headerSize() && allZero(b[:manifestHeader]):
+			// The rest of the block is padding, because it is too short for a header.
 			pos += len(b)
 		default:
 			if c.invalidAt < 0 {
 				c.invalidAt, c.recordsBeforeInvalid = pos, len(c.records)
 			}
+			// Drop the incomplete record, and search for the next valid chunk: after this chunk if
+			// it belongs to an older log, and otherwise at the next byte.
 			record = nil
 			pos += max(len(chunk), 1)
 		}
@@ -127,8 +133,8 @@ func (l logFile) read() logContent {
 	return c
 }
 
-// flippedBit returns the bit of the file whose correction makes the invalid chunk
-// at pos valid, or -1.
+// flippedBit checks whether a single flipped bit explains the invalid chunk at pos. It returns the
+// index of that bit, counted from the start of the file, or -1.
 func (l logFile) flippedBit(pos int) int {
 	b := append([]byte{}, l.restOfBlock(pos)...)
 	if len(b) < l.headerSize() {
@@ -141,11 +147,13 @@ func (l logFile) flippedBit(pos int) int {
 		flip(b, bit)
 		return ok
 	}
+	// Try each bit of the checksum, the length and the type.
 	for bit := range 8 * manifestHeader {
 		if flipFixes(bit) {
 			return 8*pos + bit
 		}
 	}
+	// Otherwise those fields are intact, and findFlip can locate the bit from the checksum.
 	size := l.headerSize() + int(binary.LittleEndian.Uint16(b[4:]))
 	if size > len(b) {
 		return -1

@@ -12,8 +12,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Corrections returns the corrected content of each file in which single bits are
-// flipped, by name. It changes nothing on disk.
+// This file recovers data from a damaged Pebble database by reading its files directly: the
+// manifest, the tables (.sst) and the write-ahead logs (.log). If only one bit of a checksummed
+// block is wrong, the checksum shows which one, and that bit is corrected in memory.
+
+// Corrections finds the files in which flipped bits can be corrected, and returns their
+// corrected content by file name. It changes nothing on disk.
 func Corrections(fs vfs.FS, path string) (map[string][]byte, error) {
 	d, err := list(fs, path)
 	if err != nil {
@@ -42,7 +46,8 @@ func Salvage(fs vfs.FS, path string) (map[string][]byte, error) {
 		case pebble.InternalKeyKindRangeDelete:
 			rangeDeletes = append(rangeDeletes, op)
 		default:
-			// Compaction can reset sequence numbers to 0; then the later file wins.
+			// Pebble's compaction can reset sequence numbers to 0. If two are equal, the
+			// operation from the file with the higher number wins, because it is read later.
 			if op.sequence >= latest[string(op.key)].sequence {
 				latest[string(op.key)] = op
 			}
@@ -51,6 +56,7 @@ func Salvage(fs vfs.FS, path string) (map[string][]byte, error) {
 	values := map[string][]byte{}
 	for key, op := range latest {
 		live := op.kind == pebble.InternalKeyKindSet || op.kind == pebble.InternalKeyKindSetWithDelete
+		// A range deletion removes the older keys from r.key up to, but not including, r.value.
 		for _, r := range rangeDeletes {
 			live = live && (r.sequence <= op.sequence || key < string(r.key) || key >= string(r.value))
 		}
@@ -70,6 +76,7 @@ func (d directory) each(onFile func(name string, data []byte, changed bool), vis
 		onFile(f.name, data, l.correct())
 		return l.read().records, err
 	}
+	// The manifest gives v.firstLog, the number of the oldest write-ahead log that is not obsolete.
 	var v version
 	if d.manifest != "" {
 		records, err := readLog(numbered{name: d.manifest})
@@ -78,7 +85,7 @@ func (d directory) each(onFile func(name string, data []byte, changed bool), vis
 		}
 		v = readVersion(records)
 	}
-	for _, f := range d.withSuffix(".sst", 0) {
+	for _, f := range d.withSuffix(".sst", 0) { // 0 is the lowest file number to include
 		data, err := d.read(f.name)
 		if err != nil {
 			return err
@@ -149,7 +156,7 @@ func correctTable(data []byte) (changed bool) {
 		block, stored := data[h.Offset:end], binary.LittleEndian.Uint32(data[end:])
 		switch actual := checksum(block); {
 		case actual == stored:
-		case bits.OnesCount32(actual^stored) == 1:
+		case bits.OnesCount32(actual^stored) == 1: // the flipped bit is in the stored checksum itself
 			binary.LittleEndian.PutUint32(data[end:], actual)
 			changed = true
 		default:
@@ -163,7 +170,8 @@ func correctTable(data []byte) (changed bool) {
 }
 
 // readTable visits the operations before the first damaged block of a table and
-// after the last one.
+// after the last one. To do so it reads forwards and, if that fails, backwards from
+// the end. It then visits the table's range deletions.
 func readTable(data []byte, visit func(operation)) {
 	r, err := openTable(data)
 	if err != nil {
@@ -184,7 +192,7 @@ func readTable(data []byte, visit func(operation)) {
 				visit(operation{kv.Kind(), uint64(kv.SeqNum()), bytes.Clone(kv.K.UserKey), bytes.Clone(value)})
 			}
 		}
-		if errors.Join(it.Error(), it.Close()) == nil {
+		if errors.Join(it.Error(), it.Close()) == nil { // the whole table has been read
 			break
 		}
 	}
