@@ -95,8 +95,13 @@ func parseRule(text string) (r rule, empty bool, err error) {
 		return r, false, fmt.Errorf("the pattern of %q is invalid: %s; Java's look-around, back references, possessive quantifiers and atomic groups are not supported",
 			text, strings.TrimPrefix(err.Error(), "error parsing regexp: "))
 	}
-	r.whole = regexp.MustCompile(`\A(?:` + found[2] + `)\z`)
-	r.atEnd = regexp.MustCompile(`\A(?s:.*)((?:` + found[2] + `)\z)`)
+	// A pattern that is valid alone may be invalid inside another.
+	if r.whole, err = regexp.Compile(`\A(?:` + found[2] + `)\z`); err == nil {
+		r.atEnd, err = regexp.Compile(`\A(?s:.*)((?:` + found[2] + `)\z)`)
+	}
+	if err != nil {
+		return r, false, fmt.Errorf(`the pattern of %q has a \Q without \E, or is nested too deeply`, text)
+	}
 	// The replacement is not validated here. Java checks it only when it is used,
 	// so a rule that Kafka accepts and never applies must be accepted too.
 	return r, false, nil

@@ -76,6 +76,13 @@ func TestPatternsOfJavaAlone(t *testing.T) {
 	}
 }
 
+func TestQuotationWithoutEndIsAnError(t *testing.T) {
+	_, err := parseMapping(`RULE:\Qabc/x/`)
+	require.ErrorContains(t, err, `a \Q without \E`)
+	_, err = parseMapping(`RULE:\Qabc\E/x/`)
+	require.NoError(t, err)
+}
+
 func TestBracketsThatAreNoClass(t *testing.T) {
 	t.Parallel()
 	for _, pattern := range []string{`CN=\[a\[b.*`, `\Q[[\E`, `[\[]`, `[a&]`, `[^,]*,[^,]*`} {
