@@ -54,13 +54,13 @@ func (s Setup) clients(ctx context.Context) []Finding {
 	checks.Wait()
 	findings = slices.Concat(findings, advertised, sharedAddresses(meta.Brokers), leaders(meta))
 	admin := kadm.NewClient(client)
-	// A remote gateway's backend is recognized by the names of its log directories.
 	usesIggy := s.Local && s.Storage == "iggy"
 	if s.wouldBeDenied() {
 		findings = append(findings, disksNotChecked)
 	} else {
 		all, err := admin.DescribeAllLogDirs(ctx, kadm.TopicsSet{})
 		findings = append(findings, disks(all, err)...)
+		// A remote gateway's backend is recognized by the names of its log directories.
 		all.Each(func(dir kadm.DescribedLogDir) { usesIggy = usesIggy || onIggy(dir.Dir) })
 	}
 	if usesIggy {

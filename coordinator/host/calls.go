@@ -8,8 +8,8 @@ import (
 )
 
 // This file has the host's methods for the classic group protocol. Each one locks the group's
-// entry, reserves the capacity that the request may need, and passes the request to the state
-// machine as an event, together with that capacity (the event's Room). The result is a pendingCall,
+// entry and passes the request to the state machine as an event. Join and Sync first reserve the
+// capacity that the request may need, and pass it as the event's Room. The result is a pendingCall,
 // which holds either the response (an "effect") or a channel on which to wait for it. A call number
 // ties each response to its request.
 

@@ -20,8 +20,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// groupMemory is the memory of a refused group in bytes, and refusalSize its encoded
-// size. Neither includes the group ID.
+// Every requested group needs at least an error entry in the response. groupMemory is that
+// entry's memory in bytes, and refusalSize its encoded size. Neither includes the group ID.
 const (
 	groupMemory = 512
 	refusalSize = 32
@@ -48,7 +48,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.St
 	}
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
 	// Split authorizes the groups. It returns the IDs of those to describe, and an error entry for
-	// each of the others. If its boolean argument is false, it refuses them all.
+	// each of the others. Without a coordinator for streams groups, it refuses them all.
 	ids, refused := groupapi.Split(ctx, call, req.Groups, d.groups != nil, refuse)
 	resp.Groups = refused
 	found, err := d.find(ctx, call, ids, resp.Groups)
@@ -67,7 +67,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.St
 // find asks the coordinator to describe the groups. Their size limit is the frame size minus the
 // entries of the groups that were already refused.
 func (d describer) find(ctx context.Context, call handler.Call, ids []string, refused []kmsg.StreamsGroupDescribeResponseGroup) ([]coordinator.StreamsDescription, error) {
-	left := int64(call.MaxFrame) - refusalSize // the header is smaller than a refused group
+	left := int64(call.MaxFrame) - refusalSize // refusalSize is also an upper bound for the header
 	for i := range refused {
 		left -= refusalSize + int64(len(refused[i].Group))
 	}

@@ -11,7 +11,8 @@ import (
 )
 
 // Check rejects a heartbeat that no group would accept. It is called before the group is
-// looked up, so that no group is created or locked for an invalid request. The messages are Kafka's.
+// looked up, so that no group is created or locked for an invalid request. Where Kafka has the
+// same check, the message is Kafka's.
 func Check(cfg *coordinator.Config, r coordinator.StreamsHeartbeatRequest, s Settings) (Heartbeat, machine.Outcome) {
 	h := Heartbeat{Request: r, Settings: s}
 	if problem := validateFields(r); problem != "" {
