@@ -3,7 +3,10 @@ package partition
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -70,23 +73,35 @@ func (p *Partition) TransactionalProducers(ctx context.Context) ([]backend.Trans
 	return p.txns.Producers(), nil
 }
 
+// catchUpWorkers limits the partitions that OpenTransactions reads at once.
+const catchUpWorkers = 16
+
 // OpenTransactions implements backend.Transactions. It leaves out partitions that are not served.
-func (l *Logs) OpenTransactions(ctx context.Context) (all []backend.TransactionalProducer, _ error) {
-	for p := range l.all() {
+// A takeover waits for it, and each partition takes several round trips then, so it reads many at once.
+func (l *Logs) OpenTransactions(ctx context.Context) ([]backend.TransactionalProducer, error) {
+	partitions := slices.Collect(l.all())
+	open := make([][]backend.TransactionalProducer, len(partitions))
+	workers, ctx := errgroup.WithContext(ctx)
+	workers.SetLimit(catchUpWorkers)
+	for i, p := range partitions {
 		if _, active := p.txns.Open(); !active {
 			continue
 		}
-		_, err := l.Get(ctx, p.ID)
-		if err == nil {
-			err = p.followLog(ctx)
-		}
-		if part.IsGone(err) || errors.Is(err, backend.ErrStorage) {
-			continue
-		} else if err != nil {
-			return nil, err
-		}
-		open, _ := p.txns.Open()
-		all = append(all, open...)
+		workers.Go(func() error {
+			_, err := l.Get(ctx, p.ID)
+			if err == nil {
+				err = p.followLog(ctx)
+			}
+			if err == nil {
+				open[i], _ = p.txns.Open()
+			} else if part.IsGone(err) || errors.Is(err, backend.ErrStorage) {
+				return nil
+			}
+			return err
+		})
 	}
-	return all, nil
+	if err := workers.Wait(); err != nil {
+		return nil, err
+	}
+	return slices.Concat(open...), nil
 }

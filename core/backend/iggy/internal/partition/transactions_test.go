@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap/zapcore"
 
@@ -145,6 +146,31 @@ func TestInactivePartitionIsNotRead(t *testing.T) {
 	f.kill()
 	require.Equal(t, []string{"plain"}, f.committed())
 	require.EqualValues(t, 3, f.stable().LastStable)
+}
+
+func TestOpenTransactionsReadsPartitionsAtOnce(t *testing.T) {
+	t.Parallel()
+	f := &txnFakes{writerFakes: newWriterFakes(t, 2)}
+	for index := range int32(2) {
+		guard, err := f.part(index).GuardAppend(t.Context(), backend.TransactionalWrite{ProducerID: 7})
+		require.NoError(t, err)
+		batch := by(7, 0, "open").Transactional().Batch(t)
+		require.NoError(t, f.Append(t.Context(), []backend.Append{{Partition: f.id(index), Batch: batch, Guard: guard}})[0].Err)
+	}
+	f.kill()
+	f.records.polls()
+	f.records.next(func() {
+		polled := map[uint32]bool{}
+		assert.Eventually(t, func() bool {
+			for _, poll := range f.records.polls() {
+				polled[poll.partition] = true
+			}
+			return len(polled) == 2
+		}, time.Minute, time.Millisecond, "the other partition is polled while this response is on its way")
+	})
+	open, err := f.OpenTransactions(t.Context())
+	require.NoError(t, err)
+	require.Len(t, open, 2)
 }
 
 func TestMarkerDoesNotShareARequestWithItsProducer(t *testing.T) {
