@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -106,7 +107,9 @@ func (c *consumers) note(fetches kgo.Fetches) {
 // noteCommits keeps what was asked for and acknowledged.
 func (c *consumers) noteCommits(req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse) {
 	asked := map[place]int64{}
+	names := map[[16]byte]string{} // a v10 response has only topic IDs
 	for _, topic := range req.Topics {
+		names[topic.TopicID] = topic.Topic
 		for _, p := range topic.Partitions {
 			asked[place{topic.Topic, p.Partition}] = p.Offset
 		}
@@ -115,7 +118,7 @@ func (c *consumers) noteCommits(req *kmsg.OffsetCommitRequest, resp *kmsg.Offset
 	defer c.mu.Unlock()
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
-			at := place{topic.Topic, p.Partition}
+			at := place{cmp.Or(topic.Topic, names[topic.TopicID]), p.Partition}
 			if kerr.ErrorForCode(p.ErrorCode) == nil {
 				c.commits++
 				c.committed[at] = max(c.committed[at], asked[at])
