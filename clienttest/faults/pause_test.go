@@ -113,6 +113,7 @@ func testPause(t *testing.T, with servers) {
 		got := newResponses()
 		s := startScene(t, iggy, coordinator, kgo.WithHooks(got))
 		s.steady()
+		s.progress("the start") // a member that still has to list offsets would send no Fetch during the pause
 		lost := s.group.lost()
 		before := [2]int{s.producers[0].total(), s.producers[1].total()}
 		iggy.Pause()
