@@ -1,6 +1,7 @@
 package iggytest
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -17,8 +18,7 @@ func TestClusterReplacesItsLeader(t *testing.T) {
 			name        string
 			begin, undo func(Node)
 		}{{"kill", Node.Kill, Node.Start}, {"cut off", Node.CutOff, Node.Rejoin}, {"pause", Node.Pause, Node.Resume}} {
-			old := c.Leader()
-			awaitReplicated(t, c, old, fault.name)
+			old := awaitReplicated(t, c, fault.name)
 			fault.begin(c.Nodes()[old])
 			require.NotEqual(t, old, c.Leader(), fault.name)
 			fault.undo(c.Nodes()[old])
@@ -27,10 +27,10 @@ func TestClusterReplacesItsLeader(t *testing.T) {
 	})
 }
 
-// awaitReplicated creates a stream, and waits until every node has it. The 0.9 prerelease stops
-// committing if its leader fails while only one other node has the last write. Closing a
-// connection is a write too, so these stay open.
-func awaitReplicated(t *testing.T, c Cluster, leader int, stream string) {
+// awaitReplicated creates a stream, waits until every node has it, and returns the leader. The 0.9
+// prerelease stops committing if its leader fails while only one other node has the last write.
+// Closing a connection is a write too, so these stay open.
+func awaitReplicated(t *testing.T, c Cluster, stream string) (leader int) {
 	var conns []*vsrtest.Conn
 	for _, n := range c.Nodes() {
 		socket, err := wiretest.Dial(n.Address(), nil, startTimeout)
@@ -41,13 +41,22 @@ func awaitReplicated(t *testing.T, c Cluster, leader int, stream string) {
 		roster{t: t}.await("refuses logins", func() error { return conn.Login(Username, Password) })
 		conns = append(conns, conn)
 	}
-	reply, err := conns[leader].Call(wiretest.CreateStream, wiretest.String8(nil, stream))
-	require.NoError(t, err)
-	require.Zero(t, reply.Status)
+	// On a busy machine, an election can begin at any time.
+	roster{t: t}.await("accepts no write", func() error {
+		leader = c.Leader()
+		reply, err := conns[leader].Call(wiretest.CreateStream, wiretest.String8(nil, stream))
+		require.NoError(t, err)
+		if reply.Status == notAccepted {
+			return fmt.Errorf("node %d does not lead", leader)
+		}
+		require.Zero(t, reply.Status)
+		return nil
+	})
 	for i, conn := range conns {
 		require.Eventually(t, func() bool {
 			reply, err := conn.Call(wiretest.GetStream, wiretest.Name(nil, stream))
 			return err == nil && len(reply.Body) > 0
 		}, startTimeout, probeInterval, "node %d", i)
 	}
+	return leader
 }
