@@ -167,7 +167,7 @@ func TestAPIs(t *testing.T) {
 		rows = append(rows, strings.Join(strings.Fields(line), " "))
 	}
 	require.Equal(t, "KEY NAME VERSIONS ADVERTISED BAD REQUEST ANSWERED BY", rows[0])
-	require.Contains(t, rows, "0 Produce 3-13 0-13 close handlers/produce.producer.produce")
+	require.Contains(t, rows, "0 Produce 3-13 0-13 close handlers/produce.server.produce")
 	require.Contains(t, rows, "Produce requests on a connection: up to 5 at once")
 	require.Contains(t, rows, "15 DescribeGroups 0-6 0-6 close handlers/describegroups.describer.describe")
 	require.NoDirExists(t, "data", "nothing was started")
