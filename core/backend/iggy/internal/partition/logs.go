@@ -190,7 +190,12 @@ func (l *Logs) update(changed catalog.Changes, open openFunc) {
 		if !gone && t.Info.Partitions < old.Info.Partitions {
 			// If they are added again, the journal has to show that groups have read other records there.
 			first, _ := part.Search(old.Partitions, int64(t.Info.Partitions))
-			l.env.Tasks.Go(func(ctx context.Context) { l.saveEnds(ctx, slices.Values(old.Partitions[first:]), latestEnd) })
+			l.env.Tasks.Go(func(ctx context.Context) {
+				// A shutdown waits for this write, because its own checkpoint lacks these partitions.
+				ctx, cancel := l.env.Meta.WithTimeout(context.WithoutCancel(ctx))
+				defer cancel()
+				l.saveEnds(ctx, slices.Values(old.Partitions[first:]), latestEnd)
+			})
 		}
 	}
 }

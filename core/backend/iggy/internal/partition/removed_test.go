@@ -1,0 +1,35 @@
+package partition
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+)
+
+// The last checkpoint of a store no longer includes such a partition.
+func TestEndOfARemovedPartitionIsStoredDuringShutdown(t *testing.T) {
+	t.Parallel()
+	f := newFakes(t)
+	topic := f.create("t", 2)
+	p, err := f.partition(t.Context(), backend.Partition{Topic: topic.ID, Index: 1})
+	require.NoError(t, err)
+	p.bounds.Checkpoint.Observe(7)
+
+	require.NoError(t, f.env.checkpointing.Acquire(t.Context(), 1))
+	go func() {
+		<-f.env.Tasks.Context().Done()
+		f.env.checkpointing.Release(1)
+	}()
+	shrunk := *p.Topic()
+	shrunk.Info.Partitions = 1
+	f.Logs.Update(catalog.Changes{topic.ID: &shrunk})
+	require.NoError(t, f.Store.Close())
+
+	end, err := metastore.ReadNumber(f.journal, metastore.PartitionKey(metastore.KeyEnd, p.ID))
+	require.NoError(t, err)
+	require.EqualValues(t, 7, end)
+}
