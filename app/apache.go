@@ -46,7 +46,8 @@ func isServiceLink(name string, environ []string) bool {
 }
 
 // exportApacheOffsets reads the consumer offsets that Apache Iggy's own Kafka gateway has stored in
-// Iggy, and writes them to the named file in the same format as exportOffsets.
+// Iggy, and writes them to the named file in the format of "offsets export". l is the loaded
+// configuration.
 func (p program) exportApacheOffsets(ctx context.Context, l loaded, name string) error {
 	if l.Storage.Backend != string(chosen.Iggy) {
 		return errors.New("--from-apache reads from Iggy; pass the gateway's --config, with storage.backend: iggy")

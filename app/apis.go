@@ -16,15 +16,15 @@ import (
 	"github.com/iggykafka/gateway/internal/common/apikey"
 )
 
-// tableOf returns the dispatch table of the composed gateway. It builds the gateway without
-// starting it, so it opens no listener and no file.
+// tableOf returns the dispatch table of the gateway that the modules and the loaded configuration l
+// make up. It builds the gateway without starting it, so it opens no listener and no file.
 func tableOf(l loaded, modules []fx.Option) (*dispatch.Table, error) {
 	var table *dispatch.Table
 	_, err := l.build(zap.NewNop(), fx.Options(modules...), fx.Populate(&table))
 	return table, err
 }
 
-// showAPIs lists the APIs of the composed gateway. The last column is the chain that a
+// showAPIs lists the APIs that the gateway serves. The last column is the chain that a
 // request passes through: the middleware, outermost first, and then the handler.
 func showAPIs(w io.Writer, l loaded, modules []fx.Option) error {
 	table, err := tableOf(l, modules)
@@ -38,6 +38,7 @@ func showAPIs(w io.Writer, l loaded, modules []fx.Option) error {
 		if r := spec.Advertised(); !spec.Hidden {
 			advertised = fmt.Sprintf("%d-%d", r.Min, r.Max)
 		}
+		// spec.Origin is the name of the handler's function.
 		chain := append(slices.Clone(table.Chain(spec.Key)), spec.Origin)
 		for i := range chain {
 			chain[i] = shortName(chain[i])
@@ -53,7 +54,7 @@ func showAPIs(w io.Writer, l loaded, modules []fx.Option) error {
 
 // produceOverlap describes how many Produce requests a connection can have in flight, and why.
 func produceOverlap(table *dispatch.Table) string {
-	// serialBy names the middleware that prevents overlapping, if there is one.
+	// serialBy names the middleware that limits a connection to one request at a time, if any does.
 	switch overlaps, serialBy := table.Overlap(kmsg.Produce.Int16()); {
 	case overlaps:
 		return fmt.Sprintf("up to %d at once", handler.MaxOverlap)

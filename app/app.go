@@ -65,7 +65,7 @@ func exitOnSecondSignal() {
 
 // program is one run of the program. It holds all inputs and outputs, so tests can replace them.
 type program struct {
-	name    string // of the binary, for help and completion; empty means the standard one
+	name    string // the binary's name, for help and completion; empty means kafka-gateway
 	args    []string
 	environ []string
 	in      io.Reader
@@ -74,7 +74,7 @@ type program struct {
 	signals <-chan os.Signal
 	modules []fx.Option
 	limits  resources.Limits
-	// tune configures the Go runtime for a heap of that many bytes. It is nil if the gateway shares
+	// tune configures the Go runtime for the given heap size in bytes. It is nil if the gateway shares
 	// its process with other code.
 	tune func(heap int64) (undo func())
 }

@@ -20,7 +20,7 @@ import (
 
 // This file finds security settings that probably do not do what the operator expects. The
 // receiver, loaded, is the configuration after the file, the environment and the flags have been
-// read. Its field origin has the keys that the user set.
+// read. Its field origin has an entry for each configuration key that the user set.
 
 // checkAuthorization rejects super users without an authorizer, because an operator who lists them
 // expects all other users to be restricted. Explicitly setting the authorizer to none is accepted.
@@ -51,16 +51,17 @@ func (l loaded) warnAboutSecurity(log *zap.Logger) {
 // unauthenticated clients on other machines are super users.
 func (l loaded) warnAboutAuthorization(log *zap.Logger) {
 	all := l.Server.All()
-	firstOpen := slices.IndexFunc(all, func(n server.NamedListener) bool { return !l.usesSASL(n) && !isLoopback(n.Listen) })
+	// firstExposed is the index of the first listener that other machines can reach without SASL.
+	firstExposed := slices.IndexFunc(all, func(n server.NamedListener) bool { return !l.usesSASL(n) && !isLoopback(n.Listen) })
 	switch {
 	case l.Authorization.Authorizer == authorizer.None:
 	case !slices.ContainsFunc(all, l.authenticatesClients):
 		log.Warn("every client is User:ANONYMOUS to the authorizer, because no listener authenticates clients: "+
 			"give one the protocol SASL_SSL or SASL_PLAINTEXT, or SSL with client_auth, or set authorization.authorizer to none",
 			zap.String("authorizer", l.Authorization.Authorizer))
-	case firstOpen >= 0 && slices.Contains(l.Authorization.SuperUsers, security.Anonymous.String()):
+	case firstExposed >= 0 && slices.Contains(l.Authorization.SuperUsers, security.Anonymous.String()):
 		log.Warn("any client of this listener may do everything: User:ANONYMOUS is one of authorization.super_users",
-			zap.String("listener", all[firstOpen].Name), zap.String("listen", all[firstOpen].Listen))
+			zap.String("listener", all[firstExposed].Name), zap.String("listen", all[firstExposed].Listen))
 	}
 }
 
@@ -87,8 +88,8 @@ func (l loaded) warnAboutMissingUsers(ctx context.Context, log *zap.Logger, user
 	// otherUserSource is true if clients can authenticate without a user in the gateway's own store.
 	otherUserSource := l.SASL.OAuthBearer.JWKS != ""
 	switch l.SASL.Plain.Passwords {
-	case plain.Scram:
-	case plain.Auto:
+	case plain.Scram: // PLAIN checks passwords against the gateway's SCRAM credentials
+	case plain.Auto: // with the Iggy backend, the Iggy server checks them
 		otherUserSource = otherUserSource || l.Storage.Backend == string(chosen.Iggy)
 	default: // the passwords come from an Iggy server, or from a module with its own users
 		otherUserSource = true

@@ -14,10 +14,11 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/storedconfigs"
 )
 
-// brokerSettings returns this node's configs for DescribeConfigs, under Kafka's names. A config is
-// marked as set if the user set the key that it comes from. Keys without a Kafka equivalent are
-// omitted, because admin tools could not interpret them.
+// brokerSettings returns this node's configs for DescribeConfigs, under Kafka's names. Each config
+// comes from a key of the gateway's own configuration, and is marked as set if the user set that
+// key. Keys without a Kafka equivalent are omitted, because admin tools could not interpret them.
 func (l loaded) brokerSettings(topics *topicconfig.Catalog) settings.Broker {
+	// Report the values in effect: the limit on open files may lower max_connections.
 	b := brokerConfigs(l.fittedToFileLimit(), func(key string) bool { _, set := l.origin[key]; return set })
 	defaults := brokerConfigs(DefaultConfig(), func(string) bool { return false }).Values
 	// For a config that the user set, DescribeConfigs also lists the default value, as a synonym.
@@ -35,10 +36,10 @@ func (l loaded) brokerSettings(topics *topicconfig.Catalog) settings.Broker {
 	return b.Broker
 }
 
-// brokerView is a configuration under Kafka's names.
+// brokerView is the gateway's configuration, expressed as Kafka broker configs.
 type brokerView struct {
 	settings.Broker
-	keys map[string]string // the key that each name comes from
+	keys map[string]string // the gateway's configuration key for each Kafka config name
 }
 
 // brokerConfigs translates a configuration to Kafka's broker configs. isSet reports whether the
@@ -81,7 +82,7 @@ func brokerConfigs(c Config, isSet func(key string) bool) brokerView {
 	maps.Copy(b.Values, storedconfigs.GroupLimits(groups))
 	show("offsets.retention.check.interval.ms", "groups.offsets_check_interval", fmt.Sprint(groups.OffsetsCheckInterval.Milliseconds()))
 	show("offsets.retention.minutes", "groups.offsets_retention", fmt.Sprint(int64(math.Ceil(groups.OffsetsRetention.Minutes()))))
-	if groups.Coordinator == "memory" { // it never expires offsets
+	if groups.Coordinator == "memory" { // the memory coordinator never expires offsets
 		b.Values["offsets.retention.minutes"] = fmt.Sprint(math.MaxInt32)
 	}
 	switch chosen.Choice(c.Storage.Backend) {

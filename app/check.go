@@ -40,9 +40,9 @@ func boundsOf(k config.Key) bounds {
 		b.max = math.MaxInt32
 	}
 	switch k.Pattern {
-	case "groups.min_session_timeout", "groups.max_session_timeout": // int32 of ms on the wire
+	case "groups.min_session_timeout", "groups.max_session_timeout": // the protocol has int32 milliseconds
 		b = bounds{int64(time.Millisecond), math.MaxInt32 * int64(time.Millisecond)}
-	case "telemetry.push_interval": // as Kafka's interval.ms
+	case "telemetry.push_interval": // the minimum is that of Kafka's client metrics config interval.ms
 		b = bounds{int64(100 * time.Millisecond), math.MaxInt32 * int64(time.Millisecond)}
 	}
 	return b
@@ -53,7 +53,7 @@ func boundsOf(k config.Key) bounds {
 // groups.coordinator, by key pattern.
 func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	keys := l.keyTree().Keys()
-	choiceErrs := normalizeChoices(keys, choices) // by key, the errors for values that are not among its choices
+	choiceErrs := normalizeChoices(keys, choices) // the errors for invalid choices, by key name
 	normalizeAddresses(keys, r)
 	l.validateSections(r)
 	// Skip keys that a section has rejected: its message is more specific than those below.

@@ -17,7 +17,8 @@ import (
 )
 
 // This file implements "doctor --production", which checks the loaded configuration against a
-// checklist. Each check function covers one item.
+// checklist. Each check function covers one item. A finding is one result in doctor's report, and a
+// doctor.Setup is doctor's summary of the configuration.
 
 // memoryFactor is the memory that a gateway needs at peak load, as a multiple of the sum of
 // memory_budget and groups.memory_budget.
@@ -44,7 +45,7 @@ func (l loaded) checklist(s doctor.Setup, report doctor.Report) doctor.Report {
 // checklistItem is the result for one item of the checklist.
 type checklistItem struct {
 	failures doctor.Report
-	// unchecked names what doctor cannot see. Such an item is never reported as OK.
+	// unchecked names what doctor cannot verify. If it is set, the item is never reported as OK.
 	unchecked string
 }
 
@@ -101,7 +102,7 @@ func (l loaded) checkAuthentication() (i checklistItem) {
 
 func (l loaded) checkAccess(s doctor.Setup) (i checklistItem) {
 	i.require(s.Authorizer, "there is no authorizer, so every client may do everything", "set authorization.authorizer to acls")
-	// Strangers is set if the authorizer may grant unauthenticated clients some access.
+	// The field s.Strangers is set if the authorizer may grant unauthenticated clients some access.
 	i.require(!s.Strangers, "clients get access without an ACL", "unset authorization.allow_if_no_acl, and remove User:ANONYMOUS from authorization.super_users")
 	i.require(l.Audit.Enabled, "the audit log is disabled", "set audit.enabled")
 	level, _ := zapcore.ParseLevel(l.Log.Level) // loading has validated it
@@ -171,6 +172,8 @@ func (l loaded) checkRedundancy() (i checklistItem) {
 	return i
 }
 
+// checkMemory compares the machine's available memory with the need at peak load. budgets is the sum
+// of memory_budget and groups.memory_budget. known is false if the available memory is unknown.
 func checkMemory(budgets, available uint64, known bool) (i checklistItem) {
 	need := memoryFactor * budgets
 	if !known {

@@ -13,6 +13,9 @@ import (
 	"github.com/iggykafka/gateway/app/internal/terminal"
 )
 
+// This file builds the command line. A program holds the arguments, streams, signals and fx modules
+// of one run. A value of type loaded is the configuration that was read for that run.
+
 // commands returns the tree of all commands. Those that are Kafka clients come from package cli.
 func (p program) commands(ctx context.Context) *cobra.Command {
 	p.name = cmp.Or(p.name, command.DefaultProgram)
@@ -91,7 +94,8 @@ func apisCommand(flags *configFlags) *cobra.Command {
 	return c
 }
 
-// addOffsetFileCommands adds the subcommands of offsets that open the backend themselves.
+// addOffsetFileCommands adds "offsets export" and "offsets import". They open the storage backend
+// directly, instead of connecting to a gateway.
 func addOffsetFileCommands(ctx context.Context, offsets *cobra.Command, flags *configFlags) {
 	// add adds one subcommand. activity is the text of its progress line.
 	add := func(use, short, long, activity string, run func(program, context.Context, loaded, string) error) *cobra.Command {
@@ -104,6 +108,7 @@ func addOffsetFileCommands(ctx context.Context, offsets *cobra.Command, flags *c
 			if len(args) > 0 && args[0] != "-" {
 				file = args[0]
 			}
+			// Without a file, the user may be typing the input, which a progress line would erase.
 			if file != "" || !terminal.Is(p.in) {
 				progress := terminal.StartProgress(p.err, activity)
 				defer progress.Stop()
@@ -143,7 +148,7 @@ func (p program) interruptible(ctx context.Context) context.Context {
 	return ctx
 }
 
-// withHelpHint appends a pointer to the command's --help to a usage error.
+// withHelpHint extends a usage error with the advice to run the command with --help.
 func withHelpHint(c *cobra.Command, err error) error {
 	return fmt.Errorf("%w; see %s --help", err, c.CommandPath())
 }

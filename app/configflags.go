@@ -10,13 +10,14 @@ import (
 	"github.com/iggykafka/gateway/internal/util/config"
 )
 
-// configFlags are --config and one flag for each configuration key. The keys' values are
-// parsed later, together with those of the file and the environment.
+// configFlags holds the flag --config and one flag for each configuration key. The flags store
+// plain strings. The function load parses them later, together with the configuration file and the
+// environment, and returns the configuration as a value of type loaded.
 type configFlags struct {
-	program  program
-	defaults loaded // the default configuration, including the sections of plugins
-	err      error  // the error from finding the plugins' sections
-	file     string
+	program  program // the arguments, environment, streams and fx modules of this run
+	defaults loaded  // the default configuration, including the sections of plugins
+	err      error   // the error from finding the plugins' sections
+	file     string  // the value of --config
 	keys     *pflag.FlagSet
 }
 

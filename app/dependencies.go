@@ -13,7 +13,8 @@ import (
 const diagnosisTimeout = time.Minute
 
 // diagnoseDependencies checks, for the doctor command, the external servers that plugins and the
-// web console use. A plugin takes part by giving its settings a Diagnose method.
+// web console use according to the configuration l. A plugin is checked if its settings struct has
+// a Diagnose method. That method returns warnings, and errors.ErrUnsupported to skip the check.
 func (l loaded) diagnoseDependencies(ctx context.Context) (findings doctor.Report) {
 	run := func(section string, statusOnError doctor.Status, diagnose func(context.Context) ([]string, error)) {
 		ctx, cancel := context.WithTimeout(ctx, diagnosisTimeout)
@@ -36,7 +37,7 @@ func (l loaded) diagnoseDependencies(ctx context.Context) (findings doctor.Repor
 			run("plugins."+p.Name, doctor.Fail, settings.Diagnose)
 		}
 	}
-	if c := l.Admin.SchemaRegistry; c.URL != "" { // the console works without it
+	if c := l.Admin.SchemaRegistry; c.URL != "" { // only a warning, because the console also works without a registry
 		run("admin.schema_registry", doctor.Warn, func(ctx context.Context) ([]string, error) {
 			return schemas.Diagnose(ctx, schemas.Settings{
 				URL: c.URL, User: c.User, PasswordFile: c.PasswordFile, TokenFile: c.TokenFile, CA: c.CA, Certificate: c.Certificate, Key: c.Key,

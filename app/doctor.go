@@ -27,7 +27,8 @@ import (
 )
 
 // doctorCommand returns the "doctor" command. It describes the loaded configuration to package
-// doctor, which runs most of the checks.
+// doctor, which runs most of the checks. In this file, l is that configuration, and p holds the
+// program's environment, streams and fx modules.
 func doctorCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 	var (
 		bootstrap  []string
@@ -108,7 +109,7 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, prod
 		if filesErr := errors.Join(l.SASL.Users.Check(), l.SASL.OAuthBearer.Check()); filesErr != nil {
 			err = errors.Join(err, l.cause(filesErr)) // cause adds where each key was set
 		}
-		setup.Fault = err
+		setup.Fault = err // the configuration errors, which Examine reports
 	}
 	report = append(report, doctor.Examine(ctx, setup)...)
 	if production {
@@ -199,7 +200,7 @@ func (l loaded) listeners() (all []doctor.Listener) {
 			ends, listener.Err = l.TLS.Ends(configured)
 			listener.Certificate, listener.Expires, listener.ClientCA = ends.Certificate, ends.Expires, ends.ClientCA
 			listener.ExpiredIssuer = ends.ExpiredIssuer
-			for _, a := range ends.Authorities {
+			for _, a := range ends.Authorities { // the CAs for client certificates
 				listener.Authorities = append(listener.Authorities, doctor.Authority(a))
 			}
 		}
@@ -209,7 +210,7 @@ func (l loaded) listeners() (all []doctor.Listener) {
 }
 
 // files returns the configured files and directories that control authentication or authorization,
-// or that hold secrets.
+// or that hold secrets. The last argument of add says whether the file must be kept secret.
 func (l loaded) files() (all []doctor.File) {
 	add := func(key, path string, secret bool) {
 		if path != "" {
@@ -253,6 +254,7 @@ func (l loaded) files() (all []doctor.File) {
 // inspectIggy connects to the Iggy server and checks the settings that the server exposes.
 func (l loaded) inspectIggy(ctx context.Context) []doctor.Finding {
 	l.Iggy.Standby = l.Iggy.Standby || l.ScaleOut.Enabled
+	// The boolean argument says whether Iggy's own user permissions authorize the Kafka clients.
 	advice, err := iggy.InspectDeployment(ctx, l.Iggy, l.Authorization.Authorizer == iggypermissions.Name, l.shared, zap.NewNop())
 	if err != nil {
 		return []doctor.Finding{{Check: "iggy", Status: doctor.Fail, Text: err.Error(), Remedy: "start the Iggy server (version 0.8, 0.9 or 0.10), or correct the iggy section of the configuration"}}
@@ -266,7 +268,7 @@ func (l loaded) inspectIggy(ctx context.Context) []doctor.Finding {
 		case a.Serious:
 			finding.Status = doctor.Warn
 		}
-		// The advice has the form "problem; remedy". Its Fields are zap log fields, which are
+		// a.Text has the form "problem; remedy". a.Fields holds zap log fields, which are
 		// appended to the problem as text.
 		finding.Text, finding.Remedy, _ = strings.Cut(a.Text, "; ")
 		for _, f := range a.Fields {

@@ -29,8 +29,8 @@ func Options(c Config, log *zap.Logger) fx.Option {
 	return loaded{Config: c, limits: resources.Limits{OpenFiles: resources.OpenFiles()}}.options(log)
 }
 
-// build creates the fx application of a gateway without starting it. Its error names the plugins
-// involved.
+// build creates the fx application of a gateway from the loaded configuration l, without starting
+// it. If the modules cannot be wired together, the error names the plugins involved.
 func (l loaded) build(log *zap.Logger, modules ...fx.Option) (*fx.App, error) {
 	app, err := wiring.New(fxEvents(log), l.options(log), modules...)
 	if err != nil {
@@ -39,7 +39,7 @@ func (l loaded) build(log *zap.Logger, modules ...fx.Option) (*fx.App, error) {
 	return app, nil
 }
 
-// rootCause removes fx's chain of dependencies from an error, since it tells an operator nothing.
+// rootCause removes fx's chain of dependencies from an error. That chain is of no use to operators.
 func rootCause(err error) error { return wiring.Cause(err) }
 
 // options returns the fx options that supply the configuration sections, the logger and the metrics
@@ -69,11 +69,13 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			l.embeddedOptions,
 			l.iggyOptions,
 		),
+		// l.secrets is set if the secrets shared between gateways must outlive this fx application.
 		scaleout.Options(c.ScaleOut, cmp.Or(l.secrets, new(scaleout.Secrets))),
 	)
 }
 
-// topicConfigCatalog returns the topic configs, with the defaults that the user set.
+// topicConfigCatalog returns the definitions of the supported topic configs. The configuration key
+// message.max_bytes sets the default of max.message.bytes.
 func (l loaded) topicConfigCatalog() (*topicconfig.Catalog, error) {
 	defaults := map[string]string{}
 	if l.Message.MaxBytes != DefaultConfig().Message.MaxBytes {

@@ -86,6 +86,8 @@ func rewriteHelpCommand(args []string) []string {
 	return append(args[1:len(args):len(args)], "--help")
 }
 
+// configCommand returns the "config" command. It prints the loaded configuration, or with --example
+// a file of defaults. flags.err is set if the plugins' configuration sections could not be found.
 func configCommand(flags *configFlags) *cobra.Command {
 	c := flags.command(&cobra.Command{
 		Use: "config", Short: "Validate and print the configuration",

@@ -17,8 +17,8 @@ import (
 // broker settings, and names the configuration key to use instead if there is one.
 
 // kafkaKeys pairs a pattern for Kafka's broker settings with the equivalent key of the gateway. It
-// omits the settings that brokerConfigs already maps, and includes some that only Bitnami's image
-// has.
+// includes some settings that only Bitnami's image has. It omits those that the gateway reports in
+// DescribeConfigs, because the function brokerConfigs already maps them to keys.
 var kafkaKeys = [][2]string{
 	{"listeners", "listen"}, {"advertised.listeners", "advertise"}, {"listener.security.protocol.map", "protocol"},
 	{"log.dir", "storage.dir"}, {"log.dirs", "storage.dir"}, {"max.connection.creation.rate", "connection_rate"},
@@ -55,6 +55,7 @@ func kafkaVariables(environ []string) (findings doctor.Report) {
 	for _, variable := range slices.Sorted(slices.Values(environ)) {
 		name, _, _ := strings.Cut(variable, "=")
 		rest, found := strings.CutPrefix(name, "KAFKA_")
+		// Also skip the gateway's own variables, and those that Kubernetes sets for a Service.
 		if !found || strings.HasPrefix(name, config.EnvPrefix) || config.IsServiceVariable(variable) {
 			continue
 		}
@@ -86,9 +87,11 @@ func replacementOf(setting string) string {
 			return use(pair[1])
 		}
 	}
+	// The callback says which keys the user has set. That does not affect the mapping in keys.
 	if key, ok := brokerConfigs(DefaultConfig(), func(string) bool { return false }).keys[setting]; ok {
 		return use(key)
 	}
+	// The setting may be the cluster-wide default of a topic config, such as log.retention.ms.
 	if catalog, err := topicconfig.NewCatalog(nil); err == nil {
 		if _, ok := catalog.LookupBroker(setting); ok {
 			return fmt.Sprintf("store it once with: kafka-gateway cluster alter --set %s=VALUE", setting)

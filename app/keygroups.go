@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/config"
 )
 
-// commonKeys are the keys that most users need, in the order in which they are shown.
+// commonKeys are the configuration keys that most users need, in the order of "help keys".
 var commonKeys = []string{
 	"listen", "advertise", "protocol", "storage.backend", "storage.dir", "storage.sync",
 	"iggy.address", "iggy.token", "iggy.username", "iggy.password", "iggy.durability",
@@ -16,7 +16,8 @@ var commonKeys = []string{
 }
 
 // advancedKeys are path.Match patterns for the keys that rarely need a change: those that tune
-// internals, or that repeat another key for one backend or listener.
+// internals, or that repeat another key for one backend or listener. NAME is literal text here: the
+// help uses it in place of a listener's name.
 var advancedKeys = []string{
 	"*_timeout", "mechanisms", "budget_wait", "request_memory", "describe_partitions_max", "fetch.*", "offsets.*", "producer.*",
 	"listeners.NAME.c*", "listeners.NAME.key", "listeners.NAME.m*",

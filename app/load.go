@@ -24,19 +24,20 @@ func (f Faults) Error() string { return strings.Join(f, "\n") }
 // together with the source of each value.
 type loaded struct {
 	Config
-	plugins config.Plugins
+	plugins config.Plugins    // the plugins' configuration sections
 	origin  map[string]string // where each key was set; keys with their default are absent
 	limits  resources.Limits  // the process's limits on open files and memory
 
-	// A gateway that loses its lease, the right to be active rather than a standby,
-	// is rebuilt as a new fx application. These values are kept across such rebuilds. If they are
-	// nil, each application gets new ones.
-	secrets *scaleout.Secrets
-	shared  *iggy.SharedSettings
+	// Where several gateways share an Iggy server, each may serve only while it holds a lease, a
+	// time-limited lock. A gateway that loses its lease is rebuilt as a new fx application. These
+	// values are kept across such rebuilds. If they are nil, each application gets new ones.
+	secrets *scaleout.Secrets    // authenticate the gateways to each other
+	shared  *iggy.SharedSettings // the settings that must be equal on all gateways
 }
 
-// load reads the file, if one is named, the environment and the flags for a gateway that
-// consists of the modules. Problems of the configuration are returned as Faults.
+// load reads the configuration from the file at path, the environment and the flags. path may be
+// empty. modules are the gateway's fx modules, which can add keys. If the configuration is invalid,
+// the error is a Faults.
 func load(path string, environ []string, flags map[string]string, modules ...fx.Option) (loaded, error) {
 	plugins, err := pluginSections(modules)
 	if err != nil {
@@ -45,7 +46,7 @@ func load(path string, environ []string, flags map[string]string, modules ...fx.
 	l := loaded{Config: DefaultConfig(), plugins: plugins}
 	report := l.keyTree().Load(config.Sources{File: path, Environ: environ, Flags: flags})
 	l.origin = report.Origins
-	var choices map[string][]string
+	var choices map[string][]string // the valid values of keys that select a module, by key
 	if l.plugins.Validate(report) { // a plugin's constructors may rely on valid settings
 		choices = moduleChoices(l.withPlugins(modules))
 	}
@@ -80,9 +81,10 @@ func (l *loaded) keyTree() config.Tree {
 		endsIn := func(suffixes ...string) bool {
 			return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(k.Name, suffix) })
 		}
-		// A key's Pattern is its name with NAME for any part that the user chooses. Size accepts
-		// units such as MiB, Joined marks a string that holds a comma-separated list, Pairs a list
-		// of name=value items, and Secret hides the value in output.
+		// k.Pattern is the key's name, with NAME in place of any part that the user chooses. Size
+		// marks a number that accepts units such as MiB. Joined marks a string that holds a
+		// comma-separated list, and Pairs marks a list of name=value items. Secret hides the value
+		// in output.
 		k.Help = help[k.Pattern]
 		k.Size = k.Size || endsIn("_bytes", "_byte_rate", "_size", "memory", "budget")
 		k.Pairs = k.Name == "iggy.topic_map"

@@ -38,9 +38,9 @@ func newLogger(c Log, w io.Writer) (*zap.Logger, error) {
 		}
 	})
 	// Each minute, the sampler passes the first maxRepeatsPerMinute equal messages. The argument 0
-	// makes it drop all the rest. The truncatingCore inside it shortens long fields, and adds the
-	// number of dropped lines to the next line. samplingCore sends audit lines directly to core, so
-	// that they are never sampled.
+	// makes it drop all the rest. The sampler writes to a truncatingCore, which shortens long fields
+	// and adds the number of dropped lines to the next line. samplingCore sends the lines of the
+	// audit log directly to core, so that they are never sampled.
 	return zap.New(samplingCore{zapcore.NewSamplerWithOptions(truncatingCore{core.Core, dropped}, time.Minute, maxRepeatsPerMinute, 0, countDropped), core}), nil
 }
 

@@ -18,8 +18,8 @@ type truncatingCore struct {
 	dropped *atomic.Int64
 }
 
-// maxField is the maximum length of a field's text, in bytes. It fits all of the gateway's own
-// messages, and is far below what a single request can contain.
+// maxField is the maximum length of a field's text, in bytes. All of the gateway's own messages are
+// shorter, but a client's request can contain far longer strings.
 const maxField = 2 << 10
 
 // Check implements zapcore.Core.
@@ -87,6 +87,7 @@ type samplingCore struct {
 	all zapcore.Core // the same core without sampling
 }
 
+// auditName is the name of the zap logger that writes the audit log.
 const auditName = "audit"
 
 // Check implements zapcore.Core.

@@ -20,9 +20,10 @@ func newRegistry() *prometheus.Registry {
 	return registry
 }
 
-// fallbackMetrics returns what /metrics shows while the Iggy backend has not registered these
-// metrics: until it has reached the server, and after it has lost its lease (the lock in Iggy that
-// lets this gateway serve). store may be nil.
+// fallbackMetrics returns placeholders for the metrics iggy_up and role. /metrics shows them while
+// the Iggy backend has not registered the real ones. That is the case until the backend has reached
+// the server, and after it has lost its lease (the lock in Iggy that lets this gateway serve). store
+// is nil with another backend.
 func (l loaded) fallbackMetrics(store *iggy.Store) (prometheus.Gatherer, error) {
 	var set metric.Set
 	if store != nil {

@@ -11,13 +11,13 @@ import (
 )
 
 // inspect obtains values that the modules provide, without running the gateway. It builds their fx
-// graph with the default configuration, and calls read with the values that In asks for. It then
-// aborts the build with a sentinel error, so none of the modules' fx.Invoke functions or start
-// hooks run.
+// graph with the default configuration, and calls read with an In, usually an fx parameter struct.
+// It then aborts the build with a sentinel error, so none of the modules' fx.Invoke functions or
+// start hooks run.
 func inspect[In any](modules []fx.Option, read func(In)) error {
 	done := errors.New("inspected")
 	_, err := loaded{Config: DefaultConfig()}.build(zap.NewNop(),
-		fx.Module("inspect", fx.Invoke(func(in In) error { // the first module's function runs first
+		fx.Module("inspect", fx.Invoke(func(in In) error { // fx invokes this before the later modules
 			read(in)
 			return done
 		})),
@@ -43,16 +43,16 @@ func pluginSections(modules []fx.Option) (config.Plugins, error) {
 	return config.NewPlugins(sections)
 }
 
-// moduleChoices returns the valid values of the keys that select a module, by key pattern.
-// It returns nil if the graph is incomplete; startup reports that.
+// moduleChoices returns the valid values of each configuration key that selects a module, such as
+// groups.coordinator. It returns nil if fx cannot wire the modules; startup reports that error.
 func moduleChoices(modules []fx.Option) map[string][]string {
 	var choices map[string][]string
 	_ = inspect(modules, func(in choice.In) {
 		choices = map[string][]string{}
-		// Each item lists the Names, such as "durable" and "memory", that its Keys accept.
-		for _, words := range in.Words {
-			for _, key := range words.Keys {
-				choices[key] = words.Names
+		// Each item of in.Words pairs some keys with their valid values, such as "durable" and "memory".
+		for _, valid := range in.Words {
+			for _, key := range valid.Keys {
+				choices[key] = valid.Names
 			}
 		}
 	})

@@ -41,7 +41,7 @@ var spellings = map[string][]string{
 func normalizeChoices(keys []config.Key, ofModules map[string][]string) map[string][]error {
 	errs := map[string][]error{}
 	for _, k := range keys {
-		// A key's Pattern is its name with NAME for any part that the user chooses.
+		// k.Pattern is the key's name, with NAME in place of any part that the user chooses.
 		choices, builtIn := ofModules[k.Pattern], enumChoices[k.Pattern]
 		// Fall back to the built-in list. The exception is storage.backend if the modules could not be
 		// wired: its value may name a module's backend, which the built-in list lacks.
@@ -97,7 +97,7 @@ func normalizeAddresses(keys []config.Key, r *config.Report) {
 			continue // no scheme to remove; the key's section validates the address
 		}
 		entries := []string{k.String()}
-		// A Joined key holds a comma-separated list of addresses.
+		// k.Joined is set if the key holds a comma-separated list of addresses.
 		if k.Joined {
 			entries = strings.Split(k.String(), ",")
 		}

@@ -23,8 +23,9 @@ import (
 )
 
 // This file implements "offsets export" and "offsets import", which open the backend directly while
-// no gateway runs. Package offsetfile defines the file format. Its Faults error lists the invalid
-// lines of a file.
+// no gateway runs. Package offsetfile defines the file format, and the error offsetfile.Faults lists
+// the invalid lines of a file. In this file, p holds the program's streams, signals and fx modules,
+// and l is the loaded configuration.
 
 // exportOffsets writes all committed offsets to a file, or to standard output if name is empty. It
 // writes nothing until it has read them all.
@@ -125,7 +126,7 @@ func (p program) withStore(ctx context.Context, l loaded, work func(context.Cont
 	l.warnAboutOtherBackend(log)
 	l.Admin.Listen = ""
 	l.Iggy.Standby, l.ScaleOut.Enabled = false, false // fail if a gateway is active, instead of waiting for it to stop
-	failed := make(chan struct{}, 1)
+	failed := make(chan struct{}, 1)                  // receives when a module has a fatal error
 	var store backend.Backend
 	app, err := l.build(log,
 		fx.Options(p.modules...),
@@ -172,7 +173,7 @@ func (l loaded) checkStoreExists() error {
 	return fmt.Errorf("storage.dir: there is no store in %s: pass the gateway's --config or --storage.dir", dir)
 }
 
-// explainStoreInUse adds advice to stop the gateway, if the error is that one owns the store.
+// explainStoreInUse adds advice to stop the gateway, if err says that a running gateway owns the store.
 func explainStoreInUse(err error) error {
 	if errors.As(err, new(*journal.OwnedError)) {
 		return fmt.Errorf("%w (offsets are exported and imported while no gateway runs)", err)

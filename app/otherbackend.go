@@ -10,9 +10,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/chosen"
 )
 
-// backendOf returns the built-in backend that a configuration key belongs to, and reports whether
-// the selected backend ignores the key. A plugin's backend may read any key, so it is assumed to
-// ignore none.
+// backendOf reports whether the storage backend that the configuration l selects ignores a key. If
+// so, other is the built-in backend that the key belongs to. A plugin's backend may read any key,
+// so it is assumed to ignore none.
 func (l loaded) backendOf(key string) (other chosen.Choice, ignored bool) {
 	selected := chosen.Choice(l.Storage.Backend)
 	switch {
@@ -31,7 +31,7 @@ func (l loaded) otherBackendSettings() (findings doctor.Report) {
 	for _, k := range (&loaded{Config: DefaultConfig()}).keyTree().Keys() {
 		defaults[k.Name] = k.String()
 	}
-	_, explicit := l.origin["storage.backend"]
+	_, explicit := l.origin["storage.backend"] // l.origin has an entry for each key that is set
 	keys := map[chosen.Choice][]string{}
 	for _, k := range l.keyTree().Keys() {
 		_, isSet := l.origin[k.Name]

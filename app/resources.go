@@ -11,6 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
+// This file fits the loaded configuration to the process's limits on open files and memory, which
+// are in l.limits. l.origin records where each configuration key was set, and omits unset keys.
+
 // processFiles is the number of descriptors reserved for the standard streams, the
 // runtime, name lookups, certificate files and the like.
 const processFiles = 32
@@ -22,7 +25,7 @@ type descriptors struct {
 	reserved    int // everything else
 }
 
-// wantedDescriptors returns the descriptors that the configuration allows.
+// wantedDescriptors returns the most descriptors that a gateway with this configuration can use.
 func (c Config) wantedDescriptors() descriptors {
 	d := descriptors{connections: c.Server.MaxConnections, reserved: processFiles + len(c.Server.All())}
 	if c.Admin.Listen != "" {
@@ -39,12 +42,12 @@ func (c Config) wantedDescriptors() descriptors {
 	return d
 }
 
-// fitTo lowers connections and segments until all descriptors fit the limit on open files, so that
-// neither use can starve the other. A limit of 0 changes nothing. A value that the user changed is
-// kept if it leaves enough for the other. Otherwise segment files get a quarter of the available
-// descriptors, or more if connections do not need them.
+// fitTo lowers d.connections and d.segments until all descriptors fit the limit on open files, so
+// that neither can starve the other. A limit of 0 changes nothing. If the user has changed one of
+// the two, it is kept, provided that it leaves enough for the other. Otherwise segment files get a
+// quarter of the available descriptors, or more if connections do not need them.
 func (d descriptors) fitTo(limit int) descriptors {
-	// Under a very low limit, rely on the reserve not being used up all at once.
+	// Reserve at most half of the limit. The reserved descriptors are rarely all in use at once.
 	available := limit - min(d.reserved, limit/2)
 	if limit == 0 || d.connections <= available-d.segments {
 		return d

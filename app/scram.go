@@ -61,6 +61,8 @@ func (p program) scramCommand(ctx context.Context) *cobra.Command {
 	return c
 }
 
+// writeCredentials reads a password, and prints one line of the users file for each mechanism. The
+// mechanisms are Kafka's numeric SCRAM types. The calls of printError are only warnings.
 func (p program) writeCredentials(ctx context.Context, name string, mechanisms []int8, iterations int32) error {
 	password, err := terminal.ReadPassword(ctx, p.in, p.err)
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy"
 )
 
-// selfTest runs doctor --self-test and prints the report.
+// selfTest implements "doctor --self-test". It checks that the Iggy server in the configuration l
+// behaves as the gateway assumes, and prints the report.
 func (p program) selfTest(ctx context.Context, l loaded, json bool) error {
 	if l.Storage.Backend != string(chosen.Iggy) {
 		return errors.New("--self-test checks an Iggy server; give it the gateway's configuration, or --storage.backend iggy and --iggy.address")

@@ -20,7 +20,11 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
 )
 
-// closeTimeout is the time that the gateway has to close its files, in addition to the drain time.
+// This file starts and stops a gateway. p holds the program's streams, signals and fx modules, and
+// l is the loaded configuration.
+
+// closeTimeout is the time that the gateway has to close its files at shutdown. It is in addition
+// to shutdown_drain, the time for finishing in-flight requests.
 const closeTimeout = 5 * time.Second
 
 // errSecondSignal means that a second signal interrupted the graceful shutdown.
@@ -34,7 +38,7 @@ func (p program) serve(ctx context.Context, l loaded) error {
 		return err
 	}
 	defer closeLog()
-	if p.tune != nil {
+	if p.tune != nil { // tune sets the garbage collector's heap limit, and returns an undo function
 		defer p.tune(l.Server.MemoryBudget / 8 * 7)() // leave an eighth for stacks and other non-heap memory
 	}
 	l.warnAboutSecurity(log)
@@ -47,10 +51,10 @@ func (p program) serve(ctx context.Context, l loaded) error {
 }
 
 // Serve runs a gateway until ctx ends, and then shuts it down gracefully. With iggy.standby or
-// scale_out.enabled, a gateway may serve only while it holds a lease in Iggy. If it loses the
-// lease, Serve restarts the gateway, as the kafka-gateway program does. An fx.App built with
-// [Options] cannot restart itself. Serve leaves signals, the standard log and the Go runtime alone,
-// so one process can call it several times.
+// scale_out.enabled, a gateway may serve only while it holds a lease, a time-limited lock in Iggy.
+// If it loses the lease, Serve restarts the gateway, as the kafka-gateway program does. An fx.App
+// built with [Options] cannot restart itself. Serve leaves signals, the standard log and the Go
+// runtime alone, so one process can call it several times.
 func Serve(ctx context.Context, c Config, log *zap.Logger, modules ...fx.Option) error {
 	l := loaded{Config: c, limits: resources.Limits{OpenFiles: resources.OpenFiles()}}
 	return program{out: io.Discard, modules: modules}.runGateway(ctx, l, log)
@@ -59,8 +63,8 @@ func Serve(ctx context.Context, c Config, log *zap.Logger, modules ...fx.Option)
 func (p program) runGateway(ctx context.Context, l loaded, log *zap.Logger) error {
 	if l.Iggy.Standby || l.ScaleOut.Enabled {
 		// Such a gateway is rebuilt when it loses its lease. Create here what must outlive a
-		// rebuild: the secrets between gateways, the settings that they compare, and the admin
-		// listener.
+		// rebuild: the secrets with which gateways authenticate each other, the settings that must
+		// be equal on all gateways, and the admin listener.
 		l.secrets, l.shared = new(scaleout.Secrets), new(iggy.SharedSettings)
 		endpoint := new(admin.Endpoint)
 		defer func() { _ = endpoint.Close(context.WithoutCancel(ctx)) }() // nothing is lost if that fails
@@ -83,7 +87,7 @@ func (p program) runGateway(ctx context.Context, l loaded, log *zap.Logger) erro
 func (l loaded) shutdownTimeout() time.Duration {
 	timeout := l.Server.ShutdownDrain + closeTimeout
 	if l.ScaleOut.Enabled {
-		timeout += scaleout.HandoverTime
+		timeout += scaleout.HandoverTime // for passing this gateway's work to the others
 	}
 	return timeout
 }
@@ -126,8 +130,8 @@ func (p program) serveClients(ctx context.Context, l loaded, log *zap.Logger, g 
 }
 
 // addresses formats the listeners for the ready line. A single plaintext listener is shown as just
-// its address. With several, the first one is listed last, so that the line always ends in its
-// address.
+// its address. With several listeners, the first is moved to the end, so that the line always ends
+// in the first listener's address.
 func addresses(bound []server.Bound) string {
 	if len(bound) == 1 && bound[0].Protocol == server.Plaintext {
 		return bound[0].Addr.String()
@@ -201,8 +205,8 @@ func (s shutdowner) Shutdown(...fx.ShutdownOption) error {
 	return nil
 }
 
-// cause reduces an fx error to what an operator needs. If a line begins with one or more
-// configuration keys, it appends the origin of the value, as for all configuration errors.
+// cause removes fx's wrapping from an error. If a line of the message begins with configuration
+// keys, cause appends the origin of the value: the file, environment variable or flag that set it.
 func (l loaded) cause(err error) error {
 	err = rootCause(err)
 	lines := strings.Split(err.Error(), "\n")
@@ -224,6 +228,6 @@ type errorWithOrigins struct {
 	error
 }
 
-func (p errorWithOrigins) Error() string { return p.text }
+func (e errorWithOrigins) Error() string { return e.text }
 
-func (p errorWithOrigins) Unwrap() error { return p.error }
+func (e errorWithOrigins) Unwrap() error { return e.error }

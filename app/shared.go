@@ -11,7 +11,8 @@ import (
 )
 
 // Several gateways that use the same Iggy streams should have the same configuration. This file
-// collects the settings that the Iggy backend compares between them.
+// collects, from the loaded configuration l, the settings that the Iggy backend compares between
+// those gateways.
 
 // perGatewayKeys holds the patterns of the keys that are not compared, because each gateway may
 // have its own value: its identity, addresses, capacity and monitoring, and how it reaches Iggy.
@@ -22,8 +23,8 @@ var perGatewayKeys = []string{
 }
 
 // iggyOptions returns the options of the Iggy backend that do not come from the iggy section. With
-// standbys or scale-out, l.shared is set, and the names of the plugins are compared too. They are
-// added here because they are known only once fx has wired the modules.
+// iggy.standby or scale_out.enabled, l.shared is set, and the names of the plugins are compared too.
+// The names are added here because they are known only once fx has wired the modules.
 func (l loaded) iggyOptions(plugins wiring.Plugins) iggy.Options {
 	shared := cmp.Or(l.shared, new(iggy.SharedSettings))
 	if l.Storage.Backend == string(chosen.Iggy) || l.shared != nil {

@@ -24,7 +24,7 @@ const restartDelay = time.Second
 var errLeaseLost = errors.New("the lease is lost")
 
 // errWrongSecret means that the controller, the gateway that coordinates the others with scale-out,
-// rejected the shared secret with which gateways authenticate each other.
+// rejected this gateway's secret. Gateways authenticate each other with a shared secret.
 var errWrongSecret = errors.New("scale_out.secret_file: the controller has another secret; give every gateway a copy of the same file, or name the controller's in scale_out.second_secret_file")
 
 // serveWithStandbys runs one term after another, until the program has to exit. Each term has a new
@@ -50,8 +50,8 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 		if g, err = p.buildGraph(l, log); err != nil {
 			return err
 		}
-		// Tell the new store that the earlier one is closed, so that it need not wait for that
-		// store's lease to expire.
+		// g.iggy is the Iggy backend. Make the new one the successor of the earlier one, which is
+		// closed, so that the new one need not wait for the earlier lease to expire.
 		iggy.Succeed(g.iggy, earlier)
 	}
 }
@@ -110,8 +110,8 @@ func (p program) standBy(ctx context.Context, log *zap.Logger, g *graph) (stoppi
 	}
 }
 
-// abandon stops a gateway that has lost its lease. It disconnects the clients without waiting
-// for their requests to finish (a "drain"), because only the next gateway can serve them.
+// abandon stops a gateway that has lost its lease. It disconnects the clients without draining
+// their in-flight requests, because only the next holder of the lease can serve them.
 func (g *graph) abandon(log *zap.Logger, within time.Duration) error {
 	expired, expire := context.WithCancel(context.Background())
 	expire()

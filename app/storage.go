@@ -14,6 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
+// storageCommand returns the commands "storage verify" and "storage repair". They open the files of
+// the embedded store, which is the gateway's built-in storage backend, while no gateway runs.
 func storageCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 	var execute bool
 	verify := flags.command(&cobra.Command{
@@ -70,7 +72,8 @@ func (p program) maintainStorage(ctx context.Context, l loaded, action string, e
 	return nil
 }
 
-// showReport prints the problems of a store, with their repairs if asked, and its size.
+// showReport prints the problems of a store, and how many topics, segments and records were
+// checked. With showRepairs, it also prints how each problem would be repaired.
 func (p program) showReport(r embedded.Report, showRepairs bool) {
 	for _, problem := range r.Problems {
 		fmt.Fprintf(p.out, "%s\n  problem: %s\n", cli.Printable(problem.Path), cli.Printable(problem.Description))

@@ -28,7 +28,8 @@ func buildVersion(info *debug.BuildInfo) string {
 	return cmp.Or(version, release.Version(info))
 }
 
-// writeVersion prints the gateway's version, a custom binary's own, and the build's details.
+// writeVersion prints the gateway's version and the details of the build. For a custom binary that
+// imports the gateway, it also prints the path and version of that binary's main module.
 func writeVersion(w io.Writer, info *debug.BuildInfo) {
 	fmt.Fprintf(w, "kafka-gateway %s\n%s\n", buildVersion(info), info.GoVersion)
 	if main := info.Main; main.Path != "" && main.Path != release.Module {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// ErrTooLarge means that the requested descriptions exceed the caller's size limit.
+// ErrTooLarge means that the requested group descriptions exceed the caller's response size limit.
 var ErrTooLarge = errors.New("response exceeds the size limit")
 
 // Code is a Kafka error code, where 0 means success. Codes are a normal part of the group

@@ -10,7 +10,8 @@ import (
 )
 
 // ConsumerGroups is the optional capability to serve the consumer group protocol
-// (KIP-848). Callers find it with [As]. Without it, the gateway does not advertise
+// (KIP-848). A capability is an extra interface that a group coordinator may implement.
+// Callers find it with [As]. Without this one, the gateway does not advertise
 // ConsumerGroupHeartbeat and ConsumerGroupDescribe.
 //
 // A coordinator with this capability also checks member epochs in CheckCommit, and admits
@@ -21,7 +22,7 @@ type ConsumerGroups interface {
 	// is NotCoordinator.
 	ConsumerHeartbeat(ctx context.Context, r ConsumerHeartbeatRequest) ConsumerHeartbeatResult
 	// DescribeConsumers is like [Describer.Describe] for consumer groups. It has the same
-	// result order and errors.
+	// result order and errors. b is the size budget of the response.
 	DescribeConsumers(ctx context.Context, ids []string, b ConsumerBill) ([]ConsumerDescription, error)
 	// CheckFetch returns None if a member may fetch committed offsets, and otherwise the
 	// error code for the fetch. Only consumer groups and streams groups check the member
@@ -133,8 +134,8 @@ type Partition struct {
 
 // Commit describes the offsets that a member commits.
 type Commit struct {
-	// Partitions lets a member with an older epoch commit offsets of partitions that
-	// it has owned since that epoch (KIP-1251).
+	// Partitions lists the partitions in the commit. A member that sends an older epoch
+	// may still commit them if it has owned them since that epoch (KIP-1251).
 	Partitions []Partition
 	// ClassicOnly is set if the request's version predates member epochs.
 	ClassicOnly bool
@@ -163,9 +164,10 @@ func (c *Catalog) Find(name string) (Topic, bool) {
 	return c.Topics[i], true
 }
 
-// ConsumerBill tells DescribeConsumers how to compute and limit the size of a response before it is
-// built. As in [Bill], Price returns the bytes that one group adds, Limit is the maximum of their
-// sum, and Reserve is called with that sum before anything is copied.
+// ConsumerBill is the size budget of a DescribeConsumers response, which is checked before the
+// response is built. Price returns the bytes that one group adds, and Limit is the maximum for all
+// groups together. Reserve is called with the total before anything is copied, so that the caller
+// can reserve memory. [Bill] is the equivalent for classic groups.
 type ConsumerBill struct {
 	Limit   int64
 	Price   func(ConsumerLengths) int64
@@ -179,8 +181,8 @@ type ConsumerLengths struct {
 	State    State
 	Assignor string
 	Members  int
-	// Strings is the total of all members' strings, including topic names. Arrays is the
-	// total of their lists of subscribed topics, assigned topics and partitions.
+	// Strings sums the lengths of all members' strings, including topic names. Arrays sums
+	// the lengths of their lists of subscribed topics, assigned topics and partitions.
 	Strings, Arrays Sum
 	// Topics and Partitions count the entries of all current and target assignments.
 	Topics, Partitions int

@@ -1,8 +1,11 @@
 // Package coordinator defines the interface of the group coordinator, which implements
 // JoinGroup, SyncGroup, Heartbeat, LeaveGroup, DescribeGroups, ListGroups, DeleteGroups and
 // the membership check of OffsetCommit. The consumer group protocol (KIP-848), share groups
-// and streams groups are the optional capabilities [ConsumerGroups], [ShareGroups] and
-// [StreamsGroups].
+// and streams groups are optional capabilities, which are extra interfaces that a coordinator
+// may implement: [ConsumerGroups], [ShareGroups] and [StreamsGroups].
+//
+// There are two built-in implementations. The memory coordinator deletes a group when its
+// last member leaves. The durable coordinator saves its groups, as Kafka does.
 //
 // The interface uses plain values. It has no wire types, connections or API versions. Where
 // a request's version affects the group, the handler passes that effect as a field, such as
@@ -177,18 +180,19 @@ type Identity struct {
 
 // CommitChecker implements the membership check of OffsetCommit.
 type CommitChecker interface {
-	// CheckCommit returns None and renews the member's session if the member may commit
-	// offsets now. Otherwise, it returns the error code for the commit. A request with a
-	// negative generation, no member ID and no instance ID is a commit by a client outside
-	// the group.
+	// CheckCommit returns None if the member may commit offsets now. In a classic group, that
+	// also renews the member's session. Otherwise, CheckCommit returns the error code for the
+	// commit. A request with a negative generation, no member ID and no instance ID is a
+	// commit by a client outside the group.
 	CheckCommit(ctx context.Context, r HeartbeatRequest) Code
 }
 
 // Describer implements DescribeGroups.
 type Describer interface {
 	// Describe returns one description for each distinct ID, in order of first appearance.
-	// It first applies each group's expired timeouts, and calls b.Price for the group's size
-	// in bytes. It copies the descriptions only if their total size is within b.Limit.
+	// b is the size budget of the response. Describe first applies each group's expired
+	// timeouts, and calls b.Price for the group's size in bytes. It copies the descriptions
+	// only if their total size is within b.Limit.
 	//
 	// Describe returns ErrTooLarge and no descriptions if the total exceeds b.Limit, even
 	// if that is because a group grew during the call. It returns an error from b.Reserve
@@ -197,7 +201,7 @@ type Describer interface {
 	Describe(ctx context.Context, ids []string, b Bill) ([]Description, error)
 }
 
-// Bill tells Describe how to compute and limit the size of a response before it is built.
+// Bill is the size budget of a Describe response, which is checked before the response is built.
 type Bill struct {
 	// Limit is the maximum total size in bytes, as computed by Price.
 	Limit int64
@@ -309,7 +313,7 @@ type Counter interface {
 // because it usually removes expired members only when a request names the group. Callers find the
 // capability with [As].
 type AbandonedFinder interface {
-	// FindAbandoned returns, by ID, the groups whose sessions have all run out. It visits
+	// FindAbandoned returns, by ID, the groups whose sessions have all expired. It visits
 	// every group, and changes none.
 	FindAbandoned() map[string]Abandoned
 }

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Ledger stores the group state that must survive a restart. Every backend implements it.
-// Its errors are specific to the implementation, so callers distinguish only between
-// success and failure.
+// Ledger is the coordinator's metadata store. It holds the group state that must survive a
+// restart, and every backend implements it. Its errors are specific to the implementation,
+// so callers distinguish only between success and failure.
 type Ledger interface {
 	// EachGroup calls a function once for every group that has saved state, committed offsets
 	// or both, in order of group name. state is nil for a group without saved state. If the

@@ -16,7 +16,7 @@ type Lengths struct {
 	ClientHosts  Sum
 	Metadata     Sum // for the selected protocol
 	Assignments  Sum
-	Type         string // as in Description
+	Type         string // the group type, as in Description
 }
 
 // Sum accumulates the size of one field over several members. It supports both of Kafka's
@@ -35,7 +35,7 @@ func (s *Sum) Add(n int, times int) {
 	s.Prefixes += int64(times * uvarintLen(uint32(n+1)))
 }
 
-// Legacy returns the encoded size with a length prefix of width bytes for each value.
+// Legacy returns the size in the non-compact encoding, where each length prefix has width bytes.
 func (s Sum) Legacy(width int) int64 { return int64(s.Count*width) + s.Bytes }
 
 // Compact returns the encoded size with varint length prefixes.

@@ -14,11 +14,11 @@ var ErrNotCoordinator = errors.New("this gateway is not the coordinator")
 //
 // A coordinator that loads state or works in the background takes a Promotion from fx, as an
 // optional dependency, and uses it in place of lifecycle hooks. Until the promotion, no client
-// request reaches a coordinator, and its metadata store, the [Ledger], refuses every call.
+// request reaches the coordinator, and its metadata store, the [Ledger], refuses every call.
 type Promotion interface {
 	// Run arranges for start to be called when this gateway becomes the controller. The
-	// gateway keeps that role until it stops, unless start returns an error. If start was
-	// called, stop is called after it has returned, when the gateway stops. Call Run from a
-	// constructor.
+	// gateway keeps that role until it stops, unless start returns an error. When the gateway
+	// stops, stop is called, but only if start was called and only after start has returned.
+	// Call Run from a constructor.
 	Run(start, stop func(context.Context) error)
 }

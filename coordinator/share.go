@@ -25,8 +25,9 @@ type ShareGroups interface {
 	DescribeShareGroups(ctx context.Context, ids []string, b Budget) ([]ShareDescription, error)
 	// CheckShareGroupEmpty returns None if a group's share offsets may be changed,
 	// NonEmptyGroup if the group has members, and GroupIDNotFound if it has another type.
-	// If the group does not exist, a [Persistent] coordinator creates it if create is true,
-	// and otherwise returns GroupIDNotFound. Other coordinators return None in that case.
+	// For a group that does not exist, a [Persistent] coordinator creates the group if create
+	// is true, and otherwise returns GroupIDNotFound. Other coordinators always return None
+	// for such a group.
 	CheckShareGroupEmpty(ctx context.Context, group string, create bool) (code Code, message string)
 }
 
@@ -78,12 +79,13 @@ type ShareHeartbeatResult struct {
 	Assignment []TopicPartitions
 }
 
-// Budget limits the total size of descriptions, in bytes. The coordinator estimates that
-// size. The estimate is an upper bound on both their size in memory and their encoded size
-// in a response.
+// Budget limits the total size in bytes of the group descriptions that one call returns. The
+// coordinator estimates that size. The estimate is an upper bound on both their size in
+// memory and their encoded size in a response.
 type Budget struct {
 	Limit int64
-	// Reserve is called once with the estimate, before anything is copied. It may be nil.
+	// Reserve lets the caller reserve memory. It is called once with the estimate, before
+	// any description is built. It may be nil.
 	Reserve func(ctx context.Context, size int64) error
 }
 

@@ -118,9 +118,9 @@ type StreamsHeartbeatRequest struct {
 	RackID           *string
 	ClientID         string
 	ClientHost       string
-	RebalanceTimeout time.Duration // negative if unchanged
-	Topology         *Topology     // set only in a join request
-	Owned            *TaskAssignment
+	RebalanceTimeout time.Duration   // negative if unchanged
+	Topology         *Topology       // set only in a join request
+	Owned            *TaskAssignment // the tasks that the member is running
 	// ProcessID is shared by the members that run in one instance of the application.
 	// It is read only from a join request.
 	ProcessID *string
@@ -150,9 +150,10 @@ type StreamsHeartbeatResult struct {
 	AcceptableRecoveryLag int64
 	Statuses              []StreamsStatus
 	// Assignment is nil if it is unchanged.
-	Assignment    *TaskAssignment
+	Assignment *TaskAssignment
+	// EndpointEpoch is the version of the group's list of endpoints.
 	EndpointEpoch int32
-	// Endpoints is nil if the request had the current EndpointEpoch.
+	// Endpoints is nil if the member already has the current list.
 	Endpoints []EndpointPartitions
 	// MissingTopics holds the internal topics that the caller should create.
 	MissingTopics []InternalTopic
@@ -167,8 +168,8 @@ type StreamsDescription struct {
 	Epoch           int32
 	AssignmentEpoch int32
 	Assignor        string
-	// Topology includes the partition counts of its internal topics once all of them are
-	// known.
+	// Topology includes the partition counts of its internal topics once all topics
+	// exist with the right counts.
 	Topology Topology
 	Members  []StreamsMember // sorted by member ID
 }
@@ -189,7 +190,7 @@ type StreamsMember struct {
 	TaskEndOffsets []TaskOffset
 	// Assignment does not include the tasks that the member still has to revoke.
 	Assignment TaskAssignment
-	Target     TaskAssignment
+	Target     TaskAssignment // the tasks that the assignor has chosen for the member
 }
 
 // Topics returns the name of every topic in a topology. Names may repeat.

@@ -105,7 +105,7 @@ func newACLCommand(c *cobra.Command, f *aclFlags, patterns ...string) *cobra.Com
 	flags.StringArrayVar(&f.deny.principals, "deny-principal", nil, "denied `principal`; may be repeated")
 	flags.StringSliceVar(&f.allow.hosts, "allow-host", nil, "IP addresses of the allowed principals (default: any)")
 	flags.StringSliceVar(&f.deny.hosts, "deny-host", nil, "IP addresses of the denied principals (default: any)")
-	// The check named none rejects positional arguments.
+	// The function none rejects positional arguments. c's own check runs last, on normalized flags.
 	c.Args = cobra.MatchAll(none, f.normalize, c.Args)
 	return c
 }
@@ -222,6 +222,7 @@ func (f *aclFlags) matches(r aclRow) bool {
 	}
 	resources := f.resources()
 	return len(resources) == 0 || slices.ContainsFunc(resources, func(want aclRow) bool {
+		// covers is true if r is a prefixed or wildcard ACL that applies to the wanted name.
 		covers := prefixed && strings.HasPrefix(want.ResourceName, r.ResourceName) || !prefixed && r.ResourceName == "*"
 		return want.ResourceType == r.ResourceType && (want.ResourceName == r.ResourceName || f.pattern == "match" && covers)
 	})

@@ -93,7 +93,7 @@ func advice(err error, tlsAlert bool, attempt *connectionAttempt) string {
 
 // closedAdvice returns the advice for a connection that the server closed without a response.
 func (a *connectionAttempt) closedAdvice() string {
-	// login is the SASL mechanism, and usedTLS is set if the server began a TLS handshake.
+	// The field login holds the SASL mechanism. usedTLS is set if the server began a TLS handshake.
 	encrypts, usesSASL := a.tls != nil, a.connectionSettings.login != nil
 	switch {
 	case encrypts && !a.usedTLS.Load():

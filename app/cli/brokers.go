@@ -28,7 +28,7 @@ type brokerRow struct {
 	ID      int32  `json:"id"`
 	Address string `json:"address"`
 	Rack    string `json:"rack,omitempty"`
-	Leads   int    `json:"leads"` // partitions of the topics that the caller may describe
+	Leads   int    `json:"leads"` // how many partitions it leads, in topics that the user may describe
 }
 
 func (c clusterDetails) table(t *table) {
@@ -75,7 +75,7 @@ func clusterAlter(o *options) *cobra.Command {
 	id := c.Flags().Int32("broker", -1, "node ID of the broker; -1 changes the default for all brokers")
 	return o.setUpAlterConfigs(c, func(ctx context.Context, admin adminClient, _ []string) (configResource, error) {
 		if *id == -1 {
-			return configResource{kmsg.ConfigResourceTypeBroker, "", "cluster"}, nil
+			return configResource{kmsg.ConfigResourceTypeBroker, "", "cluster"}, nil // the empty name means all brokers
 		}
 		return findBroker(ctx, admin, *id)
 	})

@@ -85,7 +85,7 @@ func AddCommands(root *cobra.Command, environ []string) {
 			o.existenceFlags.addTo(leaf)
 			o.addCompletion(leaf)
 		}
-		if c.Name() == "migrate" { // it has flags for two clusters
+		if c.Name() == "migrate" { // migrate has its own connection flags, for two clusters
 			continue
 		}
 		if !c.HasSubCommands() {
@@ -147,7 +147,7 @@ func (o *options) addresses(p clientProperties) []string {
 	return []string{DefaultBootstrap}
 }
 
-// options are the flags that all commands have.
+// options holds the flags and the state that the commands share.
 type options struct {
 	program        string         // the binary's name, for hints
 	existenceFlags existenceFlags // --if-exists and --if-not-exists
@@ -172,12 +172,12 @@ func (o *options) runWithAdmin(work action) func(*cobra.Command, []string) error
 		ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
 		defer cancel()
 		progress := terminal.StartProgress(c.ErrOrStderr(), "waiting for the cluster")
-		found, err := o.runAction(ctx, work, args)
+		output, err := o.runAction(ctx, work, args)
 		progress.Stop()
 		err = o.explainError(c, err)
-		if found != nil {
-			err = errors.Join(o.print(c.OutOrStdout(), found), err)
-			o.printNotes(c.ErrOrStderr(), found)
+		if output != nil {
+			err = errors.Join(o.print(c.OutOrStdout(), output), err)
+			o.printNotes(c.ErrOrStderr(), output)
 		}
 		return escaped(err)
 	}
@@ -191,11 +191,11 @@ func (o *options) runAction(ctx context.Context, work action, args []string) (re
 		return nil, err
 	}
 	defer admin.Close()
-	found, err := work(ctx, admin, args)
-	for found == nil && coordinatorNotReady(err) && pauseBeforeRetry(ctx) {
-		found, err = work(ctx, admin, args)
+	output, err := work(ctx, admin, args)
+	for output == nil && coordinatorNotReady(err) && pauseBeforeRetry(ctx) {
+		output, err = work(ctx, admin, args)
 	}
-	return o.existenceFlags.apply(found, err)
+	return o.existenceFlags.apply(output, err)
 }
 
 // connect returns an admin client that is connected to the cluster, or fails after --timeout. opts
@@ -243,7 +243,7 @@ func (o *options) explainError(c *cobra.Command, err error) error {
 	return err
 }
 
-// escaped escapes the control characters in an error's message.
+// escaped returns err with the control characters in its message escaped. A UsageError stays one.
 func escaped(err error) error {
 	if usage, ok := err.(UsageError); ok {
 		return UsageError{escape.Error(usage.error)}
@@ -324,7 +324,8 @@ func (a *connectionAttempt) connect(ctx context.Context, addresses []string, wra
 	return client, nil
 }
 
-// seedAddresses removes the scheme from addresses such as PLAINTEXT://host:9092.
+// seedAddresses removes the scheme from addresses such as PLAINTEXT://host:9092. It rejects an SSL
+// scheme unless encrypted is set, which means that TLS is configured.
 func seedAddresses(addresses []string, encrypted bool) (seeds []string, err error) {
 	for _, text := range addresses {
 		scheme, address, err := parse.Address(text)

@@ -14,9 +14,9 @@ import (
 
 // adminClient is the admin client that commands use. It wraps kadm, which fails a whole request if
 // authorization is denied for one resource, without identifying it. The methods here add the
-// requested names to such an error. Those that describe several resources set the error on each
-// denied one, as kadm does for other errors. A request without names, which means all resources,
-// still fails as a whole.
+// requested names to such an error. Methods that describe several resources instead set the error
+// on each denied resource, as kadm does for other errors. A request without names, which means all
+// resources, still fails as a whole.
 type adminClient struct {
 	*kadm.Client
 	kgoClient *kgo.Client // the underlying client, for what kadm does not cover
@@ -26,8 +26,8 @@ type adminClient struct {
 const maxNamesInError = 5
 
 // addNamesIfDenied adds the requested names to an authorization error, and returns other errors
-// unchanged. No names means a request for all resources, where the cluster does not report which
-// one it denied.
+// unchanged. names is empty for a request for all resources; the cluster then does not report which
+// resource it denied.
 func addNamesIfDenied(err error, names ...string) error {
 	if !denied(err) {
 		return err
@@ -38,7 +38,7 @@ func addNamesIfDenied(err error, names ...string) error {
 	return fmt.Errorf("%s: %w", list(names), simplifyError(err))
 }
 
-// list joins up to maxNamesInError names, and adds the number of the remaining ones.
+// list formats names for a message. It shows up to maxNamesInError of them, followed by "and N more".
 func list(names []string) string {
 	what := strings.Join(names[:min(len(names), maxNamesInError)], ", ")
 	if more := len(names) - maxNamesInError; more > 0 {
@@ -48,8 +48,8 @@ func list(names []string) string {
 }
 
 // requestOneByOne sends a separate request for each name, to find out which ones are denied. It passes
-// responses to found and authorization errors to onDenied, and stops at any other error.
-func requestOneByOne[T any](ctx context.Context, names []string, request func(context.Context, ...string) (T, error), found func(T), onDenied func(name string, err error)) error {
+// responses to onResponse and authorization errors to onDenied, and stops at any other error.
+func requestOneByOne[T any](ctx context.Context, names []string, request func(context.Context, ...string) (T, error), onResponse func(T), onDenied func(name string, err error)) error {
 	for _, name := range names {
 		response, err := request(ctx, name)
 		switch {
@@ -58,7 +58,7 @@ func requestOneByOne[T any](ctx context.Context, names []string, request func(co
 		case err != nil:
 			return err
 		default:
-			found(response)
+			onResponse(response)
 		}
 	}
 	return nil

@@ -16,7 +16,7 @@ const completionTimeout = 2 * time.Second
 // lister returns the names of one kind of resource.
 type lister func(context.Context, adminClient) ([]string, error)
 
-// listers are keyed by the placeholder in a command's usage line.
+// listers maps a placeholder in a command's usage line to the function that lists its values.
 var listers = map[string]lister{
 	"TOPIC": func(ctx context.Context, admin adminClient) ([]string, error) {
 		found, err := admin.ListTopics(ctx)
@@ -70,7 +70,7 @@ func (o *options) complete(ctx context.Context, list lister, prefix string, give
 	go func() { // a credentials file may be a pipe, and reading it ignores the context
 		var names []string
 		if admin, err := o.connect(ctx); err == nil {
-			names, _ = list(ctx, admin) // some brokers may have responded
+			names, _ = list(ctx, admin) // after an error, use the names from the brokers that responded
 			admin.Close()
 		}
 		listed <- names

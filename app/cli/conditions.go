@@ -14,25 +14,25 @@ import (
 type existenceFlags struct{ ifExists, ifNotExists bool }
 
 // addTo adds --if-exists or --if-not-exists to c, if it is a command that supports one.
-func (k *existenceFlags) addTo(c *cobra.Command) {
+func (f *existenceFlags) addTo(c *cobra.Command) {
 	switch nameOf(c) {
 	case "topics create", "users create":
-		c.Flags().BoolVar(&k.ifNotExists, "if-not-exists", false, "leave what already exists unchanged, instead of failing")
+		c.Flags().BoolVar(&f.ifNotExists, "if-not-exists", false, "leave what already exists unchanged, instead of failing")
 	case "topics describe", "topics alter", "topics delete", "groups delete", "users delete":
-		c.Flags().BoolVar(&k.ifExists, "if-exists", false, "skip what does not exist, instead of failing")
+		c.Flags().BoolVar(&f.ifExists, "if-exists", false, "skip what does not exist, instead of failing")
 	}
 }
 
 // resultInsteadOf returns the result to report instead of an error, or "" if the flags do not cover the
 // error.
-func (k existenceFlags) resultInsteadOf(err error) string {
+func (f existenceFlags) resultInsteadOf(err error) string {
 	is := func(targets ...error) bool {
 		return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 	}
 	switch {
-	case k.ifExists && is(kerr.UnknownTopicOrPartition, kerr.GroupIDNotFound, errNoSuchUser):
+	case f.ifExists && is(kerr.UnknownTopicOrPartition, kerr.GroupIDNotFound, errNoSuchUser):
 		return "does not exist"
-	case k.ifNotExists && is(kerr.TopicAlreadyExists, errUserExists):
+	case f.ifNotExists && is(kerr.TopicAlreadyExists, errUserExists):
 		return "already exists"
 	}
 	return ""
@@ -40,15 +40,16 @@ func (k existenceFlags) resultInsteadOf(err error) string {
 
 // apply replaces the errors that the flags cover with normal results, in the outcome of a command
 // that changes resources (a [changeReport]). It returns any other result and error unchanged.
-func (k existenceFlags) apply(found result, err error) (result, error) {
-	report, ok := found.(changeReport)
-	if !ok || !slices.ContainsFunc(report, func(c change) bool { return k.resultInsteadOf(c.err) != "" }) {
-		return found, err
+func (f existenceFlags) apply(output result, err error) (result, error) {
+	report, ok := output.(changeReport)
+	if !ok || !slices.ContainsFunc(report, func(c change) bool { return f.resultInsteadOf(c.err) != "" }) {
+		return output, err
 	}
 	for i, c := range report {
-		if result := k.resultInsteadOf(c.err); result != "" {
+		if result := f.resultInsteadOf(c.err); result != "" {
 			report[i] = change{Name: c.Name, Result: result}
 		}
 	}
+	// "topics alter" can report a missing topic twice, for configs and for partitions. Keep one entry.
 	return slices.CompactFunc(report, func(a, b change) bool { return a.err == nil && a.Name == b.Name && a.Result == b.Result }).resultAndErrors()
 }

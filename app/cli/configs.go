@@ -43,7 +43,7 @@ func (rows configRows) table(t *table) {
 	}
 }
 
-// setUpShowConfigs makes c print the configs of a resource.
+// setUpShowConfigs sets c's flags and RunE so that it prints the configs of target. It returns c.
 func (o *options) setUpShowConfigs(c *cobra.Command, target configTarget) *cobra.Command {
 	all := c.Flags().Bool("all", false, "also show the configs that have their default")
 	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {
@@ -73,7 +73,7 @@ func (o *options) setUpShowConfigs(c *cobra.Command, target configTarget) *cobra
 	return c
 }
 
-// setUpAlterConfigs makes c change the configs of a resource.
+// setUpAlterConfigs sets c's flags and RunE so that it changes the configs of target. It returns c.
 func (o *options) setUpAlterConfigs(c *cobra.Command, target configTarget) *cobra.Command {
 	set := c.Flags().StringArray("set", nil, "config to set, as NAME=VALUE; may be repeated")
 	unset := c.Flags().StringArray("unset", nil, "config to reset to its default; may be repeated")

@@ -98,7 +98,8 @@ func (c Connection) newAttempt() (*connectionAttempt, error) {
 	return a, nil
 }
 
-// options returns the options of a client. If wrapConn is not nil, it sees each connection's plaintext.
+// options returns the franz-go options for TLS and SASL. wrapConn, if not nil, wraps each connection
+// above TLS, so it sees unencrypted bytes.
 func (a *connectionAttempt) options(wrapConn func(net.Conn) net.Conn) (opts []kgo.Opt) {
 	switch {
 	case wrapConn != nil:
@@ -126,9 +127,9 @@ func (a *connectionAttempt) dial(ctx context.Context, network, address string) (
 	return (&tls.Dialer{NetDialer: tcp, Config: a.tls}).DialContext(ctx, network, address)
 }
 
-// Settle reads the connection's files, and returns the TLS configuration and the SASL mechanism.
-// Each is nil if it is not used. Errors are of type UsageError, name the flag or property, and
-// contain no secret.
+// Settle resolves the connection's settings: it reads their files, and returns the TLS configuration
+// and the SASL mechanism. Each is nil if it is not used. Errors are of type UsageError, name the
+// flag or property, and contain no secret.
 func (c Connection) Settle() (*tls.Config, sasl.Mechanism, error) {
 	s, err := c.resolve()
 	return s.tls, s.login, err
@@ -140,12 +141,12 @@ func (c Connection) Brokers() ([]string, error) {
 	return s.properties.brokers(), err
 }
 
-// connectionSettings is the result of applying the flags on top of the properties.
+// connectionSettings is the result of applying the flags on top of the --command-config file.
 type connectionSettings struct {
-	properties clientProperties // nil without a file
+	properties clientProperties // nil without --command-config
 
 	tls   *tls.Config    // nil for plaintext
-	login sasl.Mechanism // nil without SASL
+	login sasl.Mechanism // the SASL mechanism; nil without SASL
 	user  string         // the SASL user, or "" if only the server can determine it
 	// whitespaceHint is a hint that the password or token file ends in white space, for use if
 	// authentication fails. It is empty otherwise.
@@ -224,7 +225,7 @@ func (c Connection) applyTLSFlags(s *connectionSettings) error {
 // maxFileSize limits the files of a connection: certificates, keys, secrets and properties.
 const maxFileSize = 1 << 20
 
-// readFile reads one of those text files, which may also be a pipe.
+// readFile reads one of a connection's files, up to maxFileSize. The file may be a pipe.
 func readFile(name string) ([]byte, error) {
 	path, err := config.ExpandPath(name, os.Environ())
 	if err != nil {

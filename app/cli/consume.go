@@ -31,7 +31,7 @@ type consumer struct {
 }
 
 func consume(o *options) *cobra.Command {
-	k := &consumer{options: o, format: `%v\n`}
+	cons := &consumer{options: o, format: `%v\n`}
 	c := &cobra.Command{
 		Use: "consume TOPIC...", Short: "Print the records of topics", Args: requireNames("topic"),
 		Long: "Print the records of topics, and wait for more until Ctrl-C, --num or :end stops it.\n\n" + offsetHelp + "\n\n" + formatHelp,
@@ -39,40 +39,40 @@ func consume(o *options) *cobra.Command {
 			"  kafka-gateway consume orders -o -10 --json\n" +
 			"  kafka-gateway consume orders -o @-2h:@-1h\n" +
 			"  kafka-gateway consume orders --group billing -n 100",
-		// The function escaped escapes the control characters in an error's message.
-		RunE: func(c *cobra.Command, topics []string) error { return escaped(o.explainError(c, k.run(c, topics))) },
+		// The error is reworded for the user, and its control characters are escaped.
+		RunE: func(c *cobra.Command, topics []string) error { return escaped(o.explainError(c, cons.run(c, topics))) },
 	}
 	f := c.Flags()
-	f.VarP(&k.offsets, "offset", "o", "where to start and stop (default: start); in a group, committed offsets take precedence")
-	f.Int64VarP(&k.limit, "num", "n", 0, "stop after this many records")
-	f.StringVarP(&k.group, "group", "g", "", "join this consumer group, and commit the offsets of printed records")
-	f.Int32SliceVarP(&k.partitions, "partitions", "p", nil, "partitions to read (default: all)")
-	f.VarP(command.Value(&k.format, "string", parseFormat), "format", "f", "output format; --json is short for --format json")
-	f.BoolVar(&k.readCommitted, "read-committed", false, "skip the records of aborted and open transactions")
-	k.registry.addFlags(f, "`URL` of a schema registry; Avro, Protobuf and JSON Schema records are printed as JSON")
+	f.VarP(&cons.offsets, "offset", "o", "where to start and stop (default: start); in a group, committed offsets take precedence")
+	f.Int64VarP(&cons.limit, "num", "n", 0, "stop after this many records")
+	f.StringVarP(&cons.group, "group", "g", "", "join this consumer group, and commit the offsets of printed records")
+	f.Int32SliceVarP(&cons.partitions, "partitions", "p", nil, "partitions to read (default: all)")
+	f.VarP(command.Value(&cons.format, "string", parseFormat), "format", "f", "output format; --json is short for --format json")
+	f.BoolVar(&cons.readCommitted, "read-committed", false, "skip the records of aborted and open transactions")
+	cons.registry.addFlags(f, "`URL` of a schema registry; Avro, Protobuf and JSON Schema records are printed as JSON")
 	o.addRegex(c)
 	c.MarkFlagsMutuallyExclusive("group", "partitions")
 	return c
 }
 
-func (k *consumer) run(c *cobra.Command, topics []string) error {
-	k.runningCommand = c
+func (cons *consumer) run(c *cobra.Command, topics []string) error {
+	cons.runningCommand = c
 	switch {
-	case k.limit < 0:
+	case cons.limit < 0:
 		return UsageError{errors.New("--num must not be negative")}
-	case k.group != "" && k.offsets.toEnd:
+	case cons.group != "" && cons.offsets.toEnd:
 		return UsageError{errors.New("--offset with an end does not work in a group; use --num")}
-	case k.json && c.Flags().Changed("format") && k.format != formatJSON:
+	case cons.json && c.Flags().Changed("format") && cons.format != formatJSON:
 		return UsageError{errors.New("--json and --format exclude each other")}
-	case k.json:
-		k.format = formatJSON
+	case cons.json:
+		cons.format = formatJSON
 	}
 	out, toTerminal := bufio.NewWriter(c.OutOrStdout()), terminal.Is(c.OutOrStdout())
-	write, err := recordWriter(out, k.format, toTerminal)
+	write, err := recordWriter(out, cons.format, toTerminal)
 	if err != nil {
 		return UsageError{fmt.Errorf("--format: %w", err)}
 	}
-	registry, err := k.registry.open(k.timeout)
+	registry, err := cons.registry.open(cons.timeout)
 	if err != nil {
 		return err
 	} else if registry != nil {
@@ -83,24 +83,24 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	signal.Notify(brokenPipe, syscall.SIGPIPE)
 	defer signal.Stop(brokenPipe)
 	// unread holds the offsets that remain to be read, or nil if --offset gives no end.
-	admin, unread, err := k.start(c.Context(), topics)
+	admin, unread, err := cons.start(c.Context(), topics)
 	if err != nil {
 		return err
 	}
 	defer admin.kgoClient.CloseAllowingRebalance()
 	notes := c.ErrOrStderr()
-	if times := k.offsets.describeTimes(); times != "" {
+	if times := cons.offsets.describeTimes(); times != "" {
 		fmt.Fprintln(notes, "kafka-gateway: note: reading", times)
 	}
 	status := notes
-	if toTerminal { // the records show the progress
+	if toTerminal { // records on a terminal make a progress line unnecessary
 		status = io.Discard
 	}
 	progress := terminal.StartProgress(status, "consuming")
 	defer progress.Stop()
 	// progress.Above wraps a writer so that its output does not garble the progress line.
-	decoder := newSchemaDecoder(registry, k.format, progress.Above(notes))
-	err = k.poll(c.Context(), admin, unread, progress.Above(notes), func(records []*kgo.Record) error {
+	decoder := newSchemaDecoder(registry, cons.format, progress.Above(notes))
+	err = cons.poll(c.Context(), admin, unread, progress.Above(notes), func(records []*kgo.Record) error {
 		for _, r := range records {
 			if err := write(decoder.decode(c.Context(), r)); err != nil {
 				return err
@@ -112,39 +112,39 @@ func (k *consumer) run(c *cobra.Command, topics []string) error {
 	if c.Context().Err() != nil || errors.Is(err, syscall.EPIPE) { // Ctrl-C and "| head" are normal ways to stop
 		err = nil
 	}
-	if err = errors.Join(err, decoder.err()); k.group == "" {
+	if err = errors.Join(err, decoder.err()); cons.group == "" {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), k.timeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), cons.timeout)
 	defer cancel()
 	return errors.Join(err, admin.kgoClient.CommitMarkedOffsets(ctx))
 }
 
 // start returns a client that is consuming the topics. If --offset gives an end, it also returns
 // the offsets that remain to be read in each partition; otherwise that result is nil.
-func (k *consumer) start(ctx context.Context, topics []string) (adminClient, unreadRanges, error) {
-	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(k.isolation()), kgo.ConsumeStartOffset(k.offsets.offset()), kgo.WithHooks(&k.outages)}
-	if k.offsets.absolute { // otherwise an offset past the end would read from the start
-		opts = append(opts, kgo.ConsumeResetOffset(k.offsets.offset()))
+func (cons *consumer) start(ctx context.Context, topics []string) (adminClient, unreadRanges, error) {
+	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(cons.isolation()), kgo.ConsumeStartOffset(cons.offsets.offset()), kgo.WithHooks(&cons.outages)}
+	if cons.offsets.absolute { // otherwise an offset past the end would read from the start
+		opts = append(opts, kgo.ConsumeResetOffset(cons.offsets.offset()))
 	}
-	if k.group != "" {
-		opts = append(opts, kgo.ConsumerGroup(k.group), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll())
+	if cons.group != "" {
+		opts = append(opts, kgo.ConsumerGroup(cons.group), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll())
 	}
-	admin, err := k.connect(ctx, opts...)
+	admin, err := cons.connect(ctx, opts...)
 	if err != nil {
 		return admin, nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, k.timeout)
+	ctx, cancel := context.WithTimeout(ctx, cons.timeout)
 	defer cancel()
-	unread, err := k.assign(ctx, admin, topics)
+	unread, err := cons.assign(ctx, admin, topics)
 	if err != nil {
 		admin.Close()
 	}
 	return admin, unread, err
 }
 
-func (k *consumer) isolation() kgo.IsolationLevel {
-	if k.readCommitted {
+func (cons *consumer) isolation() kgo.IsolationLevel {
+	if cons.readCommitted {
 		return kgo.ReadCommitted()
 	}
 	return kgo.ReadUncommitted()
@@ -153,8 +153,8 @@ func (k *consumer) isolation() kgo.IsolationLevel {
 // assign makes the client consume the topics. If --offset gives an end or --partitions is set, it
 // looks up the start offsets and assigns each partition directly. It returns the offsets that
 // remain to be read, or nil if there is no end.
-func (k *consumer) assign(ctx context.Context, admin adminClient, topics []string) (unreadRanges, error) {
-	topics, err := k.topicNames(ctx, admin, topics)
+func (cons *consumer) assign(ctx context.Context, admin adminClient, topics []string) (unreadRanges, error) {
+	topics, err := cons.topicNames(ctx, admin, topics)
 	if err != nil {
 		return nil, err
 	}
@@ -162,11 +162,11 @@ func (k *consumer) assign(ctx context.Context, admin adminClient, topics []strin
 	if err != nil {
 		return nil, err
 	}
-	if !k.offsets.toEnd && len(k.partitions) == 0 {
+	if !cons.offsets.toEnd && len(cons.partitions) == 0 {
 		admin.kgoClient.AddConsumeTopics(topics...)
 		return nil, nil
 	}
-	unread, err := k.resolveRanges(ctx, admin, found)
+	unread, err := cons.resolveRanges(ctx, admin, found)
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (k *consumer) assign(ctx context.Context, admin adminClient, topics []strin
 		offsets[at.topic][at.partition] = kgo.NewOffset().At(r.next)
 	}
 	admin.kgoClient.AddConsumePartitions(offsets)
-	if !k.offsets.toEnd {
+	if !cons.offsets.toEnd {
 		return nil, nil
 	}
 	return unread, nil
@@ -190,16 +190,16 @@ const pollTimeout = 500 * time.Millisecond
 
 // poll passes records to show until --num or the end of every partition in unread is reached. A
 // record's offset is marked for commit only after the record has been shown. Warnings go to notes.
-func (k *consumer) poll(ctx context.Context, admin adminClient, unread unreadRanges, notes io.Writer, show func([]*kgo.Record) error) error {
+func (cons *consumer) poll(ctx context.Context, admin adminClient, unread unreadRanges, notes io.Writer, show func([]*kgo.Record) error) error {
 	var shown int64
-	for ctx.Err() == nil && (unread == nil || len(unread) > 0) && (k.limit == 0 || shown < k.limit) {
+	for ctx.Err() == nil && (unread == nil || len(unread) > 0) && (cons.limit == 0 || shown < cons.limit) {
 		pollCtx, cancel := context.WithTimeout(ctx, pollTimeout)
 		fetches := admin.kgoClient.PollFetches(pollCtx)
 		cancel()
-		k.outages.report(notes)
+		cons.outages.report(notes)
 		var toShow, consumed []*kgo.Record
 		for r := range fetches.RecordsAll() {
-			if k.limit > 0 && shown == k.limit {
+			if cons.limit > 0 && shown == cons.limit {
 				break
 			}
 			consumed = append(consumed, r)
@@ -219,7 +219,7 @@ func (k *consumer) poll(ctx context.Context, admin adminClient, unread unreadRan
 		}
 		// The last offsets of a range may hold no records, for example after compaction.
 		if len(consumed) == 0 && unread != nil {
-			if err := k.skipGaps(ctx, admin, unread); err != nil {
+			if err := cons.skipGaps(ctx, admin, unread); err != nil {
 				return err
 			}
 		}

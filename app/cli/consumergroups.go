@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// describeByType describes a consumer (KIP-848), share or streams group, none of which
-// DescribeGroups covers, by trying each type's own API. It returns nil if the group does not exist.
+// describeByType describes a consumer (KIP-848), share or streams group. DescribeGroups covers none of
+// these types, so it tries each type's own API. It returns nil if the group does not exist.
 func describeByType(ctx context.Context, admin adminClient, name string) (*groupDetails, error) {
 	for _, describe := range []func(context.Context, adminClient, string) (*groupDetails, error){describeConsumerGroup, describeShareGroup, describeStreamsGroup} {
 		if details, err := describe(ctx, admin, name); details != nil || err != nil {
@@ -87,8 +87,8 @@ func detailsWithLag(ctx context.Context, admin adminClient, name string, assigne
 	})), nil
 }
 
-// setOwners adds to each partition the members that it is assigned to. Only a share group
-// has more than one.
+// setOwners fills in each partition's Member with the members that the partition is assigned to.
+// Only a share group assigns a partition to several members.
 func (g *groupDetails) setOwners() {
 	owners := map[string][]string{}
 	for _, m := range g.Members {

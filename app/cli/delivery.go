@@ -31,11 +31,11 @@ type delivery struct {
 // failedBatch describes the first batch that failed. franz-go calls back for each of its records in
 // order, so counting those calls finds the record that the broker identified by its index.
 type failedBatch struct {
-	rejection
+	rejection // the broker's reason, and the index of the record that it blamed
 	partition int32
 	first     location // the input position of the batch's first record
 	cause     error
-	reported  int // how many of the batch's records have been called back so far
+	reported  int // the number of callbacks so far for the batch's records
 }
 
 // run produces all records and waits for their acknowledgements. It stops at the first
@@ -98,7 +98,7 @@ func (d *delivery) completed(r *inputRecord, err error) error {
 	index := b.reported
 	b.reported++
 	switch {
-	// b.record is the index of the record that the broker blamed, if it named one.
+	// b.record is the index of the record that the broker blamed, or unspecified (-1).
 	case b.record == unspecified, b.record == 0:
 		return b.batchError()
 	case b.record == index:
@@ -141,7 +141,7 @@ func (d *delivery) explain(r *inputRecord, err error) *failedBatch {
 			len(r.Value), parse.FormatSize(d.maxBytes))}
 	case found.reason != "" && !isDenial(code):
 		b.rejection, b.cause = found, explainedError{code, found.reason}
-	case strings.Contains(err.Error(), "invalid record partitioning choice"): // in a topic that was just created
+	case strings.Contains(err.Error(), "invalid record partitioning choice"): // an auto-created topic lacks the partition
 		b.cause = noSuchPartition(&r.Record)
 	}
 	return b

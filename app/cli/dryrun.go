@@ -13,8 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Kafka's delete requests have no validate-only mode. A dry run therefore reads the current
-// state and predicts the result. It cannot tell whether the user is allowed to delete.
+// This file implements --dry-run for deleting topics, records and groups. Kafka's delete requests
+// have no validate-only mode, so each plan function reads the current state and predicts the
+// result. It cannot tell whether the user is allowed to delete.
 
 func addDryRun(c *cobra.Command, dryRun *bool) {
 	c.Flags().BoolVar(dryRun, "dry-run", false, "show what would be deleted, and change nothing")
@@ -77,15 +78,15 @@ func planGroupDeletion(ctx context.Context, admin adminClient, groups []string) 
 	var report changeReport
 	for _, group := range groups {
 		committed, _, err := groupOffsets(ctx, admin, group)
-		offsets := len(committed.Sorted())
+		offsetCount := len(committed.Sorted())
 		switch g, exists := listed[group]; {
 		case err != nil:
 		case exists && g.State != "Empty" && g.State != "Dead":
 			err = kerr.NonEmptyGroup
-		case !exists && offsets == 0:
+		case !exists && offsetCount == 0:
 			err = kerr.GroupIDNotFound
 		}
-		report.add(group, "would be deleted, with "+english.Plural(offsets, "committed offset", ""), err)
+		report.add(group, "would be deleted, with "+english.Plural(offsetCount, "committed offset", ""), err)
 	}
 	return report.resultAndErrors()
 }

@@ -55,7 +55,7 @@ func groupsList(o *options) *cobra.Command {
 			for _, g := range found.Sorted() {
 				rows = append(rows, groupRow{g.Group, g.GroupType, g.ProtocolType, g.State})
 			}
-			// A gateway with the memory coordinator deletes a group when its last member leaves.
+			// A gateway with groups.coordinator set to memory deletes a group when its last member leaves.
 			// Add a note that such groups are not listed.
 			if inMemory, _ := usesMemoryCoordinator(ctx, admin); inMemory && (len(states) == 0 || slices.Contains(states, "Empty")) {
 				return resultWithNote{rows, stoppedGroupsNote}, err
@@ -73,7 +73,7 @@ type groupDetails struct {
 	ProtocolType string      `json:"protocol_type"`
 	Protocol     string      `json:"protocol"`
 	Type         string      `json:"type,omitempty"`  // empty for a classic group
-	Epoch        int32       `json:"epoch,omitempty"` // not in a classic group
+	Epoch        int32       `json:"epoch,omitempty"` // omitted for a classic group
 	Members      []memberRow `json:"members"`
 	Offsets      []lagRow    `json:"offsets"`
 	Lag          int64       `json:"lag"` // the sum over all partitions with a known lag
@@ -98,7 +98,7 @@ type lagRow struct {
 	Lag       int64  `json:"lag"`       // −1: unknown
 	Member    string `json:"member,omitempty"`
 	Error     string `json:"error,omitempty"`
-	failed    bool   // the partition exists, and its lag is unknown
+	failed    bool   // the lag is unknown because of an error that fails the command
 }
 
 // setError records why a partition's lag is unknown. A deleted topic does not fail the command.
@@ -154,7 +154,7 @@ func groupsDescribe(o *options) *cobra.Command {
 	c := &cobra.Command{Use: "describe GROUP...", Short: "Show the state, members, committed offsets and lag of groups"}
 	c.Args = func(c *cobra.Command, args []string) error {
 		if all {
-			return none(c, args)
+			return none(c, args) // rejects any argument
 		}
 		return requireNames("group, or --all")(c, args)
 	}
@@ -171,7 +171,7 @@ func groupsDescribe(o *options) *cobra.Command {
 // describeGroups describes the named groups, of any type, with their lag. It returns the groups
 // that it could describe together with the errors of the others.
 func describeGroups(ctx context.Context, admin adminClient, names []string) (result, error) {
-	if len(names) == 0 { // to kadm, that means all groups
+	if len(names) == 0 { // kadm would take an empty list to mean all groups
 		return groupDetailsList{}, nil
 	}
 	lags, err := admin.Lag(ctx, names...)
@@ -212,8 +212,8 @@ func noClassicGroup(g kadm.DescribedGroupLag) bool {
 }
 
 // withCommittedOffsets builds the description of a group from its committed offsets alone. It is
-// for groups that the coordinator does not know: with the memory coordinator, only the offsets
-// remain after the last member leaves. If there are none, it sets the error GROUP_ID_NOT_FOUND.
+// for groups that the coordinator does not know: with groups.coordinator set to memory, only the
+// offsets remain after the last member leaves. Without offsets, it sets the error GROUP_ID_NOT_FOUND.
 func withCommittedOffsets(ctx context.Context, admin adminClient, g kadm.DescribedGroupLag) kadm.DescribedGroupLag {
 	committed, err := admin.FetchOffsets(ctx, g.Group)
 	if err != nil || len(committed) == 0 {
@@ -296,6 +296,7 @@ func groupsDelete(o *options) *cobra.Command {
 	return c
 }
 
+// groupsForget returns the "groups forget" command, which deletes a group's offsets (OffsetDelete).
 func groupsForget(o *options) *cobra.Command {
 	var topicArgs []string
 	var dryRun bool

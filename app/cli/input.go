@@ -43,7 +43,7 @@ const unspecified = -1
 type inputRecord struct {
 	kgo.Record
 	location
-	// warning is a warning about input that is valid but may not be what the user meant.
+	// warning is set if the input is valid but may not be what the user meant.
 	warning string
 	// keyDecodeInfo and valueDecodeInfo are set if the input was written by "consume --json" with a
 	// schema registry, and tell how that command decoded the key and the value.
@@ -67,7 +67,7 @@ func newInputRecord(number int) *inputRecord {
 
 // location is the position of a record in the input. Both fields count from 1.
 type location struct {
-	number int
+	number int // the record's ordinal number
 	line   int // where the record begins; 0 in a format without lines
 }
 
@@ -152,7 +152,7 @@ var errSkipLine = errors.New("skip the line")
 // eachLine returns a readRecord that reads one line per call, removes its LF or CRLF, and passes it
 // to decode.
 func eachLine(in io.Reader, decode func(line []byte, r *kgo.Record) error) readRecord {
-	scanner := sync.OnceValue(func() *bufio.Scanner { // created on first use, because textOf blocks
+	scanner := sync.OnceValue(func() *bufio.Scanner { // created on first use, because textOf waits for input
 		lines := bufio.NewScanner(textOf(in))
 		lines.Buffer(nil, maxInputRecord)
 		lines.Split(splitAtLF())
@@ -202,7 +202,7 @@ func textOf(in io.Reader) io.Reader {
 	switch {
 	case errors.Is(err, io.EOF): // do not read again: a terminal reports EOF only once
 		return bytes.NewReader(nil)
-	case err == nil && first[0] >= 0xef:
+	case err == nil && first[0] >= 0xef: // a byte order mark begins with 0xef, 0xfe or 0xff
 		return smallfile.TextReader(buffered)
 	}
 	return buffered

@@ -26,6 +26,7 @@ func (c *inputCheck) stop() {
 	c.out = io.Discard
 }
 
+// warn prints text after the record's position, unless a warning of that kind was already printed.
 func (c *inputCheck) warn(r *inputRecord, kind, text string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -57,9 +58,9 @@ func (c *inputCheck) check(r *inputRecord) error {
 func (c *inputCheck) checkTimestamp(r *inputRecord) error {
 	switch ms := r.Timestamp.UnixMilli(); {
 	case r.Timestamp.IsZero():
-	case !time.Unix(0, r.Timestamp.UnixNano()).Equal(r.Timestamp): // franz-go would overflow
+	case !time.Unix(0, r.Timestamp.UnixNano()).Equal(r.Timestamp): // franz-go uses UnixNano, which would overflow
 		return fmt.Errorf("the timestamp %d is out of range; write milliseconds since 1970, not microseconds or nanoseconds", ms)
-	case ms >= 1e8 && ms < 1e10: // as seconds, from 1973 to 2286
+	case ms >= 1e8 && ms < 1e10: // read as seconds, these would be the years 1973 to 2286
 		c.warn(r, "timestamp", fmt.Sprintf("has the timestamp %d, which looks like seconds; it is read as milliseconds, so it is in 1970 and retention may delete the record", ms))
 	}
 	return nil

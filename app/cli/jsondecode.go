@@ -49,7 +49,7 @@ func decodeRecord(text []byte, r *inputRecord) error {
 	}
 	d.Decoder = json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
-	r.warning = warningNoValue
+	r.warning = warningNoValue           // cleared below if the object has a value field
 	if _, err := d.token(); err != nil { // the opening brace
 		return err
 	}
@@ -93,16 +93,16 @@ func decodeRecord(text []byte, r *inputRecord) error {
 	})
 }
 
-// recordDecoder reads the values of fields. A null leaves the destination unchanged.
+// recordDecoder reads the values of a JSON object's fields. It treats a null as an absent value.
 type recordDecoder struct {
 	*json.Decoder
-	binary bool // each character of a string stands for one byte
+	binary bool // the input was converted from Latin-1: each character stands for one byte
 }
 
 func (d recordDecoder) token() (json.Token, error) {
 	token, err := d.Token()
 	if err != nil {
-		return nil, fmt.Errorf("%v; %s", err, expectedJSON) // not %w: io.EOF would end the input
+		return nil, fmt.Errorf("%v; %s", err, expectedJSON) // not %w: callers take io.EOF for the normal end of input
 	}
 	if text, ok := token.(string); ok && d.binary {
 		return charmap.ISO8859_1.NewEncoder().String(text)

@@ -11,9 +11,10 @@ import (
 
 const expectedJSON = `--format json expects objects such as {"key":"k","value":"text"}, or an array of them`
 
-// jsonReader reads records from JSON objects, which may span lines and may be in arrays.
+// jsonReader returns the function that reads the input of "produce --format json". Each JSON object is
+// one record. Objects may span lines, and may be in arrays.
 func jsonReader(in io.Reader) readRecord {
-	stream := sync.OnceValue(func() *objectStream { // created on first use, because textOf waits for the first byte
+	stream := sync.OnceValue(func() *objectStream { // created on first use: textOf blocks to look for a byte order mark
 		return &objectStream{in: bufio.NewReader(textOf(in)), line: 1}
 	})
 	return func(r *inputRecord) error {
@@ -40,7 +41,7 @@ type objectStream struct {
 	text    []byte
 }
 
-// next reads a byte. A line ends in LF, CRLF or CR.
+// next reads a byte, and counts lines. A line ends in LF, CRLF or CR.
 func (s *objectStream) next() (byte, error) {
 	c, err := s.in.ReadByte()
 	if c == '\r' || c == '\n' && !s.afterCR {
@@ -52,7 +53,7 @@ func (s *objectStream) next() (byte, error) {
 
 // skipToObject reads up to and including the brace that opens the next object.
 func (s *objectStream) skipToObject() error {
-	const blank = " \t\r\n\ufeff" // concatenated files have several byte order marks
+	const blank = " \t\r\n\ufeff" // includes the byte order mark, which concatenated files repeat
 	for {
 		switch c, err := s.next(); {
 		case errors.Is(err, io.EOF) && s.inArray:

@@ -13,9 +13,10 @@ import (
 
 const nothingLost = "has no loss to accept; nothing was changed"
 
-// topicsAcceptLoss returns the "topics accept-loss" command. When the gateway finds that Iggy has
-// lost records of a partition, it fails requests for that partition with KAFKA_STORAGE_ERROR. This
-// command lets an operator accept the loss, so that the partition is served again.
+// topicsAcceptLoss returns the "topics accept-loss" command. When the gateway finds that Iggy, its
+// storage server, has lost records of a partition, it fails requests for that partition with
+// KAFKA_STORAGE_ERROR. This command lets an operator accept the loss, so that the partition is
+// served again.
 func topicsAcceptLoss(o *options) *cobra.Command {
 	var (
 		partition int32

@@ -91,9 +91,9 @@ func (o *migrateOptions) addCreation(c *cobra.Command) {
 	c.Flags().Int16Var(&o.ReplicationFactor, "replication-factor", 0, "replication factor of new topics (default: the target's)")
 }
 
-// side is the address of the source or the target, and how to connect to it.
+// side holds the addresses and the connection settings of the source or the target cluster.
 type side struct {
-	flag, name string
+	flag, name string // "from" and "source", or "to" and "target"
 	addresses  []string
 	connection Connection
 }
@@ -112,14 +112,16 @@ func (s *side) addFlags(flags *pflag.FlagSet) {
 
 var connectionFlag = regexp.MustCompile(`--(bootstrap|tls|ca|cert|key|user|password-file|token-file|mechanism|command-config)\b`)
 
-// reword adds the side's prefix to the connection flags that a text mentions.
+// reword adds the side's prefix to the connection flags that a text mentions. For the source,
+// --ca becomes --from-ca, and --bootstrap becomes --from.
 func (s *side) reword(text string) string {
 	return strings.ReplaceAll(connectionFlag.ReplaceAllString(text, "--"+s.flag+"-$1"), "-bootstrap", "")
 }
 
 const migrateClientID = "kafka-gateway-migrate"
 
-// connectTimeout is short, because a wrong address is likelier at the start than an outage.
+// connectTimeout limits the first connection to a side. It is shorter than the default --timeout,
+// because a failure at the start is more likely a wrong address than an outage.
 const connectTimeout = 30 * time.Second
 
 func (s *side) connect(ctx context.Context, timeout time.Duration) (*kgo.Client, error) {
@@ -143,7 +145,7 @@ type migrateAction func(ctx context.Context, m *migrate.Migration, display displ
 // display is the status line, and the writer of messages above it.
 type display struct {
 	*terminal.Progress
-	errs       *log.Logger // several workers write at once
+	errs       *log.Logger // a Logger, because several workers write concurrently
 	onTerminal bool
 }
 
@@ -152,7 +154,8 @@ func (d display) say(format string, args ...any) {
 	d.errs.Println(Printable(fmt.Sprintf(format, args...)))
 }
 
-// tidyLists removes spaces and empty items from the lists. Only a group's name can contain a space.
+// tidyLists removes white space and empty items from the address, topic and group flags. Group
+// patterns are only trimmed, because a group's name can contain a space.
 func (o *migrateOptions) tidyLists() {
 	s := &o.Selection
 	for _, items := range []*[]string{&o.from.addresses, &o.to.addresses, &s.Topics, &s.ExcludeTopics} {
@@ -169,7 +172,7 @@ func (o *migrateOptions) tidyLists() {
 // user returns the name of the user that connects to the side, for migrate.Options.TargetUser. It is
 // "*" if a token or a certificate authenticates a user whose name is not known here.
 func (s *side) user() string {
-	// resolve reads the TLS and SASL settings; login is the SASL mechanism.
+	// resolve reads the TLS and SASL settings. The field login holds the SASL mechanism.
 	resolved, _ := s.connection.resolve() // connect has reported any error
 	if resolved.user == "" && (resolved.login != nil || resolved.tls != nil && len(resolved.tls.Certificates) > 0) {
 		return "*"
@@ -177,7 +180,8 @@ func (s *side) user() string {
 	return resolved.user
 }
 
-// do connects to the sides, runs the action and prints its result.
+// do connects to the sides, runs the action and prints its result. The status line shows activity
+// meanwhile.
 func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateAction) error {
 	needsSource := c.Name() != "translate" && c.Name() != "promote"
 	o.tidyLists()
@@ -194,7 +198,7 @@ func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateActio
 		return UsageError{errors.New("--replication-factor must be above 0")}
 	}
 	progress := terminal.StartProgress(c.ErrOrStderr(), activity)
-	found, err := o.connectAndDo(c, needsSource, display{progress, log.New(progress.Above(c.ErrOrStderr()), "kafka-gateway: ", 0), terminal.Is(c.ErrOrStderr())}, work)
+	output, err := o.connectAndDo(c, needsSource, display{progress, log.New(progress.Above(c.ErrOrStderr()), "kafka-gateway: ", 0), terminal.Is(c.ErrOrStderr())}, work)
 	progress.Stop()
 	switch {
 	case err != nil && c.Context().Err() != nil:
@@ -202,8 +206,8 @@ func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateActio
 	case denied(err):
 		err = fmt.Errorf("%w; %s needs %s", err, nameOf(c), requiredPermissions[nameOf(c)])
 	}
-	if found != nil {
-		err = errors.Join((&options{json: o.json}).print(c.OutOrStdout(), found), err)
+	if output != nil {
+		err = errors.Join((&options{json: o.json}).print(c.OutOrStdout(), output), err)
 	}
 	return escaped(err) // escapes control characters in the message
 }
@@ -228,7 +232,7 @@ func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d disp
 	if follow && !c.Flags().Changed("timeout") {
 		options.Timeout = 0 // retry without a limit
 	}
-	var logLimit rate.Sometimes // each worker reports the same outage
+	var logLimit rate.Sometimes // limits the retry messages, because every worker reports the same outage
 	logLimit.Interval = 10 * time.Second
 	options.Waiting = func(err error) { logLimit.Do(func() { d.say("retrying: %v", err) }) }
 	m, err := migrate.New(source, target, options)
@@ -240,8 +244,9 @@ func (o *migrateOptions) connectAndDo(c *cobra.Command, needsSource bool, d disp
 }
 
 // connectSource connects to the source. With --follow, if the target already has mirrors from an
-// earlier run, it returns a client even if the source is unreachable. The run then waits for the
-// source, and so notices a promotion, which it would miss if a service manager kept restarting it.
+// earlier run, it returns a client even if the source is unreachable. The run then stays alive
+// while it waits for the source, and notices if the mirrors are promoted. If it exited instead, a
+// service manager would keep restarting it, and it would never notice.
 func (o *migrateOptions) connectSource(ctx context.Context, follow bool, d display) (*kgo.Client, error) {
 	source, err := o.from.connect(ctx, o.Timeout)
 	if err == nil || !follow || errors.As(err, new(UsageError)) || !o.hasReplica(ctx) {

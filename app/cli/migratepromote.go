@@ -56,7 +56,7 @@ func (p migratePromoted) table(t *table) {
 		if topic.Deleted {
 			details = append(details, "deleted on the source")
 		}
-		if len(topic.LeftAlone) > 0 {
+		if len(topic.LeftAlone) > 0 { // groups whose offsets were not copied, because they were active on the target
 			details = append(details, "groups left alone, because they were active here: "+strings.Join(topic.LeftAlone, ", "))
 		}
 		t.row(topic.Name, topic.Action, timeAndAge(topic.Complete), timeAndAge(topic.Commits), strings.Join(details, "; "))

@@ -20,7 +20,8 @@ import (
 )
 
 // migrateRun returns the "migrate run" command, which copies from the source cluster to the target.
-// One execution of it is called a run; migrate.go defines the other terms.
+// One execution of it is called a run. With --offsets same, each copied topic is a mirror: it is
+// read-only until "migrate finish" or "migrate promote" makes it an ordinary topic (promotes it).
 func migrateRun(o *migrateOptions) *cobra.Command {
 	var run migrate.RunOptions
 	var listen string
@@ -90,6 +91,8 @@ func migrateFinish(o *migrateOptions) *cobra.Command {
 	return c
 }
 
+// addRunFlags adds the flags that "run" and "finish" share. byDefault is the help's description of
+// the topics and groups that are selected by default.
 func (o *migrateOptions) addRunFlags(c *cobra.Command, run *migrate.RunOptions, byDefault string) {
 	o.addSelection(c, byDefault)
 	o.addCreation(c)
@@ -102,7 +105,8 @@ func (o *migrateOptions) addRunFlags(c *cobra.Command, run *migrate.RunOptions, 
 	}), "rate", "bytes per second, as in 50MB; with translated offsets, before compression (default: no limit)")
 }
 
-// copying returns the action that runs an operation and shows its progress.
+// copying returns an action that runs operation, which is Migration.Run or Migration.Finish. The
+// action shows the progress, and prints each warning or error (a finding) as it occurs.
 func copying(run migrate.RunOptions, operation func(*migrate.Migration, context.Context, migrate.RunOptions) (*migrate.Summary, error)) migrateAction {
 	return func(ctx context.Context, m *migrate.Migration, d display) (result, error) {
 		run.Found = func(f migrate.Finding) { d.say("%s: %s: %s", f.Severity, f.Subject, f.Message) }
@@ -116,7 +120,8 @@ func copying(run migrate.RunOptions, operation func(*migrate.Migration, context.
 	}
 }
 
-// linesEvery is the number of seconds between progress lines where there is no terminal.
+// linesEvery is the number of seconds between progress lines if standard error is not a terminal.
+// It is also the number of seconds over which rates are averaged.
 const linesEvery = 10
 
 // showProgress updates the status line every second, until stop is called.
@@ -141,7 +146,7 @@ type reading struct {
 // meter holds the readings of the last few seconds, from which it computes rates.
 type meter []reading
 
-// add takes a reading, and describes the progress.
+// add appends a reading, drops old ones, and returns the text for the status line.
 func (m *meter) add(now reading) string {
 	*m = append((*m)[max(0, len(*m)-linesEvery):], now)
 	first := (*m)[0]
@@ -160,6 +165,7 @@ func (m *meter) add(now reading) string {
 	return text
 }
 
+// byteSize formats a number of bytes with a unit. A negative number means unknown, and gives "".
 func byteSize(n int64) string {
 	if n < 0 {
 		return ""

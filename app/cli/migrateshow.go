@@ -13,8 +13,9 @@ import (
 )
 
 // This file has the "migrate" subcommands that change nothing: plan, status and verify. A "run" is one
-// execution of "migrate run", and a "finding" is a warning or error to show to the user. migrate.go
-// defines the other terms.
+// execution of "migrate run", and a "finding" is a warning or error to show to the user. A run
+// copies topics from a source cluster to a target cluster, the two "sides". "migrate finish" ends the
+// migration, and opens the target's topics to producers.
 
 // migratePlan returns the "migrate plan" command, a dry run.
 func migratePlan(o *migrateOptions) *cobra.Command {
@@ -54,6 +55,7 @@ func (p migratePlanned) table(t *table) {
 	var offsets, bytes, targetBytes int64
 	t.row("TOPIC", "ACTION", "PARTITIONS", "OFFSETS", "SIZE", "SIZE ON TARGET")
 	for _, topic := range p.Topics {
+		// The totals omit blocked topics, which a run would not copy.
 		if t.row(topic.Name, topic.Action, topic.Partitions, topic.Offsets, byteSize(topic.Bytes), byteSize(topic.TargetBytes)); topic.Action != "blocked" {
 			offsets, bytes, targetBytes = offsets+topic.Offsets, bytes+max(0, topic.Bytes), targetBytes+topic.TargetBytes
 		}
@@ -180,7 +182,8 @@ func migrateVerify(o *migrateOptions) *cobra.Command {
 	return c
 }
 
-// migrateVerified is the output of "migrate verify".
+// migrateVerified is the output of "migrate verify". REMOVED counts the copied records that the source
+// has since removed. NEWER counts the records written to the target after "migrate finish".
 type migrateVerified struct{ *migrate.Verification }
 
 func (v migrateVerified) table(t *table) {

@@ -20,9 +20,9 @@ import (
 )
 
 // migrateTranslate returns the "migrate translate" command. A migration copies records from a
-// source cluster to a target cluster, where they may get different offsets, and records that
-// mapping on the target. This command looks up the target offsets for applications, such as Spark
-// jobs, that store offsets themselves instead of committing them to Kafka.
+// source cluster to a target cluster, where they may get different offsets. It stores the
+// offset mapping on the target. This command looks up the target offsets for applications, such as
+// Spark jobs, that store offsets themselves instead of committing them to Kafka.
 func migrateTranslate(o *migrateOptions) *cobra.Command {
 	return &cobra.Command{
 		Use: "translate [TOPIC:PARTITION:OFFSET... | JSON]", Short: "Map source offsets to target offsets",

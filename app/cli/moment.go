@@ -15,32 +15,32 @@ const timeForms = "2026-01-31, 2026-01-31T12:00:00Z, or Unix seconds or millisec
 type timeFlag struct{ time.Time }
 
 // Set implements pflag.Value.
-func (m *timeFlag) Set(text string) (err error) {
+func (t *timeFlag) Set(text string) (err error) {
 	if special, err := strconv.ParseInt(text, 10, 64); err == nil && special < 0 && special >= -3 {
-		m.Time = time.UnixMilli(special) // Kafka's latest, earliest and max-timestamp
+		t.Time = time.UnixMilli(special) // Kafka's latest, earliest and max-timestamp
 		return nil
 	}
-	if m.Time, err = parse.Time(text); err == nil && m.UnixMilli() < 0 {
-		m.Time = time.UnixMilli(0) // a time before 1970 would be mistaken for a special timestamp
+	if t.Time, err = parse.Time(text); err == nil && t.UnixMilli() < 0 {
+		t.Time = time.UnixMilli(0) // a time before 1970 would be mistaken for a special timestamp
 	}
 	return err
 }
 
 // Type implements pflag.Value.
-func (m *timeFlag) Type() string { return "time" }
+func (t *timeFlag) Type() string { return "time" }
 
-func (m *timeFlag) String() string {
-	if m.IsZero() {
+func (t *timeFlag) String() string {
+	if t.IsZero() {
 		return ""
 	}
-	return m.UTC().Format("2006-01-02T15:04:05.999Z07:00")
+	return t.UTC().Format("2006-01-02T15:04:05.999Z07:00")
 }
 
-// withTimeNote returns r with a note that shows how the time was parsed. It adds none if the flag
-// is unset or holds a special timestamp.
-func (m *timeFlag) withTimeNote(r result) result {
-	if m.UnixMilli() < 0 {
+// withTimeNote returns the command output r with a note that shows how the time was parsed. It adds
+// no note if the flag is unset or holds a special timestamp.
+func (t *timeFlag) withTimeNote(r result) result {
+	if t.UnixMilli() < 0 {
 		return r
 	}
-	return resultWithNote{r, "offsets are for the time " + m.String()}
+	return resultWithNote{r, "offsets are for the time " + t.String()}
 }

@@ -67,7 +67,8 @@ func planMove(ctx context.Context, admin adminClient, args []string, replicas []
 	}
 	for _, topic := range chosen.Sorted() {
 		for _, p := range topic.Partitions {
-			// Metadata repeats a gateway's ID once for each replica in Iggy, so remove the repeats.
+			// A gateway's Metadata response repeats its ID once for each replica in Iggy, its storage
+			// server. Remove the repeats.
 			current := slices.Compact(found[topic.Topic].Partitions[p].Replicas)
 			if replicas != nil && len(current) > 0 && len(current) != len(replicas) {
 				return nil, fmt.Errorf("%s/%d is on %v, so --to must name exactly as many brokers", topic.Topic, p, current)

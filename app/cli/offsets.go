@@ -103,7 +103,7 @@ func (p *position) list(ctx context.Context, admin adminClient, topics []string)
 // existingTopics returns the named topics, or all topics if names is empty. A missing topic is an
 // error.
 func existingTopics(ctx context.Context, admin adminClient, names ...string) (kadm.TopicDetails, error) {
-	list := admin.ListTopics // without the internal ones
+	list := admin.ListTopics // omits internal topics
 	if len(names) > 0 {
 		list = admin.ListTopicsWithInternal
 	}

@@ -20,7 +20,7 @@ import (
 type outageTracker struct {
 	mu       sync.Mutex
 	down     map[string]bool // by address
-	messages []string
+	messages []string        // queued until report prints them
 }
 
 // OnBrokerConnect implements kgo.HookBrokerConnect.
@@ -37,6 +37,7 @@ func (o *outageTracker) OnBrokerRead(broker kgo.BrokerMetadata, _ int16, _ int, 
 	}
 }
 
+// observe records that a broker is down, or up if err is nil, and queues a message if that is a change.
 func (o *outageTracker) observe(broker kgo.BrokerMetadata, err error) {
 	if broker.NodeID < 0 { // a bootstrap address, which need not be a live broker
 		return

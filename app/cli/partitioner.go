@@ -12,12 +12,13 @@ type partitioner struct{}
 
 // ForTopic implements kgo.Partitioner.
 func (partitioner) ForTopic(topic string) kgo.TopicPartitioner {
-	// Switch partitions every 64 KiB, prefer less backed-up ones (true), and hash the keys of records
-	// that have one (true) with the default hasher (nil), which is that of the Java client.
+	// The arguments mean: switch partitions every 64 KiB; prefer partitions with fewer buffered
+	// records (true); partition by key if there is one (true); use the Java client's hash (nil).
 	return topicPartitioner{kgo.UniformBytesPartitioner(64<<10, true, true, nil).ForTopic(topic).(kgo.TopicBackupPartitioner)}
 }
 
 // topicPartitioner overrides franz-go's partitioner for the records that already have a partition.
+// In all other records, Partition is unspecified (-1).
 type topicPartitioner struct{ kgo.TopicBackupPartitioner }
 
 // RequiresConsistency reports whether r must go to its partition even if that is unavailable.

@@ -15,7 +15,8 @@ func (o *options) addRegex(c *cobra.Command) {
 	c.Flags().BoolVarP(&o.regex, "regex", "r", false, "treat each argument as a regular expression that must match a whole name")
 }
 
-// matchNames returns the names that match any pattern as a whole, and the patterns without a match.
+// matchNames returns the sorted names that some pattern matches in full, and the patterns that match
+// no name.
 func matchNames(patterns, names []string) (matched, unmatched []string, err error) {
 	for _, pattern := range patterns {
 		re, err := regexp.Compile(pattern)
@@ -86,8 +87,8 @@ func (o *options) setUpTopicChange(c *cobra.Command, change func(ctx context.Con
 		case dryRun || execute || !o.regex:
 			return change(ctx, admin, topics, dryRun)
 		}
-		// apply turns the errors that --if-exists or --if-not-exists covers into normal results.
-		// The argument true makes this a dry run.
+		// With --regex alone, do a dry run (the argument true). apply turns the errors that
+		// --if-exists covers into normal results.
 		planned, err := o.existenceFlags.apply(change(ctx, admin, topics, true))
 		if planned == nil {
 			return nil, err

@@ -32,6 +32,7 @@ type result interface {
 // table holds rows of cells, including the header rows.
 type table struct{ rows [][]string }
 
+// row adds a row. It escapes control characters, and shows an empty cell as "-".
 func (t *table) row(cells ...any) {
 	row := make([]string, len(cells))
 	for i, cell := range cells {
@@ -43,12 +44,12 @@ func (t *table) row(cells ...any) {
 // gap adds an empty line.
 func (t *table) gap() { t.rows = append(t.rows, nil) }
 
-func (o *options) print(w io.Writer, found result) error {
+func (o *options) print(w io.Writer, output result) error {
 	if o.json {
-		return WriteJSON(w, found)
+		return WriteJSON(w, output)
 	}
 	var t table
-	found.table(&t)
+	output.table(&t)
 	columns := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	for _, row := range t.rows {
 		fmt.Fprintln(columns, strings.Join(row, "\t"))
@@ -65,7 +66,7 @@ func Printable(text string) string { return escape.Text(text) }
 // escapes, which does not change the decoded value.
 func WriteJSON(w io.Writer, value any) error { return writeJSON(w, value, "  ") }
 
-// writeJSON writes one line if indent is empty.
+// writeJSON is WriteJSON with the given indentation. It writes a single line if indent is empty.
 func writeJSON(w io.Writer, value any, indent string) error {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
@@ -75,7 +76,7 @@ func writeJSON(w io.Writer, value any, indent string) error {
 		return err
 	}
 	var out bytes.Buffer
-	for _, r := range text.String() { // outside of strings there is nothing to escape
+	for _, r := range text.String() { // characters that need escaping occur only inside JSON strings
 		if r == '\n' || unicode.IsGraphic(r) {
 			out.WriteRune(r)
 			continue

@@ -45,7 +45,7 @@ func produce(o *options) *cobra.Command {
 			`  printf 'a 1\nb 2\n' | kafka-gateway produce orders -f '%k %v\n'`,
 		RunE: func(c *cobra.Command, args []string) error {
 			p.topic = args[0]
-			// escaped escapes the control characters in the error's message.
+			// The error is reworded for the user, and its control characters are escaped.
 			return escaped(o.explainError(c, p.run(c)))
 		},
 	}
@@ -108,7 +108,7 @@ func (p *producer) run(c *cobra.Command) error {
 		if err := read(r); err != nil {
 			return err
 		}
-		// A JSON record without a value is a tombstone. With --tombstone, that is no surprise.
+		// A JSON record without a value becomes a tombstone. Do not warn about that with --tombstone.
 		if r.warning == warningNoValue && p.tombstone {
 			r.warning = ""
 		}
@@ -162,7 +162,7 @@ func (p *producer) applyFlags(r *kgo.Record) {
 	if len(r.Value) == 0 && p.tombstone {
 		r.Value = nil
 	} else if r.Value == nil && p.format != formatJSON {
-		r.Value = []byte{} // only -Z and JSON write a tombstone
+		r.Value = []byte{} // only --tombstone and JSON input can write a null value
 	}
 }
 

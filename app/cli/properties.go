@@ -31,7 +31,8 @@ func parseProperties(content []byte) (clientProperties, error) {
 	if !utf8.Valid(content) {
 		loader.Encoding = properties.ISO_8859_1
 	}
-	// The library continues a line only after \n, and rejects a backslash at the end of the file.
+	// The library handles a continuation backslash only before \n, and rejects one at the end of the
+	// file. So convert the line endings to LF, and append an empty line.
 	parsed, err := loader.LoadBytes([]byte(string(smallfile.WithLF(content)) + "\n\n"))
 	if err != nil {
 		return nil, fmt.Errorf("is not a valid properties file: %s", strings.TrimPrefix(err.Error(), "properties: "))
@@ -61,6 +62,7 @@ var ignoredPropertyFlags = [][2]string{{"group.id", "group"}, {"isolation.level"
 func (p clientProperties) warnAboutIgnored(c *cobra.Command) {
 	for _, pair := range ignoredPropertyFlags {
 		value, flag := p[pair[0]], c.Flags().Lookup(pair[1])
+		// read_uncommitted is the default isolation level, so ignoring it changes nothing.
 		if value != "" && value != "read_uncommitted" && flag != nil && !flag.Changed {
 			fmt.Fprintf(c.ErrOrStderr(), "kafka-gateway: warning: %s in --command-config is ignored; use --%s\n", pair[0], pair[1])
 		}
@@ -228,7 +230,8 @@ func skipHostnameCheck(c *tls.Config) {
 	}
 }
 
-// jaasOption is one name="value" of sasl.jaas.config.
+// jaasOption matches one name="value" option of sasl.jaas.config. It captures the name (group 1), and
+// a value that is in double quotes (2), in single quotes (3) or unquoted (4).
 var jaasOption = regexp.MustCompile(`([\w.]+)\s*=\s*(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|([^\s;"']+))`)
 
 // applySASL sets the SASL mechanism and the user from the sasl.* properties.

@@ -27,12 +27,12 @@ var (
 	quotaKeys   = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"}
 )
 
-// quotaEntity maps entity types to names. A nil name is the type's default.
+// quotaEntity maps entity types to names. A nil name means the default entity of that type.
 type quotaEntity map[string]*string
 
 func (e quotaEntity) String() string {
 	var parts []string
-	for _, kind := range slices.Backward(slices.Sorted(maps.Keys(e))) { // the user comes first
+	for _, kind := range slices.Backward(slices.Sorted(maps.Keys(e))) { // reverse order puts "user" first
 		parts = append(parts, kind+"="+*cmp.Or(e[kind], new("<default>")))
 	}
 	return strings.Join(parts, ",")
@@ -89,7 +89,7 @@ func quotasList(o *options) *cobra.Command {
 			}
 			filter = append(filter, kadm.DescribeClientQuotaComponent{Type: kind, MatchName: name, MatchType: match})
 		}
-		found, err := admin.DescribeClientQuotas(ctx, false, filter) // false: entities may have further types too
+		found, err := admin.DescribeClientQuotas(ctx, false, filter) // not strict: also match entities with additional types
 		if err != nil {
 			return nil, err
 		}

@@ -28,8 +28,8 @@ func parseFormat(text string) (string, error) {
 	return text, nil
 }
 
-// jsonRecord is a record as consume prints it and produce reads it. Bytes that are not UTF-8
-// are in the field with the suffix _base64, and the plain field is then null.
+// jsonRecord is a record as "consume" prints it and "produce" reads it. A key or value that is not
+// UTF-8 is in the field with the suffix _base64, and the plain field is then null.
 type jsonRecord struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`

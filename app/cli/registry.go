@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/config"
 )
 
-// schemaWait is how long consume waits for a schema before it prints records undecoded.
+// schemaWait is how long "consume" waits for a schema before it prints records undecoded.
 const schemaWait = 5 * time.Second
 
 // registryFlags holds the flags with the address and credentials of a schema registry.

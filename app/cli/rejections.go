@@ -31,7 +31,7 @@ type rejectionKey struct {
 	code      int16
 }
 
-// of returns the explanation of the first batch of a partition that failed with an error.
+// of returns the broker's explanation for the partition's first batch that failed with the given code.
 func (r *rejections) of(partition int32, code *kerr.Error) (rejection, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -63,7 +63,7 @@ func (r *rejections) watch(conn net.Conn) net.Conn {
 		requestHeader = 8 // API key, version and correlation ID
 		maxResponse   = 16 << 20
 	)
-	var versions sync.Map // of the Produce requests in flight, by correlation ID
+	var versions sync.Map // the API version of each Produce request in flight, by correlation ID
 	return &watchedConn{
 		Conn: conn,
 		written: frameSplitter{keep: requestHeader, handle: func(frame []byte) {
@@ -81,7 +81,8 @@ func (r *rejections) watch(conn net.Conn) net.Conn {
 	}
 }
 
-// addResponse reads what follows the correlation ID. It leaves a malformed response to franz-go.
+// addResponse records the errors in a Produce response. body starts after the correlation ID. A
+// malformed response is ignored here, because franz-go reports it.
 func (r *rejections) addResponse(version int16, body *kbin.Reader) {
 	response := kmsg.ProduceResponse{Version: version}
 	if response.IsFlexible() {
@@ -100,7 +101,8 @@ func (r *rejections) addResponse(version int16, body *kbin.Reader) {
 }
 
 // watchedConn passes all bytes that are written or read to a frameSplitter. It does so before the
-// broker or the client sees them, so a rejection is recorded before its callback runs.
+// broker or the client sees them, so a rejection is recorded before franz-go calls back for the
+// rejected records.
 type watchedConn struct {
 	net.Conn
 	written, read frameSplitter
@@ -125,7 +127,7 @@ type frameSplitter struct {
 
 	prefix    []byte
 	frame     []byte
-	remaining int64 // of the frame, once its prefix is complete
+	remaining int64 // the frame's bytes still to come; valid once prefix is complete
 }
 
 func (s *frameSplitter) feed(data []byte) {

@@ -35,8 +35,8 @@ type resetRows []resetRow
 
 func (rows resetRows) offsets() kadm.Offsets {
 	offsets := kadm.Offsets{}
-	for _, m := range rows {
-		offsets.AddOffset(m.Topic, m.Partition, m.After, -1) // -1: no leader epoch
+	for _, row := range rows {
+		offsets.AddOffset(row.Topic, row.Partition, row.After, -1) // -1: no leader epoch
 	}
 	return offsets
 }
@@ -90,16 +90,16 @@ func groupsReset(o *options) *cobra.Command {
 		if asShare && !isShareGroup {
 			committed, isShareGroup = nil, true
 		}
-		moves, err := planReset(ctx, admin, c, args[0], committed, topicArgs, to)
+		plan, err := planReset(ctx, admin, c, args[0], committed, topicArgs, to)
 		if err != nil {
 			return nil, err
 		}
 		if execute && isShareGroup {
-			err = alterShareOffsets(ctx, admin, args[0], moves)
+			err = alterShareOffsets(ctx, admin, args[0], plan)
 		} else if execute {
-			err = commitOffsets(ctx, admin, args[0], moves)
+			err = commitOffsets(ctx, admin, args[0], plan)
 		}
-		return to.at.withTimeNote(moves), err
+		return to.at.withTimeNote(plan), err
 	})
 	f := c.Flags()
 	f.StringArrayVarP(&topicArgs, "topic", "t", nil, "topic to reset, as TOPIC or TOPIC:0,1,2 for specific partitions; may be repeated (default: all partitions with committed offsets)")
@@ -131,7 +131,7 @@ func planReset(ctx context.Context, admin adminClient, c *cobra.Command, group s
 	if err != nil {
 		return nil, err
 	}
-	moves := resetRows{}
+	plan := resetRows{}
 	for _, topic := range topics.Sorted() {
 		for _, p := range topic.Partitions {
 			start, startErr := offsetIn(starts, topic.Topic, p)
@@ -139,20 +139,20 @@ func planReset(ctx context.Context, admin adminClient, c *cobra.Command, group s
 			if err := cmp.Or(startErr, endErr); err != nil {
 				return nil, err
 			}
-			move := resetRow{Topic: topic.Topic, Partition: p, Before: -1}
+			row := resetRow{Topic: topic.Topic, Partition: p, Before: -1}
 			if current, ok := committed.Lookup(topic.Topic, p); current.Err != nil {
 				return nil, fmt.Errorf("%s/%d: %w", topic.Topic, p, simplifyError(current.Err))
 			} else if ok {
-				move.Before = current.At
+				row.Before = current.At
 			}
-			if move.After, err = targetOffset(move); err != nil {
+			if row.After, err = targetOffset(row); err != nil {
 				return nil, err
 			}
-			move.After = min(max(move.After, start), end)
-			moves = append(moves, move)
+			row.After = min(max(row.After, start), end)
+			plan = append(plan, row)
 		}
 	}
-	return moves, nil
+	return plan, nil
 }
 
 // offsetIn returns a partition's offset from a ListOffsets result. It returns −1 and an error if
@@ -189,7 +189,7 @@ func partitionsToReset(ctx context.Context, admin adminClient, group string, com
 // resolve returns a function that computes a partition's target offset.
 func (to resetTarget) resolve(ctx context.Context, admin adminClient, c *cobra.Command, topics []string, starts, ends kadm.ListedOffsets) (func(resetRow) (int64, error), error) {
 	listed := func(offsets kadm.ListedOffsets) func(resetRow) (int64, error) {
-		return func(m resetRow) (int64, error) { return offsetIn(offsets, m.Topic, m.Partition) }
+		return func(row resetRow) (int64, error) { return offsetIn(offsets, row.Topic, row.Partition) }
 	}
 	switch flags := c.Flags(); {
 	case flags.Changed("to-earliest"):
@@ -199,11 +199,11 @@ func (to resetTarget) resolve(ctx context.Context, admin adminClient, c *cobra.C
 	case flags.Changed("to-offset"):
 		return func(resetRow) (int64, error) { return to.offset, nil }, nil
 	case flags.Changed("shift-by"):
-		return func(m resetRow) (int64, error) {
-			if m.Before < 0 {
-				return 0, fmt.Errorf("%s/%d: the group has committed nothing that could be shifted", m.Topic, m.Partition)
+		return func(row resetRow) (int64, error) {
+			if row.Before < 0 {
+				return 0, fmt.Errorf("%s/%d: the group has committed nothing that could be shifted", row.Topic, row.Partition)
 			}
-			return m.Before + min(to.shift, math.MaxInt64-m.Before), nil
+			return row.Before + min(to.shift, math.MaxInt64-row.Before), nil
 		}, nil
 	}
 	// The remaining flags, --to-time and --by-duration, both set to.at. If no record is that
@@ -214,7 +214,7 @@ func (to resetTarget) resolve(ctx context.Context, admin adminClient, c *cobra.C
 
 // commitOffsets commits the planned offsets. If the group has gained members in the meantime, the
 // coordinator rejects all of them.
-func commitOffsets(ctx context.Context, admin adminClient, group string, moves resetRows) error {
+func commitOffsets(ctx context.Context, admin adminClient, group string, plan resetRows) error {
 	described, err := admin.DescribeGroups(ctx, group)
 	if err != nil {
 		return addNamesIfDenied(err, group)
@@ -222,8 +222,8 @@ func commitOffsets(ctx context.Context, admin adminClient, group string, moves r
 	if g := described[group]; len(g.Members) > 0 {
 		return hasMembersError(group)
 	}
-	responses, err := admin.CommitOffsets(ctx, group, moves.offsets())
-	for _, response := range responses.Sorted() { // an error of the group is repeated for each partition
+	responses, err := admin.CommitOffsets(ctx, group, plan.offsets())
+	for _, response := range responses.Sorted() { // a group-level error is repeated for each partition
 		switch {
 		case errors.Is(response.Err, kerr.GroupAuthorizationFailed):
 			return addNamesIfDenied(response.Err, group)
@@ -236,21 +236,21 @@ func commitOffsets(ctx context.Context, admin adminClient, group string, moves r
 	if err != nil {
 		return addNamesIfDenied(err, group)
 	}
-	return moves.markDone(func(m resetRow) (bool, error) {
-		response, ok := responses.Lookup(m.Topic, m.Partition)
+	return plan.markDone(func(row resetRow) (bool, error) {
+		response, ok := responses.Lookup(row.Topic, row.Partition)
 		return ok, response.Err
 	})
 }
 
-// markDone sets Done on each row that the cluster has committed, and returns the errors of the
-// others. response looks up a row's partition in the cluster's response.
+// markDone sets Done on each row whose offset the cluster has stored, and returns the errors of the
+// other rows. response looks up a row's partition in the cluster's response.
 func (rows resetRows) markDone(response func(resetRow) (responded bool, err error)) (failures error) {
-	for i, m := range rows {
-		switch responded, err := response(m); {
+	for i, row := range rows {
+		switch responded, err := response(row); {
 		case !responded:
-			failures = errors.Join(failures, fmt.Errorf("%s/%d: no answer", m.Topic, m.Partition))
+			failures = errors.Join(failures, fmt.Errorf("%s/%d: no answer", row.Topic, row.Partition))
 		case err != nil:
-			failures = errors.Join(failures, fmt.Errorf("%s/%d: %w", m.Topic, m.Partition, simplifyError(err)))
+			failures = errors.Join(failures, fmt.Errorf("%s/%d: %w", row.Topic, row.Partition, simplifyError(err)))
 		default:
 			rows[i].Done = true
 		}

@@ -66,7 +66,7 @@ var requiredPermissions = map[string]string{
 	"transactions abort":    "WRITE on the transactional ID",
 }
 
-// permissionsHint refers to the command that lists the permissions of all APIs.
+// permissionsHint returns a hint that points the user to the command that lists each API's permissions.
 func (o *options) permissionsHint() string { return "(see " + o.program + " apis --acl)" }
 
 // nameOf returns a command's path without the program's name, as in "topics list".
@@ -89,15 +89,15 @@ type resultWithNote struct {
 	note string
 }
 
-// MarshalJSON returns the result alone.
-func (a resultWithNote) MarshalJSON() ([]byte, error) { return json.Marshal(a.result) }
+// MarshalJSON encodes the result without the note.
+func (r resultWithNote) MarshalJSON() ([]byte, error) { return json.Marshal(r.result) }
 
 // printNotes writes the notes about a result, such as what it omits, to w.
-func (o *options) printNotes(w io.Writer, found result) {
-	if n, ok := found.(resultWithNote); ok {
+func (o *options) printNotes(w io.Writer, output result) {
+	if n, ok := output.(resultWithNote); ok {
 		fmt.Fprintln(w, "kafka-gateway: note:", n.note)
 	}
-	if topics, _ := found.(topicDetailsList); topics.withHiddenConfigs() != nil {
+	if topics, _ := output.(topicDetailsList); topics.withHiddenConfigs() != nil {
 		fmt.Fprintln(w, "kafka-gateway: note:", Printable(fmt.Sprintf("configs of %s are hidden without DESCRIBE_CONFIGS on the topic; the command ran as %s %s",
 			list(topics.withHiddenConfigs()), o.connection.describeUser(), o.permissionsHint())))
 	}

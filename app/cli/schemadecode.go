@@ -11,7 +11,8 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
 
-// decoding is what consume --json reports about the schemas of a record.
+// decoding is what "consume --json" reports about decoding a record's key and value: the schema, an
+// error if decoding failed, and a warning if the decoded text is incomplete.
 type decoding struct {
 	KeySchema    *schemas.Schema `json:"key_schema,omitempty"`
 	KeyError     string          `json:"key_error,omitempty"`
@@ -59,7 +60,7 @@ func (d *schemaDecoder) decode(ctx context.Context, r *kgo.Record) (*kgo.Record,
 	return r, result
 }
 
-// err reports the records that could not be decoded.
+// err returns an error with the number of records that could not be decoded, or nil if there are none.
 func (d *schemaDecoder) err() error {
 	if d.undecoded == 0 {
 		return nil

@@ -24,7 +24,7 @@ type schemaEncoder struct {
 // fieldEncoder is the part of a schemaEncoder for keys, or for values.
 type fieldEncoder struct {
 	name, header     string // "key" or "value", and the record header that can identify its schema
-	subject, message string
+	subject, message string // the registry subject, and the name of the Protobuf message type
 	version          int
 	encoder          *schemas.Encoder // nil: the field is not converted
 }
@@ -87,9 +87,9 @@ func (e *schemaEncoder) encode(r *inputRecord) error {
 
 // encode replaces the JSON in data, which is the record's key or value, with its serialized form. A
 // null stays null. If the input came from "consume --json", info tells how that command
-// decoded the field. encode returns an error rather than write something other than the original
-// record: text that was decoded only in part or not at all, or decoded text with no schema to
-// encode it.
+// decoded the field. encode returns an error if the result would not be a faithful copy of the
+// original record. That is so if decoding was incomplete or failed, or if the field was decoded and
+// no schema is given to encode it again.
 func (f *fieldEncoder) encode(r *kgo.Record, data *[]byte, info decodeInfo) (err error) {
 	const copyRaw = "copy the bytes with consume and produce without --registry"
 	switch {

@@ -62,7 +62,7 @@ func describeShareGroup(ctx context.Context, admin adminClient, name string) (*g
 	for _, topic := range partitions.Sorted() {
 		for _, p := range topic.Partitions {
 			row := lagRow{Topic: topic.Topic, Partition: p, Committed: -1, Lag: -1}
-			row.Start, _ = offsetIn(starts, topic.Topic, p) // the lag does not depend on these
+			row.Start, _ = offsetIn(starts, topic.Topic, p) // errors are ignored: the broker reports the lag itself
 			row.End, _ = offsetIn(ends, topic.Topic, p)
 			if o, ok := offsets[topic.Topic][p]; o.Err != nil {
 				row.setError(o.Err)
@@ -83,6 +83,7 @@ func shareOffsets(ctx context.Context, admin adminClient, group string) (kadm.Sh
 }
 
 // groupOffsets returns a group's committed offsets, or its start offsets if it is a share group.
+// share reports which of the two it is.
 func groupOffsets(ctx context.Context, admin adminClient, group string) (_ kadm.OffsetResponses, share bool, _ error) {
 	committed, err := admin.FetchOffsets(ctx, group)
 	if err != nil {
@@ -108,20 +109,21 @@ func groupOffsets(ctx context.Context, admin adminClient, group string) (_ kadm.
 }
 
 // alterShareOffsets carries out "groups reset" for a share group, by setting its start offsets.
-func alterShareOffsets(ctx context.Context, admin adminClient, group string, moves resetRows) error {
-	responses, err := admin.AlterShareGroupOffsets(ctx, group, moves.offsets())
+func alterShareOffsets(ctx context.Context, admin adminClient, group string, plan resetRows) error {
+	responses, err := admin.AlterShareGroupOffsets(ctx, group, plan.offsets())
 	if errors.Is(err, kerr.NonEmptyGroup) {
 		return hasMembersError(group)
 	} else if err != nil {
 		return err
 	}
-	return moves.markDone(func(m resetRow) (bool, error) {
-		err, ok := responses[m.Topic][m.Partition]
+	return plan.markDone(func(row resetRow) (bool, error) {
+		err, ok := responses[row.Topic][row.Partition]
 		return ok, err
 	})
 }
 
-// forgetShareOffsets deletes a share group's offsets in whole topics.
+// forgetShareOffsets carries out "groups forget" for a share group. It deletes the group's offsets
+// for all partitions of the topics.
 func forgetShareOffsets(ctx context.Context, admin adminClient, group string, topics []string) (result, error) {
 	responses, err := admin.DeleteShareGroupOffsets(ctx, group, topics...)
 	if errors.Is(err, kerr.NonEmptyGroup) {

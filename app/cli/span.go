@@ -36,65 +36,66 @@ type offsetRange struct {
 	fromEnd  bool     // n counts back from the end; otherwise forward from the start
 	n        int64    // not negative
 	at       timeFlag // the start time; if set, n is not used
-	toEnd    bool     // the range has an end: the current log end offset, stop or until, whichever is first
+	toEnd    bool     // the range has an end: the earliest of the log end offset and the next two fields
 	stop     int64    // the first offset not to read, or math.MaxInt64
 	until    timeFlag // the end time, if set
 }
 
 // Set implements pflag.Value.
-func (s *offsetRange) Set(text string) (err error) {
-	*s = offsetRange{text: text, stop: math.MaxInt64}
-	text, s.toEnd = strings.CutSuffix(strings.TrimSpace(text), ":end")
+func (r *offsetRange) Set(text string) (err error) {
+	*r = offsetRange{text: text, stop: math.MaxInt64}
+	text, r.toEnd = strings.CutSuffix(strings.TrimSpace(text), ":end")
 	now := time.Now()
-	if start, until, found := strings.Cut(text, ":@"); found && !s.toEnd {
-		if s.until, err = timeOrAgo(until, now); err != nil {
+	if start, until, found := strings.Cut(text, ":@"); found && !r.toEnd {
+		if r.until, err = timeOrAgo(until, now); err != nil {
 			return err
 		}
-		text, s.toEnd = start, true
+		text, r.toEnd = start, true
 	}
 	if when, found := strings.CutPrefix(text, "@"); found {
-		return s.setTimes(when, now)
+		return r.setTimes(when, now)
 	}
-	if start, stop, found := strings.Cut(text, ":"); found && !s.toEnd {
-		if text, s.toEnd = start, stop != ""; s.toEnd {
+	if start, stop, found := strings.Cut(text, ":"); found && !r.toEnd {
+		if text, r.toEnd = start, stop != ""; r.toEnd {
 			// Limiting numbers to 63 bits leaves room to add an offset to them without overflow.
-			if s.stop, err = parse.Int(stop, 63); err != nil || strings.ContainsAny(stop, "+-") {
-				return fmt.Errorf("%q does not end in :end, an offset or @TIME", s.text)
+			if r.stop, err = parse.Int(stop, 63); err != nil || strings.ContainsAny(stop, "+-") {
+				return fmt.Errorf("%q does not end in :end, an offset or @TIME", r.text)
 			}
 		}
 	}
 	if word, err := parse.Enum(text, "", "start", "earliest", "oldest", "beginning", "end", "latest", "newest"); err == nil {
-		s.fromEnd = slices.Contains([]string{"end", "latest", "newest"}, word)
+		r.fromEnd = slices.Contains([]string{"end", "latest", "newest"}, word)
 		return nil
 	}
-	s.fromEnd, s.absolute = text[0] == '-', text[0] != '-' && text[0] != '+'
-	if s.n, err = parse.Int(text, 63); err != nil {
-		return fmt.Errorf("%q is not start, end, an offset, +N, -N or @TIME", s.text)
+	r.fromEnd, r.absolute = text[0] == '-', text[0] != '-' && text[0] != '+'
+	if r.n, err = parse.Int(text, 63); err != nil {
+		return fmt.Errorf("%q is not start, end, an offset, +N, -N or @TIME", r.text)
 	}
-	if s.n = max(s.n, -s.n); s.absolute && s.stop < s.n {
-		return fmt.Errorf("the range ends at offset %d, before it starts at %d", s.stop, s.n)
+	if r.n = max(r.n, -r.n); r.absolute && r.stop < r.n {
+		return fmt.Errorf("the range ends at offset %d, before it starts at %d", r.stop, r.n)
 	}
 	return nil
 }
 
 // setTimes parses the text after a leading @. That is a start time, or START:END without a second
 // @, as rpk writes a range. Times contain colons too, so it tries each colon as the separator.
-func (s *offsetRange) setTimes(text string, now time.Time) (err error) {
-	s.at, err = timeOrAgo(text, now)
-	for i := 0; i < len(text) && err != nil && !s.toEnd; i++ {
+func (r *offsetRange) setTimes(text string, now time.Time) (err error) {
+	r.at, err = timeOrAgo(text, now)
+	for i := 0; i < len(text) && err != nil && !r.toEnd; i++ {
 		if text[i] == ':' { // a possible separator
 			if at, until, ok := timeRange(text[:i], text[i+1:], now); ok {
-				s.at, s.until, s.toEnd, err = at, until, true, nil
+				r.at, r.until, r.toEnd, err = at, until, true, nil
 			}
 		}
 	}
-	if err == nil && !s.until.IsZero() && s.until.Before(s.at.Time) {
-		return fmt.Errorf("the range ends at %v, before it starts at %v", &s.until, &s.at)
+	if err == nil && !r.until.IsZero() && r.until.Before(r.at.Time) {
+		return fmt.Errorf("the range ends at %v, before it starts at %v", &r.until, &r.at)
 	}
 	return err
 }
 
-// timeRange reads an optional start, and an end that is a time or the length of the range.
+// timeRange parses the two halves of START:END. start is a time, or empty. end is a time or, after a
+// start time, the length of the range.
 func timeRange(start, end string, now time.Time) (at, until timeFlag, ok bool) {
 	until, endErr := timeOrAgo(end, now)
 	if start == "" {
@@ -112,11 +113,11 @@ func timeRange(start, end string, now time.Time) (at, until timeFlag, ok bool) {
 	return at, until, endErr == nil
 }
 
-// timeOrAgo reads a time, or a negative duration from now.
-func timeOrAgo(text string, now time.Time) (m timeFlag, err error) {
+// timeOrAgo parses a time, or a negative duration such as -1h, which counts back from now.
+func timeOrAgo(text string, now time.Time) (at timeFlag, err error) {
 	if !strings.HasPrefix(text, "-") {
-		err = m.Set(text)
-		return m, err
+		err = at.Set(text)
+		return at, err
 	}
 	ago, err := parse.Duration(text)
 	return timeFlag{time.UnixMilli(max(0, now.Add(ago).UnixMilli()))}, err
@@ -124,46 +125,46 @@ func timeOrAgo(text string, now time.Time) (m timeFlag, err error) {
 
 // describeTimes describes the times of the range as they were understood. It is empty if there are
 // none.
-func (s *offsetRange) describeTimes() string {
+func (r *offsetRange) describeTimes() string {
 	var parts []string
-	if !s.at.IsZero() {
-		parts = append(parts, "from the time "+s.at.String())
+	if !r.at.IsZero() {
+		parts = append(parts, "from the time "+r.at.String())
 	}
-	if !s.until.IsZero() {
-		parts = append(parts, "until the time "+s.until.String())
+	if !r.until.IsZero() {
+		parts = append(parts, "until the time "+r.until.String())
 	}
 	return strings.Join(parts, " ")
 }
 
-func (s *offsetRange) String() string { return s.text }
+func (r *offsetRange) String() string { return r.text }
 
 // Type implements pflag.Value.
-func (s *offsetRange) Type() string { return "position" }
+func (r *offsetRange) Type() string { return "position" }
 
 // offset returns the start of the range as a kgo.Offset, which franz-go resolves for each
 // partition.
-func (s *offsetRange) offset() kgo.Offset {
+func (r *offsetRange) offset() kgo.Offset {
 	switch {
-	case !s.at.IsZero():
-		return kgo.NewOffset().AfterMilli(s.at.UnixMilli())
-	case s.absolute:
-		return kgo.NewOffset().At(s.n)
-	case s.fromEnd:
-		return kgo.NewOffset().AtEnd().Relative(-s.n)
+	case !r.at.IsZero():
+		return kgo.NewOffset().AfterMilli(r.at.UnixMilli())
+	case r.absolute:
+		return kgo.NewOffset().At(r.n)
+	case r.fromEnd:
+		return kgo.NewOffset().AtEnd().Relative(-r.n)
 	}
-	return kgo.NewOffset().AtStart().Relative(s.n)
+	return kgo.NewOffset().AtStart().Relative(r.n)
 }
 
 // firstOffset returns the first offset to read in a partition with the given start and end offsets. If
 // the range starts at a time, the caller passes the offset for that time as start.
-func (s *offsetRange) firstOffset(start, end int64) int64 {
+func (r *offsetRange) firstOffset(start, end int64) int64 {
 	switch {
-	case s.absolute:
-		return min(max(s.n, start), end)
-	case s.fromEnd:
-		return max(end-s.n, start)
+	case r.absolute:
+		return min(max(r.n, start), end)
+	case r.fromEnd:
+		return max(end-r.n, start)
 	}
-	return min(start+s.n, end)
+	return min(start+r.n, end)
 }
 
 type topicPartition struct {
@@ -174,53 +175,54 @@ type topicPartition struct {
 // unreadRange is the range of a partition's offsets that is still to be read. end is exclusive.
 type unreadRange struct{ next, end int64 }
 
-// unreadRanges holds the partitions that have not been read to their end. Nil means that the
-// consumer has no end.
+// unreadRanges holds the partitions that have not been read to their end. It is nil if --offset
+// gives no end.
 type unreadRanges map[topicPartition]unreadRange
 
-// take records that r has been fetched, and reports whether it is within the range to print.
+// take advances r's partition past r, and reports whether r is within the range to print.
 func (unread unreadRanges) take(client *kgo.Client, r *kgo.Record) bool {
 	if unread == nil {
 		return true
 	}
-	at := topicPartition{r.Topic, r.Partition}
-	u, unfinished := unread[at]
+	tp := topicPartition{r.Topic, r.Partition}
+	u, unfinished := unread[tp]
 	if unfinished {
-		unread.advance(client, at, r.Offset+1)
+		unread.advance(client, tp, r.Offset+1)
 	}
 	return unfinished && r.Offset < u.end
 }
 
 // advance sets the next offset to read in a partition. If that reaches the end, it removes the
 // partition from unread and stops fetching it.
-func (unread unreadRanges) advance(client *kgo.Client, at topicPartition, next int64) {
-	if end := unread[at].end; next < end {
-		unread[at] = unreadRange{next, end}
+func (unread unreadRanges) advance(client *kgo.Client, tp topicPartition, next int64) {
+	if end := unread[tp].end; next < end {
+		unread[tp] = unreadRange{next, end}
 		return
 	}
-	delete(unread, at)
-	client.PauseFetchPartitions(map[string][]int32{at.topic: {at.partition}})
+	delete(unread, tp)
+	client.PauseFetchPartitions(map[string][]int32{tp.topic: {tp.partition}})
 }
 
-// resolveRanges finds the offsets at which each chosen partition starts and currently ends.
-func (k *consumer) resolveRanges(ctx context.Context, admin adminClient, found kadm.TopicDetails) (unreadRanges, error) {
+// resolveRanges converts --offset to a range of offsets for each selected partition of the found
+// topics. If --offset gives an end, partitions with nothing to read are omitted.
+func (cons *consumer) resolveRanges(ctx context.Context, admin adminClient, found kadm.TopicDetails) (unreadRanges, error) {
 	starts, ends, err := offsetBounds(ctx, admin, found.Names())
-	if err == nil && k.readCommitted {
+	if err == nil && cons.readCommitted {
 		ends, err = admin.ListCommittedOffsets(ctx, found.Names()...) // the last stable offsets
 	}
-	if err == nil && !k.offsets.at.IsZero() {
-		starts, err = admin.ListOffsetsAfterMilli(ctx, k.offsets.at.UnixMilli(), found.Names()...)
+	if err == nil && !cons.offsets.at.IsZero() {
+		starts, err = admin.ListOffsetsAfterMilli(ctx, cons.offsets.at.UnixMilli(), found.Names()...)
 	}
 	stops := ends
-	if err == nil && !k.offsets.until.IsZero() {
-		stops, err = admin.ListOffsetsAfterMilli(ctx, k.offsets.until.UnixMilli(), found.Names()...)
+	if err == nil && !cons.offsets.until.IsZero() {
+		stops, err = admin.ListOffsetsAfterMilli(ctx, cons.offsets.until.UnixMilli(), found.Names()...)
 	}
 	if err != nil {
 		return nil, err
 	}
 	unread := unreadRanges{}
 	for topic, detail := range found {
-		partitions := k.partitions
+		partitions := cons.partitions
 		if len(partitions) == 0 {
 			partitions = detail.Partitions.Numbers()
 		}
@@ -234,7 +236,7 @@ func (k *consumer) resolveRanges(ctx context.Context, admin adminClient, found k
 			if err := cmp.Or(start.Err, stop.Err, end.Err); err != nil {
 				return nil, fmt.Errorf("%s/%d: %w", topic, p, simplifyError(err))
 			}
-			if u := (unreadRange{k.offsets.firstOffset(start.Offset, end.Offset), min(end.Offset, stop.Offset, k.offsets.stop)}); u.next < u.end || !k.offsets.toEnd {
+			if u := (unreadRange{cons.offsets.firstOffset(start.Offset, end.Offset), min(end.Offset, stop.Offset, cons.offsets.stop)}); u.next < u.end || !cons.offsets.toEnd {
 				unread[topicPartition{topic, p}] = u
 			}
 		}
@@ -244,17 +246,17 @@ func (k *consumer) resolveRanges(ctx context.Context, admin adminClient, found k
 
 // skipGaps is called when a poll returns nothing. It advances each partition past offsets that hold
 // no record, so that the command does not wait forever for the end of its range. Compaction,
-// retention and record filters can remove the last records of a partition, and franz-go does not
-// report its position, so skipGaps finds the next record with its own Fetch requests.
-func (k *consumer) skipGaps(ctx context.Context, admin adminClient, unread unreadRanges) error {
-	ctx, cancel := context.WithTimeout(ctx, k.timeout)
+// retention and the gateway's record filters can remove the last records of a partition. franz-go does
+// not report its position, so skipGaps finds the next record with its own Fetch requests.
+func (cons *consumer) skipGaps(ctx context.Context, admin adminClient, unread unreadRanges) error {
+	ctx, cancel := context.WithTimeout(ctx, cons.timeout)
 	defer cancel()
-	for at, u := range unread {
-		next, err := k.nextRecord(ctx, admin, at, u)
+	for tp, u := range unread {
+		next, err := cons.nextRecord(ctx, admin, tp, u)
 		if err != nil {
-			return fmt.Errorf("%s/%d: %w", at.topic, at.partition, simplifyError(err))
+			return fmt.Errorf("%s/%d: %w", tp.topic, tp.partition, simplifyError(err))
 		}
-		unread.advance(admin.kgoClient, at, next)
+		unread.advance(admin.kgoClient, tp, next)
 		if next < u.end {
 			return nil // the client has records to deliver
 		}
@@ -262,23 +264,23 @@ func (k *consumer) skipGaps(ctx context.Context, admin adminClient, unread unrea
 	return nil
 }
 
-// nextRecord returns the offset of the first unread record, or the end if there is none.
-func (k *consumer) nextRecord(ctx context.Context, admin adminClient, at topicPartition, u unreadRange) (int64, error) {
-	found, err := existingTopics(ctx, admin, at.topic)
+// nextRecord returns the offset of the partition's first unread record, or u.end if there is none.
+func (cons *consumer) nextRecord(ctx context.Context, admin adminClient, tp topicPartition, u unreadRange) (int64, error) {
+	found, err := existingTopics(ctx, admin, tp.topic)
 	if err != nil {
 		return 0, err
 	}
-	starts, err := admin.ListStartOffsets(ctx, at.topic)
+	starts, err := admin.ListStartOffsets(ctx, tp.topic)
 	if err != nil {
 		return 0, err
 	}
-	leader := admin.kgoClient.Broker(int(found[at.topic].Partitions[at.partition].Leader))
-	for next := max(u.next, starts[at.topic][at.partition].Offset); next < u.end; {
+	leader := admin.kgoClient.Broker(int(found[tp.topic].Partitions[tp.partition].Leader))
+	for next := max(u.next, starts[tp.topic][tp.partition].Offset); next < u.end; {
 		partition := kmsg.NewFetchRequestTopicPartition()
-		partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = at.partition, next, 1<<20
+		partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = tp.partition, next, 1<<20
 		req := kmsg.NewPtrFetchRequest()
-		req.Topics = []kmsg.FetchRequestTopic{{Topic: at.topic, TopicID: found[at.topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
-		if k.readCommitted {
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: tp.topic, TopicID: found[tp.topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+		if cons.readCommitted {
 			req.IsolationLevel = 1 // read_committed
 		}
 		resp, err := req.RequestWith(ctx, leader)
@@ -286,7 +288,7 @@ func (k *consumer) nextRecord(ctx context.Context, admin adminClient, at topicPa
 			return next, err
 		}
 		fetched, after := kgo.ProcessFetchPartition(
-			kgo.ProcessFetchPartitionOpts{Offset: next, KeepControlRecords: true, IsolationLevel: k.isolation(), Topic: at.topic, Partition: at.partition},
+			kgo.ProcessFetchPartitionOpts{Offset: next, KeepControlRecords: true, IsolationLevel: cons.isolation(), Topic: tp.topic, Partition: tp.partition},
 			&resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 		switch {
 		case len(fetched.Records) > 0:

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// This file finds "stopped" groups, which have committed offsets but no members. The gateway's
-// memory coordinator forgets such groups, so ListGroups omits them. Their names can still be read
-// from the __consumer_offsets topic.
+// This file finds "stopped" groups, which have committed offsets but no members. A gateway with the
+// memory coordinator (groups.coordinator: memory) deletes such groups, so ListGroups omits them.
+// Their offsets remain, so their names can still be read from the __consumer_offsets topic.
 
 const (
 	stoppedGroupsNote = "stopped groups are not listed, because groups.coordinator is memory; groups describe --all shows their offsets"
@@ -25,8 +25,8 @@ const (
 )
 
 // usesMemoryCoordinator reports whether the cluster is a gateway with the memory coordinator. That
-// coordinator never expires offsets, so it is recognized by the maximum value of
-// offsets.retention.minutes.
+// coordinator never expires offsets, so the gateway then reports offsets.retention.minutes as
+// math.MaxInt32.
 func usesMemoryCoordinator(ctx context.Context, admin adminClient) (bool, error) {
 	brokers, err := admin.ListBrokers(ctx)
 	if err != nil || len(brokers) == 0 {
@@ -66,13 +66,13 @@ func (o *options) describeAllGroups(ctx context.Context, admin adminClient) (res
 // times.
 func (o *options) groupsWithOffsets(ctx context.Context, admin adminClient) (groups []string, _ error) {
 	// Read the topic from its start to its current end, as "consume --offset :end" does.
-	k := &consumer{options: o, offsets: offsetRange{toEnd: true, stop: math.MaxInt64}}
-	unread, err := k.assign(ctx, admin, []string{offsetsTopic})
+	cons := &consumer{options: o, offsets: offsetRange{toEnd: true, stop: math.MaxInt64}}
+	unread, err := cons.assign(ctx, admin, []string{offsetsTopic})
 	if err != nil {
 		return nil, err
 	}
 	committed := map[string]string{} // the group, by record key
-	err = k.poll(ctx, admin, unread, io.Discard, func(records []*kgo.Record) error {
+	err = cons.poll(ctx, admin, unread, io.Discard, func(records []*kgo.Record) error {
 		for _, r := range records {
 			var key kmsg.OffsetCommitKey
 			if r.Value == nil {

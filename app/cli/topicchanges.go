@@ -209,7 +209,7 @@ func topicsTrim(o *options) *cobra.Command {
 }
 
 // explainTrimError adds the reason why a partition was not trimmed, if the error code alone is
-// unclear.
+// unclear. end is the partition's end offset, or the zero value if that is unknown.
 func explainTrimError(err error, end kadm.ListedOffset) error {
 	switch {
 	case errors.Is(err, kerr.PolicyViolation):

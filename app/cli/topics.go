@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// topics returns the "topics" command. family builds a command that only holds subcommands.
+// topics returns the "topics" command, which only holds subcommands.
 func topics(o *options) *cobra.Command {
 	return family("topics", "List, describe, create, alter, move, delete and trim topics",
 		topicsList(o), topicsDescribe(o), topicsCreate(o), topicsAlter(o), topicsDelete(o), topicsTrim(o), topicsMove(o), topicsAcceptLoss(o))
@@ -159,7 +159,7 @@ func diskSizes(ctx context.Context, admin adminClient, found kadm.TopicDetails) 
 // topicDetails is the detailed description of a topic.
 type topicDetails struct {
 	Topic      string            `json:"topic"`
-	ID         string            `json:"id"` // as Kafka's tools write it
+	ID         string            `json:"id"` // in base64, as Kafka's tools print it
 	Partitions []partitionRow    `json:"partitions"`
 	Configs    map[string]string `json:"configs"` // the topic's overrides; null: the caller may not describe its configs
 }

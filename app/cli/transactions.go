@@ -94,7 +94,7 @@ func (all transactionDetailsList) table(t *table) {
 		if i > 0 {
 			t.gap()
 		}
-		var started timeFlag
+		var started timeFlag // used only to format the time
 		if txn.Started >= 0 {
 			started.Time = time.UnixMilli(txn.Started)
 		}
@@ -141,7 +141,8 @@ func transactionsDescribe(o *options) *cobra.Command {
 		})}
 }
 
-// describeTransaction asks for one ID, because kadm fails a whole request if one is denied.
+// describeTransaction describes one transactional ID, and retries while the coordinator is not ready.
+// IDs are not batched, because kadm fails a whole request if authorization is denied for one of them.
 func describeTransaction(ctx context.Context, admin adminClient, id string) (kadm.DescribedTransaction, error) {
 	for {
 		described, err := admin.DescribeTransactions(ctx, id)

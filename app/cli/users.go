@@ -69,7 +69,8 @@ func credentialsOf(ctx context.Context, admin adminClient, user string) ([]kadm.
 	}
 }
 
-// alterCredential changes one credential. A request may name each user only once.
+// alterCredential removes or sets one credential of a user. Each credential needs its own request,
+// because AlterUserScramCredentials rejects a request that names a user twice.
 func alterCredential(ctx context.Context, admin adminClient, user string, remove []kadm.DeleteSCRAM, set []kadm.UpsertSCRAM) error {
 	altered, err := admin.AlterUserSCRAMs(ctx, remove, set)
 	if err != nil {

@@ -31,9 +31,9 @@ func (w *watchdog) sent() {
 	}
 }
 
-// completed counts a record as no longer in flight, and calls report. The timer is stopped
-// meanwhile, because report prints, and may block for as long as a pager such as less does not read
-// the output.
+// completed calls report, which prints a record's result, and counts the record as no longer in
+// flight. The timer is stopped while report runs, because printing can block, for example when the
+// output goes to a pager such as less.
 func (w *watchdog) completed(report func()) {
 	w.timer.Stop()
 	report()

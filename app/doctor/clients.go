@@ -26,9 +26,10 @@ import (
 // little.
 const maxTimestampSkew = time.Minute
 
-// clients connects as a Kafka client, and checks the cluster as clients see it.
+// clients connects as a Kafka client, and checks the cluster as clients see it. s.Local is set if
+// the gateway is on this machine, in which case s also describes its configuration.
 func (s Setup) clients(ctx context.Context) []Finding {
-	ctx, cancel := context.WithTimeout(ctx, 6*requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 6*requestTimeout) // shared by all the requests below
 	defer cancel()
 	client, err := cli.Connect(ctx, s.Bootstrap, s.Connection)
 	if err != nil {
@@ -64,6 +65,7 @@ func (s Setup) clients(ctx context.Context) []Finding {
 		all.Each(func(dir kadm.DescribedLogDir) { usesIggy = usesIggy || onIggy(dir.Dir) })
 	}
 	if usesIggy {
+		// Warn about topics that set flush.messages or flush.ms, which Iggy may not honor.
 		findings = append(findings, flushOnIggy(ctx, admin, names(meta))...)
 	}
 	return append(findings, futureTimestamps(ctx, admin, names(meta))...)
@@ -99,7 +101,7 @@ func names(meta *kmsg.MetadataResponse) (topics []string) {
 func (s Setup) advertised(ctx context.Context, cluster string, broker kmsg.MetadataResponseBroker) Finding {
 	const check, remedy = "advertised", "set advertise to a host:port that every client can reach"
 	address := brokerAddress(broker)
-	ip, _ := netip.ParseAddr(broker.Host)
+	ip, _ := netip.ParseAddr(broker.Host) // the zero Addr for a host name
 	if ip.IsUnspecified() {
 		return found(check, Fail, fmt.Sprintf("clients are sent to %s, which is not a usable address", address), remedy)
 	}
@@ -116,6 +118,7 @@ func (s Setup) advertised(ctx context.Context, cluster string, broker kmsg.Metad
 		return found(check, Fail, fmt.Sprintf("clients are sent to %s, which does not answer Metadata: %v", address, err), remedy)
 	case reached.Cluster != cluster:
 		return found(check, Fail, fmt.Sprintf("clients are sent to %s, where another cluster answers, %s", address, reached.Cluster), remedy)
+	// listenerFor returns the configured listener that doctor connects to.
 	case s.Local && network.Loopback(broker.Host) && !network.Loopback(host(s.listenerFor().Listen)):
 		return found(check, Warn, fmt.Sprintf("the gateway listens on %s but sends clients to %s, which other machines cannot reach", s.listenerFor().Listen, address), remedy)
 	}

@@ -62,7 +62,7 @@ type Setup struct {
 	SensitivePages bool
 	// Files are the files whose permissions are checked.
 	Files []File
-	// Backend checks the backend's own settings. It is nil if the backend has none.
+	// Backend checks the settings of the storage server, such as Iggy. It is nil if there is none.
 	Backend func(context.Context) []Finding
 }
 
@@ -119,12 +119,13 @@ const requestTimeout = 5 * time.Second
 // Examine runs all checks that apply to the setup.
 func Examine(ctx context.Context, s Setup) Report {
 	r := s.configuration()
-	switch checked := s.listenerFor(); {
+	switch checked := s.listenerFor(); { // the listener that best matches the TLS and SASL flags
 	case len(s.Bootstrap) > 0:
 		r = append(r, s.clients(ctx)...)
 	case s.following(ctx): // this gateway is a standby, which accepts no Kafka connections
 		r = append(r, standingBy)
 	case len(s.Listeners) > 0 && !s.Connection.Given() && !checked.fits(s.Connection):
+		// The listener requires TLS or SASL, but the user has given no connection flags.
 		r = append(r, s.checkPortOnly(ctx, checked))
 	default:
 		s.Bootstrap = []string{checked.dialAddress()}
@@ -141,7 +142,7 @@ func Examine(ctx context.Context, s Setup) Report {
 	return r
 }
 
-// configuration reports each line of Fault as a failure.
+// configuration reports each line of the configuration error, s.Fault, as a failure.
 func (s Setup) configuration() (r Report) {
 	if s.Fault == nil {
 		return nil

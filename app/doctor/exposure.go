@@ -27,9 +27,10 @@ type Listener struct {
 	Certificate string
 	Expires     time.Time
 	ClientCA    string
-	Authorities []Authority // ordered by expiry, earliest first
+	Authorities []Authority // the CAs in ClientCA, ordered by expiry, earliest first
 	Err         error
-	// ExpiredIssuer describes an expired certificate of the chain that clients may not need.
+	// ExpiredIssuer is a warning about an expired issuer certificate in the listener's chain, or "".
+	// That is not a failure, because clients may be able to verify the chain without that issuer.
 	ExpiredIssuer string
 }
 
@@ -79,8 +80,8 @@ func (l Listener) fits(c cli.Connection) bool {
 	return l.Encrypted() == encrypted && l.usesSASL() == hasCredentials
 }
 
-// listenerFor returns the listener that matches the connection, or else the first one. With
-// --command-config, it always returns the first.
+// listenerFor returns the listener that matches doctor's TLS and SASL flags, or else the first one.
+// With --command-config, it always returns the first.
 func (s Setup) listenerFor() Listener {
 	for _, l := range s.Listeners {
 		if s.Connection.CommandConfig == "" && l.fits(s.Connection) {
@@ -93,7 +94,8 @@ func (s Setup) listenerFor() Listener {
 	return s.Listeners[0]
 }
 
-// exposure checks who can reach the listeners, and what they are allowed to do.
+// exposure checks who can reach the listeners, and what those clients are allowed to do. Each
+// result is a Finding: found builds one from a status, a problem and a remedy, and ok a passed one.
 func (s Setup) exposure() (findings []Finding) {
 	const check = "exposure"
 	warn := func(text, remedy string) { findings = append(findings, found(check, Warn, text, remedy)) }
@@ -187,7 +189,7 @@ func (s Setup) authorities(now time.Time) (findings []Finding) {
 			continue
 		}
 		seen[l.ClientCA] = true
-		first := true
+		first := true // only the CA that expires first can produce an OK finding
 		for _, a := range l.Authorities {
 			ends := a.Ends.UTC().Format(time.RFC3339)
 			switch timeLeft := a.Ends.Sub(now); {

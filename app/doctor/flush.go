@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// flushOnIggy names the topics whose flush settings the Iggy backend cannot honor.
+// flushOnIggy returns a warning that lists the topics whose flush settings the Iggy backend cannot
+// honor. The last two arguments of found are the problem and its remedy.
 func flushOnIggy(ctx context.Context, admin *kadm.Client, topics []string) []Finding {
 	const check = "flush"
 	if len(topics) == 0 {

@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// shownLeaderless is how many partitions without a leader a finding names.
+// shownLeaderless is the maximum number of leaderless partitions that the report lists by name.
 const shownLeaderless = 5
 
-// leaders checks that every partition has a listed leader. If there are several brokers, it also
-// reports how many partitions each one leads.
+// leaders checks that every partition's leader is one of the brokers in the Metadata response. If
+// there are several brokers, it also reports how many partitions each one leads.
 func leaders(meta *kmsg.MetadataResponse) (findings []Finding) {
 	const check = "leaders"
 	countByLeader := map[int32]int{}
@@ -55,7 +55,8 @@ func leaders(meta *kmsg.MetadataResponse) (findings []Finding) {
 	return findings
 }
 
-// sharedAddresses finds brokers that clients cannot tell apart, as behind one load balancer.
+// sharedAddresses reports brokers that advertise the same address, such as that of a load balancer.
+// Clients cannot choose between such brokers.
 func sharedAddresses(brokers []kmsg.MetadataResponseBroker) (findings []Finding) {
 	nodeByAddress := map[string]int32{}
 	for _, b := range brokers {

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// spareFiles is the number of file descriptors that a gateway needs besides those of client
-	// connections: for segments, the store's tables and connections to a backend.
+	// spareFiles is the default for Setup.OtherFiles: the file descriptors that a gateway needs for
+	// log segments, metadata files and backend connections, besides those of client connections.
 	spareFiles = 4096
 	// maxClockSkew is the tolerated difference between two clocks. HTTP dates have only whole seconds.
 	maxClockSkew = 3 * time.Second
@@ -39,10 +39,10 @@ func (s Setup) storage(ctx context.Context) (findings []Finding) {
 				"set storage.sync to true where that matters; producing gets slower"))
 		}
 	}
-	if s.Backend != nil {
+	if s.Backend != nil { // a function that checks the storage server's own settings
 		findings = append(findings, s.Backend(ctx)...)
 	}
-	// Forgets is set with the memory coordinator.
+	// Forgets is set if groups.coordinator is "memory", which does not keep empty groups.
 	if s.Forgets {
 		findings = append(findings, found("groups", Note, "a group is deleted when its last member leaves, so tools do not list stopped groups; committed offsets are kept",
 			"set groups.coordinator to durable to keep groups, as Kafka does"))

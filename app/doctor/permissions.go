@@ -10,8 +10,8 @@ import (
 type File struct {
 	Key  string // the configuration key that names it, such as "sasl.users_file"
 	Path string
-	// Secret is set if other users must not be able to read the file. They must never be able to write
-	// it, because it controls authentication or authorization.
+	// Secret is set if other users must not be able to read the file. Write access is reported for
+	// every file, secret or not, because these files control authentication or authorization.
 	Secret bool
 }
 

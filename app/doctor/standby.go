@@ -10,7 +10,7 @@ import (
 // This file has the checks for standby gateways. With the Iggy backend, one gateway is active and
 // serves clients. A standby waits, and takes over if the active one fails.
 
-// probe requests a health check from the admin listener.
+// probe sends an HTTP GET for a health check path to the gateway's admin listener, at s.Admin.
 func (s Setup) probe(ctx context.Context, path string) (*http.Response, error) {
 	scheme := "http://"
 	if s.AdminTLS {
@@ -25,8 +25,8 @@ func (s Setup) probe(ctx context.Context, path string) (*http.Response, error) {
 	return client.Do(request)
 }
 
-// following reports whether the gateway on this machine is a standby that follows the active
-// one. It has no Kafka listener then, so only its admin listener can tell.
+// following reports whether the gateway on this machine is currently a standby. A standby has no
+// Kafka listener, so following asks its admin listener. s.Standby only means that failover is enabled.
 func (s Setup) following(ctx context.Context) bool {
 	if !s.Standby || s.Admin == "" {
 		return false
@@ -48,7 +48,7 @@ var standingBy = found("reachable", Note, "this gateway is a standby and follows
 
 // standbys checks the configuration of a gateway that has standbys.
 func (s Setup) standbys() (findings []Finding) {
-	// Forgets is set with the memory coordinator, which does not store groups.
+	// Forgets is set if groups.coordinator is "memory", which does not store groups.
 	if s.Standby && s.Forgets {
 		findings = append(findings, found("standby", Warn, "consumer groups have to rejoin after every takeover", "set groups.coordinator to durable"))
 	}

@@ -20,7 +20,7 @@ func Authorizer(a security.Authorizer) fx.Option {
 }
 
 // ACLs enables the ACL authorizer. Unauthenticated clients are super users, so that a test can use
-// one to create the ACLs.
+// an unauthenticated client to create the ACLs.
 func ACLs() fx.Option {
 	return Config(func(c *app.Config) {
 		c.Authorization.Authorizer, c.Authorization.SuperUsers = "acls", []string{security.Anonymous.String()}

@@ -39,7 +39,7 @@ import (
 // takes.
 const generousTimeout = time.Minute
 
-// Option is an option of Start, for packages that pass options on.
+// Option is an option of Start. The alias lets other packages pass options on without importing fx.
 type Option = fx.Option
 
 // Start runs a gateway until the end of the test, and returns the address of its first listener.
@@ -91,10 +91,10 @@ func Start(t testing.TB, opts ...fx.Option) (addr string) {
 		}
 		*s.adminURL = optional.Admin.URL()
 	}
-	for _, to := range s.listenerAddrs {
-		for _, b := range srv.Bound() {
-			if b.Name == to.name {
-				*to.addr = b.Addr.String()
+	for _, wanted := range s.listenerAddrs {
+		for _, listener := range srv.Bound() {
+			if listener.Name == wanted.name {
+				*wanted.addr = listener.Addr.String()
 			}
 		}
 	}
@@ -128,15 +128,16 @@ func Plugins(modules ...fx.Option) fx.Option {
 	return newOption(func(s *setup) { s.plugins = fx.Options(modules...) })
 }
 
-// Coordinator replaces the gateway's group coordinator with c. The decorators of plugins wrap it.
+// Coordinator replaces the gateway's group coordinator with c. Plugins can still wrap c with their
+// decorators.
 func Coordinator(c coordinator.Coordinator) fx.Option {
-	// Plugins provide their decorators through package chain. Applies declares that this module
-	// applies those of the coordinator.
+	// Plugins provide their decorators through package chain. chain.Applies declares that this
+	// module is the one that wraps the coordinator in them.
 	module := fx.Module("gatewaytest", chain.Applies[coordinator.Coordinator](),
 		fx.Provide(func(decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
 			return chain.Decorate(c, decorators.Links)
 		}))
-	// These are the standard modules, with this one in place of the coordinator's.
+	// Use the standard modules, with the module above in place of the built-in coordinators.
 	return Plugins(gateway.Admin(), gateway.Core(), gateway.Handlers(), module, gateway.Backend(), jsonschema.Module, schemaregistry.Module)
 }
 

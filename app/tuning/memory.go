@@ -14,13 +14,14 @@ import (
 const limitPollInterval = 30 * time.Second
 
 // followCgroupLimit keeps Go's soft memory limit at 90% of the cgroup's limit, so that the
-// collector runs before the kernel kills the process. A limit that GOMEMLIMIT or the
+// garbage collector runs before the kernel kills the process. A limit that GOMEMLIMIT or the
 // program has set is left alone.
 func followCgroupLimit(cgroup memlimit.Provider) (undo func()) {
 	if debug.SetMemoryLimit(-1) != math.MaxInt64 { // -1 only reads the limit; MaxInt64 means none
 		return func() {}
 	}
-	// memlimit.Set honours GOMEMLIMIT=off. If it fails, as without cgroups, nothing changes.
+	// memlimit.Set applies the 90% by default, and honors GOMEMLIMIT=off. If it fails, for example
+	// on a system without cgroups, nothing changes.
 	set := func() { _, _ = memlimit.Set(memlimit.WithProvider(cgroup)) }
 	set()
 	stop := tasks.Repeat(limitPollInterval, set)

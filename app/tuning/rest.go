@@ -14,7 +14,7 @@ const (
 	// A forced collection is worthwhile only if it can free minGarbage bytes, which is Go's own
 	// minimum heap goal, and at least 1/minGarbageDivisor of the live heap that it has to scan.
 	minGarbage, minGarbageDivisor = 4 << 20, 4
-	// No collection is forced if a regular one is due within lookaheadChecks checks, or a minute.
+	// No collection is forced if a regular one is due within lookaheadChecks intervals (one minute).
 	lookaheadChecks = 6
 )
 

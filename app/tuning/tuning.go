@@ -23,8 +23,8 @@ const (
 )
 
 // Start tunes the garbage collector until the returned function is called. The heap may grow to
-// limit bytes, including garbage. It exceeds that only if the live heap is more than half of limit.
-// The memory limit of a cgroup takes precedence.
+// limit bytes, including garbage. The heap exceeds limit only if its live part is more than half of
+// limit, because GOGC never goes below 100. The memory limit of a cgroup takes precedence.
 func Start(limit int64) (stop func()) {
 	undo := []func(){followCgroupLimit(memlimit.FromCgroup), tuneGCPercent(limit)}
 	return func() {
@@ -84,7 +84,7 @@ func (c *tuner) adjust() bool {
 		return false
 	}
 	percent := percentFor(scannedBytes(), c.limit)
-	// Changing GOGC has a cost, so ignore changes of up to 10%, unless they reach a bound.
+	// Changing GOGC has a cost, so ignore changes of up to 10%, unless they reach the minimum or maximum.
 	if d := percent - c.percent; d != 0 && (d < -c.percent/10 || d > c.percent/10 || percent == minPercent || percent == maxPercent) {
 		c.percent = percent
 		debug.SetGCPercent(percent) // this stops the world for a few microseconds

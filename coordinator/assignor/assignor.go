@@ -1,5 +1,5 @@
 // Package assignor holds the server-side assignors of the consumer group protocol
-// (KIP-848), and the interface for a plugin's own.
+// (KIP-848), and the interface with which a plugin adds its own assignor.
 //
 // An assignor decides which member should own each partition. The coordinator then
 // moves partitions one by one, so that none ever has two owners.
@@ -67,7 +67,7 @@ func Run(a Assignor, g Group) (err error) {
 			err = fmt.Errorf("panic: %v", v)
 		}
 	}()
-	// The assignor gets its own list, so that it cannot change a partition count.
+	// The assignor gets a copy of the topic list, so that a resized Owners slice can be detected.
 	topics := slices.Clone(g.Topics)
 	if err := a.Assign(Group{ID: g.ID, Members: g.Members, Topics: topics}); err != nil {
 		return err

@@ -2,8 +2,8 @@ package assignor
 
 import "go.uber.org/fx"
 
-// Out adds an assignor to the built-in coordinators. Return it from a constructor
-// if the assignor has dependencies; otherwise use [Provide].
+// Out is the fx result that adds an assignor to the built-in group coordinators. Return
+// it from a constructor if the assignor has dependencies; otherwise use [Provide].
 type Out struct {
 	fx.Out
 	Assignor Assignor `group:"gateway.assignors"`

@@ -15,8 +15,8 @@ func (Range) Name() string { return "range" }
 
 // Assign implements [Assignor].
 func (Range) Assign(g Group) error {
-	subscribers := make([]int, len(g.Topics))
-	order := make([]int, len(g.Members))
+	subscribers := make([]int, len(g.Topics)) // by topic, the subscribers that have no range yet
+	order := make([]int, len(g.Members))      // indexes into g.Members
 	for i, m := range g.Members {
 		order[i] = i
 		for _, t := range m.Topics {
@@ -32,9 +32,10 @@ func (Range) Assign(g Group) error {
 		}
 		return cmp.Compare(x, y)
 	})
-	assigned := make([]int, len(g.Topics))
+	assigned := make([]int, len(g.Topics)) // by topic, the number of partitions assigned so far
 	for _, m := range order {
 		for _, t := range g.Members[m].Topics {
+			// Owners holds each partition's member. Give m an equal share of the rest, rounded up.
 			rest := g.Topics[t].Owners[assigned[t]:]
 			count := (len(rest) + subscribers[t] - 1) / subscribers[t]
 			for p := range count {

@@ -7,8 +7,8 @@ import (
 )
 
 // Uniform spreads partitions evenly and keeps them with their previous owners where
-// it can. In the result, no member owns a partition whose topic has a subscriber
-// with at least two partitions fewer. If all members have the same subscription, it
+// it can. In the result, a partition's owner has at most one partition more than any
+// other subscriber of that topic. If all members have the same subscription, Uniform
 // moves as few partitions as possible.
 type Uniform struct{}
 
@@ -26,7 +26,7 @@ func (Uniform) Assign(g Group) error {
 
 // balancer is the state of one run of Uniform.
 type balancer struct {
-	topics  []Topic
+	topics  []Topic // Owners holds each partition's member index: first the previous, then the new
 	members []*candidate
 	byLoad  []*candidate // sorted by ascending load
 	round   int          // counts the calls of moveOnePartition
@@ -50,7 +50,7 @@ type topicShare struct {
 // subscription is a set of topics, shared by the members that have it.
 type subscription struct {
 	topics []bool // indexed like Group.Topics; true if subscribed
-	tried  int    // the last balancer.round in which no partition could be moved to this subscription
+	tried  int    // the last balancer.round in which the giving member had no partition of these topics
 }
 
 // newBalancer starts from the previous assignment in g. Members that share one Topics slice also
@@ -154,12 +154,12 @@ func (b *balancer) moveOnePartition(from *candidate) bool {
 func (b *balancer) give(c *candidate, topic, partition int) {
 	b.topics[topic].Owners[partition] = c.index
 	c.add(topic, partition)
-	// Move c behind all others with its load, where it stays in order when its load grows.
+	// Move c behind all members with the same load, so that byLoad stays sorted when c.load grows.
 	b.swap(c, b.firstWithLoad(c.load+1)-1)
 	c.load++
 }
 
-// take removes the last partition of one of a member's shares and returns it.
+// take removes the last partition of c.owned[i] and returns it. It keeps byLoad sorted.
 func (b *balancer) take(c *candidate, i int) int {
 	s := &c.owned[i]
 	last := len(s.partitions) - 1

@@ -1,5 +1,5 @@
-// Package chosen provides the group coordinator that groups.coordinator names. It creates that
-// one, and none of the other candidates among the gateway's fx options.
+// Package chosen provides the group coordinator that the configuration key groups.coordinator
+// selects. The available coordinators are called candidates. Only the selected one is created.
 //
 // Each coordinator package offers an fx option that provides an [Out], with the coordinator's
 // name and constructor:
@@ -47,7 +47,8 @@ var key = choice.Key[Candidate]{
 	Name: "groups.coordinator", Kind: "coordinators", NameOf: func(c Candidate) string { return c.Name },
 }
 
-// listChoices reports the candidates' names as the valid values of groups.coordinator.
+// listChoices provides the candidates' names as the valid values of groups.coordinator. key.Tell
+// packs them into an fx result, which the configuration loader uses to validate the key.
 func listChoices(p params) choice.Out { return key.Tell(p.Candidates) }
 
 func provide(p params, decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {

@@ -8,14 +8,15 @@ import (
 )
 
 // This file computes the target assignment (KIP-848). Each partition has a slot, which records its
-// target: the member that should own it.
+// target: the member that should own it. Each member in turn lists its partitions in m.target. The
+// receiver s is the state of one consumer group.
 
-// assignor returns the name of the assignor that most members request. The first
-// name in alphabetical order wins a tie.
+// assignor returns the name of the assignor that most members request, or the configured
+// one if they request none. The first name in alphabetical order wins a tie.
 func (s *state) assignor() string {
 	best, most := s.env.Config.ConsumerAssignor, 0
 	for name, votes := range s.assignors {
-		// A restored member may name a plugin that is gone.
+		// A member restored after a restart may request an assignor whose plugin has been removed.
 		if s.env.Assignors[name] != nil && (votes > most || votes == most && name < best) {
 			best, most = name, votes
 		}
@@ -23,8 +24,9 @@ func (s *state) assignor() string {
 	return best
 }
 
-// assign computes a new target assignment if the current one is older than the group epoch and the
-// assignor is allowed to run now. If the assignor fails, the previous target stays.
+// assign computes a new target assignment if the current one is older than the group epoch. Runs of
+// the assignor are rate-limited in a large group and after a failure. If the assignor fails, the
+// previous target assignment stays.
 func (s *state) assign(now time.Time) error {
 	if !s.AssignmentDue(now) {
 		return nil
@@ -51,7 +53,7 @@ func (s *state) assign(now time.Time) error {
 			}
 		}
 	}
-	s.pruneTopics()
+	s.pruneTopics() // drops the topics that the group no longer uses
 	s.RecordAssignment(now, partitionCount)
 	return nil
 }

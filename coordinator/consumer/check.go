@@ -10,8 +10,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// Check rejects a heartbeat that no group would accept. It needs no group, so that
-// none is created for an invalid request. The messages are Kafka's.
+// Check validates a ConsumerGroupHeartbeat request, and returns the zero Response if it is
+// valid. Check needs no group, so none is created for an invalid request. Where Kafka has
+// the same check, the error message is Kafka's.
 func Check(env *Env, r coordinator.ConsumerHeartbeatRequest) Response {
 	if problem := validateFields(r); problem != "" {
 		return refuse(coordinator.InvalidRequest, "%s", problem)
@@ -40,6 +41,7 @@ func Check(env *Env, r coordinator.ConsumerHeartbeatRequest) Response {
 // validateFields returns what is wrong with the fields of a request, or "".
 func validateFields(r coordinator.ConsumerHeartbeatRequest) string {
 	joins := r.Epoch == coordinator.JoinEpoch
+	// IsBlank is false for nil, so a request may omit the instance ID and the rack ID.
 	switch {
 	case !joins && machine.IsBlank(&r.MemberID):
 		return "MemberId can't be empty."
@@ -66,10 +68,12 @@ func InvalidPattern(pattern string, err error) Response {
 	return refuse(coordinator.InvalidRegularExpression, "SubscribedTopicRegex `%s` is not a valid regular expression: %v.", pattern, err)
 }
 
+// refuse returns an error response with a formatted message.
 func refuse(code coordinator.Code, format string, args ...any) Response {
 	return responseOf(machine.Refuse(code, format, args...))
 }
 
+// responseOf converts an error from package machine, the code that all group types share.
 func responseOf(o machine.Outcome) Response {
 	var r Response
 	r.Code, r.Message = o.Code, o.Message

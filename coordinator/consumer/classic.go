@@ -17,7 +17,7 @@ import (
 // protocol to the other. A member is classic if its protocols field is not nil. A member's
 // "profile" is the IDs, timeouts and subscription that it sends, and its "target" is the partitions
 // that the assignor has chosen for it. It "holds" a partition from when it is given the partition
-// until it has revoked it.
+// until it has revoked it. The receiver s is the state of one consumer group.
 
 // Step responds to a request of the classic protocol. An event is a request, and an effect is the
 // response with the same Call number. Unlike in a classic group, no request waits for other
@@ -97,7 +97,7 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	if reason != "" {
 		s.BumpEpoch(now, reason)
 	}
-	_ = s.assign(now) // assign reports its own errors, and then keeps the previous targets
+	_ = s.assign(now) // updates the targets; on failure, it reports the error and keeps the old ones
 	// reconcile revokes the partitions that are not in the member's target or, if there are none,
 	// gives it the partitions of its target that are free.
 	s.reconcile(m, ownedPartitionsOf(metadata.owned, m.heldTopics()), now)
@@ -108,8 +108,9 @@ func (s *state) join(now time.Time, e group.Join) coordinator.JoinResult {
 	return coordinator.JoinResult{Generation: m.Epoch, ProtocolType: protocolType, Protocol: protocol, MemberID: m.ID}
 }
 
-// rejoiningMember returns the member that joins again or is replaced, or nil for a new
-// one. As in Kafka, a dynamic member may join with an ID that the group does not know.
+// rejoiningMember returns the existing member that sent a JoinGroup, or the static member that the
+// sender replaces. It returns nil for a new member. As in Kafka, a dynamic member may join with an
+// ID that the group does not know.
 func (s *state) rejoiningMember(r coordinator.JoinRequest) (*member, coordinator.Code) {
 	if code := group.CheckJoin(s.env.Config, r); code != coordinator.None {
 		return nil, code
@@ -172,8 +173,8 @@ func (m *member) heldTopics() func(coordinator.TopicPartitions) *topic {
 	return func(tp coordinator.TopicPartitions) *topic { return byName[tp.Name] }
 }
 
-// commonProtocol returns the first protocol of a list that all classic members other
-// than m support. The group needs one in case it becomes a classic group again.
+// commonProtocol returns the first protocol in list that all classic members other than m support.
+// m may be nil. The group needs a common protocol in case it becomes a classic group again.
 func (s *state) commonProtocol(list []coordinator.Protocol, m *member) (string, bool) {
 	for _, p := range list {
 		lacking := s.classicMembers - s.protocols[p.Name] // classic members without this protocol
@@ -234,7 +235,7 @@ func (s *state) classicHeartbeat(now time.Time, r coordinator.HeartbeatRequest) 
 		return code
 	}
 	s.restartSession(m, now)
-	_ = s.assign(now) // assign reports its own errors
+	_ = s.assign(now) // updates the targets, and reports its own errors
 	// awaitsRelease is true if the member is up to date, except that another member still holds a
 	// partition of its target. p.slot().holder is the member that holds p, or nil.
 	awaitsRelease := m.Progress == machine.AwaitingRelease && m.Epoch == s.AssignmentEpoch &&

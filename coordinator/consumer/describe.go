@@ -8,6 +8,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
+// This file describes a group for the admin APIs. A Group has exactly one of two states: g.classic
+// for the classic protocol, or g.consumer for the consumer group protocol (KIP-848). In the latter,
+// m.held is a member's current assignment, and m.target its target assignment.
+
 // Describe returns the group as DescribeGroups shows it. That API covers only classic groups, so a
 // consumer group is reported as Dead, with its type.
 func (g *Group) Describe() coordinator.Description {
@@ -54,11 +58,11 @@ func (g *Group) DescribeConsumer() coordinator.ConsumerDescription {
 	}
 	d.State, d.Epoch, d.AssignmentEpoch, d.Assignor = s.State(), s.Epoch, s.AssignmentEpoch, s.assignor()
 	d.Topics, d.Members = s.subscribedTopics(), make([]coordinator.ConsumerMember, len(s.Members))
-	exists := func(p partition) bool { return p.topic.count > 0 }
+	exists := func(p partition) bool { return p.topic.count > 0 } // a deleted topic has 0 partitions
 	for i, m := range s.Members {
 		d.Members[i] = coordinator.ConsumerMember{
 			MemberID: m.ID, InstanceID: machine.NilIfZero(m.Instance), RackID: machine.NilIfZero(m.Rack), Epoch: m.Epoch,
-			ClientID: m.ClientID, ClientHost: m.ClientHost, Classic: m.protocols != nil,
+			ClientID: m.ClientID, ClientHost: m.ClientHost, Classic: m.protocols != nil, // only JoinGroup lists protocols
 			Topics: m.subscription.names, Pattern: m.subscription.pattern,
 			Assignment: toResponse(m.held, exists), Target: toResponse(m.target, exists),
 		}
@@ -74,7 +78,8 @@ func (g *Group) ConsumerLengths() coordinator.ConsumerLengths {
 		return l
 	}
 	l.State, l.Assignor, l.Members = s.State(), s.assignor(), len(s.Members)
-	// Add takes a length and how often it occurs. sub.members members share one subscription.
+	// Add takes a length and how often it occurs. sub.members is the number of members that share
+	// the subscription.
 	for _, sub := range s.subscriptions {
 		l.Strings.Add(len(sub.pattern), sub.members)
 		l.Arrays.Add(len(sub.names), sub.members)

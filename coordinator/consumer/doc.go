@@ -18,14 +18,15 @@
 //     assignment's epoch.
 //  3. The member gets each partition of its target as soon as it is free.
 //
-// Each partition has one field for its holder, so it never has two owners.
+// The group records a partition's current owner in a single field, so a partition
+// never has two owners.
 //
 // # Cost
 //
-// A heartbeat that changes nothing takes constant time. One that moves a member
-// takes time in proportion to that member's partitions. Only computing a target
-// assignment, and checking for expired members once per session timeout, visit the
-// whole group.
+// A heartbeat that changes nothing takes constant time. One that changes a member's
+// assignment takes time in proportion to that member's partitions. Only two
+// operations visit the whole group: computing a target assignment, and the check for
+// expired members, which runs once per session timeout.
 //
 // # Migration
 //

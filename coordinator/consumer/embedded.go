@@ -7,15 +7,16 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
-// Classic consumers embed their subscription in JoinGroup's metadata, and their
-// assignment in SyncGroup's bytes. Numbers are big-endian; a string has a 16-bit
-// length, and bytes and lists have a 32-bit length.
+// This file implements Kafka's ConsumerProtocol formats. Classic consumers embed their
+// subscription in the metadata of JoinGroup, and their assignment in the opaque bytes
+// of SyncGroup. Numbers are big-endian; a string has a 16-bit length, and bytes and
+// lists have a 32-bit length.
 //
 //	subscription   version, topics, user data,
 //	               v1+ owned partitions, v2+ generation, v3+ rack
 //	assignment     version, partitions, user data
 //	partitions     a list of: topic, list of indexes
-//
+
 // latestEmbedded is the highest version of these formats that this package knows.
 // A later version only appends fields, so it can be read as this one.
 const latestEmbedded = 3
@@ -34,7 +35,7 @@ func readMetadata(b []byte) (metadata, bool) {
 	r := &codec.Embedded{Rest: b}
 	md := metadata{version: min(r.Int16(), latestEmbedded)}
 	for range r.Count() {
-		// Subscriptions are sets, and no topic has an empty name.
+		// Skip an empty name, which cannot be that of a topic.
 		if name := r.Text(); name != "" {
 			md.topics = append(md.topics, name)
 		}

@@ -6,7 +6,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
-// Env is what all groups of a coordinator share.
+// Env holds the configuration and callbacks that all groups of a coordinator share.
 type Env struct {
 	// Config must be valid and have its defaults filled in.
 	Config *coordinator.Config
@@ -15,11 +15,11 @@ type Env struct {
 	// FirstEpoch returns the epoch at which a new consumer group starts. If it is nil, that
 	// is 1, as in Kafka.
 	FirstEpoch func() int32
-	// Assignors includes the one that Config names.
+	// Assignors holds the available assignors by name. It must include Config.ConsumerAssignor.
 	Assignors map[string]assignor.Assignor
 	// Reserve reserves members and bytes against the limits for all groups, and returns false if
-	// they are not available. After each request, the caller uses [Group.Reserved] to learn how much
-	// was reserved, and releases the part that the group did not use.
+	// they are not available. After each request, the coordinator calls [Group.Reserved] to learn how
+	// much was reserved, and releases the part that the group did not use.
 	Reserve func(group.Usage) bool
 	// AssignorFailed is called with each error of an assignor.
 	AssignorFailed func(group, assignor string, err error)
@@ -34,7 +34,7 @@ func (e *Env) newClassic(id string) *group.Group {
 }
 
 // These are the estimated memory sizes of a group's parts in bytes, excluding their strings. Each
-// is larger than the part's encoded size, so the total also bounds the size of a snapshot.
+// is larger than the part's encoded size, so the total also bounds the size of a saved group.
 const (
 	memberBytes       = 512
 	protocolBytes     = 112

@@ -19,7 +19,7 @@ type Group struct {
 	// Exactly one of classic and consumer is set.
 	classic    *group.Group
 	consumer   *state
-	rebalances uint32 // completed before the last change of protocol
+	rebalances uint32 // the number of rebalances completed before the last change of protocol
 }
 
 var _ machine.Machine = (*Group)(nil)
@@ -73,8 +73,9 @@ func (g *Group) Step(now time.Time, e group.Event) []group.Effect {
 		if g.consumer.Idle() && join.Request.MemberID == "" {
 			return g.joinEmpty(now, join) // turns g into a classic group if the member is admitted
 		}
-		// The allowance is the size to which the group may grow without reserving more. join.Room is
-		// the members and bytes that the caller has already reserved for this request.
+		// Members and bytes count against limits for all groups, so a group reserves them before it
+		// grows. The allowance is the size that it may reach without reserving more. join.Room is
+		// the capacity that the caller has already reserved for this request.
 		g.account.SetAllowance(machine.AddUsage(g.consumer.Usage(), join.Room))
 	}
 	effects := g.consumer.Step(now, e)
@@ -93,12 +94,12 @@ func (g *Group) Tick(now time.Time) []group.Effect {
 // returns the responses to parked calls of the classic protocol.
 func (g *Group) Heartbeat(now time.Time, h Heartbeat) (Response, []group.Effect) {
 	effects := g.Tick(now)
-	// franz-go omits the instance ID when a static member leaves. Kafka refuses that,
-	// but the member ID is enough.
+	// franz-go omits the instance ID when a static member leaves. Kafka rejects such a request.
+	// Here it is accepted if the member ID belongs to a static member.
 	if r := h.Request; r.Epoch == coordinator.StaticLeaveEpoch && r.InstanceID == nil && !g.isStatic(r.MemberID) {
 		return refuse(coordinator.InvalidRequest, "InstanceId can't be null."), effects
 	}
-	g.account.SetAllowance(g.Mark().Usage) // any growth beyond the current size must be reserved
+	g.account.SetAllowance(g.Mark().Usage) // that is the current size, so any growth must be reserved
 	if g.consumer != nil {
 		response := g.consumer.heartbeat(now, h)
 		g.afterRequest(now)
@@ -111,7 +112,7 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (Response, []group.Effect)
 	// heartbeat to that. g switches to the new group only if the heartbeat succeeds.
 	upgraded, response := g.upgrade(now, h)
 	if response.Code == coordinator.None {
-		effects = append(effects, g.classic.Abandon()...) // tells the parked calls to join again
+		effects = append(effects, g.classic.Abandon()...) // the responses make the waiting members rejoin
 		g.switchProtocol(nil, upgraded)
 	}
 	return response, effects
@@ -139,7 +140,7 @@ func (g *Group) refuseUnknownMember(r coordinator.ConsumerHeartbeatRequest) Resp
 	return refuse(coordinator.GroupIDNotFound, "Consumer group %s not found.", g.id)
 }
 
-// CheckFetch reports whether a member may fetch committed offsets.
+// CheckFetch returns None if a member may fetch committed offsets, and otherwise the error code.
 func (g *Group) CheckFetch(memberID string, epoch int32) coordinator.Code {
 	if g.consumer == nil {
 		return coordinator.None
@@ -147,7 +148,8 @@ func (g *Group) CheckFetch(memberID string, epoch int32) coordinator.Code {
 	return g.consumer.checkFetch(memberID, epoch)
 }
 
-// switchProtocol replaces the group's state with that of the other protocol.
+// switchProtocol replaces the group's state with that of the other protocol. Exactly one of the
+// arguments must be nil.
 func (g *Group) switchProtocol(classic *group.Group, consumer *state) {
 	g.rebalances = g.Mark().Rebalances
 	g.classic, g.consumer = classic, consumer
@@ -164,7 +166,7 @@ func (g *Group) Mark() group.Mark {
 	return mark
 }
 
-// Next returns a lower bound for the time of the next timeout, or zero if there is none.
+// Next returns the earliest time at which a timeout can expire, or zero if none is running.
 func (g *Group) Next() time.Time { return g.current().Next() }
 
 // AllExpired reports whether Tick would leave no member. It changes nothing.

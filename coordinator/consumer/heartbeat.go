@@ -11,7 +11,8 @@ import (
 // This file handles ConsumerGroupHeartbeat (KIP-848). A member's "profile" is the IDs, timeouts and
 // subscription that it sends, and its "target" is the partitions that the assignor has chosen for
 // it. A request comes with a Catalog, the list of the cluster's topics, whose version grows
-// whenever that list changes. A negative epoch in a request means that the member leaves.
+// whenever that list changes. A negative epoch in a request means that the member leaves. The
+// receiver s is the state of one consumer group.
 
 // Heartbeat is a ConsumerGroupHeartbeat request, together with the values that the coordinator
 // determines for it.
@@ -21,7 +22,7 @@ type Heartbeat struct {
 	Request        coordinator.ConsumerHeartbeatRequest
 	SessionTimeout time.Duration
 	// Pattern is the regular expression that [Group.PatternToMatch] returned, and Matched holds the
-	// topics that match it. Both are empty if no matching was needed.
+	// names of the topics that match it. Both are empty if no matching was needed.
 	Pattern string
 	Matched []string
 }
@@ -85,7 +86,8 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 		if code := s.reserveForProfile(m, &p, r.Catalog); code != coordinator.None {
 			return responseOf(s.RefuseGrowth(code)) // the group has reached a size limit
 		}
-		// The sender replaces a static member that has another ID or is classic (it has protocols).
+		// If m has another member ID, or uses the classic protocol (m.protocols is not nil), the
+		// sender is a new process that replaces the static member m.
 		if !isNew && (m.ID != p.ID || m.protocols != nil) {
 			s.resetStaticMember(m, coordinator.JoinEpoch)
 		}
@@ -103,7 +105,7 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 	if bumpReason != "" {
 		s.BumpEpoch(now, bumpReason)
 	}
-	// Only a new member sees an assignor's error. The others keep their assignments.
+	// If the assignor fails, only a new member gets an error. The others keep their assignments.
 	if err := s.assign(now); err != nil && isNew {
 		s.remove(m)
 		return refuse(coordinator.UnknownServerError, "Failed to compute a new target assignment for epoch %d: %v", s.Epoch, err)
@@ -132,11 +134,11 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 
 // sender returns the member that sent a request, or the static member that the sender replaces. It
 // returns nil for a new member, and an error outcome if the sender is unknown or fenced. A member
-// may send its previous epoch, because a response may have been lost, provided that it owns only
-// partitions that are still recorded as its own.
+// may send its previous epoch, because a response may have been lost. In that case, every partition
+// that it reports in owned must still be recorded as its own.
 func (s *state) sender(r coordinator.ConsumerHeartbeatRequest, owned ownedPartitions) (*member, machine.Outcome) {
 	if r.Epoch == coordinator.JoinEpoch {
-		// A static member can be replaced if it is classic (it has protocols) or has left.
+		// A static member can be replaced if it uses the classic protocol or has left temporarily.
 		replaceable := func(m *member) bool { return m.protocols != nil || m.Epoch == coordinator.StaticLeaveEpoch }
 		return s.FindForJoin(r.MemberID, r.InstanceID, replaceable)
 	}
@@ -144,7 +146,7 @@ func (s *state) sender(r coordinator.ConsumerHeartbeatRequest, owned ownedPartit
 	switch {
 	case m == nil:
 		return nil, refusal
-	case m.protocols != nil:
+	case m.protocols != nil: // the ID belongs to a classic member
 		return nil, machine.UnknownMember(s.ID, r.MemberID)
 	case r.Epoch < 0, r.Epoch == m.Epoch:
 	case r.Epoch > m.Epoch || r.Epoch != m.PreviousEpoch || !owned.allHeldBy(m):

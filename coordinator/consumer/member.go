@@ -11,34 +11,35 @@ import (
 
 // This file defines the members of a consumer group (KIP-848), and adds, updates and removes them.
 // Each change also updates the group's totals, such as its estimated memory, which are checked
-// against the configured limits. "Roster" means the group's member list.
+// against the configured limits. "Roster" means the group's member list. The receiver s is the
+// state of one group.
 
 // profile holds the settings that a member sends in its requests. It is comparable, so == detects
 // whether a heartbeat has changed anything.
 type profile struct {
-	machine.Identity
-	assignor     string
-	subscription *subscription
-	protocols    *protocols // nil unless the member uses the classic protocol
+	machine.Identity        // the IDs, rack, client host and timeouts
+	assignor         string // the server-side assignor that the member requests, or ""
+	subscription     *subscription
+	protocols        *protocols // nil unless the member uses the classic protocol
 }
 
 // protocols holds the protocols from a classic member's JoinGroup request.
 type protocols struct {
 	list    []coordinator.Protocol
-	version int16 // of the embedded consumer protocol
+	version int16 // the version of Kafka's ConsumerProtocol format in the metadata
 }
 
 // member is a member of a consumer group.
 type member struct {
 	profile
-	machine.Member
-	held   []partition // sorted; the partitions that it is assigned or has yet to revoke
-	target []partition // sorted; the partitions that the assignor wants it to have
+	machine.Member             // the epoch, the deadlines and the progress towards the target
+	held           []partition // sorted; the partitions that it is assigned or has yet to revoke
+	target         []partition // sorted; the partitions that the assignor wants it to have
 
 	matchedCatalog uint64    // the version of the topic list that its topic regex was matched against
 	rematchAt      time.Time // when to match again, because ACLs may have changed
 
-	index int // in state.Members; valid only after state.indexMembers
+	index int // the position in state.Members; valid only after state.indexMembers
 }
 
 // size returns the member's estimated memory in bytes, without its subscription and partitions.
@@ -91,8 +92,8 @@ func (s *state) reserveForProfile(m *member, p *profile, catalog *coordinator.Ca
 	return s.ReserveGrowth(growth)
 }
 
-// putMember gives m a new profile, or adds a member if m is nil. It returns the member, and
-// why the group needs a new assignment, if it does.
+// putMember gives m a new profile, or adds a member if m is nil. It returns the member, and the
+// reason why the group needs a new target assignment. The reason is "" if it needs none.
 func (s *state) putMember(m *member, p profile) (_ *member, reason string) {
 	previousAssignor := s.assignor()
 	switch {
@@ -100,7 +101,7 @@ func (s *state) putMember(m *member, p profile) (_ *member, reason string) {
 		m, reason = &member{}, "a member joined"
 	case m.subscription != p.subscription:
 		reason = "a member changed its subscription"
-		m.dropTargets(p.subscription)
+		m.dropTargets(p.subscription) // keeps only the topics of the new subscription in m.target
 		fallthrough
 	default:
 		s.removeFromRoster(m)

@@ -12,7 +12,8 @@ import (
 // This file converts a classic group into a consumer group and back, without stopping its members.
 // See "Migration" in the package comment. The classic group's members are passed in both directions
 // as a group.Handover. A member "holds" the partitions that the coordinator records as its own, and
-// its "target" is those that it should have.
+// its "target" is those that it should have. A Group has exactly one of two states: g.classic, or
+// g.consumer, which is of type state.
 
 // upgrade returns the consumer group that the classic group becomes when a member
 // joins with a heartbeat. The classic group is unchanged, so the caller can discard
@@ -27,8 +28,8 @@ func (g *Group) upgrade(now time.Time, h Heartbeat) (*state, Response) {
 	return s, response
 }
 
-// adopt adds the members of a classic group, with the partitions that they own.
-// The returned Response has an error code if the group cannot be converted.
+// adopt adds the members of a classic group, with the partitions that they own. catalog lists the
+// cluster's topics. The returned Response has an error code if the group cannot be converted.
 func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.Catalog) Response {
 	cannot := func(why string) Response {
 		return refuse(coordinator.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", s.ID, why)
@@ -65,7 +66,8 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 			SessionTimeout: old.SessionTimeout, RebalanceTimeout: old.RebalanceTimeout,
 		}}
 		s.setMetadata(&p, old.Protocols, md)
-		// Add p as a new member (nil). Settled means that it has no partitions to revoke or wait for.
+		// With nil, putMember adds a new member. Settled means that the member has no partitions to
+		// revoke or to wait for.
 		m, _ := s.putMember(nil, p)
 		s.SetProgress(&m.Member, from.Generation, machine.Settled)
 		s.restartSession(m, now)
@@ -75,7 +77,8 @@ func (s *state) adopt(now time.Time, from group.Handover, catalog *coordinator.C
 	if s.refreshTopics(catalog); s.unresolved { // a topic did not fit within the memory limits
 		return responseOf(s.RefuseGrowth(coordinator.CoordinatorNotAvailable))
 	}
-	// Assigned partitions come first, so that they win over another member's claim to own them.
+	// Adopt the assigned partitions first, so that the leader's assignment takes precedence if
+	// another member reports the same partition as owned.
 	for _, o := range all {
 		s.adoptPartitions(o.member, o.assigned, true) // true: they also become the member's target
 	}
@@ -141,23 +144,23 @@ func (g *Group) joinEmpty(now time.Time, e group.Join) []group.Effect {
 
 // toClassic returns a classic group with the same members, which must all be classic.
 func (s *state) toClassic(now time.Time) *group.Group {
-	to := group.Handover{Generation: s.Epoch, ProtocolType: protocolType, EmptySince: s.EmptySince()}
+	handover := group.Handover{Generation: s.Epoch, ProtocolType: protocolType, EmptySince: s.EmptySince()}
 	if !s.Idle() {
-		to.Generation = 1 // the minimum; the loop below raises it
+		handover.Generation = 1 // the minimum; the loop below raises it
 		// Prefer the protocol in use, and then follow the first member's order of preference.
-		to.Protocol, _ = s.commonProtocol(append([]coordinator.Protocol{{Name: s.protocol}}, s.Members[0].protocols.list...), nil)
+		handover.Protocol, _ = s.commonProtocol(append([]coordinator.Protocol{{Name: s.protocol}}, s.Members[0].protocols.list...), nil)
 	}
 	for _, m := range s.Members {
 		// Use the highest member epoch as the generation. A commit must carry the current
 		// generation, so the members with that epoch can still commit before they rejoin.
-		to.Generation = max(to.Generation, m.Epoch)
-		to.Members = append(to.Members, group.HandoverMember{
+		handover.Generation = max(handover.Generation, m.Epoch)
+		handover.Members = append(handover.Members, group.HandoverMember{
 			MemberID: m.ID, InstanceID: machine.NilIfZero(m.Instance), ClientID: m.ClientID, ClientHost: m.ClientHost,
 			SessionTimeout: m.SessionTimeout, RebalanceTimeout: m.RebalanceTimeout, Protocols: m.protocols.list,
 			Assignment: writeAssignment(m.protocols.version, toResponse(m.held, func(partition) bool { return true })),
 		})
 	}
 	classic := s.env.newClassic(s.ID)
-	classic.Import(to, now)
+	classic.Import(handover, now)
 	return classic
 }

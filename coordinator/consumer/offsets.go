@@ -6,9 +6,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// checkCommit returns None if offsets may be committed. r identifies the sender of the commit, and
-// r.Generation is the member epoch that it sent. With an older epoch than its current one, a member
-// may commit the partitions that it has held since that epoch (KIP-1251).
+// checkCommit returns None if the consumer group s accepts an OffsetCommit. Despite its type, r
+// describes that commit, and r.Generation is the member epoch that it carries. A member that sends
+// an older epoch than its current one may still commit the partitions that it has held since that
+// older epoch (KIP-1251).
 func (s *state) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coordinator.Code {
 	if r.Generation < 0 && s.Idle() { // a non-member commits to a group without members
 		s.NonMemberCommit = now
@@ -25,7 +26,7 @@ func (s *state) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 	case r.Generation > m.Epoch || r.Commit == nil:
 		return m.staleCode()
 	}
-	// A partition's slot records the member that holds it, and the epoch at which it got it.
+	// A partition's slot records the member that holds the partition, and since which member epoch.
 	for _, p := range r.Commit.Partitions {
 		if sl := s.byID[p.Topic].slot(p.Index); sl == nil || sl.holder != m || r.Generation < sl.epoch {
 			return m.staleCode()

@@ -102,8 +102,8 @@ func (h holdings) Revoke() (changed, pending bool) {
 	return true, true
 }
 
-// Acquire gives the member every free partition of its target. waits reports that other members
-// still hold some of the rest.
+// Acquire gives the member every free partition of its target. waits is true if other members
+// still hold partitions of that target.
 func (h holdings) Acquire(epoch int32) (changed, waits bool) {
 	for _, p := range h.m.target {
 		switch p.slot().holder {
@@ -127,12 +127,12 @@ func (h holdings) Acquire(epoch int32) (changed, waits bool) {
 func (s *state) resetStaticMember(m *member, epoch int32) {
 	m.release(isRevoking)
 	for _, p := range m.held {
-		// An offset commit needs a member epoch no lower than the slot's. With the group's first
-		// epoch there, every epoch of this group passes.
+		// An offset commit is rejected if its member epoch is lower than the slot's epoch. Lower the
+		// slot's epoch to the group's first, so that no epoch of this group fails that check.
 		p.slot().epoch = s.FirstEpoch
 	}
 	m.StopRebalanceTimeout()
-	s.SetProgress(&m.Member, epoch, machine.Settled)
+	s.SetProgress(&m.Member, epoch, machine.Settled) // Settled: nothing to revoke or to wait for
 }
 
 func isRevoking(sl *slot) bool { return sl.revoking }
@@ -166,7 +166,7 @@ func (m *member) addTarget(p partition) {
 	m.target = append(m.target, p)
 }
 
-// dropTargets removes the topics that are not in a subscription from the target.
+// dropTargets removes the partitions from m's target whose topics are not in sub.
 func (m *member) dropTargets(sub *subscription) {
 	m.target = without(m.target, func(p partition) bool {
 		if sub.has(p.topic.name) {
@@ -177,7 +177,8 @@ func (m *member) dropTargets(sub *subscription) {
 	})
 }
 
-// without deletes partitions from a list and frees capacity that is mostly unused.
+// without deletes the partitions for which drop is true. If less than half of the slice's capacity
+// is then in use, it returns a smaller copy.
 func without(list []partition, drop func(partition) bool) []partition {
 	if list = slices.DeleteFunc(list, drop); len(list) < cap(list)/2 {
 		return append([]partition(nil), list...)

@@ -9,8 +9,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// Restore decodes the snapshot of a classic or consumer group; the first byte tells which. The
-// members' timeouts start again at now.
+// Restore recreates a group from a snapshot, which is its saved state. The first byte is
+// snapshotVersion for a consumer group (KIP-848), and anything else is decoded as a classic group.
+// The members' timeouts start again at now.
 func Restore(id string, env *Env, snapshot []byte, now time.Time) (*Group, error) {
 	g := &Group{id: id, env: env}
 	if len(snapshot) == 0 || snapshot[0] != snapshotVersion {
@@ -34,11 +35,13 @@ func Restore(id string, env *Env, snapshot []byte, now time.Time) (*Group, error
 // snapshot.go describes the format. Errors are recorded in r.
 func (s *state) restore(r *codec.Reader, now time.Time) {
 	s.ReadEpochs(r)
-	s.protocol = r.Text()
+	s.protocol = r.Text() // the protocol name in the last JoinGroup response to a classic member
 
 	// Each subscription consists of topic names, a regular expression and the topics that it matched.
 	subscriptions := codec.List(r, func() *subscription { return s.subscribe(nil, r.Strings(), r.Text(), r.Strings()) })
 	r.Each(func() { s.restoreMember(r, subscriptions, now) }) // reads a count, and calls the function that often
+	// Require records the given error if its condition is false. Idle means "has no members". A group
+	// with only classic members would have been saved as a classic group.
 	r.Require(s.Idle() || s.classicMembers < len(s.Members), "all members are classic")
 	for _, m := range s.Members {
 		if m.protocols != nil {
@@ -58,7 +61,7 @@ func (s *state) restoreMember(r *codec.Reader, subscriptions []*subscription, no
 	// The argument of r.Number is the highest valid value.
 	index := r.Number(int64(len(subscriptions) - 1))
 	m.ReadProgress(r)
-	protocolList := r.Protocols()
+	protocolList := r.Protocols() // nil unless the member uses the classic protocol
 	if protocolList != nil {
 		md, ok := readMetadata(protocolList[0].Metadata)
 		r.Require(ok, "a classic member's subscription is malformed")

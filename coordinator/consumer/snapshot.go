@@ -46,7 +46,7 @@ func (s *state) Snapshot() []byte {
 	b = codec.AppendString(b, s.protocol)
 
 	b = codec.AppendNumber(b, len(s.subscriptions))
-	// Members share equal subscriptions, so each is written once. The field key holds its encoding.
+	// Members share equal subscriptions, so each is written once. subscription.key is the encoded form.
 	indexes := make(map[*subscription]int, len(s.subscriptions))
 	for _, m := range s.Members {
 		if _, ok := indexes[m.subscription]; !ok {

@@ -25,7 +25,8 @@ type state struct {
 	classicMembers int
 	protocols      counts // how many classic members support each protocol
 	protocol       string // the protocol in the most recent JoinGroup response
-	// issuedIDs remembers some of the member IDs that were sent with MEMBER_ID_REQUIRED.
+	// issuedIDs remembers recent member IDs that were sent with MEMBER_ID_REQUIRED to new classic
+	// members that claimed to own partitions. Such a member must not be mistaken for a removed one.
 	issuedIDs issuedIDs
 
 	subscriptions map[string]*subscription // by subscription.key
@@ -37,7 +38,7 @@ type state struct {
 	catalogVersion uint64 // the version of the last catalog (the cluster's topic list) that was applied
 	unresolved     bool   // some subscribed topics have yet to be looked up in the catalog
 
-	rosterBytes int64 // the size of the members' IDs and metadata, limited by groups.max_roster_bytes
+	rosterBytes int64 // the size of the members' IDs and subscriptions, limited by groups.max_roster_bytes
 }
 
 // newState returns the state of a group without members. env.Keep is set if groups are saved and

@@ -40,7 +40,7 @@ func (s *state) subscribe(current *subscription, names []string, pattern string,
 	return sub
 }
 
-// equalLists compares two lists, in constant time if they are one slice.
+// equalLists compares two lists. It takes constant time if both are the same slice.
 func equalLists(a, b []string) bool {
 	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
 }
@@ -50,7 +50,8 @@ func (sub *subscription) has(topic string) bool {
 	return ok
 }
 
-// size returns the estimated memory in bytes. Each name is stored twice: in a list and in the key.
+// size returns the estimated memory in bytes. Each name is stored twice: in a list and in sub.key.
+// subscriptionBytes and nameBytes are the fixed overheads of the subscription and of each name.
 func (sub *subscription) size() int64 {
 	return int64(subscriptionBytes + 2*len(sub.key) + nameBytes*len(sub.topics))
 }

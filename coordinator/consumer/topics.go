@@ -12,6 +12,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
+// This file tracks the topics of one consumer group, whose state is the receiver s. A member "holds"
+// a partition from when it is given the partition until it has revoked it.
+
 // topic is a topic that members subscribe to or still hold partitions of.
 type topic struct {
 	name  string
@@ -56,6 +59,7 @@ func (t *topic) slot(index int32) *slot {
 	return &t.slots[index]
 }
 
+// topicSize returns the estimated memory in bytes that the group needs to track a topic.
 func topicSize(name string, partitions int) int64 {
 	return topicBytes + int64(len(name)) + partitionBytes*int64(partitions)
 }
@@ -121,7 +125,8 @@ func (s *state) growth(found coordinator.Topic) int64 {
 // may be nil. It reports whether a subscribed topic was created, deleted or resized. An update that
 // would exceed a memory limit is skipped, and a later heartbeat tries again.
 func (s *state) refreshTopics(catalog *coordinator.Catalog) (changed bool) {
-	// Concurrent requests may arrive with an older catalog.
+	// Concurrent requests may arrive with an older catalog. The same catalog is applied again only
+	// if s.unresolved is set, which means that some subscribed topics have yet to be added.
 	if catalog == nil || catalog.Version < s.catalogVersion || catalog.Version == s.catalogVersion && !s.unresolved {
 		return false
 	}
@@ -171,8 +176,8 @@ func (s *state) putTopic(found coordinator.Topic) *topic {
 // assigned.
 func (s *state) assignable(t *topic) bool { return t.count > 0 && s.subscribed[t.name] > 0 }
 
-// pruneTopics forgets the topics that are neither assignable nor held. They must be
-// in no member's target.
+// pruneTopics removes the topics that are not assignable and of which no member holds a partition.
+// The caller must first remove such topics from every member's target assignment.
 func (s *state) pruneTopics() {
 	s.topics = slices.DeleteFunc(s.topics, func(t *topic) bool {
 		if s.assignable(t) || slices.ContainsFunc(t.slots, func(sl slot) bool { return sl.holder != nil }) {

@@ -14,19 +14,19 @@ import (
 // Open returns a new coordinator without groups. It registers any shutdown with t.Cleanup.
 type Open func(t *testing.T, cfg coordinator.Config) coordinator.Coordinator
 
-// Traits describe how a coordinator differs from the memory coordinator, which has the zero
-// Traits. These are the only permitted differences; every other rule applies to all
-// coordinators.
+// Traits describe how a coordinator differs from the built-in memory coordinator, which has the
+// zero Traits. These are the only permitted differences. Apart from them, every rule (a test of
+// the conformance suite) applies to all coordinators.
 type Traits struct {
 	// Keeps means that a group outlives its members, as Empty, until it is removed, and that a
 	// commit by a non-member creates a group.
 	Keeps bool
-	// OnTime means that timers expire sessions and rebalances. Otherwise they expire only when
-	// a request names the group, or while a call waits in it.
+	// OnTime means that background timers enforce session and rebalance timeouts. Otherwise a
+	// timeout takes effect only when a request names the group, or while a call waits in it.
 	OnTime bool
 	// StableOnly means that DescribeGroups follows Kafka: it reports the protocol and metadata
-	// only while Stable, and reports a group that has only pending IDs as Empty. Otherwise it
-	// reports them in every phase, and such a group as PreparingRebalance.
+	// only while a group is Stable, and a group that has only pending member IDs is Empty.
+	// Otherwise it reports both in every state, and such a group is PreparingRebalance.
 	StableOnly bool
 	// RetainsIdentity means that client IDs and hosts are kept if RetainClientIdentity is auto.
 	RetainsIdentity bool
@@ -92,12 +92,12 @@ func (s *suite) openWith(change func(*coordinator.Config)) {
 	s.Coordinator = s.open(s.T, cfg)
 }
 
-// openWithoutDelay opens a coordinator without an initial delay.
+// openWithoutDelay opens a coordinator without an initial rebalance delay.
 func (s *suite) openWithoutDelay() {
 	s.openWith(func(c *coordinator.Config) { c.InitialRebalanceDelay = 0 })
 }
 
-// advanceTo sleeps until a time since the start of the rule.
+// advanceTo advances the virtual clock to d after the start of the rule.
 func (s *suite) advanceTo(d time.Duration) {
 	time.Sleep(d - time.Since(s.start))
 	synctest.Wait()
@@ -110,7 +110,7 @@ type call[R any] struct {
 	cancel context.CancelFunc
 }
 
-// begin runs do in a goroutine, and returns once that has finished or is blocked.
+// begin runs do in a goroutine, and returns once that goroutine has finished or is blocked.
 func begin[R any](s *suite, do func(context.Context) R) *call[R] {
 	ctx, cancel := context.WithCancel(s.Context())
 	c := &call[R]{s, make(chan R, 1), cancel}
@@ -141,7 +141,7 @@ func (c *call[R]) disconnect() R {
 	return c.response()
 }
 
-// joinRequest returns a JoinGroup v3 request for the group g.
+// joinRequest returns a JoinGroup v3 request for the group "g".
 func joinRequest(client string, change ...func(*coordinator.JoinRequest)) coordinator.JoinRequest {
 	r := coordinator.JoinRequest{
 		Group: "g", ClientID: client, SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute,
@@ -274,8 +274,8 @@ func (s *suite) reportedClientID(client string) string {
 	return ""
 }
 
-// stablePair returns a stable group of two members, the leader first. Their assignments are "pa"
-// and "pb".
+// stablePair opens a coordinator and forms a stable group of two members. It returns their join
+// results, the leader's first. Their assignments are "pa" and "pb".
 func (s *suite) stablePair(changes ...joinOption) (a, b coordinator.JoinResult) {
 	s.Helper()
 	s.openWith(nil)

@@ -41,12 +41,12 @@ func adminRules() rules {
 		"the history records each rebalance with its reason": func(s *suite) {
 			a, b := s.stablePair()
 			s.advanceTo(8 * time.Second)
-			c := s.join("c")
+			third := s.join("c")
 			s.advanceTo(9 * time.Second)
 			leader := s.rejoin(a, "a")
 			s.requireJoined(s.rejoin(b, "b"))
 			s.requireJoined(leader)
-			s.requireJoined(c)
+			s.requireJoined(third)
 			got := s.History(s.Context(), "g")
 			require.Len(s, got, 2)
 			for i := range got {
@@ -73,7 +73,7 @@ func adminRules() rules {
 			require.Len(s, got, coordinator.HistoryLength)
 			require.Equal(s, a.Generation, got[len(got)-1].Generation)
 			require.Equal(s, a.Generation-coordinator.HistoryLength+1, got[0].Generation)
-			require.EqualValues(s, coordinator.HistoryLength+6, s.Count().Rebalances)
+			require.EqualValues(s, coordinator.HistoryLength+6, s.Count().Rebalances) // the first join and all rejoins
 		},
 		"groups are counted by state": func(s *suite) {
 			s.openWith(nil)

@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// consumers returns the coordinator as a ConsumerGroups, or skips the test if it does not implement
-// that.
+// consumers returns the coordinator under test as a ConsumerGroups. It skips the test if the
+// coordinator does not implement that interface.
 func (s *suite) consumers() coordinator.ConsumerGroups {
 	groups, ok := coordinator.As[coordinator.ConsumerGroups](s.Coordinator)
 	if !ok {
@@ -94,7 +94,7 @@ func consumerRules() rules {
 			s.openWith(func(c *coordinator.Config) { c.MaxTotalMembers = 1 })
 			s.consumerHeartbeat("a", 0)
 			require.Equal(s, coordinator.CoordinatorNotAvailable, s.consumerHeartbeat("b", 0).Code)
-			// When the session of "a" expires, there is room for "b".
+			// Once the session of "a" has expired, "b" fits within the member limit.
 			s.advanceTo(s.cfg.ConsumerSessionTimeout)
 			require.Equal(s, coordinator.None, s.consumerHeartbeat("b", 0).Code)
 			require.Equal(s, coordinator.None, s.consumerHeartbeat("b", coordinator.LeaveEpoch).Code)

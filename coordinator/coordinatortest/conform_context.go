@@ -16,7 +16,8 @@ import (
 //   - s.join("a") sends JoinGroup for the group "g", as a new member with the client ID "a".
 //     s.rejoin(m, "a") does so with the member ID of m, and s.sync(m) sends SyncGroup.
 //   - Those requests run in the background, and each returns a call. Its method requireBlocked
-//     asserts that it is still waiting. disconnect cancels it, and returns its response.
+//     asserts that it is still waiting, and response returns its result. disconnect cancels it,
+//     and returns that result. The join option joinV4 makes the request a JoinGroup v4.
 //   - s.stablePair opens a coordinator and forms a stable group of two members, the leader first.
 //     The clock is then at 6s.
 //
@@ -37,19 +38,19 @@ func disconnectRules() rules {
 		"a rebalance continues after the new member that started it disconnects": func(s *suite) {
 			a, b := s.stablePair()
 			c := s.join("c").requireBlocked()
-			again := s.rejoin(a, "a").requireBlocked()
+			joinA := s.rejoin(a, "a").requireBlocked()
 			c.disconnect()
-			again.requireBlocked() // a still waits for b to rejoin
+			joinA.requireBlocked() // a still waits for b to rejoin
 			r := s.requireJoined(s.rejoin(b, "b"))
 			require.EqualValues(s, 2, r.Generation)
-			require.Len(s, s.requireJoined(again).Members, 2)
+			require.Len(s, s.requireJoined(joinA).Members, 2)
 		},
 		"a member with an ID stays in the group when it disconnects": func(s *suite) {
 			a, b := s.stablePair()
 			c := s.join("c")
 			s.advanceTo(8 * time.Second)
-			gone := s.rejoin(b, "b").requireBlocked()
-			require.Equal(s, coordinator.JoinResult{Code: coordinator.NotCoordinator, MemberID: b.MemberID}, gone.disconnect())
+			joinB := s.rejoin(b, "b").requireBlocked()
+			require.Equal(s, coordinator.JoinResult{Code: coordinator.NotCoordinator, MemberID: b.MemberID}, joinB.disconnect())
 			s.advanceTo(12 * time.Second)
 			require.Len(s, s.requireJoined(s.rejoin(a, "a")).Members, 3, "b counts as joined although it disconnected")
 			s.requireJoined(c)
@@ -58,11 +59,11 @@ func disconnectRules() rules {
 			a, b := s.stablePair()
 			s.join("c")
 			s.advanceTo(8 * time.Second)
-			gone := s.rejoin(b, "b").requireBlocked()
+			joinB := s.rejoin(b, "b").requireBlocked()
 			s.advanceTo(15 * time.Second)
 			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(a))
 			s.advanceTo(17 * time.Second) // b's session has not expired, because its Join was waiting
-			gone.disconnect()
+			joinB.disconnect()
 			s.advanceTo(24 * time.Second)
 			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(a))
 			// b's session restarted at 17s, so b is still a member 1ns before 27s, and gone at 27s.
@@ -75,20 +76,20 @@ func disconnectRules() rules {
 			s.openWith(nil)
 			s.join("s", withInstanceID("s")).disconnect()
 			require.Len(s, s.describe("g").Members, 1)
-			end := 10 * time.Second
+			sessionEnd := 10 * time.Second
 			if s.traits.OnTime { // a timer completes its join at 3s, and its session starts again
-				end = 13 * time.Second
-				s.advanceTo(end - 1)
+				sessionEnd = 13 * time.Second
+				s.advanceTo(sessionEnd - 1)
 				require.Equal(s, coordinator.CompletingRebalance, s.describe("g").State)
 			}
-			s.advanceTo(end)
+			s.advanceTo(sessionEnd)
 			s.requireNoMembers("g")
 		},
 		"a member can repeat SyncGroup after it disconnects": func(s *suite) {
 			a, b := s.stablePair()
-			leader := s.rejoin(a, "a")
+			leaderJoin := s.rejoin(a, "a")
 			b = s.requireJoined(s.rejoin(b, "b"))
-			a = s.requireJoined(leader)
+			a = s.requireJoined(leaderJoin)
 			require.Equal(s, coordinator.SyncResult{Code: coordinator.NotCoordinator}, s.sync(b).requireBlocked().disconnect())
 			// The leader gives b the assignment "p", which b receives when it repeats SyncGroup.
 			s.requireSynced(s.sync(a, b.MemberID, "p"))
@@ -107,13 +108,13 @@ func disconnectRules() rules {
 			for _, c := range all {
 				c.disconnect()
 			}
-			end := 11 * time.Second
+			sessionEnd := 11 * time.Second
 			if s.traits.OnTime { // a timer completes their join at 6s, and their sessions start again
-				end = 16 * time.Second
-				s.advanceTo(end - 1)
+				sessionEnd = 16 * time.Second
+				s.advanceTo(sessionEnd - 1)
 				require.Len(s, s.describe("g").Members, 5)
 			}
-			s.advanceTo(end)
+			s.advanceTo(sessionEnd)
 			require.Len(s, s.listedGroups(), 1)
 			s.requireNoMembers("g")
 		},

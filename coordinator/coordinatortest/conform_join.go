@@ -17,6 +17,9 @@ import (
 // The first argument of s.join is the client ID, which is also the member's metadata. withTimeouts
 // sets the session timeout and the rebalance timeout, in that order. A pending member ID is one
 // that was returned with MEMBER_ID_REQUIRED, and has not been used to join yet.
+//
+// s.join returns a call. Its method response returns the result, and requireBlocked requires that
+// it is still waiting. s.rejoin(member, clientID) joins with the ID of an existing member.
 
 // joinRules covers JoinGroup, the initial delay and the join phase.
 func joinRules() rules {
@@ -47,7 +50,7 @@ func joinRules() rules {
 			s.openWith(nil)
 			pending := s.join("a", joinV4).response()
 			state := coordinator.PreparingRebalance
-			if s.traits.StableOnly { // like Kafka, it reports a group with only pending IDs as Empty
+			if s.traits.StableOnly { // as in Kafka, a group with only pending IDs is Empty
 				state = coordinator.Empty
 			}
 			require.Equal(s, state, s.describe("g").State)
@@ -85,7 +88,8 @@ func joinRules() rules {
 		},
 		"invalid JoinGroup requests are rejected": func(s *suite) {
 			s.openWith(func(c *coordinator.Config) { c.MaxProtocols, c.MaxMemberBytes = 2, 40_000 })
-			// A protocol string has at most 32767 bytes, and a member ID adds 37 to the instance ID.
+			// A string in the Kafka protocol has at most 32767 bytes. A generated member ID is 37 bytes
+			// longer than the instance ID, so the instance ID of a new member may have at most 32730.
 			long := strings.Repeat("x", 32768)
 			for _, c := range []struct {
 				change joinOption
@@ -177,20 +181,20 @@ func joinRules() rules {
 		"a join phase with only absent static members restarts": func(s *suite) {
 			s.openWithoutDelay()
 			// The static members r and s form generation 2. Their sessions outlast the test.
-			long := withTimeouts(5*time.Minute, 20*time.Second)
-			r := s.requireJoined(s.join("r", withInstanceID("r"), long))
-			static := s.join("s", withInstanceID("s"), long)
-			s.requireJoined(s.rejoin(r, "r", withInstanceID("r"), long))
+			longSession := withTimeouts(5*time.Minute, 20*time.Second)
+			r := s.requireJoined(s.join("r", withInstanceID("r"), longSession))
+			static := s.join("s", withInstanceID("s"), longSession)
+			s.requireJoined(s.rejoin(r, "r", withInstanceID("r"), longSession))
 			s.requireJoined(static)
 			// r leaves, which starts a rebalance, and s does not rejoin. When the rebalance timeout
 			// ends at 20s, no member has joined that could be the leader, so the join phase starts
 			// again. It ends at 40s, with the new member n.
-			who := []coordinator.Identity{{InstanceID: ptr("r")}}
-			_, codes := s.Leave(s.Context(), "g", who)
+			leaving := []coordinator.Identity{{InstanceID: ptr("r")}}
+			_, codes := s.Leave(s.Context(), "g", leaving)
 			require.Equal(s, []coordinator.Code{coordinator.None}, codes)
 			s.advanceTo(20 * time.Second)
 			require.Equal(s, coordinator.PreparingRebalance, s.describe("g").State)
-			n := s.join("n", long)
+			n := s.join("n", longSession)
 			s.advanceTo(40*time.Second - 1)
 			n.requireBlocked()
 			s.advanceTo(40 * time.Second)

@@ -11,6 +11,7 @@ import (
 // Each rule is a subtest of Conform, and uses the helpers in conform.go. Time is virtual:
 // s.advanceTo(d) moves it to d after the start. By default, the group is "g", sessions last 10s,
 // and the initial rebalance delay is 3s. A commit with generation -1 comes from a non-member.
+// CheckCommit is the membership check of OffsetCommit, and takes the same fields as a heartbeat.
 //
 // s.join(clientID), s.rejoin(member, clientID) and s.sync(member) send a request in the background.
 // Any further arguments of s.sync are pairs of a member ID and its assignment. s.stablePair sets up
@@ -34,11 +35,11 @@ func emptyGroupRules() rules {
 		"an emptied group continues its generation numbers": func(s *suite) {
 			a, b := s.stablePair()
 			s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: a.MemberID}, {MemberID: b.MemberID}})
-			begun := time.Since(s.start)
+			joinTime := time.Since(s.start)
 			c := s.join("c")
-			s.advanceTo(begun + 3*time.Second - 1)
-			c.requireBlocked() // for the initial delay, as in a new group
-			s.advanceTo(begun + 3*time.Second)
+			s.advanceTo(joinTime + 3*time.Second - 1)
+			c.requireBlocked() // c waits for the initial delay, as in a new group
+			s.advanceTo(joinTime + 3*time.Second)
 			require.Greater(s, s.requireJoined(c).Generation, a.Generation)
 		},
 		"an emptied group accepts another protocol type": func(s *suite) {
@@ -131,9 +132,9 @@ func restartRules() rules {
 			s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: a.MemberID}, {MemberID: b.MemberID}})
 			s.restart()
 			require.Equal(s, coordinator.Description{Group: "g", State: coordinator.Empty, ProtocolType: "consumer"}, s.describe("g"))
-			begun := time.Since(s.start)
+			joinTime := time.Since(s.start)
 			c := s.join("c")
-			s.advanceTo(begun + 3*time.Second)
+			s.advanceTo(joinTime + 3*time.Second)
 			require.Greater(s, s.requireJoined(c).Generation, a.Generation)
 			// The stored state must still load after this join, and again with no request in between.
 			s.restart()
@@ -148,9 +149,9 @@ func restartRules() rules {
 		},
 		"a generation number is never reused": func(s *suite) {
 			a, b := s.stablePair()
-			leader := s.rejoin(a, "a")
+			leaderJoin := s.rejoin(a, "a")
 			b = s.requireJoined(s.rejoin(b, "b"))
-			a = s.requireJoined(leader)
+			a = s.requireJoined(leaderJoin)
 			require.EqualValues(s, 2, a.Generation)
 			s.restart() // before the leader has synced
 			waiting := s.sync(b).requireBlocked()
@@ -161,9 +162,9 @@ func restartRules() rules {
 			require.Equal(s, coordinator.NotCoordinator, c.disconnect().Code)
 			require.Equal(s, coordinator.None, s.heartbeat(a), "the restart must discard c's unfinished join")
 			require.Equal(s, "q2", s.requireSynced(s.sync(b)))
-			leader = s.rejoin(a, "a")
+			leaderJoin = s.rejoin(a, "a")
 			s.requireJoined(s.rejoin(b, "b"))
-			require.EqualValues(s, 3, s.requireJoined(leader).Generation)
+			require.EqualValues(s, 3, s.requireJoined(leaderJoin).Generation)
 		},
 	}
 }

@@ -51,7 +51,7 @@ func limitRules() rules {
 			// The limit does not affect an existing group, or the error for an unknown member ID.
 			s.join("b", inGroup("b")).requireBlocked()
 			require.Equal(s, coordinator.UnknownMemberID, s.join("a", inGroup("c"), withMemberID("x")).response().Code)
-			s.advanceTo(10 * time.Second) // the session in group a expires
+			s.advanceTo(10 * time.Second) // the member of the group "a" expires
 			if s.traits.Keeps {           // the group outlives its members, and still counts
 				require.Equal(s, coordinator.CoordinatorNotAvailable, s.join("a", inGroup("c")).response().Code)
 				require.Equal(s, coordinator.None, s.Remove(s.Context(), "a"))
@@ -89,8 +89,8 @@ func limitRules() rules {
 		},
 		"expired members of other groups are removed to free capacity": func(s *suite) {
 			s.openWith(func(c *coordinator.Config) { c.MaxTotalMembers, c.InitialRebalanceDelay = 100, 0 })
-			// Fill the limit with 100 groups of one member each, named "a", "b" and so on. Their
-			// sessions expire at 10s, so the later join of the default group "g" must succeed.
+			// Reach the limit with 100 groups, named "a", "b" and so on, of one member each. Those
+			// members expire at 10s, so a later join to the default group "g" must succeed.
 			for i := range 100 {
 				s.requireJoined(s.join("a", inGroup(string(rune('a'+i)))))
 			}

@@ -17,6 +17,9 @@ import (
 // another JoinGroup for the member m under the given client name. requireBlocked checks that a
 // request has no response yet, and response returns it. A time such as 16*time.Second-1 is one
 // nanosecond before a deadline.
+//
+// CheckCommit is the membership check of OffsetCommit, and takes the same fields as a heartbeat.
+// requestFrom(m) builds those fields for a member, and staticRequestFrom adds an instance ID.
 
 // memberRules covers Heartbeat, LeaveGroup, the check of OffsetCommit, and sessions.
 func memberRules() rules {
@@ -53,12 +56,12 @@ func memberRules() rules {
 			_, b := s.stablePair()
 			c := s.join("c")
 			s.advanceTo(14 * time.Second)
-			again := s.rejoin(b, "b").requireBlocked()
+			joinB := s.rejoin(b, "b").requireBlocked()
 			s.advanceTo(16*time.Second - 1)
 			c.requireBlocked()
 			s.advanceTo(16 * time.Second) // the leader's session expires
 			require.Equal(s, b.MemberID, s.requireJoined(c).LeaderID)
-			require.Len(s, s.requireJoined(again).Members, 2)
+			require.Len(s, s.requireJoined(joinB).Members, 2)
 		},
 		"a new member's join fails after NewMemberJoinTimeout": func(s *suite) {
 			s.openWith(func(c *coordinator.Config) { c.InitialRebalanceDelay, c.NewMemberJoinTimeout = 0, 30*time.Second })
@@ -101,8 +104,8 @@ func memberRules() rules {
 		},
 		"LeaveGroup removes a member ID that was issued but has not joined": func(s *suite) {
 			a, b := s.stablePair()
-			// From JoinGroup v4 on, a new member first gets only an ID, and must join again with
-			// it.
+			// From JoinGroup v4 on, a new member first gets only a "pending" ID, and must then join
+			// again with that ID.
 			pending := s.join("c", joinV4).response()
 			_, codes := s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: pending.MemberID}})
 			require.Equal(s, []coordinator.Code{coordinator.None}, codes)
@@ -121,7 +124,7 @@ func memberRules() rules {
 				require.Equal(s, want, s.CheckCommit(s.Context(), r))
 			}
 			absent := s.traits.AbsentCommit // the code for a commit to a group that does not exist
-			if absent == coordinator.None {
+			if absent == coordinator.None { // the trait is not set
 				absent = coordinator.UnknownMemberID
 			}
 			check(absent, coordinator.HeartbeatRequest{Group: "g", Generation: 3})
@@ -136,9 +139,9 @@ func memberRules() rules {
 			check(coordinator.UnknownMemberID, nonMember)
 			check(coordinator.UnknownMemberID, staticRequestFrom(a, "i"))
 			// A commit with any other generation is rejected.
-			for _, off := range []int32{-2, -1, 1} {
+			for _, delta := range []int32{-2, -1, 1} {
 				wrong := requestFrom(a)
-				wrong.Generation += off
+				wrong.Generation += delta
 				check(coordinator.IllegalGeneration, wrong)
 			}
 			// A new member starts a rebalance. Until its join phase ends, a may still commit.

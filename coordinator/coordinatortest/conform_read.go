@@ -110,21 +110,22 @@ func readRules() rules {
 		},
 		"the response size is checked first": func(s *suite) {
 			a, b := s.stablePair()
-			var seen []coordinator.Lengths
+			var measured []coordinator.Lengths
 			var reserved []int64
 			// A Bill is a size budget for the response. Describe calls Price for the size of each
 			// group, compares the total with Limit, and passes it to Reserve to reserve memory.
-			bill := coordinator.Bill{
+			budget := coordinator.Bill{
 				Limit:   20,
-				Price:   func(l coordinator.Lengths) int64 { seen = append(seen, l); return 10 },
+				Price:   func(l coordinator.Lengths) int64 { measured = append(measured, l); return 10 },
 				Reserve: func(_ context.Context, sum int64) error { reserved = append(reserved, sum); return nil },
 			}
-			_, err := s.Describe(s.Context(), []string{"g", "none", "g"}, bill)
+			_, err := s.Describe(s.Context(), []string{"g", "none", "g"}, budget)
 			require.NoError(s, err)
 			require.Equal(s, []int64{20}, reserved, "Reserve must be called once, with the total size")
 			want := coordinator.Lengths{Group: "g", State: coordinator.Stable, ProtocolType: "consumer", Protocol: "range", Members: 2}
 			for _, m := range []coordinator.JoinResult{a, b} {
-				// Add(n, 1) counts one value of n bytes.
+				// Add(n, 1) counts one value of n bytes. The client ID and the metadata are "a" or "b",
+				// and the assignment is "pa" or "pb".
 				want.MemberIDs.Add(len(m.MemberID), 1)
 				want.InstanceIDs.Add(-1, 1) // one null value
 				want.ClientIDs.Add(len(s.reportedClientID("a")), 1)
@@ -132,24 +133,24 @@ func readRules() rules {
 				want.Metadata.Add(1, 1)
 				want.Assignments.Add(2, 1)
 			}
-			require.Equal(s, want, seen[0])
-			require.Equal(s, coordinator.Lengths{Group: "none", State: coordinator.Dead}, seen[1])
-			bill.Limit = 19
-			d, err := s.Describe(s.Context(), []string{"g", "none", "g"}, bill)
+			require.Equal(s, want, measured[0])
+			require.Equal(s, coordinator.Lengths{Group: "none", State: coordinator.Dead}, measured[1])
+			budget.Limit = 19
+			d, err := s.Describe(s.Context(), []string{"g", "none", "g"}, budget)
 			require.ErrorIs(s, err, coordinator.ErrTooLarge)
 			require.Empty(s, d)
 			require.Len(s, reserved, 1, "Reserve must not be called for a response that is too large")
-			full := errors.New("full")
-			bill.Limit, bill.Reserve = 20, func(context.Context, int64) error { return full }
-			_, err = s.Describe(s.Context(), []string{"g", "none"}, bill)
-			require.Equal(s, full, err)
+			errFull := errors.New("full")
+			budget.Limit, budget.Reserve = 20, func(context.Context, int64) error { return errFull }
+			_, err = s.Describe(s.Context(), []string{"g", "none"}, budget)
+			require.Equal(s, errFull, err)
 		},
 		"the size limit also applies to a group that grows after it is measured": func(s *suite) {
 			s.openWith(nil)
 			// Each member has the size 1. Reserve runs after the group has been measured, and adds a
 			// second member, which takes the group over the limit.
 			first := s.join("a")
-			bill := coordinator.Bill{
+			budget := coordinator.Bill{
 				Limit: 1,
 				Price: func(l coordinator.Lengths) int64 { return int64(l.Members) },
 				Reserve: func(context.Context, int64) error {
@@ -157,15 +158,15 @@ func readRules() rules {
 					return nil
 				},
 			}
-			_, err := s.Describe(s.Context(), []string{"g"}, bill)
+			_, err := s.Describe(s.Context(), []string{"g"}, budget)
 			require.ErrorIs(s, err, coordinator.ErrTooLarge)
 			first.requireBlocked()
 		},
 		"lists are sorted and filtered": func(s *suite) {
 			s.openWith(nil)
-			one := s.join("a", inGroup("b"))
+			first := s.join("a", inGroup("b"))
 			s.advanceTo(3 * time.Second)
-			s.requireJoined(one)
+			s.requireJoined(first)
 			s.join("a", inGroup("c"))
 			s.join("a", inGroup("a"), func(r *coordinator.JoinRequest) { r.ProtocolType = "connect" })
 			all := []coordinator.Listing{

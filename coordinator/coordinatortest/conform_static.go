@@ -15,7 +15,11 @@ import (
 //
 // In this file, the string "s" is the static member's instance ID, and "ps" is its assignment. "pa"
 // is the assignment of the dynamic member. The first argument of join names the client, and also
-// serves as its protocol metadata.
+// serves as its protocol metadata. The options joinV4 and joinV9 select the JoinGroup version.
+//
+// s.join, s.rejoin and s.sync return a call. Its method response returns the result, and
+// requireBlocked requires that it is still waiting. staticRequestFrom(member, instanceID) builds a
+// heartbeat request, which also serves for CheckCommit, the membership check of OffsetCommit.
 
 // staticRules covers static membership (KIP-345 and KIP-814).
 func staticRules() rules {
@@ -56,10 +60,10 @@ func staticRules() rules {
 		},
 		"a restarted static leader gets the member list only from v9 on": func(s *suite) {
 			static, a := s.pairWithStaticLeader()
-			old := s.requireJoined(s.join("s", withInstanceID("s"), joinV4))
-			require.Equal(s, static.MemberID, old.LeaderID, "before v9, the response must name the leader's old member ID")
-			require.Empty(s, old.Members)
-			require.False(s, old.SkipAssignment)
+			beforeV9 := s.requireJoined(s.join("s", withInstanceID("s"), joinV4))
+			require.Equal(s, static.MemberID, beforeV9.LeaderID, "before v9, the response must name the leader's old member ID")
+			require.Empty(s, beforeV9.Members)
+			require.False(s, beforeV9.SkipAssignment)
 			r := s.requireJoined(s.join("other", withInstanceID("s"), joinV9))
 			require.Equal(s, r.MemberID, r.LeaderID)
 			require.Len(s, r.Members, 2)
@@ -100,29 +104,29 @@ func staticRules() rules {
 	}
 }
 
-// pairWithStaticFollower returns a stable group of a dynamic leader and the static member s.
+// pairWithStaticFollower returns a stable group of a dynamic leader and the static member "s".
 func (s *suite) pairWithStaticFollower() (leader, static coordinator.JoinResult) {
 	s.Helper()
 	return s.stablePairWith([]joinOption{}, []joinOption{withInstanceID("s")}, "pa", "ps")
 }
 
-// pairWithStaticLeader returns a stable group of the static leader s and a dynamic
-// member.
-func (s *suite) pairWithStaticLeader(both ...joinOption) (static, follower coordinator.JoinResult) {
+// pairWithStaticLeader returns a stable group of the static leader "s" and a dynamic member. The
+// options apply to the JoinGroup requests of both.
+func (s *suite) pairWithStaticLeader(options ...joinOption) (static, follower coordinator.JoinResult) {
 	s.Helper()
-	return s.stablePairWith(append(both, withInstanceID("s")), both, "ps", "pa")
+	return s.stablePairWith(append(options, withInstanceID("s")), options, "ps", "pa")
 }
 
 // stablePairWith returns a stable group of two members, the leader first. first and second modify their
 // Join requests, and assignment1 and assignment2 are their assignments.
-func (s *suite) stablePairWith(first, second []joinOption, assignment1, assignment2 string) (one, two coordinator.JoinResult) {
+func (s *suite) stablePairWith(first, second []joinOption, assignment1, assignment2 string) (leader, follower coordinator.JoinResult) {
 	s.Helper()
 	s.openWith(nil)
 	c1, c2 := s.join("a", first...), s.join("b", second...)
 	s.advanceTo(6 * time.Second)
-	one, two = s.requireJoined(c1), s.requireJoined(c2)
-	waiting := s.sync(two)
-	require.Equal(s, assignment1, s.requireSynced(s.sync(one, one.MemberID, assignment1, two.MemberID, assignment2)))
+	leader, follower = s.requireJoined(c1), s.requireJoined(c2)
+	waiting := s.sync(follower)
+	require.Equal(s, assignment1, s.requireSynced(s.sync(leader, leader.MemberID, assignment1, follower.MemberID, assignment2)))
 	require.Equal(s, assignment2, s.requireSynced(waiting))
-	return one, two
+	return leader, follower
 }

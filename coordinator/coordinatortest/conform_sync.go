@@ -16,6 +16,9 @@ import (
 // s.join(clientID), s.rejoin(member, clientID) and s.sync(member) send a request in the background.
 // Any further arguments of s.sync are pairs of a member ID and its assignment. s.stablePair sets up
 // a stable group at 6s, and returns its leader and follower, with the assignments "pa" and "pb".
+//
+// A background request is a call. Its method response returns the result, and requireBlocked
+// requires that it is still waiting. s.requireSynced(call) returns the member's assignment.
 
 // syncRules covers SyncGroup and its deadline.
 func syncRules() rules {
@@ -27,9 +30,9 @@ func syncRules() rules {
 		},
 		"a member without an assignment gets empty bytes": func(s *suite) {
 			a, b := s.stablePair()
-			leader := s.rejoin(a, "a")
+			leaderJoin := s.rejoin(a, "a")
 			b = s.requireJoined(s.rejoin(b, "b"))
-			a = s.requireJoined(leader)
+			a = s.requireJoined(leaderJoin)
 			follower := s.sync(b).requireBlocked()
 			// The leader omits b, names an unknown member, and names itself twice. The last entry wins.
 			require.Equal(s, "last", s.requireSynced(s.sync(a, "nobody", "x", a.MemberID, "first", a.MemberID, "last")))
@@ -38,16 +41,16 @@ func syncRules() rules {
 		},
 		"a new member restarts the rebalance before the leader has synced": func(s *suite) {
 			a, b := s.stablePair()
-			leader := s.rejoin(a, "a")
+			leaderJoin := s.rejoin(a, "a")
 			b = s.requireJoined(s.rejoin(b, "b"))
-			a = s.requireJoined(leader)
+			a = s.requireJoined(leaderJoin)
 			waiting := s.sync(b).requireBlocked()
 			c := s.join("c")
 			require.Equal(s, coordinator.SyncResult{Code: coordinator.RebalanceInProgress}, waiting.response())
 			require.Equal(s, coordinator.RebalanceInProgress, s.sync(a, a.MemberID, "void").response().Code)
-			leader = s.rejoin(a, "a")
+			leaderJoin = s.rejoin(a, "a")
 			b2 := s.requireJoined(s.rejoin(b, "b"))
-			a2, c2 := s.requireJoined(leader), s.requireJoined(c)
+			a2, c2 := s.requireJoined(leaderJoin), s.requireJoined(c)
 			waitB, waitC := s.sync(b2), s.sync(c2)
 			s.requireSynced(s.sync(a2, a2.MemberID, "1", b2.MemberID, "2", c2.MemberID, "3"))
 			require.Equal(s, "2", s.requireSynced(waitB))
@@ -58,7 +61,7 @@ func syncRules() rules {
 			a := s.requireJoined(s.join("a"))
 			big := []coordinator.Assignment{{MemberID: "nobody", Data: make([]byte, 1001)}}
 			other := "other"
-			// Most requests have several faults, and the code shows which one is checked first.
+			// Most requests are invalid in several ways. The error code shows which check runs first.
 			for _, c := range []struct {
 				request coordinator.SyncRequest
 				code    coordinator.Code
@@ -137,13 +140,13 @@ func syncRules() rules {
 			require.Equal(s, coordinator.RebalanceInProgress, s.heartbeat(a))
 			require.Equal(s, coordinator.None, s.CheckCommit(s.Context(), requestFrom(a)))
 			d := s.join("d", inGroup("other")).requireBlocked()
-			waits := s.rejoin(b, "b").requireBlocked()
+			joinB := s.rejoin(b, "b").requireBlocked()
 			s.advanceTo(9 * time.Second) // the initial delay of the other group ends
 			s.requireJoined(d)
 			c.requireBlocked()
 			s.requireJoined(s.rejoin(a, "a"))
 			s.requireJoined(c)
-			s.requireJoined(waits)
+			s.requireJoined(joinB)
 		},
 		"concurrent requests of one member get the same response": func(s *suite) {
 			a, b := s.stablePair()
@@ -156,6 +159,7 @@ func syncRules() rules {
 			s.requireJoined(c)
 			b2 := requestFrom(b)
 			b2.Generation = 2
+			// begin runs a request in the background, and returns its call.
 			one := begin(s, func(ctx context.Context) coordinator.SyncResult { return s.Sync(ctx, syncRequestFrom(b2)) })
 			two := begin(s, func(ctx context.Context) coordinator.SyncResult { return s.Sync(ctx, syncRequestFrom(b2)) })
 			a.Generation = 2

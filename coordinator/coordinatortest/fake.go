@@ -13,9 +13,10 @@ import (
 //
 //   - Join, Sync, Heartbeat, Leave and CheckCommit: NotCoordinator. The result of Join names
 //     the member id of the request.
-//   - Describe: every distinct id is Dead, in order of first appearance. The size limit is ignored.
+//   - Describe: every distinct id is Dead, in order of first appearance. The [coordinator.Bill],
+//     which is the size budget for the response, is ignored.
 //   - Remove: GroupIDNotFound.
-//   - List, History and Count: nothing.
+//   - List, History and Count: an empty result.
 //
 // The functions run on the callers' goroutines, without a lock. Set them before the Fake is shared.
 type Fake struct {
@@ -74,9 +75,9 @@ func (f *Fake) CheckCommit(ctx context.Context, r coordinator.HeartbeatRequest) 
 }
 
 // Describe calls DescribeFunc.
-func (f *Fake) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
+func (f *Fake) Describe(ctx context.Context, ids []string, budget coordinator.Bill) ([]coordinator.Description, error) {
 	if f.DescribeFunc != nil {
-		return f.DescribeFunc(ctx, ids, b)
+		return f.DescribeFunc(ctx, ids, budget)
 	}
 	var out []coordinator.Description
 	for _, id := range ids {

@@ -18,8 +18,8 @@ type Ledger struct {
 	mu      sync.Mutex
 	states  map[string][]byte
 	offsets map[string]map[string]time.Time // commit times, by group and topic
-	err     error
-	hold    chan struct{}
+	err     error                           // set by Fail
+	hold    chan struct{}                   // set by Hold; saves wait until it is closed
 	saves   int
 }
 
@@ -48,7 +48,8 @@ func (l *Ledger) Hold() (release func()) {
 	}
 }
 
-// Commit stores an offset of a group, committed at a time.
+// Commit records that a group committed an offset for a topic at the given time. The offset itself
+// is not stored.
 func (l *Ledger) Commit(group, topic string, at time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -101,8 +102,8 @@ func (l *Ledger) Clone() *Ledger {
 	return c
 }
 
-// EachGroup calls each for every group; see [coordinator.Ledger].
-func (l *Ledger) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
+// EachGroup calls visit for every group that has a state or offsets; see [coordinator.Ledger].
+func (l *Ledger) EachGroup(ctx context.Context, visit func(group string, state []byte) error) error {
 	l.mu.Lock()
 	failure, states := l.err, maps.Clone(l.states)
 	groups := slices.Concat(slices.Collect(maps.Keys(states)), slices.Collect(maps.Keys(l.offsets)))
@@ -115,7 +116,7 @@ func (l *Ledger) EachGroup(ctx context.Context, each func(group string, state []
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		if err := each(group, states[group]); err != nil {
+		if err := visit(group, states[group]); err != nil {
 			return err
 		}
 	}

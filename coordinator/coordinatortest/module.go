@@ -7,7 +7,7 @@ import (
 )
 
 // Module provides c as the gateway's coordinator. Use it in the gateway's fx options instead
-// of the memory coordinator's module, because exactly one coordinator may be provided.
+// of a built-in coordinator's module, because exactly one coordinator may be provided.
 func Module(c coordinator.Coordinator) fx.Option {
 	return fx.Module("coordinatortest", fx.Provide(func() coordinator.Coordinator { return c }))
 }

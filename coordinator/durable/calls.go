@@ -16,7 +16,7 @@ const loadInProgress = coordinator.CoordinatorLoadInProgress
 // errStopped means that a call stopped waiting for the groups to load.
 var errStopped = errors.New("coordinator stopped before its groups were loaded")
 
-// Join admits, renews or refuses a member; see [coordinator.Joiner].
+// Join handles JoinGroup; see [coordinator.Joiner].
 func (c *Coordinator) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.JoinResult {
 	if !c.ready.Load() {
 		return coordinator.JoinResult{Code: loadInProgress, MemberID: r.MemberID}
@@ -24,7 +24,7 @@ func (c *Coordinator) Join(ctx context.Context, r coordinator.JoinRequest) coord
 	return c.host.Join(ctx, r)
 }
 
-// Sync submits assignments or waits for one; see [coordinator.Syncer].
+// Sync handles SyncGroup; see [coordinator.Syncer].
 func (c *Coordinator) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.SyncResult {
 	if !c.ready.Load() {
 		return coordinator.SyncResult{Code: loadInProgress}
@@ -33,7 +33,7 @@ func (c *Coordinator) Sync(ctx context.Context, r coordinator.SyncRequest) coord
 }
 
 // Heartbeat refreshes a session; see [coordinator.Heartbeater]. While groups are
-// loading it returns None, as Kafka does: the member need not do anything.
+// loading it returns no error, as Kafka does, so the member takes no action.
 func (c *Coordinator) Heartbeat(ctx context.Context, r coordinator.HeartbeatRequest) coordinator.Code {
 	if !c.ready.Load() {
 		return coordinator.None
@@ -58,12 +58,12 @@ func (c *Coordinator) CheckCommit(ctx context.Context, r coordinator.HeartbeatRe
 }
 
 // Describe describes groups; see [coordinator.Describer]. It waits until they
-// are loaded. b computes and limits the size of the response.
-func (c *Coordinator) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
+// are loaded. budget computes and limits the size of the response.
+func (c *Coordinator) Describe(ctx context.Context, ids []string, budget coordinator.Bill) ([]coordinator.Description, error) {
 	if err := c.awaitLoad(ctx); err != nil {
 		return nil, err
 	}
-	return c.host.Describe(ctx, ids, b)
+	return c.host.Describe(ctx, ids, budget)
 }
 
 // List returns the groups that match the filter; see [coordinator.Lister]. It
@@ -75,8 +75,8 @@ func (c *Coordinator) List(ctx context.Context, f coordinator.Filter) []coordina
 	return c.host.List(ctx, f)
 }
 
-// Remove deletes a group without members; see [coordinator.Remover]. None means
-// that its saved state is permanently deleted.
+// Remove deletes a group without members; see [coordinator.Remover]. The code None
+// means that the group's saved state is permanently deleted.
 func (c *Coordinator) Remove(ctx context.Context, group string) coordinator.Code {
 	if !c.ready.Load() {
 		return loadInProgress
@@ -101,12 +101,12 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, r coordinator.Consu
 }
 
 // DescribeConsumers implements [coordinator.ConsumerGroups]. It waits until the groups
-// are loaded.
-func (c *Coordinator) DescribeConsumers(ctx context.Context, ids []string, b coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
+// are loaded. budget computes and limits the size of the response.
+func (c *Coordinator) DescribeConsumers(ctx context.Context, ids []string, budget coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
 	if err := c.awaitLoad(ctx); err != nil {
 		return nil, err
 	}
-	return c.host.DescribeConsumers(ctx, ids, b)
+	return c.host.DescribeConsumers(ctx, ids, budget)
 }
 
 // CheckFetch implements [coordinator.ConsumerGroups].

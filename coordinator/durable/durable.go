@@ -4,19 +4,20 @@
 // metadata store) stores them.
 //
 //   - A group without members is Empty, with its protocol type, for as long as it
-//     has committed offsets. Non-member commits also create groups.
+//     has committed offsets. A commit by a client that is not a member also
+//     creates a group.
 //   - Sessions and rebalances time out even if no request arrives.
 //   - All members of a Stable group, static or not, remain members after a
 //     restart, in the same generation and with a new session, so running
 //     consumers continue without a rebalance. Generations never decrease.
-//   - Offsets expire (KIP-211), and an empty group without any is deleted.
+//   - Offsets expire (KIP-211), and an empty group without offsets is deleted.
 //   - Client ids and hosts are retained unless the configuration says otherwise.
 //
 // # Loading
 //
 // [Coordinator.Start] loads all groups, and keeps retrying while the metadata
-// store is unreachable. Until then, requests get COORDINATOR_LOAD_IN_PROGRESS.
-// Describe and List cannot return that code, so they wait.
+// store is unreachable. Until the groups are loaded, requests get
+// COORDINATOR_LOAD_IN_PROGRESS. Describe and List cannot return that code, so they wait.
 package durable
 
 import (
@@ -45,14 +46,14 @@ type Coordinator struct {
 	shutDown func()
 
 	// hostedElsewhere is set while several gateways are active and this one is not the controller,
-	// which hosts all groups. It may never become the controller, so calls fail instead of waiting
-	// for the groups to load.
+	// which hosts all groups. This gateway may never become the controller, so calls fail instead
+	// of waiting for the groups to load.
 	hostedElsewhere atomic.Bool
 
 	ready      atomic.Bool            // the groups are loaded
 	loadError  atomic.Pointer[string] // the last load error
 	saveFailed atomic.Bool            // the last save failed; further failures are not logged
-	loaded     chan struct{}          // closed when ready
+	loaded     chan struct{}          // closed when the groups are loaded
 
 	ctx    context.Context // for background work
 	cancel context.CancelFunc
@@ -67,9 +68,9 @@ var (
 
 // New returns a coordinator that has no groups until it is started. The
 // configuration must be valid.
-func New(cfg coordinator.Config, ledger coordinator.Ledger, log *zap.Logger, opts ...host.Option) *Coordinator {
+func New(cfg coordinator.Config, store coordinator.Ledger, log *zap.Logger, opts ...host.Option) *Coordinator {
 	cfg.RetainClientIdentity = cfg.RetainClientIdentity.Or(coordinator.On)
-	c := &Coordinator{cfg: cfg, store: ledger, log: log, shutDown: func() {}, loaded: make(chan struct{})}
+	c := &Coordinator{cfg: cfg, store: store, log: log, shutDown: func() {}, loaded: make(chan struct{})}
 	c.host = host.New(cfg, append([]host.Option{host.Kept(c.save)}, opts...)...)
 	c.clock = c.host.Clock()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -107,9 +108,9 @@ const startTimeout = 10 * time.Second
 
 // Start loads the groups and starts their timers. It returns when they are
 // loaded, the first attempt fails, startTimeout elapses or ctx ends; loading
-// continues in the background. While the metadata store is unreachable, the
-// gateway can serve requests that need no groups, so the only error is a group
-// saved by a newer version.
+// continues in the background. An unreachable metadata store is not an error,
+// because the gateway can still serve requests that need no groups. Start fails
+// only if a group was saved by a newer version of the gateway.
 func (c *Coordinator) Start(ctx context.Context) error {
 	c.hostedElsewhere.Store(false)
 	firstAttempt := make(chan error, 1)

@@ -12,13 +12,14 @@ import (
 )
 
 // This file deletes committed offsets after groups.offsets_retention, and deletes the groups that
-// are left with neither members nor offsets.
+// are left with neither members nor offsets. c.host holds the groups in memory, and c.store, the
+// metadata store, holds their offsets.
 
 // consumerProtocol is the protocol type whose metadata says what a member subscribes to.
 const consumerProtocol = "consumer"
 
-// keepAfterCommit is how long a group is kept after a non-member's commit is accepted:
-// the offset may not have reached the metadata store yet.
+// keepAfterCommit is how long a group is kept after it has accepted a commit from a client that is
+// not a member. During that time, the offset may not have reached the metadata store yet.
 const keepAfterCommit = time.Minute
 
 // runExpiry deletes expired offsets at every check interval.
@@ -78,9 +79,9 @@ func (c *Coordinator) expireGroup(id string, hasShareOffsets func(id string) boo
 type expiry struct {
 	scan       bool                    // false if the group's offsets need not be examined
 	before     time.Time               // offsets committed before this time expire
-	keep       func(topic string) bool // except those of these topics
+	keep       func(topic string) bool // true for a topic whose offsets do not expire; may be nil
 	idle       bool                    // the group has no members, so it is deleted with its last offset
-	share      bool                    // it is an empty share group
+	share      bool                    // the group is an empty share group
 	emptySince time.Time               // when the last member left
 }
 
@@ -102,22 +103,22 @@ type expiry struct {
 // If a classic member's subscription cannot be parsed, it is assumed to include every topic.
 func (c *Coordinator) expiryOf(g host.Summary, now time.Time) expiry {
 	// List returns the group's entry in ListGroups: its state, type and protocol type.
-	l := g.List()
+	listing := g.List()
 	switch {
-	case l.State == coordinator.Empty && g.Idle(): // no members and no pending member IDs
-		d := expiry{scan: true, idle: true, share: l.Type == coordinator.TypeShare, emptySince: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
-		if l.ProtocolType != "" && d.emptySince.After(d.before) {
-			d.before = time.Unix(0, 0) // expire nothing; only count the offsets
+	case listing.State == coordinator.Empty && g.Idle(): // no members and no pending member IDs
+		plan := expiry{scan: true, idle: true, share: listing.Type == coordinator.TypeShare, emptySince: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
+		if listing.ProtocolType != "" && plan.emptySince.After(plan.before) {
+			plan.before = time.Unix(0, 0) // expire nothing; only count the offsets
 		}
-		return d
-	case l.Type == coordinator.TypeShare: // its members commit nothing
-	case l.GroupType() != coordinator.TypeClassic:
+		return plan
+	case listing.Type == coordinator.TypeShare: // the members of a share group commit no offsets
+	case listing.GroupType() != coordinator.TypeClassic: // a consumer or streams group
 		topics := g.SubscribedTopics()
 		return expiry{scan: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool {
 			_, found := slices.BinarySearch(topics, topic)
 			return found
 		}}
-	case l.State == coordinator.Stable && l.ProtocolType == consumerProtocol:
+	case listing.State == coordinator.Stable && listing.ProtocolType == consumerProtocol:
 		if topics, ok := subscribedTopics(g.(*consumer.Group).Describe().Members); ok {
 			return expiry{scan: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool { return topics[topic] }}
 		}

@@ -16,9 +16,9 @@ import (
 var loadRetries = backoff.Policy{First: 500 * time.Millisecond, Max: 5 * time.Second}
 
 // load loads all groups, retrying indefinitely. It returns false if the
-// coordinator stops first, or a group is in a newer format. After the first
-// attempt, it sends the result that Start should return to firstAttempt: the
-// error for a newer format, and nil in every other case.
+// coordinator stops first, or a group was saved in a newer format than this
+// version reads. After the first attempt, it sends to firstAttempt the result that
+// Start should return: the error for a newer format, and nil in every other case.
 func (c *Coordinator) load(firstAttempt chan<- error) bool {
 	began := c.clock.Now()
 	for try := 0; ; try++ {
@@ -53,14 +53,16 @@ func (c *Coordinator) load(firstAttempt chan<- error) bool {
 	}
 }
 
-// giveUp stops loading permanently. No group is served, so none is overwritten.
+// giveUp reports a permanent load failure and asks the program to exit. No group is served
+// meanwhile, so no saved state is overwritten.
 func (c *Coordinator) giveUp(err error) {
 	c.loadError.Store(new(err.Error()))
 	c.log.Error("groups cannot be loaded", zap.Error(err))
 	c.shutDown()
 }
 
-// loadOnce makes one load attempt.
+// loadOnce makes one attempt to copy all groups from the metadata store into c.host, which runs
+// them in memory. It returns the number of groups that it has read.
 func (c *Coordinator) loadOnce() (n int, err error) {
 	c.host.Reset() // drops the groups of an earlier attempt
 	err = c.store.EachGroup(c.ctx, func(group string, state []byte) error {

@@ -13,18 +13,18 @@ import (
 type Params struct {
 	fx.In
 	Config    coordinator.Config
-	Ledger    coordinator.Ledger // stores the groups
+	Ledger    coordinator.Ledger // the metadata store, which saves the groups
 	Log       *zap.Logger
 	Lifecycle fx.Lifecycle
-	// Shutdowner stops the program if a group is in a newer format.
+	// Shutdowner stops the program if a group was saved by a newer version of the gateway.
 	Shutdowner fx.Shutdowner
-	// Promotion is set if several gateways are active. It delays the start until this gateway
-	// becomes the controller, which hosts all groups.
+	// Promotion is set if several gateways are active. It delays the coordinator's start until
+	// this gateway becomes the controller, which hosts all groups.
 	Promotion coordinator.Promotion `optional:"true"`
 }
 
-// Module provides the durable coordinator, regardless of groups.coordinator. It
-// needs a coordinator.Config, a coordinator.Ledger and a logger.
+// Module provides the durable coordinator, regardless of the setting groups.coordinator.
+// It needs a coordinator.Config, a coordinator.Ledger and a logger.
 var Module = fx.Module("durable", fx.Provide(func(p Params, plugins host.Plugins) (coordinator.Coordinator, error) {
 	options, err := plugins.Options(p.Config)
 	if err != nil {
@@ -33,7 +33,8 @@ var Module = fx.Module("durable", fx.Provide(func(p Params, plugins host.Plugins
 	return provide(p, options), nil
 }))
 
-// Candidate offers the durable coordinator as a choice for groups.coordinator.
+// Candidate offers the durable coordinator as a choice for the setting groups.coordinator.
+// The coordinator is created only if that setting is "durable".
 var Candidate = fx.Provide(func(p Params, plugins host.Plugins) (chosen.Out, error) {
 	options, err := plugins.Options(p.Config)
 	return chosen.Out{Candidate: chosen.Candidate{

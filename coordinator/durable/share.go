@@ -10,12 +10,13 @@ import (
 
 var _ coordinator.ShareGroups = (*Coordinator)(nil)
 
-// UseSharePartitions tells the coordinator where share offsets are, so that it can delete a share
-// group that has neither members nor offsets before the retention time has passed.
+// UseSharePartitions gives the coordinator access to the offsets of share groups. The coordinator
+// can then delete a share group that has neither members nor offsets without waiting for
+// groups.offsets_retention to pass.
 func (c *Coordinator) UseSharePartitions(p coordinator.SharePartitions) { c.shares.Store(&p) }
 
 // shareOffsetsLookup returns a function that reports whether a group may have share offsets. That
-// function reads the list of such groups at most once, and returns true if it cannot.
+// function reads the list of such groups at most once, and returns true if the read fails.
 func (c *Coordinator) shareOffsetsLookup() func(group string) bool {
 	shares := c.shares.Load()
 	if shares == nil {
@@ -39,11 +40,11 @@ func (c *Coordinator) ShareHeartbeat(ctx context.Context, r coordinator.ShareHea
 
 // DescribeShareGroups implements [coordinator.ShareGroups]. It waits until the groups are
 // loaded.
-func (c *Coordinator) DescribeShareGroups(ctx context.Context, ids []string, b coordinator.Budget) ([]coordinator.ShareDescription, error) {
+func (c *Coordinator) DescribeShareGroups(ctx context.Context, ids []string, budget coordinator.Budget) ([]coordinator.ShareDescription, error) {
 	if err := c.awaitLoad(ctx); err != nil {
 		return nil, err
 	}
-	return c.host.DescribeShareGroups(ctx, ids, b)
+	return c.host.DescribeShareGroups(ctx, ids, budget)
 }
 
 // CheckShareGroupEmpty implements [coordinator.ShareGroups].

@@ -18,9 +18,9 @@ func (c *Coordinator) StreamsHeartbeat(ctx context.Context, r coordinator.Stream
 
 // DescribeStreams implements [coordinator.StreamsGroups]. It waits until the groups are
 // loaded.
-func (c *Coordinator) DescribeStreams(ctx context.Context, ids []string, b coordinator.Budget) ([]coordinator.StreamsDescription, error) {
+func (c *Coordinator) DescribeStreams(ctx context.Context, ids []string, budget coordinator.Budget) ([]coordinator.StreamsDescription, error) {
 	if err := c.awaitLoad(ctx); err != nil {
 		return nil, err
 	}
-	return c.host.DescribeStreams(ctx, ids, b)
+	return c.host.DescribeStreams(ctx, ids, budget)
 }

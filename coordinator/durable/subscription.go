@@ -17,17 +17,18 @@ func subscribedTopics(members []coordinator.MemberDescription) (map[string]bool,
 	return topics, true
 }
 
-// readSubscription adds the topics of a ConsumerProtocol subscription, which is
-// what consumers send as the metadata of each of their protocols:
+// readSubscription parses b as a ConsumerProtocol subscription, adds its topic names
+// to the set, and reports whether b is valid. Consumers send such a subscription as
+// the metadata of each protocol in JoinGroup:
 //
 //	version                      int16
 //	topics                       int32 count, strings (int16 length)
 //	user data                    int32 length, −1 for null
-//	owned partitions      v1+    ignored, as is the rest
+//	owned partitions      v1+    ignored, as are all later fields
 //
 // Later versions only append fields (KIP-429), so any version is accepted.
 func readSubscription(b []byte, topics map[string]bool) bool {
-	r := codec.Embedded{Rest: b}
+	r := codec.Embedded{Rest: b} // a reader; Rest holds the unread bytes
 	version, count := r.Int16(), r.Count()
 	for range count {
 		name := r.Take(int(r.Int16()))
@@ -36,6 +37,6 @@ func readSubscription(b []byte, topics map[string]bool) bool {
 		}
 		topics[string(name)] = true
 	}
-	size := int(r.Int32())
-	return !r.Failed && version >= 0 && count >= 0 && size >= -1 && size <= len(r.Rest)
+	userDataSize := int(r.Int32())
+	return !r.Failed && version >= 0 && count >= 0 && userDataSize >= -1 && userDataSize <= len(r.Rest)
 }

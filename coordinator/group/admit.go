@@ -9,7 +9,7 @@ import (
 
 // issuePendingID gives a new dynamic member an ID with which it must join again (KIP-394). If
 // that response is lost, the client leaves behind only a pending ID, not a member that the
-// whole group would wait for.
+// whole group would wait for. An ID is "pending" until its client joins with it.
 func (g *Group) issuePendingID(now time.Time, e Join) {
 	if g.pendingIDs == nil {
 		g.pendingIDs = make(map[string]time.Time)
@@ -45,7 +45,7 @@ func (g *Group) admit(now time.Time, e Join, id string) {
 	m := &member{
 		id:                id,
 		firstJoinDeadline: now.Add(g.cfg.NewMemberJoinTimeout),
-		idUnsent:          r.MemberID == "" && r.InstanceID == nil,
+		idUnsent:          r.MemberID == "" && r.InstanceID == nil, // the client has no ID to name this member by
 	}
 	if r.InstanceID != nil {
 		instance := strings.Clone(*r.InstanceID)
@@ -57,7 +57,7 @@ func (g *Group) admit(now time.Time, e Join, id string) {
 	m.copyFrom(g.cfg, r) // the protocols and timeouts
 	if len(g.members) == 0 {
 		g.protocolType = r.ProtocolType
-		g.leader, g.emptySince = m, never
+		g.leader, g.emptySince = m, never // never is the zero time
 	}
 	g.insert(m)
 	g.scheduleExpiry(m.firstJoinDeadline)
@@ -72,7 +72,8 @@ func (g *Group) admit(now time.Time, e Join, id string) {
 	g.markJoined(now, e, m)
 }
 
-// markJoined marks a member as joined and parks its Join, which may complete the join phase.
+// markJoined marks a member as joined and parks its Join. If the group was waiting only for this
+// member, the join phase completes.
 func (g *Group) markJoined(now time.Time, e Join, m *member) {
 	g.setJoined(m, true)
 	g.parkJoin(m, e.Call)

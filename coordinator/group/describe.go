@@ -60,7 +60,7 @@ func (g *Group) Describe() coordinator.Description {
 }
 
 // List returns the group as ListGroups shows it. It does not apply timeouts, because
-// ListGroups names no group and must not start rebalances.
+// merely listing all groups must not start rebalances.
 func (g *Group) List() coordinator.Listing {
 	return coordinator.Listing{Group: g.id, ProtocolType: g.protocolType, State: g.state()}
 }

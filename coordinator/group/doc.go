@@ -12,21 +12,21 @@
 //
 // The caller must:
 //
-//   - Make one step at a time, with times that never go back.
+//   - Make one step (a call of Step or Tick) at a time, with times that never go back.
 //   - Give each event a [Call] number that no outstanding call of the group has.
-//   - Call [Group.Tick] at [Group.Next] while [Group.Parked] is not 0. That is how a waiting
-//     member learns that another one has died.
+//   - Call [Group.Tick] at the time that [Group.Next] returns, as long as any request is waiting
+//     (see [Group.Parked]). That is how a waiting member learns that another one has died.
 //   - Send [Disconnect] for a call whose client has stopped waiting.
 //
-// Every event except Disconnect gets exactly one Effect with its Call number. Usually the same
-// step returns it. A Join or Sync that must wait for other members is "parked", and gets its
-// Effect from a later step. There are no Go errors: a failure is a [coordinator.Code].
+// Every event except Disconnect and [SaveFailed] gets exactly one Effect with its Call number.
+// Usually the same step returns it. A Join or Sync that must wait for other members is "parked",
+// and gets its Effect from a later step. There are no Go errors: a failure is a [coordinator.Code].
 //
 // # Absent groups
 //
 // A group that does not exist is the same as an empty one. A fresh group from [New] responds
-// as Kafka does for an unknown group, and the caller should discard a group that is
-// [Group.Empty] after a step. [NewKept] creates a persistent group, which outlives its
+// as Kafka does for an unknown group, and the caller should discard a group if
+// [Group.Empty] is true after a step. [NewKept] creates a persistent group, which outlives its
 // members.
 //
 // # Lifecycle
@@ -34,7 +34,7 @@
 //	                 first admission              join completes
 //	absent ───▶ Preparing, initial ─── delay ───▶ Completing ─── leader syncs ───▶ Stable
 //	                 ▲     ▲                          │                              │
-//	  last member ───┘     └── join, leave, expiry ───┴──────────────────────────────┘
+//	  last one left ─┘     └── join, leave, expiry ───┴──────────────────────────────┘
 //
 // Preparing and Completing are Kafka's states PreparingRebalance and CompletingRebalance. The first
 // member to join starts an initial delay, in which others can join too. When its last member

@@ -9,7 +9,7 @@ import (
 // Call identifies a request that awaits a response. The caller of Step chooses the number.
 type Call uint64
 
-// Event is an input to a group: one of the types below.
+// Event is an input to a group: one of the types below, or [SaveFailed].
 type Event interface {
 	apply(g *Group, now time.Time)
 }
@@ -22,8 +22,8 @@ type Join struct {
 	// NewID is the member ID to assign if the client needs one; see [MemberID]. It may be
 	// empty if the request has a member ID.
 	NewID string
-	// Room is the members and bytes by which the group may grow. The caller has reserved them
-	// against the limits for all groups; see [Join.Cost].
+	// Room is the reserved capacity: the members and bytes by which the group may grow. The caller
+	// has counted them against the limits for all groups; see [Join.Cost].
 	Room Usage
 }
 
@@ -31,7 +31,7 @@ type Join struct {
 type Sync struct {
 	Call    Call
 	Request coordinator.SyncRequest
-	Room    Usage // as in Join; see [Sync.Cost]
+	Room    Usage // the reserved capacity, as in Join; see [Sync.Cost]
 }
 
 // Heartbeat is a Heartbeat request.
@@ -40,7 +40,8 @@ type Heartbeat struct {
 	Request coordinator.HeartbeatRequest
 }
 
-// CheckCommit is the membership check of an OffsetCommit request.
+// CheckCommit is the membership check of an OffsetCommit request. It needs the same fields as a
+// heartbeat.
 type CheckCommit struct {
 	Call    Call
 	Request coordinator.HeartbeatRequest
@@ -83,7 +84,7 @@ func (g *Group) Tick(now time.Time) []Effect {
 // endStep runs at the end of Step and Tick, and returns the responses that they produced.
 func (g *Group) endStep(now time.Time) []Effect {
 	g.recordIfEmptied(now)
-	if g.Empty() { // no members, no pending member IDs and no persistent state
+	if g.Empty() { // no members, no member IDs that await a join, and no persistent state
 		g.reset()
 	}
 	out := g.responses

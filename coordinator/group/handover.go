@@ -54,24 +54,25 @@ func (g *Group) Abandon() []Effect {
 	return g.responses
 }
 
-// Import fills a new group with the state of a consumer group. If there are members,
-// it starts a rebalance, in which they elect a leader.
+// Import fills a new classic group with the state of the group that it replaces, such as a
+// consumer group (KIP-848). If there are members, it starts a rebalance.
 func (g *Group) Import(h Handover, now time.Time) {
 	g.generation, g.protocolType, g.existsWhenEmpty = h.Generation, h.ProtocolType, g.persistent
-	g.markUnsaved(Changed)
+	g.markUnsaved(Changed) // a persistent group must be saved
 	if len(h.Members) == 0 {
 		g.emptySince = instantOf(h.EmptySince)
 		return
 	}
-	for _, from := range h.Members {
+	for _, imported := range h.Members {
 		m := &member{
-			id: from.MemberID, instance: from.InstanceID, clientID: from.ClientID, clientHost: from.ClientHost,
-			sessionTimeout: from.SessionTimeout, rebalanceTimeout: from.RebalanceTimeout, protocols: from.Protocols, assignment: from.Assignment,
+			id: imported.MemberID, instance: imported.InstanceID, clientID: imported.ClientID, clientHost: imported.ClientHost,
+			sessionTimeout: imported.SessionTimeout, rebalanceTimeout: imported.RebalanceTimeout, protocols: imported.Protocols, assignment: imported.Assignment,
 		}
 		g.insert(m)
 		g.restartSession(m, now)
 	}
 	g.selectProtocol(h.Protocol)
 	g.leader, g.firstRebalance = g.members[0], false
-	g.startRebalance(now, nil, downgraded) // nil: no member has joined this rebalance yet
+	// No member has joined this rebalance yet, hence nil. The last argument is the reason.
+	g.startRebalance(now, nil, downgraded)
 }

@@ -36,11 +36,11 @@ func (e Heartbeat) apply(g *Group, now time.Time) {
 // prepared, because that is when it gives up its partitions, but not while the next generation
 // waits for its assignments.
 //
-// If groups are not persistent, every running consumer finds its group without members after a
-// restart. It gets UNKNOWN_MEMBER_ID, which makes it rejoin; Kafka's ILLEGAL_GENERATION or
-// GROUP_ID_NOT_FOUND would be fatal to it. If groups are persistent, as in Kafka, a missing
-// group was deleted, and the result is Kafka's ILLEGAL_GENERATION. (Kafka returns
-// GROUP_ID_NOT_FOUND from v9 on, but the request version is not known here.)
+// If groups are not persistent (saved to storage), a restart of the coordinator loses their
+// members. A running consumer then gets UNKNOWN_MEMBER_ID, which makes it rejoin; Kafka's
+// ILLEGAL_GENERATION or GROUP_ID_NOT_FOUND would be fatal to it. If groups are persistent, as in
+// Kafka, a missing group must have been deleted, and the result is Kafka's ILLEGAL_GENERATION.
+// (Kafka returns GROUP_ID_NOT_FOUND from v9 on, but the request version is not known here.)
 func (e CheckCommit) apply(g *Group, now time.Time) {
 	g.tick(now)
 	g.respondCode(e.Call, g.checkCommit(now, e.Request))

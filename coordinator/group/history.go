@@ -7,10 +7,13 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
+// This file keeps the history of a group's recent rebalances, and summarizes the group for the
+// coordinator's totals.
+
 // instant is a compact time: milliseconds since the Unix epoch.
 type instant int64
 
-// never is the zero instant.
+// never is the zero instant, which stands for a time that is not set.
 const never instant = 0
 
 func instantOf(t time.Time) instant { return instant(t.UnixMilli()) }
@@ -53,7 +56,8 @@ var reasons = [...]string{
 	downgraded:       "the last member with the consumer protocol left",
 }
 
-// record is a compact form of [coordinator.Rebalance], because every group keeps several.
+// record is one entry of the history. It is a compact form of [coordinator.Rebalance], because
+// every group keeps several.
 type record struct {
 	began      instant
 	duration   int32 // ms
@@ -63,8 +67,8 @@ type record struct {
 	protocol   string
 }
 
-// emptyHistory is how many rebalances a group without members remembers: there
-// may be very many such groups.
+// emptyHistory is how many rebalances a group without members remembers. It is small
+// because there may be very many such groups.
 const emptyHistory = 3
 
 // recordRebalance adds a completed rebalance to the history.
@@ -107,11 +111,11 @@ func (g *Group) History() []coordinator.Rebalance {
 // Mark is a summary of a group: its contribution to the coordinator's totals, and the fields that
 // ListGroups reports.
 type Mark struct {
-	Usage        Usage
+	Usage        Usage // the group's members and estimated memory
 	State        coordinator.State
 	ProtocolType string
-	Type         string // as in coordinator.Listing
-	Rebalances   uint32 // completed; it only grows
+	Type         string // the group type, such as "consumer"; "" means classic
+	Rebalances   uint32 // the number of completed rebalances, which never decreases
 }
 
 // Mark returns the group's current summary. The coordinator updates its totals by comparing the

@@ -12,9 +12,9 @@ import (
 //	group id empty, or too long to be encoded         INVALID_GROUP_ID
 //	session timeout out of the configured range       INVALID_SESSION_TIMEOUT
 //	a string too long to be encoded in a response     INVALID_REQUEST
-//	over max_protocols or max_member_bytes            INVALID_REQUEST
+//	over groups.max_protocols or max_member_bytes     INVALID_REQUEST
 //
-// It needs no group, so that none is created for an invalid request. [Group.Step] repeats
+// CheckJoin needs no group, so the caller can run it before creating one. [Group.Step] repeats
 // the check when it applies a [Join].
 func CheckJoin(cfg *coordinator.Config, r coordinator.JoinRequest) coordinator.Code {
 	if r.Group == "" || len(r.Group) > codec.MaxString {
@@ -51,7 +51,7 @@ func CheckJoin(cfg *coordinator.Config, r coordinator.JoinRequest) coordinator.C
 // acts on the one error code that it gets. After [CheckJoin], and after expired timeouts are applied:
 //
 //	absent group, member id given                        UNKNOWN_MEMBER_ID
-//	over max_members (if new) or max_roster_bytes        GROUP_MAX_SIZE_REACHED
+//	over groups.max_members or groups.max_roster_bytes   GROUP_MAX_SIZE_REACHED
 //	over the limits for all groups                       COORDINATOR_NOT_AVAILABLE
 //	protocols that do not fit the group                  INCONSISTENT_GROUP_PROTOCOL
 //	no member id, instance id of a member                replaces that member (KIP-345)
@@ -70,32 +70,32 @@ func (e Join) apply(g *Group, now time.Time) {
 		g.refuse(e, code)
 		return
 	}
-	g.tick(now) // applies the timeouts that have passed
-	if g.Empty() {
+	g.tick(now)    // applies the timeouts that have passed
+	if g.Empty() { // no members, no pending IDs and no persistent state
 		g.reset()             // the tick may just have removed the last member
 		if r.MemberID != "" { // the group does not exist, so it has no such member
 			g.refuse(e, coordinator.UnknownMemberID)
 			return
 		}
 	}
-	// caller is the member with the request's member ID, or the static member that the request
+	// existing is the member with the request's member ID, or the static member that the request
 	// replaces. It is nil if the client is not a member yet.
-	caller := g.find(r.MemberID)
+	existing := g.find(r.MemberID)
 	if r.MemberID == "" {
-		caller = g.memberByInstance(r.InstanceID)
+		existing = g.memberByInstance(r.InstanceID)
 	}
 	_, hasPendingID := g.pendingIDs[r.MemberID]
-	if code := g.checkLimits(e, caller, hasPendingID); code != coordinator.None {
+	if code := g.checkLimits(e, existing, hasPendingID); code != coordinator.None {
 		g.refuse(e, code)
 		return
 	}
-	if !g.compatible(r, caller) {
+	if !g.compatible(r, existing) {
 		g.refuse(e, coordinator.InconsistentGroupProtocol)
 		return
 	}
 	switch {
-	case r.MemberID == "" && caller != nil:
-		g.replaceStatic(now, e, caller)
+	case r.MemberID == "" && existing != nil:
+		g.replaceStatic(now, e, existing)
 	case r.MemberID == "" && r.InstanceID == nil && r.RequireMemberID:
 		g.issuePendingID(now, e)
 	case r.MemberID == "":
@@ -120,35 +120,35 @@ func (g *Group) refuse(e Join, code coordinator.Code) {
 // checkLimits enforces the size limits. The member limit applies only to new members: a replaced
 // static member and a pending ID are already counted. The byte limits apply to any join that adds
 // bytes, so a member cannot grow without bound by rejoining, but an unchanged member always fits.
-// caller is the existing member, or nil. hasPendingID reports that the request has a pending ID.
-func (g *Group) checkLimits(e Join, caller *member, hasPendingID bool) coordinator.Code {
+// existing is the sending member, or nil. hasPendingID reports that the request has a pending ID.
+func (g *Group) checkLimits(e Join, existing *member, hasPendingID bool) coordinator.Code {
 	r, id := e.Request, e.Request.MemberID
-	isNew := id == "" && caller == nil
-	if !isNew && caller == nil && !hasPendingID {
+	isNew := id == "" && existing == nil
+	if !isNew && existing == nil && !hasPendingID {
 		return coordinator.None // an unknown member ID, which is rejected later
 	}
 	if id == "" {
 		id = e.NewID
 	}
 	instance := r.InstanceID
-	if caller != nil {
-		instance = caller.instance // a member keeps its instance ID even if the request omits it
+	if existing != nil {
+		instance = existing.instance // a member keeps its instance ID even if the request omits it
 	}
 	// Compute how many bytes the join adds to the roster, which is the member list that the leader
 	// receives, and to the group's memory.
 	rosterGrowth := rosterSize(id, instance, r.Protocols)
 	memoryGrowth := joinSize(id, instance, r.Protocols)
 	switch {
-	case caller != nil:
-		rosterGrowth -= rosterSize(caller.id, caller.instance, caller.protocols)
-		memoryGrowth -= joinSize(caller.id, caller.instance, caller.protocols)
+	case existing != nil:
+		rosterGrowth -= rosterSize(existing.id, existing.instance, existing.protocols)
+		memoryGrowth -= joinSize(existing.id, existing.instance, existing.protocols)
 	case isNew && r.InstanceID == nil && r.RequireMemberID:
 		memoryGrowth = pendingSize(id) // only a pending ID is kept for now
 	default:
 		memoryGrowth += g.identitySize(r)
 	}
 	if g.Empty() {
-		memoryGrowth += groupBytes + int64(len(g.id))
+		memoryGrowth += groupBytes + int64(len(g.id)) // the join creates the group
 	}
 	// The first case checks the group's own limits; canSave is false if a persistent group would
 	// become too large to store. The second checks the limits for all groups: e.Room is the
@@ -175,12 +175,12 @@ func (g *Group) identitySize(r coordinator.JoinRequest) int64 {
 // compatible reports whether a request's protocols fit those of the other members. The
 // protocol type, such as "consumer" or "connect", determines the metadata format, so it is
 // fixed while the group has members.
-func (g *Group) compatible(r coordinator.JoinRequest, caller *member) bool {
+func (g *Group) compatible(r coordinator.JoinRequest, existing *member) bool {
 	if r.ProtocolType == "" || len(r.Protocols) == 0 {
 		return false
 	}
 	if len(g.members) == 0 {
 		return true
 	}
-	return r.ProtocolType == g.protocolType && g.hasCommonProtocol(r.Protocols, caller)
+	return r.ProtocolType == g.protocolType && g.hasCommonProtocol(r.Protocols, existing)
 }

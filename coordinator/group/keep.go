@@ -30,13 +30,13 @@ func NewKept(id string, cfg *coordinator.Config) *Group {
 }
 
 // Unsaved is the kind of change that a step (one call of Step or Tick) has made to the persistent
-// state. The state must be saved before the step's responses are sent.
+// state. The state must be saved before any response that reveals the change is sent.
 type Unsaved uint8
 
 // The kinds of unsaved change. A larger value includes the smaller ones.
 const (
 	Saved      Unsaved = iota // nothing has changed
-	Changed                   // a member was replaced, or the last member left
+	Changed                   // for example, a member was replaced or the last member left
 	Generation                // a generation began, or received its assignments
 )
 
@@ -124,16 +124,16 @@ func (g *Group) recordIfEmptied(now time.Time) {
 	}
 }
 
-// maxSavedMemberBytes limits the members of a persistent group, in bytes of estimated memory, which
-// is more than their saved size. The rest of MaxSavedState is left for their assignments.
+// maxSavedMemberBytes limits the total estimated memory of a persistent group's members. That
+// estimate exceeds their saved size. The rest of MaxSavedState is left for their assignments.
 const maxSavedMemberBytes = coordinator.MaxSavedState / 4 * 3
 
-// canSave reports whether the group can still be saved if its members grow by grow bytes.
-func (g *Group) canSave(grow int64) bool {
-	if !g.persistent || g.bytes+grow <= maxSavedMemberBytes {
+// canSave reports whether the group can still be saved if its members take growth more bytes.
+func (g *Group) canSave(growth int64) bool {
+	if !g.persistent || g.bytes+growth <= maxSavedMemberBytes {
 		return true
 	}
-	bytes := g.bytes + grow
+	bytes := g.bytes + growth
 	for _, m := range g.members { // assignments do not count: the next generation clears them
 		bytes -= int64(len(m.assignment))
 	}
@@ -146,5 +146,6 @@ func (g *Group) canSaveAssignments(bytes int64) bool {
 	return !g.persistent || g.bytes+bytes <= coordinator.MaxSavedState-stateBytes
 }
 
-// stateBytes is an upper bound for the part of a saved state that Group.bytes does not cover.
+// stateBytes is the allowance for the group's own fields in a saved state. The field Group.bytes
+// counts only members and pending IDs.
 const stateBytes = 64

@@ -18,12 +18,12 @@ func (e Leave) apply(g *Group, now time.Time) {
 	g.tick(now) // applies the timeouts that have passed
 	before := len(g.members)
 	codes := make([]coordinator.Code, len(e.Identities))
-	for i, who := range e.Identities {
-		codes[i] = g.leave(who)
+	for i, identity := range e.Identities {
+		codes[i] = g.leave(identity)
 	}
 	anyLeft := len(g.members) < before
 	if anyLeft && len(g.members) > 0 && g.phase != preparing {
-		g.startRebalance(now, nil, memberLeft)
+		g.startRebalance(now, nil, memberLeft) // nil: no member has joined this rebalance yet
 	}
 	g.advancePhase(now) // the join phase may have been waiting only for those that left
 	g.responses = append(g.responses, Effect{Call: e.Call, Codes: codes})
@@ -36,22 +36,23 @@ func (e Leave) apply(g *Group, now time.Time) {
 //	pending member id                        dropped; its instance id is ignored
 //	any other member id                      removed, if its instance id matches or is absent
 //
-// A pending ID was never part of the group, so removing it starts no rebalance, unlike in
-// Kafka. It may complete a join phase that was waiting for it.
-func (g *Group) leave(who coordinator.Identity) coordinator.Code {
-	if who.MemberID == "" { // an operator removes a static member (KIP-345)
-		m := g.memberByInstance(who.InstanceID)
+// A pending ID was issued with MEMBER_ID_REQUIRED, and its client has not joined with it yet. It
+// was never part of the group, so its removal starts no rebalance, unlike in Kafka. The removal
+// may complete a join phase that was waiting for that client.
+func (g *Group) leave(identity coordinator.Identity) coordinator.Code {
+	if identity.MemberID == "" { // an operator removes a static member (KIP-345)
+		m := g.memberByInstance(identity.InstanceID)
 		if m == nil {
 			return coordinator.UnknownMemberID
 		}
 		g.remove(m)
 		return coordinator.None
 	}
-	if _, ok := g.pendingIDs[who.MemberID]; ok {
-		g.dropPending(who.MemberID)
+	if _, ok := g.pendingIDs[identity.MemberID]; ok {
+		g.dropPending(identity.MemberID)
 		return coordinator.None
 	}
-	m, code := g.checkMember(who.MemberID, who.InstanceID)
+	m, code := g.checkMember(identity.MemberID, identity.InstanceID)
 	if code == coordinator.None {
 		g.remove(m)
 	}

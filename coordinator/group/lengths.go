@@ -62,8 +62,8 @@ func (g *Group) Lengths() coordinator.Lengths {
 	}
 }
 
-// Usage returns what the group counts towards the limits for all groups. It is zero for an
-// empty group.
+// Usage returns what the group counts towards the limits for all groups. It is zero for a
+// group that does not exist, which is what [Group.Empty] reports.
 func (g *Group) Usage() Usage {
 	if g.Empty() {
 		return Usage{}
@@ -75,15 +75,15 @@ func (g *Group) Usage() Usage {
 // total that is derived from the members; a test compares these with a recount after every
 // step.
 func (g *Group) addToSums(m *member, times int) {
-	instance := -1 // the length that stands for null
+	instanceLen := -1 // the length that stands for null
 	if m.instance != nil {
-		instance = len(*m.instance)
+		instanceLen = len(*m.instance)
 	}
 	if g.sums == nil {
 		g.sums = new(sums)
 	}
 	g.sums.memberIDs.Add(len(m.id), times)
-	g.sums.instanceIDs.Add(instance, times)
+	g.sums.instanceIDs.Add(instanceLen, times)
 	g.sums.clientIDs.Add(len(m.clientID), times)
 	g.sums.clientHosts.Add(len(m.clientHost), times)
 	g.sums.metadata.Add(len(m.metadata(g.protocol)), times)
@@ -124,8 +124,9 @@ func (g *Group) selectProtocol(name string) {
 	}
 }
 
-// rosterSize returns the most that a member adds to the leader's JoinGroup response, whichever
-// protocol is selected. It counts towards groups.max_roster_bytes.
+// rosterSize returns the most that a member adds to the roster, which is the member list in the
+// leader's JoinGroup response, whichever protocol is selected. The setting groups.max_roster_bytes
+// limits the total.
 func rosterSize(id string, instance *string, protocols []coordinator.Protocol) int64 {
 	n := len(id) + largestMetadata(protocols)
 	if instance != nil {
@@ -156,8 +157,8 @@ func joinSize(id string, instance *string, protocols []coordinator.Protocol) int
 func pendingSize(id string) int64 { return pendingBytes + int64(len(id)) }
 
 // Cost returns the most that a join can add to the group's usage. A caller that enforces
-// global limits reserves this much and passes it as [Join.Room]. If it passes less and the join needs
-// more, the join fails with COORDINATOR_NOT_AVAILABLE.
+// global limits reserves this much, and passes the reserved capacity as [Join.Room]. If the join
+// needs more than was reserved, it fails with COORDINATOR_NOT_AVAILABLE.
 func (e Join) Cost() Usage {
 	r := e.Request
 	u := Usage{Bytes: groupBytes + int64(len(r.Group)) +

@@ -18,7 +18,7 @@ type member struct {
 
 	sessionTimeout    time.Duration
 	rebalanceTimeout  time.Duration
-	sessionDeadline   time.Time // when the session expires; ignored while the member is parked
+	sessionDeadline   time.Time // when the session expires; ignored while one of its requests waits
 	firstJoinDeadline time.Time // deadline for its first join; zero once that has completed
 
 	protocols  []coordinator.Protocol
@@ -26,9 +26,9 @@ type member struct {
 
 	joined bool // has joined in the current join phase
 	synced bool // has sent SyncGroup in the current generation
-	// idUnsent is set while no client knows the member's ID, because it was generated for a
-	// call that is still parked. If that call is abandoned, no request can ever name the
-	// member.
+	// idUnsent is set while no client knows the member's ID, because the ID was generated for a
+	// JoinGroup request that is still waiting. If the client abandons that request, no later
+	// request can name the member.
 	idUnsent bool
 
 	// The member's "parked" calls: JoinGroup and SyncGroup requests that wait for other members.
@@ -58,8 +58,8 @@ func (m *member) protocolIndex(protocol string) int {
 	return slices.IndexFunc(m.protocols, func(p coordinator.Protocol) bool { return p.Name == protocol })
 }
 
-// metadata returns what the member sent for a protocol, empty if it does not
-// list it.
+// metadata returns the member's metadata for a protocol, or nil if the member does not support
+// that protocol.
 func (m *member) metadata(protocol string) []byte {
 	if i := m.protocolIndex(protocol); i >= 0 {
 		return m.protocols[i].Metadata
@@ -76,7 +76,7 @@ func largestMetadata(protocols []coordinator.Protocol) int {
 	return n
 }
 
-// equalProtocols compares names, order and bytes.
+// equalProtocols reports whether two lists have the same names and metadata, in the same order.
 func equalProtocols(a, b []coordinator.Protocol) bool {
 	return slices.EqualFunc(a, b, func(p, q coordinator.Protocol) bool {
 		return p.Name == q.Name && bytes.Equal(p.Metadata, q.Metadata)
@@ -85,7 +85,7 @@ func equalProtocols(a, b []coordinator.Protocol) bool {
 
 // copyFrom copies the protocols and timeouts from a request. If the rebalance timeout is not
 // positive or is absent (JoinGroup v0), the session timeout is used instead. The configuration
-// may cap it (KIP-62).
+// may cap the rebalance timeout (KIP-62).
 func (m *member) copyFrom(cfg *coordinator.Config, r coordinator.JoinRequest) {
 	m.sessionTimeout = r.SessionTimeout
 	m.rebalanceTimeout = r.RebalanceTimeout

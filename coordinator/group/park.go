@@ -12,8 +12,7 @@ import (
 
 // parkJoin makes a Join wait. Only the call's number is stored, because the response depends
 // only on the member. A member may have several parked calls, if its client repeats a request
-// on a new connection, and all get the same response. Kafka never responds to the earlier
-// ones.
+// on a new connection, and all get the same response. (Kafka responds only to the latest.)
 func (g *Group) parkJoin(m *member, c Call) {
 	m.joins = append(m.joins, c)
 	g.park(m, c)
@@ -38,7 +37,7 @@ func (g *Group) releaseJoins(m *member, r coordinator.JoinResult) {
 		g.respondJoin(c, r)
 	}
 	m.joins = nil
-	m.idUnsent = false
+	m.idUnsent = false // the response gives the client its member ID
 }
 
 // releaseSyncs responds to the parked Syncs of a member.

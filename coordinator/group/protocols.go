@@ -6,8 +6,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// countSupport adds (times = 1) or removes (times = −1) a member's support for its protocols. A name
-// listed twice counts once.
+// countSupport updates g.protocolSupport, the number of members that list each protocol name. It
+// adds a member (times = 1) or subtracts it (times = −1). A name listed twice counts once.
 func (g *Group) countSupport(m *member, times int) {
 	for i, p := range m.protocols {
 		if m.protocolIndex(p.Name) != i {
@@ -23,19 +23,19 @@ func (g *Group) countSupport(m *member, times int) {
 	}
 }
 
-// hasCommonProtocol reports whether every member other than caller, which may be nil, supports
-// some protocol of the list. Kafka also counts the caller's previous list, so in Kafka even a
-// sole member cannot switch protocols.
+// hasCommonProtocol reports whether the list has a protocol that all members other than sender
+// support. sender is the member that offers the list, or nil for a new member. Kafka also counts
+// the sender's previous list, so in Kafka even a sole member cannot switch protocols.
 //
 // Every join passes this check, so the members always have a protocol in common.
-func (g *Group) hasCommonProtocol(protocols []coordinator.Protocol, caller *member) bool {
+func (g *Group) hasCommonProtocol(protocols []coordinator.Protocol, sender *member) bool {
 	others := len(g.members)
-	if caller != nil {
+	if sender != nil {
 		others--
 	}
 	return slices.ContainsFunc(protocols, func(p coordinator.Protocol) bool {
 		n := g.protocolSupport[p.Name]
-		if caller != nil && caller.protocolIndex(p.Name) >= 0 {
+		if sender != nil && sender.protocolIndex(p.Name) >= 0 {
 			n--
 		}
 		return n == others

@@ -12,18 +12,18 @@ import (
 // is then "stable". A member has "joined" or "synced" once it has sent the respective request.
 
 // startRebalance starts a rebalance with its join phase, in which all members must rejoin.
-// caller is the member whose JoinGroup caused it, or nil, and already counts as joined. The deadline
+// sender is the member whose JoinGroup caused it, or nil. It already counts as joined. The deadline
 // is the longest rebalance timeout of the current members, and does not change if members come or go.
 //
 // If the leader has not synced yet, the interrupted generation never gets assignments, and the
 // members that wait for one are told to rejoin. If the group was stable, it keeps reporting
 // the old assignments until the next join phase completes.
-func (g *Group) startRebalance(now time.Time, caller *member, why reason) {
+func (g *Group) startRebalance(now time.Time, sender *member, why reason) {
 	interrupted := g.phase == completing
 	g.phase, g.rebalanceStart, g.reason = preparing, now, why
 	g.joinDeadline, g.syncDeadline = now.Add(g.longestRebalanceTimeout()), time.Time{}
 	for _, m := range g.members {
-		g.setJoined(m, m == caller)
+		g.setJoined(m, m == sender)
 		if !interrupted {
 			continue
 		}
@@ -66,9 +66,9 @@ func (g *Group) advancePhase(now time.Time) {
 	}
 }
 
-// endOrExtendDelay ends the initial delay (KIP-134), or extends it if a member joined during it,
-// up to the longest rebalance timeout after the start. An extension starts at the previous
-// deadline, however late this runs.
+// endOrExtendDelay ends the initial delay (KIP-134), or extends it if a member joined meanwhile.
+// The total delay is at most the members' longest rebalance timeout. An extension counts from the
+// previous deadline, even if this function is called later than that.
 func (g *Group) endOrExtendDelay(now time.Time) {
 	remaining := g.rebalanceStart.Add(g.longestRebalanceTimeout()).Sub(g.joinDeadline)
 	if !g.joinedDuringDelay || remaining <= 0 {
@@ -95,7 +95,7 @@ func (g *Group) endJoinPhase(now time.Time) {
 
 // removeUnsynced removes the members that have not sent SyncGroup by the deadline, even static ones
 // and those that still heartbeat, because their partitions are assigned but not consumed. If
-// the leader is the one missing, this releases the waiting followers.
+// the leader is removed, the followers that wait for its assignments get REBALANCE_IN_PROGRESS.
 func (g *Group) removeUnsynced(now time.Time) {
 	g.syncDeadline = time.Time{}
 	removed := g.removeWhere(func(m *member) bool { return !m.synced })

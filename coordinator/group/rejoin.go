@@ -7,20 +7,20 @@ import (
 )
 
 // rejoin handles the Join of an existing member. During the join phase, it marks the member as
-// joined. At other times, the request is either a retry after a lost response, which gets the
-// current generation, or it starts a rebalance: the member's protocols have changed, or the
-// leader wants to reassign (KIP-62), which is how a client reacts to new topic metadata.
+// joined. At other times, it starts a rebalance if the member's protocols have changed, or if the
+// leader of a stable group rejoins, which is how a leader reacts to new topic metadata. Any other
+// request is a retry after a lost response, and gets the current generation.
 func (g *Group) rejoin(now time.Time, e Join, m *member) {
 	sameProtocols := equalProtocols(m.protocols, e.Request.Protocols)
 	switch {
-	case g.phase == preparing:
-		g.updateMember(m, func() { m.copyFrom(g.cfg, e.Request) })
-		g.markJoined(now, e, m) // the request then waits for the join phase to complete
+	case g.phase == preparing: // the join phase
+		g.updateMember(m, func() { m.copyFrom(g.cfg, e.Request) }) // copies the protocols and timeouts
+		g.markJoined(now, e, m)                                    // the request then waits for the join phase to complete
 	case sameProtocols && (g.phase == completing || m != g.leader):
 		g.restartSession(m, now)
 		g.respondJoin(e.Call, g.joinResult(m))
 	default:
-		why := protocolsChanged
+		why := protocolsChanged // the reason, for the rebalance history
 		if sameProtocols {
 			why = leaderRejoined
 		}

@@ -30,7 +30,7 @@ func (g *Group) memberByInstance(instance *string) *member {
 
 // checkMember returns the member that a request names. Every request except a first Join runs this
 // check, before the generation is checked. The member ID must be known, and an instance ID
-// must belong to that member: KIP-345 fences a replaced one.
+// must belong to that member. That fences a static member that has been replaced (KIP-345).
 func (g *Group) checkMember(id string, instance *string) (*member, coordinator.Code) {
 	if instance != nil {
 		switch m := g.memberByInstance(instance); {
@@ -80,11 +80,11 @@ func (g *Group) remove(m *member) {
 	g.afterRemoval()
 }
 
-// removeWhere removes all members for which gone is true, and returns their number.
-func (g *Group) removeWhere(gone func(*member) bool) int {
+// removeWhere removes all members for which shouldRemove is true, and returns their number.
+func (g *Group) removeWhere(shouldRemove func(*member) bool) int {
 	before := len(g.members)
 	g.members = slices.DeleteFunc(g.members, func(m *member) bool {
-		if !gone(m) {
+		if !shouldRemove(m) {
 			return false
 		}
 		g.forget(m)
@@ -118,7 +118,8 @@ func (g *Group) afterRemoval() {
 	}
 }
 
-// setJoined sets m.joined, and updates the count of joined members.
+// setJoined records whether a member has sent JoinGroup in the current rebalance, and updates the
+// count of such members.
 func (g *Group) setJoined(m *member, joined bool) {
 	switch {
 	case joined && !m.joined:

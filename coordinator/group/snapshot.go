@@ -19,12 +19,12 @@ import (
 //	generation
 //	empty since  ms since 1970; 0: never
 //	protocol type, protocol, leader
-//	members      their number, then each, by member id:
+//	members      a count, then for each member, sorted by member id:
 //	  member id
 //	  instance id   0, or 1 and the instance id
 //	  client id, client host
 //	  session timeout, rebalance timeout   ms
-//	  protocols     their number, then each: name, metadata
+//	  protocols     a count, then for each protocol: name, metadata
 //	  assignment
 //
 // Members that never completed a join are omitted, because no other member depends on them.
@@ -85,9 +85,9 @@ func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*
 	if len(state) == 0 {
 		return g, nil
 	}
-	// The first byte is the version. This package reads only version 1, a classic group. Check
-	// reports versions above 2, which package host reads, as a newer format, so that the caller
-	// does not discard them as corrupt. Version 2, a consumer group, is rejected as invalid below.
+	// The first byte is the version. This package reads only version 1, a classic group. Version 2,
+	// a consumer group, is rejected as invalid below. For any higher version, Check returns
+	// format.ErrNewer, so that the caller does not discard the snapshot as corrupt.
 	upToVersion2 := format.GroupSnapshot
 	upToVersion2.Latest = 2
 	if err := upToVersion2.Check(state); err != nil {
@@ -98,7 +98,7 @@ func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*
 	}
 	r := codec.NewReader(state[1:])
 	g.restore(r, now)
-	if r.End(); r.Err() != nil {
+	if r.End(); r.Err() != nil { // End records an error if any bytes remain
 		return nil, r.Err()
 	}
 	return g, nil
@@ -147,8 +147,8 @@ func (g *Group) resume(r *codec.Reader, phase coordinator.State, protocol, leade
 	}
 	g.selectProtocol(protocol)
 	g.phase, g.firstRebalance = phase, false
-	// Restart the deadline of the phase. The constant restored is the reason given for the
-	// rebalance.
+	// Restart the deadline of the phase. If a rebalance was in progress, the history shows the
+	// restart as its reason.
 	switch phase {
 	case preparing:
 		g.rebalanceStart, g.joinDeadline, g.reason = now, now.Add(g.longestRebalanceTimeout()), restored

@@ -21,43 +21,43 @@ type Group struct {
 
 	phase        coordinator.State
 	generation   int32  // 0 until the first join completes
-	protocolType string // "" while there are no members
-	protocol     string // the selected one; kept through later rebalances
+	protocolType string // "" while there are no members, except in a persistent group
+	protocol     string // the selected protocol; it stays set during the next join phase
 	leader       *member
 
 	members         []*member            // sorted by member id
-	byInstance      map[string]*member   // the static ones
+	byInstance      map[string]*member   // the static members, by instance ID
 	pendingIDs      map[string]time.Time // IDs given to clients that have not joined with them yet, and when they expire
 	protocolSupport map[string]int       // for each protocol name, the number of members that list it
 
 	firstRebalance    bool // no join phase has completed since the first member arrived
 	joinedDuringDelay bool // another member arrived during the current initial delay
-	joinedCount       int  // the number of joined members, to detect the last one in O(1)
+	joinedCount       int  // how many members have sent JoinGroup in the current join phase
 
 	rebalanceStart time.Time // when the rebalance began
 	joinDeadline   time.Time // set while preparing
 	syncDeadline   time.Time // set while completing or stable
 	// nextExpiry is a lower bound for the next expiry of a session, a first join or a pending ID.
 	// Renewing a session only moves its deadline later, so the bound stays valid without an
-	// update, and an earlier tick has nothing to expire.
+	// update. Before that time, nothing can have expired.
 	nextExpiry time.Time
 
 	parkedCalls map[Call]*member // the parked calls: JoinGroup and SyncGroup requests that wait for a response
 	responses   []Effect         // the responses to the event that is being handled (the current step)
 
-	// The state of a persistent group; see NewKept.
+	// These fields are for a persistent group, which is saved and outlives its members; see NewKept.
 	persistent      bool    // the group follows the rules for persistent groups
 	existsWhenEmpty bool    // the group exists even without members
 	justEmptied     bool    // the current step removed the last member
 	unsaved         Unsaved // changes since the last call of Unsaved
-	emptySince      instant // when it became empty
-	lastCommit      instant // the last commit by a non-member
+	emptySince      instant // when the last member left
+	lastCommit      instant // when a client that is not a member last committed
 
 	reason     reason   // why the current rebalance started
 	rebalances uint32   // the number of completed rebalances
 	history    []record // the most recent of them, oldest first
 
-	sums        *sums // the total sizes of the members' fields, for DescribeGroups; nil without members
+	sums        *sums // the total sizes of the members' fields, for DescribeGroups; may be nil
 	rosterBytes int64 // upper bound for the size of the leader's member list
 	bytes       int64 // memory held by members and pending IDs
 }
@@ -102,19 +102,19 @@ func (g *Group) becomeEmpty() {
 }
 
 // Empty reports whether the group has no members, no pending IDs and no persistent state, and
-// so may be discarded.
+// so may be discarded. It is not a test for Kafka's state Empty.
 func (g *Group) Empty() bool { return g.Idle() && !g.existsWhenEmpty }
 
 // Parked returns how many calls wait for a response.
 func (g *Group) Parked() int { return len(g.parkedCalls) }
 
-// Next returns a time before which no deadline passes; zero if there is none.
-// It may be early: a Tick then changes nothing but makes Next exact.
+// Next returns a lower bound for the next deadline, or zero if there is none. If the bound is
+// too early, a Tick at that time only recomputes it.
 func (g *Group) Next() time.Time {
 	return earliest(g.nextExpiry, earliest(g.joinDeadline, g.syncDeadline))
 }
 
-// earliest returns the earlier of two times, of which zero means never.
+// earliest returns the earlier of two times. A zero time means never.
 func earliest(a, b time.Time) time.Time {
 	if a.IsZero() || !b.IsZero() && b.Before(a) {
 		return b

@@ -14,7 +14,7 @@ func (g *Group) replaceStatic(now time.Time, e Join, m *member) {
 	g.failParkedCalls(m, coordinator.FencedInstanceID) // requests that still wait under the old ID
 	g.updateMember(m, func() {
 		g.rename(m, e.NewID)
-		m.copyFrom(g.cfg, e.Request)
+		m.copyFrom(g.cfg, e.Request) // the protocols and timeouts
 	})
 	switch {
 	case g.phase == preparing:
@@ -33,9 +33,9 @@ func (g *Group) replaceStatic(now time.Time, e Join, m *member) {
 }
 
 // replacementResult returns the response for a replacement that needs no rebalance. A leader
-// must not compute a new assignment, because no member would fetch it. From v9 on,
-// SkipAssignment tells it so (KIP-814). Older versions get the previous leader ID, so the
-// client does not know that it is the leader.
+// must not compute a new assignment, because no member would fetch it. From JoinGroup v9 on
+// (canSkip), SkipAssignment tells the leader so (KIP-814). Older versions get the previous leader
+// ID, so the client does not know that it is the leader.
 func (g *Group) replacementResult(m *member, oldLeaderID string, canSkip bool) coordinator.JoinResult {
 	r := g.joinResult(m)
 	if canSkip {

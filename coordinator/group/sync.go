@@ -18,7 +18,7 @@ import (
 //	an assignment over max_member_bytes           INVALID_REQUEST
 //	a rebalance is being prepared                 REBALANCE_IN_PROGRESS
 //
-// The leader's assignments are accepted only while the group is completing. Any later Sync,
+// The leader's assignments are accepted only in the state CompletingRebalance. Any later Sync,
 // including the leader's, gets the stored assignment.
 func (e Sync) apply(g *Group, now time.Time) {
 	r := e.Request
@@ -65,7 +65,7 @@ func (g *Group) acceptAssignments(now time.Time, e Sync) {
 	for _, a := range e.Request.Assignments {
 		byMemberID[a.MemberID] = a.Data
 	}
-	var size int64 // all of these bytes are new, because completeJoin cleared the old assignments
+	var size int64 // all of these bytes are new, because the join phase cleared the old assignments
 	for _, m := range g.members {
 		size += int64(len(byMemberID[m.id]))
 	}

@@ -21,7 +21,7 @@ func (g *Group) tick(now time.Time) {
 	g.advancePhase(now)
 }
 
-// AllExpired reports whether every member's session has run out. For a group without members, it
+// AllExpired reports whether every member has timed out. For a group without members, it
 // reports whether every pending member ID has expired. It changes nothing.
 func (g *Group) AllExpired(now time.Time) bool {
 	for _, expiry := range g.pendingIDs {
@@ -42,7 +42,7 @@ func (g *Group) expire(now time.Time) {
 	}
 	removed := g.removeWhere(func(m *member) bool { return m.expired(now) })
 	if removed > 0 && len(g.members) > 0 && g.phase != preparing {
-		g.startRebalance(now, nil, memberExpired)
+		g.startRebalance(now, nil, memberExpired) // nil: no member has joined this rebalance yet
 	}
 	g.nextExpiry = time.Time{}
 	for _, expiry := range g.pendingIDs {
@@ -53,8 +53,8 @@ func (g *Group) expire(now time.Time) {
 	}
 }
 
-// Postpone moves every session and rebalance timeout later by d. The coordinator calls it for the
-// time in which it could not receive the members' requests.
+// Postpone moves every session and rebalance timeout later by d. The coordinator calls it after an
+// outage, and d is the time during which members' requests could not arrive.
 func (g *Group) Postpone(d time.Duration) {
 	later := func(deadlines ...*time.Time) {
 		for _, deadline := range deadlines {

@@ -63,13 +63,15 @@ func (d *Replay) Submit(at time.Duration, name, id string, ev any) []string {
 	return append(before, d.collect()...)
 }
 
-// call makes one call. The response to a disconnected call is discarded.
+// call sends one event to the coordinator, and returns the response as lines of text. The response
+// to a disconnected call is discarded.
 func (d *Replay) call(ctx context.Context, id string, ev any) []string {
 	switch e := ev.(type) {
-	case Tick: // a request that names the group and changes nothing
+	case Tick: // a LeaveGroup without members only makes the group apply its timeouts
 		d.c.Leave(ctx, id, nil)
 	case Describe:
-		// Price gives each group's size in bytes. With a size of 0, the limit is never reached.
+		// A Bill is a size budget for the response, and Price computes each group's size in bytes.
+		// With a size of 0, the limit is never reached.
 		unlimitedSize := coordinator.Bill{Limit: 1, Price: func(coordinator.Lengths) int64 { return 0 }}
 		described, err := d.c.Describe(ctx, e.Groups, unlimitedSize)
 		require.NoError(d.t, err)
@@ -94,6 +96,7 @@ func (d *Replay) call(ctx context.Context, id string, ev any) []string {
 	return nil
 }
 
+// collect takes the response lines that have arrived, and sorts them by time and call name.
 func (d *Replay) collect() []string {
 	var out []string
 	for {
@@ -101,18 +104,18 @@ func (d *Replay) collect() []string {
 		case line := <-d.lines:
 			out = append(out, line)
 		default:
-			slices.SortStableFunc(out, byTimeAndCall) // goroutines have no order
+			slices.SortStableFunc(out, byTimeAndCall) // the calls finish in no fixed order
 			return out
 		}
 	}
 }
 
-// byTimeAndCall compares response lines: <time> <call> ...
+// byTimeAndCall compares two response lines by their first two fields: the time and the call name.
 func byTimeAndCall(a, b string) int {
 	x, y := strings.Fields(a), strings.Fields(b)
-	at, _ := time.ParseDuration(x[0])
-	bt, _ := time.ParseDuration(y[0])
-	return cmp.Or(cmp.Compare(at, bt), strings.Compare(x[1], y[1]))
+	timeA, _ := time.ParseDuration(x[0])
+	timeB, _ := time.ParseDuration(y[0])
+	return cmp.Or(cmp.Compare(timeA, timeB), strings.Compare(x[1], y[1]))
 }
 
 // Stop disconnects all waiting calls.
@@ -133,7 +136,7 @@ func (d *Replay) State() string { return "" }
 func Answers(output string) []string {
 	var out []string
 	for line := range strings.Lines(output) {
-		if line[0] >= '0' && line[0] <= '9' {
+		if line[0] >= '0' && line[0] <= '9' { // only a response line begins with a time
 			out = append(out, line)
 		}
 	}

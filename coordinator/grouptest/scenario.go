@@ -22,7 +22,7 @@ import (
 // The scenario files read like this:
 //
 //	config initial-delay=0s            settings that differ from the defaults
-//	run                                events, one a line, with explicit times
+//	run                                events follow, one per line
 //	0s a1 join client=a v=3            <time> <call> <event> <key=value>...
 //	3s a2 sync member=a-1 gen=1
 //	----
@@ -45,7 +45,8 @@ type Driver interface {
 	State() string
 }
 
-// Events that are not calls to a single group.
+// These events exist in addition to those of package group. Tick applies timeouts, Disconnect
+// abandons the named call, and Describe and List are DescribeGroups and ListGroups.
 type (
 	Tick       struct{}
 	Disconnect struct{ Call string }
@@ -53,9 +54,9 @@ type (
 	List       struct{}
 )
 
-// Run submits the events of one directive and returns the responses.
+// Run submits the events of one "run" directive of a scenario file, and returns the responses.
 func Run(t *testing.T, d Driver, td *datadriven.TestData) string {
-	var answers []string
+	var responses []string
 	for line := range strings.Lines(td.Input) {
 		fields := strings.Fields(line)
 		if len(fields) == 0 || strings.HasPrefix(fields[0], "#") {
@@ -75,31 +76,31 @@ func Run(t *testing.T, d Driver, td *datadriven.TestData) string {
 			if repeated {
 				call += strconv.Itoa(i + 1)
 			}
-			answers = append(answers, d.Submit(at, call, groupID, event(fields[2], groupID, a))...)
+			responses = append(responses, d.Submit(at, call, groupID, event(fields[2], groupID, a))...)
 			if _, lost := a.lookup("lost"); lost { // the client disconnects immediately
 				// If the driver can count members, check that this caller is the only one, which
 				// shows that earlier disconnected callers have left no members behind.
 				if m, ok := d.(interface{ Members(group string) int }); ok {
 					require.Equal(t, 1, m.Members(groupID), td.Pos)
 				}
-				answers = append(answers, d.Submit(at, "-", groupID, Disconnect{call})...)
+				responses = append(responses, d.Submit(at, "-", groupID, Disconnect{call})...)
 			}
 		}
 	}
 	if td.HasArg("brief") {
-		return summarize(answers)
+		return summarize(responses)
 	}
 	var b strings.Builder
-	for _, line := range answers {
+	for _, line := range responses {
 		b.WriteString(line + "\n")
 	}
 	return b.String()
 }
 
 // summarize counts responses by time and kind.
-func summarize(answers []string) string {
+func summarize(responses []string) string {
 	counts := map[string]int{}
-	for _, line := range answers {
+	for _, line := range responses {
 		// A response line begins with its time, the name of the call, and the kind of response.
 		f := strings.Fields(line)
 		counts[f[0]+" "+f[2]]++
@@ -171,20 +172,21 @@ func (a args) list(key string) []string {
 	return strings.Split(v, ",")
 }
 
-// Plenty is more capacity than any scenario needs, for the Room field of an event.
+// Plenty is more capacity than any scenario needs. It is the value for an event's Room field, which
+// is the capacity that is reserved for the request.
 var Plenty = group.Usage{Members: 1 << 30, Bytes: 1 << 50}
 
-// event builds the event that a scenario line describes, for the group with the given name.
-func event(verb, name string, a args) any {
+// event builds the event that a scenario line describes, for the group with the given ID.
+func event(verb, groupID string, a args) any {
 	sender := coordinator.HeartbeatRequest{
-		Group: name, MemberID: a.text("member", ""), InstanceID: a.pointer("instance"), Generation: int32(a.number("gen", 0)),
+		Group: groupID, MemberID: a.text("member", ""), InstanceID: a.pointer("instance"), Generation: int32(a.number("gen", 0)),
 	}
 	switch verb {
 	case "join":
 		// v is the version of the JoinGroup request, and protocols is a list of name:metadata.
 		version := a.number("v", 9)
 		r := coordinator.JoinRequest{
-			Group: name, MemberID: sender.MemberID, InstanceID: sender.InstanceID, ClientID: a.text("client", "x"),
+			Group: groupID, MemberID: sender.MemberID, InstanceID: sender.InstanceID, ClientID: a.text("client", "x"),
 			ClientHost:      a.text("host", ""),
 			SessionTimeout:  a.duration("session", 10*time.Second),
 			ProtocolType:    a.text("type", "consumer"),
@@ -203,7 +205,7 @@ func event(verb, name string, a args) any {
 		return group.Join{Request: r, Room: Plenty}
 	case "sync":
 		r := coordinator.SyncRequest{
-			Group: name, MemberID: sender.MemberID, InstanceID: sender.InstanceID, Generation: sender.Generation,
+			Group: groupID, MemberID: sender.MemberID, InstanceID: sender.InstanceID, Generation: sender.Generation,
 			ProtocolType: a.pointer("type"), Protocol: a.pointer("protocol"),
 		}
 		// assign is a list of member:assignment.
@@ -211,7 +213,7 @@ func event(verb, name string, a args) any {
 			id, data, _ := strings.Cut(s, ":")
 			r.Assignments = append(r.Assignments, coordinator.Assignment{MemberID: id, Data: []byte(data)})
 		}
-		// "bytes-each=3 bytes=100" gives the members <client>-1 to <client>-3 100 bytes each.
+		// "bytes-each=3 bytes=100" assigns 100 bytes to each of the members <client>-1 to <client>-3.
 		for i := range a.number("bytes-each", 0) {
 			id := fmt.Sprintf("%s-%d", a.text("client", "x"), i+1)
 			r.Assignments = append(r.Assignments, coordinator.Assignment{MemberID: id, Data: make([]byte, a.number("bytes", 0))})
@@ -266,7 +268,8 @@ func Configure(t *testing.T, cfg *coordinator.Config, line string) {
 	cfg.RetainClientIdentity = coordinator.Switch(a.text("retain-client-identity", string(cfg.RetainClientIdentity)))
 }
 
-// JoinLine formats a JoinGroup response. Of more than eight members, it lists only the first four.
+// JoinLine formats a JoinGroup response. If there are more than eight members, it lists only the
+// first four.
 func JoinLine(r coordinator.JoinResult) string {
 	if r.Code != coordinator.None {
 		return fmt.Sprintf("%s member=%s", r.Code, quoted(r.MemberID))
@@ -296,7 +299,7 @@ func JoinLine(r coordinator.JoinResult) string {
 	return s
 }
 
-// SyncLine formats a SyncGroup response. Of a long assignment, it shows only the size.
+// SyncLine formats a SyncGroup response. For a long assignment, it shows only the size.
 func SyncLine(r coordinator.SyncResult) string {
 	if r.Code != coordinator.None {
 		return r.Code.String()

@@ -8,18 +8,18 @@ import (
 )
 
 // This file has the host's methods for the classic group protocol. Each one locks the group's
-// entry and passes the request to the state machine as an event. Join and Sync first reserve the
-// capacity that the request may need, and pass it as the event's Room. The result is a pendingCall,
-// which holds either the response (an "effect") or a channel on which to wait for it. A call number
-// ties each response to its request.
+// entry, which holds its lock and its state machine, and passes the request to that machine as an
+// event. Join and Sync first reserve the capacity that the request may need, and pass it in the
+// event's Room field. The result is a pendingCall, which holds either the response (an "effect") or
+// a channel on which to wait for it. A call number ties each response to its request.
 
-// Join admits, renews or refuses a member; see [coordinator.Joiner].
+// Join handles JoinGroup; see [coordinator.Joiner].
 func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.JoinResult {
 	if code := group.CheckJoin(&c.cfg, r); code != coordinator.None {
 		return coordinator.JoinResult{Code: code, MemberID: r.MemberID}
 	}
-	id, join := r.MemberID, group.Join{Request: r}
-	if id == "" {
+	memberID, join := r.MemberID, group.Join{Request: r}
+	if memberID == "" {
 		join.NewID = c.newID(r)
 	}
 	// If a capacity limit is reached, remove the expired members of all groups and try once more.
@@ -28,11 +28,11 @@ func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.
 		c.sweepExpired()
 		pending = c.join(join)
 	}
-	// Only id is used from here on, so the request's memory can be freed during the wait.
+	// Only the member ID is used from here on, so the request's memory can be freed during the wait.
 	if eff, ok := c.wait(ctx, pending); ok {
 		return eff.Join
 	}
-	return coordinator.JoinResult{Code: coordinator.NotCoordinator, MemberID: id}
+	return coordinator.JoinResult{Code: coordinator.NotCoordinator, MemberID: memberID}
 }
 
 // join makes one attempt at a Join. Only a new member may create the group. The result holds either
@@ -51,14 +51,14 @@ func (c *Host) join(join group.Join) pendingCall {
 	if r.MemberID == "" {
 		c.convertEmptyToClassic(e) // a classic member may take over an empty streams group
 	}
-	e.cached.Store(nil) // a join can change the group's description
+	e.cached.Store(nil) // a join can change the group's cached DescribeGroups result
 	// Cost is the most that the request can add, in members and bytes. If that exceeds the limits for
 	// all groups, reserve returns zero, and the group refuses a request that would make it grow.
 	join.Room = c.totals.reserve(&c.cfg, join.Cost())
 	return c.stepAndUnlock(e, join.Room, func(n group.Call) group.Event { join.Call = n; return join })
 }
 
-// Sync submits assignments or waits for one; see [coordinator.Syncer].
+// Sync handles SyncGroup; see [coordinator.Syncer].
 func (c *Host) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.SyncResult {
 	pending := c.sync(r)
 	if pending.ready && pending.effect.Sync.Code == coordinator.CoordinatorNotAvailable {
@@ -94,7 +94,7 @@ func (c *Host) Leave(ctx context.Context, id string, identities []coordinator.Id
 }
 
 // CheckCommit is the membership check of a commit; see [coordinator.CommitChecker]. If groups
-// are persistent, a commit by a non-member creates a missing group.
+// are persistent, a commit by a non-member (generation -1) creates a missing group.
 func (c *Host) CheckCommit(ctx context.Context, r coordinator.HeartbeatRequest) coordinator.Code {
 	if c.persister != nil && r.Generation < 0 {
 		code := c.commitByNonMember(r)
@@ -125,12 +125,12 @@ func (c *Host) commitByNonMember(r coordinator.HeartbeatRequest) coordinator.Cod
 	return c.stepAndUnlock(e, reserved, func(n group.Call) group.Event { commit.Call = n; return commit }).effect.Code
 }
 
-// applyImmediate applies an event that never waits for other members, such as a heartbeat. event
-// builds it from a call number. The call may still wait for the resulting state to be saved, and
-// returns NotCoordinator if ctx ends first.
-func (c *Host) applyImmediate(ctx context.Context, id string, event func(group.Call) group.Event) group.Effect {
+// applyImmediate applies an event that never waits for other members, such as a heartbeat.
+// newEvent builds the event from a call number. The call may still wait for the resulting state to
+// be saved, and returns NotCoordinator if ctx ends first.
+func (c *Host) applyImmediate(ctx context.Context, id string, newEvent func(group.Call) group.Event) group.Effect {
 	if e := c.lockGroup(id); e != nil {
-		pending := c.stepAndUnlock(e, group.Usage{}, event)
+		pending := c.stepAndUnlock(e, group.Usage{}, newEvent)
 		if pending.ready {
 			return pending.effect
 		}
@@ -141,7 +141,7 @@ func (c *Host) applyImmediate(ctx context.Context, id string, event func(group.C
 			return group.Effect{Code: coordinator.NotCoordinator}
 		}
 	}
-	return c.respondAbsent(id, event(0)).effect
+	return c.respondAbsent(id, newEvent(0)).effect
 }
 
 // respondAbsent responds to an event for a group that does not exist, by applying it to an empty group.
@@ -169,6 +169,8 @@ func (c *Host) wait(ctx context.Context, pending pendingCall) (group.Effect, boo
 		return <-pending.response, true
 	}
 	delete(e.waiting, pending.call)
+	// finishAndUnlock compares the group with these stats to update the host's totals. The zero
+	// Usage says that no capacity was reserved.
 	before := e.stats()
 	c.finishAndUnlock(e, before, group.Usage{}, e.machine.Step(c.clock.Now(), group.Disconnect{Call: pending.call}))
 	return group.Effect{}, false

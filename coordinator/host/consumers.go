@@ -19,8 +19,8 @@ import (
 
 var _ coordinator.ConsumerGroups = (*Host)(nil)
 
-// WithAssignors adds assignors for consumer groups. One with the name of a built-in
-// assignor replaces it.
+// WithAssignors adds assignors for consumer groups. An assignor that has the name of a
+// built-in one replaces that one.
 func WithAssignors(assignors ...assignor.Assignor) Option {
 	return func(h *Host) {
 		for _, a := range assignors {
@@ -29,11 +29,11 @@ func WithAssignors(assignors ...assignor.Assignor) Option {
 	}
 }
 
-// WithGroupSettings lets settings differ between groups.
+// WithGroupSettings sets the source of per-group configs, which override the host's defaults.
 func WithGroupSettings(s coordinator.GroupSettings) Option { return func(h *Host) { h.settings = s } }
 
-// WithFirstEpoch sets the source of the epoch at which each new consumer group starts. It is
-// called from many goroutines, and must return a positive number. Nil starts every group at 1.
+// WithFirstEpoch sets the source of the epoch at which each new consumer group starts. next is
+// called from many goroutines, and must return a positive number. If it is nil, groups start at 1.
 func WithFirstEpoch(next func() int32) Option { return func(h *Host) { h.env.FirstEpoch = next } }
 
 func builtInAssignors() map[string]assignor.Assignor {
@@ -129,7 +129,7 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group,
 	// The ID may belong to a share or streams group. Apply that group's timeouts first: if all its
 	// members have expired, it may cease to exist, which frees the ID for a consumer group.
 	c.tickShareOrStreams(e)
-	g, ok := e.machine.(*consumer.Group)
+	g, ok := e.machine.(*consumer.Group) // the state machine of both classic and consumer groups
 	if !ok {
 		c.unlockUnchanged(e)
 		return nil, nil, consumerRefusal(machine.WrongType(id, coordinator.TypeConsumer))
@@ -137,14 +137,14 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group,
 	return e, g, coordinator.ConsumerHeartbeatResult{}
 }
 
-// DescribeConsumers implements [coordinator.ConsumerGroups]. b limits the size of the response,
-// and b.Price computes the size of one group from the lengths of its fields.
-func (c *Host) DescribeConsumers(ctx context.Context, ids []string, b coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
+// DescribeConsumers implements [coordinator.ConsumerGroups]. budget limits the size of the
+// response, and budget.Price computes the size of one group from the lengths of its fields.
+func (c *Host) DescribeConsumers(ctx context.Context, ids []string, budget coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
 	sizeOf := func(e *entry) int64 {
 		if g, ok := e.machine.(*consumer.Group); ok {
-			return b.Price(g.ConsumerLengths())
+			return budget.Price(g.ConsumerLengths())
 		}
-		return b.Price(coordinator.ConsumerLengths{Group: e.id, Type: typeOf(e.machine), State: coordinator.Dead})
+		return budget.Price(coordinator.ConsumerLengths{Group: e.id, Type: typeOf(e.machine), State: coordinator.Dead})
 	}
 	describeOne := func(e *entry) coordinator.ConsumerDescription {
 		if g, ok := e.machine.(*consumer.Group); ok {
@@ -152,7 +152,7 @@ func (c *Host) DescribeConsumers(ctx context.Context, ids []string, b coordinato
 		}
 		return coordinator.ConsumerDescription{Group: e.id, Type: typeOf(e.machine), State: coordinator.Dead}
 	}
-	return describe(ctx, c, ids, b.Limit, b.Reserve, lockingDescriber[coordinator.ConsumerDescription]{c, sizeOf, describeOne})
+	return describe(ctx, c, ids, budget.Limit, budget.Reserve, lockingDescriber[coordinator.ConsumerDescription]{c, sizeOf, describeOne})
 }
 
 // CheckFetch implements [coordinator.ConsumerGroups].

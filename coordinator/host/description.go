@@ -9,18 +9,18 @@ import (
 	"github.com/iggykafka/gateway/coordinator/consumer"
 )
 
-// Describe describes groups; see [coordinator.Describer]. b limits the size of the response, and
-// b.Price computes the size of one group from the lengths of its fields.
-func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
+// Describe describes groups; see [coordinator.Describer]. budget limits the size of the response,
+// and budget.Price computes the size of one group from the lengths of its fields.
+func (c *Host) Describe(ctx context.Context, ids []string, budget coordinator.Bill) ([]coordinator.Description, error) {
 	sizeOf := func(e *entry) int64 {
 		// consumer.Group is the state machine of classic groups too.
 		if g, ok := e.machine.(*consumer.Group); ok {
-			return b.Price(g.Lengths())
+			return budget.Price(g.Lengths())
 		}
-		return b.Price(coordinator.Lengths{Group: e.id, State: coordinator.Dead, Type: typeOf(e.machine)})
+		return budget.Price(coordinator.Lengths{Group: e.id, State: coordinator.Dead, Type: typeOf(e.machine)})
 	}
-	return describe(ctx, c, ids, b.Limit, b.Reserve, &cachingDescriber{
-		locked: lockingDescriber[coordinator.Description]{c, sizeOf, describeAndCache}, sizeOf: b.Price, now: c.clock.Now(),
+	return describe(ctx, c, ids, budget.Limit, budget.Reserve, &cachingDescriber{
+		locked: lockingDescriber[coordinator.Description]{c, sizeOf, describeAndCache}, sizeOf: budget.Price, now: c.clock.Now(),
 	})
 }
 
@@ -28,11 +28,11 @@ func (c *Host) Describe(ctx context.Context, ids []string, b coordinator.Bill) (
 // describe all groups repeatedly, and locking each one and reading its members is dominated by
 // CPU cache misses. The value is immutable, and shares its strings and bytes with the members.
 //
-// The group's entry in the host holds the value. It drops it at every Join, which may replace a
-// static member, and whenever the group's size, state or rebalance count changes. Nothing else
-// changes the description of a stable group.
+// The group's entry in the host holds the value. The host drops the value at every Join, which may
+// replace a static member, and whenever the group's size, state or rebalance count changes. Nothing
+// else changes the description of a stable group.
 type cachedDescription struct {
-	until       time.Time // the value expires then; no timeout of the group passes earlier
+	until       time.Time // when the value expires: the earliest time at which a group timeout can pass
 	lengths     coordinator.Lengths
 	description coordinator.Description
 }
@@ -44,7 +44,8 @@ func (c *cachedDescription) clone() coordinator.Description {
 	return d
 }
 
-// describeAndCache returns the description of a locked entry.
+// describeAndCache returns the description of a locked entry's group, and caches it if the group
+// is stable.
 func describeAndCache(e *entry) coordinator.Description {
 	g, ok := e.machine.(*consumer.Group)
 	if !ok {
@@ -67,8 +68,8 @@ type cachingDescriber struct {
 	now    time.Time // when the call began
 }
 
-// current returns the entry's cached description if no timeout can have changed the group since,
-// and otherwise nil. e may be nil.
+// current returns the entry's cached description if it has not expired, and otherwise
+// nil. e may be nil.
 func (f *cachingDescriber) current(e *entry) *cachedDescription {
 	if e != nil {
 		if cached := e.cached.Load(); cached != nil && f.now.Before(cached.until) {
@@ -78,6 +79,7 @@ func (f *cachingDescriber) current(e *entry) *cachedDescription {
 	return nil
 }
 
+// size returns the size of a group's description.
 func (f *cachingDescriber) size(id string, e *entry) int64 {
 	if cached := f.current(e); cached != nil {
 		return f.sizeOf(cached.lengths)
@@ -85,6 +87,7 @@ func (f *cachingDescriber) size(id string, e *entry) int64 {
 	return f.locked.size(id, e)
 }
 
+// copyWithin returns the size of a group's description, and a copy of it if that is within limit.
 func (f *cachingDescriber) copyWithin(id string, e *entry, limit int64) (d coordinator.Description, size int64) {
 	cached := f.current(e)
 	if cached == nil {

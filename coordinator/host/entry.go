@@ -16,11 +16,11 @@ import (
 // entry is one group in the host's map: its state machine, its lock and its waiting calls.
 type entry struct {
 	id     string
-	cached atomic.Pointer[cachedDescription] // may be nil; written under mu
+	cached atomic.Pointer[cachedDescription] // the cached DescribeGroups result, or nil; written under mu
 
 	mu        sync.Mutex
-	removed   bool // deleted from the map; look the group up again
-	stored    bool // the store may hold a state for the group
+	removed   bool // the entry is no longer in the map, so callers must look the group up again
+	stored    bool // the metadata store may hold a saved state for the group
 	machine   machine.Machine
 	lastCall  group.Call                       // the most recently issued call number
 	waiting   map[group.Call]chan group.Effect // the calls that wait for a response
@@ -33,10 +33,10 @@ type entry struct {
 }
 
 // stats returns the size, state and rebalance count of a locked entry's group. The host updates its
-// totals by comparing the values from before and after a step.
+// totals for all groups by comparing the values from before and after a step.
 func (e *entry) stats() group.Mark { return e.machine.Mark() }
 
-// lockGroup returns the entry of a group, locked, or nil.
+// lockGroup locks and returns the entry of a group. It returns nil if the group does not exist.
 func (c *Host) lockGroup(id string) *entry {
 	for {
 		c.mu.RLock()
@@ -75,7 +75,7 @@ func (c *Host) lockOrCreateGroup(id string) *entry {
 			return e
 		}
 		e := &entry{id: id, machine: c.newMachine(id), downtime: c.downtime()}
-		e.mu.Lock() // before it is published, so that no other call sees it empty
+		e.mu.Lock() // before the entry is in the map, so that no other call sees the group empty
 		c.mu.Lock()
 		_, exists := c.groups[id]
 		full := len(c.groups) >= c.cfg.MaxGroups
@@ -108,7 +108,7 @@ func (c *Host) unlockUnchanged(e *entry) { c.finishAndUnlock(e, e.stats(), group
 // before is the group's stats from before the event, reserved is the capacity that was reserved
 // for it, and effects are its responses.
 //
-// It updates the totals with the group's actual growth, queues a save if one is needed,
+// afterStep updates the totals with the group's actual growth, queues a save if one is needed,
 // delivers the responses, deletes the group if it is empty, and sets the timer for the next
 // deadline. Each call waits on its own channel, so only the calls that get a response are woken.
 func (c *Host) afterStep(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
@@ -125,7 +125,8 @@ func (c *Host) afterStep(e *entry, before group.Mark, reserved group.Usage, effe
 	c.setTimer(e)
 }
 
-// updateTotals adds a step of a locked entry to the totals. If a group of any type has ceased to
+// updateTotals applies the change that a step has made to a locked entry to the totals, and
+// releases the reserved capacity that the step did not use. If a group of any type has ceased to
 // exist, its state machine is replaced by that of an empty classic group.
 func (c *Host) updateTotals(e *entry, before group.Mark, reserved group.Usage) {
 	reserved = machine.AddUsage(reserved, e.machine.Reserved())
@@ -180,8 +181,8 @@ func (c *Host) setTimer(e *entry) {
 	}
 }
 
-// needsTimer reports whether a group needs a timer: it has parked calls, or groups are
-// persistent and so expire without requests, as in Kafka.
+// needsTimer reports whether a group needs a timer. It does if it has parked calls, or if groups
+// are persistent, because their members then time out even without requests, as in Kafka.
 func (c *Host) needsTimer(e *entry) bool {
 	return !e.removed && (e.machine.Parked() > 0 || c.persister.timersRunning())
 }
@@ -206,8 +207,8 @@ func (c *Host) tickAndUnlock(e *entry) {
 // pendingCall is the handle for a call. It holds either the response, or the channel on which the
 // response will arrive.
 type pendingCall struct {
-	ready  bool
-	effect group.Effect
+	ready  bool         // the response is available
+	effect group.Effect // the response, if ready is true
 
 	entry    *entry
 	call     group.Call
@@ -216,9 +217,9 @@ type pendingCall struct {
 
 // stepAndUnlock applies an event with a new call number to a locked entry, and unlocks it. The
 // result has the response if that is ready. Otherwise the response arrives once the group has
-// produced it and the state that it reveals is saved.
+// produced it and any state that the response depends on is saved.
 func (c *Host) stepAndUnlock(e *entry, reserved group.Usage, event func(group.Call) group.Event) pendingCall {
-	c.tickShareOrStreams(e) // the other types of group apply their timeouts in Step
+	c.tickShareOrStreams(e) // ticks a share or streams group; the other types tick inside Step
 	e.lastCall++
 	pending := pendingCall{entry: e, call: e.lastCall}
 	before := e.stats()

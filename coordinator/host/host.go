@@ -1,7 +1,7 @@
 // Package host runs the group state machines for the built-in coordinators. Around each
 // group's [machine.Machine] it adds locking, a clock, waiting calls, limits across all groups
-// and, for persistent groups, saving. A [Host] is a [coordinator.Coordinator]; packages memory
-// and durable configure one each.
+// and, for persistent groups, saving. A [Host] is a [coordinator.Coordinator]; the packages memory
+// and durable each configure a Host.
 //
 // # Locks
 //
@@ -18,11 +18,11 @@
 //
 // # Limits
 //
-// The total numbers of groups, members and bytes are atomic counters. The most that a request
-// can add is reserved before the group sees it, so the limits hold exactly, however many
-// groups grow at once. A request that would exceed a limit fails with COORDINATOR_NOT_AVAILABLE.
-// Before it does, the expired members of all groups are removed (a "sweep"), at most once a second,
-// and the request is retried.
+// The host limits the total numbers of groups, members and bytes. Capacity is reserved before a
+// group grows, so the limits hold exactly, however many groups grow at once. If a request would
+// exceed a limit, the host removes the expired members of all groups (a "sweep", which runs at
+// most once a second) and retries the request. If it still does not fit, it fails with
+// COORDINATOR_NOT_AVAILABLE.
 package host
 
 import (
@@ -40,12 +40,12 @@ import (
 // Host runs groups. Create one with [New].
 type Host struct {
 	cfg       coordinator.Config
-	env       consumer.Env
-	settings  coordinator.GroupSettings // may be nil
+	env       consumer.Env              // the configuration and callbacks that all state machines share
+	settings  coordinator.GroupSettings // the per-group configs; may be nil
 	clock     Clock
 	downtime  Downtime
 	newID     func(coordinator.JoinRequest) string
-	persister *persister // nil if a group is deleted when its last member leaves
+	persister *persister // saves the groups; nil if they are not persistent
 	totals    totals
 	sweeps    singleflight.Group
 	lastSweep time.Time // when the last sweep ran
@@ -54,8 +54,8 @@ type Host struct {
 
 	mu         sync.RWMutex
 	groups     map[string]*entry
-	mapChanges uint64   // counts insertions into groups and deletions from it
-	order      []*entry // sorted by id, or nil; see [Host.sorted]
+	mapChanges uint64   // counts the insertions into and deletions from the groups map
+	order      []*entry // the entries sorted by ID, or nil if not cached; see [Host.sorted]
 }
 
 var _ coordinator.Coordinator = (*Host)(nil)
@@ -66,14 +66,14 @@ type Option func(*Host)
 // WithClock replaces the system's clock.
 func WithClock(c Clock) Option { return func(h *Host) { h.clock = c } }
 
-// WithMemberIDs replaces the source of member ids, `<prefix>-<uuid>` by default. It is called
+// WithMemberIDs replaces the source of member ids, `<prefix>-<uuid>` by default. next is called
 // from many goroutines, and must never return the same ID twice.
 func WithMemberIDs(next func(coordinator.JoinRequest) string) Option {
 	return func(h *Host) { h.newID = next }
 }
 
-// New returns a host without groups. The configuration must be valid. RetainClientIdentity
-// defaults to off if it is auto.
+// New returns a host without groups. The configuration must be valid. If RetainClientIdentity is
+// "auto", the host treats it as "off".
 func New(cfg coordinator.Config, opts ...Option) *Host {
 	cfg.RetainClientIdentity = cfg.RetainClientIdentity.Or(coordinator.Off)
 	c := &Host{

@@ -21,11 +21,12 @@ type Save func(ctx context.Context, group string, state []byte) error
 //
 // # Saves
 //
-// A goroutine saves the changes of a step, which is the handling of one request or timeout. The
-// step's responses wait for the save, and so do later successful JoinGroup and SyncGroup responses.
-// Heartbeats and commits do not wait. No client therefore acts on a generation that is not stored,
-// and a generation number is never reused for other members after a crash. (Kafka stores a
-// generation only after the leader's SyncGroup. The host also stores it when the join phase ends.)
+// A goroutine saves the changes of a step, which is the handling of one request or timeout.
+// Successful JoinGroup and SyncGroup responses wait until all earlier changes are saved, and so does
+// the response to a LeaveGroup that empties the group. Heartbeats and commits do not wait. No client
+// therefore acts on a generation that is not stored, and a generation number is never reused for
+// other members after a crash. (Kafka stores a generation only after the leader's SyncGroup. The
+// host also stores it when the join phase ends.)
 //
 // A group's saves run one at a time. While one is in flight, later changes replace the queued
 // one. If a save fails, the waiting responses become COORDINATOR_NOT_AVAILABLE and, as in
@@ -48,18 +49,19 @@ type persister struct {
 	save    Save
 	ctx     context.Context // the context of all saves
 	cancel  context.CancelFunc
-	running atomic.Bool // timers apply the groups' timeouts
+	running atomic.Bool // true between Run and Close, while timers apply the groups' timeouts
 
 	mu      sync.Mutex
 	closed  bool
-	closing chan struct{} // closed when closed is set
+	closing chan struct{} // closed by Host.Close
 	savers  sync.WaitGroup
 }
 
 // timersRunning reports whether timers apply the groups' timeouts. p may be nil.
 func (p *persister) timersRunning() bool { return p != nil && p.running.Load() }
 
-// start runs a goroutine that saves one group, unless the host is closed.
+// start runs saver, which saves one group, in a goroutine. If the host is closed, start does
+// nothing and returns false.
 func (p *persister) start(saver func()) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -143,12 +145,12 @@ var saveRetries = backoff.Policy{First: time.Second, Max: time.Minute}
 func (c *Host) pauseBeforeRetry(s *saveQueue) { c.sleep(saveRetries.Delay(s.failures), s.newWork) }
 
 // When many members change a group at once, the host pauses between its saves, in proportion to
-// their size. That limits the group's writes to about 4 MB a second, however many heartbeats
+// the bytes saved. That limits the group's writes to about 4 MB a second, however many heartbeats
 // arrive.
 const (
 	pausePerByte = 250 * time.Nanosecond
 	maxSavePause = 500 * time.Millisecond
-	minSavePause = time.Millisecond
+	minSavePause = time.Millisecond // shorter pauses are skipped
 )
 
 // pauseAfterSave pauses after a save of the given size, so that the next save covers more changes.
@@ -158,7 +160,7 @@ func (c *Host) pauseAfterSave(bytes int) {
 	}
 }
 
-// sleep waits for a time, for a value from interrupt, or until the host is closed.
+// sleep waits until d has elapsed, interrupt delivers a value, or the host is closed.
 func (c *Host) sleep(d time.Duration, interrupt <-chan struct{}) {
 	elapsed := make(chan struct{})
 	stop := c.clock.AfterFunc(d, func() { close(elapsed) })

@@ -16,7 +16,8 @@ type listings struct {
 	last    atomic.Pointer[cachedListing]
 }
 
-// cachedListing is the listing of all groups as of one value of listings.changes.
+// cachedListing is the listing of all groups, with the value that the counter listings.changes had
+// when the listing was built.
 type cachedListing struct {
 	changes uint64
 	all     []coordinator.Listing
@@ -39,10 +40,11 @@ func (l *listings) get() ([]coordinator.Listing, bool) {
 	return nil, false
 }
 
-// put caches a listing, unless a group has changed since the counter had the value changes.
-func (l *listings) put(changes uint64, all []coordinator.Listing) {
-	l.last.Store(&cachedListing{changes, all})
-	if l.changes.Load() != changes {
+// put caches a listing. changesAtStart is the value of l.changes from before the listing was built.
+// If a group has changed since then, the listing is discarded.
+func (l *listings) put(changesAtStart uint64, all []coordinator.Listing) {
+	l.last.Store(&cachedListing{changesAtStart, all})
+	if l.changes.Load() != changesAtStart {
 		l.last.Store(nil)
 	}
 }
@@ -95,8 +97,9 @@ func (c *Host) list() []coordinator.Listing {
 	return all
 }
 
-// sorted returns all entries, sorted by ID. Sorting is most of the work of a listing, so the
-// order is cached until an entry is added or deleted.
+// sorted returns the entries of all groups, sorted by ID. An entry holds a group's lock and state
+// machine. Sorting is most of the work of a listing, so the order is cached until an entry is added
+// or deleted.
 func (c *Host) sorted() []*entry {
 	c.mu.RLock()
 	order, changes := c.order, c.mapChanges
@@ -105,11 +108,11 @@ func (c *Host) sorted() []*entry {
 		return order
 	}
 
-	order = c.entries() // not cached below if the map has changed since the counter was read
+	order = c.entries()
 	slices.SortFunc(order, func(a, b *entry) int { return cmp.Compare(a.id, b.id) })
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mapChanges == changes {
+	if c.mapChanges == changes { // no entry was added or deleted in the meantime
 		c.order = order
 	}
 	return order

@@ -22,8 +22,8 @@ type Plugins struct {
 	Log       *zap.Logger               `optional:"true"`
 }
 
-// Options returns the options that add the plugins to a host. It fails if two
-// assignors have one name, or none has the name in the configuration.
+// Options returns the options that add the plugins to a host. It fails if two assignors
+// have the same name, or if groups.consumer_assignor names an unknown assignor.
 func (p Plugins) Options(cfg coordinator.Config) ([]Option, error) {
 	all := builtInAssignors()
 	for _, a := range p.Assignors {

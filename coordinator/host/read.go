@@ -26,18 +26,19 @@ type describer[D any] interface {
 }
 
 // describe copies the descriptions of groups if their total size is within a limit. Each
-// description is consistent, but they are not all from the same instant. The first pass
-// applies timeouts and adds up the sizes. The second copies the groups, if the total fits. No
-// lock is held in between, so the second pass measures them again. Between the passes, reserve
-// (if not nil) is called to reserve memory for the copies.
+// description is consistent, but they are not all from the same instant.
+//
+// It makes two passes. The first applies timeouts and adds up the sizes. If the total fits, reserve
+// (if not nil) is called to reserve memory for the copies. The second pass copies the groups, and
+// measures them again, because no lock is held between the passes.
 func describe[D any](
-	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error, f describer[D],
+	ctx context.Context, c *Host, ids []string, limit int64, reserve func(context.Context, int64) error, source describer[D],
 ) ([]D, error) {
 	ids = lists.Distinct(ids)
 	var sum int64
 	sizes, entries := make([]int64, len(ids)), c.find(ids)
 	for i, id := range ids {
-		sizes[i] = f.size(id, entries[i])
+		sizes[i] = source.size(id, entries[i])
 		if sum += sizes[i]; sum > limit {
 			return nil, coordinator.ErrTooLarge
 		}
@@ -50,7 +51,7 @@ func describe[D any](
 	out := make([]D, len(ids))
 	for i, id := range ids {
 		sum -= sizes[i]
-		out[i], sizes[i] = f.copyWithin(id, entries[i], limit-sum)
+		out[i], sizes[i] = source.copyWithin(id, entries[i], limit-sum)
 		if sum += sizes[i]; sum > limit {
 			return nil, coordinator.ErrTooLarge
 		}
@@ -89,7 +90,7 @@ func (f lockingDescriber[D]) copyWithin(id string, e *entry, limit int64) (d D, 
 	return d, size
 }
 
-// lookupsPerLock is how many ids find looks up under one lock.
+// lookupsPerLock is how many IDs [Host.find] looks up each time it locks the map of groups.
 const lookupsPerLock = 256
 
 // find returns the unlocked entry for each ID, or nil if that group does not exist. It does many
@@ -113,9 +114,9 @@ func (c *Host) entries() []*entry {
 	return slices.AppendSeq(make([]*entry, 0, len(c.groups)), maps.Values(c.groups))
 }
 
-// sweepPause is the minimum interval between sweeps. Sessions last for seconds, so expiry can
-// wait that long, and a flood of joins at the capacity limit does not visit every group once
-// per join.
+// sweepPause is the minimum interval between two runs of sweepExpired. Without it, a flood of joins
+// at the capacity limit would visit every group once per join. Sessions last for seconds, so
+// removing expired members can wait this long.
 const sweepPause = time.Second
 
 // sweepExpired removes the expired members of all groups to free their capacity, unless a sweep ran
@@ -153,7 +154,8 @@ func (c *Host) SubscribedTopics(_ context.Context, id string) (topics []string) 
 	return topics
 }
 
-// CountMembers implements [coordinator.MemberCounter]. It includes pending member IDs.
+// CountMembers implements [coordinator.MemberCounter]. It includes the member IDs that were issued
+// to clients that have not joined yet.
 func (c *Host) CountMembers(id string) int {
 	e := c.lockGroup(id)
 	if e == nil {
@@ -174,7 +176,7 @@ func (c *Host) FindAbandoned() map[string]coordinator.Abandoned {
 	found, now := map[string]coordinator.Abandoned{}, c.clock.Now()
 	for _, e := range c.entries() {
 		c.lockEntry(e)
-		if !e.removed && !e.machine.Idle() && e.machine.AllExpired(now) {
+		if !e.removed && !e.machine.Idle() && e.machine.AllExpired(now) { // Idle: no members
 			stats := e.stats()
 			found[e.id] = coordinator.Abandoned{State: stats.State, Members: stats.Usage.Members}
 		}
@@ -213,9 +215,9 @@ func (c *Host) Inspect(id string, fn func(*consumer.Group)) {
 // type is [*consumer.Group], which documents these methods.
 type Summary interface {
 	List() coordinator.Listing
-	Idle() bool
-	EmptySince() time.Time
-	LastCommit() time.Time
+	Idle() bool            // the group has no members
+	EmptySince() time.Time // when the last member left
+	LastCommit() time.Time // when a client that is not a member last committed
 	SubscribedTopics() []string
 }
 

@@ -20,26 +20,26 @@ import (
 
 // saveQueue is the save queue of one entry. The entry's lock guards it.
 type saveQueue struct {
-	inFlight *save         // being written
-	next     *save         // queued; later changes replace its state
+	inFlight *save         // the save that is being written
+	next     *save         // the queued save; later changes replace its state
 	failures int           // the number of consecutive failures
 	newWork  chan struct{} // ends the pause after a failed save when there is new work
 }
 
 // save is one state to save, and the calls that wait for it.
 type save struct {
-	state      []byte        // nil deletes the stored state
-	unsaved    group.Unsaved // the kind of change that is being saved
-	generation int32
+	state      []byte                    // nil deletes the stored state
+	unsaved    group.Unsaved             // the kind of change that is being saved
+	generation int32                     // the group's generation when the state was queued
 	held       []group.Effect            // responses of the classic protocol, sent when the save ends
 	removals   []chan<- coordinator.Code // calls of Remove that wait for the deletion
 
 	// deferred means that the snapshot is taken when the save begins, not when it is queued. Groups
 	// other than classic ones change too often to be encoded after every change.
 	deferred   bool
-	machine    machine.Machine // the machine that revision belongs to
-	revision   uint64
-	heartbeats []chan<- bool // heartbeats that wait to learn whether the save succeeded
+	machine    machine.Machine // the machine from which a deferred snapshot was taken
+	revision   uint64          // the number of that machine's last change in the snapshot
+	heartbeats []chan<- bool   // heartbeats that wait to learn whether the save succeeded
 }
 
 // await returns a channel that reports whether the newest save succeeded.
@@ -79,13 +79,13 @@ func revealsGeneration(eff group.Effect) bool {
 	return eff.Join.Generation > 0 || eff.Sync.ProtocolType != "" // a successful JoinGroup or SyncGroup
 }
 
-// mustAwaitSave reports whether a response must wait for a save: it reveals a generation, or
-// it responds to a Leave that emptied the group.
+// mustAwaitSave reports whether a response must wait for a save. It must if it reveals a generation
+// while the group has unsaved changes, or if it responds to a LeaveGroup that emptied the group.
 func (c *Host) mustAwaitSave(e *entry, eff group.Effect) bool {
 	if c.persister == nil {
 		return false
 	}
-	dirty := e.machine.Spoiled()  // the group has a change for which no save is queued yet
+	dirty := e.machine.Spoiled()  // Spoiled: the group has a change for which no save is queued yet
 	isLeave := len(eff.Codes) > 0 // only LeaveGroup has a code for each member
 	return dirty && isLeave || (dirty || e.saves.last() != nil) && revealsGeneration(eff)
 }
@@ -114,7 +114,8 @@ func (c *Host) queueSaveIfNeeded(e *entry, effects []group.Effect) []group.Effec
 	return append(sendNow, failResponses(held)...) // the host is closed, so there will be no save
 }
 
-// enqueueState queues a save of a locked entry's current state.
+// enqueueState queues a save of a locked entry's current state. A classic group is encoded now, and
+// any other group when the save begins.
 func (c *Host) enqueueState(e *entry, unsaved group.Unsaved) {
 	if classicOf(e.machine) != nil {
 		c.enqueue(e, e.machine.Snapshot(), unsaved)
@@ -198,7 +199,7 @@ func (c *Host) onSaved(e *entry, s *save) {
 		switch {
 		case e.saves.next != nil && (e.saves.next.state != nil || e.saves.next.deferred): // a newer state is queued, so the group still exists
 		case e.machine.Idle(): // still no members, so the deletion is complete
-			e.machine.Forget()
+			e.machine.Forget() // drops the persistent state, so the machine becomes Empty
 			code = coordinator.None
 		default: // a member joined during the deletion; save again so that the generation cannot go back
 			c.enqueueState(e, group.Changed)
@@ -207,7 +208,7 @@ func (c *Host) onSaved(e *entry, s *save) {
 	for _, eff := range s.held {
 		e.respond(eff)
 	}
-	c.finishAndUnlock(e, before, group.Usage{}, nil)
+	c.finishAndUnlock(e, before, group.Usage{}, nil) // no reserved capacity, no new responses
 	// Respond only after finishAndUnlock has dropped a deleted group, so that a caller that lists
 	// groups next does not see this one.
 	for _, ch := range s.removals {
@@ -264,9 +265,9 @@ func failResponses(held []group.Effect) []group.Effect {
 	out := make([]group.Effect, len(held))
 	for i, eff := range held {
 		switch {
-		case eff.Join.Generation > 0:
+		case eff.Join.Generation > 0: // a successful JoinGroup
 			eff.Join = coordinator.JoinResult{Code: coordinator.CoordinatorNotAvailable, MemberID: eff.Join.MemberID}
-		case eff.Sync.ProtocolType != "":
+		case eff.Sync.ProtocolType != "": // a successful SyncGroup
 			eff.Sync = coordinator.SyncResult{Code: coordinator.CoordinatorNotAvailable}
 		}
 		out[i] = eff

@@ -28,8 +28,8 @@ var shareType = groupType{
 // ShareHeartbeat implements [coordinator.ShareGroups].
 func (c *Host) ShareHeartbeat(ctx context.Context, r coordinator.ShareHeartbeatRequest) coordinator.ShareHeartbeatResult {
 	session, interval := c.timeouts(r.Group, groupconfig.ShareTimeouts)
-	// groupconfig.Of returns the configs that are set on the group. In reads the assignment
-	// interval from them, or returns its default.
+	// groupconfig.Of returns the configs that are set on the group. The method In reads the
+	// assignment interval from them, or returns its default.
 	h := share.Heartbeat{
 		Request: r, SessionTimeout: session, AssignmentInterval: groupconfig.ShareAssignmentInterval.In(groupconfig.Of(c.settings, r.Group)),
 	}
@@ -51,14 +51,15 @@ func (c *Host) ShareHeartbeat(ctx context.Context, r coordinator.ShareHeartbeatR
 }
 
 // DescribeShareGroups implements [coordinator.ShareGroups].
-func (c *Host) DescribeShareGroups(ctx context.Context, ids []string, b coordinator.Budget) ([]coordinator.ShareDescription, error) {
-	return describeAs(ctx, c, ids, b, (*share.Group).DescriptionSize, (*share.Group).Describe,
+func (c *Host) DescribeShareGroups(ctx context.Context, ids []string, budget coordinator.Budget) ([]coordinator.ShareDescription, error) {
+	return describeAs(ctx, c, ids, budget, (*share.Group).DescriptionSize, (*share.Group).Describe,
 		func(id, groupType string) coordinator.ShareDescription {
 			return coordinator.ShareDescription{Group: id, Type: groupType, State: coordinator.Dead}
 		})
 }
 
-// CheckShareGroupEmpty implements [coordinator.ShareGroups].
+// CheckShareGroupEmpty implements [coordinator.ShareGroups]. It checks that a share group has no
+// members. If create is true and groups are persistent, it creates a missing group.
 func (c *Host) CheckShareGroupEmpty(ctx context.Context, id string, create bool) (coordinator.Code, string) {
 	if id == "" || len(id) > codec.MaxString {
 		return coordinator.InvalidGroupID, ""

@@ -22,12 +22,12 @@ var streamsType = groupType{
 	restore: func(id string, env machine.Env, r *codec.Reader, now time.Time) machine.Machine {
 		return streams.Restore(id, env, r, now)
 	},
-	commitsOffsets: true, // so an empty group can be converted to and from a classic group
+	commitsOffsets: true, // an empty streams group can therefore become a classic group, and vice versa
 }
 
 // StreamsHeartbeat implements [coordinator.StreamsGroups].
 func (c *Host) StreamsHeartbeat(ctx context.Context, r coordinator.StreamsHeartbeatRequest) (result coordinator.StreamsHeartbeatResult) {
-	// configs holds the configs set on the group. Each In call reads one of them, or its default.
+	// configs holds the configs set on the group. The method In reads one of them, or its default.
 	configs := groupconfig.Of(c.settings, r.Group)
 	session, interval := c.timeouts(r.Group, groupconfig.StreamsTimeouts)
 	settings := streams.Settings{
@@ -56,8 +56,8 @@ func (c *Host) StreamsHeartbeat(ctx context.Context, r coordinator.StreamsHeartb
 }
 
 // DescribeStreams implements [coordinator.StreamsGroups].
-func (c *Host) DescribeStreams(ctx context.Context, ids []string, b coordinator.Budget) ([]coordinator.StreamsDescription, error) {
-	return describeAs(ctx, c, ids, b, (*streams.Group).DescriptionSize, (*streams.Group).Describe,
+func (c *Host) DescribeStreams(ctx context.Context, ids []string, budget coordinator.Budget) ([]coordinator.StreamsDescription, error) {
+	return describeAs(ctx, c, ids, budget, (*streams.Group).DescriptionSize, (*streams.Group).Describe,
 		func(id, groupType string) coordinator.StreamsDescription {
 			return coordinator.StreamsDescription{Group: id, Type: groupType, State: coordinator.Dead}
 		})

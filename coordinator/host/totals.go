@@ -13,18 +13,18 @@ type totals struct {
 	members    atomic.Int64
 	bytes      atomic.Int64
 	rebalances atomic.Uint64
-	groups     [len(states)]atomic.Int64
+	groups     [len(states)]atomic.Int64 // the number of groups in each state, in the order of states
 }
 
-// states are those that a group can be in.
+// states lists the states of an existing group of any type.
 var states = [...]coordinator.State{
 	coordinator.Empty, coordinator.PreparingRebalance, coordinator.CompletingRebalance, coordinator.Stable,
 	coordinator.Assigning, coordinator.Reconciling, coordinator.NotReady,
 }
 
-// reserve reserves the capacity that a request may add. It returns u if all of that is
-// available, and zero otherwise. A request that does not grow the group can still succeed with
-// zero.
+// reserve reserves the capacity that a request may add. It returns u if all of u is
+// available. Otherwise it reserves nothing and returns the zero Usage. A request that does not grow
+// the group can succeed even then.
 func (t *totals) reserve(cfg *coordinator.Config, u group.Usage) group.Usage {
 	if !addWithinLimit(&t.members, int64(u.Members), int64(cfg.MaxTotalMembers)) {
 		return group.Usage{}
@@ -50,7 +50,8 @@ func addWithinLimit(counter *atomic.Int64, n, limit int64) bool {
 }
 
 // commitReservation replaces the capacity reserved for a request with the group's actual growth,
-// and updates the counts by state. before and after are the group's size and state around the request.
+// and updates the counts by state. before and after summarize the group's size and state before and
+// after the request.
 func (t *totals) commitReservation(reserved group.Usage, before, after group.Mark) {
 	t.add(group.Usage{
 		Members: after.Usage.Members - before.Usage.Members - reserved.Members,

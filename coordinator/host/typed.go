@@ -31,8 +31,8 @@ type groupType struct {
 	create func(id string, env machine.Env) machine.Machine
 	// restore decodes the part of a snapshot that follows the type's name. It records errors in r.
 	restore func(id string, env machine.Env, r *codec.Reader, now time.Time) machine.Machine
-	// commitsOffsets means that members commit offsets as classic members do. A group
-	// without members then changes between this type and classic when a member joins.
+	// commitsOffsets means that members commit offsets as classic members do. An empty classic
+	// group is then converted to this type when a member of this type joins, and vice versa.
 	commitsOffsets bool
 }
 
@@ -53,7 +53,7 @@ func classicOf(m machine.Machine) *group.Group {
 }
 
 // machineEnv returns the configuration and callbacks for a share or streams state machine. They
-// are the same as for consumer groups, whose Env has the name Keep for Persistent.
+// are copied from the Env of consumer groups, in which the field Persistent is named Keep.
 func (c *Host) machineEnv() machine.Env {
 	return machine.Env{Config: c.env.Config, Persistent: c.env.Keep, FirstEpoch: c.env.FirstEpoch, Reserve: c.env.Reserve}
 }
@@ -206,13 +206,13 @@ func attemptHeartbeat[M machine.Machine](
 }
 
 // respondUnknownGroup responds to a member of a group that does not exist. Clients treat Kafka's
-// GROUP_ID_NOT_FOUND as fatal, so it is returned only for a persistent group that was deleted.
-// Any other group may have been lost in a restart, and its members must rejoin.
+// GROUP_ID_NOT_FOUND as fatal, so it is returned only if groups are persistent, in which case the
+// group must have been deleted. Otherwise a restart may have lost it, and its members must rejoin.
 func (c *Host) respondUnknownGroup(t groupType, id string, epoch int32) machine.Outcome {
 	switch {
 	case c.persister == nil:
 		return noMembers(id)
-	case epoch < 0:
+	case epoch < 0: // the member is leaving
 		return machine.Refuse(coordinator.GroupIDNotFound, "Group %s not found.", id)
 	}
 	return machine.Refuse(coordinator.GroupIDNotFound, "%s%s group %s not found.", strings.ToUpper(t.name[:1]), t.name[1:], id)
@@ -227,11 +227,11 @@ func noMembers(id string) machine.Outcome {
 // not exist. It excludes the group ID.
 const absentBytes = 256
 
-// describeAs describes groups within the size limit in b. For a group whose state machine has the
+// describeAs describes groups within the size budget. For a group whose state machine has the
 // Go type M, size estimates the description and describeOne builds it. For any other group,
 // describeOther builds it from the group's type, which is "" if the group does not exist.
 func describeAs[M machine.Machine, D any](
-	ctx context.Context, c *Host, ids []string, b coordinator.Budget,
+	ctx context.Context, c *Host, ids []string, budget coordinator.Budget,
 	size func(M) int64, describeOne func(M) D, describeOther func(id, groupType string) D,
 ) ([]D, error) {
 	sizeOf := func(e *entry) int64 {
@@ -246,5 +246,5 @@ func describeAs[M machine.Machine, D any](
 		}
 		return describeOther(e.id, typeOf(e.machine))
 	}
-	return describe(ctx, c, ids, b.Limit, b.Reserve, lockingDescriber[D]{c, sizeOf, copyOf})
+	return describe(ctx, c, ids, budget.Limit, budget.Reserve, lockingDescriber[D]{c, sizeOf, copyOf})
 }

@@ -1,7 +1,7 @@
 package host
 
-// groupTypes lists the group types by name. It omits classic and consumer groups, which share one
-// state machine, [consumer.Group], because each can be converted into the other.
+// groupTypes lists the group types by name. It omits classic and consumer groups. Those two can be
+// converted into each other, so they have one common state machine, [consumer.Group].
 var groupTypes = map[string]groupType{
 	shareType.name:   shareType,
 	streamsType.name: streamsType,

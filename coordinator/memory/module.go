@@ -9,8 +9,8 @@ import (
 )
 
 // Module provides the memory coordinator, regardless of groups.coordinator. It needs a
-// coordinator.Config. The gateway's fx options must provide exactly one coordinator, so to use
-// another coordinator, replace this module with the one that provides it.
+// coordinator.Config. The gateway's fx options must provide exactly one coordinator, so this module
+// cannot be combined with another that provides one.
 var Module = fx.Module("memory", fx.Provide(func(cfg coordinator.Config, plugins host.Plugins) (coordinator.Coordinator, error) {
 	options, err := plugins.Options(cfg)
 	if err != nil {
@@ -19,7 +19,8 @@ var Module = fx.Module("memory", fx.Provide(func(cfg coordinator.Config, plugins
 	return New(cfg, options...), nil
 }))
 
-// Candidate offers the memory coordinator as a choice for groups.coordinator.
+// Candidate registers the memory coordinator with package chosen, which creates the coordinator that
+// the configuration key groups.coordinator names.
 var Candidate = fx.Provide(func(cfg coordinator.Config, plugins host.Plugins) (chosen.Out, error) {
 	options, err := plugins.Options(cfg)
 	return chosen.Out{Candidate: chosen.Candidate{

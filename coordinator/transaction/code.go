@@ -5,20 +5,20 @@ import "fmt"
 // Code is a Kafka error code. It is 0 for success.
 type Code int16
 
-// The codes that a coordinator returns. CommitOffsets also returns those of its
-// membership check.
+// The codes that a coordinator returns. Coordinator.CommitOffsets also passes on the codes
+// of its group membership check.
 const (
 	None                      Code = 0
 	CoordinatorLoadInProgress Code = 14
-	// CoordinatorNotAvailable reports a storage failure, after which the request may still
-	// take effect, or a limit that all transactions share. The request is safe to retry.
+	// CoordinatorNotAvailable reports that a limit on all transactions together is reached, or
+	// that storage has failed and the request may still take effect. It is safe to retry.
 	CoordinatorNotAvailable Code = 15
 	// NotCoordinator reports that several gateways are active, and that another one, the controller,
 	// hosts the transactions. Add, Verify and Describe are forwarded to the controller instead, and
 	// return CoordinatorNotAvailable if that fails.
 	NotCoordinator Code = 16
-	// UnknownMemberID rejects offsets of records that may have been consumed before a restart in
-	// which the group was lost; see OffsetsRequest.VolatileGroup.
+	// UnknownMemberID rejects an offset commit if the gateway lost the group in a restart, and
+	// the records may have been consumed before that; see OffsetsRequest.VolatileGroup.
 	UnknownMemberID Code = 25
 	// InvalidCommitOffsetSize reports that the store has no capacity for more committed
 	// offsets. The built-in coordinator returns CoordinatorNotAvailable instead, which clients

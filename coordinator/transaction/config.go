@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Config is the section "transactions".
+// Config is the section "transactions" of the configuration file.
 type Config struct {
 	// MaxTimeout is the maximum transaction timeout that a producer may request
 	// (default 15m).

@@ -2,8 +2,8 @@
 // AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit, EndTxn, DescribeTransactions,
 // ListTransactions and transactional Produce requests.
 //
-// Requests and results are plain values. A refusal is a [Code], which handlers translate for
-// old request versions. A coordinator copies what it keeps of its arguments, and callers must
+// Requests and results are plain values. An error is a [Code], which handlers translate for
+// old request versions. A coordinator copies any arguments that it retains, and callers must
 // not modify its results. All methods are safe for concurrent use.
 //
 // A gateway whose backend cannot store transactions has a nil Coordinator.
@@ -18,8 +18,8 @@ import (
 
 // Coordinator manages the producers and transactions of all transactional IDs.
 type Coordinator interface {
-	// Init registers a producer for a transactional ID and returns its identity. It
-	// fences earlier producers and aborts their open transaction.
+	// Init registers a producer for a transactional ID and returns its producer ID and
+	// epoch. It fences earlier producers and aborts their open transaction.
 	Init(ctx context.Context, r InitRequest) (Producer, Code)
 	// Add adds partitions and groups to the producer's transaction, and begins one if
 	// none is open. It adds all of them or none.
@@ -31,11 +31,11 @@ type Coordinator interface {
 	// transaction ends, and become the group's committed offsets if it commits.
 	CommitOffsets(ctx context.Context, r OffsetsRequest) Code
 	// DropPending durably removes a group's pending offsets from all transactions: those of
-	// the given partitions, or all if nil. It reports whether there were any. Call it before
-	// deleting the committed offsets, or a committing transaction could store them again.
+	// the given partitions, or all if partitions is nil. It reports whether there were any. Call
+	// it before deleting committed offsets, or a committing transaction could store them again.
 	DropPending(ctx context.Context, group string, partitions []Partition) (dropped bool, code Code)
-	// End commits or aborts the transaction, and returns the identity for the next one.
-	// None means that the decision is durable and will be carried out.
+	// End commits or aborts the transaction, and returns the producer ID and epoch for the
+	// next one. None means that the decision is durable and will be carried out.
 	End(ctx context.Context, r EndRequest) (Producer, Code)
 
 	Describer
@@ -53,7 +53,7 @@ type Describer interface {
 // PendingOffsets tells OffsetFetch which committed offsets may be about to change.
 type PendingOffsets interface {
 	// Pending returns the partitions for which an unfinished transaction holds an offset of
-	// the group. It does no I/O. The only refusals are CoordinatorLoadInProgress and
+	// the group. It does no I/O. The only errors are CoordinatorLoadInProgress and
 	// NotCoordinator.
 	//
 	// Call it before reading the committed offsets. In the other order, a transaction
@@ -74,7 +74,7 @@ type Producer struct {
 	Epoch int16
 }
 
-// NoProducer returns the identity that the protocol uses for "none".
+// NoProducer returns the producer ID and epoch that the protocol uses for "none".
 func NoProducer() Producer { return Producer{ID: -1, Epoch: -1} }
 
 // Partition identifies a partition. It converts to and from backend.Partition.
@@ -88,8 +88,8 @@ type InitRequest struct {
 	ID string
 	// Timeout is how long each of the producer's transactions may stay open.
 	Timeout time.Duration
-	// Current is the identity of a producer that asks for its own next epoch (KIP-360).
-	// It is [NoProducer] for a new instance.
+	// Current is the ID and epoch of a running producer that asks for an epoch bump (KIP-360).
+	// It is [NoProducer] for a producer that has just started.
 	Current Producer
 }
 
@@ -165,7 +165,7 @@ const (
 	CompleteAbort  State = "CompleteAbort"
 )
 
-// Prepared reports whether a transaction is decided but not yet complete.
+// Prepared reports whether a commit or abort has been decided but is not yet complete.
 func (s State) Prepared() bool { return s == PrepareCommit || s == PrepareAbort }
 
 // Open reports whether a transaction has begun and is not yet complete.

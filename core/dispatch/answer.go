@@ -45,9 +45,9 @@ func (a *Answer) Last() bool { return a.last }
 // Size returns the length in bytes.
 func (a *Answer) Size() int { return a.size }
 
-// Memory returns how many bytes the response keeps in use until Release. Of the buffers that hold
-// fetched records (handler.ElasticMemory), it counts only the bytes that are sent, and not their
-// capacity.
+// Memory returns how many bytes the response keeps in use until Release. Buffers count with their
+// capacity, except those that hold fetched records (handler.ElasticMemory), which count only with
+// the bytes that are sent.
 func (a *Answer) Memory() int64 {
 	n := cap(a.encoded.B)
 	for _, part := range a.parts {
@@ -90,7 +90,7 @@ func (c *Caller) newAnswer(pool *wire.Pool) *Answer {
 	return a
 }
 
-// writeToken encodes a response that is a bare SASL token.
+// writeToken encodes a SASL token without a response header, as used after SaslHandshake v0.
 func (a *Answer) writeToken(token []byte) {
 	a.encoded = a.pool.Get(wire.PrefixSize + len(token))
 	a.encoded.B = append(a.encoded.B, 0, 0, 0, 0) // the length, which finish writes

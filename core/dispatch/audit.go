@@ -34,12 +34,14 @@ func (r *route) serveAudited(ctx context.Context, from *Caller, call handler.Cal
 		key := kmsg.Key(r.spec.Key)
 		for c := range requested.Outcomes(resp) {
 			if c.Outcome == security.ChangeUnknown && call.Access != nil && !access.granted.Load() {
-				// The client was allowed no change, so none was made. The audit log limits the rate of
-				// refused changes, which keeps such a client from flooding it.
+				// The outcome is unknown, but the client passed no authorization check for a change, so
+				// nothing has changed. The audit log limits the rate of refused changes, which keeps
+				// such a client from flooding it.
 				c.Outcome = security.ChangeRefused
 			}
 			// Kafka Streams deletes records all the time, so a successful DeleteRecords is logged
-			// only once for each connection and topic: Peer.First is true the first time it sees a string.
+			// only once for each connection and topic. Peer.First returns true only the first time
+			// that it gets a string on this connection.
 			if key != kmsg.DeleteRecords || c.Outcome != security.ChangeMade || call.Peer.First("delete records "+c.Resource) {
 				call.Changed(key, c) // writes the change to the audit log
 			}
@@ -48,7 +50,8 @@ func (r *route) serveAudited(ctx context.Context, from *Caller, call handler.Cal
 	return r.serve(ctx, from, call, req)
 }
 
-// watchedAccess notes whether a caller was allowed to do more than describe a resource.
+// watchedAccess wraps a request's authorization checks. It sets granted once the client is allowed
+// an operation other than describing a resource.
 type watchedAccess struct {
 	handler.Access
 	granted atomic.Bool

@@ -11,7 +11,8 @@ import (
 // several Produce requests of a connection at once, and sending fetched records directly from
 // files.
 func (t *Table) logTurnedOff(log *zap.Logger) {
-	// The second result of Overlap names the middleware that allows only one request at a time.
+	// The second result of Overlap names the middleware, if any, that allows only one request at a
+	// time.
 	if _, name := t.Overlap(kmsg.Produce.Int16()); name != "" {
 		capability.LogTurnedOff(log, name, capability.OverlappingProduce)
 	}

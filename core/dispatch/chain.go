@@ -37,8 +37,8 @@ func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler
 		}
 	}
 	// Save the handler with its Middleware, but without the plugins' wrappers. The dispatcher
-	// passes this value in handler.Call.Served. A handler compares it with itself to find out
-	// whether any Middleware wraps it.
+	// passes this value in handler.Call.Served. A handler that finds itself in that field knows that
+	// no Middleware wraps it.
 	e.served = e.Handler
 	var next handler.Handler = &layer{Handler: e.Handler, spec: e.spec}
 	for _, link := range chain.InnermostFirst(links) {

@@ -10,23 +10,22 @@ import (
 
 // This file finds the error codes in any response, for the error metrics and for traces.
 
-// codeFinder finds the error codes in responses of one type. The codec names every
-// error code field "...ErrorCode", so reflection finds them without a list of
-// APIs. The type is inspected once; each response is then walked only along the
-// fields that lead to codes.
+// codeFinder finds the error codes in responses of one type. The protocol library, kmsg, names
+// every error code field "...ErrorCode", so reflection finds them without a list of APIs. The type
+// is inspected once; each response is then walked only along the fields that lead to codes.
 type codeFinder struct {
 	responseType reflect.Type
 	steps        []step
 }
 
-// step is a struct field that is an error code or contains some.
+// step is a struct field that is an error code or has error codes nested in it.
 type step struct {
-	field int
-	kind  reflect.Kind // Int16: a code. Struct, Slice, Pointer: more steps
+	field int          // its index in the struct
+	kind  reflect.Kind // Int16 for a code; Struct, Slice or Pointer if next leads to the codes
 	next  []step
 }
 
-// codesOf inspects the type of a response.
+// codesOf returns the codeFinder for responses of the same type as resp.
 func codesOf(resp kmsg.Response) codeFinder {
 	t := reflect.TypeOf(resp)
 	if t == nil || t.Kind() != reflect.Pointer || t.Elem().Kind() != reflect.Struct {

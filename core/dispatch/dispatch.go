@@ -90,7 +90,7 @@ func New(t *Table, l Limits, reg prometheus.Registerer, opts ...Option) (*Dispat
 // Caller holds a client's identity and the state of its current request. It is
 // used by one request at a time.
 type Caller struct {
-	// Host is the peer's address as Kafka writes it: "/10.0.0.7".
+	// Host is the client's IP address as Kafka writes it: "/10.0.0.7".
 	Host string
 	// Peer is the state that handlers keep for the connection between requests. It may be nil.
 	Peer *handler.Peer
@@ -135,8 +135,8 @@ func (c *Caller) setClientID(id []byte) {
 }
 
 // Dispatch handles one request, given the payload of its frame, and returns the
-// encoded response in buffers from pool. The response is nil if the request
-// expects none. It must be released before the same [Caller] is used again.
+// encoded response in buffers from pool. The response (an Answer) is nil if the request expects
+// none. The response must be released before the same [Caller] is used again.
 //
 // The request's body may be modified, and is not used after Dispatch returns.
 // lease is the request's share of the gateway's memory budget; the server releases it once the
@@ -147,7 +147,8 @@ func (d *Dispatcher) Dispatch(
 	ctx context.Context, from *Caller, payload []byte, lease *guard.Lease, pool *wire.Pool,
 ) (*Answer, error) {
 	from.account.throttle = 0
-	// After SaslHandshake v0, the client sends SASL tokens without a request header.
+	// After SaslHandshake v0, the client sends SASL tokens without a request header. Bare reports
+	// whether such a token is expected.
 	if from.Session != nil && from.Session.Bare() {
 		return d.handleBareToken(ctx, from, payload, pool)
 	}
@@ -239,8 +240,8 @@ func (d *Dispatcher) serveRequest(
 func (d *Dispatcher) respond(
 	ctx context.Context, r *route, from *Caller, req kmsg.Request, body []byte,
 ) (kmsg.Response, error) {
-	if refusal, err := d.decode(ctx, r, from, req, body); refusal != nil || err != nil {
-		return refusal, err
+	if errorResp, err := d.decode(ctx, r, from, req, body); errorResp != nil || err != nil {
+		return errorResp, err
 	}
 	if r.forwarded {
 		if resp, err := d.forward(ctx, from, req, body); resp != nil || err != nil {
@@ -250,12 +251,12 @@ func (d *Dispatcher) respond(
 	return d.handle(ctx, r, from, d.newCall(from, r.spec.Key), req)
 }
 
-// decode validates a request body against the API's schema, reserves memory for its decoded form,
-// and decodes it into req. On success it returns nil, nil. Otherwise it returns either an error
-// response for the client, or an error that closes the connection.
+// decode validates a request body against the API's schema (Spec.Shape), reserves memory for its
+// decoded form, and decodes it into req. On success it returns nil, nil. Otherwise it returns
+// either an error response for the client, or an error that closes the connection.
 func (d *Dispatcher) decode(
 	ctx context.Context, r *route, from *Caller, req kmsg.Request, body []byte,
-) (refusal kmsg.Response, err error) {
+) (errorResp kmsg.Response, err error) {
 	checked, err := r.spec.Shape.Check(req.GetVersion(), body, d.limits.RequestMemory)
 	if err != nil {
 		return r.rejectMalformed(req, err)
@@ -280,7 +281,8 @@ func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call ha
 	if d.forwarder != nil {
 		ctx = arrival.Now(ctx)
 	}
-	// Received lets the API note in ctx what it needs of the request before middleware changes it.
+	// The API's Received hook can save details of the original request in ctx, before middleware
+	// changes the request.
 	if r.spec.Received != nil {
 		ctx = r.spec.Received(ctx, req)
 	}
@@ -308,7 +310,7 @@ var errBadRequest = errors.New("bad request")
 // rejectMalformed applies the API's BadRequest policy to a malformed body.
 func (r *route) rejectMalformed(req kmsg.Request, cause error) (kmsg.Response, error) {
 	r.badRequest.Inc()
-	if resp := r.spec.BadRequest.Answer(req); resp != nil { // nil if the policy is to close the connection
+	if resp := r.spec.BadRequest.Answer(req); resp != nil { // the error response; nil if the policy is to close the connection
 		return resp, nil
 	}
 	return nil, fmt.Errorf("%w: %w", errBadRequest, cause)
@@ -361,7 +363,7 @@ func (c *Caller) fail(head wire.Header, why Reason, err error) *Error {
 	return &Error{Reason: why, Key: head.Key, Version: head.Version, ClientID: c.clientID, Err: err}
 }
 
-// recordPanic counts the panic of a handler, and returns the error of its request.
+// recordPanic counts a handler's panic, and returns the error that closes the connection.
 func (d *Dispatcher) recordPanic(from *Caller, head wire.Header, value any) *Error {
 	d.metrics.panics.Inc()
 	err := from.fail(head, Panicked, fmt.Errorf("%w: %v", ErrPanic, value))
@@ -369,7 +371,7 @@ func (d *Dispatcher) recordPanic(from *Caller, head wire.Header, value any) *Err
 	return err
 }
 
-// reasonOf classifies an error of respond.
+// reasonOf returns the Reason for an error from Dispatcher.respond.
 func reasonOf(err error) Reason {
 	var refusal *handler.Refusal
 	switch {

@@ -3,10 +3,10 @@
 // validates and decodes the body, calls the handler and encodes the result.
 //
 // What the dispatcher needs to know about an API is in its handler's Spec,
-// collected once into a [Table]. The main exception is roles.go: it lists which
-// gateway of a cluster serves an API if its handler does not declare that.
-// Concerns of every API, such as panics, metrics, the memory budget and
-// [Middleware], are each handled in one place around the handler call.
+// collected once into a [Table]. The main exception is roles.go. For handlers that
+// declare no role, it lists which gateway of a cluster serves their API. Concerns
+// that all APIs share, such as panics, metrics, the memory budget and [Middleware],
+// are each handled in one place around the handler call.
 //
 // # Errors
 //

@@ -16,16 +16,17 @@ const (
 	BadHeader          Reason = "bad_header"
 	UnknownKey         Reason = "unknown_key"
 	UnsupportedVersion Reason = "unsupported_version"
-	BadRequest         Reason = "bad_request"   // malformed, and the API's policy is to close
-	OverBudget         Reason = "memory_budget" // the memory budget cannot cover the request
-	HandlerFailed      Reason = "handler_error" // the handler returned an error
-	Refused            Reason = "refused"       // the handler closed it on purpose, with a handler.Refusal
-	AnswerTooLarge     Reason = "answer_too_large"
+	BadRequest         Reason = "bad_request"      // malformed, and the API's policy is to close
+	OverBudget         Reason = "memory_budget"    // the memory budget cannot cover the request
+	HandlerFailed      Reason = "handler_error"    // the handler returned an error
+	Refused            Reason = "refused"          // the handler closed it on purpose, with a handler.Refusal
+	AnswerTooLarge     Reason = "answer_too_large" // the response, or a field of it, is too large
 	Panicked           Reason = "panic"
 	LoginRefused       Reason = "login" // the SASL session rejected the request
 )
 
-// Causes of an Error that originate in the dispatcher.
+// These are the values of Error.Err that originate in the dispatcher. ErrAnswerTooLarge is for a
+// response that is too large.
 var (
 	ErrUnknownKey         = errors.New("unsupported API key")
 	ErrUnsupportedVersion = errors.New("unsupported API version")

@@ -24,14 +24,14 @@ var identifiers = []string{"Topic", "TopicID", "Partition", "Group", "GroupID", 
 // response gets one entry with the error for each entry of the request.
 func fail(ctx context.Context, call handler.Call, req kmsg.Request, f handler.Failure) (kmsg.Response, error) {
 	resp := req.ResponseKind()
-	m := responseBuilder{Failure: f, reserve: func(bytes int64) error { return call.Reserve(ctx, bytes) }}
+	builder := responseBuilder{Failure: f, reserve: func(bytes int64) error { return call.Reserve(ctx, bytes) }}
 	to := reflect.ValueOf(resp).Elem()
-	if m.setError(to) && encodesCode(req) {
+	if builder.setError(to) && encodesCode(req) {
 		// Kafka sends the epoch -1 with an InitProducerId error.
 		copyIfCompatible(reflect.ValueOf(int16(-1)), to.FieldByName("ProducerEpoch"))
 		return resp, nil
 	}
-	if err := m.fillLists(reflect.ValueOf(req).Elem(), to); err != nil {
+	if err := builder.fillLists(reflect.ValueOf(req).Elem(), to); err != nil {
 		return nil, err
 	}
 	return resp, nil
@@ -54,30 +54,31 @@ type responseBuilder struct {
 
 // setError sets the error in a struct, and reports whether the struct has a
 // field for it.
-func (m responseBuilder) setError(to reflect.Value) bool {
+func (b responseBuilder) setError(to reflect.Value) bool {
 	code := to.FieldByName("ErrorCode")
 	if !code.IsValid() {
 		return false
 	}
-	code.SetInt(int64(m.Code))
-	copyIfCompatible(reflect.ValueOf(m.Message), to.FieldByName("ErrorMessage"))
-	// The codec's defaults for these fields would look like a valid committed
+	code.SetInt(int64(b.Code))
+	copyIfCompatible(reflect.ValueOf(b.Message), to.FieldByName("ErrorMessage"))
+	// In an OffsetFetch response, kmsg's defaults for these fields would look like a valid committed
 	// offset.
 	copyIfCompatible(reflect.ValueOf(int64(-1)), to.FieldByName("Offset"))
 	copyIfCompatible(reflect.ValueOf(new("")), to.FieldByName("Metadata"))
 	return true
 }
 
-// fillLists fills the slice fields of a response struct. Each gets an entry for every entry in the
-// request's slice of the same name, and in any request slice whose name the response lacks.
-func (m responseBuilder) fillLists(from, to reflect.Value) error {
+// fillLists fills the slice fields of a response struct. Each such field gets one entry for every
+// entry in the request's slice of the same name. A request slice without a namesake in the response
+// contributes its entries too.
+func (b responseBuilder) fillLists(from, to reflect.Value) error {
 	for target, list := range to.Fields() {
 		if list.Kind() != reflect.Slice || target.Type.Elem().Kind() != reflect.Struct {
 			continue
 		}
 		for source, entries := range from.Fields() {
 			if entries.Kind() == reflect.Slice && (source.Name == target.Name || !to.FieldByName(source.Name).IsValid()) {
-				if err := m.appendEntries(entries, list); err != nil {
+				if err := b.appendEntries(entries, list); err != nil {
 					return err
 				}
 			}
@@ -89,13 +90,13 @@ func (m responseBuilder) fillLists(from, to reflect.Value) error {
 // appendEntries appends one entry to a response slice (to) for each entry of a request slice
 // (from), after reserving memory for them. If an entry has no error code field, the error goes into
 // its nested lists.
-func (m responseBuilder) appendEntries(from, to reflect.Value) error {
+func (b responseBuilder) appendEntries(from, to reflect.Value) error {
 	// An entry takes memory twice: as a struct, and in the encoded response.
 	size := 2 * int64(to.Type().Elem().Size()) // #nosec G115 -- the size of a struct
-	if m.Message != nil {
-		size += int64(len(*m.Message))
+	if b.Message != nil {
+		size += int64(len(*b.Message))
 	}
-	if err := m.reserve(size * int64(from.Len())); err != nil {
+	if err := b.reserve(size * int64(from.Len())); err != nil {
 		return err
 	}
 	to.Grow(from.Len())
@@ -104,8 +105,8 @@ func (m responseBuilder) appendEntries(from, to reflect.Value) error {
 		entry := to.Index(to.Len() - 1)
 		entry.Addr().Interface().(interface{ Default() }).Default()
 		copyIdentifiers(from.Index(i), entry)
-		if !m.setError(entry) && from.Index(i).Kind() == reflect.Struct {
-			if err := m.fillLists(from.Index(i), entry); err != nil {
+		if !b.setError(entry) && from.Index(i).Kind() == reflect.Struct {
+			if err := b.fillLists(from.Index(i), entry); err != nil {
 				return err
 			}
 		}

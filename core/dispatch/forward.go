@@ -55,8 +55,8 @@ func WithForwarder(f Forwarder) Option {
 // forward offers a request to the Forwarder. It returns nil, nil if this gateway must handle it.
 func (d *Dispatcher) forward(ctx context.Context, from *Caller, req kmsg.Request, body []byte) (kmsg.Response, error) {
 	call := d.newCall(from, req.Key())
-	// The other gateway needs the client's quota account only to charge partition changes. Omit it
-	// if they are unlimited, for which Most returns infinity.
+	// The other gateway needs the client's quota account only to charge partition changes. Omit the
+	// account if they are unlimited. Most returns the quota's burst size, which is then infinite.
 	if a := &from.account; a.quotas != nil && math.IsInf(a.quotas.Most(a.who, security.PartitionChanges), 1) {
 		call.Account = nil
 	}
@@ -69,7 +69,8 @@ func (d *Dispatcher) forward(ctx context.Context, from *Caller, req kmsg.Request
 // DispatchForwarded handles a request from another gateway's [Forwarder], and
 // returns the body of the response. It trusts the client details in f, so f
 // must come from an authenticated gateway. account applies the client's quotas,
-// and may be nil. The memory is charged to lease.
+// and may be nil. The request's memory is charged to lease, its share of the gateway's memory
+// budget.
 //
 // The error is an *Error and means that the client's connection has to close.
 func (d *Dispatcher) DispatchForwarded(ctx context.Context, f Forwarded, account handler.Account, lease *guard.Lease) (body []byte, err error) {
@@ -98,7 +99,7 @@ func (d *Dispatcher) DispatchForwarded(ctx context.Context, f Forwarded, account
 	}
 	resp.SetVersion(f.Version)
 	if body = resp.AppendTo(nil); body == nil {
-		return nil, from.fail(head, AnswerTooLarge, errFieldTooLong)
+		return nil, from.fail(head, AnswerTooLarge, errFieldTooLong) // the response cannot be encoded
 	}
 	return body, nil
 }
@@ -109,8 +110,8 @@ func (d *Dispatcher) respondToForwarded(ctx context.Context, r *route, from *Cal
 	}
 	req := r.NewRequest()
 	req.SetVersion(f.Version)
-	if refusal, err := d.decode(ctx, r, from, req, f.Body); refusal != nil || err != nil {
-		return refusal, err
+	if errorResp, err := d.decode(ctx, r, from, req, f.Body); errorResp != nil || err != nil {
+		return errorResp, err
 	}
 	call := d.newCall(from, f.Key)
 	call.Account = account

@@ -17,8 +17,8 @@ import (
 // be up to twice as large as requested.
 const bufferCharge = 2
 
-// memory tracks the memory of one call, and implements handler.Memory. Each
-// [Caller] has one, and reuses it for each of its requests.
+// memory tracks the memory of one request, and implements handler.Memory. Each [Caller] has one,
+// and reuses it for each of its requests.
 type memory struct {
 	lease    *guard.Lease
 	pool     *wire.Pool

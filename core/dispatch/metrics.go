@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
-// metrics are the dispatcher's metrics. Per-API series are looked up once and
-// cached in a route.
+// metrics are the dispatcher's metrics. Per-API series are looked up once and cached in the API's
+// route (see below).
 type metrics struct {
 	requests                *prometheus.CounterVec
 	duration, processing    *prometheus.HistogramVec
@@ -89,8 +89,8 @@ func (m *metrics) route(e entry) *route {
 	}
 }
 
-// recordRequest records the metrics of a completed request. answer is nil if there
-// is no response.
+// recordRequest records the metrics of a completed request. answer is the encoded response, or nil
+// if there is none.
 func (r *route) recordRequest(version int16, took time.Duration, stats requestStats, answer *Answer) {
 	r.createSeries.Do(func() {
 		r.duration = r.metrics.duration.WithLabelValues(r.name)

@@ -26,7 +26,8 @@ func (e *entry) disableOverlap(name string) {
 }
 
 // Overlaps reports whether a request, given as the payload of its frame, may begin while earlier
-// ones that have yielded are in progress. Each of those needs its own Caller; see [Caller.Next].
+// requests that have yielded are in progress. Each request in progress needs its own Caller; see
+// [Caller.Next].
 func (d *Dispatcher) Overlaps(payload []byte) bool {
 	head, err := wire.ParseHeader(payload)
 	if err != nil {

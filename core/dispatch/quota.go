@@ -68,8 +68,8 @@ func (a *account) Change(partitions int, strict bool) bool {
 	return wait == 0
 }
 
-// MaxBytes implements handler.Account. It returns the most that the client can fetch at once
-// without being throttled.
+// MaxBytes implements handler.Account. It returns the burst size of the fetch quota: the most bytes
+// that the client can fetch at once without being throttled.
 func (a *account) MaxBytes() int {
 	if burst := a.quotas.Most(a.who, security.FetchedBytes); burst < math.MaxInt32 {
 		return int(burst)
@@ -88,8 +88,8 @@ func (a *account) raiseThrottle(kind security.QuotaKind, d time.Duration) {
 }
 
 // chargeQuotas charges a request to the client's quotas, and sets the throttle time
-// in the response. processing is its processing time. answer is nil for a Produce
-// with acks=0. As in Kafka, that producer is still throttled, but is not
+// in the response. processing is the request's processing time. answer is the encoded form of resp,
+// and is nil for a Produce with acks=0. As in Kafka, that producer is still throttled, but is not
 // charged for time.
 func (d *Dispatcher) chargeQuotas(
 	r *route, from *Caller, head wire.Header, resp kmsg.Response, answer *Answer, processing time.Duration,

@@ -9,9 +9,9 @@ import (
 
 // This file lets a response refer to a range of a file, which the server sends with sendfile(2)
 // instead of copying it. The handler attaches the range to the request's memory, gets a short
-// placeholder, and puts that into the response. The server later exchanges the placeholder for the
-// range with Answer.Range. See package filerange. The type memory tracks the buffers and ranges of
-// one request.
+// placeholder, and puts that into the response. The server later looks up the range for the
+// placeholder with the method Range of Answer, the encoded response. See package filerange. The
+// type memory tracks the buffers and ranges of one request.
 
 // rangeHandler is a handler with a variant whose responses may refer to files.
 type rangeHandler interface {
@@ -33,7 +33,8 @@ func (r *route) handlerFor(from *Caller) handler.Handler {
 	return r.Handler
 }
 
-// attachedRange is a range and its placeholder, which holds its index in memory.ranges.
+// attachedRange is a range and its placeholder. The placeholder's bytes encode the range's index in
+// memory.ranges.
 type attachedRange struct {
 	*filerange.Range
 	placeholder []byte

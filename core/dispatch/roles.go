@@ -38,8 +38,8 @@ func inherit(s *handler.Spec, from handler.Spec) {
 	}
 }
 
-// defaultSpec returns the Role and Fail that apply if neither a handler nor the handler that it
-// replaces sets them. fail builds an error response for any API.
+// defaultSpec returns the Role and Fail that apply by default. A handler, or the handler that it
+// replaces, can set each of them instead. fail builds an error response for any API.
 func defaultSpec(key kmsg.Key) handler.Spec {
 	s := handler.Spec{Role: handler.AnyGateway, Fail: fail}
 	if slices.Contains(undeclaredController, key) {

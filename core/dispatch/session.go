@@ -54,7 +54,8 @@ type LimitedSession interface {
 }
 
 // ErrLogin is wrapped by the errors with which a session rejects a request. The dispatcher adds it
-// to the errors of Admit. The session must add it to the error in the result of Authenticate.
+// to the errors of Admit. The session itself must wrap it in the error that Authenticate returns in
+// its result.
 var ErrLogin = errors.New("not authenticated")
 
 // requester identifies the client of the in-flight request.
@@ -81,8 +82,8 @@ func (c *Caller) handlerSession() handler.Login {
 	return c.Session
 }
 
-// handleBareToken handles a frame that is a bare SASL token. The response is a bare token
-// too.
+// handleBareToken handles a frame that is a SASL token without a request header. It returns the
+// encoded response, which is also a token without a header.
 func (d *Dispatcher) handleBareToken(
 	ctx context.Context, from *Caller, token []byte, pool *wire.Pool,
 ) (answer *Answer, err error) {
@@ -119,10 +120,10 @@ type access struct {
 // recheckTimeout bounds the second attempt of an authorization check.
 const recheckTimeout = 5 * time.Second
 
-// check returns the result of allowed. Authorizers deny everything once ctx is done, so a denial
-// after a timeout or disconnect proves nothing; allowed is then called again with a fresh context.
-// Otherwise a client with a short timeout would get an authorization error, which clients treat as
-// fatal, and the audit log would record a false denial.
+// check runs the authorization check allowed, and returns its result. Authorizers deny everything
+// once ctx is done, so a denial after a timeout or disconnect proves nothing; allowed is then
+// called again with a fresh context. Otherwise a client with a short timeout would get an
+// authorization error, which clients treat as fatal, and the audit log would record a false denial.
 func (a *access) check(ctx context.Context, allowed func(context.Context) bool) bool {
 	if allowed(ctx) {
 		return true

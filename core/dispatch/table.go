@@ -105,8 +105,8 @@ func (t *Table) Specs() []handler.Spec { return t.specs }
 // typeOf names the type of an entry's handler, with its package.
 func typeOf(e entry) string { return fmt.Sprintf("%T", e.Handler) }
 
-// flexibleFrom finds where the versions of a range become flexible (KIP-482).
-// A request that is flexible at one version is flexible at all later ones.
+// flexibleFrom returns the first flexible version (KIP-482) in r, or r.Max+1 if there is none. A
+// request that is flexible at one version is flexible at all later ones.
 func flexibleFrom(req kmsg.Request, r handler.Range) int16 {
 	for v := r.Min; v <= r.Max; v++ {
 		if req.SetVersion(v); req.IsFlexible() {
@@ -148,11 +148,11 @@ func (probs problems) err() error {
 	return errors.New(strings.Join(lines, "\n  "))
 }
 
-// noKey is the key of a problem that concerns no particular API. It sorts
-// first.
+// noKey stands for the API key in a problem that concerns no particular API. It sorts first.
 const noKey int16 = -1 << 15
 
-// collect checks handlers of one kind and returns them by key.
+// collect validates handlers and returns them by API key. kind is what error messages call them:
+// "handler" or "replacement".
 func (probs *problems) collect(kind string, handlers []handler.Handler) map[int16]entry {
 	byKey := make(map[int16]entry, len(handlers))
 	origins := make(map[int16][]string, len(handlers))
@@ -210,8 +210,8 @@ func (probs *problems) check(e entry) {
 	}
 }
 
-// Handler returns the handler of an API wrapped in all its middleware and record filters, or
-// nil if the API is not served. Calling it gives the response that a client would get. The
+// Handler returns the handler of an API wrapped in all its middleware, including that of plugins,
+// or nil if the API is not served. Calling it gives the response that a client would get. The
 // caller must validate the request itself, and set handler.Call.Access, which does the
 // authorization checks.
 func (t *Table) Handler(key int16) handler.Handler { return t.entries[key].Handler }

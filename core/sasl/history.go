@@ -20,14 +20,15 @@ const (
 	maxFailureCount = 17
 )
 
-// account is a user name as claimed from one address.
+// account is a pair of a client's IP address and the user name that the client claims.
 type account struct {
 	source netip.Addr
 	user   uint64 // a hash of the name
 }
 
-// history remembers which addresses have failed recently, and which accounts have
-// authenticated. It is safe for concurrent use.
+// history remembers which IP addresses have recently failed to authenticate, and which accounts
+// have succeeded. The brute-force limiter (limiter.go) uses it to delay the former and to give
+// priority to the latter. It is safe for concurrent use.
 type history struct {
 	mu       sync.Mutex
 	failures *simplelru.LRU[netip.Addr, failures]

@@ -30,12 +30,13 @@ const (
 
 // limiter bounds how many tokens are checked at once, and how often checks may fail.
 //
-// A token needs failure slots before it is checked. A failed check keeps them for maxDelay, even if
+// A check takes its failure slots before it runs. A failed check keeps them for maxDelay, even if
 // its client disconnects; any other outcome releases them at once. So the slots bound the rate of
-// guesses, and nobody waits for them until failures have used them up. A client that waits for its
-// delayed error response before it retries holds only about one slot per connection. The time for
-// which slots are kept is fixed. If it grew with the duration of the check, it would penalize the
-// clients of a busy gateway.
+// guesses, and no check waits for them until failures have used them up.
+//
+// The error response to a failed check is delayed too. A client that waits for that response before
+// it retries holds only about one slot per connection. The time for which slots are kept is fixed.
+// If that time grew with the duration of the check, it would penalize the clients of a busy gateway.
 //
 // The failure slots are taken in this order:
 //
@@ -47,8 +48,8 @@ const (
 type limiter struct {
 	delay, maxDelay time.Duration // sasl.failure_delay and sasl.max_failure_delay
 	seed            maphash.Seed
-	history         *history
-	throttled       *security.Suspects // addresses whose TLS handshakes are throttled; may be nil
+	history         *history           // recent failures of each address, and accounts that have authenticated
+	throttled       *security.Suspects // the IP addresses whose TLS handshakes are throttled; may be nil
 
 	accounts  *slots[account]
 	addresses *slots[addressKey]
@@ -67,10 +68,10 @@ type addressKey struct {
 	knownUsers bool
 }
 
-func newLimiter(c Config, suspects *security.Suspects) *limiter {
+func newLimiter(c Config, throttled *security.Suspects) *limiter {
 	return &limiter{
 		delay: c.FailureDelay, maxDelay: c.MaxFailureDelay,
-		seed: maphash.MakeSeed(), history: newHistory(), throttled: suspects,
+		seed: maphash.MakeSeed(), history: newHistory(), throttled: throttled,
 		accounts:         newSlots[account](slotsPerAccount),
 		addresses:        newSlots[addressKey](slotsPerAddress),
 		shared:           newSlots[struct{}](sharedSlots),
@@ -105,9 +106,9 @@ type check struct {
 	failureSlots, runningSlots heldSlots
 }
 
-// begin waits until a token may be checked. The caller must call end on the result. priority is set
-// for a token that continues an exchange or renews a session, and moves it ahead in the queues.
-// begin fails only if ctx ends.
+// begin waits until a token may be checked. The caller must call end on the result. If priority is
+// true, the check moves ahead in the queues. The caller sets it for a re-authentication, and for
+// every token after the first of an authentication. begin fails only if ctx ends.
 func (l *limiter) begin(ctx context.Context, a account, priority bool) (*check, error) {
 	c := &check{limiter: l, account: a}
 	if err := c.acquire(ctx, priority); err != nil {
@@ -182,7 +183,7 @@ func (c *check) end(how outcome) {
 }
 
 // keepsFailing reports whether an address has repeatedly failed to authenticate, or to
-// complete its handshakes.
+// complete its TLS handshakes.
 func (l *limiter) keepsFailing(source netip.Addr) bool {
 	return l.history.recentFailures(source) >= sharedSlotThreshold || l.throttled != nil && l.throttled.Has(source)
 }

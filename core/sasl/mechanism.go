@@ -14,13 +14,13 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Mechanism is a SASL mechanism. Every implementation must pass
-// securitytest.Mechanisms.
+// Mechanism is a SASL mechanism. Every implementation must pass the conformance
+// tests in securitytest.Mechanisms.
 type Mechanism interface {
-	// Name returns its SASL name, such as "PLAIN" or "SCRAM-SHA-256".
+	// Name returns the mechanism's SASL name, such as "PLAIN" or "SCRAM-SHA-256".
 	Name() string
-	// Begin starts an authentication exchange. who is what is known about the
-	// client so far.
+	// Begin starts an authentication exchange. The argument holds what is known
+	// about the client so far, such as its address.
 	Begin(who security.Requester) Exchange
 }
 
@@ -51,7 +51,7 @@ type Exchange interface {
 	// other error is only logged, and the client gets Kafka's generic message. An
 	// error that matches ErrUnavailable, such as an *Unavailable, or a context
 	// error closes the connection without a response.
-	Next(ctx context.Context, token []byte) (answer []byte, done *Login, err error)
+	Next(ctx context.Context, token []byte) (reply []byte, login *Login, err error)
 }
 
 // ErrUnavailable means that the credentials could not be checked, for example
@@ -60,10 +60,10 @@ type Exchange interface {
 // authentication failure.
 var ErrUnavailable = security.ErrUnavailable
 
-// ErrCacheMismatch is wrapped together with [ErrUnavailable] if a mechanism has a cached credential
-// for the user, the client sent a different one, and that one could not be checked. The client may
-// retry, but has learned that its guess is not the cached credential, so the attempt counts toward
-// the limit on failures.
+// ErrCacheMismatch means that the client's credential could not be checked, and differs from the
+// credential that the mechanism has cached for the user. A mechanism wraps it together with
+// [ErrUnavailable]. The client may retry, but has learned that its guess is not the cached
+// credential, so the attempt counts toward the limit on failures.
 var ErrCacheMismatch = errors.New("the credential differs from the cached one")
 
 // Unavailable is an ErrUnavailable that names the user.
@@ -102,9 +102,9 @@ type Refused struct {
 	// Message is sent to the client, and must not help a brute-force attack. If it
 	// is empty, Kafka's generic message is sent.
 	Message string
-	// Answer is an error challenge, for mechanisms that report a failure in a
-	// token and expect a reply; otherwise it is nil. Whatever the client replies,
-	// it then gets Message.
+	// Answer is an error challenge: a token that reports the failure, and to which
+	// the client must reply, as in OAUTHBEARER. Whatever the client replies, it
+	// then gets Message. Answer is nil if the mechanism has no such token.
 	Answer []byte
 	// Cause is for the audit log. It may be nil if Message is enough.
 	Cause error

@@ -21,15 +21,17 @@ type params struct {
 	Mechanisms []Mechanism    `group:"gateway.mechanisms"`
 	Audit      security.Audit `optional:"true"`
 	Metrics    prometheus.Registerer
-	// Turns is the semaphore that limits concurrent TLS handshakes and password checks. Its field
-	// Suspects tracks the IP addresses that are throttled because their connections mostly fail.
+	// Turns is the semaphore that limits concurrent TLS handshakes and password checks. Only its
+	// field Suspects is used here: the IP addresses that are throttled because their connections
+	// mostly fail.
 	Turns *security.Turns `optional:"true"`
 }
 
-// Module provides *Sasl, also as server.Logins. It requires the application's
-// mechanisms, a [Config] and a prometheus.Registerer. If a *security.Turns is
-// provided, the IP addresses that it throttles get a stricter limit on
-// authentication attempts.
+// Module provides *Sasl, also as server.Logins, the interface through which the
+// server creates SASL sessions. It requires the application's mechanisms, a
+// [Config] and a prometheus.Registerer. If a *security.Turns (the TLS handshake
+// limiter) is provided, the IP addresses that it throttles get a stricter limit
+// on authentication attempts.
 var Module = fx.Module("sasl", fx.Provide(
 	fx.Annotate(
 		func(p params) (*Sasl, error) {
@@ -41,7 +43,7 @@ var Module = fx.Module("sasl", fx.Provide(
 		},
 		fx.As(fx.Self()), fx.As(new(server.Logins)),
 	),
-	// Declare the mechanisms' names as the valid values of the three configuration keys.
+	// choice.Tell declares the mechanisms' names as the valid values of three configuration keys.
 	func(p params) choice.Out {
 		return choice.Tell(namesOf(p.Mechanisms), "sasl.mechanisms", "mechanisms", "listeners.NAME.mechanisms")
 	},

@@ -17,8 +17,8 @@ import (
 // Sasl creates the SASL sessions of connections. It is safe for concurrent use.
 type Sasl struct {
 	cfg        Config
-	mechanisms []Mechanism // the enabled ones, in configuration order
-	throttled  *security.Suspects
+	mechanisms []Mechanism        // the enabled ones, in configuration order
+	throttled  *security.Suspects // IP addresses whose TLS handshakes are throttled; may be nil
 	limits     *limiter
 	metrics    *metrics
 	audit      security.Audit
@@ -104,7 +104,7 @@ func choose(names []string, all []Mechanism) ([]Mechanism, error) {
 }
 
 // Offered returns the enabled mechanisms that are in a listener's list, in
-// configuration order. An empty list selects all of them.
+// the order of sasl.mechanisms. An empty list selects all of them.
 func (s *Sasl) Offered(mechanisms []string) []string { return namesOf(s.offered(mechanisms)) }
 
 func (s *Sasl) offered(mechanisms []string) []Mechanism {
@@ -135,15 +135,15 @@ func (s *Sasl) Check(mechanisms []string) error {
 }
 
 // Session returns the SASL session for a new connection. mechanisms is the
-// listener's list; an empty one offers all that are enabled. who is the client
-// as the transport identifies it.
+// listener's list; an empty one offers all that are enabled. The argument who
+// identifies the client before SASL, for example by its IP address.
 func (s *Sasl) Session(who security.Requester, mechanisms []string) dispatch.Session {
 	return &session{sasl: s, who: who, offered: s.offered(mechanisms)}
 }
 
 // Verify authenticates a client of another protocol, such as HTTP, with the limits, delays, metrics
-// and audit log of a session. m must need only one token. Wrong credentials return a *[Refused];
-// after any other error, it is not known whether they are right.
+// and audit log of a session. The mechanism must finish after one token. Verify returns a *[Refused]
+// for wrong credentials. Any other error means that they could not be checked.
 func (s *Sasl) Verify(ctx context.Context, who security.Requester, m Mechanism, token []byte) (security.Principal, error) {
 	oneShot := &session{sasl: s, who: who, stage: beforeToken, mechanism: m, exchange: m.Begin(who)}
 	switch result := oneShot.Authenticate(ctx, token); {

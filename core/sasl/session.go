@@ -16,13 +16,14 @@ import (
 )
 
 // This file tracks the authentication of one connection. The client chooses a mechanism with
-// SaslHandshake, and then exchanges tokens (SASL messages) with it until the mechanism accepts or
+// SaslHandshake, and then sends tokens (SASL messages) until the mechanism accepts or
 // rejects the client. That sequence of tokens is an "exchange". A limiter, which all connections
 // share, restricts the number of concurrent and of failed attempts.
 
 const (
 	// maxVersionsRequests is how many ApiVersions requests a client may send before
-	// it authenticates: one that fails, and one that succeeds.
+	// it authenticates: one that fails, for example with an unsupported version,
+	// and one that succeeds.
 	maxVersionsRequests = 2
 	// maxTokensPerExchange is the maximum number of tokens in one exchange.
 	maxTokensPerExchange = 8
@@ -31,8 +32,8 @@ const (
 	// minReauthInterval is the minimum time between the starts of two
 	// re-authentications on a connection, as in Kafka.
 	minReauthInterval = time.Second
-	// maxMessage and maxMechanism limit strings that contain client input, in
-	// bytes.
+	// maxMessage limits the length of an error message, and maxMechanism that of a
+	// logged mechanism name, in bytes. Both can contain client input.
 	maxMessage   = 1 << 10
 	maxMechanism = 64
 )
@@ -65,7 +66,7 @@ type stage uint8
 const (
 	beforeHandshake stage = iota
 	beforeToken           // a handshake has chosen a mechanism
-	wrongMechanism        // re-authentication with another mechanism; as in Kafka, the next frame fails
+	wrongMechanism        // a re-authentication chose another mechanism; as in Kafka, the next request fails
 	loggedIn
 	authFailed // authentication has failed: any request closes the connection
 )
@@ -74,11 +75,11 @@ const (
 // Kafka's SaslServerAuthenticator, and implements dispatch.Session.
 type session struct {
 	sasl    *Sasl
-	who     security.Requester
-	offered []Mechanism
-	// principal is nil until the first authentication succeeds. The connection's
-	// read-ahead goroutine also reads it. Only the in-flight request uses the
-	// other fields.
+	who     security.Requester // the client's identity before SASL, such as its address
+	offered []Mechanism        // the listener's mechanisms
+	// principal is nil until the first authentication succeeds. It is atomic because
+	// the goroutine that reads the connection's next request also loads it. Only
+	// the in-flight request uses the other fields.
 	principal atomic.Pointer[security.Principal]
 
 	stage             stage
@@ -96,7 +97,7 @@ type session struct {
 	account        account       // the client's address and the user name in its first token
 	tokens         int           // number of tokens received
 	elapsed        time.Duration // time spent on them, for the metrics
-	pendingFailure *Refused      // a failure to report once the client replies to Refused.Answer
+	pendingFailure *Refused      // a failure to report after the client replies to an error challenge
 
 	// failedWithinLimit is set if authentication failed while the client's address had few other
 	// attempts in progress or recently failed. That suggests a misconfigured client, not an attack,
@@ -196,7 +197,8 @@ func (s *session) canReauthenticate(now time.Time) bool {
 	return !s.expires.IsZero() && (s.lastReauth.IsZero() || now.Sub(s.lastReauth) >= minReauthInterval)
 }
 
-// Handshake implements handler.Login.
+// Handshake implements handler.Login. It handles a SaslHandshake request, and returns the offered
+// mechanisms and a Kafka error code.
 func (s *session) Handshake(version int16, mechanism string) (mechanisms []string, code int16) {
 	switch s.stage {
 	case loggedIn:
@@ -241,7 +243,7 @@ func nameOf(m Mechanism) string {
 	return m.Name()
 }
 
-// Authenticate implements handler.Login.
+// Authenticate implements handler.Login. It processes one token from the client.
 func (s *session) Authenticate(ctx context.Context, token []byte) handler.Authenticated {
 	switch s.stage {
 	case loggedIn:
@@ -261,8 +263,8 @@ func (s *session) Authenticate(ctx context.Context, token []byte) handler.Authen
 	if len(token) > s.sasl.cfg.MaxTokenSize {
 		return s.failAndClose("", errTokenSize, refused)
 	}
-	// If the previous response was an error challenge (Refused.Answer), report the failure,
-	// whatever the client replied.
+	// If the previous response was an error challenge (a token that announces a failure), report
+	// the failure now, whatever the client replied.
 	if s.pendingFailure != nil {
 		return s.failWithResponse(ctx, s.pendingFailure)
 	}
@@ -309,8 +311,8 @@ func (s *session) next(ctx context.Context, token []byte) (challenge []byte, log
 	return s.exchange.Next(ctx, token)
 }
 
-// couldNotCheck reports whether a mechanism's error leaves it unknown if the
-// credentials are valid.
+// couldNotCheck reports whether a mechanism's error means that the credentials
+// could not be checked, as opposed to being wrong.
 func couldNotCheck(err error) bool {
 	return errors.Is(err, ErrUnavailable) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
@@ -330,7 +332,7 @@ func (s *session) handleError(ctx context.Context, err error) handler.Authentica
 	default:
 		why = &Refused{Cause: err}
 	}
-	if why.Answer != nil { // the mechanism first reports the failure in a token, and expects a reply
+	if why.Answer != nil { // Answer is an error challenge, to which the client must reply first
 		s.pendingFailure = why
 		return handler.Authenticated{Token: why.Answer}
 	}
@@ -356,7 +358,7 @@ func (s *session) failWithResponse(ctx context.Context, why *Refused) handler.Au
 }
 
 // failAndClose records a failed authentication, and closes the connection without a
-// response.
+// response. user is the name that the client claimed, or "" if that is not known.
 func (s *session) failAndClose(user string, why error, how result) handler.Authenticated {
 	s.recordFailure(s.mechanism.Name(), user, why, how)
 	return closeConnection(why)

@@ -7,15 +7,16 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// slots is a semaphore for each key. Only keys that are in use take memory. It is safe for
-// concurrent use.
+// slots is a set of counting semaphores, one for each key. A permit is called a slot. Only keys
+// that are in use take memory. It is safe for concurrent use.
 type slots[K comparable] struct {
-	size int
+	size int // the number of slots of each key
 
 	mu    sync.Mutex
 	byKey map[K]*keySlots
 }
 
+// keySlots is the semaphore of one key.
 type keySlots struct {
 	queue  *security.Queue
 	demand int // slots that are held or waited for
@@ -60,7 +61,7 @@ func (s *slots[K]) reduceDemand(key K, k *keySlots) {
 	}
 }
 
-// heldSlots are slots that are released together.
+// heldSlots has the release functions of slots that are released together.
 type heldSlots []func()
 
 func (h heldSlots) release() {

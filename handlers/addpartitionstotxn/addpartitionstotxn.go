@@ -38,6 +38,7 @@ const (
 // request closes the connection, because versions 0 to 3 have no top-level error code.
 func New(txns transaction.Coordinator, topics backend.Topics) handler.Handler {
 	id, topic, cluster := txnapi.IDCheck, topicadmin.TopicCheck(kmsg.ACLOperationWrite), topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
+	// These values only document the authorization checks. When names the versions that make each.
 	id.When, topic.When, cluster.When = "v0–3", "v0–3", "v4+"
 	return handler.New(0, 5, guard.Of(new(kmsg.AddPartitionsToTxnRequest)), handler.CloseConnection, adder{txns, topics}.handle,
 		handler.RunsOn(handler.Coordinator), handler.FailsWith(fail),
@@ -79,7 +80,8 @@ func (a adder) handle(ctx context.Context, call handler.Call, req *kmsg.AddParti
 func (a adder) add(ctx context.Context, call handler.Call, version int16, topics *topicadmin.Finder, r request) result {
 	res, codes := emptyResult(r)
 	if version >= fromBrokersSince {
-		// The cluster permission replaces the other checks: without Access, they all pass.
+		// A broker needs only the cluster permission, which handle has checked. Removing the
+		// authorizer from this copy of call makes the checks below pass.
 		call.Access = nil
 	}
 	// Allowed checks WRITE on the transactional ID. It also returns false if there is no
@@ -99,14 +101,14 @@ func (a adder) add(ctx context.Context, call handler.Call, version int16, topics
 			if allowed {
 				var err error
 				p, _, err = topics.Partition(ctx, t.Topic, index)
-				code = errcode.Offsets(err) // the Kafka error code that OffsetCommit would return, or 0
+				code = errcode.Offsets(err) // converts a backend error to a coordinator's Kafka code, or nil to 0
 			}
 			*codes[len(partitions)] = code
 			partitions = append(partitions, transaction.Partition(p))
 		}
 	}
 
-	// clientErrors replaces a code that this version's clients do not know with one that they do.
+	// clientErrors replaces a code that this version's clients do not know with one that they know.
 	clientErrors := txnapi.Errors{ProducerFenced: version >= producerFencedSince, TransactionAbortable: true}
 	producer := transaction.Producer{ID: r.ProducerID, Epoch: r.ProducerEpoch}
 	switch {
@@ -117,13 +119,13 @@ func (a adder) add(ctx context.Context, call handler.Call, version int16, topics
 			}
 		}
 	case r.VerifyOnly:
-		for i, verdict := range a.txns.Verify(ctx, r.TransactionalID, producer, partitions) {
-			*codes[i] = clientErrors.Code(verdict)
+		for i, txnCode := range a.txns.Verify(ctx, r.TransactionalID, producer, partitions) {
+			*codes[i] = clientErrors.Code(txnCode)
 		}
 	default:
-		verdict := a.txns.Add(ctx, transaction.AddRequest{ID: r.TransactionalID, Producer: producer, Partitions: partitions})
+		txnCode := a.txns.Add(ctx, transaction.AddRequest{ID: r.TransactionalID, Producer: producer, Partitions: partitions})
 		for _, code := range codes {
-			*code = clientErrors.AddCode(verdict)
+			*code = clientErrors.AddCode(txnCode)
 		}
 	}
 	return res

@@ -1,7 +1,8 @@
 // Package alterclientquotas handles AlterClientQuotas (key 49), versions 0 and 1: it sets and
 // removes quotas of users, client IDs and IP addresses.
 //
-// KIP-546, and KIP-612 for IP addresses. The security.QuotaList validates entities and values.
+// KIP-546, and KIP-612 for IP addresses. Entities and values are validated by the quota store
+// (security.QuotaList), not by this package.
 package alterclientquotas
 
 import (
@@ -79,7 +80,7 @@ type plan struct {
 
 // add plans the change for one request entry. As in Kafka, if an entity appears twice, the
 // first change is applied but the response reports the duplicate as an error. An entry that
-// names the same quota twice is not applied.
+// names the same quota twice is not applied. If refusal is not nil, the entry fails with it.
 func (p *plan) add(e *requestEntry, refusal error) {
 	change := security.QuotaChange{Entity: make(security.QuotaEntity, len(e.Entity)), Values: make(map[string]*float64, len(e.Ops))}
 	for i := range e.Entity {
@@ -113,8 +114,8 @@ func (p *plan) add(e *requestEntry, refusal error) {
 	}
 }
 
-// fail sets an entry's error, unless it already has one. An error without a Kafka code comes
-// from the store, and its text is not sent to the client.
+// fail sets the error of entry i, unless it already has one. A nil err changes nothing. An error
+// without a Kafka code comes from the store, and its text is not sent to the client.
 func (p *plan) fail(i int, err error) {
 	if e := &p.entries[i]; e.ErrorCode == 0 {
 		e.ErrorCode, e.ErrorMessage = errcode.Refusal(err)

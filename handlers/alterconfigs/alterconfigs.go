@@ -1,7 +1,7 @@
 // Package alterconfigs handles AlterConfigs (key 33), versions 0 to 2 (KIP-133).
 //
-// It replaces a resource's whole configuration: configs of a resource that a request does not
-// name return to their default, and an empty list resets them all. Clients since 2.3 use
+// It replaces a resource's whole configuration: the configs that a request omits return to
+// their defaults, and an empty list resets them all. Clients since Kafka 2.3 use
 // IncrementalAlterConfigs instead. Version 2 is flexible; the versions are otherwise the same.
 package alterconfigs
 
@@ -43,14 +43,14 @@ func (s server) alter(ctx context.Context, call handler.Call, req *kmsg.AlterCon
 		return nil, err
 	}
 	// Alter returns one error code and message for each resource. The code is 0 on success.
-	faults := s.alterer.Alter(ctx, call, resources, req.ValidateOnly)
+	results := s.alterer.Alter(ctx, call, resources, req.ValidateOnly)
 
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	resp.Resources = make([]kmsg.AlterConfigsResponseResource, len(resources))
 	for i, r := range resources {
 		to := &resp.Resources[i]
 		to.ResourceType, to.ResourceName = r.Type, r.Name
-		to.ErrorCode, to.ErrorMessage = faults[i].Code, faults[i].Message
+		to.ErrorCode, to.ErrorMessage = results[i].Code, results[i].Message
 	}
 	return resp, nil
 }

@@ -2,10 +2,10 @@
 // AlterPartitionAssignments), versions 0 to 1 (KIP-455): it moves partitions to other brokers, or
 // cancels such a move. v1 (KIP-860) lets the sender forbid a change of the replication factor.
 //
-// When several gateways are active, they share one store, so moving a partition only changes its
-// leader and copies no data. The response waits for the new leader, so there is never a move in
-// progress to cancel. Instead, a cancellation (a null replica list) removes the stored assignment
-// that an earlier request made.
+// The brokers of a cluster are gateways that share one store, so moving a partition only changes
+// its leader and copies no data. The response waits for the new leader, so there is never a move in
+// progress to cancel. Instead, a cancellation (a null replica list) removes the choice of leader
+// (the "assignment") that an earlier request stored.
 package alterpartitionassignments
 
 import (
@@ -47,7 +47,7 @@ type mover struct {
 }
 
 func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterPartitionAssignmentsRequest) (*kmsg.AlterPartitionAssignmentsResponse, error) {
-	// Charge the results, whose messages may name the topic, to the gateway's memory budget.
+	// Reserve memory for the per-partition results. Each may repeat the topic's name in its message.
 	cost := lists.Sum(req.Topics, func(t kmsg.AlterPartitionAssignmentsRequestTopic) int64 {
 		return budget.Results(t.Topic, len(t.Partitions))
 	})
@@ -55,8 +55,8 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterParti
 		return nil, err
 	}
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
-	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
-	// authorized.
+	// AllowedCluster returns a Fault, which is a Kafka error code and message. The Fault is OK (has
+	// code 0) if the caller is authorized.
 	if authFault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !authFault.OK() {
 		resp.ErrorCode, resp.ErrorMessage, resp.Topics = authFault.Code, authFault.Message, refuse(req, authFault)
 		return resp, nil

@@ -35,8 +35,8 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *kmsg.AlterSh
 		return nil, err
 	}
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
-	// Admit authorizes the caller and checks that the group has no members. With true, a group that
-	// does not exist is created.
+	// Admit authorizes the caller and checks that the group has no members. Its last argument,
+	// true, makes it create a group that does not exist.
 	if err := a.Admit(ctx, call, kmsg.ACLOperationRead, req.GroupID, true); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = shareapi.OffsetsCode(err)
 		return resp, nil
@@ -50,7 +50,7 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *kmsg.AlterSh
 // alterTopic sets the start offsets of the requested partitions that exist, and returns a result
 // for every requested partition.
 func (a alterer) alterTopic(ctx context.Context, call handler.Call, group string, t kmsg.AlterShareGroupOffsetsRequestTopic) kmsg.AlterShareGroupOffsetsResponseTopic {
-	topic, lookupErr := a.Topic(ctx, call, t.Topic) // also checks that the caller may read it
+	topic, lookupErr := a.Topic(ctx, call, t.Topic) // looks the topic up, and checks READ permission
 	starts := map[int32]int64{}
 	for _, p := range t.Partitions {
 		if p.Partition >= 0 && p.Partition < topic.Partitions {
@@ -59,8 +59,9 @@ func (a alterer) alterTopic(ctx context.Context, call handler.Call, group string
 	}
 	var resetErr error
 	if lookupErr == nil && len(starts) > 0 {
-		// The migration tool names a source cluster in a tagged field. Fenced then resets the
-		// offsets only if the topic is still a mirror (a read-only copy) of that cluster's topic.
+		// Fenced normally just calls the function. But the gateway's migration tool names a source
+		// cluster in a tagged field. Fenced then resets the offsets only if the topic is still a
+		// mirror (a read-only copy) of that cluster's topic.
 		resetErr = mirror.Fenced(ctx, a.Topics, topic, &t.UnknownTags, func() error { return a.Service.Reset(ctx, group, topic, starts) })
 	}
 	result := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic, TopicID: topic.ID}

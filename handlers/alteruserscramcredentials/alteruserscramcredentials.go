@@ -1,8 +1,8 @@
 // Package alteruserscramcredentials handles AlterUserScramCredentials (key 51), version 0: it
 // sets and deletes users' SCRAM credentials.
 //
-// KIP-554. The client sends a salted password. The handler derives the keys that a server
-// needs from it, and does not store the password.
+// KIP-554. The client sends a salted password. From it, the handler derives the keys that a
+// server needs. The salted password is not stored.
 package alteruserscramcredentials
 
 import (
@@ -59,6 +59,7 @@ func (a alterer) alter(ctx context.Context, call handler.Call, req *request) (*r
 	if err := call.Reserve(ctx, requestMemory(req)); err != nil {
 		return nil, err
 	}
+	// A Fault is a Kafka error code and message. If this one is set, every change fails with it.
 	var refused topicadmin.Fault
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationAlter) {
 		refused = topicadmin.Refuse(kerr.ClusterAuthorizationFailed, "Request needs ALTER permission.")
@@ -135,7 +136,7 @@ func (p *plan) upsert(u *upsertion) {
 		fault := p.checkUser(u.Name, u.Mechanism)
 		switch {
 		case !fault.OK():
-		case len(u.Name) > security.MaxScramName: // checked only here, so that such a user can still be deleted
+		case len(u.Name) > security.MaxScramName: // not in checkUser, so that a user with a long name can be deleted
 			fault = longName
 		case u.Iterations < security.MinScramIterations:
 			fault = tooFewIterations
@@ -186,7 +187,7 @@ func (p *plan) checkUser(name string, mechanism int8) topicadmin.Fault {
 		return noMechanism
 	}
 	for _, m := range security.ScramMechanisms {
-		if c, ok := p.users.ScramCredential(name, m); ok && c.Fixed { // Fixed: defined in the users file
+		if c, ok := p.users.ScramCredential(name, m); ok && c.Fixed { // Fixed means defined in the users file
 			return definedInFile
 		}
 	}

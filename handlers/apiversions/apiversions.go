@@ -1,8 +1,8 @@
 // Package apiversions handles ApiVersions (key 18), versions 0 to 5: it lists the supported
 // APIs and their version ranges.
 //
-// The list is the dispatcher's table, with one entry for each API, sorted by key. An API that
-// is not served is not advertised.
+// The list comes from the dispatcher, which routes requests to handlers. It has one entry for
+// each API, sorted by API key. An API that is not served is not advertised.
 //
 // Version 1 adds the throttle time. Version 3 adds the client's name and version (KIP-511),
 // which are checked, and the cluster's features (KIP-584). Version 5 adds the cluster and node
@@ -78,13 +78,14 @@ func (s server) apiVersions(ctx context.Context, call handler.Call, req *kmsg.Ap
 			call.Peer.SoftwareName, call.Peer.SoftwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
 		}
 		if call.Login != nil {
-			call.Login.Versions() // count the request: only one is allowed before authentication
+			call.Login.Versions() // tell the SASL session: only one ApiVersions may succeed before authentication
 		}
 	}
 	return resp, nil
 }
 
-// addFeatures lists the features. Their epoch is constant, because they never change.
+// addFeatures adds the cluster's features to resp. Their epoch is always 1, because they never
+// change.
 func (s server) addFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	for _, f := range s.Features {
 		resp.FinalizedFeaturesEpoch = 1
@@ -100,7 +101,8 @@ func (s server) addFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	}
 }
 
-// maxSoftwareBytes bounds the client's name and version that a connection keeps, in bytes.
+// maxSoftwareBytes limits the combined length of the client's software name and version. A
+// connection does not remember longer ones.
 const maxSoftwareBytes = 512
 
 // softwarePattern is what the client's name and version must look like (KIP-511).

@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-// Module serves ApiVersions. imports says whether the gateway has ImportRecords, its private API
-// for migrating topics.
+// Module serves ApiVersions. The parameter imports reports whether the gateway serves
+// ImportRecords, its private API for migrating topics.
 var Module = fx.Module("apiversions", fx.Provide(func(
 	b backend.Backend, node *settings.Node, in feature.In, imports optional.Dep[mirror.Served],
 ) (handler.Out, error) {

@@ -31,6 +31,7 @@ const (
 func New(groups coordinator.ConsumerGroups) handler.Handler {
 	return handler.New(0, 1, guard.Of(new(kmsg.ConsumerGroupDescribeRequest)), handler.CloseConnection, describer{groups}.describe,
 		handler.RunsOn(handler.Coordinator),
+		// DescribeChecks declares the authorization checks. The string is for the documentation.
 		groupapi.DescribeChecks("each assigned topic"), handler.HiddenIf(groups == nil))
 }
 
@@ -42,7 +43,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 	}
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	// Split authorizes the groups. It returns the IDs of those to describe, and an error entry for
-	// each of the others. If its boolean argument is false, it refuses them all.
+	// each of the others. Without a coordinator (d.groups == nil), it refuses them all.
 	ids, refused := groupapi.Split(ctx, call, req.Groups, d.groups != nil, refuse)
 	resp.Groups = refused
 	// size.wire is the encoded length of the response so far, in bytes.
@@ -61,7 +62,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 	}
 	for i := range found {
 		switch from := &found[i]; {
-		case from.State == coordinator.Dead:
+		case from.State == coordinator.Dead: // there is no consumer group with this ID
 			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.GroupIDNotFound, groupapi.NotFound(from.Group, from.Type, coordinator.TypeConsumer)))
 		case slices.ContainsFunc(from.Members, hasDeniedTopic):
 			resp.Groups = append(resp.Groups, refuse(from.Group, kerr.TopicAuthorizationFailed, new(groupapi.HiddenTopics)))
@@ -85,8 +86,8 @@ func (d describer) find(ctx context.Context, call handler.Call, ids []string, si
 	case len(ids) == 0:
 		return nil, nil
 	}
-	// With size.budget, the coordinator checks the size and reserves memory before it copies the
-	// groups.
+	// size.budget returns a size limit and callbacks. The coordinator uses them to check the
+	// response's size and to reserve memory before it copies the groups.
 	return d.groups.DescribeConsumers(ctx, ids, size.budget(call))
 }
 

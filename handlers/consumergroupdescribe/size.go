@@ -15,7 +15,7 @@ import (
 // groups' members have sent, so it must be checked against max_frame_size and charged to the memory
 // budget before the coordinator copies the groups.
 
-// The memory of a response's parts in bytes, in addition to their encoding.
+// The memory of a response's parts in bytes, in addition to their encoded size.
 const (
 	groupMemory     = 512
 	memberMemory    = 384
@@ -34,19 +34,19 @@ type size struct {
 }
 
 // newSize returns the size of a response that has only its header and the groups that were already
-// refused with an error. more is the number of groups still to be added.
-func newSize(version int16, refused []kmsg.ConsumerGroupDescribeResponseGroup, more int) *size {
+// refused with an error. remaining is the number of groups still to be added.
+func newSize(version int16, refused []kmsg.ConsumerGroupDescribeResponseGroup, remaining int) *size {
 	// The 4 bytes are the throttle time.
-	s := &size{version: version, wire: layout.Header() + 4 + layout.Array(len(refused)+more) + layout.Tags()}
+	s := &size{version: version, wire: layout.Header() + 4 + layout.Array(len(refused)+remaining) + layout.Tags()}
 	for i := range refused {
 		s.wire += groupSize(version, coordinator.ConsumerLengths{Group: refused[i].Group}, nil)
 	}
 	return s
 }
 
-// budget returns the size limit and the callbacks that the coordinator uses while it describes
-// groups. The coordinator calls Price for each group to get its encoded size, and fails if the sum
-// exceeds Limit. It then calls Reserve with the sum, and only after that copies the groups.
+// budget returns a ConsumerBill: the size limit and the callbacks that the coordinator uses while
+// it describes groups. The coordinator calls Price for each group to get its encoded size, and fails
+// if the sum exceeds Limit. It then calls Reserve with the sum, and only then copies the groups.
 func (s *size) budget(call handler.Call) coordinator.ConsumerBill {
 	base := s.wire
 	return coordinator.ConsumerBill{

@@ -21,11 +21,12 @@ import (
 	"github.com/iggykafka/gateway/internal/common/topiccatalog"
 )
 
-// ownMemberIDSince is the first version in which a member must bring its own ID.
+// ownMemberIDSince is the first version in which a member must generate its own ID.
 const ownMemberIDSince = 1
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.ConsumerGroupHeartbeatResponse, code int16) { r.ErrorCode = code })
 
+// checks lists the authorization checks that the handler makes.
 var checks = []handler.Check{
 	groupapi.MemberCheck,
 	groupapi.SubscriptionCheck,
@@ -89,19 +90,19 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 	return response(result), nil
 }
 
-// describable returns the topics that the caller may describe. call.Access is nil if there is no
-// authorizer, and call.Shown checks a permission without auditing a denial.
+// describable returns the topics that the caller may describe.
 func describable(ctx context.Context, call handler.Call, topics []string) []string {
-	if call.Access == nil {
+	if call.Access == nil { // there is no authorizer
 		return topics
 	}
-	var shown []string
+	var allowed []string
 	for _, topic := range topics {
+		// Shown is an authorization check that does not audit a denial.
 		if call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic) {
-			shown = append(shown, topic)
+			allowed = append(allowed, topic)
 		}
 	}
-	return shown
+	return allowed
 }
 
 func request(call handler.Call, req *kmsg.ConsumerGroupHeartbeatRequest) coordinator.ConsumerHeartbeatRequest {

@@ -22,8 +22,8 @@ const (
 	// Each Unicode class, such as \pL, takes kilobytes to parse, before the program's size is
 	// known. So their number is limited separately.
 	maxUnicodeClasses = 64
-	// syntaxMemory is the memory for parsing one byte, and instructionMemory that for
-	// compiling and running one instruction.
+	// syntaxMemory is the memory for parsing one byte of an expression. instructionMemory is the
+	// memory for compiling and running one instruction. Both are in bytes.
 	syntaxMemory      = 512
 	instructionMemory = 256
 )
@@ -91,7 +91,7 @@ func parse(pattern string) (*syntax.Regexp, int, error) {
 	}
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if invalid, ok := errors.AsType[*syntax.Error](err); ok {
-		return nil, 0, errors.New(invalid.Code.String()) // the caller quotes the pattern
+		return nil, 0, errors.New(invalid.Code.String()) // omit the pattern, which the coordinator's message quotes
 	} else if err != nil {
 		return nil, 0, err
 	}

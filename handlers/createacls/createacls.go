@@ -43,8 +43,8 @@ func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 	}
 	resp := kmsg.NewPtrCreateACLsResponse()
 	resp.Results = make([]result, len(req.Creations))
-	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
-	// authorized.
+	// AllowedCluster returns a Fault, which is a Kafka error code and message. The Fault is OK (has
+	// code 0) if the caller is authorized.
 	fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter)
 	if fault.OK() && c.acls == nil {
 		fault = disabled
@@ -56,10 +56,10 @@ func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 		return resp, nil
 	}
 	acls := make([]security.ACL, len(req.Creations))
-	for i, n := range req.Creations {
+	for i, in := range req.Creations {
 		acls[i] = security.ACL{
-			Type: n.ResourceType, Pattern: n.ResourcePatternType, Name: n.ResourceName,
-			Principal: n.Principal, Host: n.Host, Operation: n.Operation, Permission: n.PermissionType,
+			Type: in.ResourceType, Pattern: in.ResourcePatternType, Name: in.ResourceName,
+			Principal: in.Principal, Host: in.Host, Operation: in.Operation, Permission: in.PermissionType,
 		}
 	}
 	for i, err := range c.acls.CreateACLs(ctx, acls) {

@@ -32,7 +32,8 @@ func New(topics backend.Topics, node *settings.Node, cfg settings.Topics) handle
 		handler.Authorizes(aclCheck))
 }
 
-// aclCheck is the authorization check. A duplicated topic name is rejected before it runs.
+// aclCheck declares the handler's authorization check. A duplicated topic name is rejected without
+// that check.
 var aclCheck = handler.Check{Operation: kmsg.ACLOperationAlter, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic",
 	Code: kerr.TopicAuthorizationFailed.Code, When: "the topic is not a duplicate in the request"}
 
@@ -65,7 +66,8 @@ func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.Create
 		topics[i].allowed = !repeated[name] && topicadmin.AllowedTopic(ctx, call, kmsg.ACLOperationAlter, name)
 		anyAllowed = anyAllowed || topics[i].allowed
 	}
-	if anyAllowed && req.TimeoutMillis <= 0 { // in Kafka the controller checks the timeout, and is called only if a topic is allowed
+	// As in Kafka, the timeout is checked only if at least one topic is allowed.
+	if anyAllowed && req.TimeoutMillis <= 0 {
 		return refuseAll(req, topicadmin.TimedOut), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond)
@@ -112,7 +114,8 @@ func names(req *kmsg.CreatePartitionsRequest) iter.Seq[string] {
 	return lists.Seq(req.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic })
 }
 
-// addPartitions validates one topic and, unless validate_only is set, adds its partitions.
+// addPartitions validates one topic and, unless validate_only is set, adds its partitions. It
+// returns a Fault: a Kafka error code and message, or the zero value for success.
 func (c creator) addPartitions(ctx context.Context, call handler.Call, t *kmsg.CreatePartitionsRequestTopic, found lookupResult, req *kmsg.CreatePartitionsRequest) topicadmin.Fault {
 	if found.err != nil {
 		return topicadmin.Failed(found.err)
@@ -126,17 +129,18 @@ func (c creator) addPartitions(ctx context.Context, call handler.Call, t *kmsg.C
 	if fault := c.check(t, found.topic.Partitions); !fault.OK() {
 		return fault
 	}
-	// Change charges the new partitions to the client's quota of partition changes. If the client
-	// is over it, Change returns false from strictSince on; older clients are throttled afterwards.
-	// As in Kafka, validate_only requests count too.
+	// Change charges the new partitions to the client's controller mutation quota. If the quota is
+	// exceeded, Change returns false for versions from strictSince on. For older versions it returns
+	// true, and the client is throttled afterwards. As in Kafka, validate_only requests count too.
 	if !call.Change(int(t.Count-found.topic.Partitions), req.Version >= strictSince) {
 		return topicadmin.OverQuota
 	}
 	if req.ValidateOnly {
 		return topicadmin.Fault{}
 	}
-	// The migration tool names a source cluster in a tagged field. Fenced then adds the partitions
-	// only if the topic is still a mirror (a read-only copy) of that cluster's topic.
+	// Fenced normally just calls the function. But the gateway's migration tool names a source
+	// cluster in a tagged field. Fenced then adds the partitions only if the topic is still a mirror
+	// (a read-only copy) of that cluster's topic.
 	err := mirror.Fenced(ctx, c.topics, found.topic, &t.UnknownTags, func() error { return c.topics.GrowTopic(ctx, found.topic.ID, t.Count) })
 	if errors.Is(err, backend.ErrPartitionCount) { // a concurrent request added partitions first
 		return topicadmin.Refuse(kerr.InvalidPartitions, "%v", backend.ErrPartitionCount)

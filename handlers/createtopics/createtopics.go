@@ -2,8 +2,8 @@
 //
 // Version 4 lets a client leave the number of partitions and the replication factor to the
 // broker with −1 (KIP-464); this handler accepts −1 at every version. Version 5 (KIP-525)
-// shows the partitions, replication factor and configs of the new topic in the response,
-// version 7 (KIP-516) its id.
+// returns the partition count, replication factor and configs of the new topic. Version 7
+// (KIP-516) also returns its ID.
 //
 // The whole request fails if its timeout is not positive, or if it creates more partitions
 // than one request may. Otherwise each topic succeeds or fails independently. With
@@ -54,7 +54,7 @@ const configsMemory = 8 << 10
 
 func (c creator) create(ctx context.Context, call handler.Call, req *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResponse, error) {
 	// Charge the response to the gateway's memory budget. Each new topic has at least one
-	// partition, so MaxNewPartitions also bounds the topics.
+	// partition, so MaxNewPartitions also bounds the number of new topics.
 	maxCreated := min(int64(len(req.Topics)), int64(c.cfg.MaxNewPartitions))
 	if err := call.Reserve(ctx, topicadmin.Cost(names(req))+maxCreated*configsMemory); err != nil {
 		return nil, err
@@ -92,8 +92,8 @@ func names(req *kmsg.CreateTopicsRequest) iter.Seq[string] {
 	return lists.Seq(req.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic })
 }
 
-// checkRequest returns the error that fails the whole request, if any. It ignores topics that
-// are already rejected.
+// checkRequest returns the Fault (a Kafka error code and message) that fails the whole request, or
+// the zero Fault. It ignores the topics for which refused returns true.
 func (c creator) checkRequest(req *kmsg.CreateTopicsRequest, topics *topiccreate.Creator, refused func(name string) bool) topicadmin.Fault {
 	anyRemaining, partitions := false, int64(0)
 	for i := range req.Topics {
@@ -131,7 +131,7 @@ func (c *creation) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestT
 		return refuse(t.Topic, fault)
 	}
 	partitions := c.Partitions(t)
-	// Change charges the partitions to the client's quota of partition changes, and returns false
+	// Change charges the partitions to the client's controller mutation quota, and returns false
 	// if the topic must be rejected. As in Kafka, validate_only counts too.
 	if !c.call.Change(int(partitions), c.strict) {
 		return refuse(t.Topic, topicadmin.OverQuota)
@@ -164,8 +164,8 @@ func (c *creation) created(ctx context.Context, t *kmsg.CreateTopicsRequestTopic
 	for i := range entries {
 		config := &result.Configs[i]
 		config.Name, config.Value, config.Source = entries[i].Name, &entries[i].Value, int8(entries[i].Source)
-		// Kafka would refuse topicconfig.Format (iggy.format), which only this gateway has. Marking
-		// it read-only keeps tools from copying it.
+		// Only this gateway has the config iggy.format (topicconfig.Format). Marking it read-only
+		// keeps tools from copying it to a Kafka cluster, which would reject it.
 		config.ReadOnly = config.Name == topicconfig.Format
 	}
 	return result

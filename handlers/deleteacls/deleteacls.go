@@ -45,8 +45,8 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 	}
 	resp := kmsg.NewPtrDeleteACLsResponse()
 	resp.Results = make([]result, len(req.Filters))
-	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
-	// authorized.
+	// AllowedCluster returns a Fault, which is a Kafka error code and message. The Fault is OK (has
+	// code 0) if the caller is authorized.
 	fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter)
 	if fault.OK() && d.acls == nil {
 		fault = disabled

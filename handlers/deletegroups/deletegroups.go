@@ -1,9 +1,9 @@
 // Package deletegroups handles DeleteGroups (key 42), versions 0 to 3: it deletes groups that
 // have no members, and their committed offsets.
 //
-// KIP-229 (v0); v3 adds error messages, which Kafka leaves empty. A group that the coordinator
-// does not know still exists if it has committed offsets, pending offsets in a transaction, or
-// share offsets. Deleting the group deletes those.
+// KIP-229 (v0); v3 adds error messages, which Kafka leaves empty. Even if the coordinator does
+// not know a group, the group exists if it has committed offsets, pending offsets in a transaction,
+// or share group offsets. Deleting the group deletes those.
 package deletegroups
 
 import (
@@ -30,7 +30,7 @@ const groupMemory = 128
 type Params struct {
 	Groups  coordinator.Remover
 	Offsets backend.Offsets
-	// Shares is nil if share groups are off.
+	// Shares holds the offsets of share groups. It is nil if share groups are off.
 	Shares coordinator.SharePartitions
 	// Transactions holds the offsets of open transactions ("pending"), which are deleted too. It
 	// may be nil only if the gateway has no transaction coordinator.
@@ -56,6 +56,7 @@ func (d deleter) handler() handler.Handler {
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(check))
 }
 
+// check declares the handler's authorization check.
 var check = handler.Check{Operation: kmsg.ACLOperationDelete, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",
 	Code: kerr.GroupAuthorizationFailed.Code}
 

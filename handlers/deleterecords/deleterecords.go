@@ -34,10 +34,9 @@ func New(store Store) handler.Handler {
 		handler.Authorizes(topicadmin.TopicCheck(kmsg.ACLOperationDelete)))
 }
 
-// The request offset that means the log end offset, and the low watermark returned with an error.
 const (
-	logEnd   = -1
-	noOffset = -1
+	logEnd   = -1 // in a request, the offset that means the log end offset
+	noOffset = -1 // in a response, the low watermark of a partition that has an error
 )
 
 type deleter struct {
@@ -68,7 +67,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 				p.LowWatermark, p.ErrorCode = noOffset, kerr.TopicAuthorizationFailed.Code
 				continue
 			}
-			// Until this call, LowWatermark holds the requested offset.
+			// mergeDuplicates has stored the requested offset in LowWatermark. The result replaces it.
 			p.LowWatermark, p.ErrorCode = d.deleteFromPartition(deleteCtx, topics, t.Topic, p.Partition, p.LowWatermark)
 		}
 	}

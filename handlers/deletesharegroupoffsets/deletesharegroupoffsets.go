@@ -34,15 +34,15 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		return nil, err
 	}
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
-	// Admit authorizes the caller and checks that the group has no members. With false, the group
-	// must already exist.
+	// Admit authorizes the caller and checks that the group has no members. Its last argument,
+	// false, means that a group that does not exist is an error and is not created.
 	if err := d.Admit(ctx, call, kmsg.ACLOperationDelete, req.GroupID, false); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = shareapi.OffsetsCode(err)
 		return resp, nil
 	}
 	for _, t := range req.Topics {
 		result := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic}
-		topic, err := d.Topic(ctx, call, t.Topic) // also checks that the caller may read it
+		topic, err := d.Topic(ctx, call, t.Topic) // looks the topic up, and checks READ permission
 		if err == nil {
 			// DeleteTopic deletes only the group's state for the topic.
 			var existed bool

@@ -1,9 +1,9 @@
 // Package deletetopics handles DeleteTopics (key 20), versions 1 to 6.
 //
-// Version 5 (KIP-599) adds messages, version 6 (KIP-516) deletion by id: each entry then has a
-// name or an id, and the response shows both. A topic that is named twice, or by both name and
-// ID, gets one error and is not deleted. Deletion removes the records, configs, committed
-// offsets and producer state.
+// Version 5 (KIP-599) adds error messages. Version 6 (KIP-516) adds deletion by ID: each entry
+// then has a name or an ID, and the response has both. A topic that is named twice, or by both
+// name and ID, gets one error and is not deleted. Deletion removes the records, configs,
+// committed offsets and producer state.
 package deletetopics
 
 import (
@@ -95,7 +95,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		it := &items[i]
 		if id, ok := d.keptID(*it); ok {
 			if it.failure.OK() {
-				// With false, an unknown topic gets UNKNOWN_TOPIC_OR_PARTITION, not
+				// The argument false is byID: an unknown topic gets UNKNOWN_TOPIC_OR_PARTITION, not
 				// UNKNOWN_TOPIC_ID.
 				it.failure = faultOf(d.kept.DiscardTopic(ctx, id, call.Principal.String()), false)
 			}
@@ -104,13 +104,13 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		if it.failure.OK() {
 			it.failure = topicadmin.Expired(ctx) // fails after a timeout or a disconnect
 		}
-		// Change charges the topic's partitions to the client's quota of partition changes, and
+		// Change charges the topic's partitions to the client's controller mutation quota, and
 		// returns false if the deletion must be rejected.
 		if it.failure.OK() && !call.Change(int(it.partitions), req.Version >= strictSince) {
 			it.failure = topicadmin.OverQuota
 		}
 		if it.failure.OK() {
-			it.failure = faultOf(d.topics.DeleteTopic(ctx, it.id), false)
+			it.failure = faultOf(d.topics.DeleteTopic(ctx, it.id), false) // false is byID, as above
 		}
 	}
 	return buildResponse(items), nil

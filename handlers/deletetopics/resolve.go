@@ -50,7 +50,7 @@ func (p *permissions) onCluster(ctx context.Context) bool {
 }
 
 // onTopic reports whether the caller may describe and delete the named topic. If quiet is set,
-// denials are not written to the audit log; it is set for an entry that already has another error.
+// denials are not written to the audit log. Callers set it for an entry that already has an error.
 func (p *permissions) onTopic(ctx context.Context, name string, quiet bool) (mayDescribe, mayDelete bool) {
 	if p.onCluster(ctx) {
 		return true, true
@@ -65,7 +65,8 @@ func (p *permissions) onTopic(ctx context.Context, name string, quiet bool) (may
 }
 
 // resolve looks up and authorizes the topics, and fills in the name and ID of each topic that may
-// be deleted. It filters items in place and returns the result.
+// be deleted. An item is one entry of the request, and its failure field holds its error, if any.
+// resolve filters items in place and returns the result.
 //
 // If one entry has a topic's name and another has its ID, they are merged into one entry with an
 // error. Entries that were already rejected as duplicates are looked up too. Otherwise a topic
@@ -111,7 +112,8 @@ func (d deleter) resolve(ctx context.Context, perms *permissions, items []item) 
 
 // find looks up a topic that the caller may delete. A caller without DESCRIBE permission gets
 // the same error whether or not a named topic exists. If deletion by ID is denied, the topic's
-// name is returned only to a caller that may describe it.
+// name is returned only to a caller that may describe it. The Fault is a Kafka error code and
+// message, and is the zero value on success.
 func (d deleter) find(ctx context.Context, perms *permissions, it *item) (backend.Topic, topicadmin.Fault) {
 	quiet := !it.failure.OK()
 	if it.name != nil {

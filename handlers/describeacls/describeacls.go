@@ -39,8 +39,8 @@ type (
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeACLsRequest) (*kmsg.DescribeACLsResponse, error) {
 	resp := kmsg.NewPtrDescribeACLsResponse()
-	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
-	// authorized.
+	// AllowedCluster returns a Fault, which is a Kafka error code and message. The Fault is OK (has
+	// code 0) if the caller is authorized.
 	if fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationDescribe); !fault.OK() {
 		resp.ErrorCode, resp.ErrorMessage = fault.Code, fault.Message
 		return resp, nil

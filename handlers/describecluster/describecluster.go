@@ -1,5 +1,5 @@
-// Package describecluster handles DescribeCluster (key 60), versions 0 to 2: the cluster's id,
-// its brokers and its controller.
+// Package describecluster handles DescribeCluster (key 60), versions 0 to 2: it returns the
+// cluster's ID, its brokers and its controller.
 //
 // Version 0 is KIP-700, version 1 adds the endpoint type (KIP-919), and version 2 reports
 // whether a broker is fenced (KIP-1073). Only broker endpoints are supported, and no broker is
@@ -41,8 +41,8 @@ func refuse(resp *kmsg.DescribeClusterResponse, code int16) {
 	resp.ClusterAuthorizedOperations = handler.OmittedOperations
 }
 
-// checks lists the authorization checks. Only the authorized operations need a permission,
-// DESCRIBE on the cluster; any client may read the rest.
+// checks lists the authorization checks. A client needs DESCRIBE on the cluster only to get the
+// response's list of authorized operations. Any client may read the rest of the response.
 var checks = []handler.Check{
 	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster, When: "authorized operations are asked for"},
 	handler.AsksOperations(kmsg.ACLResourceTypeCluster, ""),
@@ -73,7 +73,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	for _, b := range c.Brokers {
 		resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
 	}
-	// AdminTarget is the controller or, if that lacks this listener, a broker that forwards to it.
+	// AdminTarget returns the controller's ID. If the controller lacks the client's listener, it
+	// returns the ID of a broker that forwards requests to the controller.
 	resp.ClusterID, resp.ControllerID = id, c.AdminTarget()
 	resp.ClusterAuthorizedOperations = handler.OmittedOperations
 	if req.IncludeClusterAuthorizedOperations {

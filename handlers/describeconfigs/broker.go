@@ -15,8 +15,9 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// describeBroker returns the configs of this node. The empty name asks for the dynamic configs
-// of the whole cluster.
+// describeBroker returns the configs of this node, or an error code and message in the result's
+// fault field. name is the broker ID. An empty name asks for the dynamic configs of the whole
+// cluster.
 func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) resource {
 	var dynamic []topicconfig.Entry
 	if s.Stored != nil {
@@ -48,7 +49,7 @@ func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) re
 	configs := configsOf(req, slices.SortedFunc(maps.Values(byName), func(a, b topicconfig.Entry) int { return strings.Compare(a.Name, b.Name) }))
 	for i := range configs {
 		c := &configs[i]
-		c.ReadOnly = s.Stored == nil || !s.Stored.Dynamic(c.Name) // Dynamic: it can be changed at run time
+		c.ReadOnly = s.Stored == nil || !s.Stored.Dynamic(c.Name) // a dynamic config can be changed at run time
 		if c.ReadOnly && *c.Value == "" {                         // an empty static value means that the config is not set
 			c.Value, c.ConfigSynonyms = nil, nil
 		}
@@ -56,8 +57,9 @@ func (s server) describeBroker(req *kmsg.DescribeConfigsRequest, name string) re
 	return resource{configs: configs}
 }
 
-// listenerConfigs describes the open listeners. As in Kafka's default configuration, the default
-// listener is named after its protocol, unless another listener has that name.
+// listenerConfigs returns the broker configs that describe the open listeners. The listener named
+// "default" is reported under the name of its security protocol, as in Kafka's default
+// configuration, unless another listener has that name.
 func listenerConfigs(node *settings.Node) settings.Broker {
 	listeners := node.Listeners()
 	var bound, advertised, protocols, mechanisms []string

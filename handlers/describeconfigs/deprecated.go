@@ -15,7 +15,8 @@ func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Nod
 	return NewWithStored(topics, catalog, node, broker, nil)
 }
 
-// NewWithStored returns a handler that also describes the configs in stored, which may be nil.
+// NewWithStored returns a handler that also describes the dynamic configs of brokers, groups and
+// client metrics. Those are held by stored, which may be nil.
 //
 // Deprecated: Use [NewHandler].
 func NewWithStored(

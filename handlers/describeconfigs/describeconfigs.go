@@ -1,10 +1,10 @@
 // Package describeconfigs handles DescribeConfigs (key 32), versions 1 to 4: the configs of
 // topics, this node, groups and client metrics subscriptions.
 //
-// Version 1 has sources and synonyms (KIP-226), version 3 types and documentation (KIP-569),
-// version 4 is flexible. Results are in request order, and a repeated resource gets a result
-// each time. Configs are sorted by name, unknown names are omitted, and values are formatted
-// as in Kafka.
+// Version 1 has config sources and synonyms (KIP-226). Version 3 adds types and documentation
+// (KIP-569), and version 4 is flexible. Results are in request order, and a repeated resource gets
+// a result each time. Configs are sorted by name, unknown names are omitted, and values are
+// formatted as in Kafka.
 //
 // # Size
 //
@@ -35,7 +35,7 @@ type Params struct {
 	Topics  backend.Topics
 	Catalog *topicconfig.Catalog
 	Node    *settings.Node
-	Broker  settings.Broker
+	Broker  settings.Broker // the static broker configs
 	// Stored has the dynamic configs of brokers, groups and client metrics. It may be nil.
 	Stored topicadmin.StoredConfigs
 }
@@ -53,9 +53,10 @@ type config = kmsg.DescribeConfigsResponseResourceConfig
 // resource is the result of describing one resource: its configs, or an error.
 type resource struct {
 	configs []config
-	fault   topicadmin.Fault
+	fault   topicadmin.Fault // the Kafka error code and message; zero on success
 }
 
+// identity identifies a resource, so that repeated ones are described only once.
 type identity struct {
 	kind kmsg.ConfigResourceType
 	name string
@@ -132,8 +133,8 @@ func (s server) describeTopic(ctx context.Context, req *kmsg.DescribeConfigsRequ
 	}
 	configs := configsOf(req, s.Catalog.Entries(topic.Overrides))
 	for i := range configs {
-		// Kafka would refuse topicconfig.Format (iggy.format), which only this gateway has. Marking
-		// it read-only keeps tools such as MirrorMaker 2 from copying it.
+		// Only this gateway has the config iggy.format (topicconfig.Format). Marking it read-only
+		// keeps tools such as MirrorMaker 2 from copying it to Kafka, which would reject it.
 		configs[i].ReadOnly = topic.Internal || configs[i].Name == topicconfig.Format
 	}
 	return resource{configs: configs}
@@ -163,7 +164,7 @@ func synonym(from *topicconfig.Synonym) kmsg.DescribeConfigsResponseResourceConf
 	return to
 }
 
-// pick returns the configs that are asked for: all when no name is given.
+// pick returns the configs with the given names, or all configs if names is empty.
 func pick(configs []config, names []string) []config {
 	if len(names) == 0 || len(configs) == 0 {
 		return configs

@@ -34,7 +34,7 @@ func (p *sizer) resourceSize(r *kmsg.DescribeConfigsResponseResource) int64 {
 
 func (p *sizer) configSize(c *config) int64 {
 	l := p.layout
-	// Read-only, source and sensitive take a byte each.
+	// The 3 bytes are the fields ReadOnly, Source and IsSensitive.
 	sum := l.String(len(c.Name)) + l.NullableString(c.Value) + 3 + l.Array(len(c.ConfigSynonyms)) + l.Tags()
 	for i := range c.ConfigSynonyms {
 		s := &c.ConfigSynonyms[i]

@@ -61,8 +61,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	if err := sizer.addDenied(denied); err != nil {
 		return nil, err
 	}
-	// With sizer.budget, the coordinator checks the size and reserves memory before it copies the
-	// groups.
+	// sizer.budget returns a size limit and callbacks. The coordinator uses them to check the
+	// response's size and to reserve memory before it copies the groups.
 	found, err := d.groups.Describe(ctx, ids, sizer.budget())
 	if errors.Is(err, coordinator.ErrTooLarge) {
 		return nil, fmt.Errorf("DescribeGroups response of at least %d bytes exceeds max_frame_size %d: %w", sizer.rejectedSize(), call.MaxFrame, err)
@@ -72,11 +72,12 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	}
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, 0, len(denied)+len(found))
-	for _, id := range denied { // first, as in Kafka
+	for _, id := range denied { // denied groups come first, as in Kafka
 		resp.Groups = append(resp.Groups, refuse(id))
 	}
 	for i := range found {
 		g := group(req.Version, &found[i])
+		// call.Access is nil if there is no authorizer.
 		if (call.Access != nil || d.alwaysOperations) && req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeGroup, g.Group)
 		}

@@ -28,7 +28,7 @@ type sizer struct {
 	call    handler.Call
 	base    int64 // size of the response without the groups that the coordinator describes
 	sum     int64 // size of the groups measured so far in the current pass
-	members int64
+	members int64 // number of members in the groups measured so far
 }
 
 // newSizer returns a sizer for a response with the given number of groups, including denied ones.
@@ -54,9 +54,9 @@ func (s *sizer) addDenied(ids []string) error {
 	return nil
 }
 
-// budget returns the size limit and two callbacks. The coordinator calls Price to get each group's
-// encoded size in bytes, and Reserve with their sum. It counts only groups, so Limit excludes the
-// rest of the response.
+// budget returns a Bill: a size limit and two callbacks. The coordinator calls Price to get each
+// group's encoded size in bytes, and Reserve with their sum. The coordinator counts only groups, so
+// Limit is max_frame_size minus the rest of the response.
 func (s *sizer) budget() coordinator.Bill {
 	return coordinator.Bill{
 		Limit: int64(s.call.MaxFrame) - s.base,

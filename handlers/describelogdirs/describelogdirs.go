@@ -1,7 +1,7 @@
 // Package describelogdirs handles DescribeLogDirs (key 35), versions 1 to 5 (KIP-113): it
-// returns the directory and size of each partition's log. Version 2 is flexible, v3 has a
-// top-level error code, v4 the size of the volume (KIP-827), v5 whether a directory is
-// cordoned (KIP-1066), which is always false here.
+// returns the directory and size of each partition's log. Version 2 is flexible, v3 adds a
+// top-level error code, and v4 adds the size of the volume (KIP-827). Version 5 reports whether a
+// directory is cordoned (KIP-1066), which is never the case here.
 //
 // There is one directory. A null topic list requests all topics. Unknown topics and partitions
 // are omitted, and so are the partitions that other gateways lead.

@@ -9,11 +9,11 @@ import (
 )
 
 // responseSize returns the encoded size of the response, including the header but not the
-// frame's length prefix.
+// frame's length prefix. Each entry is one topic with the partitions to report.
 func responseSize(version int16, path string, entries []entry) int64 {
 	l := encoded.At(version, 2) // flexible from v2 on
 	sum := l.Header() + 4 +     // throttle time
-		l.Array(1) + 2 + l.String(len(path)) + l.Array(len(entries)) + l.Tags() + // the directory
+		l.Array(1) + 2 + l.String(len(path)) + l.Array(len(entries)) + l.Tags() + // the one directory; 2 is its error code
 		l.Tags()
 	if version >= 3 {
 		sum += 2 // error code
@@ -46,8 +46,9 @@ func responseMemory(entries []entry) int64 {
 	return sum
 }
 
-// requestMemory returns the bytes needed to group a request's partitions by topic: for each topic
-// an entry and 64 bytes in a map, and for each partition its index in a slice with spare capacity.
+// requestMemory returns the bytes needed to group a request's partitions by topic. Each topic
+// takes an entry, and 64 bytes in a map. Each partition takes 8 bytes: its 4-byte index, doubled to
+// allow for the slice's spare capacity.
 func requestMemory(requested []kmsg.DescribeLogDirsRequestTopic) int64 {
 	const topic, partition = int64(unsafe.Sizeof(entry{})) + 64, 8
 	sum := topic * int64(len(requested))

@@ -4,8 +4,8 @@
 //
 // # Size
 //
-// The response size depends on how many producers have written, so they are counted and the
-// size is checked before it is built. If it exceeds max_frame_size, the connection is closed.
+// The response size depends on how many producers have written, so the handler counts them
+// before it builds the response. If the size exceeds max_frame_size, the connection is closed.
 package describeproducers
 
 import (
@@ -45,8 +45,8 @@ func New(store Store) handler.Handler {
 	return handler.New(0, 0, guard.Of(new(kmsg.DescribeProducersRequest)), handler.CloseConnection, d.describe, handler.Authorizes(check))
 }
 
-// none is the coordinator epoch and the transaction start offset of a producer without
-// transactions, and the last sequence of one without a batch in its epoch.
+// none marks an absent value. A producer without transactions has no coordinator epoch and no
+// transaction start offset. A producer that has written no batch in its epoch has no last sequence.
 const none = -1
 
 // The encoded size of a producer in the response, and its memory before encoding, in bytes.
@@ -64,7 +64,7 @@ type describer struct {
 }
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeProducersRequest) (*kmsg.DescribeProducersResponse, error) {
-	// Charge the results, whose messages may name the topic, to the gateway's memory budget.
+	// Reserve memory for the per-partition results. Each may repeat the topic's name in its message.
 	cost := lists.Sum(req.Topics, func(t kmsg.DescribeProducersRequestTopic) int64 { return budget.Results(t.Topic, len(t.Partitions)) })
 	if err := call.Reserve(ctx, cost); err != nil {
 		return nil, err
@@ -93,8 +93,9 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	return resp, ctx.Err()
 }
 
-// checkTopics returns, for each topic of the request, the error that prevents its lookup, if any.
-// As in Kafka, an illegal name is rejected before the authorization check.
+// checkTopics returns a Fault (a Kafka error code and message) for each topic of the request. It is
+// the zero value if the topic may be looked up. As in Kafka, an illegal name is rejected before the
+// authorization check.
 func checkTopics(ctx context.Context, call handler.Call, req *kmsg.DescribeProducersRequest) []topicadmin.Fault {
 	faults := make([]topicadmin.Fault, len(req.Topics))
 	for i := range req.Topics {
@@ -176,8 +177,8 @@ func (d describer) producers(ctx context.Context, p backend.Partition) ([]produc
 	if err != nil {
 		return nil, err
 	}
-	// Merge in the transaction state. A producer may have such state without being in the first
-	// list, or may have a later epoch in that state.
+	// Merge in the transaction state. A transactional producer may be missing from the list so far,
+	// or may be listed with an older epoch.
 	for _, t := range transactional {
 		i, found := slices.BinarySearchFunc(all, t.ProducerID, func(p producer, id int64) int { return cmp.Compare(p.ProducerID, id) })
 		if !found {

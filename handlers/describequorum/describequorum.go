@@ -1,8 +1,8 @@
 // Package describequorum handles DescribeQuorum (key 55), versions 0 to 2: it describes the
-// KRaft metadata quorum. The gateways are shown as the voters, and the controller as their
-// leader.
+// KRaft metadata quorum. This broker does not use KRaft, so the response presents the cluster's
+// gateways (its brokers) as the voters, and the controller as their leader.
 //
-// KIP-595 (v0), KIP-836 (v1: times), KIP-853 (v2: messages, directories, nodes).
+// KIP-595 (v0), KIP-836 (v1: timestamps), KIP-853 (v2: error messages, directory IDs, nodes).
 package describequorum
 
 import (
@@ -26,7 +26,7 @@ import (
 const (
 	// metadataTopic is the name of KRaft's metadata log.
 	metadataTopic = "__cluster_metadata"
-	// messagesSince is the first version with messages, directories and nodes.
+	// messagesSince is the first version with error messages, directory IDs and nodes.
 	messagesSince = 2
 )
 
@@ -137,7 +137,8 @@ const partitionMemory = int64(unsafe.Sizeof(kmsg.DescribeQuorumResponseTopicPart
 func errorResponseSize(req *kmsg.DescribeQuorumRequest) (size, partitions int64) {
 	layout := encoded.Flexible
 	size = layout.Header() + 2 + layout.Array(len(req.Topics)) + layout.Tags() // 2: the error code
-	// Index, code, leader, epoch, high watermark, no voters, no observers.
+	// A partition has an index, an error code, a leader ID, a leader epoch, a high watermark, and
+	// empty lists of voters and observers.
 	perPartition := 4 + 2 + 4 + 4 + 8 + 2*layout.Array(0) + layout.Tags()
 	if req.Version >= messagesSince {
 		size += layout.String(0) + layout.Array(0) // message, nodes

@@ -59,7 +59,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 			return nil, err
 		}
 		for _, t := range topics {
-			// For a null list, topicsOf has already authorized the topics.
+			// If the request's topic list is null, topicsOf has already authorized the topics.
 			allowed := g.Topics == nil || call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Topic)
 			result.Topics = append(result.Topics, d.describeTopic(ctx, g.GroupID, t, allowed))
 		}

@@ -44,15 +44,15 @@ func checks() []handler.Check {
 	named.When = "topics are named"
 	all := handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic", When: "the request asks for all"}
 	operations := handler.AsksOperations(kmsg.ACLResourceTypeTopic, "each topic that may be described")
-	operations.When = "" // always: this API reports authorized operations without being asked
+	operations.When = "" // no condition: this API reports authorized operations without being asked
 	return []handler.Check{named, all, operations}
 }
 
 type describer struct {
 	topics        backend.Topics
-	gateways      backend.Gateways // nil if this gateway is the only one
-	epochOf       func(topic uuid.UUID) int32
-	replicasOf    func(topic uuid.UUID) int
+	gateways      backend.Gateways            // nil if this gateway is the only one
+	epochOf       func(topic uuid.UUID) int32 // returns the leader epoch
+	replicasOf    func(topic uuid.UUID) int   // returns the replication factor
 	node          *settings.Node
 	maxPartitions int32
 }
@@ -109,8 +109,8 @@ type page struct {
 	call    handler.Call
 	cluster topology.Cluster
 	resp    *kmsg.DescribeTopicPartitionsResponse
-	left    int32 // partitions that still fit
-	cursor  kmsg.DescribeTopicPartitionsRequestCursor
+	left    int32                                     // partitions that still fit
+	cursor  kmsg.DescribeTopicPartitionsRequestCursor // where this page starts
 }
 
 // fillFromNames fills the page with the named topics, which are sorted. Topics that the caller may
@@ -187,8 +187,8 @@ func (p *page) addWithPartitions(ctx context.Context, topic backend.Topic) bool 
 	result.AuthorizedOperations = p.operations(ctx, topic.Name)
 	result.Partitions = make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, n)
 	replicas, none := p.replicasOf(topic.ID), []int32{}
-	// placement holds a partition's leader and replicas. A single gateway leads every partition. With
-	// several gateways, the loop looks up each partition's leader.
+	// Place returns a partition's leader and replicas. If this gateway is the only one, it leads
+	// every partition. With several gateways, the loop looks up each partition's leader.
 	placement := p.cluster.Place(backend.Leader{ID: p.node.ID, Epoch: p.epochOf(topic.ID)}, replicas)
 	for i := range n {
 		if p.gateways != nil {

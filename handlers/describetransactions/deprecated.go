@@ -12,7 +12,7 @@ import (
 // Deprecated: Use [NewHandler].
 func New() handler.Handler { return NewTransactional(nil, nil) }
 
-// NewTransactional returns the handler for a coordinator. If that is nil, it is like [New].
+// NewTransactional returns the handler for a coordinator. If txns is nil, it is like [New].
 //
 // Deprecated: Use [NewHandler].
 func NewTransactional(txns transaction.Describer, topics backend.Topics) handler.Handler {

@@ -28,7 +28,7 @@ import (
 type Params struct {
 	// Transactions may be nil. No transactional ID is then found.
 	Transactions transaction.Describer
-	// Topics is required with Transactions.
+	// Topics is required if Transactions is not nil.
 	Topics backend.Topics
 }
 
@@ -87,9 +87,9 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 			break
 		}
 	}
-	// Reserve charges the memory budget with size twice: for the encoded response, and as an
-	// estimate for its Go values. If the loop ended early, it fails because size exceeds
-	// max_frame_size.
+	// size is passed twice: as the encoded size of the response, and as an estimate of the memory
+	// for its Go values. Reserve charges both to the memory budget. If the loop ended early,
+	// Reserve fails because size exceeds max_frame_size.
 	if err := budget.Reserve(ctx, call, "DescribeTransactions", size, size); err != nil {
 		return nil, err
 	}
@@ -159,7 +159,8 @@ const (
 	layout = encoded.Flexible
 	// stateMemory is the memory for one transactional ID in the response, excluding its topics.
 	stateMemory = int64(unsafe.Sizeof(state{}))
-	// fixedSize is the encoded size of a state's code, timeout, start time and producer.
+	// fixedSize is the encoded size of a state's error code, timeout, start time, producer ID and
+	// producer epoch.
 	fixedSize = 2 + 4 + 8 + 8 + 2
 )
 

@@ -45,7 +45,7 @@ var emptyMessage = new(string)
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *request) (*response, error) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
-	// The result for a user may have its name in a message.
+	// Reserve memory for the results. Each may repeat the user's name in its error message.
 	memory := lists.Sum(req.Users, func(u kmsg.DescribeUserSCRAMCredentialsRequestUser) int64 { return userMemory + int64(len(u.Name)) })
 	if err := call.Reserve(ctx, memory); err != nil {
 		return nil, err
@@ -134,7 +134,7 @@ func (d describer) describeUser(name string) result {
 	return r
 }
 
-// refuse is the result for a user that is not described. Its message ends with the name.
+// refuse returns an error result for a user. It appends the user's name to message.
 func refuse(name string, code *kerr.Error, message string) result {
 	return result{User: name, ErrorCode: code.Code, ErrorMessage: new(message + name)}
 }

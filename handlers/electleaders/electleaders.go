@@ -1,11 +1,11 @@
 // Package electleaders handles ElectLeaders (key 43), versions 0 to 2 (KIP-183): in Kafka, it moves
 // leadership back to the preferred replicas. v1 (KIP-460) adds unclean elections and a top-level
-// code, v2 is flexible.
+// error code, and v2 is flexible.
 //
 // The gateway has no replicas to elect, so it uses this API for something else. A backend can
 // detect that its storage has lost records of a partition, and then waits for an operator to accept
 // that loss; see [backend.LossRecovery]. A preferred election reports such a pending loss. An
-// unclean election, which in Kafka too is the operator's consent to lose data, accepts it.
+// unclean election accepts the loss, because in Kafka too it is the operator's consent to lose data.
 package electleaders
 
 import (
@@ -48,13 +48,13 @@ type elector struct {
 }
 
 func (e elector) elect(ctx context.Context, call handler.Call, req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, error) {
-	// Charge the results, whose messages may name the topic, to the gateway's memory budget.
+	// Reserve memory for the per-partition results. Each may repeat the topic's name in its message.
 	cost := lists.Sum(req.Topics, func(t kmsg.ElectLeadersRequestTopic) int64 { return budget.Results(t.Topic, len(t.Partitions)) })
 	if err := call.Reserve(ctx, cost); err != nil {
 		return nil, err
 	}
-	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
-	// authorized.
+	// AllowedCluster returns a Fault, which is a Kafka error code and message. The Fault is OK (has
+	// code 0) if the caller is authorized.
 	if fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !fault.OK() {
 		return refuse(req.Topics, fault), nil
 	}

@@ -17,10 +17,9 @@ import (
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
-// The first versions with each behavior.
 const (
-	producerFencedSince = 2
-	epochBumpSince      = 5
+	producerFencedSince = 2 // the first version that knows PRODUCER_FENCED
+	epochBumpSince      = 5 // the first version that bumps the producer epoch after each transaction
 )
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.EndTxnResponse, code int16) { r.ErrorCode = code })

@@ -10,7 +10,8 @@ import (
 
 // This file implements the long poll of Fetch. The request counts the bytes that are available in
 // its partitions, without reading them, and sleeps until there are enough. Each requested partition
-// is an "entry"; an entry is "live" if it has no error and is to be read.
+// is an "entry". An entry is "live" if it is to be read: it has no error, and the client's position
+// has not diverged from the log. A "session" is a fetch session (KIP-227).
 
 // minPollInterval is the minimum interval between polls for a request that needs more than one
 // append to reach min bytes. Without it, every small append would make the request check all
@@ -75,7 +76,8 @@ func (fs *fetchState) countedButReadNothing() bool {
 	return counted && fs.minBytes > 0
 }
 
-// backOff delays such an empty response, until a partition grows or the wait is over.
+// backOff delays an empty response for which countedButReadNothing is true. It returns when a
+// partition grows, or after wait, which it caps at maxBackOff.
 func (fs *fetchState) backOff(ctx context.Context, wait time.Duration) {
 	if wait <= 0 {
 		return
@@ -95,7 +97,7 @@ func (fs *fetchState) backOff(ctx context.Context, wait time.Duration) {
 // poll counts the readable bytes, and reports whether the response is due.
 func (fs *fetchState) poll(ctx context.Context) bool {
 	if fs.session != nil {
-		fs.addPending(ctx) // the session's partitions that may have changed
+		fs.addPending(ctx) // add entries for the session's partitions that may have changed
 	}
 	fs.countAll(ctx)
 	// The session's unchanged (idle) partitions have no entry, but count as live.
@@ -125,7 +127,8 @@ func (fs *fetchState) poll(ctx context.Context) bool {
 // supports concurrent reads.
 func (fs *fetchState) countAll(ctx context.Context) {
 	if fs.maxReaders > 1 {
-		// Give the goroutines a copy. Passing fs itself would move it to the heap for all stores.
+		// Give the goroutines a copy. Passing fs itself would make it escape to the heap, even for
+		// stores that never take this branch.
 		shared := *fs
 		fanout.Each(ctx, fs.maxReaders, fs.entries, shared.countLive)
 		return

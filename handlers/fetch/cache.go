@@ -16,7 +16,8 @@ import (
 
 // This file holds the cache of fetch sessions (KIP-227). It assigns session IDs, checks session
 // epochs, lends each session to one request at a time, and evicts sessions to bound memory. The
-// contents of a session are in session.go.
+// contents of a session are in session.go. A session has "watches": subscriptions through which
+// the backend reports changes to the session's partitions.
 
 const (
 	// maxSessions is Kafka's default for max.incremental.fetch.session.cache.slots.
@@ -47,7 +48,7 @@ func (s *sessionSize) addPartitions(n int) {
 	s.bytes += n * bytesPerPartition
 }
 
-// slot is a session in the cache. The cache's mutex guards the fields from epoch on.
+// slot is a session in the cache. The cache's mutex guards epoch and the fields below it.
 type slot struct {
 	id      int32
 	owner   security.Principal
@@ -56,20 +57,21 @@ type slot struct {
 	session *session
 
 	epoch int32 // the session epoch that the next request must have
-	// counted is the size with which the session is included in cache.total.
+	// counted is the session's contribution to cache.total.
 	counted  sessionSize
 	lastUsed time.Time
 	inUse    bool // a request is using the session
 	expiry   *time.Timer
 }
 
-// cache holds the fetch sessions. It has no goroutine.
+// cache holds the fetch sessions. It has no goroutine of its own: timers expire the sessions.
 type cache struct {
 	mu        sync.Mutex
 	slots     map[int32]*slot
 	total     sessionSize
 	evictions uint64
-	// removed holds the closed sessions whose watches unlock has to stop.
+	// removed holds the sessions that were closed while mu was held. The method unlock stops their
+	// watches.
 	removed []*session
 }
 
@@ -125,7 +127,7 @@ func isIncremental(req *kmsg.FetchRequest) bool {
 	return req.Version >= 7 && req.SessionEpoch != initialEpoch && req.SessionEpoch != finalEpoch
 }
 
-// find returns the principal's session with an ID, or nil. mu is held.
+// find returns the principal's session with the given ID, or nil. The caller holds mu.
 func (c *cache) find(who security.Principal, id int32) *slot {
 	if s := c.slots[id]; s != nil && s.owner == who {
 		return s
@@ -133,7 +135,7 @@ func (c *cache) find(who security.Principal, id int32) *slot {
 	return nil
 }
 
-// close closes the principal's session with an ID, if there is one.
+// close closes the principal's session with the given ID, if there is one.
 func (c *cache) close(who security.Principal, id int32) {
 	c.mu.Lock()
 	defer c.unlock()
@@ -231,8 +233,8 @@ func (c *cache) retractResponse(id int32) int32 {
 }
 
 // evictFor evicts sessions so that s, or a new session if s is nil, fits with the given size.
-// As in Kafka, only sessions that have fewer partitions and are not new may be evicted, the
-// smallest first. If that is not enough, it evicts none and returns false. mu is held.
+// As in Kafka, it evicts only sessions that have fewer partitions and are older than evictionAge,
+// the smallest first. If that is not enough, it evicts none and returns false. The caller holds mu.
 func (c *cache) evictFor(s *slot, size sessionSize) bool {
 	slots, bytes := len(c.slots)+1, c.total.bytes+size.bytes
 	if s != nil {
@@ -262,8 +264,9 @@ func (c *cache) evictFor(s *slot, size sessionSize) bool {
 	return false
 }
 
-// expire evicts a session that has not been used for evictionAge. Kafka waits until it needs
-// the slot, but here a session makes the backend watch its partitions.
+// expire evicts a session that has not been used for evictionAge. Kafka keeps such a session
+// until it needs the slot. Here an unused session costs more, because the backend keeps watching
+// its partitions.
 func (c *cache) expire(s *slot) {
 	c.mu.Lock()
 	defer c.unlock()

@@ -13,7 +13,8 @@ import (
 )
 
 // This file handles leader epochs in Fetch (KIP-320, KIP-595). They let a consumer detect that the
-// log was truncated, or that the partition has a new leader.
+// log was truncated, or that the partition has a new leader. An "entry" is one partition of the
+// request, with its result.
 
 // epochs are the leader epochs of the store.
 type epochs struct {
@@ -26,11 +27,11 @@ func newEpochs(store Store) epochs {
 	return epochs{leaderepoch.Of(store), !capable}
 }
 
-// hideEpochs rewrites the leader epoch of batches to 0 if the store does not expose leader epochs,
+// hideEpochs lowers the leader epoch of batches to 0 if the store does not expose leader epochs,
 // because clients are then told that the epoch is always 0. The batches can still have later
-// epochs if a plugin wraps the store and does not pass backend.LeaderEpochs through. A consumer
-// would commit such an epoch, and the partition's next consumer would reset its offset because
-// the epoch is unknown.
+// epochs if a plugin wraps the store and does not pass backend.LeaderEpochs through. Without the
+// rewrite, a consumer would commit such an epoch, and the partition's next consumer would reset its
+// offset because the epoch is unknown.
 func (e epochs) hideEpochs(batches []byte) {
 	if e.unsupported {
 		leaderepoch.Stamp(batches, func(b record.Batch) int32 { return min(b.LeaderEpoch, 0) })
@@ -78,11 +79,11 @@ func (fs *fetchState) checkEpochs(ctx context.Context, e *entry) {
 	default:
 		return
 	}
-	fs.respondNow = true
+	fs.respondNow = true // the entry has an error, so stop waiting for records
 }
 
-// findDivergence sets e.diverging if the client's position is not in the log's
-// history (KIP-595).
+// findDivergence sets e.diverging if the client's last fetched epoch and offset show that it has
+// read records which the log no longer has (KIP-595).
 func (fs *fetchState) findDivergence(ctx context.Context, e *entry) error {
 	end, err := fs.epochs.EpochEnd(ctx, e.partition, e.requested.LastFetchedEpoch)
 	if err != nil || end.Epoch == e.requested.LastFetchedEpoch && end.Offset >= e.requested.FetchOffset {
@@ -118,7 +119,8 @@ func (fs *fetchState) recheckEpochs() {
 	}
 }
 
-// recheckLeaders is recheckEpochs for several gateways, where a partition can also move away.
+// recheckLeaders does the work of recheckEpochs when several gateways are active. A partition then
+// also fails if another gateway has become its leader.
 func (fs *fetchState) recheckLeaders() {
 	for i := range fs.entries {
 		e := &fs.entries[i]

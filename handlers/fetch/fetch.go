@@ -1,7 +1,7 @@
 // Package fetch handles Fetch (key 1): it reads record batches, and waits for them when there
 // are too few.
 //
-// Versions 4–18 are served. v5 brings the log start offset (KIP-107), v7 the session fields
+// Versions 4–18 are served. v5 adds the log start offset (KIP-107), v7 the session fields
 // (KIP-227), v9 the leader epoch (KIP-320), v11 the rack (KIP-392), v12 the flexible layout,
 // v13 topic ids (KIP-516), v15 the replica state (KIP-903). From v16 on, a gateway that does
 // not lead a partition names the one that does (KIP-951). The fields of v17 and v18 concern
@@ -76,10 +76,12 @@ func (h *fetchHandler) is(other handler.Handler) bool {
 	return same == h
 }
 
-// handler builds a handler from a copy of f. The option Parts lets large record batches be sent
-// without being copied into the encoded response. Uses charges responses to the client's fetch
-// quota. WhenReceived hashes each request before middleware runs, so that fetch can tell whether
-// middleware has changed the request.
+// handler builds a handler from a copy of f. Three of its options need explanation:
+//
+//   - Parts lets large record batches be sent without being copied into the encoded response.
+//   - Uses charges responses to the client's fetch quota.
+//   - WhenReceived hashes each request before middleware runs, so that fetch can tell whether
+//     middleware has changed the request.
 func (f fetcher) handler() handler.Handler {
 	return handler.New(4, 18, guard.Of(new(kmsg.FetchRequest)), handler.CloseConnection, f.fetch,
 		handler.Sized(estimateSize), handler.Parts(eachRecordsField), handler.Uses(security.FetchedBytes),
@@ -113,21 +115,22 @@ type fetcher struct {
 // one, and otherwise from the request, and then calls serve. Each partition to serve becomes an
 // "entry": fs.plan creates the entries from the request, and fs.resolve looks up their topics.
 func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRequest) (resp *kmsg.FetchResponse, err error) {
-	// If a wrapper hides the store's transactions, look for them in the request's context.
+	// A plugin that wraps the store may hide its backend.Transactions interface. In that case, get
+	// the transaction state through the request's context.
 	if f.txns == nil {
 		f.txns = txnapi.From(ctx).StableReader(f.store)
 	}
 	fs := &fetchState{fetcher: f, call: call, req: req, readCommitted: req.IsolationLevel == readCommitted && f.txns != nil}
 	// acquire takes the client's session from the cache, or creates one; slot is nil if the request
-	// has no session. The last argument says whether a session is allowed. It is not if middleware
-	// wraps the handler or has changed the request, because a session assumes that the handler and
-	// the client see the same partitions.
+	// has no session. The last argument says whether a session is allowed. None is allowed if
+	// middleware wraps the handler or has changed the request, because a session assumes that the
+	// handler and the client see the same partitions.
 	slot, code := f.sessions.acquire(call.Principal, req, !f.handlerWrapped(call) && !requestRewritten(ctx, req))
 	switch {
 	case slot != nil:
-		// Return the session to the cache, and keep it only if the request succeeds. A request that
-		// fails or panics has taken partitions from the session's pending list without putting them
-		// back, so they would be missed.
+		// Return the session to the cache, and keep it only if the request succeeds. The session
+		// lists the partitions that may have changed. A request that fails or panics has taken them
+		// off that list without putting them back, so later requests would miss their changes.
 		defer func() { f.sessions.release(slot, resp != nil && resp.ErrorCode == 0) }()
 		fs.session = slot.session
 		fs.addPending(ctx) // create entries for the session's partitions that may have changed

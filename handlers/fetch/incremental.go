@@ -8,13 +8,13 @@ import (
 
 // This file connects one Fetch request to its fetch session (KIP-227). A session's partition is
 // "pending" if it may have something new for the client, and "idle" otherwise. A request creates
-// entries only for the pending partitions (addPending), serves them like any others, and then
-// writes the outcome back to the session (updateSession).
+// entries (its per-partition state) only for the pending partitions, in addPending. It serves them
+// as it would without a session, and then updateSession writes the outcome back to the session.
 
 // addPending adds the session's pending partitions to the request's entries.
 func (fs *fetchState) addPending(ctx context.Context) {
 	pending, closed := fs.session.takePending()
-	fs.respondNow = fs.respondNow || closed
+	fs.respondNow = fs.respondNow || closed // do not wait for records if the session was closed
 	firstNew := len(fs.entries)
 	fs.entries = slices.Grow(fs.entries, len(pending))
 	for _, p := range pending {
@@ -23,7 +23,7 @@ func (fs *fetchState) addPending(ctx context.Context) {
 	fs.resolve(ctx, firstNew) // look up and authorize the topics of the new entries
 }
 
-// addEntry adds an entry for a partition of the session, unless it has one.
+// addEntry adds an entry for a partition of the session, unless the partition has one.
 func (fs *fetchState) addEntry(p *sessionPartition) {
 	// The requests of a session are numbered. p.lastFetch and t.lastFetch are the last requests
 	// that added p and t. t is nil if the client has removed p from the session.
@@ -40,8 +40,8 @@ func (fs *fetchState) addEntry(p *sessionPartition) {
 }
 
 // addTopicIfChanged adds entries for all of the session's partitions of a topic, if the topic's lookup
-// failed, or the topic was recreated or has a new leader epoch. The client must be told for
-// idle partitions too.
+// failed, or the topic was recreated or has a new leader epoch. The response must report such a
+// change for idle partitions too.
 func (fs *fetchState) addTopicIfChanged(t topic) {
 	if t.err == nil && t.current == t.inSession.lastSeen {
 		return
@@ -83,11 +83,11 @@ func (fs *fetchState) reserveResponse(ctx context.Context) error {
 // drops the entries that would tell the client nothing new.
 func (fs *fetchState) updateSession(incremental bool) {
 	s, kept := fs.session, fs.entries[:0]
-	s.reported = nil
+	s.reported = nil // will list the partitions of this response, in case throttling discards it
 	for i := range fs.entries {
 		e := &fs.entries[i]
-		// now holds the partition's current offsets, and p.known those that the client was last told.
-		p, now := e.inSession, fs.offsets(e)
+		// current has the partition's offsets, and p.known those that were last sent to the client.
+		p, current := e.inSession, fs.offsets(e)
 		if e.code != 0 {
 			p.unwatch()
 		}
@@ -97,10 +97,10 @@ func (fs *fetchState) updateSession(incremental bool) {
 			s.markPending(p)
 		}
 		if len(e.records) > 0 {
-			s.moveToEnd(p) // read it last next time, so that all partitions get a turn
+			s.moveToEnd(p) // read it last next time, so that no partition starves
 		}
-		if !incremental || e.code != 0 || e.diverging != nil || len(e.records) > 0 || now != p.known {
-			p.known, s.reported = now, append(s.reported, p)
+		if !incremental || e.code != 0 || e.diverging != nil || len(e.records) > 0 || current != p.known {
+			p.known, s.reported = current, append(s.reported, p)
 			kept = append(kept, *e)
 		}
 	}

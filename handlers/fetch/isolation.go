@@ -10,7 +10,7 @@ import (
 
 // This file implements read_committed for Fetch. It works from a snapshot of each partition's
 // transaction state (backend.Stable), which has the last stable offset and the aborted
-// transactions.
+// transactions. An "entry" is one partition of the request, with its result.
 
 // The isolation levels (KIP-98).
 const (
@@ -58,7 +58,7 @@ func (fs *fetchState) countCommitted(ctx context.Context, e *entry) (err error) 
 	return err
 }
 
-// findLastStable takes a snapshot of the partitions that countCommitted has not seen.
+// findLastStable takes a snapshot of each partition for which countCommitted has not taken one.
 // Every response has the last stable offset, whatever its isolation level.
 func (fs *fetchState) findLastStable(ctx context.Context) {
 	if fs.txns == nil {
@@ -66,8 +66,8 @@ func (fs *fetchState) findLastStable(ctx context.Context) {
 	}
 	for i := range fs.entries {
 		e := &fs.entries[i]
-		// With read_committed, countCommitted has seen every partition except those that are not read
-		// because the client's position has diverged from the log (e.diverging).
+		// With read_committed, countCommitted has run for every partition except those that are not
+		// read because the client's position has diverged from the log (e.diverging).
 		if e.code != 0 || fs.readCommitted && e.diverging == nil {
 			continue
 		}

@@ -13,9 +13,11 @@ import (
 )
 
 // Module adds the handler to the gateway. It registers the metrics of fetch sessions if a
-// prometheus.Registerer is provided. It also supplies share.BuiltinFetch, without which share
-// groups are off. If a plugin replaces this handler, ShareFetch would otherwise let clients read
-// records without the rules that the plugin applies to Fetch.
+// prometheus.Registerer is provided.
+//
+// Module also supplies the marker share.BuiltinFetch, which share groups require. So share groups
+// are off if a plugin replaces this module. Otherwise, ShareFetch would let clients bypass the
+// rules that the plugin applies to Fetch.
 var Module = fx.Module("fetch", fx.Provide(provide), fx.Supply(share.BuiltinFetch{Present: true}))
 
 type params struct {

@@ -57,9 +57,9 @@ type entry struct {
 	requested position
 	inSession *sessionPartition // nil without a session
 	partition backend.Partition
-	epoch     int32 // its leader epoch when the entry was resolved
+	epoch     int32 // the partition's leader epoch when the entry was resolved
 
-	code      int16
+	code      int16 // the partition's Kafka error code
 	available int64 // bytes that can be read, as far as they were counted
 	countErr  error // the error from the last attempt to count those bytes
 	bounds    backend.Bounds
@@ -73,7 +73,7 @@ type entry struct {
 	diverging *backend.EpochEnd
 }
 
-// limit is how many bytes the client takes from the partition.
+// limit returns the client's size limit for the partition in bytes. A negative limit counts as 0.
 func (e *entry) limit() int { return max(0, int(e.requested.PartitionMaxBytes)) }
 
 // live reports whether the partition is to be read.
@@ -164,8 +164,8 @@ func (fs *fetchState) resolve(ctx context.Context, from int) {
 				found, t.err = fs.lookUp(ctx, t.key, !isBroker)
 				t.current, t.partitions = topicEpoch{found.ID, fs.epochs.LeaderEpoch(found.ID)}, found.Partitions
 			}
-			// If the lookup failed, or the topic's ID or leader epoch has changed, the client must be
-			// told for all of the session's partitions of the topic. So add entries for them.
+			// If the lookup failed, or the topic's ID or leader epoch has changed, the response must
+			// report that for all of the session's partitions of the topic. So add entries for them.
 			if t.inSession != nil {
 				fs.addTopicIfChanged(*t)
 			}
@@ -288,8 +288,8 @@ func (fs *fetchState) respond(resp *kmsg.FetchResponse) {
 				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leader.ID, leader.Epoch
 			}
 		}
-		// Kafka returns an empty list for unknown and unauthorized partitions, at any
-		// isolation level.
+		// With read_uncommitted, the list of aborted transactions is null. But as in Kafka, unknown
+		// and unauthorized partitions get an empty list at any isolation level.
 		unknown := e.code == kerr.UnknownTopicOrPartition.Code || e.code == kerr.UnknownTopicID.Code ||
 			e.code == kerr.TopicAuthorizationFailed.Code
 		if fs.req.IsolationLevel != readUncommitted || unknown {

@@ -22,13 +22,14 @@ func (h *fetchHandler) WithRanges(self handler.Handler) handler.Handler {
 	return h.rangeHandler
 }
 
-// tryFileRange tries to satisfy the read r with a range. It leaves r unchanged, so that the caller
-// copies the records instead, if the store has no range ready or if read_committed requires looking
-// at the batches.
+// tryFileRange tries to satisfy the read r with a range. If it leaves r unchanged, the caller
+// copies the records instead. That happens if the store has no range ready. It also happens if a
+// read_committed request has to inspect the batches, because the partition has aborted transactions
+// or the range reaches the last stable offset.
 func (fs *fetchState) tryFileRange(ctx context.Context, r *partitionRead) {
 	e := r.entry
-	// The sink takes over a range until the response is sent. Its Attach method returns the
-	// placeholder.
+	// The request's memory account may also be a Sink, which holds ranges until the response is
+	// sent. Its Attach method takes over a range and returns the placeholder.
 	sink, ok := fs.call.Memory.(filerange.Sink)
 	if fs.ranges == nil || !ok || fs.readCommitted && len(e.stable.Aborted) > 0 {
 		return

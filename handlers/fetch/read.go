@@ -19,7 +19,8 @@ import (
 // exception is the first batch of the response. It must be returned whole even if it exceeds all
 // limits, or the consumer could never get past it (KIP-74).
 //
-// Some stores can return a file range instead, which is sent without being copied into the buffer.
+// Some stores can return a file range instead: a part of a log file that is sent to the client
+// without being copied into the buffer.
 
 // read fills the entries with as many records as the memory budget allows. If not even the first
 // batch fits, read releases its buffer, waits for one of that batch's size, and starts again. If
@@ -44,7 +45,7 @@ func (fs *fetchState) read(ctx context.Context) error {
 	}
 }
 
-// space tracks how much room the response has left for records.
+// space tracks how many more bytes of records the response can hold.
 type space struct {
 	memory handler.ElasticMemory
 	// buf is the part of the buffer that is still unused.
@@ -57,8 +58,8 @@ type space struct {
 }
 
 // nextRead builds the store request that reads an entry into the start of the unused buffer. It
-// returns false if the entry should be skipped, because it has an error, has no data, or there is
-// no room. Data appended after the entry was counted is left for the next Fetch.
+// returns false if the entry should be skipped, because it has an error or no data, or because the
+// response is full. Data appended after the entry was counted is left for the next Fetch.
 func (s *space) nextRead(e *entry) (backend.Read, bool) {
 	n := min(int(min(e.available, int64(e.limit()))), s.left, len(s.buf))
 	if s.noRecords {
@@ -127,13 +128,13 @@ func (fs *fetchState) fill(ctx context.Context, s space) (needed int, err error)
 	return 0, nil
 }
 
-// fillConcurrently gives each entry a slice of the buffer, in request order, and then reads the entries
-// concurrently. It returns the entries for which no room was left. The results needed and err are
-// as for fill.
+// fillConcurrently gives each entry a slice of the buffer, in request order, and then reads the
+// entries concurrently. It returns the entries for which no space was left. needed and err have the
+// same meaning as in fill.
 func (fs *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []entry, needed int, err error) {
 	var reads []partitionRead
 	rest = fs.entries
-	// undivided is a copy of s that tracks the room not yet given to an entry. s itself changes
+	// undivided is a copy of s that tracks the space not yet given to an entry. s itself changes
 	// only below, when the actual sizes are known.
 	for undivided := *s; len(rest) > 0 && (undivided.noRecords || min(undivided.left, len(undivided.buf)) > 0); rest = rest[1:] {
 		if request, ok := undivided.nextRead(&rest[0]); ok {
@@ -153,7 +154,7 @@ func (fs *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []en
 			r.run(ctx, logs)
 		}
 		if !s.noRecords && r.size() > s.left {
-			// An oversized first batch has used up the room that was planned for this entry.
+			// An oversized first batch has used up the space that was planned for this entry.
 			continue
 		}
 		if needed, err = fs.accept(ctx, s, r); needed > 0 || err != nil {
@@ -164,8 +165,8 @@ func (fs *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []en
 }
 
 // accept stores the result of a read in its entry, and subtracts the records from s. For
-// read_committed, it first drops the records from the last stable offset on. Its results are as
-// for fill.
+// read_committed, it first drops the records from the last stable offset on. needed and err have
+// the same meaning as in fill.
 func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (needed int, err error) {
 	e, records := r.entry, r.records
 	if r.rangeSize > 0 {
@@ -183,7 +184,8 @@ func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (n
 		return 0, nil
 	}
 	if fs.readCommitted {
-		// Committed also returns the aborted transactions among the remaining batches.
+		// e.stable is a snapshot of the partition's transaction state. Its Committed method also
+		// returns the aborted transactions among the remaining batches.
 		records, e.aborted = e.stable.Committed(records)
 	}
 	records = fs.markGap(ctx, s, e, records)
@@ -196,11 +198,12 @@ func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (n
 		case !reserved:
 			return len(records), nil
 		}
-		// MaxBytes is the largest response that the client's quota allows at once. A larger one
-		// would be throttled to an empty response on every retry. So split cuts the batch down to
-		// about half of that size.
+		// fs.call.MaxBytes is the largest response that the client's quota allows at once. A larger
+		// one would be throttled to an empty response on every retry. So split cuts the batch down
+		// to about half of that size.
 		if burst := fs.call.MaxBytes(); len(records) > burst {
-			// In a compacted batch, that part may have no records, so check for a gap again.
+			// If the batch is compacted, the part that split keeps may have no records, so check
+			// for a gap again.
 			records = fs.markGap(ctx, s, e, split(ctx, s.memory, records, e.requested.FetchOffset, burst/2))
 		}
 	}
@@ -216,7 +219,8 @@ func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (n
 // Otherwise it only removes the empty batches.
 func (fs *fetchState) markGap(ctx context.Context, s *space, e *entry, records []byte) []byte {
 	if gap := gapmarker.For(ctx, fs.req.Version, records, e.requested.FetchOffset); gap != nil {
-		// Like any batch but the response's first, the marker is left out if it exceeds a limit.
+		// The marker is left out if it exceeds a size limit, unless it is the response's first
+		// batch.
 		if records, e.aborted = gap, nil; !s.noRecords && len(gap) > min(e.limit(), s.left) {
 			records = nil
 		}

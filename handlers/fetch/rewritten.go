@@ -39,7 +39,8 @@ func saveFingerprint(ctx context.Context, req *kmsg.FetchRequest) context.Contex
 	return context.WithValue(ctx, fingerprintKey{}, fingerprint(req))
 }
 
-// requestRewritten reports whether a request's partitions or offsets are not the client's.
+// requestRewritten reports whether middleware has changed the partitions or offsets that the client
+// sent.
 func requestRewritten(ctx context.Context, req *kmsg.FetchRequest) bool {
 	sent, ok := ctx.Value(fingerprintKey{}).(uint64)
 	return ok && sent != fingerprint(req)

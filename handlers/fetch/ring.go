@@ -46,7 +46,8 @@ func (r *ring[K, V]) remove(key K) {
 	}
 }
 
-// shrink frees the memory of removed items, which the session cache no longer counts.
+// shrink rebuilds the map and the slice to free the memory of removed items. The cache of fetch
+// sessions limits its memory, and counts only the items that remain.
 func (r *ring[K, V]) shrink() {
 	old := r.items
 	r.index, r.items = nil, nil
@@ -55,7 +56,7 @@ func (r *ring[K, V]) shrink() {
 	}
 }
 
-// next returns the value whose turn it is. The ring must not be empty.
+// next returns the next value in round-robin order. The ring must not be empty.
 func (r *ring[K, V]) next() V {
 	r.cursor = (r.cursor + 1) % len(r.items)
 	return r.items[r.cursor].value

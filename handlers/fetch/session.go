@@ -27,9 +27,9 @@ const recheckedTopics = 16
 // visited round-robin.
 type session struct {
 	topics    ring[topicKey, *sessionTopic]
-	size      sessionSize
-	isolation int8
-	fetches   uint64 // number of requests so far, which also identifies the current one
+	size      sessionSize // number of partitions and estimated memory, for the session cache
+	isolation int8        // isolation level of the last request
+	fetches   uint64      // number of requests so far, which also identifies the current one
 	// lastRank is the highest sessionPartition.rank that has been assigned.
 	lastRank uint64
 	// reported lists the partitions of the last response.
@@ -54,13 +54,13 @@ type sessionTopic struct {
 
 type sessionPartition struct {
 	topic     *sessionTopic // nil once the client has forgotten the partition
-	requested position
-	rank      uint64  // read order: the lowest rank is read first
-	known     offsets // what the client was last told
-	lastFetch uint64  // the number of the last request that checked it
+	requested position      // the fetch offset, size limit and leader epochs that the client last sent
+	rank      uint64        // read order: the lowest rank is read first
+	known     offsets       // the offsets last reported to the client
+	lastFetch uint64        // the number of the last request that checked it
 
-	stopWatch     func()      // nil unless the backend reports changes
-	watchDeclined bool        // the backend has declined to report them
+	stopWatch     func()      // nil unless the backend is watching the partition
+	watchDeclined bool        // the backend has declined to watch the partition
 	fired         atomic.Bool // the watch has reported a change
 	isPending     bool        // guarded by session.mu
 }
@@ -110,9 +110,9 @@ func (s *session) put(key topicKey, requested position) {
 		t.partitions.add(requested.Partition, p)
 		s.size.addPartitions(1)
 	}
-	// Move a partition to the end of the read order when its fetch offset changes, so that all
-	// partitions get a turn. If a plugin's filter cut a partition from the last response, its
-	// offset is unchanged, and it is now read before those that the client did receive.
+	// Move a partition to the end of the read order when its fetch offset changes, so that no
+	// partition starves. If a plugin's filter cut a partition from the last response, its offset is
+	// unchanged, and it is now read before those that the client did receive.
 	if !ok || requested.FetchOffset != p.requested.FetchOffset {
 		s.moveToEnd(p)
 	}
@@ -120,7 +120,8 @@ func (s *session) put(key topicKey, requested position) {
 	s.markPending(p)
 }
 
-// forget removes a partition from the session, and its topic too if that has no others.
+// forget removes a partition from the session, and also its topic if no other partition is left in
+// it.
 func (s *session) forget(key topicKey, index int32) {
 	t, ok := s.topics.get(key)
 	if !ok {
@@ -164,8 +165,8 @@ func (s *session) markPending(p *sessionPartition) {
 	}
 }
 
-// takePending empties the list of pending partitions. The caller checks them afterwards,
-// so no change is missed.
+// takePending returns the pending partitions and empties the list. The caller checks them
+// afterwards, so no change is missed.
 func (s *session) takePending() (pending []*sessionPartition, closed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -202,7 +203,8 @@ func (s *session) unwatchAll() { s.eachPartition((*sessionPartition).unwatch) }
 
 // watch asks the backend to mark a partition as pending when it changes. It returns true if it
 // started a new watch. A watch that has fired is replaced with a new one, because the backend may
-// have reloaded the partition, in which case the old watch never fires again.
+// have reloaded the partition, in which case the old watch never fires again. callbacks is nil if
+// the backend cannot report changes through a callback.
 func (s *session) watch(p *sessionPartition, id backend.Partition, logs backend.Logs, callbacks backend.WatchCallbacks) bool {
 	if fired := p.fired.Swap(false); callbacks == nil || p.watchDeclined || p.stopWatch != nil && !fired {
 		return false

@@ -16,7 +16,7 @@ var errNoMemory = errors.New("the memory budget is exhausted")
 
 // split builds a smaller batch from a batch that is too large for the client's fetch quota. The new
 // batch has the records from offset on, up to about limit bytes, and at least one record. split
-// returns the original batch if it cannot be decoded, or if there is no memory to decode it.
+// returns the original batch if decoding fails, or if the memory budget cannot cover the decoding.
 func split(ctx context.Context, memory handler.ElasticMemory, batch []byte, offset int64, limit int) []byte {
 	b, _, err := record.Parse(batch)
 	if err != nil {

@@ -3,8 +3,8 @@
 // coordinates all of them.
 //
 // KIP-98 (v1) adds the key type and an error message. KIP-699 (v4) allows several keys in one
-// request, each with its own error code. The partitions of share groups (key type 2, KIP-932, v6)
-// have a coordinator only if several gateways are active. Other key types get INVALID_REQUEST.
+// request, each with its own error code. Share-group partitions (key type 2, KIP-932, v6) have a
+// coordinator only if several gateways are active. Other key types get INVALID_REQUEST.
 package findcoordinator
 
 import (
@@ -30,7 +30,7 @@ const batchedSince = 4
 // shareGroupsSince is the first version in which Kafka knows share groups (KIP-932).
 const shareGroupsSince = 6
 
-// The types of keys.
+// The types of coordinator keys.
 const (
 	typeGroup       = 0
 	typeTransaction = 1
@@ -50,8 +50,9 @@ type Params struct {
 // on error codes are per key.
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
-// The deprecated constructors pass a fallback that finds the transaction coordinator in each
-// request's context.
+// newHandler builds the handler. fallback supplies a transaction coordinator if p has none. The
+// deprecated constructors pass a fallback that looks in each request's context. NewHandler passes
+// txnapi.None, which finds nothing.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 	return handler.New(0, 6, guard.Of(new(kmsg.FindCoordinatorRequest)), handler.CloseConnection, finder{p.Node, p.Gateways, p.Transactions != nil, fallback}.find, handler.Authorizes(
 		handler.Check{
@@ -86,7 +87,7 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoord
 		f.gateways = topology.GatewaysOf(deps.Topics)
 	}
 	result := f.entryFor(call.Listener, req.Version, req.CoordinatorType)
-	deniedAll := denialOfAll(ctx, call, req)
+	deniedAll := denialOfAll(ctx, call, req) // an error code and message; OK if the code is 0
 	if req.Version < batchedSince {
 		if denied := cmp.Or(deniedAll, denial(ctx, call, req.CoordinatorType, req.CoordinatorKey)); !denied.OK() {
 			result = errorEntry(denied)
@@ -120,12 +121,13 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.FindCoord
 
 var transactionDenied = topicadmin.Refuse(kerr.TransactionalIDAuthorizationFailed, "Transactional Id authorization failed.")
 
-// denial returns the authorization error for a key, if the caller may not describe it.
-func denial(ctx context.Context, call handler.Call, kind int8, key string) topicadmin.Fault {
+// denial returns the authorization error for a key, if the caller may not describe it. A
+// topicadmin.Fault is a Kafka error code with a message, and its zero value means no error.
+func denial(ctx context.Context, call handler.Call, keyType int8, key string) topicadmin.Fault {
 	switch {
-	case kind == typeGroup && !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, key):
+	case keyType == typeGroup && !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, key):
 		return topicadmin.GroupDenied
-	case kind == typeTransaction && !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTransactionalId, key):
+	case keyType == typeTransaction && !call.Allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTransactionalId, key):
 		return transactionDenied
 	}
 	return topicadmin.Fault{}
@@ -148,8 +150,8 @@ const entryMemory = 128
 func (f finder) entryFor(listener handler.Listener, version int16, keyType int8) kmsg.FindCoordinatorResponseCoordinator {
 	switch {
 	case keyType == typeTransaction && !f.hasTransactions:
-		// This is the only code that makes every stock client fail at once. With other codes,
-		// some clients retry until the caller's timeout.
+		// This is the only code that makes every standard Kafka client fail at once. With other
+		// codes, some clients retry until the caller's timeout.
 		return errorEntry(topicadmin.Refuse(kerr.TransactionalIDAuthorizationFailed, "Transactions are not supported."))
 	case keyType == typeGroup, keyType == typeTransaction, keyType == typeShare && version >= shareGroupsSince && f.gateways != nil: // these have a coordinator
 	default:
@@ -157,14 +159,14 @@ func (f finder) entryFor(listener handler.Listener, version int16, keyType int8)
 	}
 	// The controller is the coordinator. No coordinator is available if the cluster has no
 	// controller, or if the controller lacks the listener on which the client connected.
-	c := topology.Snapshot(f.gateways, f.node.ID, listener)
-	b, reachable := c.Broker(c.Controller)
+	cluster := topology.Snapshot(f.gateways, f.node.ID, listener)
+	b, reachable := cluster.Broker(cluster.Controller)
 	if !reachable {
 		return errorEntry(topicadmin.Refuse(kerr.CoordinatorNotAvailable, "The coordinator is not available."))
 	}
 	return kmsg.FindCoordinatorResponseCoordinator{NodeID: b.ID, Host: b.Host, Port: b.Port, ErrorMessage: new(string)}
 }
 
-func errorEntry(f topicadmin.Fault) kmsg.FindCoordinatorResponseCoordinator {
-	return kmsg.FindCoordinatorResponseCoordinator{NodeID: -1, Port: -1, ErrorCode: f.Code, ErrorMessage: f.Message}
+func errorEntry(failure topicadmin.Fault) kmsg.FindCoordinatorResponseCoordinator {
+	return kmsg.FindCoordinatorResponseCoordinator{NodeID: -1, Port: -1, ErrorCode: failure.Code, ErrorMessage: failure.Message}
 }

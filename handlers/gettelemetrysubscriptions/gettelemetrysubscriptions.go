@@ -25,9 +25,9 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.GetTelemetrySubscriptionsRe
 var codecs = []int8{int8(record.Zstd), int8(record.LZ4), int8(record.Gzip), int8(record.Snappy)}
 
 // New returns the handler. The API is advertised only while some client metrics are configured,
-// because clients request a subscription as soon as they see the API, and log that they did.
-// store.Wanted reports whether any are configured. HiddenIf omits the API from ApiVersions if there
-// are none at startup, and ShownWhile advertises it whenever there are some later.
+// because clients request a subscription as soon as they see the API, and write a log message about
+// it. store.Wanted reports whether any are configured. HiddenIf omits the API from ApiVersions if
+// there are none at startup, and ShownWhile advertises it whenever there are some later.
 func New(store *telemetry.Store) handler.Handler {
 	return handler.New(0, 0, guard.Of(new(kmsg.GetTelemetrySubscriptionsRequest)), badRequest, server{store}.subscribe,
 		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))

@@ -1,7 +1,7 @@
 // Package heartbeat handles Heartbeat (key 12), versions 0 to 4: a member of a classic
 // consumer group reports that it is alive, and learns whether it has to join again.
 //
-// KIP-345 (v3: instance ids). The heartbeats of KIP-848 and KIP-932 groups use other keys.
+// KIP-345 (v3: instance ids). The heartbeats of KIP-848 and KIP-932 groups use other APIs.
 package heartbeat
 
 import (

@@ -30,8 +30,8 @@ import (
 
 // The memory that a request takes in addition to its frame, in bytes.
 const (
-	partitionMemory = 1024 // the import, its result and an error message
-	batchMemory     = 96   // a record.Batch
+	partitionMemory = 1024 // for each partition: its import, result and error message
+	batchMemory     = 96   // for each batch: a record.Batch
 )
 
 // audit is the optional capability of a security.Audit to record imports.
@@ -41,8 +41,8 @@ type audit interface {
 
 type importer struct {
 	topics  backend.Topics
-	mirrors backend.Mirrors // nil if the backend has none
-	readers *readers
+	mirrors backend.Mirrors // nil if the backend does not support mirror topics
+	readers *readers        // finds the records that this cluster's active groups have yet to process
 	// guards lists the plugins that check or change produced records. An import would bypass them,
 	// so it is refused for the topics that they cover.
 	guards importguard.Guards
@@ -50,6 +50,8 @@ type importer struct {
 }
 
 func (im importer) handler() handler.Handler {
+	// guard.Of derives the request's schema, and is unrelated to im.guards. HiddenIf(true) keeps
+	// the API out of ApiVersions. Uses charges each request to the client's produce quota.
 	return handler.New(0, 0, guard.Of(new(mirror.ImportRequest)), handler.CloseConnection, im.importRecords,
 		handler.HiddenIf(true), handler.Uses(security.ProducedBytes),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter), topicadmin.TopicCheck(kmsg.ACLOperationWrite)))
@@ -101,7 +103,8 @@ func (im importer) importRecords(ctx context.Context, call handler.Call, req *mi
 	return resp, ctx.Err()
 }
 
-// cost is the memory that a request takes. Batches are decompressed one at a time.
+// cost returns the memory that handling a request takes, in bytes. Batches are decompressed one at
+// a time, so only the largest decoder counts.
 func cost(req *mirror.ImportRequest) int64 {
 	sum, decoder := int64(len(req.Probes))*partitionMemory, int64(0)
 	for _, p := range req.Partitions {
@@ -120,6 +123,7 @@ func (im importer) admit(ctx context.Context, call handler.Call, p *mirror.Impor
 	in := backend.Import{
 		Partition: backend.Partition{Topic: p.TopicID, Index: p.Partition}, Source: p.Source, ExpectedEnd: p.ExpectedEnd, LogStart: p.LogStart,
 	}
+	// ByID finds the topic, and checks that the caller may write to it.
 	topic, err := lookup.ByID(ctx, call, im.topics, kmsg.ACLOperationWrite, p.TopicID)
 	switch {
 	case err != nil:
@@ -133,7 +137,8 @@ func (im importer) admit(ctx context.Context, call handler.Call, p *mirror.Impor
 	if in.Batches, err = parseBatches(ctx, p, topic.Config.MaxDecompressedBytes); err != nil {
 		return in, err
 	}
-	// Audit only the first import into each topic on a connection.
+	// Audit only the first import into each topic on a connection. Peer.First returns true the
+	// first time that the connection passes it a given string.
 	if im.audit != nil && call.Peer.First("import "+topic.ID.String()) {
 		who := security.Requester{Principal: call.Principal, Host: strings.TrimPrefix(call.Host, "/"), Listener: call.Listener.Name, ClientID: call.ClientID}
 		im.audit.Imported(who, topic.Name, p.Source)
@@ -175,15 +180,15 @@ func parseBatches(ctx context.Context, p *mirror.Import, maxRecordBytes int32) (
 		if err == nil && b.BaseOffset != next {
 			err = fmt.Errorf("%w: its base offset is %d", record.ErrInvalid, b.BaseOffset)
 		}
-		var newest int64
+		var maxTimestamp int64
 		if err == nil {
-			newest, err = record.CheckCopied(ctx, b, maxRecordBytes)
+			maxTimestamp, err = record.CheckCopied(ctx, b, maxRecordBytes)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("batch at offset %d: %w", next, err)
 		}
-		if newest != b.MaxTimestamp {
-			b.SetCreateTime(newest)
+		if maxTimestamp != b.MaxTimestamp {
+			b.SetCreateTime(maxTimestamp)
 		}
 		batches, next, rest = append(batches, b), b.LastOffset()+1, after
 	}
@@ -199,7 +204,7 @@ type refusal struct {
 func (r refusal) Error() string { return r.message }
 func (r refusal) Unwrap() error { return r.code }
 
-// failed returns the result for an error.
+// failed converts an error to a partition's result, with a Kafka error code and usually a message.
 func failed(err error) mirror.ImportResult {
 	result := mirror.ImportResult{ErrorCode: lookup.Code(err, errcode.Log), LogStart: -1, End: -1}
 	switch {

@@ -33,7 +33,8 @@ var Module = fx.Module("importrecords", fx.Provide(provide, func(b backend.Backe
 	return mirror.Served(ok)
 }))
 
-// provide builds the handler, which imports records copied from another cluster into mirror topics.
+// provide builds the handler, which imports records into mirror topics: read-only copies of the
+// topics of another cluster.
 func provide(p params) handler.Out {
 	// readers finds the records that this cluster's active groups have yet to process. guards lists
 	// the plugins that check or change produced records. An import would bypass those plugins, so
@@ -43,13 +44,14 @@ func provide(p params) handler.Out {
 		readers: &readers{store: p.Backend, groups: p.Groups, shares: p.Shares},
 		guards:  importguard.Find(p.Guards),
 	}
-	// Both capabilities are optional. Each field stays nil if the backend or the audit log lacks
-	// it.
+	// im.mirrors stays nil if the backend does not support mirror topics, and im.audit if the audit
+	// log cannot record imports.
 	im.mirrors, _ = backend.As[backend.Mirrors](p.Backend)
 	im.audit, _ = p.Audit.(audit)
-	// With several active gateways, the controller hosts all groups, so serve routes the queries of
-	// readers to it. In both cases, readers.started records when groups could first join, because
-	// for a while after that their members may not have rejoined yet.
+	// roles.Of returns nil unless several gateways are active. One of them, the controller, then
+	// hosts all groups, and serve makes im.readers query it. In both cases, im.readers.started is
+	// set to the time from which members can join their groups. For a while after that time, a
+	// group may be empty only because its members have not rejoined yet.
 	if gateways := roles.Of(p.Backend); gateways != nil {
 		im.readers.serve(gateways, p.Peers)
 	} else {

@@ -23,7 +23,8 @@ import (
 // controller. During that time, a group without members may still count as active.
 const rejoinTime = time.Minute
 
-// askTimeout bounds a call to the controller. If that fails, a later import moves the log start offset.
+// askTimeout bounds a call to the controller. If the call fails, the log start offset stays where
+// it is until a later import.
 const askTimeout = 5 * time.Second
 
 // readerStore is what readers needs of a backend.
@@ -37,7 +38,7 @@ type readers struct {
 	store   readerStore
 	groups  coordinator.Lister          // may be nil
 	shares  coordinator.SharePartitions // may be nil
-	started time.Time                   // when the groups could begin to join
+	started time.Time                   // when the gateway started, or became the controller
 	// route sends calls to the controller. route.Roles is nil if this is the only active gateway.
 	route router.Router
 }
@@ -97,16 +98,17 @@ func (r *readers) limitLogStarts(ctx context.Context, imports []backend.Import) 
 // Partitions without such an offset are omitted.
 func (r *readers) lowestCommits(ctx context.Context, ps []backend.Partition) (map[backend.Partition]int64, error) {
 	lowest := map[backend.Partition]int64{}
+	// note lowers the result for p to offset. It ignores a negative offset, which means none.
 	note := func(p backend.Partition, offset int64) {
 		if known, ok := lowest[p]; offset >= 0 && (!ok || offset < known) {
 			lowest[p] = offset
 		}
 	}
-	// noteCommits includes those of a group's committed offsets for which counts returns true.
-	noteCommits := func(group string, counts func(backend.CommittedOffset) bool) error {
+	// noteCommits passes a group's committed offsets to note, if include returns true for them.
+	noteCommits := func(group string, include func(backend.CommittedOffset) bool) error {
 		commits, err := r.store.FetchOffsets(ctx, group, ps)
 		for p, c := range commits {
-			if counts(c) {
+			if include(c) {
 				note(p, c.Offset)
 			}
 		}
@@ -147,6 +149,7 @@ func (r *readers) withMembers(ctx context.Context) (active []coordinator.Listing
 	if r.groups == nil {
 		return nil
 	}
+	// An abandoned group still lists members, but all of their sessions have expired.
 	var abandoned map[string]coordinator.Abandoned
 	if finder, ok := coordinator.As[coordinator.AbandonedFinder](r.groups); ok {
 		abandoned = finder.FindAbandoned()

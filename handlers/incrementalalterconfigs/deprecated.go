@@ -15,7 +15,8 @@ func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Nod
 	return NewWithStored(topics, catalog, node, nil)
 }
 
-// NewWithStored returns a handler that also changes the configs in stored, which may be nil.
+// NewWithStored returns a handler that also changes the dynamic configs of brokers, groups and
+// client metrics. stored holds those configs, and may be nil.
 //
 // Deprecated: Use [NewHandler].
 func NewWithStored(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, stored topicadmin.StoredConfigs) handler.Handler {

@@ -45,14 +45,14 @@ func (s server) alter(ctx context.Context, call handler.Call, req *kmsg.Incremen
 		return nil, err
 	}
 	// Alter returns one error code and message for each resource. The code is 0 on success.
-	faults := s.alterer.Alter(ctx, call, resources, req.ValidateOnly)
+	results := s.alterer.Alter(ctx, call, resources, req.ValidateOnly)
 
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	resp.Resources = make([]kmsg.IncrementalAlterConfigsResponseResource, len(resources))
 	for i, r := range resources {
 		to := &resp.Resources[i]
 		to.ResourceType, to.ResourceName = r.Type, r.Name
-		to.ErrorCode, to.ErrorMessage = faults[i].Code, faults[i].Message
+		to.ErrorCode, to.ErrorMessage = results[i].Code, results[i].Message
 	}
 	return resp, nil
 }

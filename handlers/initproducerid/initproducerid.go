@@ -38,8 +38,9 @@ type Params struct {
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
-// The deprecated constructors pass a fallback that finds the transaction coordinator in each
-// request's context.
+// newHandler builds the handler. fallback supplies a transaction coordinator if p has none. The
+// deprecated constructors pass a fallback that looks in each request's context. NewHandler passes
+// txnapi.None, which finds nothing.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 	badRequest := handler.InvalidRequest(refuse)
 	return handler.New(0, 5, guard.Of(new(kmsg.InitProducerIDRequest)), badRequest, producers{p.Producers, p.Transactions, fallback}.init,
@@ -111,6 +112,7 @@ func (p producers) assign(ctx context.Context, call handler.Call, req *kmsg.Init
 	if errors.Is(err, backend.ErrNotController) {
 		err = backend.ErrUnavailable // a non-transactional producer cannot act on NOT_COORDINATOR
 	}
-	// errcode.Offsets suits this API too: it maps backend errors to a coordinator's error codes.
+	// Despite its name, errcode.Offsets is not specific to offsets: it maps backend errors to a
+	// coordinator's error codes.
 	return transaction.Producer{ID: id}, errcode.Offsets(err)
 }

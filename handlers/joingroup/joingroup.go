@@ -50,9 +50,10 @@ func (j joiner) join(ctx context.Context, call handler.Call, req *kmsg.JoinGroup
 	if !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group) {
 		return response(coordinator.JoinResult{Code: coordinator.Code(kerr.GroupAuthorizationFailed.Code)}), nil
 	}
-	wait, stop := call.Park(ctx) // wait also ends when the gateway starts to shut down
+	// Park returns a context for a long wait. It also ends when the gateway starts to shut down.
+	waitCtx, stop := call.Park(ctx)
 	defer stop()
-	joined := j.groups.Join(wait, coordinator.JoinRequest{
+	joined := j.groups.Join(waitCtx, coordinator.JoinRequest{
 		Group:             req.Group,
 		MemberID:          req.MemberID,
 		InstanceID:        req.InstanceID,
@@ -78,7 +79,7 @@ func (j joiner) join(ctx context.Context, call handler.Call, req *kmsg.JoinGroup
 func response(joined coordinator.JoinResult) *kmsg.JoinGroupResponse {
 	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.ErrorCode = int16(joined.Code)
-	if len(joined.MemberID) <= math.MaxInt16 { // a longer one has been refused, and cannot be encoded
+	if len(joined.MemberID) <= math.MaxInt16 { // a longer ID cannot be encoded, and its join has failed
 		resp.MemberID = joined.MemberID
 	}
 	if joined.Code != coordinator.None {

@@ -14,7 +14,8 @@ func New(topics backend.Topics, node *settings.Node) handler.Handler {
 	return NewWithStored(topics, node, nil)
 }
 
-// NewWithStored returns a handler that also lists the resources in stored, which may be nil.
+// NewWithStored returns a handler that also lists the groups and client metrics that have dynamic
+// configs. stored holds those configs, and may be nil.
 //
 // Deprecated: Use [NewHandler].
 func NewWithStored(topics backend.Topics, node *settings.Node, stored topicadmin.StoredConfigs) handler.Handler {

@@ -101,12 +101,13 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListConfi
 }
 
 // names returns the resources of one type.
-func (l lister) names(ctx context.Context, at handler.Listener, kind int8) (names []string, err error) {
+func (l lister) names(ctx context.Context, listener handler.Listener, kind int8) (names []string, err error) {
 	switch {
 	case kind == broker:
 		// Snapshot returns the cluster's brokers and controller, as seen from the client's
-		// listener.
-		for _, b := range topology.Snapshot(topology.GatewaysOf(l.Topics), l.Node.ID, at).Brokers {
+		// listener. GatewaysOf returns the backend's view of the cluster, or nil if there is only
+		// one gateway.
+		for _, b := range topology.Snapshot(topology.GatewaysOf(l.Topics), l.Node.ID, listener).Brokers {
 			names = append(names, strconv.Itoa(int(b.ID)))
 		}
 		return names, nil
@@ -122,7 +123,7 @@ func (l lister) names(ctx context.Context, at handler.Listener, kind int8) (name
 	return nil, nil
 }
 
-// resourceMemory is the memory for one resource, in addition to its encoded size: the topic,
+// resourceMemory is the memory for one resource, in addition to its encoded size: a backend.Topic,
 // the name and the response struct.
 const resourceMemory = int64(unsafe.Sizeof(backend.Topic{}) + unsafe.Sizeof("") + unsafe.Sizeof(resource{}))
 
@@ -136,7 +137,7 @@ func responseSize(version int16, resources []resource) int64 {
 		size += layout.String(len(resources[i].Name)) + layout.Tags()
 	}
 	if version >= 1 {
-		size += int64(len(resources)) // their types
+		size += int64(len(resources)) // one byte for the type of each resource
 	}
 	return size
 }

@@ -1,13 +1,13 @@
 // Package listgroups handles ListGroups (key 16), versions 0 to 5: it lists all of the
 // coordinator's groups, sorted by id.
 //
-// KIP-518 (v4) adds the state and a filter over it, KIP-848 (v5) the type, such as "classic"
-// or "share", and a filter over it. A filter that names a value not in use here matches
-// nothing, and is no error. A request that names a group first removes its expired members.
-// ListGroups names no group, so it removes none.
+// KIP-518 (v4) adds the group state and a filter by state. KIP-848 (v5) adds the group type, such
+// as "classic" or "share", and a filter by type. An unknown value in a filter matches nothing, and
+// is not an error. Other group APIs first remove the expired members of the group that they name.
+// ListGroups names no group, so it removes no members.
 //
-// The coordinator decides whether to list a group that has only committed offsets: one that stores
-// its groups lists it as Empty, and the in-memory one omits it.
+// The coordinator decides whether to list a group that has only committed offsets: a persistent
+// coordinator lists such a group as Empty, and the in-memory coordinator omits it.
 //
 // # Size
 //
@@ -50,6 +50,8 @@ type lister struct {
 // list handles one request. It needs no version checks, because kmsg leaves the filters empty in
 // versions that lack them.
 func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
+	// List returns the coordinator's groups, and also the share groups that have only stored
+	// offsets.
 	found, err := sharegroups.List(ctx, l.groups, l.shares, coordinator.Filter{States: req.StatesFilter, Types: req.TypesFilter})
 	// An error means that the backend could not list the share groups that have only stored
 	// offsets. The coordinator's groups are still in found, so return those, unless the client

@@ -5,8 +5,8 @@ import (
 	"github.com/iggykafka/gateway/core/encoded"
 )
 
-// groupMemory is the memory for one group, in addition to its encoded size: the listing and
-// the response struct.
+// groupMemory is the memory in bytes for one group of a ListGroups response, in addition to its
+// encoded size: the coordinator.Listing and the response struct.
 const groupMemory = 128
 
 // flexibleSince is the first version with varint lengths and tag sections
@@ -16,6 +16,7 @@ const flexibleSince = 3
 // responseSize returns the encoded size of the response, including the header but not the
 // frame's length prefix.
 func responseSize(version int16, groups []coordinator.Listing) int64 {
+	// The methods of layout return the encoded sizes of fields in this version, in bytes.
 	layout := encoded.At(version, flexibleSince)
 	size := layout.Header() + 2 + layout.Array(len(groups)) + layout.Tags() // the 2 bytes are the error code
 	if version >= 1 {

@@ -73,7 +73,9 @@ type partitionKey struct {
 }
 
 func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
-	// If a wrapper hides the store's transactions, look for them in the request's context.
+	// read_committed needs last stable offsets. If a wrapper around the store hides
+	// backend.Transactions, read them from the gateway's own backend, which is in the request's
+	// context.
 	if l.txns == nil {
 		l.txns = txnapi.From(ctx).StableReader(l.store)
 	}
@@ -87,7 +89,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 	}
 	resp := kmsg.NewPtrListOffsetsResponse()
 	topicIndex := make(map[string]int, len(req.Topics)) // each topic's index in the response
-	topics := topicadmin.NewFinder(l.store)
+	topics := topicadmin.NewFinder(l.store)             // looks each topic up only once
 	var searches []search
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -131,7 +133,9 @@ type search struct {
 	topic, partition int
 }
 
-// check finds a partition, or refuses it; the checks run in Kafka's order.
+// check validates a requested partition, in Kafka's order of checks. It returns the partition's ID,
+// and a result without an offset whose error code is 0 if the checks pass. repeated means that the
+// request names the partition more than once.
 func check(
 	ctx context.Context, topics *topicadmin.Finder, topic string, req *kmsg.ListOffsetsRequest, p *kmsg.ListOffsetsRequestTopicPartition, repeated bool,
 ) (id backend.Partition, _ kmsg.ListOffsetsResponseTopicPartition) {
@@ -195,8 +199,8 @@ func (l lister) limitToCommitted(ctx context.Context, id backend.Partition, time
 	return found, err
 }
 
-// epochAt returns the epoch of the record at an offset, or −1 if that cannot be
-// read. The offset is useful without it.
+// epochAt returns the epoch of the record at an offset, or −1 if the epoch cannot be read. That is
+// not an error, because the client can use the offset without an epoch.
 func (l lister) epochAt(ctx context.Context, id backend.Partition, offset int64) int32 {
 	epoch, err := l.epochs.EpochAt(ctx, id, offset)
 	if err != nil {
@@ -233,7 +237,8 @@ func supportsTimestamp(version int16, timestamp int64) bool {
 	return timestamp >= earliest
 }
 
-// find returns the offset that belongs to a timestamp; −1 when there is none.
+// find looks up the offset for a timestamp, or for one of the special timestamp values. The offset
+// is −1 if there is none.
 func find(ctx context.Context, store Store, id backend.Partition, timestamp int64) (backend.Found, error) {
 	switch timestamp {
 	case latest, earliest, earliestLocal:

@@ -1,6 +1,6 @@
 // Package listpartitionreassignments handles ListPartitionReassignments (key 46), version 0
-// (KIP-455): it lists the reassignments in progress. A reassignment completes before its
-// response is sent, so the list is always empty.
+// (KIP-455): it lists the reassignments in progress. The gateway completes a reassignment before it
+// responds to AlterPartitionReassignments, so the list is always empty.
 package listpartitionreassignments
 
 import (
@@ -27,16 +27,16 @@ func list(ctx context.Context, call handler.Call, req *kmsg.ListPartitionReassig
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
 	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
 	// authorized.
-	fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationDescribe)
-	if fault.OK() {
+	denial := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationDescribe)
+	if denial.OK() {
 		return resp, nil
 	}
 	// The error response repeats the requested partitions, so charge them to the memory budget.
 	entries := lists.Sum(req.Topics, func(t kmsg.ListPartitionReassignmentsRequestTopic) int { return 1 + len(t.Partitions) })
-	if err := call.Reserve(ctx, entries*topicadmin.PartitionCost); err != nil {
+	if err := call.Reserve(ctx, entries*topicadmin.PartitionCost); err != nil { // PartitionCost is in bytes
 		return nil, err
 	}
-	resp.ErrorCode, resp.ErrorMessage, resp.Topics = fault.Code, fault.Message, echo(req)
+	resp.ErrorCode, resp.ErrorMessage, resp.Topics = denial.Code, denial.Message, echo(req)
 	return resp, nil
 }
 

@@ -33,7 +33,7 @@ const (
 	nodeMemory = 1 << 10
 )
 
-// filter holds the conditions of a request. Those that a version lacks are empty.
+// filter holds the conditions of a request. A condition is empty if the request's version lacks it.
 type filter struct {
 	states      []string
 	producerIDs []int64
@@ -61,6 +61,7 @@ func newFilter(ctx context.Context, call handler.Call, req *kmsg.ListTransaction
 	if !valid {
 		return f, false, nil
 	}
+	// regexp.Compile parses the pattern a second time, so reserve the memory for parsing again.
 	if err := call.Reserve(ctx, int64(len(*pattern))*patternMemory+int64(nodes)*nodeMemory); err != nil {
 		return f, false, err
 	}
@@ -88,6 +89,7 @@ func patternSize(pattern string) (nodes int, valid bool) {
 	return nodes, nodes <= maxNodes
 }
 
+// expandedSize counts the syntax nodes of re as if its repetitions were written out.
 func expandedSize(re *syntax.Regexp) int {
 	size := 1
 	if re.Op == syntax.OpLiteral {

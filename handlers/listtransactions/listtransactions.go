@@ -35,8 +35,9 @@ type Params struct {
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
-// The deprecated constructors pass a fallback that finds the transaction coordinator in each
-// request's context.
+// newHandler builds the handler. fallback supplies a transaction coordinator if p has none. The
+// deprecated constructors pass a fallback that looks in each request's context. NewHandler passes
+// txnapi.None, which finds nothing.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 	return handler.New(0, 2, guard.Of(new(kmsg.ListTransactionsRequest)), badRequest, lister{p.Transactions, fallback}.list,
 		handler.RunsOn(handler.Coordinator),

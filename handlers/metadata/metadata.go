@@ -1,24 +1,23 @@
 // Package metadata handles Metadata (key 3), versions 0 to 13: it returns the brokers, and the
 // requested topics with their partitions.
 //
-// A null list of topics asks for all (at version 0 an empty one does); an empty one asks for
-// the brokers alone. A topic that is named twice appears once, in order of first appearance.
-// Version 4 adds the flag that allows creating missing topics (KIP-361), version 8 authorized
-// operations (KIP-430), version 10 topic IDs in responses (KIP-516), version 12 requests by
-// id, and version 13 a top-level code (KIP-1102), which is always 0 here.
+// A null list of topics asks for all topics. An empty list asks for the brokers alone, except in
+// version 0, where it asks for all topics. A topic that is named twice appears once, in order of
+// first appearance. Version 4 adds the flag that allows creating missing topics (KIP-361), version
+// 8 authorized operations (KIP-430), version 10 topic IDs in responses (KIP-516), version 12
+// requests by id, and version 13 a top-level code (KIP-1102), which is always 0 here.
 //
 // # Creation
 //
-// A missing topic is created when the configuration and the client allow it (clients before
-// version 4 always do), and the same response lists it. Two clients that name a new topic at
-// once both get it. Topics are never created when all are asked for, nor by id.
+// A missing topic is created when the configuration and the client allow it (clients before version
+// 4 always do), and the same response lists it. Two clients that name a new topic at once both get
+// it. A request for all topics, or for a topic ID, never creates a topic.
 //
 // # Size
 //
-// The response size is computed before the response is built. If it exceeds max_frame_size,
-// the connection is closed, because a partial list would make the other topics look deleted.
-// The topics of a response share their partition slices, so a wrapper must copy one before
-// changing it.
+// The response size is computed before the response is built. If it exceeds max_frame_size, the
+// connection is closed, because a partial list would make the other topics look deleted. The topics
+// of a response share their partition slices, so middleware must copy a slice before changing it.
 package metadata
 
 import (
@@ -73,9 +72,9 @@ var checks = []handler.Check{
 
 type server struct {
 	topics     backend.Topics
-	gateways   backend.Gateways // nil if this gateway is the only one
-	epochOf    func(topic uuid.UUID) int32
-	replicasOf func(topic uuid.UUID) int
+	gateways   backend.Gateways            // nil if this gateway is the only one
+	epochOf    func(topic uuid.UUID) int32 // returns a topic's current leader epoch
+	replicasOf func(topic uuid.UUID) int   // returns a topic's replica count
 	cluster    *cluster.Cluster
 	cfg        settings.Topics
 }
@@ -90,8 +89,8 @@ type entry struct {
 	leadership
 }
 
-// leadership is what all partitions of a topic have in common. With several gateways, each
-// partition has an epoch of its own instead.
+// leadership is the leader epoch and the replica count, which all partitions of a topic have in
+// common. With several gateways, each partition has an epoch of its own instead.
 type leadership struct {
 	epoch    int32
 	replicas int
@@ -133,7 +132,7 @@ func (s server) metadata(ctx context.Context, call handler.Call, req *kmsg.Metad
 	if size > int64(call.MaxFrame) {
 		return nil, fmt.Errorf("the Metadata response for %d topics (%d bytes) exceeds max_frame_size %d", len(p.topics), size, call.MaxFrame)
 	}
-	if err := call.Reserve(ctx, size+p.memory()); err != nil {
+	if err := call.Reserve(ctx, size+p.memory()); err != nil { // charge the memory budget
 		return nil, err
 	}
 	return s.build(ctx, call, req, p), nil
@@ -159,7 +158,8 @@ func (s server) build(ctx context.Context, call handler.Call, req *kmsg.Metadata
 	for _, b := range p.cluster.Brokers {
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: b.ID, Host: b.Host, Port: b.Port})
 	}
-	// AdminTarget is the controller or, if that lacks this listener, a broker that forwards to it.
+	// AdminTarget is the controller. If the controller lacks the client's listener, it is another
+	// broker, which forwards admin requests to the controller.
 	resp.ClusterID, resp.ControllerID = p.clusterID, p.cluster.AdminTarget()
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = 0

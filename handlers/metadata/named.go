@@ -16,11 +16,12 @@ import (
 )
 
 // This file handles a Metadata request that names its topics. It looks each one up by name or ID,
-// and creates a missing topic if automatic creation is allowed.
+// and creates a missing topic if automatic creation is allowed. The result for each topic is an
+// entry, from which the response is built later.
 
 var noID [16]byte
 
-// topicKey identifies what an entry of a request asks for.
+// topicKey identifies a requested topic, by name or by ID.
 type topicKey struct {
 	name string
 	id   [16]byte
@@ -62,9 +63,8 @@ func (s server) namedTopics(ctx context.Context, call handler.Call, req *kmsg.Me
 	return entries
 }
 
-// wellFormed reports whether every entry identifies its topic in a way that the request
-// version allows. Requests have a topic ID field since version 10, but may use it only since
-// version 12.
+// wellFormed reports whether the request identifies every topic in a way that the request version
+// allows. Requests have a topic ID field since version 10, but may use it only since version 12.
 func wellFormed(req *kmsg.MetadataRequest) bool {
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -75,7 +75,7 @@ func wellFormed(req *kmsg.MetadataRequest) bool {
 	return true
 }
 
-// refuse returns INVALID_REQUEST for every entry.
+// refuse returns an entry with INVALID_REQUEST for every requested topic.
 func refuse(topics []kmsg.MetadataRequestTopic) []entry {
 	entries := make([]entry, len(topics))
 	for i := range topics {
@@ -126,9 +126,9 @@ func (s server) byName(ctx context.Context, name *string, c *creation) entry {
 
 // creation tracks the automatic topic creation of one request.
 type creation struct {
-	enabled       bool // both the configuration and the request allow it
-	newPartitions int64
-	collisions    topicadmin.Collisions
+	enabled       bool                  // both the configuration and the request allow it
+	newPartitions int64                 // total partitions of the topics that the request has tried to create
+	collisions    topicadmin.Collisions // finds names that differ only in dots and underscores
 	call          handler.Call
 	// The cluster-wide CREATE permission is checked once, and cached here.
 	clusterChecked, clusterAllowed bool

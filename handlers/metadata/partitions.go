@@ -9,6 +9,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
+// This file builds the partition lists of a Metadata response. A plan is the content of the
+// response before it is built, and an entry is one of its topics.
+
 type partition = kmsg.MetadataResponseTopicPartition
 
 // listenerErrorsSince is the first version that knows LISTENER_NOT_FOUND.
@@ -20,7 +23,8 @@ const listenerErrorsSince = 6
 // slice.
 func singleGatewayPartitions(p *plan, node int32) func(*entry) []partition {
 	lists := map[leadership][]partition{}
-	// n is the highest partition count among the topics with leader epoch and replica count l.
+	// l is a pair of leader epoch and replica count. n is the highest partition count among the
+	// topics that have this pair.
 	for l, n := range p.maxPartitionCounts() {
 		replicas, list := slices.Repeat([]int32{node}, l.replicas), make([]partition, n)
 		for i := range n {
@@ -40,8 +44,8 @@ func multiGatewayPartitions(p *plan, gateways backend.Gateways) func(*entry) []p
 	return func(e *entry) []partition {
 		list := make([]partition, e.partitions)
 		for i := range e.partitions {
-			// Place returns the leader and the replicas to report. The leader stands for every
-			// replica.
+			// Place returns the leader and the replicas to report. Every replica is reported with
+			// the leader's node ID.
 			placement := p.cluster.Place(gateways.Leader(backend.Partition{Topic: e.id, Index: i}), e.replicas)
 			// The code is set if the partition has no leader, or the leader lacks the client's
 			// listener.

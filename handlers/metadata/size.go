@@ -24,12 +24,13 @@ type plan struct {
 // encodedSize returns the encoded size of the response, including the header but not the
 // frame's length prefix. With several gateways it is an upper bound, because leaders change.
 func (p *plan) encodedSize() int64 {
+	// The methods of l return the encoded sizes of fields in this version, in bytes.
 	v, l := p.version, encoded.At(p.version, 9) // flexible from v9 on
 	sum := l.Header() + l.Array(len(p.cluster.Brokers))
 	for _, b := range p.cluster.Brokers {
 		sum += 4 + l.String(len(b.Host)) + 4 + l.Tags() // node ID, host, port
 		if v >= 1 {
-			sum += l.Null() // its rack
+			sum += l.Null() // the rack, which is always null
 		}
 	}
 	if v >= 1 {
@@ -66,7 +67,7 @@ func (p *plan) topicsSize(l encoded.Layout) int64 {
 	for i := range p.topics {
 		t := &p.topics[i]
 		if t.name == nil && p.version < 12 {
-			sum += l.String(0) // not yet nullable
+			sum += l.String(0) // the name is not nullable before v12
 		} else {
 			sum += l.NullableString(t.name)
 		}
@@ -78,7 +79,7 @@ func (p *plan) topicsSize(l encoded.Layout) int64 {
 	return sum
 }
 
-// partitionSize returns the length of a partition whose replicas are all in the ISR.
+// partitionSize returns the encoded size of a partition whose replicas are all in the ISR.
 func partitionSize(version int16, l encoded.Layout, replicas int) int64 {
 	// The error code, index, leader, and the lists of replicas and in-sync replicas.
 	sum := 2 + 4 + 4 + 2*(l.Array(replicas)+4*int64(replicas)) + l.Tags()

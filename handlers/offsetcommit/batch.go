@@ -44,7 +44,8 @@ func (b *batch) refuse(code int16) {
 	}
 }
 
-// keep removes the partitions that do not pass, and sets the error code on them.
+// keep keeps the commits for which passes returns true. It removes the others, and sets their error
+// code.
 func (b *batch) keep(passes func(*backend.Commit) bool, code int16) {
 	n := 0
 	for i := range b.commits {
@@ -59,7 +60,8 @@ func (b *batch) keep(passes func(*backend.Commit) bool, code int16) {
 }
 
 // requestMemory returns the memory that handling a request takes, in bytes. The group name counts
-// once for each partition, because it is part of each stored key.
+// once for each partition, because it is part of each stored key. textCopies is how many copies of
+// a string are in memory while a commit is stored.
 func requestMemory(req *kmsg.OffsetCommitRequest, partitions int64) int64 {
 	sum := partitions * (partitionMemory + textCopies*int64(len(req.Group)))
 	for i := range req.Topics {
@@ -72,9 +74,9 @@ func requestMemory(req *kmsg.OffsetCommitRequest, partitions int64) int64 {
 	return sum
 }
 
-// resolve returns a response that names every partition of the request, and a batch of those
-// that passed the checks; the others have their error code set. Each topic is looked up once,
-// unless the group is refused.
+// resolve returns a response that names every partition of the request, and a batch of those that
+// passed the checks; the others have their error code set. No topic is looked up if the group fails
+// checkGroup.
 func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.OffsetCommitRequest, partitions int64) (*kmsg.OffsetCommitResponse, *batch) {
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
@@ -93,9 +95,9 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 			// true, by ID.
 			topic, err = lookup.Topic(ctx, call, c.store, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDsSince)
 		}
-		// lookup.Code converts the error to a Kafka error code, or to 0 for nil. source names
-		// another cluster if the migration tool is copying offsets from there, and is otherwise
-		// empty.
+		// lookup.Code converts the error to a Kafka error code, or to 0 for nil. The migration tool
+		// copies offsets from another cluster, and names that cluster in a tagged field, which
+		// mirror.Marked reads. For an ordinary commit, source is empty.
 		code, source := lookup.Code(err, errcode.Offsets), mirror.Marked(&from.UnknownTags)
 		for j := range from.Partitions {
 			p, result := &from.Partitions[j], &to.Partitions[j]
@@ -130,7 +132,7 @@ func checkGroup(ctx context.Context, call handler.Call, group string) error {
 	return nil
 }
 
-// commitOf is what to store for a partition. Null metadata is kept as "".
+// commitOf returns the commit to store for a partition. Null metadata is stored as "".
 func commitOf(topic *backend.Topic, p *kmsg.OffsetCommitRequestTopicPartition, now time.Time) backend.Commit {
 	commit := backend.Commit{
 		Partition:       backend.Partition{Topic: topic.ID, Index: p.Partition},

@@ -33,8 +33,8 @@ import (
 // request and its strings.
 const partitionMemory = 160
 
-// textCopies is the number of copies of each partition's group name and metadata that are in
-// memory while a commit is stored: in the growing write buffer, and in the store's log and
+// textCopies is the number of copies of each partition's group name and metadata that are in memory
+// while a commit is stored: in the write buffer as it grows, and in the store's log and in-memory
 // table.
 const textCopies = 4
 
@@ -67,14 +67,15 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.Offs
 	if err := call.Reserve(ctx, requestMemory(req, partitions)); err != nil {
 		return nil, err
 	}
-	// b holds the commits that have passed the checks so far. b.refuse and b.keep set the error
-	// codes in resp of those that they reject.
+	// b holds the commits that have passed the checks so far. b.refuse and b.keep reject commits,
+	// and write their error codes into resp.
 	resp, b := c.resolve(ctx, call, req, partitions)
 	if len(b.commits) == 0 {
 		return resp, nil // as in Kafka, the group's membership is then not checked
 	}
 	// The coordinator checks the member as for a heartbeat. Before v9, a request cannot come from a
-	// member of a consumer group (KIP-848), hence ClassicOnly.
+	// member of a consumer group (KIP-848), so ClassicOnly limits it to members that use the
+	// classic protocol.
 	if code := c.groups.CheckCommit(ctx, coordinator.HeartbeatRequest{
 		Group:      req.Group,
 		MemberID:   req.MemberID,

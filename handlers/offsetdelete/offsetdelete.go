@@ -82,7 +82,8 @@ var checks = []handler.Check{
 type deleter struct {
 	groups coordinator.Describer
 	store  Store
-	// txnsFor returns the transaction coordinator to use for a request.
+	// txnsFor returns a wrapper around the transaction coordinator to use for a request. Its
+	// methods find no pending offsets if there is no coordinator.
 	txnsFor txnapi.Fallback
 }
 
@@ -124,8 +125,9 @@ func (d deleter) remove(ctx context.Context, group string, commits []backend.Com
 	return errcode.Offsets(d.store.CommitOffsets(ctx, group, commits))
 }
 
-// checkGroup returns which of the request's topics the group's members subscribe to, or the
-// code that refuses the request. An error closes the connection.
+// checkGroup returns which of the request's topics the group's members subscribe to, or an error
+// code for the whole request. subscribed is nil if the group subscribes to nothing. An error closes
+// the connection.
 func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (subscribed subscribedFunc, code int16, err error) {
 	switch {
 	case !call.Allowed(ctx, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeGroup, req.Group):
@@ -134,8 +136,9 @@ func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.Of
 		return nil, kerr.InvalidGroupID.Code, nil
 	}
 	// Describe the group, with no size limit. The description shares the members' metadata with the
-	// coordinator, so only the member structs need memory. Price returns that memory for a group,
-	// and the coordinator passes it to Reserve.
+	// coordinator, so only the member structs need memory. A coordinator.Bill is a size budget for
+	// the description. Its Price function estimates a group's size in bytes, and the coordinator
+	// passes the estimate to Reserve, which charges it to the memory budget.
 	found, err := d.groups.Describe(ctx, []string{req.Group}, coordinator.Bill{
 		Limit:   math.MaxInt64,
 		Price:   func(l coordinator.Lengths) int64 { return int64(l.Members) * memberMemory },
@@ -164,7 +167,7 @@ func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.Of
 		if len(committed) == 0 {
 			return nil, kerr.GroupIDNotFound.Code, nil
 		}
-	case len(group.Members) == 0:
+	case len(group.Members) == 0: // an empty group subscribes to nothing
 	case group.ProtocolType != consumerProtocol:
 		// The members' subscriptions cannot be parsed, so no deletion is safe.
 		return nil, kerr.NonEmptyGroup.Code, nil

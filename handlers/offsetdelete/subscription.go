@@ -66,15 +66,17 @@ func (t subscribedTopics) markFrom(metadata []byte) bool {
 }
 
 // consumerSubscriptions returns the subscribed topics of a consumer group (KIP-848), which the
-// coordinator knows. Its results are those of deleter.checkGroup.
+// coordinator knows. It may instead return a Kafka error code for the whole request, or an error
+// that closes the connection.
 func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, req *kmsg.OffsetDeleteRequest) (subscribedFunc, int16, error) {
 	groups, ok := coordinator.As[coordinator.ConsumerGroups](d.groups)
 	// If a plugin wraps the coordinator and hides the subscriptions, no deletion is safe.
 	if !ok {
 		return nil, kerr.NonEmptyGroup.Code, nil
 	}
-	// Describe the group, with no size limit. Price estimates the description's memory, with 4
-	// bytes for each partition index, and the coordinator passes the result to Reserve.
+	// Describe the group, with no size limit. A coordinator.ConsumerBill is a size budget for the
+	// description. Its Price function estimates the size in bytes, with 4 for each partition index.
+	// The coordinator passes the estimate to Reserve, which charges it to the memory budget.
 	found, err := groups.DescribeConsumers(ctx, []string{req.Group}, coordinator.ConsumerBill{
 		Limit: math.MaxInt64,
 		Price: func(l coordinator.ConsumerLengths) int64 {
@@ -91,8 +93,8 @@ func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, r
 	return containedIn(found[0].Topics), 0, nil
 }
 
-// streamsSubscriptions returns the topics that a streams group reads. Its results are those of
-// deleter.checkGroup.
+// streamsSubscriptions returns the topics that a streams group reads. Its results have the same
+// meaning as those of consumerSubscriptions.
 func (d deleter) streamsSubscriptions(ctx context.Context, req *kmsg.OffsetDeleteRequest) (subscribedFunc, int16, error) {
 	groups, ok := coordinator.As[coordinator.Subscriptions](d.groups)
 	// If a plugin wraps the coordinator and hides the subscriptions, no deletion is safe.

@@ -61,8 +61,9 @@ type Params struct {
 // version has a top-level code, and an omitted partition makes a consumer reset its offset.
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
-// The deprecated constructors pass a fallback that finds the transaction coordinator in each
-// request's context.
+// newHandler builds the handler. fallback supplies the coordinators that p lacks. The deprecated
+// constructors pass a fallback that looks in each request's context. NewHandler passes txnapi.None,
+// which finds nothing.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 	return handler.New(1, 10, guard.Of(new(kmsg.OffsetFetchRequest)), handler.CloseConnection, fetcher{p, fallback}.fetch,
 		handler.RunsOn(handler.Coordinator),
@@ -115,8 +116,7 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.OffsetF
 	return resp, nil
 }
 
-// onlyGroup returns what a request below v8 asks for, in the form of the later
-// versions.
+// onlyGroup converts the single group of a request before v8 to the form that later versions use.
 func onlyGroup(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
 	group := kmsg.NewOffsetFetchRequestGroup()
 	group.Group = req.Group

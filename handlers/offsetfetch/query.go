@@ -28,7 +28,7 @@ const (
 	partitionSize   = 16
 )
 
-// query builds the results for the groups of one request.
+// query builds the results for the groups of one OffsetFetch request.
 type query struct {
 	store       Store
 	call        handler.Call
@@ -37,7 +37,7 @@ type query struct {
 	encodedSize int64                // lower bound for the response size so far
 
 	groups       coordinator.ConsumerGroups     // may be nil
-	transactions transaction.PendingOffsets     // nil unless offsets must be stable
+	transactions transaction.PendingOffsets     // nil unless the request sets require_stable
 	unstable     map[transaction.Partition]bool // the current group's partitions with offsets in an open transaction
 }
 
@@ -112,7 +112,8 @@ func (q *query) reserve(ctx context.Context, partitions int, stringBytes int64) 
 	return q.call.Reserve(ctx, int64(partitions)*partitionMemory+stringBytes)
 }
 
-// emptyResults returns results for the topics with nothing committed: every offset is −1.
+// emptyResults returns a result for each requested partition, with the given error code and offset
+// −1, which means that nothing is committed.
 func emptyResults(requested []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg.OffsetFetchResponseGroupTopic {
 	none := "" // shared, because responses are not modified
 	topics := make([]kmsg.OffsetFetchResponseGroupTopic, len(requested))
@@ -129,9 +130,10 @@ func emptyResults(requested []kmsg.OffsetFetchRequestGroupTopic, code int16) []k
 	return topics
 }
 
-// setOffset fills in a committed offset, unless a transaction may be about to change it.
-func (q *query) setOffset(p *kmsg.OffsetFetchResponseGroupTopicPartition, where backend.Partition, c backend.CommittedOffset) {
-	if q.unstable[transaction.Partition(where)] {
+// setOffset fills in a committed offset, or UNSTABLE_OFFSET_COMMIT if an open transaction may be
+// about to change it.
+func (q *query) setOffset(p *kmsg.OffsetFetchResponseGroupTopicPartition, partitionID backend.Partition, c backend.CommittedOffset) {
+	if q.unstable[transaction.Partition(partitionID)] {
 		p.ErrorCode, c = kerr.UnstableOffsetCommit.Code, backend.CommittedOffset{Offset: -1, LeaderEpoch: -1}
 	}
 	p.Offset, p.LeaderEpoch, p.Metadata = c.Offset, c.LeaderEpoch, &c.Metadata
@@ -186,9 +188,9 @@ func (q *query) named(ctx context.Context, requested *kmsg.OffsetFetchRequestGro
 	for i := range topics {
 		for j := range topics[i].Partitions {
 			p := &topics[i].Partitions[j]
-			where := backend.Partition{Topic: ids[i], Index: p.Partition}
-			if c, ok := found[where]; ok || q.unstable[transaction.Partition(where)] {
-				q.setOffset(p, where, c)
+			partitionID := backend.Partition{Topic: ids[i], Index: p.Partition}
+			if c, ok := found[partitionID]; ok || q.unstable[transaction.Partition(partitionID)] {
+				q.setOffset(p, partitionID, c)
 				stringBytes += int64(len(c.Metadata))
 			}
 		}
@@ -224,10 +226,10 @@ func (q *query) all(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup
 	if err := q.reserve(ctx, len(found), stringBytes); err != nil {
 		return nil, err
 	}
-	at := make(map[uuid.UUID]int)
+	topicIndex := make(map[uuid.UUID]int)
 	topics := []kmsg.OffsetFetchResponseGroupTopic{}
-	for where, c := range found {
-		name, err := q.name(ctx, where.Topic)
+	for partitionID, c := range found {
+		name, err := q.name(ctx, partitionID.Topic)
 		if err != nil {
 			return nil, &backendError{err}
 		}
@@ -235,10 +237,10 @@ func (q *query) all(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup
 			continue
 		}
 		// Slot returns the response entry for a key, and appends one if the key is new.
-		t := lists.Slot(&topics, at, where.Topic, kmsg.OffsetFetchResponseGroupTopic{Topic: name, TopicID: where.Topic})
+		t := lists.Slot(&topics, topicIndex, partitionID.Topic, kmsg.OffsetFetchResponseGroupTopic{Topic: name, TopicID: partitionID.Topic})
 		p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-		p.Partition = where.Index
-		q.setOffset(&p, where, c)
+		p.Partition = partitionID.Index
+		q.setOffset(&p, partitionID, c)
 		t.Partitions = append(t.Partitions, p)
 	}
 	slices.SortFunc(topics, func(a, b kmsg.OffsetFetchResponseGroupTopic) int { return cmp.Compare(a.Topic, b.Topic) })
@@ -250,8 +252,8 @@ func (q *query) all(ctx context.Context, requested *kmsg.OffsetFetchRequestGroup
 	return topics, nil
 }
 
-// name returns the name of a topic, "" if there is none that the caller may describe. Each
-// topic is looked up once per request.
+// name returns the name of a topic, or "" if the topic does not exist or the caller may not
+// describe it. Each topic is looked up once per request.
 func (q *query) name(ctx context.Context, id uuid.UUID) (string, error) {
 	if name, ok := q.names[id]; ok {
 		return name, nil

@@ -40,7 +40,7 @@ func checks() []handler.Check {
 	broker := topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	client := topicadmin.TopicCheck(kmsg.ACLOperationDescribe)
 	// The topic check is made only if the cluster check fails, so a denial always has the topic
-	// check's error code.
+	// check's error code. The When field documents the condition under which a check is made.
 	broker.Code, client.When = client.Code, "the previous check is denied"
 	return []handler.Check{broker, client}
 }
@@ -57,7 +57,7 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.OffsetFor
 	if err := call.Reserve(ctx, entries*topicadmin.PartitionCost); err != nil {
 		return nil, err
 	}
-	topics := topicadmin.NewFinder(f.store)
+	topics := topicadmin.NewFinder(f.store) // looks each topic up only once
 	// ShownCluster is an authorization check that does not audit a denial, because each topic's own
 	// ACLs may still allow the request.
 	clusterAllowed := call.ShownCluster(ctx, kmsg.ACLOperationClusterAction)

@@ -45,7 +45,7 @@ type checker struct {
 	// The last topic looked up. It is cached because a topic's partitions are usually adjacent.
 	lastRequested *kmsg.ProduceRequestTopic
 	topic         backend.Topic
-	err           error
+	err           error // the error from that lookup
 	// denied is set if the caller may not write to the topic.
 	denied bool
 }
@@ -131,8 +131,9 @@ func (c *checker) lookUp(ctx context.Context, t *kmsg.ProduceRequestTopic) {
 	}
 }
 
-// checkHeader runs the checks that need only the batch header. It returns a corrupt header as an
-// error instead of setting the code, because some request-level checks take precedence.
+// checkHeader runs the checks that need only the batch header. It sets the entry's error code,
+// except if the batch is corrupt. It returns that error as corrupt instead, because the checks of
+// codec, acks and size take precedence.
 func (c *checker) checkHeader(e *entry, config topicconfig.Config) (batch record.Batch, corrupt error) {
 	batch, rest, err := record.Parse(e.records)
 	if errors.Is(err, record.ErrCorrupt) {
@@ -196,9 +197,9 @@ func (c *checker) failValidation(e *entry, err error) {
 	if errors.As(err, &rejected) {
 		c.errorsLeft -= len(rejected.Records)
 		for _, r := range rejected.Records {
-			x := kmsg.NewProduceResponseTopicPartitionErrorRecord()
-			x.RelativeOffset, x.ErrorMessage = r.Index, kmsg.StringPtr(r.Reason)
-			e.recordErrors = append(e.recordErrors, x)
+			recordError := kmsg.NewProduceResponseTopicPartitionErrorRecord()
+			recordError.RelativeOffset, recordError.ErrorMessage = r.Index, kmsg.StringPtr(r.Reason)
+			e.recordErrors = append(e.recordErrors, recordError)
 		}
 	}
 }

@@ -21,13 +21,12 @@ import (
 // Producer ordering
 //
 // An idempotent producer numbers its records for each partition, and keeps several batches in
-// flight. The store checks that a batch continues the producer's sequence, but only
-// once it knows the producer: from an unknown producer it accepts any first sequence. Suppose
-// that a new producer sends batches A and B. A gets a retriable error, and B is stored. The retry
-// of A is now out of order forever, and librdkafka reports it as delivered. The records are
-// silently lost. Here, "refused" always means that a batch got a retriable error, so that its
-// producer will send it again. The code in this file, refusals.go and overlap.go maintains these
-// invariants:
+// flight. The store checks that a batch continues the producer's sequence, but only once it knows
+// the producer: from an unknown producer it accepts any first sequence. Suppose that a new producer
+// sends batches A and B. A gets a retriable error, and B is stored. The retry of A is now out of
+// order forever, and librdkafka reports it as delivered. The records are silently lost. Here, a
+// "refused" batch is one that got a retriable error, so its producer will send it again. The code
+// in this file, refusals.go and overlap.go maintains these invariants:
 //
 //  1. No batch overtakes a refused batch of the same producer, epoch and partition, whether
 //     the store, the handler or middleware refused it.
@@ -41,11 +40,11 @@ import (
 //     repeats a later batch without retrying the refused one has also given up, and gets the real
 //     error.
 //
-// The state is the refusals table. For each principal, topic, partition and producer with a
-// failed batch, it holds the lowest batch that must be retried and the sequences of the latest
-// transactional batches that failed permanently. A producer without errors has no entry. The
-// principal is part of the key because a batch can be refused before it is authorized, and one
-// client must not be able to block another's producer.
+// The state is the refusals table, which despite its name also covers permanent failures. For each
+// principal, topic, partition and producer with a failed batch, it holds the lowest batch that must
+// be retried and the sequences of the latest transactional batches that failed permanently. A
+// producer without errors has no entry. The principal is part of the key because a batch can be
+// refused before it is authorized, and one client must not be able to block another's producer.
 //
 // A request takes these steps:
 //
@@ -75,8 +74,8 @@ import (
 // after every retriable error would keep the order too, but it hides the error code and fails
 // the requests for all other partitions, so it is only the fallback for a full table.
 
-// errTooManyRefusals closes a connection. That keeps the order too, because the requests in
-// flight are dropped and the producer sends them again.
+// errTooManyRefusals closes a connection if the refusals table is full. Closing it also keeps the
+// batches in order, because the requests in flight are dropped and the producer sends them again.
 var errTooManyRefusals = errors.New("too many producers have refused batches to retry")
 
 // sentBatch describes one batch of an idempotent producer in a request: its topic, its producer and
@@ -159,16 +158,17 @@ func (o order) observe(
 	return resp, err
 }
 
-// recordResults records the result of each batch in the refusals table. If a batch is out of order only
-// because an earlier one must be retried, it changes its error in resp to the retriable
-// NOT_ENOUGH_REPLICAS. It returns an error, which closes the connection, if the table is full.
+// recordResults records the result of each batch in the refusals table. If a batch is out of order
+// only because an earlier one must be retried, recordResults changes its error in resp to the
+// retriable NOT_ENOUGH_REPLICAS. It returns an error, which closes the connection, if the table is
+// full.
 func (o order) recordResults(batches []sentBatch, resp *kmsg.ProduceResponse) error {
 	type partition struct {
 		topic   string
 		topicID [16]byte
 		index   int32
 	}
-	batchOf := make(map[partition]*sentBatch, len(batches)) // the last entry for a partition counts
+	batchOf := make(map[partition]*sentBatch, len(batches)) // if a partition repeats, its last batch wins
 	for i := range batches {
 		b := &batches[i]
 		batchOf[partition{b.topic, b.topicID, b.key.partition}] = b
@@ -185,6 +185,8 @@ func (o order) recordResults(batches []sentBatch, resp *kmsg.ProduceResponse) er
 				p.ErrorCode, p.ErrorMessage = kerr.NotEnoughReplicas.Code, kmsg.StringPtr("An earlier batch was not stored, and must be sent again first.")
 			}
 			if !o.recordResult(b, p.ErrorCode) {
+				// handler.Refusal is unrelated to the table. It makes the server log the error at
+				// debug level only.
 				err = &handler.Refusal{Err: errTooManyRefusals}
 			}
 		}
@@ -273,8 +275,8 @@ func (o order) hasRefusals(entries []entry) bool {
 // enforce is step 2 at the top of this file. entries are the partitions of the request. It fails
 // each valid batch that would overtake a refused one. It also sets entry.follows if the producer's
 // previous batch is still in progress, and entry.skipped if the batch may skip the sequences of
-// batches that failed permanently. txns may be nil: it is then never used, because all
-// transactional batches have already failed validation.
+// batches that failed permanently. txns is nil if transactions are disabled. It is then never used,
+// because all transactional batches have already failed validation.
 func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, txns transaction.Describer, entries []entry) {
 	anyRefusals := o.hasRefusals(entries)
 	if !anyRefusals && call.Overlap == nil {
@@ -328,8 +330,9 @@ func (o order) originalScopes(ctx context.Context, principal security.Principal,
 	scopes := map[renamedBatchID][]uint64{}
 	for _, b := range batches {
 		// Middleware has renamed a batch if its original scope is no longer in the request. Batches
-		// for different topics can have the same ID, although that is rare, so an ID has a list of
-		// scopes. Its length is limited, to bound the work for one request.
+		// for different topics can have the same renamedBatchID, although that is rare, so an ID
+		// has a list of scopes. The length of that list is limited, to bound the work for one
+		// request.
 		if id := (renamedBatchID{b.key.partition, b.key.producerID, b.span}); !present[b.key.scope] && len(scopes[id]) < maxOriginalScopes {
 			scopes[id] = append(scopes[id], b.key.scope)
 		}
@@ -343,6 +346,8 @@ const maxOriginalScopes = 64
 // enforceKey checks one batch against the table's entry for key. It either fails the batch, lets it
 // skip the sequences that failed in an earlier transaction, or leaves it unchanged.
 func (o order) enforceKey(ctx context.Context, req *kmsg.ProduceRequest, txns transaction.Describer, key sequenceKey, e *entry) {
+	// f.firstRefused is the lowest batch that the producer must retry. f.skippable is the range of
+	// sequences of its latest transactional batches that failed permanently.
 	f, batch := o.refusals.get(key), spanOf(e.batch)
 	// ofEarlierTransaction reports whether the failure r happened before the producer's current
 	// transaction began.

@@ -32,8 +32,8 @@ import (
 // A request also publishes claims for batches that have already failed. Such a failure is recorded
 // for later requests only when the response is complete, which is after the request has yielded.
 
-// claim returns the claim for a sequence number: a hash of the producer, its partition, its epoch
-// and the sequence.
+// claim returns the claim for a sequence number: a hash of the producer and its partition (key),
+// the producer's epoch and the sequence.
 func (o order) claim(key sequenceKey, epoch int16, sequence int32) uint64 {
 	type claim struct {
 		key      sequenceKey

@@ -1,5 +1,5 @@
-// Package produce handles Produce (key 0): it checks the record batches of a request and has
-// the backend append them.
+// Package produce handles Produce (key 0): it checks the record batches of a request and passes
+// them to the backend to append.
 //
 // Versions 3–13 are served. Versions 0–2 use message formats that Kafka has removed (KIP-724). They
 // are still advertised, because older librdkafka disables compression if the minimum version is
@@ -74,12 +74,12 @@ func NewHandler(p Params) handler.Handler {
 // producer's failed batches, so that later ones cannot overtake their retries (see order.go).
 func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handler.Handler {
 	store := params.Store
-	p := server{store: store, leaders: topology.LeadersOf(store), fallback: fallback, order: order{refusals: table, logs: store}}
+	s := server{store: store, leaders: topology.LeadersOf(store), fallback: fallback, order: order{refusals: table, logs: store}}
 	if logs, ok := backend.As[backend.Transactions](store); ok {
-		p.txns = transactions{params.Transactions, logs}
+		s.txns = transactions{params.Transactions, logs}
 	}
 	// Plugins may wrap this handler in middleware, which can reject batches before the handler sees
-	// them. p.order keeps each producer's batches in sequence, and must know of those failures too.
+	// them. s.order keeps each producer's batches in sequence, and must know of those failures too.
 	// So the function outermost is registered to run around all middleware. Its argument next is
 	// the wrapped handler. Without middleware, that is self, the handler that newHandler returns.
 	var self handler.Handler
@@ -87,11 +87,12 @@ func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handle
 		if next == self { // there is no middleware
 			return next.Handle(ctx, call, req)
 		}
-		return p.order.observe(ctx, call, req, next)
+		return s.order.observe(ctx, call, req, next)
 	}
 	// AdvertiseFrom(0) makes ApiVersions list the versions from 0 on. Uses charges each request to
-	// the client's produce quota.
-	h := handler.New(3, 13, guard.Of(new(kmsg.ProduceRequest)), handler.CloseConnection, p.produce,
+	// the client's produce quota. guard.Of derives the request's schema, and is unrelated to
+	// backend.Guard.
+	h := handler.New(3, 13, guard.Of(new(kmsg.ProduceRequest)), handler.CloseConnection, s.produce,
 		handler.AdvertiseFrom(0), handler.Uses(security.ProducedBytes), handler.Authorizes(checks...),
 		handler.Outermost(outermost))
 	// Overlapping lets a connection's next request start before the previous one is complete.
@@ -121,15 +122,15 @@ var checks = []handler.Check{
 type server struct {
 	leaders  topology.Leaders
 	store    Store
-	txns     transactions
-	order    order
+	txns     transactions // checks transactional batches with the coordinator
+	order    order        // keeps each idempotent producer's batches in sequence
 	fallback txnapi.Fallback
 }
 
 // produce handles one request. It validates each partition's batch, enforces producer ordering
 // (order.go), verifies transactions (transaction.go), appends the batches and builds the response.
 // It returns no response for acks=0.
-func (p server) produce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
+func (s server) produce(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
 	timeout := maxAppendTimeout
 	if requested := time.Duration(req.TimeoutMillis) * time.Millisecond; 0 < requested && requested < maxAppendTimeout {
 		timeout = requested
@@ -140,47 +141,48 @@ func (p server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 
-	if p.txns.coordinator == nil && p.txns.logs != nil {
-		p.txns.coordinator = p.fallback(ctx).Coordinator
+	if s.txns.coordinator == nil && s.txns.logs != nil {
+		s.txns.coordinator = s.fallback(ctx).Coordinator
 	}
 	set := plan(req)
-	c := checker{store: p.store, leaders: p.leaders, call: call, req: req, now: time.Now().UnixMilli(), errorsLeft: maxRecordErrors}
-	c.txnDenial = p.txns.denial(ctx, call, req, &set)
+	c := checker{store: s.store, leaders: s.leaders, call: call, req: req, now: time.Now().UnixMilli(), errorsLeft: maxRecordErrors}
+	c.txnDenial = s.txns.denial(ctx, call, req, &set)
 	for i := range set.entries {
 		var err error
 		if set.entries[i].batch, err = c.check(ctx, &set.entries[i]); err != nil {
 			return nil, err
 		}
 	}
-	p.order.enforce(ctx, call, req, p.txns.coordinator, set.entries) // fail the batches that would overtake one that must be retried
-	p.txns.admit(ctx, req, set.entries)                              // fail the transactional batches that are not in an open transaction
-	if call.Overlap != nil {
+	s.order.enforce(ctx, call, req, s.txns.coordinator, set.entries) // fail the batches that would overtake one that must be retried
+	s.txns.admit(ctx, req, set.entries)                              // fail the transactional batches that are not in an open transaction
+	if call.Overlap != nil {                                         // several requests of this connection may be in progress at once
 		// Let the connection's next request start as soon as the store has queued these batches.
-		ctx = p.order.withYield(ctx, &call, req)
+		ctx = s.order.withYield(ctx, &call, req)
 	}
-	p.append(ctx, req.Version, set.entries)
+	s.append(ctx, req.Version, set.entries)
 	call.AwaitTurn() // wait for the connection's earlier requests, to record results in request order
 	if req.Acks == 0 {
 		return nil, set.firstFailure()
 	}
+	// hints finds the current leaders of the partitions that this gateway does not lead.
 	var hints topology.Hints
 	if req.Version >= hintsVersion {
-		hints = p.leaders.Hints(call.Listener.Name)
+		hints = s.leaders.Hints(call.Listener.Name)
 	}
 	resp := set.response(hints)
 	// Remember which batches must be retried, and forget those whose retry has now been stored.
-	if hasErrors(resp) || p.order.hasRefusals(set.entries) {
-		if err := p.order.recordResults(p.order.batches(call.Principal, req), resp); err != nil {
+	if hasErrors(resp) || s.order.hasRefusals(set.entries) {
+		if err := s.order.recordResults(s.order.batches(call.Principal, req), resp); err != nil {
 			return nil, err
 		}
 		// For each batch that must be retried, also record the leader epoch in which it failed.
-		p.order.recordLeaderTerms(call.Principal, set.entries)
+		s.order.recordLeaderTerms(call.Principal, set.entries)
 	}
 	return resp, nil
 }
 
 // append stores the batches of the entries that have no error, and sets their results.
-func (p server) append(ctx context.Context, version int16, entries []entry) {
+func (s server) append(ctx context.Context, version int16, entries []entry) {
 	appends := make([]backend.Append, 0, len(entries))
 	for i := range entries {
 		if e := &entries[i]; e.code == 0 {
@@ -190,14 +192,14 @@ func (p server) append(ctx context.Context, version int16, entries []entry) {
 	if len(appends) == 0 {
 		return
 	}
-	results := p.store.Append(ctx, appends)
+	results := s.store.Append(ctx, appends)
 	for i := range entries {
 		if e := &entries[i]; e.code == 0 {
 			e.appended, results = results[0], results[1:]
 			// The store forgets its permission for a transactional append (backend.Guard) when the
 			// partition moves or is reloaded. That is not the producer's mistake, so return a
 			// retriable error instead of the fatal INVALID_TXN_STATE.
-			if err := e.appended.Err; errors.Is(err, backend.ErrInvalidTxnState) && (errors.Is(err, backend.ErrUnavailable) || p.leaderChanged(e)) {
+			if err := e.appended.Err; errors.Is(err, backend.ErrInvalidTxnState) && (errors.Is(err, backend.ErrUnavailable) || s.leaderChanged(e)) {
 				e.appended.Err = backend.ErrNotLeader
 			}
 			// errcode.Log converts a backend error about a partition's log to a Kafka error code,
@@ -213,11 +215,11 @@ func (p server) append(ctx context.Context, version int16, entries []entry) {
 }
 
 // leaderChanged reports whether an entry's partition has had a change of leader since it was checked.
-func (p server) leaderChanged(e *entry) bool {
-	if !p.leaders.Several() { // a single gateway is always the leader
+func (s server) leaderChanged(e *entry) bool {
+	if !s.leaders.Several() { // a single gateway is always the leader
 		return false
 	}
-	epoch, err := p.leaders.Epoch(e.partition())
+	epoch, err := s.leaders.Epoch(e.partition())
 	return err != nil || leaderTermOf(epoch) != e.term
 }
 
@@ -233,8 +235,8 @@ func topicCode(version int16, err error, code int16) int16 {
 // entry is one partition of a request and its outcome.
 type entry struct {
 	topic   *kmsg.ProduceRequestTopic
-	topicAt int // index in partitionSet.topics
-	index   int32
+	topicAt int   // index in partitionSet.topics
+	index   int32 // the partition number
 	records []byte
 	id      uuid.UUID  // the topic's ID, once the topic is found
 	term    leaderTerm // the leader epoch when the batch was checked; set only if several gateways are active
@@ -326,10 +328,10 @@ var serverErrors = []int16{
 	kerr.NotEnoughReplicas.Code,
 }
 
-// firstFailure returns the error that closes the connection of an acks=0 producer, which reads
-// no responses and has no other way to notice a failure. A server error takes precedence. An error
-// that a client can cause at will is returned as a handler.Refusal, which is logged only at debug
-// level.
+// firstFailure returns the error that closes the connection of an acks=0 producer, which reads no
+// responses and has no other way to notice a failure. A server error takes precedence. An error
+// that any client can provoke is wrapped in handler.Refusal, so that the server logs it only at
+// debug level.
 func (set *partitionSet) firstFailure() error {
 	var refusal error
 	for i := range set.entries {
@@ -346,7 +348,7 @@ func (set *partitionSet) firstFailure() error {
 	return refusal
 }
 
-// failure is an entry's code as an error.
+// failure returns an entry's error code as a Go error that names the topic and the partition.
 func (e *entry) failure() error {
 	cause := kerr.ErrorForCode(e.code)
 	switch {

@@ -9,7 +9,9 @@ import (
 
 // This file holds the refusals table, which remembers the batches of idempotent producers that
 // failed. The handler uses it to keep a later batch from being stored before the retry of an
-// earlier one. The comment at the top of order.go explains the design.
+// earlier one. A batch is "refused" if it got a retriable error, so that its producer will send it
+// again. The table also remembers transactional batches that failed permanently. The comment at the
+// top of order.go explains the design.
 
 const (
 	// maxRefusals bounds the table, at about 200 bytes for each entry.
@@ -51,8 +53,8 @@ func (s span) follows(other span) bool {
 	return s.epoch == other.epoch && s.first == (other.last+1)&math.MaxInt32
 }
 
-// refusal is a batch's range of sequences that was not stored, and the time at which it failed. The
-// zero value means that there is no refusal.
+// refusal is a batch's range of sequences that was not stored, and the time at which the batch
+// failed, with a retriable or a permanent error. The zero value means that there is no refusal.
 type refusal struct {
 	span
 	at time.Time
@@ -68,8 +70,8 @@ func leaderTermOf(leaderEpoch int32) leaderTerm { return leaderTerm(leaderEpoch)
 
 // failedBatches tracks one producer's batches that a partition has not stored.
 type failedBatches struct {
-	// term, if set, is the partition's leader epoch when firstRefused failed. As long as the epoch
-	// is unchanged, no other gateway can have stored that batch.
+	// term, if set, identifies the partition's leader epoch when firstRefused failed. As long as
+	// the epoch is unchanged, no other gateway can have stored that batch.
 	term leaderTerm
 	// firstRefused is the lowest batch that got a retriable error. The producer must send it again
 	// first.
@@ -123,7 +125,7 @@ func (f *failedBatches) postpone(s span) bool {
 // retriedElsewhere reports whether another gateway must have stored the refused batch. That is so
 // if the leadership has changed since the refusal, and s is a batch that was postponed before. A
 // producer always retries its lowest batch first, so if it starts with s, the refused batch has
-// been acknowledged.
+// been acknowledged. current is the partition's leader term now.
 func (f *failedBatches) retriedElsewhere(s span, current leaderTerm) bool {
 	return current != 0 && current != f.term && !s.after(f.postponed)
 }
@@ -139,16 +141,16 @@ func (f *failedBatches) abandon(s span) {
 // markSkippable records that a transactional batch got a non-retriable error. If the batch
 // directly follows f.skippable, or is already its last batch, that range keeps its start.
 func (f *failedBatches) markSkippable(s span, now time.Time) {
-	// s may already be the last batch of the range, because both the handler and order.observe
-	// record each result.
+	// s may already be the last batch of the range, because a result can be recorded twice: by the
+	// handler, and again after middleware has run (order.observe).
 	if old := f.skippable; old.exists() && (s.follows(old.span) || s.after(old.span) && s.last == old.last) {
 		s.first = f.skippable.first
 	}
 	f.skippable = refusal{s, now}
 }
 
-// refusals remembers each producer's failed batches, until the producer expires. It is safe
-// for concurrent use.
+// refusals remembers each producer's failed batches, for up to expiration (producer.id_expiration).
+// It is safe for concurrent use.
 type refusals struct {
 	seed       maphash.Seed // for hashes such as sequenceKey.scope
 	expiration time.Duration
@@ -157,7 +159,7 @@ type refusals struct {
 	mu      sync.RWMutex
 	entries map[sequenceKey]failedBatches
 	counts  map[int64]int // number of entries for each producer ID
-	sweptAt time.Time
+	sweptAt time.Time     // time of the last scan for entries to evict
 }
 
 func newRefusals(expiration time.Duration) *refusals {

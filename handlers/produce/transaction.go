@@ -27,7 +27,8 @@ const (
 	implicitAddVersion = 12
 )
 
-// transactions admits transactional batches. The zero value refuses them all.
+// transactions decides whether transactional batches may be appended. The zero value rejects them
+// all.
 type transactions struct {
 	coordinator transaction.Coordinator
 	logs        backend.Transactions
@@ -88,8 +89,9 @@ func (t transactions) admit(ctx context.Context, req *kmsg.ProduceRequest, entri
 }
 
 // acquireGuard gets the entry's backend.Guard from the store, or sets the entry's error code. It
-// copies e.skipped to the guard. That lets the batch skip the sequence numbers of batches that
-// failed permanently in an earlier transaction, which the store would otherwise reject as a gap.
+// also copies e.skipped to the guard. That field counts the sequence numbers just before the batch
+// that failed permanently in an earlier transaction. The store would otherwise reject the batch for
+// leaving a gap.
 func (t transactions) acquireGuard(ctx context.Context, version int16, e *entry) {
 	var err error
 	e.guard, err = t.logs.GuardAppend(ctx, backend.TransactionalWrite{
@@ -100,8 +102,8 @@ func (t transactions) acquireGuard(ctx context.Context, version int16, e *entry)
 	e.code, e.guard.Skipped = topicCode(version, err, errcode.Log(err)), e.skipped
 }
 
-// verify asks the coordinator whether the partitions are part of the transaction. From
-// version 12 on, it adds them instead.
+// verify asks the coordinator whether the partitions are part of the transaction. From Produce
+// version 12 on, it adds them to the transaction instead.
 func (t transactions) verify(ctx context.Context, req *kmsg.ProduceRequest, producer transaction.Producer, entries []*entry) {
 	partitions := make([]transaction.Partition, len(entries))
 	for i, e := range entries {

@@ -1,8 +1,8 @@
 // Package pushtelemetry handles PushTelemetry (key 72), version 0: it receives a client's
 // metrics, which are exposed as Prometheus series.
 //
-// KIP-714. The payload is OTLP, compressed with one of the record batch codecs. Package
-// telemetry describes how it maps to series.
+// KIP-714. The payload is OTLP, compressed with one of the record batch codecs. Package telemetry
+// describes how the payload maps to series.
 package pushtelemetry
 
 import (
@@ -25,8 +25,9 @@ const maxExpansion = 8
 var badRequest = handler.InvalidRequest(func(r *kmsg.PushTelemetryResponse, code int16) { r.ErrorCode = code })
 
 // New returns the handler. The API is advertised only while some client metrics are configured,
-// because clients request a subscription as soon as they see the API, and log that they did.
-// store.Wanted reports whether any are configured.
+// because clients request a subscription as soon as they see the API, and write a log message about
+// it. store.Wanted reports whether any are configured. HiddenIf omits the API from ApiVersions if
+// there are none at startup, and ShownWhile advertises it whenever there are some later.
 func New(store *telemetry.Store) handler.Handler {
 	return handler.New(0, 0, guard.Of(new(kmsg.PushTelemetryRequest)), badRequest, receiver{store}.push,
 		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))

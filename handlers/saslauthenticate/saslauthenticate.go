@@ -28,10 +28,10 @@ func authenticate(ctx context.Context, call handler.Call, req *kmsg.SASLAuthenti
 	result := handler.Authenticated{Code: kerr.IllegalSaslState.Code, Message: noSASLMessage}
 	// call.Login is nil if the listener does not use SASL.
 	if call.Login != nil {
-		// Park's context also ends when the gateway shuts down. That cuts short the delay that
-		// follows a failed authentication.
-		ctx, end := call.Park(ctx)
-		defer end()
+		// Park returns a context for a long wait, which also ends when the gateway shuts down. That
+		// cuts short the delay that follows a failed authentication.
+		ctx, stop := call.Park(ctx)
+		defer stop()
 		result = call.Login.Authenticate(ctx, req.SASLAuthBytes)
 	}
 	if result.Err != nil {

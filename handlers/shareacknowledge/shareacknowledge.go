@@ -43,7 +43,8 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 	}
 	resp := kmsg.NewPtrShareAcknowledgeResponse()
 	// Admit validates the group and member IDs, and authorizes the group. Continue checks the share
-	// session's epoch, and adds or removes no partitions.
+	// session's epoch. Its two nil arguments are the partitions to add to the session and to remove
+	// from it.
 	member, err := shareapi.Admit(ctx, call, a.service, req.GroupID, req.MemberID)
 	if err == nil {
 		_, err = a.service.Sessions.Continue(member, req.ShareSessionEpoch, nil, nil)
@@ -63,7 +64,7 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 			pending = append(pending, shareapi.Acknowledge(ctx, acks, backend.Partition{Topic: t.TopicID, Index: p.Partition}, p.AcknowledgementBatches))
 		}
 	}
-	if req.ShareSessionEpoch == share.CloseEpoch {
+	if req.ShareSessionEpoch == share.CloseEpoch { // the client closes its session
 		a.service.Sessions.Close(member)
 	}
 	for _, t := range req.Topics {
@@ -84,7 +85,8 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 	return resp, nil
 }
 
-// addLeaderHints adds leader hints for the partitions that this gateway does not lead.
+// addLeaderHints adds the current leader, and its address, for each partition that this gateway
+// does not lead.
 func addLeaderHints(resp *kmsg.ShareAcknowledgeResponse, hints topology.Hints) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {

@@ -12,7 +12,8 @@ import (
 
 // response collects the results of a ShareFetch. A partition can have both a fetch result and an
 // acknowledgement result, which share one entry. Entries are in order of their first result.
-// topicAt and partitionAt hold their indexes.
+// topicAt holds each topic's index in topics, and partitionAt each partition's index within its
+// topic.
 type response struct {
 	topics      []kmsg.ShareFetchResponseTopic
 	topicAt     map[uuid.UUID]int
@@ -63,7 +64,8 @@ func (r *response) addAcknowledged(id backend.Partition, err error) {
 	}
 }
 
-// addLeaderHints adds leader hints for the partitions that this gateway does not lead.
+// addLeaderHints adds the current leader, and its address, for each partition that this gateway
+// does not lead.
 func addLeaderHints(resp *kmsg.ShareFetchResponse, hints topology.Hints) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {

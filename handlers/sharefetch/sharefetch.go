@@ -37,8 +37,9 @@ const partitionMemory = 768
 func newHandler(service *share.Service, topics backend.Topics, limits settings.Fetch) handler.Handler {
 	f := fetcher{service, topics, topology.LeadersOf(topics), limits}
 	badRequest := handler.InvalidRequest(func(r *kmsg.ShareFetchResponse, code int16) { r.ErrorCode = code })
-	// ConsumeChecks declares the authorization checks. With Parts, large record batches are sent
-	// without a copy into the encoded response. Uses charges responses to the client's fetch quota.
+	// ConsumeChecks declares the authorization checks. HiddenIf omits the API from ApiVersions if
+	// share groups are off. With Parts, large record batches are sent without a copy into the
+	// encoded response. Uses charges responses to the client's fetch quota.
 	return handler.New(1, 2, guard.Of(new(kmsg.ShareFetchRequest)), badRequest, f.fetch, handler.HiddenIf(service == nil), shareapi.ConsumeChecks,
 		handler.Sized(shareapi.FetchResponseSize), handler.Parts(eachRecordsField), handler.Uses(security.FetchedBytes), handler.Outermost(f.deliver))
 }
@@ -50,10 +51,10 @@ type fetcher struct {
 	limits  settings.Fetch
 }
 
-// deliver runs around all middleware. Records are locked for the member when fetch acquires them,
-// but middleware may then remove them from the response, or fail the request. deliver releases the
-// records that the client will not receive, so that they do not stay locked until their locks
-// expire.
+// deliver is registered with handler.Outermost, so it runs around all middleware. Records are
+// locked for the member when fetch acquires them, but middleware may then remove them from the
+// response, or fail the request. deliver releases the records that the client will not receive, so
+// that they do not stay locked until their locks expire.
 func (f fetcher) deliver(ctx context.Context, call handler.Call, req *kmsg.ShareFetchRequest, next handler.Handler) (kmsg.Response, error) {
 	ctx, delivery := share.BeginDelivery(ctx)
 	resp, err := next.Handle(ctx, call, req)
@@ -138,8 +139,10 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.ShareFe
 }
 
 // updateSession validates a request, opens or continues its session, and returns the session's
-// partitions. A new session is closed when conn, the context of the connection, ends.
+// partitions. named lists the partitions in the request. conn is the context of the connection:
+// when it ends, a session that this call opened is closed.
 func (f fetcher) updateSession(conn context.Context, m share.Member, req *kmsg.ShareFetchRequest, named []backend.Partition) ([]backend.Partition, error) {
+	// security.Refuse builds an error that carries a Kafka error code and a message for the client.
 	switch {
 	case req.ShareAcquireMode != batchOptimized && req.ShareAcquireMode != recordLimit:
 		return nil, security.Refuse(kerr.InvalidRequest, "unknown acquire mode %d", req.ShareAcquireMode)
@@ -160,17 +163,18 @@ func (f fetcher) updateSession(conn context.Context, m share.Member, req *kmsg.S
 }
 
 // request builds the request for the share service, within the gateway's limits on size and wait
-// time. It rotates the partitions on each fetch, so that none starves. listed is the maximum number
-// of partitions in the response.
-func (f fetcher) request(call handler.Call, m share.Member, req *kmsg.ShareFetchRequest, wanted []backend.Partition, listed int) share.FetchRequest {
+// time. It rotates the partitions on each fetch, so that none starves. maxListed is the maximum
+// number of partitions in the response.
+func (f fetcher) request(call handler.Call, m share.Member, req *kmsg.ShareFetchRequest, wanted []backend.Partition, maxListed int) share.FetchRequest {
 	// call.MaxBytes is the most that the client's quota allows in one response.
 	maxBytes := min(int(min(req.MaxBytes, f.limits.MaxBytes)), call.MaxBytes())
-	// Give records only a quarter of the frame's free space. In the worst case, each tiny record
-	// adds an acquired range of three times its own size.
+	// The response must fit into a frame, together with its leader hints and partition headers.
+	// Give records only a quarter of the remaining space. In the worst case, each tiny record adds
+	// an acquired range of three times its own size.
 	if call.MaxFrame > 0 {
-		maxBytes = min(maxBytes, (call.MaxFrame-f.leaders.HintsSize(call.Listener.Name)-shareapi.PartitionSize*(listed+1))/4)
+		maxBytes = min(maxBytes, (call.MaxFrame-f.leaders.HintsSize(call.Listener.Name)-shareapi.PartitionSize*(maxListed+1))/4)
 	}
-	first := f.service.Sessions.NextTurn(m) % len(wanted) // NextTurn counts the session's fetches
+	first := f.service.Sessions.NextTurn(m) % len(wanted) // NextTurn returns a counter that grows with each fetch
 	return share.FetchRequest{
 		Member: m, Partitions: slices.Concat(wanted[first:], wanted[:first]),
 		MinBytes: int64(req.MinBytes), MaxBytes: int64(max(maxBytes, 0)),

@@ -43,14 +43,14 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Sh
 	}
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
 	// Split authorizes the groups. It returns the IDs of those to describe, and an error entry for
-	// each of the others. If its boolean argument is false, it refuses them all.
+	// each of the others. If share groups are off (d.groups is nil), it refuses them all.
 	ids, refused := groupapi.Split(ctx, call, req.GroupIDs, d.groups != nil, refuse)
 	resp.Groups = refused
 	if len(ids) == 0 {
 		return resp, nil
 	}
-	// The descriptions must fit into what the error entries leave of the frame. The coordinator
-	// charges their memory with Reserve.
+	// The size limit for the descriptions is the maximum frame size minus the error entries. The
+	// coordinator calls Reserve to charge the descriptions to the memory budget.
 	budget := coordinator.Budget{Limit: int64(call.MaxFrame), Reserve: call.Reserve}
 	for _, g := range refused {
 		budget.Limit -= groupMemory + int64(len(g.GroupID))
@@ -78,6 +78,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Sh
 		default:
 			g := group(from)
 			if req.IncludeAuthorizedOperations {
+				// Operations returns the bit set of the operations that the caller may perform
+				// (KIP-430).
 				g.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeGroup, g.GroupID)
 			}
 			resp.Groups = append(resp.Groups, g)

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
-// Module adds the handler to the gateway. If share groups are enabled, it also declares the
-// feature share.version.
+// Module adds the handler to the gateway. If share groups are enabled, it also declares the Kafka
+// feature share.version (KIP-584).
 var Module = fx.Module("sharegroupheartbeat", fx.Provide(
 	func(c coordinator.Coordinator, b backend.Backend, partitions optional.Dep[coordinator.SharePartitions]) (handler.Out, feature.Out) {
 		var features feature.Out

@@ -64,8 +64,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.St
 	return resp, nil
 }
 
-// find asks the coordinator to describe the groups. Their size limit is the frame size minus the
-// entries of the groups that were already refused.
+// find asks the coordinator to describe the groups. The size limit for the descriptions is the
+// maximum frame size minus the entries of the groups that were already refused.
 func (d describer) find(ctx context.Context, call handler.Call, ids []string, refused []kmsg.StreamsGroupDescribeResponseGroup) ([]coordinator.StreamsDescription, error) {
 	left := int64(call.MaxFrame) - refusalSize // refusalSize is also an upper bound for the header
 	for i := range refused {
@@ -84,13 +84,14 @@ func (d describer) find(ctx context.Context, call handler.Call, ids []string, re
 // has a topic that the caller may not describe.
 func result(ctx context.Context, call handler.Call, req *kmsg.StreamsGroupDescribeRequest, d *coordinator.StreamsDescription) kmsg.StreamsGroupDescribeResponseGroup {
 	switch {
-	case d.Type == "" || d.State == coordinator.Dead:
+	case d.Type == "" || d.State == coordinator.Dead: // no streams group has this ID
 		return refuse(d.Group, kerr.GroupIDNotFound, groupapi.NotFound(d.Group, d.Type, coordinator.TypeStreams))
 	case !mayDescribe(ctx, call, d.Topology):
 		return refuse(d.Group, kerr.TopicAuthorizationFailed, new(deniedTopicsMessage))
 	}
 	g := group(d)
 	if req.IncludeAuthorizedOperations {
+		// Operations returns the bit set of the operations that the caller may perform (KIP-430).
 		g.AuthorizedOperations = call.Operations(ctx, kmsg.ACLResourceTypeGroup, g.Group)
 	}
 	if req.IncludeTopologyDescription {

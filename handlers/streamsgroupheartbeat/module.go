@@ -11,7 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// Module adds the handler to the gateway, and declares the feature streams.version.
+// Module adds the handler to the gateway. If the coordinator supports streams groups, it also
+// declares the Kafka feature streams.version (KIP-584).
 var Module = fx.Module("streamsgroupheartbeat", fx.Provide(
 	func(c coordinator.Coordinator, store backend.Backend, configs *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) (handler.Out, feature.Out) {
 		var features feature.Out

@@ -15,6 +15,8 @@ const clientTagsSince = 1
 
 // responseMemory estimates the memory that the response takes, in bytes.
 func responseMemory(result *coordinator.StreamsHeartbeatResult) (n int64) {
+	// add counts one list element of the response: entryMemory bytes, plus its name and its
+	// partition numbers.
 	add := func(name string, partitions []int32) {
 		n += int64(entryMemory + len(name) + len(partitions)*partitionMemory)
 	}

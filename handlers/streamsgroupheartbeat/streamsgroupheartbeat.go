@@ -26,6 +26,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
+// badRequest responds to a malformed request with a top-level INVALID_REQUEST. A topicadmin.Fault
+// is a Kafka error code with an optional message. Its zero value means no error.
 var badRequest = handler.InvalidRequest(func(r *kmsg.StreamsGroupHeartbeatResponse, code int16) {
 	*r = *refuse(topicadmin.Fault{Code: code})
 })
@@ -78,17 +80,19 @@ func (h heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 	if err := call.Reserve(ctx, responseMemory(&result)); err != nil {
 		return nil, err
 	}
+	// Create the missing repartition and changelog topics. problems describes any failures.
 	problems := h.internalTopics.create(ctx, call, result.MissingTopics)
 	return response(req.Version, &result, problems), nil
 }
 
-// checkTopology checks what the coordinator cannot: topic names, ACLs and regular
-// expressions. The order is Kafka's. sent is the request's topology, and t its converted form.
+// checkTopology checks what the coordinator cannot: topic names, ACLs and regular expressions. The
+// checks run in Kafka's order. sent is the request's topology, and t is the same topology in the
+// coordinator's types.
 func checkTopology(ctx context.Context, call handler.Call, sent *kmsg.StreamsGroupHeartbeatRequestTopology, t *coordinator.Topology) topicadmin.Fault {
 	if t == nil {
 		return topicadmin.Fault{}
 	}
-	names := lists.Set(t.Topics())
+	names := lists.Set(t.Topics()) // sorted, without duplicates
 	var reserved, invalid []string
 	for _, name := range names {
 		if topicname.Reserved(name) {

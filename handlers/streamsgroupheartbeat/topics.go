@@ -75,6 +75,8 @@ func (it internalTopics) create(ctx context.Context, call handler.Call, missing 
 	return problems
 }
 
+// createOne validates and creates one topic. The result is a Kafka error code with an optional
+// message. Its OK method reports whether the code is 0.
 func (it internalTopics) createOne(ctx context.Context, call handler.Call, creator *topiccreate.Creator, topic coordinator.InternalTopic) topicadmin.Fault {
 	// A replication factor of 0 means the broker's default, which is -1 in CreateTopics.
 	t := &kmsg.CreateTopicsRequestTopic{
@@ -100,6 +102,7 @@ func (it internalTopics) createOne(ctx context.Context, call handler.Call, creat
 	return fault
 }
 
+// explain returns the text that describes a failed creation in the heartbeat's status.
 func explain(fault topicadmin.Fault) string {
 	switch {
 	case fault.Message != nil:

@@ -1,8 +1,8 @@
 // Package syncgroup handles SyncGroup (key 14), versions 0 to 5: the leader of a classic
 // consumer group submits the assignment, and every member receives its own part.
 //
-// A follower's call waits for the leader's. KIP-345 (v3: instance ids), KIP-559 (v5: protocol
-// type and name, which must match the group's).
+// A follower's request waits until the leader's request has arrived. KIP-345 (v3: instance ids),
+// KIP-559 (v5: protocol type and name, which must match the group's).
 package syncgroup
 
 import (
@@ -18,8 +18,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// namesProtocolSince is the first version that must name protocol type and protocol
-// (KIP-559).
+// namesProtocolSince is the first version whose requests must name the protocol type and the
+// protocol (KIP-559).
 const namesProtocolSince = 5
 
 // badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
@@ -48,9 +48,10 @@ func (s syncer) sync(ctx context.Context, call handler.Call, req *kmsg.SyncGroup
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
 		return resp, nil
 	}
-	wait, stop := call.Park(ctx) // wait also ends when the gateway starts to shut down
+	// Park returns a context for a long wait. It also ends when the gateway starts to shut down.
+	waitCtx, stop := call.Park(ctx)
 	defer stop()
-	synced := s.groups.Sync(wait, coordinator.SyncRequest{
+	synced := s.groups.Sync(waitCtx, coordinator.SyncRequest{
 		Group:        req.Group,
 		MemberID:     req.MemberID,
 		InstanceID:   req.InstanceID,

@@ -47,8 +47,8 @@ const partitionMemory = 512
 // New returns the handler. With a nil transaction coordinator, the API is not advertised.
 // A malformed request closes the connection, because there is no top-level error code.
 func New(txns transaction.Coordinator, groups coordinator.CommitChecker, topics backend.Topics, limits settings.Offsets) handler.Handler {
-	p, ok := coordinator.As[coordinator.Persistent](groups)
-	c := committer{txns: txns, groups: groups, topics: topics, limits: limits, groupsInMemory: !ok || !p.PersistsGroups()}
+	persistent, ok := coordinator.As[coordinator.Persistent](groups)
+	c := committer{txns: txns, groups: groups, topics: topics, limits: limits, groupsInMemory: !ok || !persistent.PersistsGroups()}
 	return handler.New(0, 6, guard.Of(new(kmsg.TxnOffsetCommitRequest)), handler.CloseConnection, c.commit, handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(txns == nil),
 		handler.Authorizes(txnapi.IDCheck, groupapi.MemberCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
@@ -169,13 +169,15 @@ func (c committer) checkMember(ctx context.Context, req *kmsg.TxnOffsetCommitReq
 	anonymous := req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil
 	switch {
 	case code == coordinator.UnknownMemberID && anonymous:
-		// Producers from before KIP-447 do not name the consumer, although its group is active.
+		// Producers from before KIP-447 do not identify the group member, so their commit is
+		// accepted even if the group has members.
 		return coordinator.None
 	case code == coordinator.RebalanceInProgress:
 		// The member has the current generation and is only waiting for its assignment, so its
 		// commit is accepted.
 		return coordinator.None
 	case req.Version < topicIDsSince && (code == coordinator.StaleMemberEpoch || code == coordinator.GroupIDNotFound):
+		// Requests before v6 get ILLEGAL_GENERATION in place of these two codes.
 		return coordinator.IllegalGeneration
 	}
 	return code

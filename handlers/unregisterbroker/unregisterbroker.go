@@ -38,19 +38,19 @@ type unregisterer Params
 func (u unregisterer) unregister(ctx context.Context, call handler.Call, req *kmsg.UnregisterBrokerRequest) (*kmsg.UnregisterBrokerResponse, error) {
 	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
 	// authorized.
-	fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter)
+	result := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter)
 	switch {
-	case !fault.OK():
+	case !result.OK():
 	case !topology.IsBroker(u.Gateways, u.Node.ID, req.BrokerID):
-		fault = topicadmin.Refuse(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", req.BrokerID)
+		result = topicadmin.Refuse(kerr.BrokerIDNotRegistered, "Broker ID %d is not currently registered", req.BrokerID)
 	case u.Gateways != nil:
-		fault = topicadmin.Refuse(kerr.PolicyViolation,
+		result = topicadmin.Refuse(kerr.PolicyViolation,
 			"Broker %d cannot be unregistered. A gateway leaves the cluster when it stops or its lease expires.", req.BrokerID)
 	default:
-		fault = topicadmin.Refuse(kerr.PolicyViolation,
+		result = topicadmin.Refuse(kerr.PolicyViolation,
 			"Broker %d is this gateway, the only broker in the cluster, and cannot be unregistered.", req.BrokerID)
 	}
 	resp := kmsg.NewPtrUnregisterBrokerResponse()
-	resp.ErrorCode, resp.ErrorMessage = fault.Code, fault.Message
+	resp.ErrorCode, resp.ErrorMessage = result.Code, result.Message
 	return resp, nil
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 )
 
-// New returns the handler for a cluster that has no features.
+// New returns the handler for a cluster that has no feature flags (KIP-584).
 //
 // Deprecated: Use [NewHandler].
 func New(node *settings.Node) handler.Handler { return NewWithFeatures(node, nil) }

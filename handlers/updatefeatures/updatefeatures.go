@@ -30,9 +30,9 @@ const (
 	unsafeDowngrade = 3
 )
 
-// messageCopies is the number of copies of a feature name, which may be long, that an error
-// keeps in memory in addition to the request: two each in the reason, the message and the
-// encoded response.
+// messageCopies is how many copies of a feature's name an error response is assumed to hold in
+// memory: two each for the reason, the message and the encoded response. The name comes from the
+// client and may be long, so the copies are charged to the memory budget.
 const messageCopies = 6
 
 // Params are the dependencies of the handler. Later releases may add fields.
@@ -50,13 +50,13 @@ func NewHandler(p Params) handler.Handler {
 
 type updater Params
 
-// update refuses the whole request for the first update that fails, as Kafka does.
+// update rejects the whole request as soon as one update fails, as Kafka does.
 func (u updater) update(ctx context.Context, call handler.Call, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	// AllowedCluster returns the error code and message for a denial. OK means that the caller is
 	// authorized.
-	if fault := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !fault.OK() {
-		resp.ErrorCode, resp.ErrorMessage = fault.Code, fault.Message
+	if denial := topicadmin.AllowedCluster(ctx, call, kmsg.ACLOperationAlter); !denial.OK() {
+		resp.ErrorCode, resp.ErrorMessage = denial.Code, denial.Message
 		return resp, nil
 	}
 	var results []kmsg.UpdateFeaturesResponseResult

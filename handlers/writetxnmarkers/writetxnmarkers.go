@@ -19,10 +19,12 @@ import (
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
-// New returns the handler. ApiVersions leaves it out if the store does not have
+// New returns the handler. ApiVersions omits the API if the store does not implement
 // backend.Transactions.
 func New(store backend.Topics) handler.Handler {
 	txns, capable := backend.As[backend.Transactions](store)
+	// Declare the authorization checks: an operator needs ALTER on the cluster, and a broker needs
+	// CLUSTER_ACTION.
 	operator, broker := topicadmin.ClusterCheck(kmsg.ACLOperationAlter), topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	broker.When = "the previous check is denied"
 	return handler.New(1, 2, guard.Of(new(kmsg.WriteTxnMarkersRequest)), handler.CloseConnection, writer{store, topology.LeadersOf(store), txns}.write,
@@ -56,8 +58,8 @@ func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxn
 		return response(req, kerr.UnsupportedVersion.Code), ctx.Err()
 	}
 	var (
-		resp    = response(req, 0) // no errors yet
-		topics  = topicadmin.NewFinder(w.topics)
+		resp    = response(req, 0)               // no errors yet
+		topics  = topicadmin.NewFinder(w.topics) // looks each topic up only once
 		markers []backend.Marker
 		codes   []*int16 // points to each marker's error code in resp
 	)
@@ -90,7 +92,8 @@ func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxn
 	return resp, ctx.Err()
 }
 
-// requestMemory is the memory that a request takes beyond its decoded form.
+// requestMemory returns the memory in bytes that handling a request takes, in addition to the
+// decoded request.
 func requestMemory(req *kmsg.WriteTxnMarkersRequest) int64 {
 	entries := len(req.Markers)
 	for i := range req.Markers {

@@ -15,8 +15,8 @@ import (
 // more than resource and principal names need.
 const maxACLSize = 4096
 
-// lastOperation is TWO_PHASE_COMMIT (KIP-939), the highest operation in Kafka
-// 4.4. The codec has no constant for it.
+// lastOperation is TWO_PHASE_COMMIT (KIP-939), the highest operation in Kafka 4.4. Package kmsg has
+// no constant for it.
 const lastOperation = kmsg.ACLOperation(15)
 
 // knownOrZero returns v if it is in [0, last], and otherwise 0, which is Kafka's
@@ -39,8 +39,8 @@ func principalOf(acl security.ACL) security.Principal {
 func check(acl security.ACL) error {
 	invalid := func(format string, args ...any) error { return security.Refuse(kerr.InvalidRequest, format, args...) }
 	isCluster := acl.Type == kmsg.ACLResourceTypeCluster
-	// In each of these enums, the lowest values are UNKNOWN, ANY and, for patterns, MATCH. An ACL
-	// cannot have them.
+	// In each enum below, the lowest values are UNKNOWN, ANY and, for pattern types, MATCH. None of
+	// those is valid in an ACL. Each call of knownOrZero passes the highest valid value.
 	switch t := knownOrZero(acl.Type, kmsg.ACLResourceTypeUser); {
 	case isCluster && acl.Name != security.ClusterName:
 		return invalid("The only valid name for the CLUSTER resource is %s", security.ClusterName)

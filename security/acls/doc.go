@@ -15,7 +15,7 @@
 //   - Otherwise access is denied, unless authorization.allow_if_no_acl is set
 //     and no ACL at all matches the resource.
 //
-// ACLs are stored in the backend as entries of the kind "acl". Checks use an
-// immutable in-memory index that is rebuilt at each change, so they take no
-// lock and are not slowed down by ACLs for other names.
+// The backend stores each ACL as a named metadata value (backend.Entries) of the kind "acl". Checks
+// use an immutable in-memory index that is rebuilt at each change, so they take no lock and are not
+// slowed down by ACLs for other names.
 package acls

@@ -27,8 +27,8 @@ type entry struct {
 	Permission int8   `json:"permission"`
 }
 
-// encode returns an ACL's entry. The name is a hash of the value, so creating
-// an ACL twice stores it once.
+// encode returns the name and the value of an ACL's entry. The name is a hash of the value, so
+// creating an ACL twice stores it once.
 func encode(acl security.ACL) (name string, value []byte) {
 	value, err := json.Marshal(entry{
 		int8(acl.Type), int8(acl.Pattern), acl.Name, acl.Principal, acl.Host, int8(acl.Operation), int8(acl.Permission),
@@ -40,8 +40,8 @@ func encode(acl security.ACL) (name string, value []byte) {
 	return hex.EncodeToString(sum[:]), value
 }
 
-// decode parses an entry. One whose name is not the hash of its value is
-// corrupt or was not written by a gateway, and is rejected.
+// decode parses an entry. It rejects an entry whose name is not the hash of its value, because such
+// an entry is corrupt or was not written by a gateway.
 func decode(name string, value []byte) (security.ACL, error) {
 	// Reject an entry that a newer release wrote in a format that this one does not know.
 	if err := format.CheckEntry(kind, name, value); err != nil {

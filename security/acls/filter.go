@@ -57,5 +57,5 @@ func matchesPattern(f security.ACLFilter, acl security.ACL) bool {
 	case acl.Pattern == kmsg.ACLResourcePatternTypePrefixed:
 		return strings.HasPrefix(*f.Name, acl.Name)
 	}
-	return acl.Name == anyName
+	return acl.Name == anyName // the wildcard "*"
 }

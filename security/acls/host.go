@@ -27,8 +27,8 @@ func newHost(text string) host {
 }
 
 // matches reports whether a client's address equals the host or is in its
-// network. It compares parsed addresses, because Java and Go format IPv6
-// addresses differently.
+// network. text and address are the client's address as a string and parsed.
+// The parsed form is needed because Java and Go format IPv6 differently.
 func (h host) matches(text string, address netip.Addr) bool {
 	return h.text == text ||
 		h.address.IsValid() && h.address == address ||
@@ -36,8 +36,8 @@ func (h host) matches(text string, address netip.Addr) bool {
 }
 
 // parseNetwork parses CIDR notation as Kafka does: an IPv4 network may have
-// leading zeros, and bits after the prefix are ignored. For invalid input, it
-// returns the message of the library that Kafka uses.
+// leading zeros, and bits after the prefix are ignored. For invalid input,
+// problem is the error message that Kafka's CIDR library gives.
 func parseNetwork(text string) (network netip.Prefix, problem string) {
 	address, prefixLength, _ := strings.Cut(text, "/")
 	if strings.Contains(text, ":") {

@@ -14,8 +14,9 @@ import (
 // This file indexes ACLs for authorization checks: by resource type, then by resource pattern (a
 // literal name or a prefix), then by principal. A check looks up the patterns that match the
 // resource, and combines the operations that their ACLs allow and deny, which are bit sets.
+// The type rules holds the ACLs of one pattern and principal, and the type sets holds their bit sets.
 
-// Wildcards.
+// The wildcards for an ACL's resource name and host.
 const (
 	anyName = "*"
 	anyHost = "*"
@@ -72,12 +73,12 @@ func newIndex(acls []security.ACL) *index {
 			p = &pattern{name: acl.Name, prefixed: prefixed, rules: make(map[security.Principal]*rules, 1)}
 			names[acl.Name] = p
 		}
-		who := principalOf(acl)
-		if p.rules[who] == nil {
-			p.rules[who] = &rules{}
-			r.byPrincipal[who] = append(r.byPrincipal[who], p)
+		principal := principalOf(acl)
+		if p.rules[principal] == nil {
+			p.rules[principal] = &rules{}
+			r.byPrincipal[principal] = append(r.byPrincipal[principal], p)
 		}
-		p.rules[who].add(acl)
+		p.rules[principal].add(acl)
 	}
 	for i, names := range prefixes {
 		ix.types[i].link(names)
@@ -123,20 +124,20 @@ func (r *resources) prefix(name string) *pattern {
 
 // authorize reports whether an operation is allowed. It returns allowIfNoACL if
 // no ACL matches the resource.
-func (ix *index) authorize(c *client, op kmsg.ACLOperation, on security.Resource, allowIfNoACL bool) bool {
-	if on.Type < 0 || int(on.Type) >= len(ix.types) {
+func (ix *index) authorize(c *client, op kmsg.ACLOperation, resource security.Resource, allowIfNoACL bool) bool {
+	if resource.Type < 0 || int(resource.Type) >= len(ix.types) {
 		return allowIfNoACL
 	}
-	r := &ix.types[on.Type]
+	r := &ix.types[resource.Type]
 	var ops sets
 	matched := false
-	if p := r.literal[on.Name]; p != nil {
+	if p := r.literal[resource.Name]; p != nil {
 		ops, matched = ops.union(p.operationsFor(c)), true
 	}
 	if p := r.literal[anyName]; p != nil {
 		ops, matched = ops.union(p.operationsFor(c)), true
 	}
-	for p := r.prefix(on.Name); p != nil; p = p.nextShorter {
+	for p := r.prefix(resource.Name); p != nil; p = p.nextShorter {
 		ops, matched = ops.union(p.operationsFor(c)), true
 	}
 	if !matched {
@@ -150,18 +151,18 @@ func (ix *index) authorize(c *client, op kmsg.ACLOperation, on security.Resource
 const probeName = "hardcode"
 
 // authorizeAny reports whether the operation is allowed on at least one resource of a type, like
-// Kafka's Authorizer.authorizeByResourceType. It first checks the probe name, which stands for the
+// Kafka's Authorizer.authorizeByResourceType. It first checks probeName, which stands for the
 // names that only wildcard ACLs match. It then looks for a pattern that allows the operation and is
 // not overridden by a denial. As in Kafka, that search ignores implied operations, such as DESCRIBE
 // for an ACL that allows READ.
-func (ix *index) authorizeAny(c *client, op kmsg.ACLOperation, on kmsg.ACLResourceType, allowIfNoACL bool) bool {
-	if ix.authorize(c, op, security.Resource{Type: on, Name: probeName}, allowIfNoACL) {
+func (ix *index) authorizeAny(c *client, op kmsg.ACLOperation, resourceType kmsg.ACLResourceType, allowIfNoACL bool) bool {
+	if ix.authorize(c, op, security.Resource{Type: resourceType, Name: probeName}, allowIfNoACL) {
 		return true
 	}
-	if on < 0 || int(on) >= len(ix.types) {
+	if resourceType < 0 || int(resourceType) >= len(ix.types) {
 		return false
 	}
-	r, wanted := &ix.types[on], setOf(op)
+	r, wanted := &ix.types[resourceType], setOf(op)
 	if p := r.literal[anyName]; p != nil {
 		switch ops := p.operationsFor(c); {
 		case ops.denied&wanted != 0:

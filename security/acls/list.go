@@ -52,16 +52,16 @@ func New(entries backend.Entries, config Config) *List {
 	return l
 }
 
-// Close stops any background reload, such as that after a change with an
-// unknown outcome.
+// Close stops any background reload, such as the one that follows a write
+// whose outcome is unknown.
 func (l *List) Close() { l.reloader.Close() }
 
-// Load reads the stored ACLs. An unreadable one is an error, because it might
+// Load reads the stored ACLs. An unreadable ACL is an error, because it might
 // be a deny rule.
 func (l *List) Load(ctx context.Context) error { return l.reloader.Load(ctx) }
 
 func (l *List) load(ctx context.Context) error {
-	stored, err := l.entries.Entries(ctx, kind)
+	stored, err := l.entries.Entries(ctx, kind) // kind selects the entries that hold ACLs
 	if err != nil {
 		return fmt.Errorf("read the ACLs: %w", err)
 	}
@@ -131,21 +131,22 @@ func (l *List) DescribeACLs(ctx context.Context, filter security.ACLFilter) ([]s
 
 // matching returns the ACLs that match a filter, sorted.
 func (l *List) matching(filter security.ACLFilter) []security.ACL {
-	var chosen []security.ACL
+	var matched []security.ACL
 	l.mu.RLock()
 	for acl := range l.acls {
 		if Chooses(filter, acl) { // the filter matches the ACL
-			chosen = append(chosen, acl)
+			matched = append(matched, acl)
 		}
 	}
 	l.mu.RUnlock()
-	slices.SortFunc(chosen, Compare)
-	return chosen
+	slices.SortFunc(matched, Compare)
+	return matched
 }
 
 // CreateACLs implements security.ACLs. If the new ACLs would exceed the limit,
 // none of them is created.
 func (l *List) CreateACLs(ctx context.Context, acls []security.ACL) []error {
+	// Lock brings l.acls up to date, and keeps reloads from changing it until Unlock.
 	if err := l.reloader.Lock(ctx); err != nil {
 		return slices.Repeat([]error{err}, len(acls))
 	}
@@ -178,7 +179,7 @@ func (l *List) CreateACLs(ctx context.Context, acls []security.ACL) []error {
 
 // DeleteACLs implements security.ACLs. All filters are matched against the list
 // as it was before the call. If the backend fails, every filter that matched
-// something fails. It can be retried, and then matches the ACLs that were not
+// something fails. A retry of such a filter matches the ACLs that were not
 // deleted.
 func (l *List) DeleteACLs(ctx context.Context, filters []security.ACLFilter) []security.DeletedACLs {
 	if err := l.reloader.Lock(ctx); err != nil {

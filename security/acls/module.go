@@ -12,13 +12,13 @@ import (
 )
 
 // Candidate adds the authorizer "acls" to those that the configuration can
-// select. It loads its list from the backend at startup.
-var Candidate = fx.Module("acls", fx.Provide(func(c authorizer.Config, b backend.Backend, log *zap.Logger, life fx.Lifecycle) authorizer.Out {
+// select. The authorizer loads its ACLs from the backend at startup.
+var Candidate = fx.Module("acls", fx.Provide(func(c authorizer.Config, b backend.Backend, log *zap.Logger, lifecycle fx.Lifecycle) authorizer.Out {
 	return authorizer.Out{Candidate: authorizer.Candidate{Name: "acls", Make: func() (security.Authorizer, error) {
 		list := New(b, Config{AllowIfNone: c.AllowIfNoACL, Max: c.MaxACLs})
 		// The reloader picks up ACL changes that are made through other gateways.
 		list.reloader.Log = log.Named("authorization")
-		life.Append(fx.StartStopHook(func(ctx context.Context) error {
+		lifecycle.Append(fx.StartStopHook(func(ctx context.Context) error {
 			if err := list.Load(ctx); err != nil {
 				return err
 			}

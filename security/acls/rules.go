@@ -25,7 +25,8 @@ func setOf(op kmsg.ACLOperation) operationSet {
 	return 1 << op
 }
 
-// implied returns the operations that are allowed by an ACL that allows op.
+// implied returns op and the operations that come with it. For example, an ACL that allows READ
+// also allows DESCRIBE.
 func implied(op kmsg.ACLOperation) operationSet {
 	switch op {
 	case kmsg.ACLOperationAll:
@@ -92,15 +93,15 @@ func (r *rules) add(acl security.ACL) {
 	r.byHost = append(r.byHost, h)
 }
 
-// operationsFor returns the operations allowed and denied for a client's address. A nil r
-// has none.
-func (r *rules) operationsFor(from *client) sets {
+// operationsFor returns the operations allowed and denied for a client's address. If r is nil,
+// the sets are empty.
+func (r *rules) operationsFor(c *client) sets {
 	if r == nil {
 		return sets{}
 	}
 	s := r.anyHost
 	for i := range r.byHost {
-		if h := &r.byHost[i]; h.matches(from.host, from.parsed()) {
+		if h := &r.byHost[i]; h.matches(c.host, c.parsed()) {
 			s = s.union(h.sets)
 		}
 	}
@@ -116,6 +117,7 @@ type client struct {
 	isParsed  bool
 }
 
+// parsed returns the client's IP address, or the zero Addr if c.host is not one.
 func (c *client) parsed() netip.Addr {
 	if !c.isParsed {
 		c.isParsed = true

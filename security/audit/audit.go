@@ -1,14 +1,14 @@
 // Package audit logs security events: administrative changes, failed authentications,
 // operations that an authorizer denied, and connections that were rejected
 // before their first request was served. Each event is one line of the logger
-// "audit". Authentications that could not be checked are logged too, but are
-// not counted as failures, so that an outage of the password source does not
-// look like a brute-force attack.
+// "audit". An authentication whose credentials could not be checked is logged
+// too. It is not counted as a failure, so that an outage of the service that
+// verifies passwords does not look like a brute-force attack.
 //
-// Clients control how often these events occur, and much of their content. So
-// lines are rate limited, per event type and per IP address, except those of
-// changes that may have taken effect. Strings from clients are truncated, and
-// unprintable characters are escaped.
+// Clients control how often these events occur, and much of their content. Lines
+// are therefore rate limited, per event type and per IP address. Changes that
+// may have taken effect are always logged. Strings from clients are truncated,
+// and unprintable characters are escaped.
 package audit
 
 import (
@@ -35,7 +35,7 @@ type Audit struct {
 
 var _ security.Audit = (*Audit)(nil)
 
-// New returns an audit that writes to log. A nil reg registers no metrics.
+// New returns an Audit that writes to log. A nil reg registers no metrics.
 func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Audit, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -46,32 +46,32 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Audit, error)
 	counter := func(name, help, label string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: "kafka_gateway", Name: name, Help: help}, []string{label})
 	}
-	leftOut := counter("audit_lines_left_out_total", "Audit log lines suppressed by rate limiting, by event type.", "kind")
+	suppressed := counter("audit_lines_left_out_total", "Audit log lines suppressed by rate limiting, by event type.", "kind")
 	a := &Audit{
 		log:              log.Named("audit"),
-		logins:           newLineLimiter(cfg, leftOut.WithLabelValues("login")),
-		denied:           newLineLimiter(cfg, leftOut.WithLabelValues("operation")),
-		connections:      newLineLimiter(cfg, leftOut.WithLabelValues("connection")),
-		refusedChanges:   newLineLimiter(cfg, leftOut.WithLabelValues("change")),
+		logins:           newLineLimiter(cfg, suppressed.WithLabelValues("login")),
+		denied:           newLineLimiter(cfg, suppressed.WithLabelValues("operation")),
+		connections:      newLineLimiter(cfg, suppressed.WithLabelValues("connection")),
+		refusedChanges:   newLineLimiter(cfg, suppressed.WithLabelValues("change")),
 		refusedLogins:    counter("refused_logins_total", "Failed authentications, by SASL mechanism.", "mechanism"),
 		deniedOperations: counter("denied_operations_total", "Operations that the authorizer denied, by API.", "api"),
 	}
 	if reg == nil {
 		return a, nil
 	}
-	if err := errors.Join(reg.Register(leftOut), reg.Register(a.refusedLogins), reg.Register(a.deniedOperations)); err != nil {
+	if err := errors.Join(reg.Register(suppressed), reg.Register(a.refusedLogins), reg.Register(a.deniedOperations)); err != nil {
 		return nil, fmt.Errorf("register audit metrics: %w", err)
 	}
 	return a, nil
 }
 
-// LoginRefused implements security.Audit. If why matches
-// security.ErrUnavailable, the credentials could not be checked. mechanism is
-// safe as a metric label: core/sasl passes only the name of a registered
-// mechanism, or "unknown".
-func (a *Audit) LoginRefused(who security.Requester, mechanism, user string, why error) {
+// LoginRefused implements security.Audit. It records a failed authentication.
+// If reason matches security.ErrUnavailable, the credentials could not be
+// checked. mechanism is safe as a metric label: core/sasl passes only the name
+// of a registered mechanism, or "unknown".
+func (a *Audit) LoginRefused(who security.Requester, mechanism, user string, reason error) {
 	message := "a login could not be checked"
-	if !errors.Is(why, security.ErrUnavailable) {
+	if !errors.Is(reason, security.ErrUnavailable) {
 		message = "a login was refused"
 		a.refusedLogins.WithLabelValues(mechanism).Inc()
 	}
@@ -81,38 +81,39 @@ func (a *Audit) LoginRefused(who security.Requester, mechanism, user string, why
 		return
 	}
 	a.log.Info(message, append(fields,
-		clientText("mechanism", mechanism), clientText("user", user), reasonField(why),
+		clientText("mechanism", mechanism), clientText("user", user), reasonField(reason),
 		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))...)
 }
 
 // Denied implements security.Audit.
-func (a *Audit) Denied(who security.Requester, key kmsg.Key, op kmsg.ACLOperation, on security.Resource) {
-	a.deniedOperations.WithLabelValues(apikey.Name(key.Int16())).Inc()
+func (a *Audit) Denied(who security.Requester, api kmsg.Key, op kmsg.ACLOperation, resource security.Resource) {
+	a.deniedOperations.WithLabelValues(apikey.Name(api.Int16())).Inc()
 	fields, ok := a.denied.allow(who.Host)
 	if !ok {
 		return
 	}
 	a.log.Info("an operation was denied", append(fields,
 		clientText("principal", who.Principal.String()), zap.Stringer("operation", op),
-		zap.Stringer("resource_type", on.Type), clientText("resource", on.Name), zap.String("api", apikey.Name(key.Int16())),
+		zap.Stringer("resource_type", resource.Type), clientText("resource", resource.Name), zap.String("api", apikey.Name(api.Int16())),
 		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))...)
 }
 
 // ConnectionRefused implements security.Audit.
-func (a *Audit) ConnectionRefused(who security.Requester, why error) {
+func (a *Audit) ConnectionRefused(who security.Requester, reason error) {
 	fields, ok := a.connections.allow(who.Host)
 	if !ok {
 		return
 	}
-	if who.ClientID != "" { // most are rejected before they send one
+	if who.ClientID != "" { // most connections are rejected before they send a client ID
 		fields = append(fields, clientText("client_id", who.ClientID))
 	}
 	a.log.Info("a connection was refused", append(fields,
-		reasonField(why), zap.String("listener", who.Listener), clientText("host", who.Host))...)
+		reasonField(reason), zap.String("listener", who.Listener), clientText("host", who.Host))...)
 }
 
-// Changed implements security.ChangeAudit. Only refused changes are rate limited.
-func (a *Audit) Changed(who security.Requester, key kmsg.Key, c security.Change) {
+// Changed implements security.ChangeAudit. It records an administrative change. Only the lines
+// about rejected changes are rate limited.
+func (a *Audit) Changed(who security.Requester, api kmsg.Key, c security.Change) {
 	var fields []zap.Field
 	if c.Outcome == security.ChangeRefused {
 		var ok bool
@@ -121,7 +122,7 @@ func (a *Audit) Changed(who security.Requester, key kmsg.Key, c security.Change)
 		}
 	}
 	a.log.Info("a change was requested", append(fields,
-		clientText("principal", who.Principal.String()), zap.String("api", apikey.Name(key.Int16())),
+		clientText("principal", who.Principal.String()), zap.String("api", apikey.Name(api.Int16())),
 		zap.String("resource_type", c.ResourceType), clientText("resource", c.Resource), list("details", c.Details, sanitize),
 		zap.String("outcome", string(c.Outcome)), list("errors", c.Errors, func(code int16) string { return kerr.TypedErrorForCode(code).Message }),
 		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))...)
@@ -136,10 +137,10 @@ func (a *Audit) Imported(who security.Requester, topic, source string) {
 		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))
 }
 
-// reasonField returns the log field "reason", or no field if why is nil.
-func reasonField(why error) zap.Field {
-	if why == nil {
+// reasonField returns the log field "reason", or no field if reason is nil.
+func reasonField(reason error) zap.Field {
+	if reason == nil {
 		return zap.Skip()
 	}
-	return clientText("reason", why.Error())
+	return clientText("reason", reason.Error())
 }

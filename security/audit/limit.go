@@ -14,8 +14,8 @@ import (
 )
 
 // maxSources bounds the number of addresses that have their own rate limiter.
-// The least recently seen one is evicted, which resets its limit. The overall
-// rate limit still applies.
+// The least recently seen address is evicted, which resets its limit. The
+// overall rate limit still applies.
 const maxSources = 4096
 
 // lineLimiter rate limits the lines of one event type.
@@ -24,9 +24,9 @@ type lineLimiter struct {
 	perSource       int                // lines per minute from one IPv4 address or IPv6 /64 network
 
 	mu         sync.Mutex
-	all        *rate.Limiter
-	sources    *simplelru.LRU[netip.Addr, *rate.Limiter]
-	suppressed int // lines suppressed since the last one that was logged
+	all        *rate.Limiter                             // the overall limit
+	sources    *simplelru.LRU[netip.Addr, *rate.Limiter] // the limit of each address
+	suppressed int                                       // lines suppressed since the last one that was logged
 }
 
 func newLineLimiter(cfg Config, counter prometheus.Counter) *lineLimiter {
@@ -46,25 +46,25 @@ func perMinute(n int) *rate.Limiter {
 	return rate.NewLimiter(rate.Every(time.Minute/time.Duration(n)), n)
 }
 
-// allow reports whether a line may be logged now. If lines were suppressed
-// before it, allow also returns a log field with their number.
-func (k *lineLimiter) allow(host string) (fields []zap.Field, ok bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+// allow reports whether a line about the client at host may be logged now. If
+// earlier lines were suppressed, it also returns a log field with their number.
+func (l *lineLimiter) allow(host string) (fields []zap.Field, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	source := security.Source(host) // the IPv4 address, or the IPv6 /64 network
-	limiter, known := k.sources.Get(source)
+	limiter, known := l.sources.Get(source)
 	if !known {
-		limiter = perMinute(k.perSource)
-		k.sources.Add(source, limiter)
+		limiter = perMinute(l.perSource)
+		l.sources.Add(source, limiter)
 	}
-	if !limiter.Allow() || !k.all.Allow() {
-		k.suppressed++
-		k.suppressedTotal.Inc()
+	if !limiter.Allow() || !l.all.Allow() {
+		l.suppressed++
+		l.suppressedTotal.Inc()
 		return nil, false
 	}
-	if k.suppressed > 0 {
-		fields = append(fields, zap.Int("left_out_before", k.suppressed))
-		k.suppressed = 0
+	if l.suppressed > 0 {
+		fields = append(fields, zap.Int("left_out_before", l.suppressed))
+		l.suppressed = 0
 	}
 	return fields, true
 }

@@ -37,7 +37,7 @@ func sanitize(s string) string {
 			if r, size := utf8.DecodeLastRuneInString(s); r != utf8.RuneError || size > 1 {
 				break
 			}
-			s = s[:len(s)-1] // part of a split character
+			s = s[:len(s)-1] // drop a byte of a character that the cut has split
 		}
 	}
 	var b strings.Builder

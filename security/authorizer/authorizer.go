@@ -1,14 +1,15 @@
 // Package authorizer selects the authorizer that the configuration names. Plugins
-// register candidates, and only the selected one is created.
+// register the available authorizers as candidates, and only the selected one is
+// created.
 //
 // An authorizer is registered by an fx option that provides an [Out] with its
-// name and constructor:
+// name and constructor. acls.Candidate is such an option:
 //
 //	fx.Options(authorizer.Module, acls.Candidate)
 //
-// Other modules add theirs in the same way. An authorizer that also implements
-// security.ACLs can be managed with kafka-acls (DescribeAcls, CreateAcls and
-// DeleteAcls). This package handles super users, so authorizers need not.
+// An authorizer that also implements security.ACLs can be managed with
+// kafka-acls (DescribeAcls, CreateAcls and DeleteAcls). This package handles
+// super users, so authorizers do not have to.
 package authorizer
 
 import (
@@ -28,7 +29,8 @@ type Candidate struct {
 	Make func() (security.Authorizer, error)
 }
 
-// key describes the configuration key that selects a candidate. It also accepts [None].
+// key describes the configuration key that selects a candidate. Words lists the values that
+// the key accepts besides the candidates' names.
 var key = choice.Key[Candidate]{
 	Name: "authorization.authorizer", Kind: "authorizers", NameOf: func(c Candidate) string { return c.Name }, Words: []string{None},
 }

@@ -14,8 +14,9 @@ type Out struct {
 }
 
 // Module provides the selected security.Authorizer and its security.ACLs;
-// either is nil if there is none. It requires a [Config]. An unknown or
-// ambiguous name fails the startup.
+// both are nil if authorization is disabled, and the ACLs are nil if the
+// authorizer does not implement them. Module requires a [Config]. An unknown or
+// ambiguous authorizer name fails the startup.
 var Module = fx.Module("authorizer", fx.Provide(provide, validValues))
 
 type params struct {
@@ -30,12 +31,13 @@ type results struct {
 	ACLs       security.ACLs
 }
 
-// validValues tells the configuration check which values authorization.authorizer accepts.
+// validValues lists the values that authorization.authorizer accepts. key.Tell packages them for
+// the validation of the configuration.
 func validValues(p params) choice.Out { return key.Tell(p.Candidates) }
 
 // provide creates the selected authorizer, and wraps it so that super users are allowed everything.
 func provide(p params) (results, error) {
-	users, err := p.Config.superUsers()
+	superUsers, err := p.Config.superUsers()
 	if err != nil {
 		return results{}, err
 	}
@@ -45,5 +47,5 @@ func provide(p params) (results, error) {
 		return results{}, err
 	}
 	acls, _ := selected.(security.ACLs)
-	return results{Authorizer: withSuperUsers{users, selected}, ACLs: acls}, nil
+	return results{Authorizer: withSuperUsers{superUsers, selected}, ACLs: acls}, nil
 }

@@ -1,5 +1,5 @@
 // Package iggypermissions is the authorizer "iggy": a client has the permissions of the Iggy user
-// with the same name.
+// with the same name. Iggy is the streaming server in which the gateway stores its topics.
 //
 // The gateway looks up users with its own Iggy account, which needs the permission read_users.
 // Results are cached for [Config.CacheTime] and refreshed in the background before they expire, so
@@ -37,8 +37,8 @@ import (
 )
 
 const (
-	// maxUsers bounds the number of cached users. The least recently used one is
-	// evicted, and is looked up again when it returns.
+	// maxUsers bounds the number of cached users. The least recently used user
+	// is evicted, and is looked up again at that user's next request.
 	maxUsers = 10_000
 	// retryInterval is the pause after a failed lookup of a user.
 	retryInterval = time.Second
@@ -48,8 +48,8 @@ const (
 	// streamMapTTL is how long the names of Iggy's streams and topics (iggy.Places) are cached.
 	// Permissions refer to them only by numeric ID.
 	streamMapTTL = time.Second
-	// logInterval is the minimum time between two log lines about rejected
-	// lookups.
+	// logInterval is the minimum time between two log lines about lookups that the
+	// server rejected.
 	logInterval = time.Minute
 )
 
@@ -62,7 +62,7 @@ type Server interface {
 	Places(ctx context.Context) (iggy.Places, error)
 	// StreamOf returns the stream that holds a Kafka topic, or would hold it.
 	StreamOf(topic string) string
-	// Mapped reports whether iggy.topic_map spreads the topics over several streams.
+	// Mapped reports whether the setting iggy.topic_map spreads the topics over several streams.
 	Mapped() bool
 }
 
@@ -70,8 +70,8 @@ type Server interface {
 type Config struct {
 	// CacheTime is how long permissions are cached while the server is reachable.
 	CacheTime time.Duration
-	// StaleTime is how long they are used while it is unreachable; at least
-	// CacheTime.
+	// StaleTime is how long cached permissions are used while the server is
+	// unreachable. It is at least CacheTime.
 	StaleTime time.Duration
 	// MaxACLs is the maximum number of ACLs in a listing of the permissions.
 	MaxACLs int
@@ -90,14 +90,14 @@ type Authorizer struct {
 	mu    sync.Mutex
 	users *simplelru.LRU[string, entry]
 
-	streamMap cachedValue[iggy.Places]    // locations of topics
+	streamMap cachedValue[iggy.Places]    // names of streams and topics, by numeric ID
 	list      cachedValue[[]security.ACL] // all permissions, as DescribeACLs lists them
 }
 
 // entry is the cached state of a user.
 type entry struct {
 	grants    *grants   // the user's permissions; nil if not known
-	fetchedAt time.Time // when the lookup of grants began
+	fetchedAt time.Time // when the lookup that returned the permissions began
 	failedAt  time.Time // when the last lookup failed; zero if it succeeded
 }
 
@@ -266,13 +266,13 @@ func (a *Authorizer) fetchGrants(ctx context.Context, name string) (*grants, err
 	case user.Username != name:
 		return noGrants, nil
 	}
-	var places iggy.Places
+	var namesByID iggy.Places
 	if user.Permissions != nil && len(user.Permissions.Streams) > 0 {
-		if places, err = a.streamMap.get(ctx, streamMapTTL, a.server.Places); err != nil {
+		if namesByID, err = a.streamMap.get(ctx, streamMapTTL, a.server.Places); err != nil {
 			return nil, err
 		}
 	}
-	return newGrants(user, places), nil
+	return newGrants(user, namesByID), nil
 }
 
 // isRejection reports whether an error is a rejection by the server, as opposed to

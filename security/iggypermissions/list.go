@@ -17,9 +17,11 @@ import (
 )
 
 // This file presents Iggy's permissions as read-only Kafka ACLs, so that kafka-acls can list them.
+// Iggy groups topics into streams, and grants permissions globally, for a stream or for a topic. The
+// type grants holds one user's permissions, and the type rights is a bit set of topic permissions.
 
-// listTTL is how long the listing of all permissions is cached. A DeleteAcls
-// request reads it once per filter.
+// listTTL is how long the listing of all permissions is cached. The cache
+// helps a DeleteAcls request, which reads the listing once per filter.
 const listTTL = time.Second
 
 // errReadOnly is returned for every attempt to change permissions.
@@ -44,19 +46,20 @@ func (a *Authorizer) DescribeACLs(ctx context.Context, filter security.ACLFilter
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
-	var chosen []security.ACL
+	var matched []security.ACL
 	for _, acl := range all {
 		if acls.Chooses(filter, acl) { // the filter matches the ACL
-			chosen = append(chosen, acl)
+			matched = append(matched, acl)
 		}
 	}
-	return chosen, nil
+	return matched, nil
 }
 
-// listAll fetches all users and converts their permissions. It fails once there
-// are more than MaxACLs.
+// listAll fetches all users and converts their permissions to ACLs. It fails if
+// that gives more than Config.MaxACLs.
 func (a *Authorizer) listAll(ctx context.Context) ([]security.ACL, error) {
-	places, err := a.streamMap.get(ctx, streamMapTTL, a.server.Places)
+	// Places returns the names of the streams and topics, by their numeric IDs.
+	namesByID, err := a.streamMap.get(ctx, streamMapTTL, a.server.Places)
 	if err != nil {
 		return nil, err
 	}
@@ -69,11 +72,11 @@ func (a *Authorizer) listAll(ctx context.Context) ([]security.ACL, error) {
 		user, err := a.server.User(ctx, name)
 		switch {
 		case errors.Is(err, client.ErrNoUser):
-			continue // it was deleted meanwhile
+			continue // the user was deleted meanwhile
 		case err != nil:
 			return nil, a.listingError(err)
 		}
-		all = append(all, a.aclsOf(security.User(name), newGrants(user, places), places)...)
+		all = append(all, a.aclsOf(security.User(name), newGrants(user, namesByID), namesByID)...)
 		if len(all) > a.cfg.MaxACLs {
 			return nil, security.Refuse(kerr.PolicyViolation, "The Iggy permissions map to more than %d ACLs (authorization.max_acls).", a.cfg.MaxACLs)
 		}
@@ -82,7 +85,8 @@ func (a *Authorizer) listAll(ctx context.Context) ([]security.ACL, error) {
 	return all, nil
 }
 
-// listingError converts the error of a failed lookup into the error of a listing.
+// listingError returns the error that DescribeACLs reports for a failed lookup. A rejection by the
+// Iggy server is logged and becomes UNKNOWN_SERVER_ERROR. Other errors are returned unchanged.
 func (a *Authorizer) listingError(err error) error {
 	a.logRejection(err)
 	if !isRejection(err) {
@@ -91,10 +95,10 @@ func (a *Authorizer) listingError(err error) error {
 	return security.Refuse(kerr.UnknownServerError, "The Iggy server rejected the gateway's request for user permissions.")
 }
 
-// aclsOf returns the ACLs that are equivalent to a user's permissions. Rights on all topics become
-// wildcard ACLs, and a single topic gets ACLs only for what it allows beyond those. places has the
-// names of the existing streams and topics.
-func (a *Authorizer) aclsOf(who security.Principal, g *grants, places iggy.Places) []security.ACL {
+// aclsOf returns the ACLs that are equivalent to a user's permissions. Permissions on all topics
+// become wildcard ACLs. A single topic gets ACLs only for the operations that the wildcard ACLs do
+// not allow. namesByID has the names of the existing streams and topics.
+func (a *Authorizer) aclsOf(who security.Principal, g *grants, namesByID iggy.Places) []security.ACL {
 	if who == security.Anonymous {
 		return nil // an Iggy user named ANONYMOUS is denied everything
 	}
@@ -106,7 +110,7 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, places iggy.Place
 		})
 	}
 	everywhere := g.global
-	// Without a mapping of topics to streams, all topics are in one stream, so the rights on that
+	// Without a mapping of topics to streams, all topics are in one stream, so permissions on that
 	// stream apply to every topic.
 	if !a.server.Mapped() {
 		for _, r := range g.streams { // there is only one stream
@@ -114,7 +118,7 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, places iggy.Place
 		}
 	}
 	eachTopicOperation(everywhere, 0, func(op kmsg.ACLOperation) { allow(kmsg.ACLResourceTypeTopic, "*", op) })
-	for _, topic := range places.Topics {
+	for _, topic := range namesByID.Topics {
 		onTopic := g.streams[a.server.StreamOf(topic)] | g.topics[topic]
 		eachTopicOperation(onTopic, everywhere, func(op kmsg.ACLOperation) { allow(kmsg.ACLResourceTypeTopic, topic, op) })
 	}
@@ -133,7 +137,8 @@ func (a *Authorizer) aclsOf(who security.Principal, g *grants, places iggy.Place
 	return list
 }
 
-// eachTopicOperation calls yield for every operation that granted allows and except does not.
+// eachTopicOperation calls yield for every topic operation that the permissions in granted allow,
+// unless those in except allow it too.
 func eachTopicOperation(granted, except rights, yield func(kmsg.ACLOperation)) {
 	for _, rule := range topicRules {
 		if allowsTopic(granted, rule.operation) && !allowsTopic(except, rule.operation) {

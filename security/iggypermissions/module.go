@@ -16,8 +16,8 @@ import (
 const Name = "iggy"
 
 // Candidate adds the authorizer "iggy" to those that the configuration can
-// select. It requires the Iggy backend, and checks at startup that the gateway
-// may read users.
+// select. The authorizer requires the Iggy backend, and checks at startup that
+// the gateway's Iggy account may read the server's users.
 var Candidate = fx.Module("iggypermissions", fx.Provide(provide))
 
 type params struct {

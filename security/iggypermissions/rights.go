@@ -8,11 +8,12 @@ import (
 )
 
 // This file maps Iggy's permissions to Kafka operations. Iggy groups topics into streams, and
-// grants permissions globally, for a stream or for a topic. They are first reduced to a set of
-// rights for each of those levels (grants). topicRules and otherRules then say which rights each
-// Kafka operation requires. In Iggy's terms, to poll is to consume and to send is to produce.
+// grants permissions globally, for a stream or for a topic. newGrants first reduces a user's
+// permissions to one bit set, of type rights, for each of those scopes. topicRules and otherRules
+// then list which rights each Kafka operation requires. In Iggy's terms, to poll is to consume and
+// to send is to produce.
 
-// rights is a set of permissions on a topic.
+// rights is a bit set of permissions on a topic.
 type rights uint8
 
 const (
@@ -55,13 +56,14 @@ type grants struct {
 	// hold on at least one.
 	onEveryTopic, onSomeTopic rights
 
+	// These are Iggy's global permissions read_servers, manage_servers and manage_users.
 	readServers, manageServers, manageUsers bool
 }
 
-// newGrants converts an Iggy user's permissions. places translates the numeric stream and topic IDs in
-// them to names. Permissions for streams and topics that the gateway does not expose to Kafka
-// clients are ignored.
-func newGrants(user iggcon.UserInfoDetails, places iggy.Places) *grants {
+// newGrants converts an Iggy user's permissions. They refer to streams and topics by numeric ID,
+// and namesByID (an iggy.Places) maps those IDs to names. Permissions for streams and topics that
+// the gateway does not expose to Kafka clients are ignored.
+func newGrants(user iggcon.UserInfoDetails, namesByID iggy.Places) *grants {
 	g := &grants{}
 	p := user.Permissions
 	if p == nil || user.Status != iggcon.Active {
@@ -70,12 +72,12 @@ func newGrants(user iggcon.UserInfoDetails, places iggy.Places) *grants {
 	g.global = globalRights(p.Global)
 	g.readServers, g.manageServers = p.Global.ReadServers || p.Global.ManageServers, p.Global.ManageServers
 	g.manageUsers = p.Global.ManageUsers
-	g.addStreams(p.Streams, places)
+	g.addStreams(p.Streams, namesByID)
 	g.onEveryTopic, g.onSomeTopic = g.global, g.global
 	// A right that the user has on every stream of the gateway applies to all topics, provided that
-	// none of those streams has yet to be created (places.Missing).
-	if common := all; len(places.Streams) > 0 && !places.Missing {
-		for _, name := range places.Streams {
+	// all of those streams exist. Missing is true if one has not been created yet.
+	if common := all; len(namesByID.Streams) > 0 && !namesByID.Missing {
+		for _, name := range namesByID.Streams {
 			common &= g.streams[name]
 		}
 		g.onEveryTopic |= common
@@ -89,16 +91,16 @@ func newGrants(user iggcon.UserInfoDetails, places iggy.Places) *grants {
 	return g
 }
 
-func (g *grants) addStreams(streams map[int]*iggcon.StreamPermissions, places iggy.Places) {
+func (g *grants) addStreams(streams map[int]*iggcon.StreamPermissions, namesByID iggy.Places) {
 	g.streams, g.topics = map[string]rights{}, map[string]rights{}
 	for id, stream := range streams {
-		name, known := places.Streams[uint32(id)] // #nosec G115 -- the server has ids of 32 bits
+		name, known := namesByID.Streams[uint32(id)] // #nosec G115 -- the server has ids of 32 bits
 		if !known || stream == nil {
 			continue
 		}
 		g.streams[name] = streamRights(*stream)
 		for topic, p := range stream.Topics {
-			if name, known := places.Topics[iggy.Place{Stream: uint32(id), Topic: uint32(topic)}]; known && p != nil { // #nosec G115 -- the server has ids of 32 bits
+			if name, known := namesByID.Topics[iggy.Place{Stream: uint32(id), Topic: uint32(topic)}]; known && p != nil { // #nosec G115 -- the server has ids of 32 bits
 				g.topics[name] = topicRights(*p)
 			}
 		}

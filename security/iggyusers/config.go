@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Name is this password source's name in sasl.plain.passwords.
+// Name is the value of sasl.plain.passwords that makes PLAIN check passwords with the Iggy server.
 const Name = "iggy"
 
 // Config is the section "sasl.iggy".
@@ -38,7 +38,7 @@ const (
 	maxCacheTime = time.Hour
 	// maxTimeout is the time after which package sasl abandons a step of an authentication.
 	maxTimeout = 10 * time.Second
-	maxLogins  = 1000
+	maxLogins  = 1000 // applies to both max_logins and login_rate
 )
 
 // Validate reports every invalid value, one per line.

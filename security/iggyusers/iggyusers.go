@@ -1,6 +1,6 @@
 // Package iggyusers lets the users of an Iggy server authenticate with PLAIN,
-// using their Iggy names and passwords. It is the choice "iggy" of
-// sasl.plain.passwords.
+// using their Iggy names and passwords. It is selected by setting
+// sasl.plain.passwords to "iggy".
 //
 // Only the server can check a password, so each check is an Iggy login on a separate connection. A
 // login blocks a thread of the server for about 30 ms, and that thread also serves messages. Checks
@@ -9,12 +9,12 @@
 //   - A correct password is cached for [Config.CacheTime].
 //   - Concurrent clients with the same user and password share one check.
 //   - The concurrency, rate and queue length of checks are limited. Before
-//     that, core/sasl slows down addresses that have failed
+//     that, core/sasl slows down IP addresses that have failed to authenticate
 //     (sasl.failure_delay).
 //
 // The cache holds a keyed hash of each user's last correct password. Wrong passwords are not
-// cached, so a new password works at once. The old one keeps working until the new one is used or
-// CacheTime has passed. A deleted or inactive user can likewise authenticate for up to CacheTime.
+// cached, so a new password works at once. The old password keeps working until the new one is used
+// or CacheTime has passed. A deleted or inactive user can likewise authenticate for up to CacheTime.
 // Connections that are already open stay open; sasl.max_reauth limits for how long.
 package iggyusers
 
@@ -42,7 +42,7 @@ const (
 	// plus the user name. The least recently used one is evicted, and is checked
 	// again at its user's next login.
 	maxCached = 10_000
-	// maxWaiting bounds the checks that are queued for the server. Further ones fail at once. The
+	// maxWaiting bounds the checks that are queued for the server. Further checks fail at once. The
 	// gateway runs at most sasl.max_logins authentications at a time, and a long queue here would
 	// use up that limit and block the clients whose passwords are cached.
 	maxWaiting = 8
@@ -79,7 +79,7 @@ type Passwords struct {
 	work         *tasks.Group  // runs the checks, so that Close can cancel them
 }
 
-// New returns a password source for a server. It must be closed.
+// New returns a Passwords that checks passwords with server. The caller must close it.
 func New(server Server, cfg Config) *Passwords {
 	return &Passwords{
 		server: server, cfg: cfg, cache: passwordcache.New[time.Time](maxCached),
@@ -100,12 +100,12 @@ func (p *Passwords) Verify(ctx context.Context, _ security.Requester, user, pass
 	if p.isCached(user, hash) {
 		return nil
 	}
-	until, cached := p.cache.Peek(user) // whether another password of the user is cached
+	expiry, cached := p.cache.Peek(user) // cached: the cache holds a different password for the user
 	err := p.check(ctx, began, user, password, hash)
-	// If the server could not check the password while another one is cached, the client has still
-	// learned that its guess is not the cached one. ErrCacheMismatch makes the attempt count toward
-	// the limit on failures.
-	if err != nil && !errors.Is(err, plain.ErrWrong) && cached && began.Before(until) {
+	// plain.ErrWrong means wrong credentials; any other error means that the server could not check
+	// them. If a different password is cached, the client has still learned that its guess is not
+	// that password. ErrCacheMismatch makes the attempt count toward the limit on failures.
+	if err != nil && !errors.Is(err, plain.ErrWrong) && cached && began.Before(expiry) {
 		return fmt.Errorf("%w (%w)", err, sasl.ErrCacheMismatch)
 	}
 	return err
@@ -122,13 +122,13 @@ func (p *Passwords) check(ctx context.Context, began time.Time, user, password s
 	}
 }
 
-// verifyError converts the server's result into that of Verify. It delays a
-// rejection until minRejectionTime after began.
+// verifyError converts the server's result into the error that Verify returns.
+// It delays a rejection until minRejectionTime has passed since began.
 func (p *Passwords) verifyError(ctx context.Context, began time.Time, err error) error {
 	switch {
 	case errors.Is(err, client.ErrWrongPassword):
-		// Name the password source for the audit log: a password that was set for
-		// SCRAM does not work here.
+		// The audit log should show that Iggy checked the password, because a password
+		// that was set for SCRAM does not work here.
 		err = fmt.Errorf("%w in the Iggy server", plain.ErrWrong)
 	case errors.Is(err, client.ErrInactive):
 		err = fmt.Errorf("%w: %w", plain.ErrWrong, err)
@@ -140,8 +140,8 @@ func (p *Passwords) verifyError(ctx context.Context, began time.Time, err error)
 
 // isCached reports whether the password is cached and has not expired.
 func (p *Passwords) isCached(user string, hash passwordcache.Digest) bool {
-	until, ok := p.cache.Lookup(user, hash)
-	if ok && !time.Now().Before(until) {
+	expiry, ok := p.cache.Lookup(user, hash)
+	if ok && !time.Now().Before(expiry) {
 		p.cache.Forget(user, hash)
 		return false
 	}

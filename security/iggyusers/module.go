@@ -9,9 +9,9 @@ import (
 	"github.com/iggykafka/gateway/security/plain"
 )
 
-// Candidate adds the Iggy server's users to the choices of
-// sasl.plain.passwords. "auto" selects them if the backend is Iggy. The
-// [Config] is optional.
+// Candidate adds the value "iggy" to sasl.plain.passwords. With it, PLAIN
+// passwords are checked against the Iggy server's users. The value "auto" also
+// selects it if the backend is Iggy. The [Config] is optional.
 var Candidate = fx.Module("iggyusers", fx.Provide(provide))
 
 type params struct {

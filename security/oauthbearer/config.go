@@ -87,7 +87,7 @@ var algorithms = []string{
 const (
 	minRefresh = 10 * time.Second
 	maxSkew    = 10 * time.Minute
-	maxPeriod  = 365 * 24 * time.Hour
+	maxPeriod  = 365 * 24 * time.Hour // the maximum of jwks_refresh
 )
 
 // Validate reports every invalid value, one per line.
@@ -100,7 +100,7 @@ func (c Config) Validate() error {
 		if err := checkURL(u); err != nil {
 			invalid("jwks", "%v", err)
 		}
-	} else if strings.Contains(c.JWKS, "://") { // not quoted, because it may contain a password
+	} else if strings.Contains(c.JWKS, "://") { // the error omits the value, which may contain a password
 		invalid("jwks", "is not a valid URL; set it to a URL such as https://HOST/PATH, or to a file path")
 	}
 	if u, isURL := c.url(); c.JWKSCA != "" && (!isURL || u.Scheme != "https") {
@@ -163,7 +163,7 @@ func (c Config) warn(log *zap.Logger) {
 	}
 }
 
-// url parses JWKS, and reports whether it is a URL rather than a file path.
+// url parses c.JWKS, and reports whether it is a URL rather than a file path.
 func (c Config) url() (*url.URL, bool) {
 	u, err := url.Parse(c.JWKS)
 	if err != nil || !strings.Contains(c.JWKS, "://") {
@@ -173,7 +173,7 @@ func (c Config) url() (*url.URL, bool) {
 }
 
 // checkURL rejects a URL that is unsafe for fetching keys. An attacker who can
-// change them in transit can authenticate as anyone.
+// change the keys in transit can authenticate as anyone.
 func checkURL(u *url.URL) error {
 	switch {
 	case u.Host == "":

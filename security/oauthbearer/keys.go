@@ -21,7 +21,7 @@ const (
 	// maxKeySetSize is the maximum size of a key set, in bytes.
 	maxKeySetSize = 1 << 20
 	// maxKeys is the maximum number of keys in a set. A token without a key ID is
-	// tried with each.
+	// tried with every key.
 	maxKeys = 100
 	// fetchTimeout bounds one load of the key set.
 	fetchTimeout = 10 * time.Second
@@ -48,7 +48,7 @@ type Keys struct {
 	parseErr error               // why the last content was not a valid key set
 	failed   atomic.Bool         // the last load failed
 	loads    atomic.Uint64       // how often the keys were replaced
-	watcher  *tasks.Group
+	watcher  *tasks.Group        // runs the background reloads
 }
 
 // source is a file or URL that provides a key set.
@@ -74,7 +74,7 @@ func NewKeys(c Config, log *zap.Logger) *Keys {
 }
 
 // Start loads the keys, and reloads them in the background until Stop. An
-// unreadable file is an error. An unreachable server is only logged.
+// unreadable file is an error. An unreachable URL is only logged.
 func (k *Keys) Start(ctx context.Context) error {
 	if err := k.checkRemote(); err != nil {
 		return err
@@ -91,7 +91,8 @@ func (k *Keys) Start(ctx context.Context) error {
 	return nil
 }
 
-// checkRemote reports an unusable CA or token file.
+// checkRemote returns an error if the key set is fetched from a URL, and the CA file or bearer token
+// file for that request is unusable.
 func (k *Keys) checkRemote() (err error) {
 	if r, ok := k.source.(*remote); ok {
 		_, _, err = r.prepare() // reads the files, and sends no request
@@ -105,8 +106,8 @@ func (k *Keys) isFile() bool {
 	return ok
 }
 
-// Check validates the local files as Start would. It does not contact a server,
-// because the gateway starts even if that is unreachable.
+// Check validates the local files as Start would. It does not contact the JWKS
+// endpoint, because the gateway starts even if the endpoint is unreachable.
 func (c Config) Check() error {
 	k := NewKeys(c, zap.NewNop())
 	if c.JWKS == "" || !k.isFile() {
@@ -192,8 +193,8 @@ func (k *Keys) load(ctx context.Context) error {
 	return k.loadLocked(ctx)
 }
 
-// mayBeStale reports whether an unknown key could still be valid, because the set
-// could not be loaded.
+// mayBeStale reports whether the last load failed or no keys are loaded. A token
+// with an unknown key could then still be valid.
 func (k *Keys) mayBeStale() bool { return k.failed.Load() || k.empty() }
 
 // loadLocked reads the key set and replaces the keys. After an error, the previous keys stay in
@@ -251,8 +252,9 @@ func parseSet(raw []byte) ([]jwkset.JWK, error) {
 
 // parseKey reads one entry of a key set, and reports whether it is a public key.
 func parseKey(raw json.RawMessage) (jwkset.JWK, bool) {
-	// Verification needs only the key material. These fields shadow the X.509
-	// parameters, which issuers often get wrong and jwkset would reject the key for.
+	// Verification needs only the key material. These fields hide the X.509
+	// parameters from jwkset: issuers often get them wrong, and jwkset would then
+	// reject the key.
 	var entry struct {
 		jwkset.JWKMarshal
 		URL    json.RawMessage `json:"x5u"`
@@ -263,7 +265,7 @@ func parseKey(raw json.RawMessage) (jwkset.JWK, bool) {
 	if json.Unmarshal(raw, &entry) != nil {
 		return jwkset.JWK{}, false
 	}
-	// The zero options discard private key material.
+	// With empty options, jwkset discards private key material.
 	key, err := jwkset.NewJWKFromMarshal(entry.JWKMarshal, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
 	if err != nil {
 		return jwkset.JWK{}, false

@@ -21,7 +21,7 @@ var (
 	extensionText = regexp.MustCompile(`^[a-zA-Z]+=[\x21-\x7E \t\r\n]+$`)
 )
 
-// separator separates the parts of a message, and ends it when doubled.
+// separator separates the parts of a message. Two separators in a row end the message.
 const separator = "\x01"
 
 // parse reads a client's message (RFC 7628 §3.1). It returns the bearer token and the optional
@@ -55,7 +55,7 @@ func parse(message string) (authzID, token string, err error) {
 	}
 	for _, pair := range pairs[1:] {
 		// A second "auth" could make two parsers see different tokens (RFC 7628
-		// 3.1).
+		// §3.1).
 		if !extensionText.MatchString(pair) || strings.HasPrefix(pair, "auth=") {
 			return "", "", errExtension
 		}
@@ -63,8 +63,8 @@ func parse(message string) (authzID, token string, err error) {
 	return authzID, token, nil
 }
 
-// parseHeader reads the part about channel binding and the authorization id (RFC 5801
-// §4): "n,," or "n,a=alice,".
+// parseHeader reads the GS2 header (RFC 5801 §4), such as "n,," or "n,a=alice,". Its fields are
+// the channel binding flag, where "n" means no channel binding, and the authorization ID.
 func parseHeader(header string) (authzID string, err error) {
 	fields := strings.Split(header, ",")
 	switch {

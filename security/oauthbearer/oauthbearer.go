@@ -1,10 +1,10 @@
 // Package oauthbearer implements SASL/OAUTHBEARER (RFC 7628, KIP-255, KIP-768):
 // the client presents a signed JSON Web Token from an identity provider.
 //
-// A token is valid if it is signed with a key of the key set and an allowed
-// algorithm, has not expired, and has the expected issuer, audience and scopes.
-// One of its claims names the user. The session expires with the token
-// (KIP-368).
+// A token is valid if it is signed with an allowed algorithm and a key from the
+// provider's JSON Web Key Set (JWKS), has not expired, and has the expected
+// issuer, audience and scopes. One of its claims names the user. The session
+// expires with the token (KIP-368).
 //
 // Rejecting an invalid token takes two steps: the server sends a JSON error as a challenge, the
 // client replies, and only then does authentication fail. A malformed message, or an authorization
@@ -87,7 +87,8 @@ func (e *exchange) Next(ctx context.Context, message []byte) ([]byte, *sasl.Logi
 	return []byte{}, &sasl.Login{Principal: security.User(claims.user), Until: claims.expiry}, nil
 }
 
-// failure returns a two-step failure, with answer as its error challenge.
-func (e *exchange) failure(user, answer string, why error) error {
-	return &sasl.Refused{User: user, Message: answer, Answer: []byte(answer), Cause: why}
+// failure returns the error for a rejected token. Package sasl sends the field Answer to the client
+// as an error challenge, and fails the authentication after the client's reply.
+func (e *exchange) failure(user, challenge string, cause error) error {
+	return &sasl.Refused{User: user, Message: challenge, Answer: []byte(challenge), Cause: cause}
 }

@@ -21,7 +21,8 @@ import (
 // Key Set is loaded: a local file and a URL. In both, refreshInterval returns the longest interval
 // between two reads, and read returns nil if the content is known to be unchanged.
 
-// file is a key set in a file, which is read when it has changed.
+// file is a key set in a file. The file is read again only if its size or modification time has
+// changed.
 type file struct {
 	path     string
 	size     int64
@@ -48,14 +49,15 @@ func (f *file) read(context.Context) ([]byte, error) {
 // remote is a key set that is fetched from a URL.
 type remote struct {
 	url *url.URL
-	// ca and tokenFile are optional. They are read for each request, so that they can be rotated.
+	// ca and tokenFile are the optional paths of a CA file and a bearer token file. The files are
+	// read for each request, so that they can be rotated.
 	ca, tokenFile string
 }
 
 // maxRedirects is the maximum number of HTTP redirects to follow.
 const maxRedirects = 3
 
-// prepare reads the files, and returns a client and the headers for one request.
+// prepare reads the CA and token files, and returns a client and the headers for one request.
 func (r *remote) prepare() (*http.Client, http.Header, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.DisableKeepAlives = true // requests are rare

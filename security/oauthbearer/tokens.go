@@ -36,7 +36,7 @@ type Tokens struct {
 	cfg    Config
 	keys   *Keys
 	parser *jwt.Parser
-	// scopeChallenge is the error challenge for a token without the required scopes.
+	// scopeChallenge is the JSON error that a client gets if its token lacks a required scope.
 	scopeChallenge string
 }
 
@@ -46,7 +46,7 @@ type claims struct {
 	expiry time.Time
 }
 
-// NewTokens returns a verifier for tokens that are signed with keys.
+// NewTokens returns a verifier that checks signatures against the given key set.
 func NewTokens(c Config, keys *Keys) (*Tokens, error) {
 	options := []jwt.ParserOption{
 		jwt.WithValidMethods(c.Algorithms), jwt.WithExpirationRequired(), jwt.WithLeeway(c.ClockSkew), jwt.WithStrictDecoding(),
@@ -67,9 +67,10 @@ func NewTokens(c Config, keys *Keys) (*Tokens, error) {
 	return &Tokens{cfg: c, keys: keys, parser: jwt.NewParser(options...), scopeChallenge: string(challenge)}, nil
 }
 
-// verify validates a token and returns its claims. With errScope, it returns
-// the user too. sasl.ErrUnavailable means that the token could not be checked.
-// Errors contain nothing from the token except names of claims and algorithms.
+// verify validates a token and returns its claims. If the error is errScope,
+// the claims are returned too. sasl.ErrUnavailable means that the token could
+// not be checked. Errors contain nothing from the token except names of claims
+// and algorithms.
 func (t *Tokens) verify(ctx context.Context, token string) (claims, error) {
 	tokenClaims := jwt.MapClaims{}
 	parsed, err := t.parse(ctx, token, tokenClaims)
@@ -115,7 +116,7 @@ func (t *Tokens) parse(ctx context.Context, token string, tokenClaims jwt.MapCla
 		lacksKeyID = !hasKeyID
 		return t.keysFor(ctx, parsed)
 	}
-	// A token that names no key is tried with all of them. If none fits, its key may be new.
+	// A token that names no key is tried with every key. If none fits, its key may be new.
 	keyUnknown := func(err error) bool {
 		return errors.Is(err, jwt.ErrTokenUnverifiable) || lacksKeyID && errors.Is(err, jwt.ErrTokenSignatureInvalid)
 	}
@@ -150,6 +151,7 @@ func (t *Tokens) keysFor(ctx context.Context, token *jwt.Token) (set jwt.Verific
 		}
 	}
 	all, err := t.keys.KeyReadAll(ctx)
+	// Keep the keys whose ID, use and algorithm fit the token. An absent use or algorithm fits any.
 	for _, key := range all {
 		if k := key.Marshal(); (!hasKeyID || k.KID == id) && (k.USE == "" || k.USE == jwkset.UseSig) && (k.ALG == "" || k.ALG.String() == token.Method.Alg()) {
 			set.Keys = append(set.Keys, key.Key())

@@ -12,7 +12,7 @@ type Checker interface {
 	Check(ctx context.Context, user, password string) (bool, error)
 }
 
-// Checked adapts a Checker to Passwords.
+// Checked adapts a Checker to the interface Passwords, which reports a wrong password as ErrWrong.
 func Checked(c Checker) Passwords { return checked{c} }
 
 type checked struct{ checker Checker }

@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
-// Candidate is a password source that sasl.plain.passwords can select.
+// Candidate is a password source, a way to verify passwords, that sasl.plain.passwords can select.
 type Candidate struct {
 	Name string
 	// Auto makes this the candidate that the value "auto" selects.
@@ -23,9 +23,10 @@ var key = choice.Key[Candidate]{
 	Name: "sasl.plain.passwords", Kind: "candidates", NameOf: func(c Candidate) string { return c.Name }, Words: []string{Auto},
 }
 
-// Choose returns PLAIN with the named password source. [Auto] selects the
-// candidate with Auto set, or else [Scram]. Without any candidates, it returns
-// a mechanism that is not ready. An unknown or ambiguous name is an error.
+// Choose returns the PLAIN mechanism with the named password source. The name
+// [Auto] selects the candidate whose field Auto is set, or else [Scram]. Without
+// any candidates, Choose returns a disabled mechanism, whose Ready method fails.
+// An unknown or ambiguous name is an error.
 func Choose(name string, candidates []Candidate) (*Mechanism, error) {
 	if name == Auto {
 		name = chooseAuto(candidates)

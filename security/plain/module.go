@@ -32,12 +32,12 @@ var Module = fx.Module("plain", fx.Provide(
 		m, err := Choose(p.Config.Passwords, p.candidates())
 		return sasl.Out{Mechanism: m}, err
 	},
-	// Tell the configuration check which values sasl.plain.passwords accepts.
+	// key.Tell lists the values that sasl.plain.passwords accepts, for validating the configuration.
 	func(p params) choice.Out { return key.Tell(p.candidates()) },
 ))
 
-// candidates returns the candidates of other modules, and "scram" if its module
-// is included.
+// candidates returns the password sources that other modules have registered,
+// plus "scram" if scram.Module is included.
 func (p params) candidates() []Candidate {
 	if p.Scram == nil {
 		return p.Candidates

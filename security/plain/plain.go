@@ -24,8 +24,8 @@ import (
 // Name is the mechanism's name.
 const Name = "PLAIN"
 
-// MaxName is the maximum length of a user name or password, in bytes: RFC
-// 4616's limit of 255, for four-byte characters.
+// MaxName is the maximum length of a user name or password, in bytes. It allows
+// 255 characters, the limit in RFC 4616, of four bytes each.
 const MaxName = 4 * 255
 
 // Passwords verifies passwords. It is called from up to sasl.max_logins
@@ -38,8 +38,8 @@ type Passwords interface {
 	Verify(ctx context.Context, who security.Requester, user, password string) error
 }
 
-// ErrWrong is what Passwords return for a wrong password, and for a user that does
-// not exist.
+// ErrWrong is returned by Passwords.Verify for a wrong password or an unknown
+// user.
 var ErrWrong = errors.New("wrong user name or password")
 
 // Error messages, worded as in Kafka.
@@ -72,13 +72,13 @@ func (m *Mechanism) Begin(who security.Requester) sasl.Exchange {
 	return &exchange{passwords: m.passwords, who: who}
 }
 
-// User implements sasl.UserNamer.
+// User implements sasl.UserNamer. It returns the user name in a client's token.
 func (*Mechanism) User(token []byte) string {
 	_, user, _, _ := parse(string(token)) // empty after an error
 	return user
 }
 
-// exchange is one authentication, which has a single token.
+// exchange is one authentication, in which the client sends a single message, the token.
 type exchange struct {
 	passwords Passwords
 	who       security.Requester

@@ -28,9 +28,9 @@ const (
 
 // accounts tracks the usage of clients. It is safe for concurrent use.
 type accounts struct {
-	windows          windows
-	capacity         int // maximum size of a shard's byKey
-	overflowCapacity int // maximum size of a shard's byUser
+	windows          windows // number and length of the time windows over which usage is summed
+	capacity         int     // maximum size of a shard's byKey
+	overflowCapacity int     // maximum size of a shard's byUser
 	seed             maphash.Seed
 	shards           [shards]shard
 }
@@ -42,14 +42,15 @@ type shard struct {
 	// byKey. A user who invents client IDs therefore cannot use up the quota of
 	// other users.
 	byUser map[key]*account
-	// lastSweep is when idle accounts were last removed.
+	// lastSweep is when idle accounts were last removed, as time since the quota manager was created.
 	lastSweep time.Duration
 	// shared has one account per quota kind, for clients that do not fit in byUser
-	// either.
+	// either. PartitionChanges is the highest kind.
 	shared [security.PartitionChanges + 1]account
 }
 
-// key identifies an account.
+// key identifies an account. user or client is empty if the quota is shared across all users or all
+// client IDs.
 type key struct {
 	kind         security.QuotaKind
 	user, client string
@@ -74,8 +75,8 @@ func newAccounts(w windows, limit int) *accounts {
 }
 
 // get returns the account for a key, and creates it if necessary. If the key's shard is full, it
-// returns the overflow account of user, or else the shared one. now is the time since the quota
-// manager was created.
+// returns the overflow account of the given user, or else the shard's shared account. now is the
+// time since the quota manager was created.
 func (a *accounts) get(k key, user string, now time.Duration) *account {
 	k.user, k.client = hashIfLong(k.user), hashIfLong(k.client)
 	// The factor 3 keeps the two hashes from canceling out if the user and client ID are equal.
@@ -141,17 +142,17 @@ func hashIfLong(name string) string {
 }
 
 // use records usage and returns how long the client must be throttled.
-func (c *account) use(now time.Duration, w windows, kind security.QuotaKind, quota, amount float64) time.Duration {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.quota = quota
+func (a *account) use(now time.Duration, w windows, kind security.QuotaKind, quota, amount float64) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.quota = quota
 	if kind == security.PartitionChanges {
-		c.bucket.fill(now, w, quota)
-		c.bucket.add(w, quota, amount)
-		return c.bucket.throttleTime(quota)
+		a.bucket.fill(now, w, quota)
+		a.bucket.add(w, quota, amount)
+		return a.bucket.throttleTime(quota)
 	}
-	c.rate.add(now, w, amount)
-	throttle := c.rate.throttleTime(now, w, quota)
+	a.rate.add(now, w, amount)
+	throttle := a.rate.throttleTime(now, w, quota)
 	if kind == security.RequestTime {
 		// Cap the delay at one window, so that a client with slow requests still
 		// makes progress.
@@ -162,32 +163,32 @@ func (c *account) use(now time.Duration, w windows, kind security.QuotaKind, quo
 
 // tryUse records usage only if the client is within its quota. Otherwise it
 // returns how long the client must wait.
-func (c *account) tryUse(now time.Duration, w windows, kind security.QuotaKind, quota, amount float64) time.Duration {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.quota = quota
+func (a *account) tryUse(now time.Duration, w windows, kind security.QuotaKind, quota, amount float64) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.quota = quota
 	if kind == security.PartitionChanges {
-		c.bucket.fill(now, w, quota)
-		if throttle := c.bucket.throttleTime(quota); throttle > 0 {
+		a.bucket.fill(now, w, quota)
+		if throttle := a.bucket.throttleTime(quota); throttle > 0 {
 			return throttle
 		}
-		c.bucket.add(w, quota, amount)
+		a.bucket.add(w, quota, amount)
 		return 0
 	}
-	if throttle := c.rate.throttleTime(now, w, quota); throttle > 0 {
+	if throttle := a.rate.throttleTime(now, w, quota); throttle > 0 {
 		return throttle
 	}
-	c.rate.add(now, w, amount)
+	a.rate.add(now, w, amount)
 	return 0
 }
 
 // idle reports whether the account is equivalent to a new one, and so can be
 // removed.
-func (c *account) idle(now time.Duration, kind security.QuotaKind, w windows) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+func (a *account) idle(now time.Duration, kind security.QuotaKind, w windows) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if kind == security.PartitionChanges {
-		return c.bucket.idle(now, w, c.quota)
+		return a.bucket.idle(now, w, a.quota)
 	}
-	return c.rate.idle(now, w)
+	return a.rate.idle(now, w)
 }

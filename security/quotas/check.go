@@ -24,7 +24,8 @@ var (
 	ints      = valueRange{math.MaxInt32, "an INT"}
 )
 
-// The valid quota keys for users and clients, and for IP addresses.
+// clientQuotas has the valid quota keys for users and client IDs, and addressQuotas has those for IP
+// addresses.
 var (
 	clientQuotas = map[string]valueRange{
 		security.ProducedBytes.String():    longs,
@@ -35,16 +36,17 @@ var (
 	addressQuotas = map[string]valueRange{security.ConnectionRateQuota: ints}
 )
 
-// Check validates a quota change. The error is a security.Refusal with Kafka's
-// message. An IP entity must be a literal address: host names are not resolved.
+// Check validates a quota change. The error is a security.Refusal, which holds
+// the error code and message that Kafka would return. An IP entity must be a
+// literal address: host names are not resolved.
 func Check(c security.QuotaChange) error {
-	quotas, err := checkEntity(c.Entity)
+	validKeys, err := checkEntity(c.Entity)
 	if err != nil {
 		return err
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Values)) {
 		if value := c.Values[key]; value != nil {
-			if err := checkValue(quotas, key, *value); err != nil {
+			if err := checkValue(validKeys, key, *value); err != nil {
 				return err
 			}
 		}
@@ -74,7 +76,7 @@ func checkEntity(e security.QuotaEntity) (map[string]valueRange, error) {
 		}
 		name := e[kind]
 		switch {
-		case name == nil: // the default
+		case name == nil: // the default entity of this type
 		case *name == "":
 			return nil, invalid("Empty %s not supported", kind)
 		case len(*name) > maxEntityLength:
@@ -96,11 +98,12 @@ func checkEntity(e security.QuotaEntity) (map[string]valueRange, error) {
 	return addressQuotas, nil
 }
 
-// integerTolerance is the tolerance for a value that must be an integer.
+// integerTolerance is the largest fractional part that is accepted in a value that must be an
+// integer.
 const integerTolerance = 1e-6
 
-func checkValue(quotas map[string]valueRange, key string, v float64) error {
-	r, ok := quotas[key]
+func checkValue(validKeys map[string]valueRange, key string, v float64) error {
+	r, ok := validKeys[key]
 	switch {
 	case !ok:
 		return invalid("Invalid configuration key %s", key)

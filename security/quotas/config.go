@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// The built-in quota managers.
+// The built-in values of Config.Keeper, which selects the quota manager.
 const (
 	None   = "none"   // disables quotas
 	Stored = "stored" // enforces the quotas stored in the backend

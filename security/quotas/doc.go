@@ -18,21 +18,23 @@
 //  8. default client ID
 //  9. the gateway's configuration
 //
-// Usage is counted in accounts. Clients share one account if the same quota
-// applies to them and they have the same user, client ID or both, whichever the
-// quota is set for. So a user's quota covers all of that user's connections
-// together, while the default user quota gives each user a separate account.
+// Usage is counted in accounts. A user quota has one account per user, a client
+// ID quota has one per client ID, and a quota for both has one per pair. So a
+// user's quota covers all of that user's connections together, while the default
+// user quota gives each user a separate account.
 //
 // # Throttling
 //
-// Usage is summed over the most recent windows, by default 11 of one second. A
-// client above its quota is throttled until its rate would be back at the quota
-// without further use: sum/quota, minus the time that the sum covers. Its
-// requests are not rejected. Responses carry the throttle time, and the
-// connection is not read for that long (KIP-219). The delay for request time is
-// at most one window. Partition changes use a token bucket instead, so that
-// they can be rejected; the bucket's capacity is the quota times the length of
-// all windows together.
+// Usage is summed over the most recent windows, by default 11 windows of one
+// second. A client above its quota is throttled until its rate would be back at
+// the quota without further use. That takes sum/quota seconds, minus the time
+// that the sum covers. The client's requests are not rejected. Responses carry
+// the throttle time, and the connection is not read for that long (KIP-219). The
+// request time quota throttles for at most one window.
+//
+// The quota on creating and deleting partitions uses a token bucket instead, so
+// that such requests can be rejected. The bucket's capacity is the quota times
+// the length of all windows together.
 //
 // # Memory
 //

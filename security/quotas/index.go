@@ -16,9 +16,9 @@ const (
 // index finds the quota of a client. It is immutable. Quotas are positive, so 0
 // means none.
 type index struct {
-	kinds       [security.PartitionChanges + 1]levels
-	addresses   map[netip.Addr]float64
-	defaultRate float64 // the quota of all other addresses
+	kinds       [security.PartitionChanges + 1]levels // by quota kind; PartitionChanges is the highest
+	addresses   map[netip.Addr]float64                // connection rate quotas, by IP address
+	defaultRate float64                               // the connection rate quota of all other addresses
 }
 
 // levels are the quotas of one kind, such as produced bytes, in Kafka's order of precedence: the
@@ -51,7 +51,7 @@ type appliedQuota struct {
 // find returns the quota of a client. An empty user name or client ID matches
 // no quota of that type, not even the default.
 func (l *levels) find(user, client string) appliedQuota {
-	// Each result lists the quota, byUser and byClient.
+	// The two booleans in each result are byUser and byClient.
 	if user != "" {
 		if client != "" {
 			if q := l.pairs[pair{user, client}]; q > 0 {

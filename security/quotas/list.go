@@ -24,20 +24,20 @@ func (q *Quotas) DescribeQuotas(ctx context.Context, filters []security.QuotaFil
 	if err := q.reloader.Await(ctx); err != nil {
 		return nil, err
 	}
-	var chosen []security.QuotaEntry
+	var matched []security.QuotaEntry
 	q.mu.RLock()
 	for _, e := range q.list {
 		if matches(e.Entity, filters, strict) {
-			chosen = append(chosen, e)
+			matched = append(matched, e)
 		}
 	}
 	q.mu.RUnlock()
-	slices.SortFunc(chosen, func(a, b security.QuotaEntry) int { return compare(a.Entity, b.Entity) })
-	return chosen, nil
+	slices.SortFunc(matched, func(a, b security.QuotaEntry) int { return compare(a.Entity, b.Entity) })
+	return matched, nil
 }
 
-// matches reports whether an entity matches every filter. With strict, it must
-// have no other types.
+// matches reports whether an entity matches every filter. If strict is set, the
+// entity must also have no entity types besides those in the filters.
 func matches(e security.QuotaEntity, filters []security.QuotaFilter, strict bool) bool {
 	if strict && len(e) != len(filters) {
 		return false
@@ -66,16 +66,16 @@ func compareNames(a, b *string) int {
 
 // compare orders entities: by their types, then by their names, defaults first.
 func compare(a, b security.QuotaEntity) int {
-	kinds := slices.Sorted(maps.Keys(a))
-	order := slices.Compare(kinds, slices.Sorted(maps.Keys(b)))
-	for _, kind := range kinds {
-		order = cmp.Or(order, compareNames(a[kind], b[kind]))
+	types := slices.Sorted(maps.Keys(a))
+	order := slices.Compare(types, slices.Sorted(maps.Keys(b)))
+	for _, entityType := range types {
+		order = cmp.Or(order, compareNames(a[entityType], b[entityType]))
 	}
 	return order
 }
 
 // AlterQuotas implements security.QuotaList. The valid changes are stored
-// atomically, and those of one entity apply in order. A change that would
+// atomically. Changes to the same entity apply in order. A change that would
 // exceed quotas.max_quotas is rejected. If the outcome of the write is unknown,
 // the changes take effect once a reload shows that they were stored.
 func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange, validateOnly bool) []error {
@@ -92,11 +92,11 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 		if errs[i] = Check(c); errs[i] != nil {
 			continue
 		}
-		name := nameOf(c.Entity)
+		name := nameOf(c.Entity) // the name of the entity's backend entry
 		before := list[name]
 		after := withChange(before, c)
 		switch {
-		case maps.Equal(before.Values, after.Values):
+		case maps.Equal(before.Values, after.Values): // nothing changes
 		case len(after.Values) == 0:
 			delete(list, name)
 			writes[name] = nil
@@ -119,7 +119,7 @@ func (q *Quotas) AlterQuotas(ctx context.Context, changes []security.QuotaChange
 		}
 		return errs
 	}
-	q.publish(list)
+	q.publish(list) // puts the quotas into effect
 	return errs
 }
 

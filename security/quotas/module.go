@@ -12,9 +12,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
-// Candidate is a quota manager that quotas.keeper can select. One that also
-// implements security.QuotaList can be managed with kafka-configs
-// (DescribeClientQuotas and AlterClientQuotas).
+// Candidate is a quota manager that the setting quotas.keeper (Config.Keeper)
+// can select. If the manager also implements security.QuotaList, kafka-configs
+// can manage its quotas (DescribeClientQuotas and AlterClientQuotas).
 type Candidate struct {
 	Name string
 	// Make creates the manager. It is called once, and only if this candidate is
@@ -29,8 +29,9 @@ type Out struct {
 }
 
 // Module provides the selected security.Quotas and its security.QuotaList;
-// either is nil if there is none. The [Config] is optional. An unknown or
-// ambiguous name fails the startup.
+// both are nil if quotas are disabled, and the QuotaList is nil if the manager
+// does not implement it. The [Config] is optional. An unknown or ambiguous
+// manager name fails the startup.
 var Module = fx.Module("quotas", fx.Provide(provide, validValues))
 
 // StoredCandidate registers the quota manager "stored", which keeps quotas in
@@ -84,12 +85,14 @@ func orDefault(c Config) Config {
 	return c
 }
 
-// managers describes the configuration key that selects a candidate. It also accepts [None].
+// managers describes the configuration key that selects a candidate. Words lists the values
+// that the key accepts besides the candidates' names.
 var managers = choice.Key[Candidate]{
 	Name: "quotas.keeper", Kind: "keepers", NameOf: func(c Candidate) string { return c.Name }, Words: []string{None},
 }
 
-// validValues tells the configuration check which values quotas.keeper accepts.
+// validValues lists the values that quotas.keeper accepts. managers.Tell packages them for the
+// validation of the configuration.
 func validValues(p params) choice.Out { return managers.Tell(p.Candidates) }
 
 func provide(p params) (results, error) {

@@ -19,9 +19,9 @@ import (
 type Quotas struct {
 	config  Config
 	entries backend.Entries // the backend's key-value store for metadata
-	// createdAt is when New was called. The accounts below measure time from it.
+	// createdAt is when New was called. Usage is timestamped relative to it.
 	createdAt time.Time
-	windows   windows
+	windows   windows // number and length of the time windows over which usage is summed
 	// index serves the lookups of clients' quotas.
 	index    atomic.Pointer[index]
 	accounts *accounts // the recent usage of each client
@@ -43,16 +43,16 @@ func New(entries backend.Entries, c Config) *Quotas {
 	return q
 }
 
-// Close stops any background reload, such as that after a change with an
-// unknown outcome.
+// Close stops any background reload, such as the one that follows a write
+// whose outcome is unknown.
 func (q *Quotas) Close() { q.reloader.Close() }
 
-// Load reads the stored quotas. An unreadable one is an error, because some
-// client would escape its limit.
+// Load reads the stored quotas. An unreadable quota is an error, because
+// skipping it would let a client escape its limit.
 func (q *Quotas) Load(ctx context.Context) error { return q.reloader.Load(ctx) }
 
 func (q *Quotas) load(ctx context.Context) error {
-	stored, err := q.entries.Entries(ctx, kind)
+	stored, err := q.entries.Entries(ctx, kind) // this kind selects the entries that hold quotas
 	if err != nil {
 		return fmt.Errorf("read the quotas: %w", err)
 	}
@@ -112,6 +112,7 @@ func (q *Quotas) Most(who security.Requester, kind security.QuotaKind) float64 {
 // ConnectionRate implements security.Quotas.
 func (q *Quotas) ConnectionRate(host string) float64 { return q.index.Load().connectionRate(host) }
 
+// find returns the quota that applies to a client. Its field quota is 0 if there is no limit.
 func (q *Quotas) find(who security.Requester, kind security.QuotaKind) appliedQuota {
 	l := &q.index.Load().kinds[kind]
 	if !l.hasAny {
@@ -120,7 +121,7 @@ func (q *Quotas) find(who security.Requester, kind security.QuotaKind) appliedQu
 	return l.find(who.Principal.Name, who.ClientID)
 }
 
-// account returns the account that tracks a client's usage of a quota, and the time since q.createdAt.
+// account returns the record of a client's recent usage of a quota, and the time since q.createdAt.
 func (q *Quotas) account(applied appliedQuota, who security.Requester, kind security.QuotaKind) (*account, time.Duration) {
 	k := key{kind: kind}
 	if applied.byUser {

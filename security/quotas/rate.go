@@ -53,9 +53,9 @@ func (r *rate) advance(now time.Duration, w windows) *sample {
 	return &r.samples[r.current]
 }
 
-// measure returns the usage and the time span that it covers. The span is at
-// least all windows but one, so a new client may use that much of its quota in
-// a burst.
+// measure returns the usage and the time span that it covers. The span is padded
+// to at least w.count-1 windows, so a new client may use the quota for that much
+// time in one burst. Expired samples are reset.
 func (r *rate) measure(now time.Duration, w windows) (sum float64, span time.Duration) {
 	oldest := now
 	for i := range r.samples {
@@ -74,7 +74,7 @@ func (r *rate) measure(now time.Duration, w windows) (sum float64, span time.Dur
 }
 
 // throttleTime returns how long it takes, without further use, for the rate to fall to
-// the quota, which is per second. It is zero if the rate is within the quota.
+// the quota, which is an amount per second. It returns zero if the rate is within the quota.
 func (r *rate) throttleTime(now time.Duration, w windows, quota float64) time.Duration {
 	sum, span := r.measure(now, w)
 	if sum/span.Seconds() <= quota {

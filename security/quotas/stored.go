@@ -18,7 +18,7 @@ const kind = format.KindQuota
 // nameOf returns the name of an entity's entry.
 func nameOf(e security.QuotaEntity) string { return string(mustJSON(e)) }
 
-// mustJSON encodes values that cannot fail: maps of strings and finite numbers.
+// mustJSON encodes a map of strings or of finite numbers, for which encoding cannot fail.
 func mustJSON(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {

@@ -15,11 +15,11 @@ import (
 type exchange struct {
 	mechanism    *Mechanism
 	conversation *scram.ServerConversation
-	step         int
+	step         int // number of client messages received
 	user         string
 	known        bool // the user has a credential
-	// clientNonce is the client's part of the nonce, and nonce is the combined
-	// one.
+	// clientNonce is the client's part of the nonce. nonce is the whole nonce: the
+	// client's part followed by the server's.
 	clientNonce, nonce string
 }
 
@@ -49,8 +49,8 @@ func (e *exchange) Next(_ context.Context, token []byte) ([]byte, *sasl.Login, e
 	e.step++
 	switch e.step {
 	case 1:
-		answer, err := e.clientFirst(token)
-		return answer, nil, err
+		serverFirst, err := e.clientFirst(token)
+		return serverFirst, nil, err
 	case 2:
 		return e.clientFinal(token)
 	}
@@ -63,7 +63,7 @@ func (e *exchange) clientFirst(token []byte) ([]byte, error) {
 	if err := checkFirst(message); err != nil {
 		return nil, e.failure(err)
 	}
-	answer, err := e.conversation.Step(message)
+	serverFirst, err := e.conversation.Step(message)
 	switch {
 	case errors.Is(err, errName):
 		return nil, e.failure(errName)
@@ -74,13 +74,13 @@ func (e *exchange) clientFirst(token []byte) ([]byte, error) {
 		return nil, &sasl.Refused{User: e.user, Message: otherUser}
 	}
 	e.clientNonce = strings.TrimPrefix(strings.Split(message, ",")[3], "r=") // checkFirst has validated the field
-	nonce, _, _ := strings.Cut(answer, ",")
+	nonce, _, _ := strings.Cut(serverFirst, ",")
 	e.nonce = strings.TrimPrefix(nonce, "r=")
-	return []byte(answer), nil
+	return []byte(serverFirst), nil
 }
 
 // lookup is the conversation's callback for a user's credential. It returns a
-// fake one for an unknown user.
+// fake credential for an unknown user, to hide which users exist.
 func (e *exchange) lookup(name string) (scram.StoredCredentials, error) {
 	user, err := prepare(name) // normalizes it with SASLprep
 	if err != nil || user == "" {
@@ -102,18 +102,18 @@ func (e *exchange) clientFinal(token []byte) ([]byte, *sasl.Login, error) {
 	if len(token) > maxToken {
 		return nil, nil, e.failure(errFinal)
 	}
-	answer, err := e.conversation.Step(string(token))
+	serverFinal, err := e.conversation.Step(string(token))
 	switch {
 	case err != nil && e.hasDuplicateNonce(string(token)):
 		return nil, nil, e.failure(errDuplicateNonce)
-	case err != nil && answer != scram.ErrInvalidProof:
+	case err != nil && serverFinal != scram.ErrInvalidProof:
 		return nil, nil, e.failure(errFinal)
 	case !e.known:
 		return nil, nil, e.failure(errUnknownUser)
 	case err != nil || !e.conversation.Valid():
 		return nil, nil, e.failure(errWrongPassword)
 	}
-	return []byte(answer), &sasl.Login{Principal: security.User(e.user)}, nil
+	return []byte(serverFinal), &sasl.Login{Principal: security.User(e.user)}, nil
 }
 
 // hasDuplicateNonce reports whether a client-final message has the client's nonce twice.
@@ -124,7 +124,9 @@ func (e *exchange) hasDuplicateNonce(message string) bool {
 	return nonce != "" && nonce == e.clientNonce+e.nonce
 }
 
-func (e *exchange) failure(why error) error { return &sasl.Refused{User: e.user, Cause: why} }
+// failure returns an authentication failure. cause goes only to the audit log; the client gets
+// Kafka's generic message.
+func (e *exchange) failure(cause error) error { return &sasl.Refused{User: e.user, Cause: cause} }
 
 // checkFirst applies Kafka's rules for a client-first message that the library
 // does not enforce. The syntax is n,[a=authzid],n=name,r=nonce[,extensions].
@@ -157,8 +159,8 @@ func checkFirst(message string) error {
 	return nil
 }
 
-// printable reports whether s is "printable" as RFC 5802 defines it. That also
-// excludes commas, at which the caller has already split.
+// printable reports whether s is "printable" as RFC 5802 defines it. The RFC
+// also excludes commas, but the caller has already split the message at commas.
 func printable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < 0x21 || r > 0x7e })
 }

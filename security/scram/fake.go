@@ -9,12 +9,12 @@ import (
 )
 
 // fakes creates credentials for users that do not exist, so that a client cannot tell from the
-// server's challenge whether a user exists. They are derived from a secret, so that a name always
-// gets the same salt, as a real user would. The secret is that of the credential store or, if the
-// store has none, a random one that lasts as long as the process.
+// server's challenge whether a user exists. The credentials are derived from a secret, so that a
+// name always gets the same salt, as a real user would. The credential store provides the secret. If
+// the store has none, a random secret is used for the life of the process.
 type fakes struct {
 	store    security.ScramFakes // nil if the store keeps no secret
-	fallback []byte
+	fallback []byte              // the random secret
 }
 
 func newFakes(users security.ScramCredentials) fakes {
@@ -33,8 +33,8 @@ func (f fakes) secret() []byte {
 	return f.fallback
 }
 
-// typicalParameters returns the typical iteration count and salt format of the real
-// credentials, or Kafka's defaults if the store cannot report them.
+// typicalParameters returns the typical iteration count and salt format (a ScramShape)
+// of the real credentials, or Kafka's defaults if the store cannot report them.
 func typicalParameters(users security.ScramCredentials, mechanism int8) security.ScramShape {
 	if s, ok := users.(security.ScramShapes); ok {
 		return s.TypicalScramShape(mechanism)

@@ -16,6 +16,6 @@ var Module = fx.Module("scram", fx.Provide(
 	fx.Annotate(func(users security.ScramCredentials) sasl.Mechanism {
 		return New(security.ScramSHA512, users)
 	}, fx.ResultTags(`group:"gateway.mechanisms"`)),
-	// The password checker for PLAIN. Its second parameter, a CPU limiter, is optional.
+	// The password checker for PLAIN. Its second parameter, a semaphore that limits CPU use, is optional.
 	fx.Annotate(NewPasswords, fx.ParamTags("", `optional:"true"`)),
 ))

@@ -13,9 +13,9 @@ import (
 // credentials.
 //
 // A check costs one round of HMAC per iteration of the credential, or some
-// milliseconds of CPU. [security.Turns] limits how many run at once, to leave
-// CPU for other work. A correct password is cached for as long as its
-// credential is unchanged, so returning clients cost almost nothing.
+// milliseconds of CPU. A semaphore, [security.Turns], limits how many checks run
+// at once, to leave CPU for other work. A correct password is cached for as long
+// as its credential is unchanged, so returning clients cost almost nothing.
 type Passwords struct {
 	mechanisms []*Mechanism
 	slots      *security.Turns // a semaphore: Take acquires, Give releases, Yield lets other work run
@@ -31,14 +31,14 @@ type verified struct {
 	storedKey []byte
 }
 
-// NewPasswords returns a password checker for credentials. turns is the CPU
-// limiter that it shares with other work for unauthenticated clients; nil
-// creates a separate one.
-func NewPasswords(users security.ScramCredentials, turns *security.Turns) *Passwords {
-	if turns == nil {
-		turns = security.NewTurns()
+// NewPasswords returns a password checker for the credentials in users. slots is
+// the semaphore that the checks share with other CPU-intensive work, such as TLS
+// handshakes. If slots is nil, the checker gets its own semaphore.
+func NewPasswords(users security.ScramCredentials, slots *security.Turns) *Passwords {
+	if slots == nil {
+		slots = security.NewTurns()
 	}
-	p := &Passwords{slots: turns, cache: passwordcache.New[verified](maxCached)}
+	p := &Passwords{slots: slots, cache: passwordcache.New[verified](maxCached)}
 	for _, number := range security.ScramMechanisms {
 		p.mechanisms = append(p.mechanisms, New(number, users))
 	}
@@ -47,8 +47,8 @@ func NewPasswords(users security.ScramCredentials, turns *security.Turns) *Passw
 
 // Check reports whether a password matches the user's credential for either
 // mechanism. It takes the same time whether or not the user exists, and less
-// for a cached password. The only error is that of ctx, if it is done before
-// the check can start.
+// for a cached password. It returns an error only if ctx is done before the
+// check can start.
 func (p *Passwords) Check(ctx context.Context, user, password string) (bool, error) {
 	if err := ctx.Err(); err != nil {
 		return false, err

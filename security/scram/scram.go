@@ -35,7 +35,7 @@ type Mechanism struct {
 	fakes  fakes // creates credentials for unknown users
 }
 
-// New returns a mechanism by its number, security.ScramSHA256 or ScramSHA512.
+// New returns the mechanism with Kafka's number security.ScramSHA256 or ScramSHA512.
 func New(number int8, users security.ScramCredentials) *Mechanism {
 	return &Mechanism{
 		number: number,
@@ -76,7 +76,7 @@ func (*Mechanism) User(token []byte) string {
 var unescapeName = strings.NewReplacer("=2C", ",", "=3D", "=")
 
 // credential returns the credential to check a user against. An unknown user
-// gets a fake one that no password matches.
+// gets a fake credential that no password matches.
 func (m *Mechanism) credential(user string) (c security.ScramCredential, known bool) {
 	// Derive the fake for known users too, so that both cases take the same time.
 	fake := m.fakes.credential(m.number, user, typicalParameters(m.users, m.number))

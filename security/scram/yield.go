@@ -10,11 +10,11 @@ import (
 // computation call a yield function at short intervals, so that it can pause for other work.
 
 // yieldEvery is the number of hash sums between two yields of a password check.
-// A PBKDF2 iteration has two sums; this many take 0.1 to 0.2 ms.
+// A PBKDF2 iteration computes two sums, and 512 sums take 0.1 to 0.2 ms.
 const yieldEvery = 512
 
 // savedHash is a hash whose state can be saved and restored. crypto/hmac uses that to halve its
-// work, so the wrapper must keep these methods.
+// work, so the wrapper countedHash must keep these methods.
 type savedHash interface {
 	hash.Hash
 	encoding.BinaryMarshaler

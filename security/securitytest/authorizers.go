@@ -26,19 +26,20 @@ type Authorizing struct {
 	// Fail, if not nil, makes the authorizer's source of permissions fail.
 	Fail func()
 	// Managed means that ACLs can be created, at least for topics. The authorizer
-	// must then implement security.ACLs, and have no ACL that matches the topics
-	// "securitytest-…".
+	// must then implement security.ACLs, and have no ACL that matches a topic whose
+	// name begins with "securitytest-".
 	Managed bool
 }
 
-// Question is one authorization check.
+// Question is one authorization check: whether the client Who may perform Operation on the
+// resource On.
 type Question struct {
 	Who       security.Requester
 	Operation kmsg.ACLOperation
 	On        security.Resource
 }
 
-// String returns "User:a from 10.0.0.1: READ TOPIC t".
+// String formats the check, as in "User:a from 10.0.0.1: READ TOPIC t".
 func (q Question) String() string {
 	return fmt.Sprintf("%s from %s: %s %s %s", q.Who.Principal, q.Who.Host, q.Operation, q.On.Type, q.On.Name)
 }
@@ -189,6 +190,7 @@ func readACL(user, topic string) security.ACL {
 	}
 }
 
+// readCheck returns the check of whether a user may read a topic.
 func readCheck(user, topic string) Question {
 	return Question{
 		security.Requester{Principal: security.User(user), Host: "127.0.0.1"},
@@ -228,15 +230,15 @@ func testACLChanges(t *testing.T, a Authorizing) {
 	acls := managedACLs(t, a)
 	allowed, denied := readACL("securitytest-a", prefix+"t"), readACL("securitytest-a", prefix+"t")
 	denied.Permission = kmsg.ACLPermissionTypeDeny
-	question := readCheck("securitytest-a", prefix+"t")
+	check := readCheck("securitytest-a", prefix+"t")
 
-	require.False(t, question.allowedBy(t.Context(), a.Authorizer))
+	require.False(t, check.allowedBy(t.Context(), a.Authorizer))
 	createACLs(t, acls, allowed, allowed)
 	createACLs(t, acls, allowed)
-	require.True(t, question.allowedBy(t.Context(), a.Authorizer))
-	require.True(t, question.anyAllowedBy(t.Context(), a.Authorizer))
+	require.True(t, check.allowedBy(t.Context(), a.Authorizer))
+	require.True(t, check.anyAllowedBy(t.Context(), a.Authorizer))
 	createACLs(t, acls, denied)
-	require.False(t, question.allowedBy(t.Context(), a.Authorizer), "a deny ACL must override an allow ACL")
+	require.False(t, check.allowedBy(t.Context(), a.Authorizer), "a deny ACL must override an allow ACL")
 
 	anyPermission := exactFilter(allowed)
 	anyPermission.Permission = kmsg.ACLPermissionTypeAny
@@ -246,9 +248,9 @@ func testACLChanges(t *testing.T, a Authorizing) {
 
 	deleted := acls.DeleteACLs(t.Context(), []security.ACLFilter{exactFilter(denied), exactFilter(denied), exactFilter(readACL("securitytest-b", prefix+"t"))})
 	require.Equal(t, []security.DeletedACLs{{ACLs: []security.ACL{denied}}, {ACLs: []security.ACL{denied}}, {}}, deleted)
-	require.True(t, question.allowedBy(t.Context(), a.Authorizer))
+	require.True(t, check.allowedBy(t.Context(), a.Authorizer))
 	acls.DeleteACLs(t.Context(), []security.ACLFilter{anyPermission})
-	require.False(t, question.allowedBy(t.Context(), a.Authorizer))
+	require.False(t, check.allowedBy(t.Context(), a.Authorizer))
 }
 
 // testACLScope checks that an ACL grants nothing beyond its principal, resource and operation,
@@ -295,14 +297,14 @@ func testConcurrentACLChanges(t *testing.T, a Authorizing) {
 	var changes sync.WaitGroup
 	for i := range 4 {
 		changes.Go(func() {
-			mine := readACL("securitytest-a", fmt.Sprint(prefix, i))
+			acl := readACL("securitytest-a", fmt.Sprint(prefix, i))
 			for range 20 {
-				createACLs(t, acls, mine)
-				if !readCheck("securitytest-a", mine.Name).allowedBy(t.Context(), a.Authorizer) {
+				createACLs(t, acls, acl)
+				if !readCheck("securitytest-a", acl.Name).allowedBy(t.Context(), a.Authorizer) {
 					t.Error("an ACL did not apply after CreateACLs returned")
 				}
-				acls.DeleteACLs(t.Context(), []security.ACLFilter{exactFilter(mine)})
-				if readCheck("securitytest-a", mine.Name).allowedBy(t.Context(), a.Authorizer) {
+				acls.DeleteACLs(t.Context(), []security.ACLFilter{exactFilter(acl)})
+				if readCheck("securitytest-a", acl.Name).allowedBy(t.Context(), a.Authorizer) {
 					t.Error("an ACL still applied after DeleteACLs returned")
 				}
 			}

@@ -34,7 +34,7 @@ func Bounds(t *testing.T, open func(t *testing.T) security.Quotas) {
 	}
 }
 
-// sampleClients returns a variety of clients.
+// sampleClients returns clients with empty, ordinary and very long names.
 func sampleClients() []security.Requester {
 	long := strings.Repeat("ü", 1000)
 	return []security.Requester{
@@ -77,10 +77,10 @@ func testValidThrottleTimes(t *testing.T, q security.Quotas) {
 }
 
 // eachLimitedKind calls test for each quota kind that limits a sample client. burst is the amount
-// that the client may use in one burst.
+// that the client may use at once without being throttled, as the method Most reports it.
 func eachLimitedKind(q security.Quotas, test func(who security.Requester, kind security.QuotaKind, burst float64)) {
 	for _, kind := range security.QuotaKinds {
-		// Use only one client, because others may share its account.
+		// Use only one client, because the usage of other clients may count against the same quota.
 		who := Requester("alice", "app")
 		if burst := q.Most(who, kind); !math.IsInf(burst, 1) {
 			test(who, kind, burst)
@@ -122,16 +122,16 @@ func testRefund(t *testing.T, q security.Quotas) {
 // Concurrent calls lose no usage.
 func testConcurrentUsage(t *testing.T, q security.Quotas) {
 	eachLimitedKind(q, func(who security.Requester, kind security.QuotaKind, burst float64) {
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for range 50 {
-			all.Go(func() {
+			wg.Go(func() {
 				q.TryUse(who, kind, burst/10)
 				q.Use(who, kind, burst/10)
 				q.Most(who, kind)
 				q.ConnectionRate(who.Host)
 			})
 		}
-		all.Wait()
+		wg.Wait()
 		require.NotZero(t, q.Use(who, kind, 1), "%v", kind)
 	})
 }

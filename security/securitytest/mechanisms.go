@@ -19,7 +19,8 @@ import (
 )
 
 // Login is the client side of one authentication. It gets the server's last
-// challenge, which is nil at first, and returns its next token.
+// challenge, which is nil at first, and returns the client's next message, or
+// token.
 type Login func(challenge []byte) (token []byte, err error)
 
 // Token returns a client that sends one fixed token.
@@ -30,17 +31,17 @@ func Token(token []byte) Login {
 // Mechanism describes a mechanism under test to [Mechanisms].
 type Mechanism struct {
 	Mechanism sasl.Mechanism
-	// User is the user that Right authenticates as.
+	// User is the user name of the client with valid credentials (see Right).
 	User string
-	// Right returns a client with valid credentials. Each call returns a new one.
+	// Right returns a client with valid credentials. Each call returns a new client.
 	Right func() (Login, error)
-	// Wrong has functions that return clients whose authentication must fail, by test case name.
+	// Wrong maps test case names to constructors of clients whose authentication must fail.
 	Wrong map[string]func() (Login, error)
 	// Secrets are strings that must not appear in any error or message to a
 	// client.
 	Secrets []string
-	// Replays means that the tokens of a successful authentication work again in a new one. That is
-	// so for mechanisms such as PLAIN, in which the token is the secret itself.
+	// Replays means that the tokens of a successful authentication also work in a later
+	// authentication. This is true of mechanisms such as PLAIN, whose token is the secret itself.
 	Replays bool
 }
 
@@ -51,8 +52,7 @@ const maxTokens = 8
 // small because the clients of some mechanisms take milliseconds per token.
 const corruptVariants = 40
 
-// mechanismName is the syntax of a mechanism's name (RFC 4422
-// 3.1).
+// mechanismName is the syntax of a mechanism's name (RFC 4422, section 3.1).
 var mechanismName = regexp.MustCompile(`^[A-Z0-9_-]{1,20}$`)
 
 // attempt records one authentication.
@@ -129,14 +129,15 @@ func (m Mechanism) requireFailure(t *testing.T, a attempt) {
 	require.Error(t, a.err)
 	require.Nil(t, a.done)
 	output := a.err.Error() + "\n" + string(bytes.Join(a.challenges, []byte("\n")))
-	var why *sasl.Refused
-	if errors.As(a.err, &why) {
-		output += fmt.Sprintf("\n%+v", *why)
+	var refused *sasl.Refused
+	if errors.As(a.err, &refused) {
+		output += fmt.Sprintf("\n%+v", *refused)
 	}
 	for _, secret := range m.Secrets {
 		require.NotContains(t, output, secret)
 	}
-	// Tokens must not be echoed either, because part of one may be secret.
+	// Tokens must not be echoed either, because they may contain a secret. Short tokens are
+	// skipped, because they could occur in the output by chance.
 	for _, token := range a.tokens {
 		if len(token) > 32 {
 			require.NotContains(t, output, string(token))
@@ -184,7 +185,7 @@ func testGarbage(t *testing.T, m Mechanism) {
 				changed[random.IntN(len(changed))] ^= 1 << random.IntN(8)
 				return changed
 			})
-			if a.done != nil { // a bit that does not matter, such as one of a client's nonce
+			if a.done != nil { // the flipped bit did not matter, as in a client's nonce
 				require.NotZero(t, round%2)
 				require.NotEmpty(t, a.done.Principal.Name)
 				continue
@@ -202,8 +203,8 @@ func randomBytes(random *rand.Rand, n int) []byte {
 	return b
 }
 
-// testTruncated cuts each token short. A truncated last token must be rejected. An earlier one may
-// still be valid, such as one with a shorter nonce.
+// testTruncated cuts each token short. A truncated last token must be rejected. A truncated
+// earlier token may still be valid, for example if it only has a shorter nonce.
 func testTruncated(t *testing.T, m Mechanism) {
 	whole := m.requireSuccess(t).tokens
 	for position := range whole {
@@ -294,8 +295,8 @@ func testCanceledContext(t *testing.T, m Mechanism) {
 	cancel()
 	if a := m.authenticate(ctx, m.Right, nil); a.err != nil {
 		require.ErrorIs(t, a.err, context.Canceled)
-		var why *sasl.Refused
-		require.False(t, errors.As(a.err, &why), "cancellation must not be reported as invalid credentials")
+		var refused *sasl.Refused
+		require.False(t, errors.As(a.err, &refused), "cancellation must not be reported as invalid credentials")
 	}
 }
 
@@ -331,7 +332,7 @@ func testTokensNotRetained(t *testing.T, m Mechanism) {
 		token, err := client(challenge)
 		require.NoError(t, err)
 		buffer := bytes.Clone(token)
-		answer, done, err := e.Next(t.Context(), buffer)
+		nextChallenge, done, err := e.Next(t.Context(), buffer)
 		require.NoError(t, err)
 		for i := range buffer {
 			buffer[i] = '!'
@@ -340,7 +341,7 @@ func testTokensNotRetained(t *testing.T, m Mechanism) {
 			require.Equal(t, security.User(m.User), done.Principal)
 			return
 		}
-		challenge = answer
+		challenge = nextChallenge
 	}
 	t.Fatal("the exchange did not finish")
 }

@@ -16,8 +16,8 @@ import (
 )
 
 // This file has the tests of the [Quotas] suite that list and change quotas. Each calls open to get
-// the quota manager under test. The last argument of AlterQuotas is validateOnly, and that of
-// DescribeQuotas is strict.
+// the quota manager under test, a QuotaKeeper. The final boolean argument of AlterQuotas is
+// validateOnly, and that of DescribeQuotas is strict. byteRate is the key "producer_byte_rate".
 
 // formatQuotas formats each entry as its entity followed by its values, such as
 // "client-id=app+user=alice map[producer_byte_rate:1]".
@@ -50,8 +50,9 @@ func quotaDescribe(t *testing.T, open func() QuotaKeeper) {
 		SetQuota(t, q, e, byteRate, 1)
 	}
 	SetQuota(t, q, Entity("ip", "10.0.0.1"), security.ConnectionRateQuota, 2)
-	// anyOfType matches every entity that has a type. named matches one name, or with "*" the
-	// default. A strict request omits the entities that have types besides those in its filters.
+	// anyOfType matches every entity that has the given type. named matches one name of a type, or
+	// the type's default if the name is "*". A strict request omits the entities that have types
+	// besides those in its filters.
 	anyOfType := func(kind string) security.QuotaFilter { return security.QuotaFilter{Type: kind, Any: true} }
 	named := func(kind, name string) security.QuotaFilter {
 		return security.QuotaFilter{Type: kind, Value: Entity(kind, name)[kind]}
@@ -161,7 +162,7 @@ func quotaInvalidChanges(t *testing.T, open func() QuotaKeeper) {
 			require.NoError(t, err, "%v %s=%v", c.entity, c.key, c.value)
 			continue
 		}
-		code, text, ok := security.Refused(err)
+		code, text, ok := security.Refused(err) // the Kafka error code and message
 		require.True(t, ok, "%v", err)
 		require.EqualValues(t, 42, code) // INVALID_REQUEST
 		require.Equal(t, c.want, text)

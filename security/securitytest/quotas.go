@@ -25,10 +25,11 @@ type QuotaKeeper interface {
 // Quotas is the conformance suite for quota managers whose quotas can be listed
 // and changed. It includes [Bounds], which applies to every quota manager.
 //
-// open returns a manager that has loaded its quotas from entries, and stores
-// changes there. A test may open a second manager on the same entries. open
-// runs in a synctest bubble, and must not start a goroutine that outlives the
-// test. The manager must measure rates over eleven windows of one second.
+// open returns a manager that has loaded its quotas from entries, a key-value
+// store, and that writes changes there. A test may open a second manager on the
+// same entries. open runs in a synctest bubble, and must not start a goroutine
+// that outlives the test. The manager must measure rates over eleven windows of
+// one second.
 func Quotas(t *testing.T, open func(t *testing.T, entries backend.Entries) QuotaKeeper) {
 	for name, test := range map[string]func(t *testing.T, open func() QuotaKeeper){
 		"NoQuotaSet":         quotaUnset,
@@ -69,8 +70,8 @@ func openWithDefaultQuotas(t *testing.T, open func(t *testing.T, entries backend
 	return q
 }
 
-// Entity builds an entity from pairs of type and name. "*" is the default of a
-// type.
+// Entity builds a quota entity from pairs of entity type and name, such as
+// "user", "alice". The name "*" stands for the type's default entity.
 func Entity(pairs ...string) security.QuotaEntity {
 	e := security.QuotaEntity{}
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -105,7 +106,8 @@ func Requester(user, id string) security.Requester {
 
 const byteRate = "producer_byte_rate"
 
-// quotaUnset checks that nothing is limited while no quota is set.
+// quotaUnset checks that nothing is limited while no quota is set. Use and TryUse return the
+// throttle time, and Most returns the largest burst that is not throttled.
 func quotaUnset(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	for _, kind := range security.QuotaKinds {
@@ -148,7 +150,7 @@ func quotaRates(t *testing.T, open func() QuotaKeeper) {
 	use := func(user, id string, n float64) time.Duration {
 		return q.Use(Requester(user, id), security.ProducedBytes, n)
 	}
-	require.Zero(t, use("alice", "a", 10_000))
+	require.Zero(t, use("alice", "a", 10_000)) // a burst of ten seconds' worth is allowed
 	require.Equal(t, 5*time.Second, use("alice", "b", 5000), "all clients of a user must share its quota")
 	time.Sleep(5 * time.Second)
 	// A rate is measured over at least ten seconds, so the sleep has not lowered
@@ -158,6 +160,7 @@ func quotaRates(t *testing.T, open func() QuotaKeeper) {
 	require.Zero(t, use("alice", "a", 1000), "usage older than all windows must not count")
 	require.Zero(t, use("bob", "a", 1e9))
 
+	// Request time is in seconds. A quota of 1% allows 0.1 seconds in ten seconds.
 	require.Zero(t, q.Use(Requester("bob", ""), security.RequestTime, 0.1))
 	require.Equal(t, 500*time.Millisecond, q.Use(Requester("bob", ""), security.RequestTime, 0.005))
 	require.Equal(t, time.Second, q.Use(Requester("bob", ""), security.RequestTime, 60), "the throttle for request time must not exceed one window")
@@ -210,8 +213,8 @@ func quotaAddresses(t *testing.T, open func() QuotaKeeper) {
 // quotaRestart checks that a new manager loads the stored quotas, including unusual names.
 func quotaRestart(t *testing.T, open func() QuotaKeeper) {
 	q := open()
-	odd := Entity("user", "a b/c%25ü=*\x00\"<default>", "client-id", "*")
-	SetQuota(t, q, odd, byteRate, 4096)
+	unusual := Entity("user", "a b/c%25ü=*\x00\"<default>", "client-id", "*")
+	SetQuota(t, q, unusual, byteRate, 4096)
 	SetQuota(t, q, Entity("user", "bob"), "request_percentage", 0.25)
 	SetQuota(t, q, Entity("user", "gone"), "request_percentage", 1)
 	SetQuota(t, q, Entity("user", "gone"), "request_percentage", 0)
@@ -229,11 +232,11 @@ func quotaRestart(t *testing.T, open func() QuotaKeeper) {
 func quotaConcurrent(t *testing.T, open func() QuotaKeeper) {
 	q := open()
 	SetQuota(t, q, Entity("client-id", "app"), "controller_mutation_rate", 1)
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	var mu sync.Mutex
 	granted := 0
 	for i := range 50 {
-		all.Go(func() {
+		wg.Go(func() {
 			if q.TryUse(Requester("alice", "app"), security.PartitionChanges, 1000) == 0 {
 				mu.Lock()
 				granted++
@@ -249,7 +252,7 @@ func quotaConcurrent(t *testing.T, open func() QuotaKeeper) {
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	require.Equal(t, 1, granted, "exactly one call must get the available quota")
 	found, err := q.DescribeQuotas(t.Context(), nil, false)
 	require.NoError(t, err)
@@ -267,7 +270,7 @@ func quotaIsolation(t *testing.T, open func() QuotaKeeper) {
 	}
 }
 
-// Entries is an in-memory backend.Entries.
+// Entries is an in-memory backend.Entries, the key-value store for cluster metadata.
 type Entries struct {
 	mu     sync.Mutex
 	values map[string]map[string][]byte

@@ -16,7 +16,7 @@ import (
 )
 
 // Credential returns a well-formed credential without the cost of hashing a
-// password.
+// password. Its keys and salt are derived from name.
 func Credential(mechanism int8, name string, iterations int32) security.ScramCredential {
 	salted := bytes.Repeat([]byte(name), 1+64/(1+len(name)))
 	return security.NewScramCredential(mechanism, salted, []byte("salt of "+name[:min(len(name), 16)]), iterations)
@@ -130,6 +130,7 @@ func ScramCredentials(t *testing.T, open OpenScram) {
 	}
 }
 
+// scramHarness combines a test with the credential store that it tests.
 type scramHarness struct {
 	*testing.T
 	security.ScramCredentials
@@ -168,7 +169,8 @@ func (h *scramHarness) requireCredential(user string, mechanism int8, want secur
 		bytes.Equal(c.StoredKey, want.StoredKey) && bytes.Equal(c.ServerKey, want.ServerKey), "the stored credential differs from the expected one")
 }
 
-// scramUser returns a user with an iteration count for each mechanism; 0 means no credential.
+// scramUser returns a user with the given iteration counts for SCRAM-SHA-256 and SCRAM-SHA-512. A
+// count of 0 means that the user has no credential for that mechanism.
 func scramUser(name string, sha256, sha512 int32) security.ScramUser {
 	u := security.ScramUser{Name: name, Iterations: map[int8]int32{}}
 	if sha256 > 0 {
@@ -259,12 +261,12 @@ func scramCopiesArguments(h *scramHarness) {
 
 // scramConcurrent changes and reads the credentials of several users at once.
 func scramConcurrent(h *scramHarness) {
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	want := make([]security.ScramUser, 8)
 	for i := range want {
 		name := fmt.Sprintf("user-%d", i)
 		want[i] = scramUser(name, 4096, 0)
-		all.Go(func() {
+		wg.Go(func() {
 			c := Credential(security.ScramSHA256, name, 4096)
 			for _, credential := range []*security.ScramCredential{&c, nil, &c} {
 				err := h.AlterScramCredentials(h.Context(), []security.ScramChange{{User: name, Mechanism: security.ScramSHA256, Credential: credential}})
@@ -276,6 +278,6 @@ func scramConcurrent(h *scramHarness) {
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	h.requireUsers(want...)
 }

@@ -22,16 +22,16 @@ import (
 // connections, as TLS does.
 type Transported struct {
 	Transport server.Transport
-	// Clients are clients that must be accepted; there is at least one.
+	// Clients lists the clients that the transport must accept. There must be at least one.
 	Clients []TransportClient
-	// Strangers are clients that must be rejected.
+	// Strangers lists clients without valid credentials, which the transport must reject.
 	Strangers []TransportClient
 	// Listens means that the transport waits for a handshake from the client, as TLS does. If it is
 	// false, the tests of invalid and stalled handshakes are skipped.
 	Listens bool
 }
 
-// TransportClient is the other end of a transport.
+// TransportClient is a client that connects to the transport under test.
 type TransportClient struct {
 	Name string
 	// Connect performs the client's side of the handshake on nc.
@@ -53,8 +53,8 @@ func requireReturns(t *testing.T, tcp net.Conn, name string, call func()) {
 }
 
 // Transports is the conformance suite for server.Transport. open creates a
-// transport for each test, and the suite closes it. It checks for goroutine
-// leaks, so the calling test must not be parallel.
+// transport for each test, and the suite closes it. The suite checks for
+// goroutine leaks, so the calling test must not be parallel.
 func Transports(t *testing.T, open func(t *testing.T) Transported) {
 	forbidParallel(t)
 	ignoreExisting := goleak.IgnoreCurrent()
@@ -92,7 +92,8 @@ func forbidParallel(t *testing.T) {
 	t.Setenv("SECURITYTEST_ALONE", "true") // Setenv panics in a parallel test
 }
 
-// tcpPair returns the two ends of a TCP connection.
+// tcpPair returns the two ends of a TCP connection. Callers name the server's end tcp, and the
+// client's end raw.
 func tcpPair(t *testing.T) (server, client net.Conn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -192,7 +193,7 @@ func testInvalidHandshake(t *testing.T, subject Transported) {
 	if !subject.Listens {
 		return
 	}
-	for _, bytes := range []string{
+	for _, input := range []string{
 		"GET / HTTP/1.1\r\n\r\n",
 		"\x00\x00\x00\x10\x00\x12\x00\x03\x00\x00\x00\x01\x00\x01c\x00\x01a\x01b\x00", // plaintext ApiVersions
 		"\x16\x03\x01\x00\x05\x01\x00\x00\x01\x00",                                    // an empty ClientHello
@@ -200,15 +201,15 @@ func testInvalidHandshake(t *testing.T, subject Transported) {
 		"\x15\x03\x01\x00\x02\x02\x28", // a fatal TLS alert
 	} {
 		requireRejected(t, subject, waitTimeout, func(_ context.Context, raw net.Conn) {
-			_, _ = raw.Write([]byte(bytes))
+			_, _ = raw.Write([]byte(input))
 			_ = raw.(*net.TCPConn).CloseWrite()
 			_, _ = io.Copy(io.Discard, raw)
 		})
 	}
 }
 
-// testStalledHandshake checks that a stalled handshake ends with its context, and that an aborted
-// one fails.
+// testStalledHandshake checks that a stalled handshake ends when its context expires, and that a
+// handshake which the client aborts fails.
 func testStalledHandshake(t *testing.T, subject Transported) {
 	if !subject.Listens {
 		return
@@ -318,18 +319,18 @@ func testConnectionReset(t *testing.T, subject Transported) {
 // testReadDeadline checks that a connection stays usable after a read has timed out.
 func testReadDeadline(t *testing.T, subject Transported) {
 	s, _ := secure(t, subject, subject.Clients[0])
-	one := make([]byte, 1)
+	buf := make([]byte, 1)
 	for _, want := range []byte("abc") {
 		require.NoError(t, s.tcp.SetReadDeadline(time.Now().Add(10*time.Millisecond)))
-		n, err := s.server.Read(one)
+		n, err := s.server.Read(buf)
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 		require.Zero(t, n)
 		require.NoError(t, s.tcp.SetReadDeadline(time.Now().Add(waitTimeout)))
 		_, err = s.client.Write([]byte{want})
 		require.NoError(t, err)
-		_, err = io.ReadFull(s.server, one)
+		_, err = io.ReadFull(s.server, buf)
 		require.NoError(t, err)
-		require.Equal(t, want, one[0])
+		require.Equal(t, want, buf[0])
 	}
 }
 

@@ -7,16 +7,16 @@ import (
 	"time"
 )
 
-// Authority is a client CA and its expiry time, after which the client
-// certificates that it issued are rejected.
+// Authority describes a certificate authority (CA) that verifies client
+// certificates. Once it expires, the certificates that it issued are rejected.
 type Authority struct {
 	Subject string
 	Ends    time.Time // when it expires
 }
 
-// readClientCAs parses the content of the client CA file into m. All certificates
-// are trusted, but one whose renewal is in the file too is left out of m.clientCAs, the list that
-// expiry warnings use.
+// readClientCAs parses the content of the client CA file into m, which holds a listener's
+// parsed TLS files. Every certificate in the file is trusted. m.clientCAs, the list for expiry
+// warnings, is sorted by expiry and omits a certificate whose renewal is also in the file.
 func (m *material) readClientCAs(file setting, content []byte, now time.Time) error {
 	all, err := certificates(file, content)
 	if err != nil {
@@ -34,8 +34,8 @@ func (m *material) readClientCAs(file setting, content []byte, now time.Time) er
 }
 
 // renews reports whether next is a renewal of old: it has the same subject and
-// key, expires later, and leaves no future gap in validity. Certificates that
-// old issued then stay valid.
+// key, expires later, and is already valid or becomes valid before old expires.
+// The certificates that old issued then stay valid.
 func renews(next, old *x509.Certificate, now time.Time) bool {
 	gap := next.NotBefore.After(old.NotAfter) && next.NotBefore.After(now)
 	return next.NotAfter.After(old.NotAfter) && !gap && bytes.Equal(next.RawSubject, old.RawSubject) &&

@@ -45,7 +45,7 @@ type Config struct {
 	ExpiryWarning time.Duration `koanf:"expiry_warning,zero"`
 }
 
-// DefaultConfig returns a section without a certificate.
+// DefaultConfig returns the defaults, which include no certificate.
 func DefaultConfig() Config {
 	return Config{ClientAuth: "none", MinVersion: "TLSv1.2", PrincipalMappingRules: "DEFAULT", ExpiryWarning: 14 * 24 * time.Hour}
 }
@@ -75,29 +75,29 @@ func (c Config) Validate() error {
 	)
 }
 
-func oneOf[V any](key, word string, words map[string]V) error {
-	if _, known := words[word]; known {
+func oneOf[V any](key, value string, allowed map[string]V) error {
+	if _, known := allowed[value]; known {
 		return nil
 	}
-	return fmt.Errorf("%s: %q is none of %s", key, word, strings.Join(slices.Sorted(maps.Keys(words)), ", "))
+	return fmt.Errorf("%s: %q is none of %s", key, value, strings.Join(slices.Sorted(maps.Keys(allowed)), ", "))
 }
 
 // setting is a configuration value and the key that set it, for error messages.
 type setting struct{ key, value string }
 
-// listenerOrSection resolves the setting with the given name. It returns own, the listener's value,
-// if that is set, and otherwise section, the value in the section tls. prefix is the key prefix of
-// the listener's section.
-func listenerOrSection(prefix, name, own, section string) setting {
-	if own != "" {
-		return setting{prefix + name, own}
+// listenerOrSection resolves the setting with the given name. It returns listenerValue if that is
+// set, and otherwise sectionValue, which comes from the section "tls". prefix is the key prefix of
+// the listener's own section.
+func listenerOrSection(prefix, name, listenerValue, sectionValue string) setting {
+	if listenerValue != "" {
+		return setting{prefix + name, listenerValue}
 	}
-	return setting{"tls." + name, section}
+	return setting{"tls." + name, sectionValue}
 }
 
 // clientAuth resolves and validates a listener's client_auth.
-func clientAuth(prefix, own, section string) (tls.ClientAuthType, setting, error) {
-	c := listenerOrSection(prefix, "client_auth", own, cmp.Or(section, "none"))
+func clientAuth(prefix, listenerValue, sectionValue string) (tls.ClientAuthType, setting, error) {
+	c := listenerOrSection(prefix, "client_auth", listenerValue, cmp.Or(sectionValue, "none"))
 	return clientAuths[c.value], c, oneOf(c.key, c.value, clientAuths)
 }
 
@@ -124,13 +124,13 @@ func (c Config) forListener(l server.NamedListener) (f files, auth tls.ClientAut
 	return f, auth, err
 }
 
-// Ends says when a listener's certificates expire: its own chain, and each of the CAs (Authorities)
-// with which it verifies clients.
+// Ends holds the expiry times of a listener's certificates: of its own chain, and of each CA with
+// which it verifies clients.
 type Ends struct {
-	Certificate string    // path of the certificate file
-	Expires     time.Time // the earliest expiry in the chain
-	ClientCA    string    // path of the CA file; "" if client certificates are not requested
-	Authorities []Authority
+	Certificate string      // path of the certificate file
+	Expires     time.Time   // the earliest expiry in the chain
+	ClientCA    string      // path of the CA file; "" if client certificates are not requested
+	Authorities []Authority // the client CAs, sorted by expiry
 	// ExpiredIssuer is a warning about an expired CA certificate in the chain, or "". Expires
 	// ignores that certificate, because clients may reach a trusted root without it.
 	ExpiredIssuer string

@@ -17,7 +17,8 @@ import (
 // CAs.
 const maxFile = 1 << 20
 
-// files are the files of a listener, each with the configuration key that names it.
+// files names the TLS files of a listener. In each setting, value is the file's path, or "" if there
+// is no such file, and key is the configuration key that set the path.
 type files struct{ certificate, key, clientCA setting }
 
 // parts splits the files into the groups that are reloaded together: the
@@ -29,10 +30,10 @@ func (f files) parts() (cert, clientCAs files) {
 // material is the parsed content of TLS files.
 type material struct {
 	certificate tls.Certificate
-	chain       []*x509.Certificate // of certificate, leaf first
+	chain       []*x509.Certificate // the parsed chain of the certificate, leaf first
 	expiry      time.Time           // the earliest expiry in the chain; zero without a certificate
 	clientPool  *x509.CertPool      // nil without client_ca
-	clientCAs   []Authority         // sorted by expiry; omits a CA whose renewal is in the file too
+	clientCAs   []Authority         // the client CAs by expiry; omits a CA whose renewal is in the file too
 	warnings    []string
 	// expiredIssuer is the warning about an expired CA certificate in the chain that clients may
 	// not need. The field expiry ignores that certificate.
@@ -42,13 +43,14 @@ type material struct {
 
 // errorf returns an error about a file, prefixed with its configuration key and
 // path.
-func (c setting) errorf(format string, args ...any) error {
-	return fmt.Errorf("%s: %s %w", c.key, c.value, fmt.Errorf(format, args...))
+func (file setting) errorf(format string, args ...any) error {
+	return fmt.Errorf("%s: %s %w", file.key, file.value, fmt.Errorf(format, args...))
 }
 
 // rawFiles is the unparsed content of TLS files.
 type rawFiles struct{ certificate, key, clientCA []byte }
 
+// read reads the files that are set. Without a key file, the key is in the certificate file.
 func (f files) read() (r rawFiles, err error) {
 	var errs [3]error
 	if f.certificate.value != "" {
@@ -63,10 +65,10 @@ func (f files) read() (r rawFiles, err error) {
 	return r, errors.Join(errs[:]...)
 }
 
-func (c setting) read() ([]byte, error) {
-	content, err := smallfile.Read(c.value, maxFile)
+func (file setting) read() ([]byte, error) {
+	content, err := smallfile.Read(file.value, maxFile)
 	if err != nil {
-		return nil, c.errorf("%w; set %s to a PEM file", err, c.key)
+		return nil, file.errorf("%w; set %s to a PEM file", err, file.key)
 	}
 	return smallfile.PEM(content), nil // removes a byte order mark and indentation
 }
@@ -144,9 +146,9 @@ func (m *material) readCertificate(f files, r rawFiles, now time.Time) error {
 // checkExpiry sets m.expiry, and returns an error if the leaf certificate has expired.
 //
 // An expired CA certificate in the chain is usually only a warning. It may be a cross-signed root,
-// which looks like an intermediate but is not needed by clients that trust that root directly. It is
-// an error only if it issued the leaf and has a path length of 0, because no client has such a
-// certificate as a root.
+// which looks like an intermediate but is not needed by clients that trust that root directly. The
+// expiry is an error only if the CA certificate issued the leaf and has a path length constraint of
+// 0, because no client has such a certificate as a root.
 func (m *material) checkExpiry(file setting, chain []*x509.Certificate, now time.Time) error {
 	m.expiry = chain[0].NotAfter
 	for i, c := range chain {
@@ -169,9 +171,10 @@ func (m *material) checkExpiry(file setting, chain []*x509.Certificate, now time
 }
 
 // checkReplacement keeps a reload from replacing the working chain in m with a broken one. It returns
-// an error if next adds an expired CA certificate that clients probably need: one that issued next's
-// leaf, or an older version of one in m. Any other expired certificate may be a cross-signed root,
-// and is tolerated.
+// an error if the new chain, in next, adds an expired CA certificate that clients probably need. That
+// is a certificate that issued the new leaf, or an older version of a certificate in m. Any other
+// expired certificate may be a cross-signed root, and is tolerated. If the chain in m has itself
+// expired, every replacement is accepted.
 func (m *material) checkReplacement(file setting, next *material, now time.Time) error {
 	if now.After(m.expiry) {
 		return nil
@@ -189,13 +192,13 @@ func (m *material) checkReplacement(file setting, next *material, now time.Time)
 }
 
 // expiredError returns the error for an expired certificate. index is its position in
-// the chain: above 0, it is an intermediate CA.
-func (c setting) expiredError(index int, expiry, now time.Time) error {
+// the chain: 0 is the leaf, and the others are CA certificates.
+func (file setting) expiredError(index int, expiry, now time.Time) error {
 	which := "has expired"
 	if index > 0 {
 		which = fmt.Sprintf("contains a certificate (number %d) that has expired", index+1)
 	}
-	return c.errorf("%s at %s; renew it, or correct this machine's clock, which shows %s",
+	return file.errorf("%s at %s; renew it, or correct this machine's clock, which shows %s",
 		which, expiry.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 }
 
@@ -229,9 +232,9 @@ func (m *material) warnAboutPermissions(key, clientCA setting) {
 
 // worldAccess reports whether the file is world-readable and world-writable. Both
 // are false if no file is set.
-func worldAccess(c setting) (readable, writable bool) {
-	if c.value == "" {
+func worldAccess(file setting) (readable, writable bool) {
+	if file.value == "" {
 		return false, false
 	}
-	return permissions.Others(c.value)
+	return permissions.Others(file.value)
 }

@@ -12,8 +12,8 @@ import (
 )
 
 // This file maps the subject of a client certificate to a principal name. Rules that were written
-// for a Kafka broker must give the same names here, so it reproduces the behavior of Java's regular
-// expressions where Go's differs, and rejects the syntax that it cannot reproduce.
+// for a Kafka broker must give the same names here, so the code reproduces the behavior of Java's
+// regular expressions where Go's differs, and rejects the syntax that it cannot reproduce.
 
 // rulePattern is the grammar of one rule of tls.principal_mapping_rules, as in Kafka's
 // SslPrincipalMapper. Rules are separated by commas, and each is one of:
@@ -47,7 +47,7 @@ type rule struct {
 // connection too.
 var errNoRule = errors.New("no rule of tls.principal_mapping_rules matches")
 
-// parseMapping reads rules. An empty text is DEFAULT.
+// parseMapping parses a comma-separated list of rules. An empty text means DEFAULT.
 func parseMapping(text string) (mapping, error) {
 	text = strings.TrimFunc(text, func(r rune) bool { return r <= ' ' })
 	if text == "" {
@@ -95,7 +95,7 @@ func parseRule(text string) (r rule, empty bool, err error) {
 		return r, false, fmt.Errorf("the pattern of %q is invalid: %s; Java's look-around, back references, possessive quantifiers and atomic groups are not supported",
 			text, strings.TrimPrefix(err.Error(), "error parsing regexp: "))
 	}
-	// A pattern that is valid alone may be invalid inside another.
+	// A pattern that compiles alone may fail to compile when it is embedded in these larger ones.
 	if r.whole, err = regexp.Compile(`\A(?:` + found[2] + `)\z`); err == nil {
 		r.atEnd, err = regexp.Compile(`\A(?s:.*)((?:` + found[2] + `)\z)`)
 	}
@@ -134,13 +134,13 @@ func hasJavaOnlyClass(pattern string) bool {
 func keepCase(s string) string { return s }
 
 // lower and upper convert case as Java does, which can change a string's
-// length. Each call creates a Caser, because one is not safe for concurrent
+// length. Each call creates a Caser, because a Caser is not safe for concurrent
 // use.
 func lower(s string) string { return cases.Lower(language.English).String(s) }
 func upper(s string) string { return cases.Upper(language.English).String(s) }
 
 // lineEnds are the characters that a dot matches in RE2 but not in Java. No legitimate subject
-// contains one, so name skips all rules except DEFAULT for a subject that does.
+// contains them. For a subject that does, mapping.name skips all rules except DEFAULT.
 const lineEnds = "\r\u0085\u2028\u2029"
 
 // name returns the principal name for a certificate's subject, given as a distinguished name.
@@ -163,8 +163,8 @@ func (m mapping) name(subject string) (string, error) {
 }
 
 // replaceAll behaves like Java's String.replaceAll. It replaces every match of
-// the pattern, and these can differ from the whole-string match that selected
-// the rule.
+// the pattern. These matches can differ from the whole-string match that
+// selected the rule.
 func (r rule) replaceAll(text string) (string, error) {
 	var b strings.Builder
 	last := 0
@@ -193,8 +193,8 @@ func (r rule) replaceAll(text string) (string, error) {
 }
 
 // expand writes the replacement for one match. It expands $1 and ${name}, and a
-// backslash escapes the next character. A numbered group that does not exist is
-// written literally, unless the pattern has no groups at all.
+// backslash escapes the next character. A reference to a numbered group that does
+// not exist is written literally, or is an error if the pattern has no groups.
 func (r rule) expand(b *strings.Builder, text string, match []int) error {
 	for rest := r.replacement; rest != ""; {
 		switch {
@@ -259,6 +259,6 @@ func (r rule) group(text string) (number, length int, err error) {
 	return -1, 1, nil
 }
 
-func (r rule) errorf(why string) error {
-	return fmt.Errorf("the replacement %q of tls.principal_mapping_rules: %s", r.replacement, why)
+func (r rule) errorf(reason string) error {
+	return fmt.Errorf("the replacement %q of tls.principal_mapping_rules: %s", r.replacement, reason)
 }

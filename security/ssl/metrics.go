@@ -9,8 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// metrics cover the TLS files, labeled by certificate file, and the handshakes. A source watches
-// and reloads either a certificate with its key, or a client CA file.
+// metrics holds the metrics about TLS files and handshakes. Most file metrics are labeled by the
+// path of the certificate file. The methods take a source, which watches and reloads either a
+// certificate with its key, or a client CA file.
 type metrics struct {
 	expires       *prometheus.GaugeVec
 	caExpiry      *prometheus.GaugeVec // labeled by CA file
@@ -45,7 +46,8 @@ func newMetrics(reg prometheus.Registerer) (*metrics, error) {
 }
 
 // setExpiry records the expiry of a source's current files, and initializes all
-// series of its certificate.
+// series that are labeled with its certificate file. expiry is zero for a source
+// of client CAs.
 func (m *metrics) setExpiry(s *source, expiry time.Time) {
 	if !expiry.IsZero() {
 		m.expires.WithLabelValues(s.certFile).Set(float64(expiry.Unix()))
@@ -56,7 +58,8 @@ func (m *metrics) setExpiry(s *source, expiry time.Time) {
 	m.setFailing(s, false)
 }
 
-// setCAExpiry records when the next client CA of a source expires.
+// setCAExpiry records when the next client CA of a source expires. s.clientCA.value is the path of
+// the CA file.
 func (m *metrics) setCAExpiry(s *source, expiry time.Time) {
 	m.caExpiry.WithLabelValues(s.clientCA.value).Set(float64(expiry.Unix()))
 }
@@ -90,7 +93,7 @@ func (m *metrics) setFailing(s *source, failing bool) {
 // removed gauge.
 func (m *metrics) forget(s *source) {
 	m.setFailing(s, false)
-	if s.certificate.value == "" {
+	if s.certificate.value == "" { // a source of client CAs
 		m.caExpiry.DeleteLabelValues(s.clientCA.value)
 		return
 	}

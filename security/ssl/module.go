@@ -16,7 +16,7 @@ var Module = fx.Module("ssl", fx.Provide(
 	New,
 	func(p *Protocols) server.ProtocolOut { return server.ProtocolOut{Protocol: p.SSL()} },
 	func(p *Protocols) server.ProtocolOut { return server.ProtocolOut{Protocol: p.SASLSSL()} },
-	// Tell the configuration check which values client_auth accepts.
+	// choice.Tell lists the values that client_auth accepts, for validating the configuration.
 	func() choice.Out {
 		return choice.Tell(slices.Collect(maps.Keys(clientAuths)), "listeners.NAME.client_auth")
 	},

@@ -23,8 +23,8 @@ var keywords = map[string]string{
 	"0.9.2342.19200300.100.1.1":  "UID",
 }
 
-// NameOf returns a certificate's subject as the default mapping rule uses it
-// for the principal name.
+// NameOf returns a certificate's subject as a distinguished name. Under the
+// mapping rule DEFAULT, that is the client's principal name.
 func NameOf(certificate *x509.Certificate) (string, error) {
 	return distinguishedName(certificate.RawSubject)
 }
@@ -84,8 +84,8 @@ func (a attribute) write(b *strings.Builder) {
 	writeEscaped(b, asUTF8(a.Value.Bytes))
 }
 
-// isText reports whether Java treats a value as a string. It decodes all of
-// them as UTF-8.
+// isText reports whether Java treats a value as a string. Java decodes all of
+// these string types as UTF-8.
 func isText(v asn1.RawValue) bool {
 	switch v.Tag {
 	case asn1.TagPrintableString, asn1.TagUTF8String, asn1.TagT61String, asn1.TagIA5String,

@@ -11,9 +11,10 @@ import (
 )
 
 // This file parses the PEM files of a listener. Most of it recognizes common mistakes, such as
-// swapped files or an encrypted key, to give an error that says how to fix them. A setting
-// (config.go) is a file's path together with the configuration key that set it. So in
-// f.key.key, the first key is the private key's file, and the second is its configuration key.
+// swapped files or an encrypted key, to give an error that says how to fix them. The type setting
+// describes one file: its field value is the path, and its field key is the configuration key that
+// set the path. So f.key.value is the path of the private key file, and f.key.key is the
+// configuration key for that path, such as tls.key.
 
 // Descriptions of a file's content, for error messages.
 const (
@@ -37,8 +38,8 @@ func isPrivateKey(b *pem.Block) bool {
 	return b.Type == "PRIVATE KEY" || strings.HasSuffix(b.Type, " PRIVATE KEY")
 }
 
-// describeContent describes the first block of a file that is one of the commonly
-// confused types, or returns "".
+// describeContent names the first certificate, key or signing request in a PEM
+// file, for error messages. It returns "" if there is none.
 func describeContent(content []byte) string {
 	for block := range blocks(content) {
 		switch {
@@ -55,20 +56,20 @@ func describeContent(content []byte) string {
 	return ""
 }
 
-// errMissing returns the error for a file without the expected certificate or
-// private key.
-func (c setting) errMissing(thing string, content []byte) error {
-	what := describeContent(content)
+// errMissing returns the error for a file that lacks what it should contain.
+// expected is "certificate" or "private key".
+func (file setting) errMissing(expected string, content []byte) error {
+	found := describeContent(content)
 	switch {
 	case len(bytes.TrimSpace(content)) == 0:
-		return c.errorf("is empty; set %s to the PEM file with the %s", c.key, thing)
-	case what != "":
-		return c.errorf("contains %[2]s instead of a %[1]s; set %[3]s to the PEM file with the %[1]s", thing, what, c.key)
+		return file.errorf("is empty; set %s to the PEM file with the %s", file.key, expected)
+	case found != "":
+		return file.errorf("contains %[2]s instead of a %[1]s; set %[3]s to the PEM file with the %[1]s", expected, found, file.key)
 	case bytes.HasPrefix(content, []byte{0x30}) || bytes.HasPrefix(content, []byte{0xfe, 0xed}):
 		// DER and PKCS#12 begin with an ASN.1 SEQUENCE (0x30), and a Java key store with 0xfeed.
-		return c.errorf("contains no PEM %s; the file looks like DER, PKCS#12 or a Java key store, so convert it to PEM (openssl)", thing)
+		return file.errorf("contains no PEM %s; the file looks like DER, PKCS#12 or a Java key store, so convert it to PEM (openssl)", expected)
 	}
-	return c.errorf("contains no PEM %s; set %s to the PEM file with the %[1]s", thing, c.key)
+	return file.errorf("contains no PEM %s; set %s to the PEM file with the %[1]s", expected, file.key)
 }
 
 // chain returns a listener's certificate chain, leaf first.
@@ -93,6 +94,7 @@ func keyPair(f files, r rawFiles, chain []*x509.Certificate) (tls.Certificate, e
 	if !strings.Contains(reason, "does not match") {
 		return pair, f.keyFile().errorf("contains an unusable private key: %s", reason)
 	}
+	// The key does not match the first certificate. Check whether the chain is in the wrong order.
 	for i, c := range chain {
 		alone := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 		if _, err := tls.X509KeyPair(alone, r.key); err == nil {
@@ -118,27 +120,27 @@ func (f files) checkKey(content []byte) error {
 	return f.key.errMissing("private key", content)
 }
 
-// certificateBegins is the first line of a certificate that is not commented out.
+// certificateBegins matches the BEGIN line of a certificate, unless the line is commented out.
 var certificateBegins = regexp.MustCompile(`(?m)^-----BEGIN CERTIFICATE-----`)
 
-// certificates reads all certificates of a PEM file; there is at least one.
-func certificates(c setting, content []byte) (all []*x509.Certificate, err error) {
+// certificates parses all certificates in a PEM file. A file without any is an error.
+func certificates(file setting, content []byte) (all []*x509.Certificate, err error) {
 	for block := range blocks(content) {
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
 		parsed, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, c.errorf("contains a certificate (number %d) that cannot be parsed: %w", len(all)+1, err)
+			return nil, file.errorf("contains a certificate (number %d) that cannot be parsed: %w", len(all)+1, err)
 		}
 		all = append(all, parsed)
 	}
 	if len(all) == 0 {
-		return nil, c.errMissing("certificate", content)
+		return nil, file.errMissing("certificate", content)
 	}
 	// encoding/pem silently skips a malformed block, so compare the counts.
 	if beginLines := len(certificateBegins.FindAllIndex(content, -1)); beginLines > len(all) {
-		return nil, c.errorf("contains %d certificates, of which only %d can be read; the file is truncated or corrupt", beginLines, len(all))
+		return nil, file.errorf("contains %d certificates, of which only %d can be read; the file is truncated or corrupt", beginLines, len(all))
 	}
 	return all, nil
 }

@@ -31,18 +31,18 @@ type source struct {
 	metrics    *metrics
 	warnBefore time.Duration // how long before an expiry the warnings begin
 
-	listeners int // number of listeners; guarded by Protocols.mu
+	listeners int // number of listeners that use the source; guarded by Protocols.mu
 	watch     *filewatch.Watch
 
-	failing       bool     // the files on disk are unusable
-	invalidSum    [32]byte // hash of the last content that was logged as invalid
-	lastReadError string   // the last read error that was logged
-	warnedAt      time.Time
-	expiredCAs    int // number of client CAs whose expiry has been logged
+	failing       bool      // the files on disk are unusable
+	invalidSum    [32]byte  // hash of the last content that was logged as invalid
+	lastReadError string    // the last read error that was logged
+	warnedAt      time.Time // when the last daily expiry warning was logged
+	expiredCAs    int       // number of client CAs whose expiry has been logged
 }
 
-// openSource loads the files and starts watching them. Each field of f has a path in its value, which
-// is empty if the source has no such file.
+// openSource loads the files and starts watching them. f.certificate.value, f.key.value and
+// f.clientCA.value are their paths. A path is empty if the source has no such file.
 func openSource(certFile string, f files, c Config, log *zap.Logger, m *metrics) (*source, error) {
 	log = log.With(zap.String("certificate", certFile))
 	if f.clientCA.value != "" {
@@ -95,7 +95,7 @@ func (s *source) reload(now time.Time) {
 		return
 	}
 	s.lastReadError = ""
-	// Compare the content, by its hash, with the one in use and with the last one that was rejected.
+	// Compare the hash with those of the content in use and of the last content that was rejected.
 	sum := content.sum()
 	switch sum {
 	case s.current.Load().sum:
@@ -136,11 +136,11 @@ func (s *source) reload(now time.Time) {
 	s.log.Info("TLS files reloaded", expires)
 }
 
-func (s *source) reloadFailed(why error) {
+func (s *source) reloadFailed(err error) {
 	s.failing = true
 	s.metrics.setFailing(s, true)
 	s.metrics.countReload(s, false) // a failed reload
-	s.log.Warn("cannot reload the changed TLS files; the previous ones stay in use", zap.Error(why))
+	s.log.Warn("cannot reload the changed TLS files; the previous ones stay in use", zap.Error(err))
 }
 
 // use makes m the content that new connections use, and logs the warnings from parsing it.
@@ -163,7 +163,7 @@ func (s *source) warnAboutExpiry(now time.Time) {
 // warnAboutCAExpiry warns about client CAs: once when one has expired, and
 // daily when the next one expires soon.
 func (s *source) warnAboutCAExpiry(m *material, now time.Time) {
-	next := m.nextToExpire(now)
+	next := m.nextToExpire(now) // next.Ends is its expiry time
 	s.metrics.setCAExpiry(s, next.Ends)
 	expired := m.countExpired(now)
 	if expired > s.expiredCAs {

@@ -19,7 +19,7 @@ import (
 
 // This file implements TLS for listeners. Each listener has a transport, which performs its
 // handshakes. A source watches and reloads either a certificate with its key, or a file of client
-// CAs, and may be shared by listeners. The type material is the parsed content of those files.
+// CAs. Listeners may share a source. The type material is the parsed content of those files.
 
 // Protocols provides the two security protocols that use TLS: SSL and SASL_SSL.
 type Protocols struct {
@@ -53,15 +53,15 @@ func (p *Protocols) SSL() server.Protocol { return server.Protocol{Name: "SSL", 
 
 // SASLSSL returns the protocol with TLS and SASL authentication.
 func (p *Protocols) SASLSSL() server.Protocol {
-	return server.Protocol{Name: "SASL_SSL", Login: true, Open: p.Open}
+	return server.Protocol{Name: "SASL_SSL", Login: true, Open: p.Open} // Login: SASL is required
 }
 
 // Open returns the transport for a listener, whose settings override those of
 // the configuration section "tls". The error has one line for each invalid key.
 func (p *Protocols) Open(l server.NamedListener) (server.Transport, error) {
-	// f lists the listener's files, each with its path in .value. auth says whether clients
-	// must present a certificate. parts splits f into the certificate with its key, and the client
-	// CAs.
+	// f lists the listener's files; the field value of each is its path. auth is the policy for
+	// client certificates. f.parts splits the files into two groups: the certificate with its key,
+	// and the client CAs.
 	f, auth, err := p.cfg.forListener(l)
 	cert, clientCAs := f.parts()
 	if err != nil {
@@ -161,8 +161,8 @@ func (t *transport) config() *tls.Config {
 		ClientCAs:    clientCAs.clientPool,
 		ClientAuth:   t.auth,
 		MinVersion:   versions[t.protocols.cfg.MinVersion],
-		// Small initial TLS records do not help: responses are large, or useless to a
-		// client until they are complete.
+		// Starting with small TLS records does not help, because a Kafka client cannot
+		// use a response until it is complete.
 		DynamicRecordSizingDisabled: true,
 	}}
 	t.cached.Store(entry)
@@ -178,11 +178,11 @@ func (t *transport) Secure(ctx context.Context, nc net.Conn) (net.Conn, security
 	}
 	state := secured.ConnectionState()
 	t.protocols.metrics.countHandshake(&state)
-	who, err := t.protocols.principal(state)
+	principal, err := t.protocols.principal(state)
 	if err != nil {
 		return nil, security.Anonymous, err
 	}
-	return &conn{Conn: secured, tcp: nc}, who, nil
+	return &conn{Conn: secured, tcp: nc}, principal, nil
 }
 
 // principal derives the client's principal from its certificate.
@@ -210,17 +210,17 @@ func (m mapping) nameOrExplain(subject string) (string, error) {
 }
 
 // undecryptableRecord is the text of the error for a TLS record that cannot be decrypted;
-// crypto/tls does not export its type. OpenSSL clients cause it in TLS 1.3, by
-// rejecting the certificate with an alert that is not yet encrypted.
+// crypto/tls does not export its type. In TLS 1.3, OpenSSL clients cause this error
+// when they reject the gateway's certificate with an unencrypted alert.
 const undecryptableRecord = "local error: tls: bad record MAC"
 
 // explain adds the likely cause to a handshake error.
 func explain(ctx context.Context, err error) error {
-	var noTLS tls.RecordHeaderError
+	var headerErr tls.RecordHeaderError
 	switch {
 	case ctx.Err() != nil:
 		return fmt.Errorf("the TLS handshake timed out: %w", ctx.Err())
-	case errors.As(err, &noTLS):
+	case errors.As(err, &headerErr):
 		return fmt.Errorf("the client does not speak TLS: %w", err)
 	case err.Error() == undecryptableRecord:
 		return fmt.Errorf("the TLS handshake failed: either the client sent a plaintext alert, as OpenSSL clients do when they do not trust the gateway's certificate, or data was corrupted in transit: %w", err)

@@ -3,9 +3,9 @@
 // operator lists them in a users file, which bootstraps the first
 // administrator.
 //
-// The [Store] serves authentication from memory. A change takes effect only
-// after it is written to the backend. That write is atomic, so a restart finds
-// all of a change or none.
+// The [Store] serves authentication from memory. A client's change takes effect
+// only after it is written to the backend. That write is atomic, so after a
+// restart either all of the change is in effect or none of it.
 //
 // Credentials use PostgreSQL's format (pg_authid.rolpassword), both in the
 // backend and in the users file, where the user name precedes them:

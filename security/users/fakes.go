@@ -16,16 +16,16 @@ import (
 // salt does not change, so the fake one must also be the same after a restart and on every gateway.
 // This file therefore keeps the secret in the backend, next to the credentials.
 
-// fakeSecretEntry names the entry with the secret from which the fake salts of
-// unknown users are derived. It cannot collide with a credential's entry, whose
-// name has a "/".
+// fakeSecretEntry is the key of the secret in the backend's key-value store. It
+// cannot collide with the key of a credential, which always contains a "/".
 const fakeSecretEntry = format.SCRAMSecret
 
 // fakeSecretSize is the length of the secret, in bytes.
 const fakeSecretSize = 64
 
 // ScramFakeSecret implements security.ScramFakes. It returns nil until a secret has been loaded or
-// created. A single gateway creates one only once it has a users file or a stored credential.
+// created. A gateway that runs alone creates the secret only when it has a users file or a stored
+// credential.
 func (s *Store) ScramFakeSecret() []byte {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -69,8 +69,8 @@ func (s *Store) shareFakeSecret(ctx context.Context) error {
 	return nil
 }
 
-// storeFakeSecret creates and stores the secret when a single gateway starts, if there are users but no
-// secret yet.
+// storeFakeSecret creates and stores the secret when a gateway that runs alone starts. It does
+// nothing if the secret exists, or if there is neither a users file nor a stored credential.
 func (s *Store) storeFakeSecret(ctx context.Context) {
 	if s.file == "" && len(s.stored) == 0 || s.fakeSecret != nil {
 		return

@@ -47,9 +47,10 @@ func (s *Store) watchFile(w *filewatch.Watch) error {
 	return nil
 }
 
-// poll reloads the file if it has changed. It also retries after an error,
-// whose cause may lie outside the content, such as in its permissions. If the
-// reload fails, the previous users stay in effect and the error is logged once.
+// poll reloads the file if it has changed. It also rereads an unchanged file
+// after an error, because the cause may have been its permissions, for example.
+// If the reload fails, the previous users stay in effect and the error is logged
+// once.
 func (s *Store) poll(now time.Time) {
 	info, _ := os.Stat(s.file)
 	changed := !sameFile(s.fileInfo, info)
@@ -78,7 +79,7 @@ func sameFile(a, b os.FileInfo) bool {
 	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size()
 }
 
-// Check validates the users file as Start would.
+// Check validates the users file as Store.Start would.
 func (c Config) Check() error {
 	if c.UsersFile == "" {
 		return nil
@@ -110,8 +111,8 @@ func (s *Store) readFile() error {
 		return err
 	}
 	s.warnAboutPermissions()
-	// Count how often each iteration count and salt format occurs. SCRAM answers an unknown user
-	// with a fake credential, which imitates the most common ones.
+	// Count how often each iteration count and salt format occurs. SCRAM gives an unknown user a
+	// fake credential, which imitates the most common combination (a "shape").
 	shapeCounts := shapes{}
 	for key, c := range fixed {
 		shapeCounts.add(key.mechanism, c)

@@ -43,21 +43,22 @@ func formatCredential(mechanism int8, c security.ScramCredential) string {
 		encode(c.Salt), encode(c.StoredKey), encode(c.ServerKey))
 }
 
+// errFormat, like the other parse errors, is worded to follow a subject such as "the line".
 var errFormat = errors.New("is not name:MECHANISM$iterations:salt$storedkey:serverkey")
 
 // parseLine parses a line of the users file. Errors never quote the line.
 func parseLine(line string) (id, security.ScramCredential, error) {
 	// The name may itself contain ":SCRAM-SHA-", so search from the end. The last match is
 	// the mechanism, because the numbers and base64 text after it contain no "-".
-	at := strings.LastIndex(line, ":SCRAM-SHA-")
-	if at < 0 {
+	nameEnd := strings.LastIndex(line, ":SCRAM-SHA-")
+	if nameEnd < 0 {
 		return id{}, security.ScramCredential{}, errFormat
 	}
-	name := line[:at]
+	name := line[:nameEnd]
 	if err := CheckName(name); err != nil {
 		return id{}, security.ScramCredential{}, fmt.Errorf("has an invalid user name: %w", err)
 	}
-	mechanism, c, err := parse(line[at+1:])
+	mechanism, c, err := parse(line[nameEnd+1:])
 	return id{name, mechanism}, c, err
 }
 
@@ -74,7 +75,7 @@ func parse(text string) (mechanism int8, c security.ScramCredential, err error) 
 	}
 	parameters, keys, found := strings.Cut(rest, "$")
 	iterations, salt, found1 := strings.Cut(parameters, ":")
-	stored, server, found2 := strings.Cut(keys, ":")
+	storedKey, serverKey, found2 := strings.Cut(keys, ":")
 	if !found || !found1 || !found2 {
 		return 0, c, errFormat
 	}
@@ -91,8 +92,8 @@ func parse(text string) (mechanism int8, c security.ScramCredential, err error) 
 		minLen, maxLen int
 	}{
 		{&c.Salt, "salt", salt, 0, security.MaxScramSalt},
-		{&c.StoredKey, "stored key", stored, keySize, keySize},
-		{&c.ServerKey, "server key", server, keySize, keySize},
+		{&c.StoredKey, "stored key", storedKey, keySize, keySize},
+		{&c.ServerKey, "server key", serverKey, keySize, keySize},
 	} {
 		raw, err := base64.StdEncoding.DecodeString(part.text)
 		if err != nil {

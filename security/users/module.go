@@ -16,9 +16,9 @@ type Out struct {
 	Credentials security.ScramCredentials `group:"gateway.scramcredentials"`
 }
 
-// Module provides security.ScramCredentials: those of an [Out] if there is one,
-// and otherwise a [Store], which takes an optional [Config]. Module requires a
-// backend.Backend and a logger.
+// Module provides security.ScramCredentials. If another module provides an
+// [Out], its credentials are used. Otherwise Module creates a [Store], for which
+// a [Config] is optional. Module requires a backend.Backend and a logger.
 var Module = fx.Module("users", fx.Provide(provide))
 
 type params struct {

@@ -6,12 +6,11 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// To hide which users exist, package scram answers an unknown user with a fake salt and iteration
-// count, which must look like those of real users. This file tracks which "shape" is most common
-// among the real credentials, so that the fakes can imitate it.
+// To hide which users exist, package scram sends an unknown user a fake salt and iteration count,
+// which must look like those of real users. A credential's iteration count and salt format are its
+// "shape". This file tracks the most common shape, so that the fake credentials can imitate it.
 
-// shapes counts credentials by mechanism and shape: their iteration count and
-// salt format.
+// shapes counts credentials by mechanism and shape.
 type shapes map[int8]map[security.ScramShape]int
 
 func (s shapes) add(mechanism int8, c security.ScramCredential) {
@@ -33,12 +32,12 @@ func (s shapes) remove(mechanism int8, c security.ScramCredential) {
 // The result must not depend on map order, because a challenge that varied would reveal an unknown
 // user.
 func typical(one, other map[security.ScramShape]int) security.ScramShape {
-	best, most := security.KafkaScramShape, 0
+	best, bestCount := security.KafkaScramShape, 0
 	consider := func(shape security.ScramShape) {
 		n := one[shape] + other[shape]
-		order := cmp.Or(cmp.Compare(n, most), cmp.Compare(best.Iterations, shape.Iterations), cmp.Compare(best.SaltLength, shape.SaltLength))
+		order := cmp.Or(cmp.Compare(n, bestCount), cmp.Compare(best.Iterations, shape.Iterations), cmp.Compare(best.SaltLength, shape.SaltLength))
 		if order > 0 || order == 0 && shape.SaltIsText {
-			best, most = shape, n
+			best, bestCount = shape, n
 		}
 	}
 	for shape := range one {

@@ -21,7 +21,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/filewatch"
 )
 
-// kind is the kind of the backend entries that hold credentials.
+// kind identifies SCRAM credentials among the entries of the backend's key-value store.
 const kind = format.KindSCRAM
 
 // Store keeps credentials in memory and in a backend. It implements
@@ -44,11 +44,12 @@ type Store struct {
 
 	mu        sync.RWMutex
 	stored    map[id]security.ScramCredential // from the backend
-	fixed     map[id]security.ScramCredential // from the file
+	fixed     map[id]security.ScramCredential // from the users file; clients cannot alter them
 	fileUsers map[string]bool                 // the users of the file
-	shapes    shapes                          // counts the iteration counts and salt formats in stored
-	// fixedShapes does the same for the file's credentials. SCRAM answers an unknown user with a
-	// fake credential, which imitates the most common iteration count and salt format.
+	// shapes counts the backend's credentials by shape: their iteration count and salt format.
+	shapes shapes
+	// fixedShapes does the same for the file's credentials. SCRAM gives an unknown user a fake
+	// credential, which imitates the most common shape.
 	fixedShapes shapes
 	// fakeSecret is the secret from which the fake salts of unknown users are derived.
 	fakeSecret []byte
@@ -144,7 +145,7 @@ func parseEntry(name string, value []byte) (id, security.ScramCredential, error)
 	return key, c, nil
 }
 
-// put sets a credential in memory, or deletes it if c is nil; s.mu is held.
+// put sets a credential in memory, or deletes it if c is nil. The caller holds s.mu.
 func (s *Store) put(key id, c *security.ScramCredential) {
 	if old, ok := s.stored[key]; ok {
 		s.shapes.remove(key.mechanism, old)
@@ -157,8 +158,8 @@ func (s *Store) put(key id, c *security.ScramCredential) {
 }
 
 // ScramCredential implements security.ScramCredentials. If another gateway has changed the stored
-// credentials and the change cannot be loaded, those in memory may have been revoked. In that case,
-// only the users in the users file are found until a reload succeeds.
+// credentials and the change cannot be loaded, the credentials in memory may have been revoked. In
+// that case, only the users in the users file are found until a reload succeeds.
 func (s *Store) ScramCredential(user string, mechanism int8) (security.ScramCredential, bool) {
 	upToDate := s.reloader.Await(context.Background()) == nil
 	s.mu.RLock()
@@ -250,8 +251,8 @@ func (s *Store) AlterScramCredentials(ctx context.Context, changes []security.Sc
 	return nil
 }
 
-// check rejects a change to a user of the file, and one that could not be
-// parsed once stored.
+// check rejects an invalid change, a change to a user in the users file, and a
+// credential that could not be parsed again after it was stored.
 func (s *Store) check(change security.ScramChange) error {
 	s.mu.RLock()
 	fixed := s.fileUsers[change.User]
@@ -272,9 +273,9 @@ func (s *Store) check(change security.ScramChange) error {
 	return nil
 }
 
-// TypicalScramShape implements security.ScramShapes. It counts the credentials
-// of the file and of the backend, including stored ones that the file
-// overrides.
+// TypicalScramShape implements security.ScramShapes. It returns the most common
+// iteration count and salt format among the credentials of the file and of the
+// backend, including stored credentials that the file overrides.
 func (s *Store) TypicalScramShape(mechanism int8) security.ScramShape {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -16,7 +16,7 @@ import (
 
 // Result is the outcome of a command line.
 type Result struct {
-	Command *cobra.Command // the one that the line names, or the closest one
+	Command *cobra.Command // the command that the line names, or the last valid parent on its path
 	Err     error
 	Started bool // the line was valid, and the command ran
 }
@@ -26,7 +26,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string) (r Result)
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.SetArgs(append([]string{}, args...)) // cobra reads os.Args for nil
 	root.SetHelpFunc(func(c *cobra.Command, _ []string) {
-		if words := c.Flags().Args(); !c.HasParent() && len(words) > 0 {
+		if words := c.Flags().Args(); !c.HasParent() && len(words) > 0 { // as in "typo --help"
 			r.Err = unknownCommandError(c, words[0])
 			return
 		}
@@ -40,7 +40,7 @@ func Execute(ctx context.Context, root *cobra.Command, args []string) (r Result)
 }
 
 // prepare sets up a command and all its subcommands. It makes them set *started when they run, and
-// makes their flags use the parsers of package parse. It returns all their boolean flags.
+// makes their flags accept the same syntax as configuration values. It returns their boolean flags.
 func prepare(c *cobra.Command, started *bool) (boolFlags []*pflag.Flag) {
 	if run := c.RunE; run != nil {
 		c.RunE = func(c *cobra.Command, args []string) error {
@@ -69,8 +69,8 @@ func prepare(c *cobra.Command, started *bool) (boolFlags []*pflag.Flag) {
 	return boolFlags
 }
 
-// misplacedFlag is the value of such a placeholder flag. It is set only if the command line names no
-// subcommand that has the flag, which is an error.
+// misplacedFlag is the value of a placeholder flag that prepare adds. Its Set method fails, because
+// it is called only if the command line names no subcommand that has the flag.
 type misplacedFlag struct{}
 
 func (misplacedFlag) Set(string) error { return errors.New("the flag belongs to another command") }

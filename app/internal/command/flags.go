@@ -69,7 +69,8 @@ func (t translated) Set(text string) error {
 	return t.Value.Set(text)
 }
 
-// Value returns a flag value that stores the result of read in target. Its help shows kind.
+// Value returns a flag value that parses its text with read, and stores the result in target. kind
+// is the type name that the help shows.
 func Value[T any](target *T, kind string, read func(string) (T, error)) pflag.Value {
 	return value[T]{target, kind, read}
 }

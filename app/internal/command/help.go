@@ -34,10 +34,10 @@ func WriteHelp(c *cobra.Command) {
 	section("Available Commands:\n", subcommands(c))
 	section("Examples:\n", c.Example)
 	if c.HasParent() && c.Runnable() {
-		// pflag prints this after boolean flags that have a custom value type. Replace it with
+		// pflag prints boolSuffix after boolean flags that have a custom value type. Replace it with
 		// spaces, which keeps the columns aligned.
-		const form = "[=true|false]"
-		blank := strings.NewReplacer(form, strings.Repeat(" ", len(form)))
+		const boolSuffix = "[=true|false]"
+		blank := strings.NewReplacer(boolSuffix, strings.Repeat(" ", len(boolSuffix)))
 		common := pflag.NewFlagSet("common", pflag.ContinueOnError)
 		common.AddFlagSet(c.PersistentFlags())
 		common.AddFlagSet(c.InheritedFlags())

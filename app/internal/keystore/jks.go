@@ -29,7 +29,7 @@ func trustedJKS(content []byte, password string) ([]*x509.Certificate, error) {
 		}
 	}
 	certificates, err := parseAll(trusted)
-	if len(certificates) > 0 { // as in a PEM bundle, one certificate that Go rejects does not spoil the others
+	if len(certificates) > 0 { // skip the certificates that Go cannot parse, as with a PEM bundle
 		return certificates, nil
 	}
 	return nil, err
@@ -74,7 +74,7 @@ func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 	}
 	switch err := store.Load(bytes.NewReader(content), secret); {
 	case err == nil:
-	case err.Error() != "got invalid digest": // the last check, after all entries are read
+	case err.Error() != "got invalid digest": // that text means a bad checksum, which Load tests last
 		return store, fmt.Errorf("is a damaged JKS store: %w", err)
 	case password != "":
 		return store, ErrPassword
@@ -92,7 +92,7 @@ func latin1(password string) ([]byte, error) {
 	return encoded, nil
 }
 
-// parseAll returns the valid certificates, and an error if there are others.
+// parseAll returns the certificates that it can parse, and the error for the last one that it cannot.
 func parseAll(entries []jks.Certificate) (certificates []*x509.Certificate, lastErr error) {
 	for _, entry := range entries {
 		c, err := x509.ParseCertificate(entry.Content)

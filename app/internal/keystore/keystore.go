@@ -17,7 +17,7 @@ var (
 	// ErrPassword means that the store's password is missing or wrong. A store that was
 	// modified fails the same check.
 	ErrPassword = errors.New("needs another password, or is damaged")
-	// ErrKeyPassword means that the store opened, but its private key did not.
+	// ErrKeyPassword means that the store was read, but its private key could not be decrypted.
 	ErrKeyPassword = errors.New("has a private key with another password")
 
 	errNoKey       = errors.New("contains no private key")
@@ -28,7 +28,8 @@ var (
 var (
 	jksMagic   = []byte{0xfe, 0xed, 0xfe, 0xed}
 	jceksMagic = []byte{0xce, 0xce, 0xce, 0xce}
-	// pkcs12Start matches, in hexadecimal, an ASN.1 sequence that begins with version 3.
+	// pkcs12Start matches the start of a PKCS12 store in hexadecimal: the tag of an ASN.1 sequence
+	// (30), its length in one of four forms, and the integer 3 (020103), which is the version.
 	pkcs12Start = regexp.MustCompile(`^30(80|81..|82....|83......)020103`)
 )
 

@@ -15,9 +15,9 @@ import (
 const trustedAttribute = "2.16.840.1.113894.746875.1.1"
 
 // trustedPKCS12 returns the certificates that Java would trust in a PKCS12 store. It also accepts a
-// store with a private key, since one file often serves as both keystore and truststore. Java
-// trusts that key's certificate but not its issuers, and every certificate that is marked with
-// trustedAttribute.
+// store with a private key, since one file often serves as both keystore and truststore. In such a
+// store, Java trusts the key's own certificate and every certificate that is marked with
+// trustedAttribute. It does not trust the rest of the key's chain.
 func trustedPKCS12(content []byte, password string) ([]*x509.Certificate, error) {
 	certificates, err := pkcs12.DecodeTrustStore(content, password)
 	if err == nil {

@@ -23,7 +23,7 @@ func Is[S any](stream S) bool {
 }
 
 // ReadPassword asks twice for a new password if in is a terminal, and otherwise reads the
-// first line. If ctx ends first, it leaves a goroutine reading, so the program should exit.
+// first line. If ctx is canceled first, a goroutine stays blocked on in, so the program should exit.
 func ReadPassword(ctx context.Context, in io.Reader, prompts io.Writer) (string, error) {
 	read := func() (string, error) { return firstLine(in) }
 	if Is(in) {

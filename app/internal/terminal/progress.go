@@ -23,10 +23,10 @@ const (
 
 // Progress is a status line with the elapsed time and a count of records.
 type Progress struct {
-	// Records is shown if it is not zero.
+	// Records counts the records processed so far. The line shows it unless it is zero.
 	Records atomic.Int64
 
-	out  io.Writer
+	out  io.Writer // nil if the output is not a terminal
 	stop func()
 
 	mu    sync.Mutex

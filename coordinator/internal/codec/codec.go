@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// MaxString is the longest string that the protocol can carry: its length is an int16 in the
+// MaxString is the length of the longest Kafka protocol string. The length is an int16 in the
 // versions that are not flexible (KIP-482).
 const MaxString = 1<<15 - 1
 
@@ -118,13 +118,13 @@ func (r *Reader) Each(read func()) {
 	}
 }
 
-// List reads a list. It is nil if it is empty.
+// List reads a list, and calls read to decode each element. It returns nil for an empty list.
 func List[T any](r *Reader, read func() T) (list []T) {
 	r.Each(func() { list = append(list, read()) })
 	return list
 }
 
-// End requires that all bytes have been read.
+// End records an error if any bytes have not been read.
 func (r *Reader) End() {
 	if len(r.rest) > 0 {
 		r.Require(false, fmt.Sprintf("%d trailing bytes", len(r.rest)))
@@ -140,7 +140,7 @@ func AppendProtocols(b []byte, list []coordinator.Protocol) []byte {
 	return b
 }
 
-// Protocols reads a copy of what AppendProtocols wrote.
+// Protocols reads what AppendProtocols wrote. The result shares no memory with the snapshot.
 func (r *Reader) Protocols() []coordinator.Protocol {
 	return List(r, func() coordinator.Protocol {
 		return coordinator.Protocol{Name: r.Text(), Metadata: append([]byte(nil), r.Bytes()...)}

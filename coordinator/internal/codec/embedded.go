@@ -10,7 +10,8 @@ type Embedded struct {
 	Failed bool   // a read went past the end
 }
 
-// Take returns the next n bytes, or nil if n is negative, which means null.
+// Take returns the next n bytes. It returns nil if n is negative, which means null, or if fewer than
+// n bytes remain, which also sets Failed.
 func (r *Embedded) Take(n int) []byte {
 	if n > len(r.Rest) {
 		r.Rest, r.Failed = nil, true
@@ -37,7 +38,8 @@ func (r *Embedded) Int32() int32 {
 	return 0
 }
 
-// Count reads the length of a list, whose elements take at least two bytes each.
+// Count reads the length of a list. Every element takes at least two bytes, so Count fails if the
+// remaining bytes cannot hold that many elements.
 func (r *Embedded) Count() int {
 	n := int(r.Int32())
 	if n > len(r.Rest)/2 {

@@ -7,7 +7,7 @@ import "github.com/iggykafka/gateway/coordinator/group"
 // reserved. Second, it gives each change of the group a number, its revision, so that the
 // coordinator knows which changes have been saved. The zero value is ready to use.
 type Account struct {
-	allowance group.Usage // the total that the group may use without reserving more
+	allowance group.Usage // the members and bytes that the group may have without reserving more
 	reserved  group.Usage // obtained from Env.Reserve since the last call of Reserved
 
 	revision uint64 // the number of the group's latest change
@@ -15,7 +15,7 @@ type Account struct {
 	saved    uint64 // the highest revision that is stored
 }
 
-// SetAllowance sets what the group may use without reserving more.
+// SetAllowance sets the members and bytes that the group may have without reserving more.
 func (a *Account) SetAllowance(total group.Usage) { a.allowance = total }
 
 // canGrowTo reports whether the group may grow to the given total usage. If that exceeds the

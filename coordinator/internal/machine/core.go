@@ -20,7 +20,8 @@ const maxSavedBytes = coordinator.MaxSavedState / 4 * 3
 // coordinator computes the assignment. A [Roster] adds the members, and together they implement all
 // of [Machine] except Step, CheckFetch, Tick, SubscribedTopics and Snapshot.
 //
-// The group epoch grows with every change that needs a new target assignment. The
+// The target assignment is the set of partitions or tasks that the assignor has chosen for each
+// member. The group epoch grows with every change that needs a new target assignment. The
 // assignment epoch is the group epoch for which the target was computed. A member is
 // reconciled when it has that epoch and holds its whole target.
 type Core struct {
@@ -35,7 +36,7 @@ type Core struct {
 	StateOverride func() coordinator.State
 
 	FirstEpoch      int32 // from Env.FirstEpoch, or 0; lower epochs are from an earlier group with this ID
-	Epoch           int32
+	Epoch           int32 // the group epoch
 	AssignmentEpoch int32
 
 	MemberCount int // the number of members
@@ -45,7 +46,7 @@ type Core struct {
 
 	NonMemberCommit time.Time // when a client outside the group last committed
 
-	reconciled     int       // members that have reached the target assignment
+	reconciled     int       // the number of members that have reached the target assignment
 	nextAssignment time.Time // the earliest time at which the assignor may run again
 	nextExpiry     time.Time // a lower bound for the next timeout of any member
 	emptySince     time.Time // when the last member left
@@ -53,7 +54,7 @@ type Core struct {
 
 	inProgress *coordinator.Rebalance // the rebalance in progress, or nil
 	history    []coordinator.Rebalance
-	rebalances uint32
+	rebalances uint32 // the number of completed rebalances
 }
 
 // newCore returns the core of a group without members.
@@ -94,7 +95,7 @@ func (c *Core) BumpEpoch(now time.Time, reason string) {
 	}
 }
 
-// If a group's members and partitions together number more than largeGroup, it computes
+// If a group's members and partitions together number more than largeGroup, the group computes
 // at most one target assignment per assignmentInterval, so that many joins share the work
 // (KIP-1263). A failed assignor is retried at the same rate.
 const (
@@ -124,13 +125,13 @@ func (c *Core) AssignmentFailed(now time.Time) { c.DelayAssignment(now.Add(assig
 func (c *Core) DelayAssignment(until time.Time) { c.nextAssignment = until }
 
 // FinishRequest must be called at the end of every request or tick. If a rebalance has just completed,
-// FinishRequest adds it to the history, with the name that the assignor callback returns. It reports
+// FinishRequest adds it to the history, with the name that assignorName returns. It reports
 // whether the group has just lost its last member, so that the caller can free memory.
-func (c *Core) FinishRequest(now time.Time, assignor func() string) (emptied bool) {
+func (c *Core) FinishRequest(now time.Time, assignorName func() string) (emptied bool) {
 	// The allowance is the size to which the group may grow without reserving more. Reset it to the
 	// current size, because the caller releases any reserved capacity that was not used.
 	c.SetAllowance(c.Usage())
-	if c.Idle() {
+	if c.Idle() { // no members
 		// The group is newly empty if it had members after the previous request, or if its epoch
 		// has changed since then. It needs no assignment, so its rebalance and timers are dropped.
 		if emptied = c.emptySince.IsZero() || c.AssignmentEpoch != c.Epoch; emptied {
@@ -142,7 +143,7 @@ func (c *Core) FinishRequest(now time.Time, assignor func() string) (emptied boo
 	c.emptySince = time.Time{}
 	if c.inProgress != nil && c.State() == coordinator.Stable {
 		done := *c.inProgress
-		done.Completed, done.Generation, done.Members, done.Protocol = now, c.Epoch, c.MemberCount, assignor()
+		done.Completed, done.Generation, done.Members, done.Protocol = now, c.Epoch, c.MemberCount, assignorName()
 		if len(c.history) == coordinator.HistoryLength {
 			c.history = slices.Delete(c.history, 0, 1)
 		}
@@ -177,8 +178,8 @@ func (c *Core) Usage() group.Usage {
 	return group.Usage{Members: c.MemberCount, Bytes: groupBytes + int64(len(c.ID)) + c.Bytes}
 }
 
-// ReserveGrowth checks the limits for the group to grow by the given members and bytes, and
-// reserves that capacity. If it returns a code other than None, [Core.RefuseGrowth] builds the
+// ReserveGrowth checks whether the limits allow the group to grow by the given members and bytes,
+// and reserves that capacity. If it returns a code other than None, [Core.RefuseGrowth] builds the
 // error message.
 func (c *Core) ReserveGrowth(growth group.Usage) coordinator.Code {
 	total := AddUsage(c.Usage(), growth)
@@ -213,7 +214,7 @@ func (c *Core) Parked() int { return 0 }
 func (c *Core) Idle() bool { return c.MemberCount == 0 }
 
 // Empty reports whether the group may be discarded: it has no members, and is deleted or not
-// persistent.
+// persistent. Kafka's group state "Empty" corresponds to Idle, not to this method.
 func (c *Core) Empty() bool { return c.Idle() && (c.deleted || !c.Env.Persistent) }
 
 // Forget marks the group as deleted, if it has no members.

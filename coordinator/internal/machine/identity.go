@@ -16,13 +16,13 @@ type Identity struct {
 }
 
 // NewIdentity returns the identity of a member that joins. It has the client's ID and host only if
-// the configuration allows that.
+// RetainClientIdentity is on.
 func NewIdentity(cfg *coordinator.Config, id string, instance *string, clientID, host string) Identity {
-	who := Identity{ID: id, Instance: ValueOr(instance, "")}
+	identity := Identity{ID: id, Instance: ValueOr(instance, "")}
 	if cfg.RetainClientIdentity == coordinator.On {
-		who.ClientID, who.ClientHost = clientID, host
+		identity.ClientID, identity.ClientHost = clientID, host
 	}
-	return who
+	return identity
 }
 
 // SetRebalanceTimeout sets the rebalance timeout, capped at the configured maximum. If timeout is

@@ -1,5 +1,5 @@
-// Package machine defines the interface of a group's state machine. Package host, which
-// locks, times and saves the groups, calls that interface. This package also has the code
+// Package machine defines the interface of a group's state machine. Package host, which adds
+// locking, timers and saving, calls that interface. This package also has the code
 // that consumer (KIP-848), share and streams groups have in common: epochs, timeouts, size
 // limits, snapshots, and reconciliation, which moves a member to its target assignment.
 //
@@ -30,11 +30,11 @@ type Machine interface {
 	Tick(now time.Time) []group.Effect
 	// Postpone moves every session and rebalance timeout later by d.
 	Postpone(d time.Duration)
-	// Next returns a time before which no timeout passes, or zero if there is none.
+	// Next returns a lower bound for the time of the next timeout, or zero if there is none.
 	Next() time.Time
 	// AllExpired reports whether Tick would leave no member. It changes nothing.
 	AllExpired(now time.Time) bool
-	// Parked returns the number of calls that wait for a response.
+	// Parked returns the number of JoinGroup and SyncGroup requests that wait for other members.
 	Parked() int
 
 	// Mark returns a summary of the group: its size, state and rebalance count. The host compares
@@ -82,7 +82,7 @@ type Env struct {
 	Config *coordinator.Config
 	// Persistent means that groups outlive their members and track unsaved changes.
 	Persistent bool
-	// FirstEpoch returns the epoch at which a new group starts. If it is nil, that is 1.
+	// FirstEpoch returns the epoch at which a new group starts. If it is nil, groups start at 1.
 	FirstEpoch func() int32
 	// Reserve is called before a group grows. It counts the additional members and bytes towards
 	// the limits for all groups, and returns false if they do not fit.

@@ -6,29 +6,29 @@ import "time"
 // tasks that it holds to its target, which is the set that the assignor has chosen for it.
 type Progress uint8
 
-// The steps of reconciliation.
+// The stages of reconciliation.
 const (
-	Settled         Progress = iota // it holds its whole target as of its epoch
-	Revoking                        // it has to confirm that it revoked a part of its assignment
-	AwaitingRelease                 // it waits for other members to revoke a part of its target
+	Settled         Progress = iota // the member holds its whole target as of its epoch
+	Revoking                        // the member must confirm that it revoked a part of its assignment
+	AwaitingRelease                 // the member waits for others to revoke a part of its target
 )
 
 // Member holds the epoch, progress and deadlines that a member has in every protocol. Change its
 // epoch and progress only with [Core.SetProgress], which keeps the count of reconciled members correct.
-// When the member is removed, move it to coordinator.LeaveEpoch.
+// When the member is removed, set its epoch to coordinator.LeaveEpoch, which takes it out of that count.
 type Member struct {
 	Epoch         int32
 	PreviousEpoch int32 // the epoch that the member last sent, which it may send again
 	Progress      Progress
 
-	sessionEnd   time.Time
-	rebalanceEnd time.Time // zero unless the group waits for the member
+	sessionEnd   time.Time // when the session expires
+	rebalanceEnd time.Time // when the rebalance timeout expires; zero if it is not running
 	revision     uint64    // the number of the member's last change; see Core.RecordChange
 }
 
 // Holdings gives [Core.Reconcile] access to one member's partitions or tasks, which each protocol
-// stores in its own way. A value is valid for one heartbeat, and includes the list of owned
-// partitions or tasks if that heartbeat has one.
+// stores in its own way. A Holdings value is valid for one heartbeat. If that heartbeat lists the
+// partitions or tasks that the member owns, the value includes that list.
 type Holdings interface {
 	// Confirm frees the partitions or tasks that the member was told to revoke, and returns true.
 	// If the member may still be using any of them, it does nothing and returns false.
@@ -48,7 +48,8 @@ type Holdings interface {
 //
 //  1. The member is told to revoke what is not in its target. It keeps its epoch, and
 //     must confirm within the rebalance timeout.
-//  2. The member confirms. What it revoked becomes free, and it gets the assignment epoch.
+//  2. The member confirms. The revoked part becomes free, and the member moves to the assignment
+//     epoch, which is the group epoch for which the target was computed.
 //  3. The member gets each part of its target as soon as that is free.
 func (c *Core) Reconcile(m *Member, h Holdings, rebalanceTimeout time.Duration, now time.Time) bool {
 	if m.Progress == Revoking {
@@ -56,7 +57,7 @@ func (c *Core) Reconcile(m *Member, h Holdings, rebalanceTimeout time.Duration, 
 			return false
 		}
 		m.StopRebalanceTimeout()
-		c.RecordChange(m) // if groups are saved, the member's response waits for that
+		c.RecordChange(m) // in a persistent group, the member's response waits for the save
 	}
 	revoked, pending := h.Revoke()
 	if revoked {
@@ -135,5 +136,5 @@ func (m *Member) expiryReason(now time.Time) (reason string) {
 	return ""
 }
 
-// DeadlinePassed reports whether a deadline has come. Zero is no deadline.
+// DeadlinePassed reports whether a deadline has been reached. A zero deadline never passes.
 func DeadlinePassed(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }

@@ -39,8 +39,8 @@ func WrongType(group, wanted string) Outcome {
 	return Refuse(coordinator.GroupIDNotFound, "Group %s is not a %s group.", group, wanted)
 }
 
-// Fenced returns the error for a member whose request has the wrong epoch. detail is added to the
-// message, and may be empty.
+// Fenced returns the error for a member whose request has the wrong epoch. received is that epoch.
+// detail is added to the message, and may be empty.
 func (c *Core) Fenced(m *Member, received int32, detail string) Outcome {
 	relation := "smaller"
 	if received > m.Epoch {

@@ -9,7 +9,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
 )
 
-// Entry is a pointer to the member type of a protocol, which embeds an [Identity] and a [Member].
+// Entry is a pointer to the member type of a protocol, which embeds an [Identity] (the member's IDs
+// and timeouts) and a [Member] (its epoch and deadlines).
 type Entry interface {
 	comparable
 	AsIdentity() *Identity
@@ -19,8 +20,9 @@ type Entry interface {
 func (i *Identity) AsIdentity() *Identity { return i }
 func (m *Member) AsMember() *Member       { return m }
 
-// Roster is a [Core] together with the group's list of members. M is the protocol's member type.
-// Methods that look up a member return a nil M if there is none.
+// Roster is a group's list of members, together with its [Core], which has the epochs, timeouts and
+// size. M is the protocol's member type. Methods that look up a member return a nil M if there is
+// none.
 type Roster[M Entry] struct {
 	Core
 	Members    []M          // sorted by member ID
@@ -46,11 +48,11 @@ func (r *Roster[M]) Find(id string) (m M) {
 
 // AddMember adds a member. Its ID and instance ID must not change until RemoveMember.
 func (r *Roster[M]) AddMember(m M) {
-	who := m.AsIdentity()
-	i, _ := r.position(who.ID)
+	identity := m.AsIdentity()
+	i, _ := r.position(identity.ID)
 	r.Members, r.MemberCount = slices.Insert(r.Members, i, m), r.MemberCount+1
-	if who.Instance != "" {
-		r.ByInstance[who.Instance] = m
+	if identity.Instance != "" {
+		r.ByInstance[identity.Instance] = m
 	}
 }
 
@@ -77,7 +79,7 @@ func (r *Roster[M]) FindSender(id string, instance *string) (none M, _ Outcome) 
 
 // FindForJoin finds the existing member for a join request: the member with that ID, or the static
 // member that the sender replaces. It returns nil for a new member. A static member may be replaced
-// only if released reports that it has given up its instance ID.
+// only if the callback released returns true, which means that it has given up its instance ID.
 func (r *Roster[M]) FindForJoin(id string, instance *string, released func(M) bool) (none M, _ Outcome) {
 	switch m, static := r.Find(id), r.ByInstance[ValueOr(instance, "")]; {
 	case static == none || static == m:
@@ -90,8 +92,9 @@ func (r *Roster[M]) FindForJoin(id string, instance *string, released func(M) bo
 	}
 }
 
-// ExpireMembers calls remove for the members whose session or rebalance timeout has passed. It returns
-// false if no timeout can have passed.
+// ExpireMembers calls remove for the members whose session or rebalance timeout has passed, and
+// increments the group epoch if there are any. It returns false, without checking the members, if
+// it is too early for any timeout.
 func (r *Roster[M]) ExpireMembers(now time.Time, remove func(M)) bool {
 	if !DeadlinePassed(r.nextExpiry, now) {
 		return false
@@ -136,13 +139,14 @@ func (r *Roster[M]) AllExpired(now time.Time) bool {
 // as reconciled if it has reached its target assignment. Errors are recorded in reader. The caller
 // then adds the member with [Roster.AddMember].
 func (r *Roster[M]) ResumeMember(reader *codec.Reader, entry M, now time.Time) {
-	who, m := entry.AsIdentity(), entry.AsMember()
-	_, taken := r.ByInstance[who.Instance]
-	reader.Require(r.Idle() || r.Members[r.MemberCount-1].AsIdentity().ID < who.ID, "members are out of order")
+	identity, m := entry.AsIdentity(), entry.AsMember()
+	_, taken := r.ByInstance[identity.Instance]
+	// Require records an error if its condition is false. Idle means that there are no members yet.
+	reader.Require(r.Idle() || r.Members[r.MemberCount-1].AsIdentity().ID < identity.ID, "members are out of order")
 	reader.Require(!taken, "members share an instance ID")
-	r.RenewSession(m, now.Add(who.SessionTimeout))
+	r.RenewSession(m, now.Add(identity.SessionTimeout))
 	if m.Progress == Revoking {
-		r.StartRebalanceTimeout(m, now.Add(who.RebalanceTimeout))
+		r.StartRebalanceTimeout(m, now.Add(identity.RebalanceTimeout))
 	}
 	if r.IsReconciled(m) {
 		r.reconciled++

@@ -38,7 +38,7 @@ func (c *Core) AppendHeader(b []byte) []byte {
 func (c *Core) AppendEpochs(b []byte) []byte {
 	var since int64
 	if !c.emptySince.IsZero() {
-		since = max(1, c.emptySince.UnixMilli())
+		since = max(1, c.emptySince.UnixMilli()) // 0 would mean that the group has members
 	}
 	return codec.AppendNumber(codec.AppendNumber(codec.AppendNumber(b, c.Epoch), c.AssignmentEpoch), since)
 }
@@ -53,9 +53,10 @@ func (c *Core) ReadEpochs(r *codec.Reader) {
 }
 
 // FinishRestore must be called after a snapshot has been read. It checks that no bytes remain, and that
-// the group has either members or a time at which it became empty. It also marks the group's
-// current size as reserved against the limits for all groups.
+// the group has either members or a time at which it became empty. It also sets the group's
+// allowance to its current size, so that only further growth must reserve capacity.
 func (c *Core) FinishRestore(r *codec.Reader) {
+	// Idle means that the group has no members.
 	r.Require(c.Idle() != c.emptySince.IsZero(), "members do not fit the time since the group is empty")
 	r.End()
 	c.SetAllowance(c.Usage())

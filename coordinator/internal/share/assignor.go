@@ -13,7 +13,7 @@ import (
 // each topic is a pool of its own, for the members that subscribe to it.
 func simpleAssign(members []*member, topics []coordinator.Topic) []assignment {
 	targets := make([]assignment, len(members))
-	subscribers := map[string][]int{}
+	subscribers := map[string][]int{} // for each topic name, the indexes of its subscribers in members
 	sameTopics := true
 	for i, m := range members {
 		sameTopics = sameTopics && slices.Equal(m.topics, members[0].topics)
@@ -26,7 +26,7 @@ func simpleAssign(members []*member, topics []coordinator.Topic) []assignment {
 	if sameTopics {
 		topicsPerPool = max(1, len(topics))
 	}
-	load := make([]int, len(members))
+	load := make([]int, len(members)) // how many partitions each member has got so far
 	for poolTopics := range slices.Chunk(topics, topicsPerPool) {
 		p, indexes := newPool(poolTopics), subscribers[poolTopics[0].Name]
 		// Partitions that do not divide evenly go to the members that got the fewest from
@@ -49,7 +49,7 @@ func simpleAssign(members []*member, topics []coordinator.Topic) []assignment {
 type pool struct {
 	topics []coordinator.Topic
 	first  []int // the number of each topic's partition 0
-	size   int
+	size   int   // the total number of partitions
 }
 
 func newPool(topics []coordinator.Topic) pool {
@@ -95,10 +95,10 @@ func (p pool) assignment(numbers []int) (a assignment) {
 	return a
 }
 
-// distribute assigns the partitions 0 to partitions-1. previous holds each member's earlier
-// partitions, and the result holds its new ones. If there are more members than partitions,
-// partitions are shared, by just enough members for everyone to get one. The members' partition
-// counts differ by at most one. Within that limit, members keep their earlier partitions.
+// distribute assigns a pool's partitions, which are numbered from 0. previous holds each member's
+// earlier partitions, and the result holds its new ones. If there are more members than partitions,
+// each partition is shared by just enough members for every member to get one. The members'
+// partition counts differ by at most one. Within that limit, members keep their earlier partitions.
 func distribute(partitions int, previous [][]int) [][]int {
 	members := len(previous)
 	// sharing is the number of members per partition, and quota the number of partitions per

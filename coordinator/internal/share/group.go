@@ -1,5 +1,6 @@
 // Package share is the state machine for the membership of a share group (KIP-932). The
-// scenario files in testdata show the rules at work.
+// scenario files in testdata give examples of the rules.
+//
 // The group epoch grows whenever the members or their topics change, and the assignor then
 // computes a target assignment for each member. Members share partitions, so none has to revoke
 // anything: each gets its whole target with its next heartbeat. The partition leaders, not the
@@ -52,7 +53,7 @@ type member struct {
 	assigned, target assignment
 }
 
-// assignment lists partitions by topic name and index.
+// assignment lists partitions by topic. It is sorted by topic name, and then by partition index.
 type assignment []coordinator.TopicPartitions
 
 // New returns a group without members.
@@ -83,9 +84,9 @@ func (a assignment) equal(b assignment) bool {
 	})
 }
 
-// assignmentsSize returns the memory to account for a member's two assignments. The current one
-// counts as at least as large as the target, so that moving to the target never needs more capacity
-// and cannot fail.
+// assignmentsSize returns the memory to account for a member's two assignments. The one that the
+// member holds counts as at least as large as the target, so that moving to the target never needs
+// more capacity and cannot fail.
 func assignmentsSize(assigned, target assignment) int64 {
 	return target.size() + max(assigned.size(), target.size())
 }
@@ -105,8 +106,8 @@ func (g *Group) add(m *member) {
 func (g *Group) remove(m *member) {
 	g.RemoveMember(m)
 	g.addToTotals(m, -1)
-	// The roster counts the members that have reached the group's assignment epoch. Giving this
-	// member the leave epoch takes it out of that count.
+	// The embedded Roster counts the members that have reached the group's assignment epoch.
+	// Giving this member the leave epoch takes it out of that count.
 	g.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled)
 }
 
@@ -163,7 +164,8 @@ func (g *Group) state() coordinator.State {
 	return coordinator.Stable
 }
 
-// DescriptionSize is at least the size of what Describe returns.
+// DescriptionSize returns an upper bound for the size of Describe's result, in bytes. memberBytes
+// stands in for the group's own fields.
 func (g *Group) DescriptionSize() int64 { return memberBytes + int64(len(g.ID)) + g.Bytes }
 
 // Describe returns the group as ShareGroupDescribe shows it.

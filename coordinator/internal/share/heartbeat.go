@@ -31,11 +31,11 @@ type Response struct {
 	Assignment []coordinator.TopicPartitions // nil if it is unchanged
 }
 
-// maxMemberID is the length of a UUID as text.
+// maxMemberID is the maximum length of a member ID, which is that of a UUID as text.
 const maxMemberID = 36
 
-// Check rejects a heartbeat that no group would accept. It needs no group, so that none
-// is created for an invalid request. The messages are Kafka's.
+// Check rejects a heartbeat that no group would accept. It needs no group, so the caller
+// can run it before creating one. The messages follow Kafka's.
 func Check(cfg *coordinator.Config, r coordinator.ShareHeartbeatRequest) machine.Outcome {
 	rack := machine.ValueOr(r.RackID, "")
 	size, longest := len(r.MemberID)+len(rack), len(rack)
@@ -143,8 +143,8 @@ func (g *Group) profileOf(m *member, h Heartbeat) profile {
 	return p
 }
 
-// putMember gives m a new profile, or adds a member if m is nil. It returns the member, and why
-// the group needs a new assignment, if it does.
+// putMember gives m a new profile (its IDs, timeouts and subscription), or adds a member if m is
+// nil. It returns the member and, if the group needs a new assignment, the reason.
 func (g *Group) putMember(m *member, p profile) (_ *member, reason string, _ coordinator.Code) {
 	growth := group.Usage{Members: 1, Bytes: p.size()}
 	switch {
@@ -176,8 +176,8 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string, _ coo
 }
 
 // refreshTopics looks up the subscribed topics in the catalog, which lists the cluster's topics and may
-// be nil. It reports whether one was created, deleted or resized. If the update would exceed a
-// memory limit, it is skipped, and a later heartbeat tries again.
+// be nil. It reports whether a subscribed topic was created, deleted or resized. If the update would
+// exceed a memory limit, it is skipped, and a later heartbeat tries again.
 func (g *Group) refreshTopics(catalog *coordinator.Catalog) (changed bool) {
 	// Concurrent requests may arrive with an older catalog. The current one is applied again only if
 	// a subscription has changed since.
@@ -202,7 +202,8 @@ func (g *Group) refreshTopics(catalog *coordinator.Catalog) (changed bool) {
 }
 
 // assign computes a new target assignment if the current one is outdated and the assignor is
-// allowed to run now. If the new one would exceed a memory limit, the previous one stays.
+// allowed to run now. The next run must then wait for interval. If the new assignment would exceed
+// a memory limit, the previous one stays.
 func (g *Group) assign(now time.Time, interval time.Duration) coordinator.Code {
 	if !g.AssignmentDue(now) {
 		return coordinator.None

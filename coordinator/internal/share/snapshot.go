@@ -22,8 +22,9 @@ import (
 //	  epoch + 2, previous epoch, progress (always 0)
 //	  assignment, target   each a list, by name, of: name, ID, list of partitions
 //
-// Adding 2 keeps a member's epoch from being negative. Progress is a [machine.Progress], which is
-// always Settled in a share group. The target is what the assignor has chosen for the member.
+// Adding 2 keeps a member's epoch from being negative. The target is what the assignor has chosen for
+// the member. Progress is the member's stage in moving to its target ([machine.Progress]). It is
+// always Settled (0), because a share member never has to wait for a revocation.
 func (g *Group) Snapshot() []byte {
 	b := codec.AppendNumber(g.AppendHeader(make([]byte, 0, 64+g.Bytes/4)), len(g.topics)) // the capacity is an estimate
 	for _, t := range g.topics {
@@ -56,10 +57,11 @@ func (a assignment) appendTo(b []byte) []byte {
 }
 
 // maxPartitions is the most partitions that a group can assign within its size limit.
+// partitionBytes is the estimated memory of one assigned partition.
 const maxPartitions = coordinator.MaxSavedState / partitionBytes
 
-// Restore decodes a share group. r is positioned after the type's name in the snapshot, and records
-// any error.
+// Restore decodes a share group. r is positioned after the name of the group type in the snapshot.
+// r.Require records an error if its condition is false, and the caller must check r.Err.
 func Restore(id string, env machine.Env, r *codec.Reader, now time.Time) *Group {
 	g := New(id, env)
 	g.ReadEpochs(r)

@@ -12,7 +12,7 @@ import (
 
 // Check rejects a heartbeat that no group would accept. It is called before the group is
 // looked up, so that no group is created or locked for an invalid request. Where Kafka has the
-// same check, the message is Kafka's.
+// same check, the message is Kafka's. The Outcome holds the error, and is zero for a valid request.
 func Check(cfg *coordinator.Config, r coordinator.StreamsHeartbeatRequest, s Settings) (Heartbeat, machine.Outcome) {
 	h := Heartbeat{Request: r, Settings: s}
 	if problem := validateFields(r); problem != "" {
@@ -104,9 +104,10 @@ func measure(r coordinator.StreamsHeartbeatRequest) (size, longest int) {
 	return size, longest
 }
 
-// checkTasks refuses tasks that the topology does not have. A member may still run
-// tasks of partitions that were deleted. Nothing is checked while the group's topics are
-// missing or wrong, because the number of tasks is unknown then.
+// checkTasks rejects a heartbeat that reports running (owned) tasks that the topology does not
+// have. It accepts those that the group still records for the member (m.held), because their
+// partitions may have been deleted. Nothing is checked while the group's topics are missing or
+// have the wrong partition counts, because the number of tasks is unknown then.
 func (p *plan) checkTasks(m *member, owned *coordinator.TaskAssignment) machine.Outcome {
 	if owned == nil || p.layout.Problem != nil {
 		return machine.Outcome{}

@@ -10,11 +10,15 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/streams/topology"
 )
 
+// This file builds the parts of responses that describe a streams group. The group's "plan" holds
+// its topology, its topics and the tasks that follow from them. A member's "target" is the set of
+// tasks that the assignor has chosen for it. Its "held" tasks are assigned or not yet revoked.
+
 // Describe returns the group as StreamsGroupDescribe shows it.
 func (g *Group) Describe() coordinator.StreamsDescription {
 	d := coordinator.StreamsDescription{
 		Group: g.ID, Type: g.Type, State: g.State(), Epoch: g.Epoch, AssignmentEpoch: g.AssignmentEpoch, Assignor: assignorName,
-		Topology: g.plan.layout.Topology, // with the partition counts of the internal topics, if they are known
+		Topology: g.plan.layout.Topology, // has the internal topics' partition counts once all topics are ready
 	}
 	for _, m := range g.Members {
 		d.Members = append(d.Members, coordinator.StreamsMember{

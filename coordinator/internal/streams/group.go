@@ -1,5 +1,6 @@
 // Package streams is the state machine of the streams group protocol (KIP-1071). The
-// scenario files in testdata show the rules at work.
+// scenario files in testdata show examples.
+//
 // As in a consumer group (KIP-848), the coordinator computes a target assignment for each
 // group epoch, and members move to it on their heartbeats. The members hold tasks instead
 // of partitions. The first member sends the topology, which never changes. Tasks are
@@ -35,7 +36,7 @@ const (
 	memberBytes      = 768
 	entryBytes       = 256 // a topic, config or subtopology, in the topology and its derived data
 	tagOrOffsetBytes = 48  // a client tag or a task offset
-	taskBytes        = 256 // one active or standby task: its target, its old holder and its new holder
+	taskBytes        = 256 // one active or standby task, listed in a target and on its old and new member
 	partitionBytes   = 8   // one source partition in the endpoint list for interactive queries
 )
 
@@ -46,7 +47,7 @@ type Group struct {
 	plan *plan // the topology and its tasks; nil until the first member joins
 
 	holders     map[task][]*member // the members that run each task, or have yet to revoke it
-	rosterBytes int64              // the members' total size, as limited by groups.max_roster_bytes
+	rosterBytes int64              // the total length of member and instance IDs, for groups.max_roster_bytes
 	// planBytes is the plan's share of Bytes, the group's estimated memory. When a smaller plan
 	// replaces a larger one, planBytes is reduced only after the members have released the old tasks.
 	planBytes int64
@@ -56,7 +57,7 @@ type Group struct {
 	assignedAt      time.Time // when the target assignment was last computed
 
 	endpointCount     int    // how many members have an endpoint for interactive queries
-	endpointEpoch     int32  // changes whenever members must fetch the endpoints again
+	endpointEpoch     int32  // changes whenever the endpoints must be sent to all members again
 	shutdownRequester string // the ID of the member that asked the application to shut down
 }
 
@@ -79,7 +80,8 @@ func (g *Group) State() coordinator.State {
 	return g.Core.State()
 }
 
-// Tick removes the members whose session or rebalance timeout has passed.
+// Tick removes the members whose session or rebalance timeout has passed. It returns no effects
+// (responses to waiting requests), because no request waits in a streams group.
 func (g *Group) Tick(now time.Time) []group.Effect {
 	if g.ExpireMembers(now, g.remove) {
 		g.finishRequest(now)

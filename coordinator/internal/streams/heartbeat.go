@@ -61,11 +61,11 @@ func (g *Group) Heartbeat(now time.Time, h Heartbeat) (result coordinator.Stream
 	// Send the assignment even if it is unchanged when the member may have missed a response: its
 	// epoch is old or, as checked below, it reports other tasks than it was assigned.
 	missedResponse := r.Epoch != m.Epoch
-	changed := r.Epoch == coordinator.JoinEpoch
+	changed := r.Epoch == coordinator.JoinEpoch // the assignment is always new to a joining member
 	if !g.IsReconciled(&m.Member) || changed {
 		before := m.Epoch
 		// Reconcile moves the member one step towards its target, and reports whether its
-		// assignment has changed. It revokes and assigns the member's tasks through holdings.
+		// assignment has changed. The holdings value lets it revoke and assign the member's tasks.
 		changed = g.Reconcile(&m.Member, holdings{g, m, owned}, m.RebalanceTimeout, now) || changed
 		if m.Epoch != before {
 			m.PreviousEpoch = r.Epoch
@@ -128,7 +128,7 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 		return nil, machine.Refuse(coordinator.InvalidRequest, "Topology updates are not supported yet.")
 	}
 	next, planReason := g.nextPlan(h)
-	p := g.profileOf(m, h)
+	p := g.profileOf(m, h) // the member's new settings
 	// growth is what the heartbeat adds to the group's members and memory. rosterGrowth is what it
 	// adds to the bytes of member and instance IDs, which groups.max_roster_bytes limits.
 	growth, rosterGrowth := group.Usage{Members: 1, Bytes: p.size()}, p.rosterSize()
@@ -152,10 +152,10 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 	}
 
 	// If this is the first member, start the delay before the first assignment.
-	if g.Idle() {
+	if g.Idle() { // Idle: the group has no members
 		g.initialDelayEnd, g.assignedAt = now.Add(h.InitialDelay), time.Time{}
 	}
-	if r.Catalog != nil {
+	if r.Catalog != nil { // the cluster's topics, or nil if they could not be read
 		g.catalogVersion = max(g.catalogVersion, r.Catalog.Version)
 	}
 	if next != g.plan && g.endpointCount > 0 {
@@ -165,7 +165,7 @@ func (g *Group) update(now time.Time, m *member, h Heartbeat) (*member, machine.
 	// Members may still run tasks of the old plan, so count the memory of the larger plan for now.
 	// finishRequest lowers it once the group is stable.
 	g.setPlanBytes(max(g.planBytes, next.bytes))
-	m, reason := g.putMember(m, p)
+	m, reason := g.putMember(m, p) // adds or updates the member
 	if reason = cmp.Or(reason, planReason); reason != "" {
 		// A new group epoch makes the group compute a new assignment.
 		g.BumpEpoch(now, reason)

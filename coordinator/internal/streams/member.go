@@ -81,7 +81,7 @@ func (p *profile) tag(key string) (value string, ok bool) {
 }
 
 // putMember gives m a new profile, or adds a member if m is nil. It returns the member, and
-// why the group needs a new assignment, if it does.
+// the reason why the group needs a new assignment, or "" if it needs none.
 func (g *Group) putMember(m *member, p profile) (_ *member, reason string) {
 	switch {
 	case m == nil:
@@ -105,7 +105,7 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string) {
 	processChanged := m.process != p.process
 	m.profile = p
 	g.addToRoster(m)
-	// A process must not have a task twice, so drop those that its other members already have.
+	// A process must not have a task twice, so drop m's tasks that another member of it already has.
 	if processChanged {
 		g.dropDuplicateTasks(m)
 	}
@@ -118,10 +118,10 @@ func (g *Group) putMember(m *member, p profile) (_ *member, reason string) {
 func (g *Group) remove(m *member) {
 	g.removeFromRoster(m)
 	// The group counts the members that have reached their target assignment. Setting the epoch to
-	// LeaveEpoch takes m out of that count.
+	// LeaveEpoch takes m out of that count. Settled means that m has no tasks to revoke or wait for.
 	g.SetProgress(&m.Member, coordinator.LeaveEpoch, machine.Settled)
 	for t := range m.held {
-		g.setHolding(m, t, holding{}) // the zero holding removes the task from the member
+		g.setHolding(m, t, holding{}) // an empty holding (no role) removes the task from the member
 	}
 	if m.hasEndpoint() {
 		g.endpointsChanged()

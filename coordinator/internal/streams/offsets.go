@@ -25,7 +25,7 @@ func (g *Group) Step(now time.Time, event group.Event) []group.Effect {
 // tasks that it has held since that epoch (KIP-1251).
 func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coordinator.Code {
 	if r.Generation < 0 && g.Idle() { // a non-member commits to a group without members
-		g.NonMemberCommit = now
+		g.NonMemberCommit = now // the time of the last such commit
 		return coordinator.None
 	}
 	m := g.Find(r.MemberID)
@@ -39,8 +39,8 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 	case r.Generation > m.Epoch || r.Commit == nil:
 		return coordinator.StaleMemberEpoch
 	}
-	// The request has an older epoch. For each partition, the member must hold a task that reads
-	// it, as an active task, and must have got that task (at h.epoch) no later than that epoch.
+	// The request has an older epoch. Each partition must be read by an active task of the member.
+	// h.epoch, the epoch at which the member got that task, must not be later than the request's.
 	for _, p := range r.Commit.Partitions {
 		heldSince := func(subtopology int) bool {
 			h := m.held[task{Subtopology: subtopology, Partition: p.Index}]
@@ -54,7 +54,7 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 	return coordinator.None
 }
 
-// CheckFetch implements [machine.Machine].
+// CheckFetch returns None if a member may fetch committed offsets with the given member epoch.
 func (g *Group) CheckFetch(memberID string, epoch int32) coordinator.Code {
 	switch m := g.Find(memberID); {
 	case m == nil:

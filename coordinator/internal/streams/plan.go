@@ -64,6 +64,7 @@ func (g *Group) nextPlan(h Heartbeat) (_ *plan, reason string) {
 	return p, ""
 }
 
+// findTopics returns the topology's topics that exist in catalog, the list of the cluster's topics.
 func findTopics(t *topology.Topology, catalog *coordinator.Catalog) map[string]coordinator.Topic {
 	topics := map[string]coordinator.Topic{}
 	for _, name := range t.Topics() {
@@ -74,15 +75,15 @@ func findTopics(t *topology.Topology, catalog *coordinator.Catalog) map[string]c
 	return topics
 }
 
-// assign computes the target assignment if it is outdated. If that has to wait, it returns the name
-// of the delay that has not ended yet. Otherwise it returns "".
+// assign computes the target assignment if it is outdated. If a delay postpones the computation,
+// assign returns the name of that delay. Otherwise it returns "".
 func (g *Group) assign(now time.Time, interval time.Duration) (delay string) {
 	switch {
 	case g.Epoch == g.AssignmentEpoch:
 		return ""
 	case now.Before(g.initialDelayEnd):
 		return "initial rebalance delay"
-	case now.Before(g.assignedAt.Add(interval)) || !g.AssignmentDue(now):
+	case now.Before(g.assignedAt.Add(interval)) || !g.AssignmentDue(now): // AssignmentDue rate-limits large groups
 		return "assignment interval"
 	}
 	p := g.plan
@@ -102,8 +103,8 @@ func (g *Group) assign(now time.Time, interval time.Duration) (delay string) {
 	return ""
 }
 
-// assignorInput converts a member to the form that the assignor takes. A task for which the member
-// reports an offset has state on its disk.
+// assignorInput converts a member to the form that the assignor takes. If the member reports an
+// offset for a task, it has that task's state on disk.
 func (p *plan) assignorInput(m *member) sticky.Member {
 	in := sticky.Member{Process: m.process, Previous: m.target}
 	for _, key := range p.tags {

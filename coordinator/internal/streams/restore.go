@@ -42,8 +42,9 @@ func Restore(id string, env machine.Env, source *codec.Reader, now time.Time) *G
 	// Count the memory of the tasks. g.holders has an entry for each task that a member runs or has
 	// yet to revoke, which can be more tasks than the current plan has.
 	g.setPlanBytes(max(g.plan.bytes, int64(len(g.holders))*taskBytes))
-	// The endpoint epoch is not saved. Derive it from the clock, so that it almost certainly
-	// differs from the value that members have, and they all fetch the endpoints again.
+	// The endpoint epoch, the version of the list of endpoints for interactive queries, is not saved.
+	// Derive it from the clock, so that it almost certainly differs from the value that members have,
+	// and they all get the list again.
 	g.endpointEpoch = int32(now.UnixMilli() & math.MaxInt32) // #nosec G115 -- masked
 	g.FinishRestore(source)
 	return g
@@ -57,7 +58,7 @@ func (g *Group) restoreMember(r reader, now time.Time) {
 	m.endpoint = coordinator.Endpoint{Host: r.Text(), Port: uint16(r.Number(math.MaxUint16))} // #nosec G115 -- within the limit
 	m.topologyEpoch, m.SessionTimeout, m.RebalanceTimeout = r.signed(), r.Millis(), r.Millis()
 	m.tags = codec.List(r.Reader, r.pair)
-	m.ReadProgress(r.Reader)
+	m.ReadProgress(r.Reader) // the member's epochs, and its stage in moving to its target
 	subtopologies := len(g.plan.topology.Spec().Subtopologies)
 	// The target is what the assignor has chosen for the member. It is followed by the tasks that the
 	// member holds now. Each has the role (none, active or standby) in which it is assigned, the role

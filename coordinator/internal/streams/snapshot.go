@@ -19,19 +19,19 @@ import (
 //	  repartition source topics, changelog topics   lists of:
 //	    name, partitions, replication factor (signed), configs (list of: key, value)
 //	  copartition groups   list of lists of topic names
-//	topics           for each topic that must exist, by name: partitions; unless 0, its ID
+//	topics           for each required topic, in name order: partition count, and ID unless that is 0
 //	standby replicas, tag keys
-//	shutdown         the ID of the member that asked for it, or ""
-//	members          list, by member ID, of:
+//	shutdown         the ID of the member that asked the application to shut down, or ""
+//	members          list, sorted by member ID, of:
 //	  member ID, instance ID, rack, client ID, client host, process ID, endpoint host
 //	  endpoint port, topology epoch (signed), session timeout, rebalance timeout (ms)
 //	  tags             list of: key, value
 //	  epoch + 2, previous epoch, progress
 //	  target active tasks, target standby tasks, held tasks
-//	                   lists, in order, of: subtopology index, partition
-//	  for each held task: assigned role, revoked role (0 none, 1 active, 2 standby), epoch
+//	                   sorted lists of: subtopology index, partition
+//	  for each held task: assigned role, role being revoked (0 none, 1 active, 2 standby), epoch
 //
-// A signed number is stored plus 2³¹, and a member's epoch plus 2, so that neither is negative.
+// 2³¹ is added to a signed number, and 2 to a member's epoch, so that neither is negative.
 // A member's target tasks are those that the assignor has chosen for it, and its held tasks are
 // those that it is assigned now or has yet to revoke. Its progress is its stage in moving from the
 // held tasks to the target; see [machine.Progress].

@@ -79,7 +79,7 @@ func (g *Group) dropDuplicateTasks(m *member) {
 func (g *Group) resetStaticMember(m *member, epoch int32) {
 	for t, h := range m.held {
 		// Keep only the assigned role. An offset commit is rejected if its epoch is older than the
-		// task's, so use the group's first epoch, which lets the member commit with any later one.
+		// task's epoch. Set that to the group's first epoch, so that no commit is too old.
 		g.setHolding(m, t, holding{assigned: h.assigned, epoch: g.FirstEpoch})
 	}
 	m.StopRebalanceTimeout()
@@ -122,13 +122,13 @@ type ownedTask struct {
 // not include them.
 type ownedTaskSet map[ownedTask]bool
 
-// ownedTasksOf looks up the tasks of a request. A warm-up task counts as a standby task, and
-// an unknown subtopology has the index −1.
+// ownedTasksOf converts the tasks of a request to a set. A warm-up task counts as a standby task,
+// and an unknown subtopology has the index −1.
 func (g *Group) ownedTasksOf(owned *coordinator.TaskAssignment) ownedTaskSet {
 	if owned == nil {
 		return nil
 	}
-	c := ownedTaskSet{}
+	set := ownedTaskSet{}
 	add := func(r role, lists []coordinator.Tasks) {
 		for _, list := range lists {
 			i, ok := g.plan.topology.Index(list.Subtopology)
@@ -136,45 +136,45 @@ func (g *Group) ownedTasksOf(owned *coordinator.TaskAssignment) ownedTaskSet {
 				i = -1
 			}
 			for _, partition := range list.Partitions {
-				c[ownedTask{task{Subtopology: i, Partition: partition}, r}] = true
+				set[ownedTask{task{Subtopology: i, Partition: partition}, r}] = true
 			}
 		}
 	}
 	add(active, owned.Active)
 	add(standby, owned.Standby)
 	add(standby, owned.Warmup)
-	return c
+	return set
 }
 
-// mayInclude reports whether the member may still run t in role r. If it reported no tasks, that
-// must be assumed.
-func (c ownedTaskSet) mayInclude(t task, r role) bool { return c == nil || c[ownedTask{t, r}] }
+// mayInclude reports whether the member may still run t in role r. It returns true if the
+// heartbeat did not include the member's tasks.
+func (set ownedTaskSet) mayInclude(t task, r role) bool { return set == nil || set[ownedTask{t, r}] }
 
 // allHeldBy reports whether m reported its tasks, and holds each of them in the reported role. A task
 // that is reported as standby but has since been made active is also accepted.
-func (c ownedTaskSet) allHeldBy(m *member) bool {
-	for claimed := range c {
+func (set ownedTaskSet) allHeldBy(m *member) bool {
+	for claimed := range set {
 		if h := m.held[claimed.task]; !h.has(claimed.role) && !h.has(active) {
 			return false
 		}
 	}
-	return c != nil
+	return set != nil
 }
 
 // differFromAssignment reports whether m reported its tasks, and they differ from its assignment.
-func (c ownedTaskSet) differFromAssignment(m *member) bool {
-	if c == nil {
+func (set ownedTaskSet) differFromAssignment(m *member) bool {
+	if set == nil {
 		return false
 	}
 	n := 0
 	for t, h := range m.held {
 		if h.assigned != none {
-			if n++; !c[ownedTask{t, h.assigned}] {
+			if n++; !set[ownedTask{t, h.assigned}] {
 				return true
 			}
 		}
 	}
-	return n != len(c)
+	return n != len(set)
 }
 
 // holdings implements [machine.Holdings] for one heartbeat of m, which reported the tasks in owned.
@@ -205,11 +205,11 @@ func (s holdings) releaseRevoked() {
 	}
 }
 
-// Revoke takes away the roles that the member's target does not have. pending reports that the
-// member may still be running such a task, and must confirm.
+// Revoke takes away each task that the member's target does not have in the assigned role. pending
+// reports that the member may still be running such a task, and must confirm the revocation.
 func (s holdings) Revoke() (changed, pending bool) {
 	for t, h := range s.m.held {
-		// A standby task that is to become active runs on until it can be promoted.
+		// A standby task that is to become active keeps running until it can be promoted.
 		if target := s.m.targetRole(t); target != h.assigned && target != active {
 			changed, pending = true, pending || s.owned.mayInclude(t, h.assigned)
 			s.g.setHolding(s.m, t, holding{assigned: target, revoking: h.assigned, epoch: h.epoch})

@@ -12,13 +12,14 @@ import (
 
 // This file saves the state changes of a transactional ID, and carries out commits and aborts. A
 // transaction is "decided", or prepared, once it is known whether it commits or aborts. An entry
-// holds the state of one transactional ID, and the caller of every method here must hold its lock.
+// holds the state of one transactional ID, and a method that takes an entry needs it locked.
+// Offsets from TxnOffsetCommit are "pending" until their transaction ends.
 
 // transition makes next the entry's state, after checking the limits, and saves it. If next is a
 // decided transaction, transition also tries to complete it.
 //
-// A state whose save fails is kept and saved again later. The failed write may have
-// reached the store, so going back could contradict what a restart would load.
+// If the save fails, next stays in memory and is saved again later. The failed write may
+// have reached the store, so reverting could contradict what a restart would load.
 func (h *Host) transition(ctx context.Context, e *entry, next *state.State) transaction.Code {
 	if next == e.state.Load() {
 		return transaction.None
@@ -55,12 +56,13 @@ func (h *Host) finishOutstanding(ctx context.Context, e *entry) transaction.Code
 // pending offsets. It does not save the state.
 func (h *Host) install(e *entry, next *state.State) {
 	if s := e.state.Load(); s == nil || s.Phase != transaction.Ongoing {
-		h.startTimeout(e) // next may begin a transaction
+		h.startTimeout(e) // next may begin a transaction, whose timeout counts from now
 	}
 	h.table.count(e, next)
 	h.pending.replace(e.id, e.state.Swap(next), next)
 }
 
+// save writes the entry's state to the store, unless it is already saved.
 func (h *Host) save(ctx context.Context, e *entry) error {
 	if e.saved == saveDone {
 		return nil

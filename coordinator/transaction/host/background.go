@@ -9,9 +9,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 )
 
-// scheduleAndUnlock sets an entry's timer and unlocks it. The timer runs the next background
-// task: retrying a save, completing a decided transaction, aborting one that times out, or expiring
-// the ID.
+// scheduleAndUnlock sets the timer of a transactional ID's entry, and unlocks the entry. The timer
+// runs the next background task: retrying a save, completing a commit or abort, aborting a
+// transaction that times out, or expiring the ID.
 func (h *Host) scheduleAndUnlock(e *entry) {
 	defer h.table.unlock(e)
 	var wait time.Duration
@@ -23,7 +23,7 @@ func (h *Host) scheduleAndUnlock(e *entry) {
 		return
 	case e.saved != saveDone:
 		wait = retryInterval
-	case !s.Prepared(): // a decided (prepared) transaction is completed without a wait
+	case !s.Prepared(): // in PrepareCommit or PrepareAbort, wait stays 0
 		wait = time.Until(h.deadline(e, s))
 	}
 	wait = max(wait, time.Until(e.retryAt))
@@ -37,7 +37,7 @@ func (h *Host) scheduleAndUnlock(e *entry) {
 // runTask does the background work of an ID when its timer fires.
 func (h *Host) runTask(id string) {
 	select {
-	case h.workers <- struct{}{}:
+	case h.workers <- struct{}{}: // a semaphore that limits concurrent tasks
 		defer func() { <-h.workers }()
 	case <-h.ctx.Done():
 		return
@@ -66,7 +66,7 @@ func (h *Host) tick(ctx context.Context, e *entry) bool {
 			h.warn(ctx, "cannot allocate a producer ID; retrying", e, err)
 			return false
 		}
-		next := s.Tick(env, h.cfg.IDExpiration)
+		next := s.Tick(env, h.cfg.IDExpiration) // PrepareAbort after a timeout, or nil for an expired ID
 		if next.Prepared() {
 			h.log.Info("aborting a transaction that has timed out", zap.String("transactional_id", e.id), zap.Duration("timeout", s.Timeout))
 		}

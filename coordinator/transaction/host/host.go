@@ -3,7 +3,8 @@
 //
 // A transaction ends in these steps:
 //
-//  1. The decision is saved, together with the partitions and the pending offsets.
+//  1. The decision to commit or abort is saved, together with the partitions and the
+//     pending offsets (those from TxnOffsetCommit).
 //  2. A marker is written to each partition.
 //  3. For a commit, the pending offsets become the groups' committed offsets.
 //  4. The completion is saved.
@@ -13,8 +14,8 @@
 // transaction does not have to back off. If a step after the first fails, End still
 // succeeds and the host retries in the background.
 //
-// Each ID has its own lock, which is held across I/O. The lock of the table of all
-// IDs never is.
+// Each ID has its own lock, which is held across I/O. The table of all IDs has a
+// separate lock, which is never held across I/O.
 package host
 
 import (
@@ -66,14 +67,14 @@ type Host struct {
 	// expiredEarly counts the idle IDs that were removed before their expiry, to make room for new
 	// ones under transactions.max_ids.
 	expiredEarly atomic.Uint64
-	// started is when the states were loaded. It is set before loaded.
+	// started is when the states were loaded. It is set before the flag loaded becomes true.
 	started time.Time
 	// epochsUnchecked is set until the producer epochs in the loaded states have been compared with
 	// those that the partitions have seen.
 	epochsUnchecked bool
 
 	tasks   *tasks.Group
-	ctx     context.Context // of the tasks
+	ctx     context.Context // cancelled when the background tasks are stopped
 	workers chan struct{}   // a semaphore with backgroundWorkers permits
 }
 
@@ -82,10 +83,10 @@ var (
 	_ transaction.ExpiryCounter = (*Host)(nil)
 )
 
-// New returns a host that returns CoordinatorLoadInProgress until it is started. The
+// New creates a host. Requests get CoordinatorLoadInProgress until the host is started. The
 // configuration must be valid.
 func New(cfg transaction.Config, store Store, log *zap.Logger) *Host {
-	// Clients can trigger most messages as often as they like.
+	// Rate-limit the log, because clients can trigger most messages as often as they like.
 	log = log.WithOptions(zap.WrapCore(func(core zapcore.Core) zapcore.Core {
 		return zapcore.NewSamplerWithOptions(core, time.Minute, 10, 0) // each message at most 10 times a minute
 	}))
@@ -99,7 +100,7 @@ func New(cfg transaction.Config, store Store, log *zap.Logger) *Host {
 
 // Start loads the saved states and resumes their transactions. If the store is
 // unreachable, loading continues in the background, so that the gateway can serve
-// everything else. The only error is a state in a newer format.
+// everything else. Start fails only if a saved state has a newer format.
 func (h *Host) Start(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lifecycleTimeout)
 	defer cancel()
@@ -109,7 +110,7 @@ func (h *Host) Start(ctx context.Context) error {
 	}
 	h.tasks.Go(func(context.Context) {
 		h.retryRecovery(err)
-		h.repair() // until the host stops, looks for the effects of lost writes
+		h.repair() // repairs the effects of lost writes until the host stops
 	})
 	return nil
 }

@@ -43,10 +43,10 @@ func (q *idleIDs) update(e *entry, next *state.State) {
 	}
 }
 
-// lockOldest locks and returns the entry that should expire first, or returns nil. It prefers
-// unused IDs that have been idle since before idleBefore, and then used IDs that have. A more
-// recent unused ID is the last choice, because its producer is probably about to use it. A more
-// recent used ID is never chosen.
+// lockOldest locks and returns the entry that should expire first, or returns nil. An ID is old if
+// it has been idle since before idleBefore. Old unused IDs come first, and then old used IDs. A
+// recent unused ID is the last choice, because its producer is probably about to use it. A recent
+// used ID is never chosen.
 func (q *idleIDs) lockOldest(idleBefore time.Time) *entry {
 	old := func(since time.Time) bool { return since.Before(idleBefore) }
 	if e := lockFirst(&q.unused, old); e != nil {
@@ -58,8 +58,8 @@ func (q *idleIDs) lockOldest(idleBefore time.Time) *entry {
 	return lockFirst(&q.unused, func(time.Time) bool { return true })
 }
 
-// lockFirst locks and returns the first entry of a list that is not already locked, and so not in
-// use. It returns nil as soon as it reaches an entry that does not qualify.
+// lockFirst locks and returns the first unlocked entry of a list. It skips locked entries, which are
+// in use. It returns nil as soon as it reaches an entry that does not qualify.
 func lockFirst(ids *list.List, qualifies func(idleSince time.Time) bool) *entry {
 	for element := ids.Front(); element != nil; element = element.Next() {
 		id := element.Value.(idleID)
@@ -73,9 +73,9 @@ func lockFirst(ids *list.List, qualifies func(idleSince time.Time) bool) *entry 
 	return nil
 }
 
-// evictIdle expires idle IDs until MaxIDs has room for e, the locked entry of a new ID. Some
-// applications, such as Flink, take a new ID for each transaction, and would otherwise block all
-// new applications until their IDs expire.
+// evictIdle expires idle IDs until there are fewer than MaxIDs, so that the new ID whose locked
+// entry is e can be added. Some applications, such as Flink, take a new ID for each transaction, and
+// would otherwise block all new applications until their IDs expire.
 //
 // An ID that has completed a transaction stays for MaxTimeout, because its producer may still
 // repeat the commit.

@@ -9,7 +9,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
 )
 
-// pendingOffsets indexes the offsets of open transactions by group. The zero value is empty.
+// pendingOffsets indexes by group the offsets that TxnOffsetCommit has added to open transactions.
+// They are "pending" until their transaction ends. The zero value is empty.
 type pendingOffsets struct {
 	mu sync.RWMutex
 	// byGroup maps a group and a transactional ID to immutable offsets.
@@ -32,8 +33,8 @@ func (p *pendingOffsets) markLoaded(id string, s *state.State) {
 	p.loaded[id] = true
 }
 
-// replace changes the offsets of a transactional ID from those of one state to those of
-// another, in one step.
+// replace atomically removes a transactional ID's offsets in the state from, and adds its offsets
+// in the state to. Either state may be nil.
 func (p *pendingOffsets) replace(id string, from, to *state.State) {
 	old, current := groupsOf(from), groupsOf(to)
 	if len(old) == 0 && len(current) == 0 {

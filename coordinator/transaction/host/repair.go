@@ -38,8 +38,8 @@ func (h *Host) logRepairError(err error) {
 	}
 }
 
-// removeOutdatedIDs removes the IDs whose producer has a higher epoch in a partition. A state
-// is saved before its epoch is used, so such a state has lost writes. The partition would
+// removeOutdatedIDs removes the IDs whose producer has a higher epoch in a partition. An epoch
+// is saved before it is used, so the store has lost writes of such an ID. The partition would
 // fence every new producer of the ID until the epoch had caught up. Once the ID is removed,
 // its next producer gets a new producer ID.
 func (h *Host) removeOutdatedIDs() error {
@@ -105,7 +105,7 @@ func (h *Host) endOrphans(ctx context.Context) error {
 	}
 	var errs []error
 	for _, t := range open {
-		// An unknown producer has the empty ID, which never has a state.
+		// For an unknown producer, the lookup gives the transactional ID "", which never has a state.
 		errs = append(errs, h.endIfOrphan(ctx, owners[t.Producer.ID], t))
 	}
 	return errors.Join(errs...)
@@ -125,7 +125,7 @@ func (h *Host) endIfOrphan(ctx context.Context, id string, t OpenTransaction) er
 // add. Otherwise the orphan's records would become part of the new transaction, and commit with it.
 // The entry must be locked.
 func (h *Host) endOrphansBeforeAdd(ctx context.Context, e *entry, r transaction.AddRequest) error {
-	if !h.mayHaveOrphans.Load() {
+	if !h.mayHaveOrphans.Load() { // set after a failover, until all partitions have been searched
 		return nil
 	}
 	for _, p := range r.Partitions {
@@ -144,7 +144,7 @@ func (h *Host) endOrphan(ctx context.Context, e *entry, t OpenTransaction) error
 		return nil
 	}
 	// The transaction may have ended since it was listed. While the lock is held, the
-	// producer can neither end one nor add the partition to the next.
+	// producer can neither end a transaction nor add the partition to a new one.
 	if open, err := h.store.StillOpen(ctx, t); err != nil || !open {
 		return err
 	}

@@ -27,7 +27,7 @@ func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction
 	}
 	producer := transaction.NoProducer()
 	code := h.withEntry(ctx, r.ID, func(ctx context.Context, e *entry) transaction.Code {
-		if e.state.Load() == nil { // a new ID; at transactions.max_ids, an idle one must make room
+		if e.state.Load() == nil { // a new ID; at transactions.max_ids, an idle one must expire first
 			if code := h.evictIdle(ctx, e); code != transaction.None {
 				return code
 			}
@@ -49,7 +49,7 @@ func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction
 				producer = next.Producer
 				return code
 			}
-			// The ongoing transaction was aborted. Repeat Init here, so that the client need not retry.
+			// s.Init has aborted an ongoing transaction. Call it again, so that the client need not retry.
 		}
 	})
 	return producer, code
@@ -133,7 +133,7 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 	})
 }
 
-// admitOffsets checks in advance that the store has room for a group's pending offsets, which it
+// admitOffsets checks in advance that the store has capacity for a group's pending offsets, which it
 // must store when the transaction commits.
 func (h *Host) admitOffsets(ctx context.Context, e *entry, s *state.State, group string) transaction.Code {
 	g, _ := s.Group(group)
@@ -151,14 +151,14 @@ func (h *Host) DropPending(ctx context.Context, group string, partitions []trans
 	if !h.loaded.Load() {
 		return false, transaction.CoordinatorLoadInProgress
 	}
-	named := make(map[transaction.Partition]bool, len(partitions))
+	requested := make(map[transaction.Partition]bool, len(partitions))
 	for _, p := range partitions {
-		named[p] = true
+		requested[p] = true
 	}
 	for _, id := range h.pending.transactionalIDs(group) {
 		code := h.withEntry(ctx, id, func(ctx context.Context, e *entry) transaction.Code {
 			s := e.state.Load()
-			next := s.DropOffsets(group, func(p transaction.Partition) bool { return partitions == nil || named[p] })
+			next := s.DropOffsets(group, func(p transaction.Partition) bool { return partitions == nil || requested[p] })
 			dropped = dropped || next != s
 			return h.transition(ctx, e, next)
 		})
@@ -177,8 +177,8 @@ func (h *Host) End(ctx context.Context, r transaction.EndRequest) (transaction.P
 		if s == nil {
 			return transaction.InvalidProducerIDMapping // before transitionEnv allocates a producer ID
 		}
-		// librdkafka sends an abort even if a limit kept the transaction from beginning. There is
-		// nothing to abort, so report success.
+		// librdkafka sends an abort even if a limit kept the transaction from beginning (e.hitLimit).
+		// There is nothing to abort, so report success.
 		if e.hitLimit && !r.Commit && !r.BumpEpoch && !s.Open() && r.Producer == s.Producer {
 			producer = s.Producer
 			return transaction.None
@@ -228,7 +228,7 @@ func (h *Host) Pending(group string) (map[transaction.Partition]bool, transactio
 	if !h.loaded.Load() {
 		return nil, transaction.CoordinatorLoadInProgress
 	}
-	// With false, all open transactions count, whether they began before or after the last restart.
+	// The argument false includes all open transactions, not only those loaded at startup.
 	return h.pending.partitions(group, false), transaction.None
 }
 
@@ -278,7 +278,7 @@ func (h *Host) unavailable(ctx context.Context, e *entry, err error) transaction
 // overLimit logs the limit that a request exceeds and returns its code.
 func (h *Host) overLimit(ctx context.Context, e *entry, err error) transaction.Code {
 	e.hitLimit = true
-	if errors.Is(err, errSharedLimit) {
+	if errors.Is(err, errSharedLimit) { // a limit on all transactions together, so a retry may succeed
 		h.warn(ctx, "transaction request exceeds a limit; the client gets a retriable error", e, err)
 		return transaction.CoordinatorNotAvailable
 	}
@@ -286,7 +286,7 @@ func (h *Host) overLimit(ctx context.Context, e *entry, err error) transaction.C
 	return transaction.PolicyViolation
 }
 
-// warn logs an error, unless it only says that the client has left or the host has stopped.
+// warn logs an error, unless ctx was cancelled because the client has left or the host has stopped.
 func (h *Host) warn(ctx context.Context, message string, e *entry, err error) {
 	if ctx.Err() != context.Canceled {
 		h.log.Warn(message, zap.String("transactional_id", e.id), zap.Error(err))

@@ -53,20 +53,20 @@ func loadedInputStatus(s *state.State) inputStatus {
 
 // after returns the new status when the transactional ID moves to the state next, which is nil if
 // the ID is removed.
-func (a inputStatus) after(next *state.State) inputStatus {
+func (status inputStatus) after(next *state.State) inputStatus {
 	switch {
 	case next == nil, next.Phase == transaction.Empty, next.Phase == transaction.PrepareAbort:
 		return inputAfterRestart
 	case next.Phase == transaction.PrepareCommit:
 		// The old transaction is over, but the application may have buffered more old input.
-		return min(a, inputUnknown) // inputBeforeRestart becomes inputUnknown; the others stay
+		return min(status, inputUnknown) // inputBeforeRestart becomes inputUnknown; the others stay
 	}
-	return a
+	return status
 }
 
 // checkStaleInput returns an error if the offsets in r may be for input from before the restart, or
 // conflict with such offsets. committed holds the group's committed offsets for the request's
-// partitions. The entry must be locked.
+// partitions, and h.started is the time of the restart. The entry must be locked.
 func (h *Host) checkStaleInput(e *entry, r transaction.OffsetsRequest, committed map[transaction.Partition]state.Committed) error {
 	switch {
 	case !r.VolatileGroup: // the group survives restarts

@@ -36,18 +36,18 @@ type Store interface {
 	CommitOffsets(ctx context.Context, group string, offsets []CommittedOffset) error
 }
 
-// ErrOffsetLimit is the refusal of Store.AdmitOffsets.
+// ErrOffsetLimit is returned by Store.AdmitOffsets when the store has no capacity for the offsets.
 var ErrOffsetLimit = errors.New("no room for more committed offsets")
 
-// Marker describes the markers that end a transaction.
+// Marker describes the control batch that commits or aborts a transaction in each of its partitions.
 type Marker struct {
 	Producer transaction.Producer
 	Commit   bool
-	// Bumped reports that the marker's epoch is higher than that of the records.
+	// Bumped reports that the marker's epoch is higher than that of the transaction's records.
 	Bumped bool
 }
 
-// OpenTransaction is a producer's records in a partition that no marker has ended yet.
+// OpenTransaction identifies a transaction that has records in a partition, but no marker yet.
 type OpenTransaction struct {
 	Partition transaction.Partition
 	Producer  transaction.Producer

@@ -29,8 +29,8 @@ const (
 	MaxOpenSize = 256 << 20
 )
 
-// errSharedLimit marks a limit on all transactions together. Others may free capacity, so the
-// request is worth retrying.
+// errSharedLimit marks a limit on all transactions together. Other transactions may free
+// capacity, so the request is worth retrying.
 var errSharedLimit = errors.New("shared limit reached")
 
 // entry holds the state, lock and timer of one transactional ID.
@@ -52,7 +52,7 @@ type entry struct {
 	// hitLimit is set if a limit has refused a request since the state last changed.
 	hitLimit bool
 	timer    *time.Timer
-	// retryAt is the earliest time for more background work, after some has failed.
+	// retryAt is the earliest time for more background work, after an attempt has failed.
 	retryAt time.Time
 	// Downtime, during which the gateway is unavailable to producers, does not count towards a
 	// transaction's timeout. downtimeBefore is the total downtime at the start of the open
@@ -70,7 +70,7 @@ func (e *entry) tryLock() bool {
 	}
 }
 
-// saveStatus tells whether the store has an entry's state.
+// saveStatus records whether an entry's current state has been saved to the store.
 type saveStatus int8
 
 const (

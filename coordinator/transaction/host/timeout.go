@@ -14,8 +14,8 @@ type Outages struct {
 	// nil, and must not block.
 	Downtime func() time.Duration
 	// AfterFailover restarts the timeouts of the open transactions that the host loads, because it
-	// cannot know when its predecessor stopped serving. This extends a transaction by at most the
-	// longest timeout that is allowed, so that repeated failovers cannot keep it open.
+	// cannot know when its predecessor stopped serving. This extends a transaction by at most
+	// transactions.max_timeout, so that repeated failovers cannot keep it open.
 	AfterFailover bool
 }
 
@@ -23,8 +23,8 @@ type Outages struct {
 // starts.
 func (h *Host) Exclude(o Outages) { h.outages = o }
 
-// startTimeout records the current downtime total in a locked entry, whose next transaction may
-// begin now. deadline adds only the downtime after this point.
+// startTimeout records the current downtime total in the locked entry of a transactional ID, whose
+// next transaction may begin now. The method deadline adds only the downtime after this point.
 func (h *Host) startTimeout(e *entry) { e.downtimeBefore = h.outages.Downtime() }
 
 // resumeTimeout extends the timeout of a transaction that was loaded after a failover, by the time

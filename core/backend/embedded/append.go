@@ -14,7 +14,8 @@ import (
 
 // This file is a partition's write path. It checks a batch against the producer's state, assigns
 // its offsets and writes it to the last segment file. "w is held" means that the caller holds the
-// partition's write lock, partition.w.
+// partition's write lock, partition.w. The lock partition.mu guards the state that readers use.
+// p.syncWrites is Config.Sync, with which every append is synced to disk before it is acknowledged.
 
 // refused returns the result for a batch whose append failed.
 func refused(err error) backend.Appended {
@@ -22,8 +23,8 @@ func refused(err error) backend.Appended {
 }
 
 // append writes a producer's batch. It also returns the sync that must complete before the batch is
-// acknowledged, if any. A transactional batch is accepted only with a valid guard, which shows that
-// it belongs to its producer's ongoing transaction (KIP-890).
+// acknowledged, if any. A transactional batch is accepted only with a valid guard, a token which
+// shows that the batch belongs to its producer's ongoing transaction (KIP-890).
 // earlierInFlight is true if an earlier batch of the same producer was still in flight.
 func (p *partition) append(b *record.Batch, guard backend.Guard, earlierInFlight bool) (backend.Appended, *pendingSync) {
 	p.w.Lock()
@@ -73,10 +74,10 @@ func (p *partition) admit(b *record.Batch, guard backend.Guard, earlierInFlight 
 	return 0, false, index.Admit(b, guard, known)
 }
 
-// appendBatch writes a batch or marker that has been admitted; w is held.
+// appendBatch writes a batch or transaction marker that has been admitted; w is held.
 func (p *partition) appendBatch(b *record.Batch, now int64) (backend.Appended, *pendingSync) {
-	// Before the first transactional batch, mark the store so that releases without transactions
-	// refuse to open it.
+	// Before the first transactional batch, raise the store's format version, so that releases
+	// without transactions refuse to open it.
 	if b.Transactional() && !p.txns.everUsed() {
 		if err := p.meta.raiseLayout(layoutTransactions); err != nil {
 			return refused(err), nil
@@ -95,12 +96,12 @@ func (p *partition) appendBatch(b *record.Batch, now int64) (backend.Appended, *
 	return out, p.needsSync(p.last())
 }
 
-// store adds a batch that begins at the next offset to the log; w is held.
+// store writes a batch at the log end offset, p.next, and updates the in-memory state; w is held.
 func (p *partition) store(b *record.Batch, now int64) error {
 	cfg, size := &p.topic.info.Load().Config, int64(len(b.Bytes))
-	g, err := p.segmentForAppend(b, now, cfg.SegmentBytes, compaction.SegmentMs(cfg))
+	seg, err := p.segmentForAppend(b, now, cfg.SegmentBytes, compaction.SegmentMs(cfg))
 	if err == nil {
-		err = p.write(g, b.Bytes)
+		err = p.write(seg, b.Bytes)
 	}
 	if err != nil {
 		return p.disk.writeError(err)
@@ -109,18 +110,18 @@ func (p *partition) store(b *record.Batch, now int64) error {
 		p.producers.Add(b, now, p.producerExpiration)
 	}
 	p.mu.Lock()
-	if g.size == 0 {
-		g.created, g.firstTime, g.firstKnown = now, b.MaxTimestamp, true
+	if seg.size == 0 {
+		seg.created, seg.firstTime, seg.firstKnown = now, b.MaxTimestamp, true
 	}
-	g.add(p.next, size, p.next+int64(b.LastOffsetDelta)+1, b.MaxTimestamp)
-	p.next = g.next
+	seg.add(p.next, size, p.next+int64(b.LastOffsetDelta)+1, b.MaxTimestamp)
+	p.next = seg.next
 	if b.Transactional() {
 		p.ensureTransactions().apply(b, now)
 	}
 	// With Config.Sync, readers see the batch only after its sync; see runSync.
 	if !p.syncWrites {
-		g.makeVisible(g.size, g.maxTime)
-		p.highWatermark = g.next
+		seg.makeVisible(seg.size, seg.maxTime)
+		p.highWatermark = seg.next
 		p.watchers.Wake()
 	}
 	p.mu.Unlock()
@@ -129,13 +130,13 @@ func (p *partition) store(b *record.Batch, now int64) error {
 }
 
 // write appends bytes to a segment's file; w is held.
-func (p *partition) write(g *segment, b []byte) error {
-	h, err := p.files.acquire(&g.slot, g.name, true) // true: open it for writing
+func (p *partition) write(seg *segment, b []byte) error {
+	h, err := p.files.acquire(&seg.slot, seg.name, true) // true: open it for writing
 	if err != nil {
 		return err
 	}
 	defer h.release()
-	if _, err := h.WriteAt(b, g.size); err != nil {
+	if _, err := h.WriteAt(b, seg.size); err != nil {
 		// The write may have been partial. Start a new segment for the next batch,
 		// so that leftover bytes are never read as records that follow it.
 		p.mustRoll = true
@@ -147,34 +148,35 @@ func (p *partition) write(g *segment, b []byte) error {
 // segmentForAppend returns the segment for the next batch. It rolls a new one if the active segment is
 // full, is too old, or must get no more appends, as after a failed write (p.mustRoll); w is held.
 func (p *partition) segmentForAppend(b *record.Batch, now, maxBytes, maxMs int64) (*segment, error) {
-	g := p.last()
+	seg := p.last()
 	switch {
-	case g == nil:
+	case seg == nil:
 	case p.mustRoll:
-	case g.size > 0 && g.size+int64(len(b.Bytes)) > maxBytes:
-	case g.size > 0 && p.segmentAge(g, b.MaxTimestamp, now) > maxMs:
+	case seg.size > 0 && seg.size+int64(len(b.Bytes)) > maxBytes:
+	case seg.size > 0 && p.segmentAge(seg, b.MaxTimestamp, now) > maxMs:
 	default:
-		return g, nil
+		return seg, nil
 	}
 	return p.roll(now)
 }
 
-// segmentAge returns a segment's age in ms, for segment.ms, when a batch with a timestamp
-// arrives. As in Kafka, it counts from the timestamp of the segment's first batch,
-// so that backfilled records do not share a segment with current ones. If that timestamp is missing
-// or was in the future, the time since the segment's creation counts too; w is held.
-func (p *partition) segmentAge(g *segment, timestamp, now int64) int64 {
-	if !g.firstKnown {
-		g.firstTime, g.firstKnown = -1, true
-		if first, err := p.headerAt(g, 0); err == nil { // headerAt logs its errors
-			g.firstTime = first.maxTime
+// segmentAge returns a segment's age in ms, for segment.ms, when a batch with the given timestamp
+// arrives; w is held. As in Kafka, the age counts from the timestamp of the segment's first batch,
+// so that backfilled records do not share a segment with current ones. If the first batch has no
+// timestamp, the age is the time since the segment's creation. If its timestamp was in the future,
+// the age is the larger of the two.
+func (p *partition) segmentAge(seg *segment, timestamp, now int64) int64 {
+	if !seg.firstKnown {
+		seg.firstTime, seg.firstKnown = -1, true
+		if first, err := p.headerAt(seg, 0); err == nil { // headerAt logs its errors
+			seg.firstTime = first.maxTime
 		}
 	}
-	byClock, byRecords := now-g.created, max(timestamp, -1)-g.firstTime
+	byClock, byRecords := now-seg.created, max(timestamp, -1)-seg.firstTime
 	switch {
-	case g.firstTime < 0:
+	case seg.firstTime < 0:
 		return byClock
-	case g.firstTime > g.created:
+	case seg.firstTime > seg.created:
 		return max(byClock, byRecords)
 	}
 	return byRecords
@@ -201,14 +203,14 @@ func (p *partition) roll(now int64) (*segment, error) {
 			return nil, err
 		}
 	}
-	g := &segment{
+	seg := &segment{
 		base: p.next, next: p.next, created: now, maxTime: -1, visibleMaxTime: -1,
 		name: p.fs.PathJoin(p.topic.dir, segmentFile(p.index, p.next, 0)),
 	}
 	// If a step below fails, the new file may remain. The old segment must then get no more
 	// records, because their offsets would overlap the new file's. mustRoll ensures that.
 	p.mustRoll = old != nil
-	file, err := p.fs.Create(g.name, vfs.WriteCategoryUnspecified)
+	file, err := p.fs.Create(seg.name, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err
 	}
@@ -219,14 +221,14 @@ func (p *partition) roll(now int64) (*segment, error) {
 		}
 	}
 	// Hand the open file to the cache of open segment files.
-	p.files.adopt(&g.slot, file)
+	p.files.adopt(&seg.slot, file)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if old != nil {
-		g.logPosition = old.logPosition + old.size
-		old.sealed = true
+		seg.logPosition = old.logPosition + old.size
+		old.sealed = true // it gets no more appends
 		if p.syncWrites {
-			p.syncedBelow = g.base
+			p.syncedBelow = seg.base // all earlier records are on disk
 		}
 		// An empty old segment is one whose first write failed. It has the same base offset as the
 		// new segment, which replaces it.
@@ -237,7 +239,7 @@ func (p *partition) roll(now int64) (*segment, error) {
 			p.checkpoints.queueSync(p, old)
 		}
 	}
-	p.segments = append(p.segments, g)
+	p.segments = append(p.segments, seg)
 	p.mustRoll = false
-	return g, nil
+	return seg, nil
 }

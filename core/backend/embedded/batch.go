@@ -7,8 +7,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// batch is a set of metadata changes that are committed atomically. Adding a
-// change cannot fail, because Pebble returns errors only for indexed batches.
+// batch is a set of changes to the metadata store, a Pebble database, that are committed
+// atomically. It is not a record batch. Setting or deleting a key cannot fail, because
+// Pebble returns errors only for indexed batches, and this one is not indexed.
 type batch struct {
 	meta    *meta
 	changes *pebble.Batch

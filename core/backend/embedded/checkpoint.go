@@ -1,8 +1,8 @@
 package embedded
 
 // A checkpoint is a snapshot of a partition's state in the metadata store: its offsets, segments,
-// index entries, producers and transactions. It spares recovery from reading the log up to that
-// point. This file builds one checkpoint, and checkpointer.go schedules them.
+// index entries, producers and transactions. Recovery then has to read only the part of the log
+// that follows. This file builds one checkpoint, and checkpointer.go schedules them.
 //
 // A partition has two locks: p.w serializes appends, and p.mu guards the state that readers use. A
 // segment is "sealed" once it takes no more appends. The last segment, unless it is sealed, is the
@@ -25,15 +25,15 @@ func (p *partition) addCheckpointLocked(b *batch, synced bool) bool {
 	if p.checkUsableLocked() != nil {
 		return false
 	}
-	for _, g := range p.segments {
-		if g.inMetadata { // an earlier checkpoint has saved this sealed segment and its whole index
+	for _, seg := range p.segments {
+		if seg.inMetadata { // an earlier checkpoint has saved this sealed segment and its whole index
 			continue
 		}
-		saved := len(g.unsavedIndex)
-		p.saveIndex(b, g)
+		saved := len(seg.unsavedIndex)
+		p.saveIndex(b, seg)
 		// A sealed segment gets a key of its own. The active one is described by p.state below.
-		if g.sealed {
-			b.set(numberKey(keySegment, p.topic.id, p.index, g.base), g.value().encode())
+		if seg.sealed {
+			b.set(numberKey(keySegment, p.topic.id, p.index, seg.base), seg.value().encode())
 		}
 		// Once the batch is committed, remove the entries that it saved from the unsaved ones.
 		// Appends may have added more by then.
@@ -42,8 +42,8 @@ func (p *partition) addCheckpointLocked(b *batch, synced bool) bool {
 			defer p.mu.Unlock()
 			// Copy to a new slice, so that the entries that readers are using stay
 			// in place.
-			g.unsavedIndex = append([]indexEntry(nil), g.unsavedIndex[saved:]...)
-			g.inMetadata = g.sealed && len(g.unsavedIndex) == 0
+			seg.unsavedIndex = append([]indexEntry(nil), seg.unsavedIndex[saved:]...)
+			seg.inMetadata = seg.sealed && len(seg.unsavedIndex) == 0
 		})
 	}
 	b.set(partitionKey(keyState, p.topic.id, p.index), p.state(synced).encode())
@@ -53,9 +53,9 @@ func (p *partition) addCheckpointLocked(b *batch, synced bool) bool {
 }
 
 // saveIndex adds the unsaved index entries of a segment to a batch.
-func (p *partition) saveIndex(b *batch, g *segment) {
-	for _, e := range g.unsavedIndex {
-		b.set(numberKey(keyIndex, p.topic.id, p.index, e.offset), e.encode(g.id()))
+func (p *partition) saveIndex(b *batch, seg *segment) {
+	for _, e := range seg.unsavedIndex {
+		b.set(numberKey(keyIndex, p.topic.id, p.index, e.offset), e.encode(seg.id()))
 	}
 }
 
@@ -69,18 +69,18 @@ func (p *partition) state(synced bool) partitionState {
 		start: p.start, next: p.next, active: -1, maxTime: -1, durable: p.syncedBelow,
 		synced: synced || p.syncWrites,
 	}
-	if g := p.last(); g != nil && !g.sealed {
-		v.active, v.size, v.maxTime, v.created = g.base, g.size, g.maxTime, g.created
+	if seg := p.last(); seg != nil && !seg.sealed {
+		v.active, v.size, v.maxTime, v.created = seg.base, seg.size, seg.maxTime, seg.created
 		if p.syncWrites {
-			v.next, v.size, v.maxTime = p.highWatermark, g.visibleSize, g.visibleMaxTime
+			v.next, v.size, v.maxTime = p.highWatermark, seg.visibleSize, seg.visibleMaxTime
 		}
 	}
 	// Recovery assumes that a sealed segment is entirely on disk if it begins below v.durable, and
-	// does not check it. Earlier releases assume the same. So if v.durable falls inside a sealed
-	// segment, lower it to the segment's base offset, which makes recovery check that segment.
+	// does not check it. So if v.durable falls inside a sealed segment, lower it to the segment's
+	// base offset. Recovery, also that of earlier releases, then checks the segment.
 	if len(p.segments) > 0 {
-		if g := p.segments[p.segmentIndexFor(p.syncedBelow)]; g.sealed && g.holds(p.syncedBelow) {
-			v.durable = g.base
+		if seg := p.segments[p.segmentIndexFor(p.syncedBelow)]; seg.sealed && seg.holds(p.syncedBelow) {
+			v.durable = seg.base
 		}
 	}
 	return v

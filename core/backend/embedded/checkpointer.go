@@ -31,10 +31,10 @@ type checkpointer struct {
 	meta       *meta
 	files      *files
 	wake       watch.Watcher // wakes the maintainer
-	syncWrites bool
+	syncWrites bool          // Config.Sync: every append is synced
 
 	// saving is held from building a checkpoint until it is committed. It is taken
-	// before topicTable.committing and before a partition's write lock, w.
+	// before the lock topicTable.committing and before a partition's write lock, w.
 	saving sync.Mutex
 
 	unsaved atomic.Int64 // bytes appended since the last checkpoint
@@ -44,7 +44,7 @@ type checkpointer struct {
 	unsynced []fullSegment
 }
 
-// fullSegment is a sealed segment that is waiting to be synced.
+// fullSegment is a segment g of partition p that gets no more appends and is waiting to be synced.
 type fullSegment struct {
 	p *partition
 	g *segment
@@ -103,9 +103,9 @@ func (c *checkpointer) save(ps []*partition, synced bool) error {
 }
 
 // queueSync queues a full segment to be synced in the background.
-func (c *checkpointer) queueSync(p *partition, g *segment) {
+func (c *checkpointer) queueSync(p *partition, seg *segment) {
 	c.mu.Lock()
-	c.unsynced = append(c.unsynced, fullSegment{p: p, g: g})
+	c.unsynced = append(c.unsynced, fullSegment{p: p, g: seg})
 	c.mu.Unlock()
 	c.wake.Wake()
 }
@@ -122,7 +122,8 @@ func (c *checkpointer) syncFullSegments() {
 	hasRequeued := map[*partition]bool{}
 	for _, f := range list {
 		// Requeue a segment whose sync must be retried. Also requeue the synced segments after it in
-		// the same partition, so that syncedBelow can advance past them once the retry succeeds.
+		// the same partition, so that syncedBelow, the offset below which its records are on disk, can
+		// advance past them once the retry succeeds.
 		if retry := c.syncFullSegment(&f); retry || f.synced && hasRequeued[f.p] {
 			requeued, hasRequeued[f.p] = append(requeued, f), true
 		}
@@ -146,6 +147,7 @@ func (c *checkpointer) syncFullSegment(f *fullSegment) (retry bool) {
 	if f.synced && f.p.syncedBelow >= f.g.base {
 		f.p.syncedBelow = max(f.p.syncedBelow, f.g.next)
 	}
+	// A failure does not matter if the topic or the segment has been deleted.
 	obsolete := f.p.closed || f.p.belowStart(f.g) || errors.Is(err, errSegmentDeleted)
 	f.p.mu.Unlock()
 	if err == nil || obsolete {
@@ -178,12 +180,12 @@ func (c *checkpointer) finish(topics []*topic, bootID func() string) error {
 	var work errgroup.Group
 	work.SetLimit(16) // the file system can batch concurrent syncs
 	for _, p := range ps {
-		for _, g := range p.segments {
+		for _, seg := range p.segments {
 			// Without storage.sync (c.syncWrites), sync each segment that has unsynced records. With
 			// it, records become visible to readers once they are synced. A visibleSize below size
 			// then means that an earlier sync could not open the file, and is still due.
-			if p.failure == nil && (g.next > p.syncedBelow && !c.syncWrites || g.visibleSize < g.size) {
-				work.Go(func() error { return c.files.sync(g) })
+			if p.failure == nil && (seg.next > p.syncedBelow && !c.syncWrites || seg.visibleSize < seg.size) {
+				work.Go(func() error { return c.files.sync(seg) })
 			}
 		}
 	}

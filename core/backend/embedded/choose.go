@@ -18,6 +18,7 @@ import (
 // used as a substitute, even one that is marked for deletion. The oldest is preferred, because it
 // is certain to be complete.
 func (f *storedPartition) chooseFiles() {
+	// f.present lists the files in the directory. f.generations has the metadata's generations.
 	slices.SortFunc(f.present, func(a, b segmentID) int {
 		return cmp.Or(cmp.Compare(a.base, b.base), cmp.Compare(a.generation, b.generation))
 	})
@@ -26,8 +27,10 @@ func (f *storedPartition) chooseFiles() {
 	for _, id := range f.present {
 		hasFile[id.base] = hasFile[id.base] || id.generation == f.generations[id.base] && !f.obsolete[id]
 	}
+	// missing holds the base offsets of the segments in the metadata that have no such file.
 	missing := slices.DeleteFunc(f.recordedBases(), func(base int64) bool { return hasFile[base] })
-	// needed reports whether a file begins within the offsets of a missing segment.
+	// needed reports whether a file begins within the offsets of a missing segment. f.sealed has the
+	// end offset (next) of each segment other than the active one.
 	needed := func(id segmentID) bool {
 		return slices.ContainsFunc(missing, func(base int64) bool {
 			return id.base == base || base < id.base && id.base < f.sealed[base].next
@@ -37,7 +40,7 @@ func (f *storedPartition) chooseFiles() {
 		switch {
 		case f.obsolete[id] && (hasFile[id.base] || !needed(id)): // obsolete: marked for deletion
 			continue
-		case !hasFile[id.base]:
+		case !hasFile[id.base]: // use this file as a substitute
 			hasFile[id.base], f.substitute[id.base], f.generations[id.base] = true, true, id.generation
 			delete(f.obsolete, id)
 		case id.generation != f.generations[id.base]:
@@ -62,7 +65,7 @@ func (f *storedPartition) file(id segmentID) string {
 	return f.p.fs.PathJoin(f.p.topic.dir, segmentFile(f.p.index, id.base, id.generation))
 }
 
-// path returns the file of the segment with a base offset.
+// path returns the path of the chosen file for the segment with the given base offset.
 func (f *storedPartition) path(base int64) string {
 	return f.file(segmentID{base, f.generations[base]})
 }

@@ -42,17 +42,17 @@ func defaultCompaction() Compaction {
 }
 
 func (c Compaction) validate() error {
-	var faults []error
+	var errs []error
 	if c.Interval < minCompactionInterval {
-		faults = append(faults, errors.New("storage.compaction.interval: must be at least 100ms"))
+		errs = append(errs, errors.New("storage.compaction.interval: must be at least 100ms"))
 	}
 	if c.Memory < minCompactionMemory {
-		faults = append(faults, errors.New("storage.compaction.memory: must be at least 65536"))
+		errs = append(errs, errors.New("storage.compaction.memory: must be at least 65536"))
 	}
 	if c.Rate < 0 {
-		faults = append(faults, errors.New("storage.compaction.rate_bytes: must not be negative; 0 means unlimited"))
+		errs = append(errs, errors.New("storage.compaction.rate_bytes: must not be negative; 0 means unlimited"))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // compactor runs log compaction in a background goroutine.
@@ -79,8 +79,8 @@ func (c *compactor) run(ctx context.Context) {
 	}
 }
 
-// round compacts all partitions that need it, the dirtiest first. An error of one
-// does not stop the others.
+// round compacts all partitions that need it, the dirtiest first. An error in one
+// partition does not stop the others.
 func (c *compactor) round(ctx context.Context) {
 	var plans []compactionPlan
 	for _, t := range c.topics.all() {
@@ -129,19 +129,19 @@ type compactionPlan struct {
 	// segments are the segments that may be rewritten, including clean ones.
 	segments []*segment
 	ratio    float64 // dirty bytes as a fraction of all bytes in segments
-	// stable holds the partition's last stable offset and its aborted transactions. All segments
-	// end at or before that offset, so each of their transactions is committed unless listed as
-	// aborted.
+	// stable holds the partition's last stable offset and its aborted transactions. The segments
+	// above all end at or before that offset, so each of their transactions is committed unless
+	// listed as aborted.
 	stable backend.Stable
-	// markersIn are the segments after those, which may hold the commit and abort markers of their
-	// transactions. It is nil if the partition has never had a transaction.
+	// markersIn lists the rest of the log's segments. They may hold the commit and abort markers of
+	// the transactions that are compacted. It is nil if the partition has never had a transaction.
 	markersIn []*segment
 }
 
 // planCompaction reports whether compaction is due, by the rules of Kafka's log
 // cleaner. It excludes the active segment, segments beyond the last stable
-// offset and segments younger than min.compaction.lag.ms. The rest is due if
-// its dirty ratio is high enough or max.compaction.lag.ms has passed.
+// offset and segments younger than min.compaction.lag.ms. Compaction is due if
+// the remaining segments' dirty ratio is high enough or max.compaction.lag.ms has passed.
 func (p *partition) planCompaction(cfg topicconfig.Config, now int64) (compactionPlan, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -156,9 +156,9 @@ func (p *partition) planCompaction(cfg topicconfig.Config, now int64) (compactio
 	// appends (it is not sealed), has bytes that readers may not see yet, or extends beyond the
 	// last stable offset. decision.Segments is how many of them may be compacted.
 	decision := compaction.Plan(cfg, now, plan.firstDirty, func(yield func(compaction.Segment) bool) {
-		for _, g := range p.segments[:max(len(p.segments)-1, 0)] {
-			if !g.sealed || g.visibleSize < g.size || g.next > plan.stable.LastStable ||
-				!yield(compaction.Segment{Next: g.next, Size: g.size, Created: g.created, MaxTime: g.lastTimestamp()}) {
+		for _, seg := range p.segments[:max(len(p.segments)-1, 0)] {
+			if !seg.sealed || seg.visibleSize < seg.size || seg.next > plan.stable.LastStable ||
+				!yield(compaction.Segment{Next: seg.next, Size: seg.size, Created: seg.created, MaxTime: seg.lastTimestamp()}) {
 				return
 			}
 		}
@@ -191,8 +191,8 @@ func (p *partition) rollStale(cfg topicconfig.Config) error {
 	p.w.Lock()
 	defer p.w.Unlock()
 	p.mu.Lock()
-	g, unusableErr := p.last(), p.checkUsableLocked()
-	stale := unusableErr == nil && g != nil && g.size > 0 && p.clock.ms()-g.created >= cfg.MaxCompactionLagMs
+	seg, unusableErr := p.last(), p.checkUsableLocked()
+	stale := unusableErr == nil && seg != nil && seg.size > 0 && p.clock.ms()-seg.created >= cfg.MaxCompactionLagMs
 	p.mu.Unlock()
 	if !stale {
 		return nil

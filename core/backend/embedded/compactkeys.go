@@ -17,15 +17,15 @@ import (
 // of keys is full.
 var errPassEnded = errors.New("compaction pass has ended")
 
-// indexKeys adds the keys of the dirty records to c.pass, until it accepts no more.
-func (c *rewriter) indexKeys(ctx context.Context) error {
-	// Records of aborted transactions must not supersede others. The finder identifies them.
-	c.findAborted = c.stable.AbortFinder()
-	for _, g := range c.segments {
-		if g.next <= c.firstDirty {
+// indexKeys adds the keys of the dirty records to rw.pass, until it accepts no more.
+func (rw *rewriter) indexKeys(ctx context.Context) error {
+	// Records of aborted transactions must not supersede others. findAborted identifies them.
+	rw.findAborted = rw.stable.AbortFinder()
+	for _, seg := range rw.segments {
+		if seg.next <= rw.firstDirty {
 			continue
 		}
-		err := c.eachBatch(ctx, g, func(b record.Batch, _ bool) error { return c.indexBatch(ctx, b) })
+		err := rw.eachBatch(ctx, seg, func(b record.Batch, _ bool) error { return rw.indexBatch(ctx, b) })
 		if errors.Is(err, errPassEnded) {
 			return nil
 		}
@@ -36,13 +36,13 @@ func (c *rewriter) indexKeys(ctx context.Context) error {
 	return nil
 }
 
-func (c *rewriter) indexBatch(ctx context.Context, b record.Batch) error {
-	if b.LastOffset() < c.firstDirty || b.Control() {
+func (rw *rewriter) indexBatch(ctx context.Context, b record.Batch) error {
+	if b.LastOffset() < rw.firstDirty || b.Control() {
 		return nil
 	}
-	maxDecompressed, outcome := int32(min(c.memory, math.MaxInt32)), c.outcome(b)
+	maxDecompressed, outcome := int32(min(rw.memory, math.MaxInt32)), rw.outcome(b) // committed or aborted
 	return b.Read(ctx, maxDecompressed, func(r *record.Record) error {
-		if !c.pass.Index(toCompactionRecord(b, r, outcome)) {
+		if !rw.pass.Index(toCompactionRecord(b, r, outcome)) {
 			return errPassEnded
 		}
 		return nil

@@ -9,9 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// This file replaces a run of adjacent segments, called a "group", with one rewritten segment,
-// which the code calls g. The new segment has a higher generation (its count of rewrites), and so a
-// new file name.
+// This file replaces a run of adjacent segments, called a "group", with one rewritten segment.
+// The new segment has a higher generation (its count of rewrites), and so a new file name.
 //
 // The replacement is crash-safe because of deletion markers: keys in the metadata store (keyDropped)
 // that tell recovery to delete a file. The steps are:
@@ -22,10 +21,11 @@ import (
 //  4. Delete the old files.
 //
 // After a crash, recovery therefore keeps either the old segments or the new one.
+//
+// A partition has two locks: w is the write lock, which appends hold, and mu guards the in-memory
+// state. The type batch is a set of metadata changes that commit atomically, not a record batch.
 
-// segmentReplacer installs rewritten segments in a log, for compaction and for Repair. In the comments
-// below, w is the partition's write lock, which appends hold, and mu guards its in-memory state. The
-// type batch is a set of metadata changes that commit atomically, not a record batch.
+// segmentReplacer installs rewritten segments in a log, for compaction and for Repair.
 type segmentReplacer struct {
 	*logStorage
 	topics *topicTable
@@ -35,38 +35,38 @@ type segmentReplacer struct {
 // base offset of the first one, and the next generation number.
 func (r *segmentReplacer) newReplacement(p *partition, group []*segment) *segment {
 	first, last := group[0], group[len(group)-1]
-	g := &segment{base: first.base, generation: first.generation + 1, next: first.base, maxTime: -1, visibleMaxTime: -1, created: last.created}
-	g.name = r.fs.PathJoin(p.topic.dir, segmentFile(p.index, g.base, g.generation))
-	return g
+	newSeg := &segment{base: first.base, generation: first.generation + 1, next: first.base, maxTime: -1, visibleMaxTime: -1, created: last.created}
+	newSeg.name = r.fs.PathJoin(p.topic.dir, segmentFile(p.index, newSeg.base, newSeg.generation))
+	return newSeg
 }
 
 // syncStep is the number of bytes after which writeback of a new file is
 // started, so that a client's fsync never waits behind a whole segment.
 const syncStep = 1 << 20
 
-// rewrite calls fill to write the file of the new segment g, and then replaces the
-// group with g. After any error, including one from fill, it deletes the new file.
-func (r *segmentReplacer) rewrite(p *partition, group []*segment, g *segment, fill func(io.Writer) error) error {
+// rewrite calls fill to write the file of newSeg, and then replaces the
+// group with newSeg. After any error, including one from fill, it deletes the new file.
+func (r *segmentReplacer) rewrite(p *partition, group []*segment, newSeg *segment, fill func(io.Writer) error) error {
 	// Raise the store's format version, so that releases without compaction refuse to open it.
 	if err := r.meta.raiseLayout(layoutCompacted); err != nil {
 		return err
 	}
-	if err := r.commitChange(p, func(b *batch) { b.set(droppedKey(p.topic.id, p.index, g.base, g.generation), nil) }); err != nil {
+	if err := r.commitChange(p, func(b *batch) { b.set(droppedKey(p.topic.id, p.index, newSeg.base, newSeg.generation), nil) }); err != nil {
 		return err
 	}
-	err := r.write(p, g, fill)
+	err := r.write(p, newSeg, fill)
 	if err == nil {
-		err = r.replace(p, group, g)
+		err = r.replace(p, group, newSeg)
 	}
 	if err != nil {
-		r.remove(p, g)
+		r.remove(p, newSeg)
 	}
 	return err
 }
 
 // write creates, fills and syncs a segment's file.
-func (r *segmentReplacer) write(p *partition, g *segment, fill func(io.Writer) error) error {
-	file, err := r.fs.Create(g.name, vfs.WriteCategoryUnspecified)
+func (r *segmentReplacer) write(p *partition, newSeg *segment, fill func(io.Writer) error) error {
+	file, err := r.fs.Create(newSeg.name, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
@@ -94,18 +94,18 @@ func (r *segmentReplacer) commitChange(p *partition, fn func(*batch)) error {
 // remove deletes the files of segments that are marked for deletion.
 func (r *segmentReplacer) remove(p *partition, old ...*segment) {
 	markers := map[string][]byte{}
-	for _, g := range old {
-		markers[g.name] = droppedKey(p.topic.id, p.index, g.base, g.generation)
+	for _, seg := range old {
+		markers[seg.name] = droppedKey(p.topic.id, p.index, seg.base, seg.generation)
 	}
 	if err := r.remover.removeDropped(markers); err != nil {
 		p.logger().Warn("cannot delete segment files replaced by compaction; will retry at the next start", errorField(err))
 	}
 }
 
-// replace swaps a group for g, whose file has been synced. Reads in progress
+// replace swaps a group for newSeg, whose file has been synced. Reads in progress
 // finish on the old files. It returns errSegmentDeleted if the group is no longer part of
 // the log.
-func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) error {
+func (r *segmentReplacer) replace(p *partition, group []*segment, newSeg *segment) error {
 	r.checkpoints.saving.Lock() // keeps retention and topic deletion from removing segments
 	defer r.checkpoints.saving.Unlock()
 	p.mu.Lock()
@@ -114,12 +114,12 @@ func (r *segmentReplacer) replace(p *partition, group []*segment, g *segment) er
 	if at < 0 {
 		return errSegmentDeleted
 	}
-	if err := r.commitChange(p, func(b *batch) { r.swapMetadata(p, b, group, g) }); err != nil {
+	if err := r.commitChange(p, func(b *batch) { r.swapMetadata(p, b, group, newSeg) }); err != nil {
 		return err
 	}
 	p.w.Lock() // appends read the segment list too
 	p.mu.Lock()
-	p.swap(p.indexOfGroup(group), group, g)
+	p.swap(p.indexOfGroup(group), group, newSeg)
 	p.mu.Unlock()
 	p.w.Unlock()
 	for _, old := range group {
@@ -142,36 +142,37 @@ func (p *partition) indexOfGroup(group []*segment) int {
 
 // swapMetadata adds the metadata of the new segment to a batch, deletes that of the
 // old segments, and marks their files for deletion.
-func (r *segmentReplacer) swapMetadata(p *partition, b *batch, group []*segment, g *segment) {
+func (r *segmentReplacer) swapMetadata(p *partition, b *batch, group []*segment, newSeg *segment) {
 	id, last := p.topic.id, group[len(group)-1]
 	// Delete the offset index entries of the whole group. A segment's own metadata is under
 	// keySegment, or under keyCompacted if it has been rewritten.
-	b.clear(numberKey(keyIndex, id, p.index, g.base), numberKey(keyIndex, id, p.index, last.next))
+	b.clear(numberKey(keyIndex, id, p.index, newSeg.base), numberKey(keyIndex, id, p.index, last.next))
 	for _, old := range group {
 		b.delete(numberKey(keySegment, id, p.index, old.base))
 		b.delete(numberKey(keyCompacted, id, p.index, old.base))
 		b.set(droppedKey(id, p.index, old.base, old.generation), nil)
 	}
-	p.saveIndex(b, g)
-	b.delete(droppedKey(id, p.index, g.base, g.generation))
-	b.set(numberKey(keyCompacted, id, p.index, g.base), compactedValue{g.value(), g.generation}.encode())
+	p.saveIndex(b, newSeg)
+	b.delete(droppedKey(id, p.index, newSeg.base, newSeg.generation))
+	b.set(numberKey(keyCompacted, id, p.index, newSeg.base), compactedValue{newSeg.value(), newSeg.generation}.encode())
 }
 
 // swap replaces the group in the in-memory segment list; w and mu are held.
-func (p *partition) swap(at int, group []*segment, g *segment) {
+func (p *partition) swap(at int, group []*segment, newSeg *segment) {
 	if at < 0 { // the topic has been deleted since
-		p.files.drop(&g.slot)
+		p.files.drop(&newSeg.slot)
 		return
 	}
-	g.unsavedIndex, g.sealed, g.inMetadata = nil, true, true
-	g.makeVisible(g.size, g.maxTime)
+	// The new segment gets no appends (sealed), and swapMetadata has already saved it and its index.
+	newSeg.unsavedIndex, newSeg.sealed, newSeg.inMetadata = nil, true, true
+	newSeg.makeVisible(newSeg.size, newSeg.maxTime)
 	last := group[len(group)-1]
 	// The new segment may be smaller than the group. Keep the byte positions in the log contiguous
 	// by moving the position of this segment and of all earlier ones.
-	g.logPosition = last.logPosition + last.size - g.size
-	for i, next := at-1, g; i >= 0; i-- {
+	newSeg.logPosition = last.logPosition + last.size - newSeg.size
+	for i, next := at-1, newSeg; i >= 0; i-- {
 		next, p.segments[i].logPosition = p.segments[i], next.logPosition-p.segments[i].size
 	}
-	p.segments = slices.Concat(p.segments[:at], []*segment{g}, p.segments[at+len(group):])
+	p.segments = slices.Concat(p.segments[:at], []*segment{newSeg}, p.segments[at+len(group):])
 	p.cursors = nil // these cached read positions may point to the old segments
 }

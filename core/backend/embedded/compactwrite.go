@@ -31,7 +31,7 @@ type rewriter struct {
 
 	now       int64            // ms since the epoch
 	producers map[int64]int64  // producer ID → base offset of its last batch
-	pass      *compaction.Pass // has the latest offset of each record key, and judges records
+	pass      *compaction.Pass // has each record key's latest offset, and decides which records stay
 	// retainer copies a batch with only the selected records.
 	retainer record.Retainer
 	throttle *compaction.Throttle
@@ -43,9 +43,9 @@ type rewriter struct {
 
 	// The state of the segment that is being written.
 	out     *segment
-	to      io.Writer
-	changed bool
-	buf     []byte
+	to      io.Writer // writes to its file
+	changed bool      // it differs from the segments that it replaces
+	buf     []byte    // reused to encode batches
 }
 
 // compact runs one pass over the segments of a plan. It finds the latest offset of each record key
@@ -55,70 +55,70 @@ type rewriter struct {
 func (c *compactor) compact(ctx context.Context, plan compactionPlan) error {
 	p := plan.p
 	began, end := time.Now(), plan.segments[len(plan.segments)-1].next
-	w := &rewriter{
+	rw := &rewriter{
 		compactionPlan: plan, logStorage: c.logStorage, replacer: c.replacer, memory: c.limits.Memory,
 		now:      c.clock.ms(),
 		pass:     compaction.NewPass(plan.firstDirty, end, c.keyLimit),
 		throttle: compaction.NewThrottle(c.limits.Rate),
 	}
 	var bytesBefore, bytesAfter int64
-	if err := w.prepare(); err != nil {
+	if err := rw.prepare(); err != nil {
 		return err
 	}
-	if err := w.indexKeys(ctx); err != nil {
+	if err := rw.indexKeys(ctx); err != nil {
 		return err
 	}
-	if w.pass.End() < end {
+	if rw.pass.End() < end {
 		p.logger().Info("partition's record keys exceed storage.compaction.memory; compacting in several passes",
-			zap.Int64("from", w.firstDirty), zap.Int64("to", w.pass.End()), zap.Int64("of", end))
+			zap.Int64("from", rw.firstDirty), zap.Int64("to", rw.pass.End()), zap.Int64("of", end))
 	}
-	w.findAborted = w.stable.AbortFinder()
-	for rest := w.segments; len(rest) > 0 && rest[0].base < w.pass.End(); {
-		group := w.nextGroup(rest)
+	rw.findAborted = rw.stable.AbortFinder()
+	for rest := rw.segments; len(rest) > 0 && rest[0].base < rw.pass.End(); {
+		group := rw.nextGroup(rest)
 		rest = rest[len(group):]
-		g, err := w.rewrite(ctx, group)
+		seg, err := rw.rewrite(ctx, group)
 		if err != nil {
 			return err
 		}
 		bytesBefore += sizeOf(group)
-		bytesAfter += g.size
+		bytesAfter += seg.size
 	}
-	w.shrinkAbortIndex() // forgets the aborted transactions that have no records left
+	rw.shrinkAbortIndex() // forgets the aborted transactions that have no records left
 	b := c.meta.batch()
-	p.storeCompactedBelow(b, w.pass.End())
+	p.storeCompactedBelow(b, rw.pass.End())
 	if err := b.commit(buffered); err != nil { // buffered: without waiting for a sync
 		return err
 	}
-	p.compactedBelow = w.pass.End()
-	p.logger().Debug("compacted", zap.Int64("to", w.pass.End()), zap.Int("keys", w.pass.Keys()), zap.Int64("bytes_before", bytesBefore),
+	p.compactedBelow = rw.pass.End()
+	p.logger().Debug("compacted", zap.Int64("to", rw.pass.End()), zap.Int("keys", rw.pass.Keys()), zap.Int64("bytes_before", bytesBefore),
 		zap.Int64("bytes_after", bytesAfter), zap.Duration("took", time.Since(began)))
 	return nil
 }
 
-// prepare syncs the segments and checkpoints the partition, including its
-// producer state. After a crash, recovery then does not need the batches that
-// compaction removes.
-func (c *rewriter) prepare() error {
-	p := c.p
-	for _, g := range c.segments {
+// prepare syncs the segments and saves a checkpoint, a snapshot of the partition's
+// state that includes its producers. After a crash, recovery then does not need the
+// batches that compaction removes.
+func (rw *rewriter) prepare() error {
+	p := rw.p
+	for _, seg := range rw.segments {
 		p.mu.Lock()
-		synced := g.next <= p.syncedBelow
+		synced := seg.next <= p.syncedBelow
 		p.mu.Unlock()
 		if synced {
 			continue
 		}
-		if err := p.syncFiles(g); err != nil {
+		if err := p.syncFiles(seg); err != nil {
 			return err
 		}
 		p.mu.Lock()
-		p.syncedBelow = max(p.syncedBelow, g.next)
+		p.syncedBelow = max(p.syncedBelow, seg.next)
 		p.mu.Unlock()
 	}
-	if err := c.syncMarkers(); err != nil {
+	if err := rw.syncMarkers(); err != nil {
 		return err
 	}
-	c.checkpoints.saving.Lock()
-	defer c.checkpoints.saving.Unlock()
+	rw.checkpoints.saving.Lock()
+	defer rw.checkpoints.saving.Unlock()
 	p.w.Lock()
 	defer p.w.Unlock()
 	if p.closed {
@@ -127,8 +127,8 @@ func (c *rewriter) prepare() error {
 	if err := p.loadProducers(); err != nil {
 		return err
 	}
-	c.producers = p.producers.lastBatches(c.now, c.producerExpiration)
-	b := c.meta.batch()
+	rw.producers = p.producers.lastBatches(rw.now, rw.producerExpiration)
+	b := rw.meta.batch()
 	if !p.addCheckpointLocked(b, false) { // false: not all of the log is synced
 		return errSegmentDeleted
 	}
@@ -137,10 +137,10 @@ func (c *rewriter) prepare() error {
 
 // nextGroup returns the leading segments of rest that are merged into one: as many
 // as fit in segment.bytes, and at least one.
-func (c *rewriter) nextGroup(rest []*segment) []*segment {
+func (rw *rewriter) nextGroup(rest []*segment) []*segment {
 	size := rest[0].size
-	for i, g := range rest[1:] {
-		if size += g.size; size > c.cfg.SegmentBytes || g.base >= c.pass.End() {
+	for i, seg := range rest[1:] {
+		if size += seg.size; size > rw.cfg.SegmentBytes || seg.base >= rw.pass.End() {
 			return rest[:i+1]
 		}
 	}
@@ -149,25 +149,25 @@ func (c *rewriter) nextGroup(rest []*segment) []*segment {
 
 // eachBatch calls fn for the batches of a segment in order, after checking their
 // CRCs.
-func (c *rewriter) eachBatch(ctx context.Context, g *segment, fn func(b record.Batch, last bool) error) error {
-	h, err := c.files.acquire(&g.slot, g.name, false) // false: open it read-only
+func (rw *rewriter) eachBatch(ctx context.Context, seg *segment, fn func(b record.Batch, last bool) error) error {
+	h, err := rw.files.acquire(&seg.slot, seg.name, false) // false: open it read-only
 	if err != nil {
 		return err
 	}
 	defer h.release()
-	in := &batchReader{in: h, length: g.size, buf: readBuffers.Get().(*[]byte)}
+	in := &batchReader{in: h, length: seg.size, buf: readBuffers.Get().(*[]byte)}
 	defer in.release()
-	for pos := int64(0); pos < g.size; {
+	for pos := int64(0); pos < seg.size; {
 		b, err := in.batch(pos)
 		if err != nil {
-			return fmt.Errorf("%s at byte %d: %w", g.name, pos, err)
+			return fmt.Errorf("%s at byte %d: %w", seg.name, pos, err)
 		}
 		n := int64(len(b.Bytes))
-		if err := c.throttle.Spend(ctx, n); err != nil {
+		if err := rw.throttle.Spend(ctx, n); err != nil {
 			return err
 		}
-		if err := fn(b, pos+n == g.size); err != nil {
-			return fmt.Errorf("%s at byte %d: %w", g.name, pos, err)
+		if err := fn(b, pos+n == seg.size); err != nil {
+			return fmt.Errorf("%s at byte %d: %w", seg.name, pos, err)
 		}
 		pos += n
 	}
@@ -176,24 +176,24 @@ func (c *rewriter) eachBatch(ctx context.Context, g *segment, fn func(b record.B
 
 // rewrite replaces a group with one segment that holds its retained records. It
 // returns that segment, or the original one if nothing changed.
-func (c *rewriter) rewrite(ctx context.Context, group []*segment) (*segment, error) {
-	if err := c.checkSpace(group); err != nil {
+func (rw *rewriter) rewrite(ctx context.Context, group []*segment) (*segment, error) {
+	if err := rw.checkSpace(group); err != nil {
 		return nil, err
 	}
 	// Merging several segments counts as a change, even if no record is removed.
-	c.out, c.changed = c.replacer.newReplacement(c.p, group), len(group) > 1
-	err := c.replacer.rewrite(c.p, group, c.out, func(to io.Writer) error { return c.write(ctx, group, to) })
+	rw.out, rw.changed = rw.replacer.newReplacement(rw.p, group), len(group) > 1
+	err := rw.replacer.rewrite(rw.p, group, rw.out, func(to io.Writer) error { return rw.write(ctx, group, to) })
 	if errors.Is(err, errUnchanged) {
 		return group[0], nil
 	}
-	return c.out, err
+	return rw.out, err
 }
 
 // checkSpace returns an error if the disk has no space for a copy of the group.
-func (c *rewriter) checkSpace(group []*segment) error {
+func (rw *rewriter) checkSpace(group []*segment) error {
 	size := uint64(sizeOf(group))
-	usage, err := c.fs.GetDiskUsage(c.dir.path)
-	if err == nil && usage.AvailBytes < size+metadataReserve {
+	usage, err := rw.fs.GetDiskUsage(rw.dir.path)
+	if err == nil && usage.AvailBytes < size+metadataReserve { // the reserve must stay free for metadata
 		return fmt.Errorf("not enough disk space to copy %d bytes of segments", size)
 	}
 	return nil
@@ -202,17 +202,17 @@ func (c *rewriter) checkSpace(group []*segment) error {
 var errUnchanged = errors.New("compaction has removed nothing from the segment")
 
 // write copies the retained records of a group.
-func (c *rewriter) write(ctx context.Context, group []*segment, to io.Writer) error {
-	c.to = to
-	for i, g := range group {
-		err := c.eachBatch(ctx, g, func(b record.Batch, last bool) error {
-			return c.copy(ctx, b, last && i == len(group)-1)
+func (rw *rewriter) write(ctx context.Context, group []*segment, to io.Writer) error {
+	rw.to = to
+	for i, seg := range group {
+		err := rw.eachBatch(ctx, seg, func(b record.Batch, last bool) error {
+			return rw.copy(ctx, b, last && i == len(group)-1)
 		})
 		if err != nil {
 			return err
 		}
 	}
-	if !c.changed {
+	if !rw.changed {
 		return errUnchanged
 	}
 	return nil
@@ -221,26 +221,26 @@ func (c *rewriter) write(ctx context.Context, group []*segment, to io.Writer) er
 // copy writes the retained records of a batch. The last batch of a segment is
 // kept even if it becomes empty, so that readers can advance past it. So is the
 // last batch of each producer, as in Kafka.
-func (c *rewriter) copy(ctx context.Context, b record.Batch, endsSegment bool) error {
+func (rw *rewriter) copy(ctx context.Context, b record.Batch, endsSegment bool) error {
 	// A commit or abort marker is obsolete once no record of its transaction is left.
-	if obsolete := c.markers.Observe(&b); obsolete && b.BaseOffset < c.pass.End() {
-		return c.expireMarker(ctx, b, endsSegment)
+	if obsolete := rw.markers.Observe(&b); obsolete && b.BaseOffset < rw.pass.End() {
+		return rw.expireMarker(ctx, b, endsSegment)
 	}
 	if b.Control() {
-		return c.put(ctx, b.Bytes)
+		return rw.put(ctx, b.Bytes)
 	}
-	outcome := c.outcome(b)
+	outcome := rw.outcome(b)
 	// The delete horizon is the time after which the batch's tombstones may be removed (KIP-534).
 	horizon, hasHorizon := b.DeleteHorizon()
-	// Ignore the horizon of a dirty batch: its producer has set it, not an earlier pass.
-	hasHorizon = hasHorizon && b.BaseOffset < c.firstDirty
+	// Ignore the horizon of a dirty batch, because only its producer can have set it.
+	hasHorizon = hasHorizon && b.BaseOffset < rw.firstDirty
 	keepsTombstones := false
-	kept, err := c.retainer.Select(ctx, b, int(min(c.memory, math.MaxInt32)), func(r *record.Record) bool {
-		if b.BaseOffset+int64(r.OffsetDelta) < c.start {
+	kept, err := rw.retainer.Select(ctx, b, int(min(rw.memory, math.MaxInt32)), func(r *record.Record) bool {
+		if b.BaseOffset+int64(r.OffsetDelta) < rw.start {
 			return false // below the log start offset
 		}
-		verdict := c.pass.Judge(toCompactionRecord(b, r, outcome))
-		if verdict == compaction.Tombstone && (!hasHorizon || c.now < horizon) {
+		verdict := rw.pass.Judge(toCompactionRecord(b, r, outcome))
+		if verdict == compaction.Tombstone && (!hasHorizon || rw.now < horizon) {
 			keepsTombstones = true
 			return true
 		}
@@ -250,33 +250,33 @@ func (c *rewriter) copy(ctx context.Context, b record.Batch, endsSegment bool) e
 		return err
 	}
 	// Drop a batch that has become empty, unless it is the last of its segment or producer.
-	if producersLast, ok := c.producers[b.ProducerID]; kept == 0 && !endsSegment && (!ok || producersLast != b.BaseOffset) {
-		c.changed = true
+	if producersLast, ok := rw.producers[b.ProducerID]; kept == 0 && !endsSegment && (!ok || producersLast != b.BaseOffset) {
+		rw.changed = true
 		return nil
 	}
 	horizon = -1 // set no new horizon
 	if keepsTombstones && !hasHorizon {
-		horizon = compaction.DeleteHorizon(&c.cfg, c.now)
+		horizon = compaction.DeleteHorizon(&rw.cfg, rw.now)
 	}
 	if kept == int(b.Count) && horizon < 0 {
-		return c.put(ctx, b.Bytes)
+		return rw.put(ctx, b.Bytes)
 	}
-	c.changed = true
-	if c.buf, err = c.retainer.Append(ctx, c.buf[:0], b, horizon); err != nil {
+	rw.changed = true
+	if rw.buf, err = rw.retainer.Append(ctx, rw.buf[:0], b, horizon); err != nil {
 		return err
 	}
-	return c.put(ctx, c.buf)
+	return rw.put(ctx, rw.buf)
 }
 
 // put appends a batch to the new segment.
-func (c *rewriter) put(ctx context.Context, batch []byte) error {
+func (rw *rewriter) put(ctx context.Context, batch []byte) error {
 	h, _, err := record.Parse(batch)
 	if err != nil {
 		return err
 	}
-	c.out.addBatch(&h)
-	if _, err := c.to.Write(batch); err != nil {
+	rw.out.addBatch(&h)
+	if _, err := rw.to.Write(batch); err != nil {
 		return err
 	}
-	return c.throttle.Spend(ctx, int64(len(batch)))
+	return rw.throttle.Spend(ctx, int64(len(batch)))
 }

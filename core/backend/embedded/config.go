@@ -38,21 +38,21 @@ func DefaultConfig() Config {
 
 // Validate reports every invalid value, with the full name of its key.
 func (c Config) Validate() error {
-	var faults []error
+	var errs []error
 	if c.Dir == "" {
-		faults = append(faults, errors.New("storage.dir: must name a directory"))
+		errs = append(errs, errors.New("storage.dir: must name a directory"))
 	}
 	if c.OpenFiles < MinOpenFiles {
-		faults = append(faults, errors.New("storage.open_files: must be at least 16"))
+		errs = append(errs, errors.New("storage.open_files: must be at least 16"))
 	}
 	if c.RetentionInterval < time.Second {
-		faults = append(faults, errors.New("storage.retention_interval: must be at least 1s"))
+		errs = append(errs, errors.New("storage.retention_interval: must be at least 1s"))
 	}
-	return errors.Join(append(faults, c.Compaction.validate())...)
+	return errors.Join(append(errs, c.Compaction.validate())...)
 }
 
-// Resolver gives the effective values for a topic's config overrides;
-// *topicconfig.Catalog is one.
+// Resolver computes a topic's effective config from its overrides.
+// *topicconfig.Catalog implements it.
 type Resolver interface {
 	Resolve(overrides map[string]string) topicconfig.Config
 }
@@ -60,15 +60,15 @@ type Resolver interface {
 // Options are the store's dependencies. The zero value is valid; each field
 // documents its default.
 type Options struct {
-	// FS holds the files; nil means the operating system's. vfs.NewMem() makes
-	// a store in memory.
+	// FS holds the files; nil means the operating system's. vfs.NewMem() keeps
+	// the store in memory.
 	FS vfs.FS
 	// Volatile disables the metadata store's write-ahead log, so that changes
 	// persist only on Close. It is meant for file systems in memory.
 	Volatile bool
 	// Now is the clock; nil means time.Now.
 	Now func() time.Time
-	// Log gets one line per event that an operator can act on; nil drops them.
+	// Log gets one line per event that an operator can act on; nil disables logging.
 	Log *zap.Logger
 	// ProducerExpiration is how long the state of an idle producer is kept;
 	// 0 means 24h.

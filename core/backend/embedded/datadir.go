@@ -34,13 +34,14 @@ const dirMode = 0o700
 type dataDir struct {
 	fs   vfs.FS
 	name string // Config.Dir, for messages
-	path string // name, cleaned by the file system
+	path string // name as a normalized path
 	log  *zap.Logger
 
 	lock       io.Closer
 	space      *space
 	quarantine quarantine
-	// problems collects what recovery finds for Verify or Repair. It is nil in a running gateway.
+	// problems collects what recovery finds for the offline tools Verify and Repair. It is nil in a
+	// running gateway.
 	problems *problemList
 }
 
@@ -114,6 +115,7 @@ func (d *dataDir) probe() error {
 	return err
 }
 
+// describe returns the directory's path and disk usage, for DescribeLogDirs. Unknown sizes are -1.
 func (d *dataDir) describe() backend.LogDir {
 	dir := backend.LogDir{Path: d.path, Total: -1, Usable: -1}
 	if _, memory := d.fs.(*vfs.MemFS); memory {
@@ -133,7 +135,8 @@ func (d *dataDir) describe() backend.LogDir {
 func (d *dataDir) keepInQuarantine(path string) (string, error) {
 	kept, err := d.quarantine.keep(path)
 	if vfs.IsNoSpaceError(err) {
-		// Retry even if the file is already gone: another partition's recovery may have just deleted it.
+		// Retry even if the ballast file is already gone: another partition's recovery may have
+		// just deleted it.
 		d.space.deleteBallastFile()
 		return d.quarantine.keep(path)
 	}

@@ -17,7 +17,7 @@ import (
 type diskGuard struct {
 	dir  *dataDir
 	meta *meta
-	wake watch.Watcher // wakes the maintainer
+	wake watch.Watcher // wakes the maintainer, the store's background goroutine
 
 	logLimit rate.Sometimes // limits logging, because every append may fail
 }
@@ -25,8 +25,8 @@ type diskGuard struct {
 // full reports whether the last measurement or write found the disk full.
 func (g *diskGuard) full() bool { return g.dir.space.full.Load() }
 
-// room returns an error if new records and partitions must be rejected, because the disk is full or
-// the metadata store has failed.
+// room checks for disk capacity. It returns an error if new records and partitions must be rejected,
+// because the disk is full or the metadata store has failed.
 func (g *diskGuard) room() error {
 	if g.full() {
 		return g.dir.space.errBelow(metadataReserve)
@@ -49,8 +49,8 @@ func (g *diskGuard) wakeIfFull() {
 	}
 }
 
-// checkDisk measures the free space, and checks that the directory still exists:
-// writes to open files keep succeeding after they have been removed.
+// checkDisk measures the free space, and checks that the directory still exists.
+// Writes would not reveal its removal, because they still succeed on deleted open files.
 func (g *diskGuard) checkDisk() {
 	if _, err := g.dir.fs.Stat(g.dir.fs.PathJoin(g.dir.path, lockFile)); errors.Is(err, fs.ErrNotExist) {
 		g.meta.fail(fmt.Errorf("%s %w", g.dir.name, errRemoved))
@@ -61,8 +61,8 @@ func (g *diskGuard) checkDisk() {
 	g.dir.space.measure()
 }
 
-// writeError wraps a failed write in backend.ErrStorage. It marks the disk as
-// full, or else logs the error.
+// writeError wraps a failed write in backend.ErrStorage. If the write ran out of
+// space, it marks the disk as full. Otherwise it logs the error.
 func (g *diskGuard) writeError(err error) error {
 	if vfs.IsNoSpaceError(err) {
 		g.dir.space.setFull(true)

@@ -15,8 +15,8 @@
 //
 // # Layout
 //
-//	LOCK                                    held by the owner
-//	RESERVE                                 holds disk space for metadata; see the type space
+//	LOCK                                    locked by the gateway that owns the directory
+//	RESERVE                                 reserves disk space for metadata; see the type space
 //	quarantine/                             files that recovery or Repair has set aside
 //	meta/                                   the metadata: a Pebble database
 //	topics/<id>/<partition>-<base>.log      a segment: a sequence of record batches
@@ -63,16 +63,16 @@
 //
 // # Transactions
 //
-// Markers are control batches in the log. Each partition's index of open and aborted
-// transactions is in memory and in its checkpoint; txncheckpoint.go describes how recovery
-// reconciles it with the log.
+// Commit and abort markers are control batches in the log. Each partition keeps an index of
+// its open and aborted transactions in memory and in its checkpoint. txncheckpoint.go
+// describes how recovery reconciles that index with the log.
 //
 // # Errors
 //
 // Besides the errors that package backend specifies, a full or failing disk gives
-// backend.ErrStorage. So does reading an offset in damaged bytes; all other offsets
-// are served. Damaged metadata makes Start fail. Verify and Repair work on a store
-// that is not open. After a write error in the metadata, the store serves only reads
-// until it has reopened itself. Before Start and after Close every method gives
-// backend.ErrUnavailable.
+// backend.ErrStorage. So does reading a corrupt part of a segment; all other offsets
+// are served. Damaged metadata makes Start fail. Verify checks a store that is not
+// open, and Repair fixes one. After a write error in the metadata, the store serves
+// only reads until it has reopened itself. Before Start and after Close every method
+// returns backend.ErrUnavailable.
 package embedded

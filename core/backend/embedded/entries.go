@@ -37,5 +37,5 @@ func (e entryStore) change(kind string, changes map[string][]byte) error {
 		}
 		b.change(entryKey(kind, name), value)
 	}
-	return b.commit(acknowledged) // survives kill -9, and with storage.sync a power failure
+	return b.commit(acknowledged) // this level survives kill -9, and with storage.sync also a power failure
 }

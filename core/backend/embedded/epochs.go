@@ -30,8 +30,8 @@ import (
 // it was taken.
 
 // beginEpoch starts a new epoch at the end of every log. It runs after each
-// recovery, also when a running store is reopened. The epoch in memory can be
-// ahead of the stored one, if a full disk rejected the last write.
+// recovery, also when a running store is reopened. The epoch in memory, i.epoch, can
+// be ahead of the one in the metadata store m, if a full disk rejected the last write.
 func (i *identity) beginEpoch(m *meta, topics []*topic, now clock) error {
 	var previous int64
 	v, err := m.get(plainKey(keyEpoch))
@@ -56,10 +56,10 @@ func (i *identity) storeEpoch(m *meta) error {
 	return m.set(plainKey(keyEpoch), appendNumbers(nil, int64(i.epoch)), durable)
 }
 
-// epochAfter returns a new epoch for a mirror that is being created or promoted. The epoch is above
-// previous, and at least the one that leaderepoch.Next derives from the clock. It reuses the
-// store's current epoch if that is high enough, so that promoting many topics does not push the
-// epoch ahead of the clock.
+// epochAfter returns a new epoch for a mirror that is being created, or promoted to an ordinary
+// topic. The epoch is above previous, and at least the one that leaderepoch.Next derives from the
+// clock. epochAfter reuses the store's current epoch if that is high enough, so that promoting many
+// topics does not push the epoch ahead of the clock.
 func (i *identity) epochAfter(m *meta, previous int32, now clock) (int32, error) {
 	epoch := leaderepoch.Next(previous, now())
 	if epoch <= i.epoch {
@@ -70,7 +70,7 @@ func (i *identity) epochAfter(m *meta, previous int32, now clock) (int32, error)
 }
 
 // beginEpoch starts an epoch at the end of each log, and records that offset in the partition's
-// epochStart. Nothing is appended meanwhile.
+// epochStart. No append may run concurrently.
 func (t *topic) beginEpoch(epoch int32) {
 	t.epoch.Store(epoch)
 	for _, p := range *t.partitions.Load() {
@@ -148,8 +148,9 @@ func (p *partition) epochAt(offset int64) (int32, error) {
 	return b.epoch, nil
 }
 
-// epochEnd answers OffsetForLeaderEpoch. It returns the offset at which an epoch ends, and the
-// highest epoch up to that one that has records. If none has, it returns the requested epoch.
+// epochEnd serves OffsetForLeaderEpoch. It returns the offset at which the requested epoch ends,
+// and the highest epoch that has records and is not above the requested one. If there is no such
+// epoch, it returns the requested one.
 func (p *partition) epochEnd(ctx context.Context, epoch int32) (backend.EpochEnd, error) {
 	isMirror := p.topic.mirrorSource() != ""
 	p.mu.Lock()
@@ -214,7 +215,7 @@ func (p *partition) searchBoundary(ctx context.Context, epoch int32, start int64
 }
 
 // batchFrom returns the header of the first batch that ends at or after an offset.
-// If there is none, it returns one that stands for the next batch to be appended.
+// If there is none, it returns a placeholder with the log end offset and the current epoch.
 func (p *partition) batchFrom(offset int64) (header, error) {
 	for {
 		at, bounds, err := p.seek(offset)

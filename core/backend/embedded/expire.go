@@ -36,12 +36,12 @@ func (o *offsetStore) removeExpired(group string, before time.Time, expiring map
 			left++
 		}
 	}
-	// acknowledged makes the deletion as durable as any write that is acknowledged to a client.
+	// The level acknowledged makes the deletion as durable as a write that is confirmed to a client.
 	return left, b.commit(acknowledged)
 }
 
 // groupLocks are striped locks, chosen by a hash of the group ID. Offset commits take the read lock
-// and removeExpired the write lock, so no commit happens between its read and its deletion.
+// and removeExpired the write lock, so no commit happens between removeExpired's read and delete.
 type groupLocks struct {
 	seed  maphash.Seed
 	locks [64]sync.RWMutex

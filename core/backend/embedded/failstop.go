@@ -11,10 +11,11 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// failStopFS is a file system wrapper that hides write errors from Pebble, which panics or
-// deadlocks on most of them. The first error is reported to onError and "detaches" the wrapper from
-// the disk: the directory stays as a crash would have left it, and later writes only appear to
-// succeed. New files are then created in memory. Pebble can still be read, closed and opened again.
+// failStopFS is a file system wrapper that hides write errors from Pebble, the database of the
+// metadata store, which panics or deadlocks on most of them. The first error is reported to onError
+// and "detaches" the wrapper from the disk: the directory stays as a crash would have left it, and
+// later writes only appear to succeed. New files are then created in memory. Pebble can still be
+// read, closed and opened again.
 //
 // Errors in creating and writing table (.sst) files are an exception. They are passed on to Pebble,
 // which retries them, and do not detach the wrapper.
@@ -72,6 +73,8 @@ func (fs *failStopFS) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (
 	return fs.create(name, c, func() (vfs.File, error) { return fs.FS.ReuseForWrite(old, name, c) })
 }
 
+// create creates a file by calling onDisk. If the wrapper is detached, or detaches because onDisk
+// fails, it creates the file in memory instead.
 func (fs *failStopFS) create(name string, c vfs.DiskWriteCategory, onDisk func() (vfs.File, error)) (vfs.File, error) {
 	f := &failStopFile{fs: fs, filterError: fs.detachOnError}
 	if strings.HasSuffix(name, ".sst") {
@@ -112,9 +115,9 @@ func (fs *failStopFS) Stat(name string) (vfs.FileInfo, error) {
 	return fs.FS.Stat(name)
 }
 
-// List repeats its last result if the directory cannot be listed again. Pebble
-// lists it a last time while it opens, to find obsolete files. An error there
-// would leave its background work running on closed state.
+// List repeats its last result if the directory cannot be listed again. At the end
+// of opening a database, Pebble lists the directory to find obsolete files. After an
+// error there, Pebble would close the database but leave its background work running.
 func (fs *failStopFS) List(dir string) ([]string, error) {
 	names, err := fs.FS.List(dir)
 	if err == nil {
@@ -138,7 +141,7 @@ func (fs *failStopFS) Rename(old, name string) error {
 	return fs.detachOnError(fs.try(func() error { return fs.FS.Rename(old, name) }))
 }
 
-// MkdirAll restricts the permissions to dirMode. With Pebble's own, every user could read the
+// MkdirAll restricts the permissions to dirMode. With Pebble's default, every user could read the
 // credentials that are kept in the metadata store.
 func (fs *failStopFS) MkdirAll(dir string, perm os.FileMode) error {
 	if fs.detached.Load() {

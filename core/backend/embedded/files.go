@@ -28,8 +28,8 @@ const (
 type files struct {
 	fs    vfs.FS
 	limit int
-	// ranges counts the descriptors that fetches hold for sendfile (ranges.go). They count towards
-	// the limit too.
+	// ranges tracks the file descriptors that fetches hold for sendfile (ranges.go). They count
+	// towards the limit too.
 	ranges *ranges
 
 	mu   sync.Mutex
@@ -47,7 +47,7 @@ type handle struct {
 	refs     int         // guarded by slot.mu
 }
 
-// slot is where a segment keeps its handle.
+// slot is the field of a segment that holds its handle. h is nil while the file is not open.
 type slot struct {
 	mu      sync.Mutex
 	h       *handle
@@ -64,6 +64,7 @@ func (f *files) acquire(s *slot, name string, write bool) (*handle, error) {
 	if s.deleted {
 		return nil, errSegmentDeleted
 	}
+	// A writer cannot use a read-only handle. Close that handle now if nobody uses it.
 	if s.h != nil && s.h.refs == 0 && write && !s.h.writable {
 		f.unlist(s.h)
 		s.h.Close()
@@ -112,7 +113,7 @@ func (f *files) put(s *slot, file vfs.File, writable bool) {
 	f.open = append(f.open, s.h)
 }
 
-// evictUnused closes unused files, and reports whether the limit allows another; f.mu is held.
+// evictUnused closes unused files, and reports whether another file may be opened; f.mu is held.
 func (f *files) evictUnused() bool {
 	limit := f.limit - int(f.ranges.open.Load())
 	// The hand may need two rounds, because the first only clears the "used" flags.
@@ -168,8 +169,8 @@ func (h *handle) release() {
 	}
 }
 
-// drop closes the file of a slot, at once or when the last user releases it,
-// and keeps it closed.
+// drop closes the file of a slot, at once or when the last user releases it.
+// Later calls of acquire return errSegmentDeleted.
 func (f *files) drop(s *slot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -185,8 +186,8 @@ func (f *files) drop(s *slot) {
 }
 
 // sync syncs a segment's file to disk.
-func (f *files) sync(g *segment) error {
-	h, err := f.acquire(&g.slot, g.name, true) // true: open it for writing
+func (f *files) sync(seg *segment) error {
+	h, err := f.acquire(&seg.slot, seg.name, true) // true: open it for writing
 	if err != nil {
 		return err
 	}

@@ -36,17 +36,17 @@ func (ts timeSearch) first(ctx context.Context, ms int64) (backend.Found, error)
 func offsetsBelow(b record.Batch, start int64) int32 { return int32(max(0, start-b.BaseOffset)) }
 
 // findTime calls match for each batch whose largest timestamp is at least ms,
-// beginning at the log start offset, and returns the first match.
+// beginning at start, the log start offset, and returns the first match.
 func (ts timeSearch) findTime(ctx context.Context, start, ms int64, match func(record.Batch) (backend.Found, bool, error)) (backend.Found, error) {
 	ts.p.mu.Lock()
 	end := ts.p.next
 	ts.p.mu.Unlock()
 	for offset := start; ; {
-		g, next, err := ts.segmentFrom(offset)
-		if err != nil || g == nil || g.base >= end {
+		seg, next, err := ts.segmentFrom(offset)
+		if err != nil || seg == nil || seg.base >= end {
 			return notFound, err
 		}
-		found, ok, err := ts.findInSegment(ctx, g, start, ms, match)
+		found, ok, err := ts.findInSegment(ctx, seg, start, ms, match)
 		if errors.Is(err, errSegmentDeleted) {
 			continue // retention or compaction has removed the segment meanwhile
 		}
@@ -59,50 +59,51 @@ func (ts timeSearch) findTime(ctx context.Context, start, ms int64, match func(r
 
 // segmentFrom returns the first segment that ends after an offset, and that
 // segment's end offset. The segment is nil if there is none.
-func (ts timeSearch) segmentFrom(offset int64) (g *segment, next int64, err error) {
+func (ts timeSearch) segmentFrom(offset int64) (seg *segment, next int64, err error) {
 	ts.p.mu.Lock()
 	defer ts.p.mu.Unlock()
 	i := sort.Search(len(ts.p.segments), func(i int) bool { return ts.p.segments[i].next > offset })
 	if err := ts.p.checkUsableLocked(); err != nil || i == len(ts.p.segments) {
 		return nil, 0, err
 	}
-	g = ts.p.segments[i]
-	return g, g.next, nil
+	seg = ts.p.segments[i]
+	return seg, seg.next, nil
 }
 
 // findInSegment is findTime for one segment. Its boolean result says whether there was a match.
-func (ts timeSearch) findInSegment(ctx context.Context, g *segment, start, ms int64, match func(record.Batch) (backend.Found, bool, error)) (backend.Found, bool, error) {
+func (ts timeSearch) findInSegment(ctx context.Context, seg *segment, start, ms int64, match func(record.Batch) (backend.Found, bool, error)) (backend.Found, bool, error) {
 	ts.p.mu.Lock()
-	latest, limit, next, unsaved := g.visibleMaxTime, g.visibleSize, g.next, slices.Clone(g.unsavedIndex)
+	// Search only the part of the segment that readers may see.
+	latest, limit, next, unsaved := seg.visibleMaxTime, seg.visibleSize, seg.next, slices.Clone(seg.unsavedIndex)
 	ts.p.mu.Unlock()
 	if limit == 0 || latest < ms {
 		return notFound, false, nil
 	}
-	fromPos, err := ts.startPosition(g.id(), next, ms, unsaved)
+	fromPos, err := ts.startPosition(seg.id(), next, ms, unsaved)
 	if err != nil {
 		return notFound, false, err
 	}
-	if start > g.base {
-		entry, err := ts.p.indexEntryAt(g, start)
+	if start > seg.base { // the log starts inside this segment, so skip ahead to that offset
+		entry, err := ts.p.indexEntryAt(seg, start)
 		if err != nil {
 			return notFound, false, err
 		}
 		fromPos = max(fromPos, entry.pos)
 	}
-	for h, err := range ts.p.headers(g, fromPos, limit) {
+	for h, err := range ts.p.headers(seg, fromPos, limit) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return notFound, false, err
 		}
 		if h.maxTime < ms || h.last < start {
 			continue
 		}
-		b, err := ts.p.batchAt(g, h)
+		b, err := ts.p.batchAt(seg, h)
 		if err != nil {
 			return notFound, false, err
 		}
 		found, ok, err := match(b)
 		if err != nil {
-			return notFound, false, ts.p.readError(g, h.pos, err)
+			return notFound, false, ts.p.readError(seg, h.pos, err)
 		}
 		if ok {
 			return found, true, nil
@@ -124,6 +125,7 @@ func (ts timeSearch) startPosition(id segmentID, next, ms int64, unsaved []index
 		numberKey(keyIndex, ts.p.topic.id, ts.p.index, id.base), numberKey(keyIndex, ts.p.topic.id, ts.p.index, next),
 		func(key, value []byte) error {
 			entrySegment, e, err := decodeIndex(key, value)
+			// e.maxTime is the segment's largest timestamp before the entry's position.
 			if err == nil && (e.maxTime >= ms || entrySegment != id) {
 				return errStopScan
 			}

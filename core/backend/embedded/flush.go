@@ -26,16 +26,17 @@ const concurrentFlushes = 16
 const flushRetryMs = 1000
 
 // mirrorFlushes replaces the flush configs of a mirror, a copy of another cluster's topic, so that
-// every import of copied records is synced.
+// every write of copied records is synced.
 var mirrorFlushes = topicconfig.Config{FlushMessages: 1}
 
-// flusher schedules the syncs of a partition. They advance partition.syncedBelow.
+// flusher schedules the syncs of a partition. Each sync advances partition.syncedBelow, the offset
+// below which all records are on disk.
 type flusher struct {
 	p *partition
 
 	// The partition's write lock, p.w, guards these two fields.
 	requested int64     // records below this offset are synced, or about to be
-	deadline  time.Time // of the flush.ms timer; zero if none runs
+	deadline  time.Time // when the flush.ms timer fires; zero if none runs
 
 	mu        sync.Mutex // held during a sync, so that waiting appends share the next one
 	dirSynced *segment   // the last segment whose directory entry is synced
@@ -56,7 +57,7 @@ func (p *partition) needsFlush() *pendingSync {
 	cfg := &p.topic.info.Load().Config
 	if p.topic.mirrorSource() != "" {
 		// Copying into a mirror resumes at the log end offset. If a power failure lost unsynced
-		// records below that offset, they would never be copied again. So sync every import.
+		// records below that offset, they would never be copied again. So sync every write.
 		cfg = &mirrorFlushes
 	}
 	if !cfg.Flushes() {
@@ -92,17 +93,17 @@ func (f *flusher) scheduleIn(ms int64) {
 	}
 	f.deadline = deadline
 	f.p.tasks.Go(func() {
-		if backoff.Sleep(f.p.tasks.ctx, wait) == nil { // a graceful shutdown syncs everything
+		if backoff.Sleep(f.p.tasks.ctx, wait) == nil { // fails on shutdown, which syncs everything anyway
 			f.onTimer(deadline)
 		}
 	})
 }
 
-// onTimer does the flush that was due at a deadline.
+// onTimer does the flush that was due at the given deadline.
 func (f *flusher) onTimer(deadline time.Time) {
 	p := f.p
 	p.w.Lock()
-	if !f.deadline.Equal(deadline) { // an earlier timer has replaced this one
+	if !f.deadline.Equal(deadline) { // a timer with an earlier deadline has replaced this one
 		p.w.Unlock()
 		return
 	}
@@ -128,15 +129,15 @@ func awaitFlushes(flushes []*pendingSync) {
 	if len(flushes) == 0 {
 		return
 	}
-	flush := func(w *pendingSync) {
-		if err := w.p.flusher.flush(w.offset); err != nil {
+	flush := func(pending *pendingSync) {
+		if err := pending.p.flusher.flush(pending.offset); err != nil {
 			// The batch was written, and may be there after a restart.
-			*w.result = refused(fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err))
+			*pending.result = refused(fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err))
 		}
 	}
 	var others sync.WaitGroup
-	for _, w := range flushes[1:] {
-		others.Go(func() { flush(w) })
+	for _, pending := range flushes[1:] {
+		others.Go(func() { flush(pending) })
 	}
 	flush(flushes[0])
 	others.Wait()
@@ -163,8 +164,8 @@ func (f *flusher) flush(offset int64) error {
 	if err != nil || len(segments) == 0 {
 		return err
 	}
-	for _, g := range segments {
-		if syncErr := p.files.sync(g); !errors.Is(syncErr, errSegmentDeleted) { // a deleted segment needs no sync
+	for _, seg := range segments {
+		if syncErr := p.files.sync(seg); !errors.Is(syncErr, errSegmentDeleted) { // a deleted segment needs no sync
 			err = errors.Join(err, syncErr)
 		}
 	}

@@ -15,9 +15,10 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// The checks in this file find metadata that a newer version has written. They
-// run on a read-only store, before recovery changes anything. They look only at
-// version markers; the decoders report corrupt values.
+// The checks in this file find metadata that a newer release of the gateway has
+// written. They run while the metadata store, a Pebble database, is read-only, before
+// recovery changes anything. They look only at format versions, such as the first
+// byte of a value. Corrupt values are reported later, when they are decoded.
 
 // checkPebbleFormat refuses files in a later Pebble format than the store writes.
 func checkPebbleFormat(fs vfs.FS, dir string) error {
@@ -63,7 +64,7 @@ func (m *meta) raiseLayout(version int) error {
 
 func encodeLayout(version int) []byte { return []byte(strconv.Itoa(version)) }
 
-// checkLayout checks the value of keyFormat.
+// checkLayout checks the stored layout version, which is the value of keyFormat.
 func checkLayout(value []byte) error {
 	version, err := strconv.Atoi(string(value))
 	if err != nil || version < 1 {
@@ -78,7 +79,7 @@ var partitionValueNames = map[byte]string{
 	keyProducer: "producer state", keyIndex: "index entry", keyTransactions: "transaction index", keyAborted: "aborted transaction",
 }
 
-// checkFormats checks the layout version, and then the version marker of every value. Of the large
+// checkFormats checks the layout version, and then the format version of every value. Of the large
 // offset index, it checks only a sample; see checkIndex.
 func (m *meta) checkFormats() error {
 	layout, err := m.get(plainKey(keyFormat))
@@ -95,7 +96,7 @@ func (m *meta) checkFormats() error {
 	return cmp.Or(m.checkRange(nil, plainKey(keyIndex)), m.checkRange(plainKey(keyIndex+1), nil), m.checkIndex())
 }
 
-// checkRange checks the version markers of the values in a range of keys, and returns the first error.
+// checkRange checks the format versions of the values in a range of keys, and returns the first error.
 func (m *meta) checkRange(from, to []byte) error {
 	var versionErr error
 	err := m.scanRange(from, to, func(key, value []byte) error {
@@ -109,7 +110,7 @@ func (m *meta) checkRange(from, to []byte) error {
 }
 
 // checkIndex checks the last index entry of each partition, which is where a newer
-// version would have appended. Reading the whole index would make the time to
+// release would have appended. Reading the whole index would make the time to
 // start grow with the size of the logs.
 func (m *meta) checkIndex() error {
 	it, err := m.db.NewIter(&pebble.IterOptions{LowerBound: plainKey(keyIndex), UpperBound: plainKey(keyIndex + 1)})
@@ -125,7 +126,7 @@ func (m *meta) checkIndex() error {
 	return errors.Join(err, it.Close())
 }
 
-// checkValue checks one value and names it in the error.
+// checkValue checks the format version of one value. The error says which value is too new.
 func (m *meta) checkValue(key, value []byte) error {
 	if len(key) == 0 {
 		return nil

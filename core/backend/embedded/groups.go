@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// groupsPerPage and groupsPageBytes bound the memory of EachGroup. A page ends
-	// when it reaches either this number of groups or this number of bytes.
+	// groupsPerPage and groupsPageBytes bound the memory of Store.EachGroup, which reads groups in
+	// pages. A page ends when it reaches either this number of groups or this number of bytes.
 	groupsPerPage   = 1000
 	groupsPageBytes = 1 << 20
 )
@@ -31,7 +31,7 @@ type savedGroup struct {
 // save stores a group's state, or deletes the stored one if state is nil.
 func (gs groupStore) save(group string, state []byte) error {
 	if state == nil {
-		// An "acknowledged" write survives kill -9, and with storage.sync a power failure.
+		// An "acknowledged" write survives kill -9, and with storage.sync also a power failure.
 		return gs.meta.set(groupStateKey(group), nil, acknowledged)
 	}
 	if len(state) > backend.MaxGroupState {
@@ -56,7 +56,7 @@ func (gs groupStore) page(start string) (page []savedGroup, err error) {
 		return nil, storageError(err)
 	}
 	defer states.Close()
-	names, err := newOffsetNames(snapshot, start)
+	names, err := newOffsetNames(snapshot, start) // iterates over the groups with committed offsets
 	if err != nil {
 		return nil, err
 	}

@@ -11,10 +11,10 @@ import (
 
 // header holds the fields of a batch header that a scan of a segment needs.
 type header struct {
-	base    int64
+	base    int64 // base offset
 	size    int64 // of the whole batch, in bytes
 	last    int64 // offset of its last record
-	maxTime int64
+	maxTime int64 // largest timestamp, in ms
 	epoch   int32 // leader epoch
 }
 
@@ -30,7 +30,7 @@ func parseHeader(b []byte) (header, error) {
 		maxTime: int64(binary.BigEndian.Uint64(b[35:])),
 		epoch:   int32(binary.BigEndian.Uint32(b[12:])),
 	}
-	delta := int32(binary.BigEndian.Uint32(b[23:]))
+	delta := int32(binary.BigEndian.Uint32(b[23:])) // lastOffsetDelta
 	h.last = h.base + int64(delta)
 	if b[16] != 2 || h.size < record.HeaderSize || h.base < 0 || delta < 0 { // b[16] is the magic byte
 		return h, errDamaged
@@ -38,13 +38,13 @@ func parseHeader(b []byte) (header, error) {
 	return h, nil
 }
 
-// validCRC checks a whole batch.
+// validCRC reports whether the CRC of a whole batch, stored at byte crcAt, matches its content.
 func validCRC(b []byte) bool {
 	return binary.BigEndian.Uint32(b[crcAt:]) == crc32.Checksum(b[crcAt+4:], castagnoli)
 }
 
-// emptyBatch returns a batch without records that covers the offsets from base up
-// to next, or as many as one batch can. Consumers move past it, as after compaction.
+// emptyBatch returns a batch without records that covers the offsets in [base, next),
+// or as many as one batch can. Consumers skip it, like a batch that compaction has emptied.
 func emptyBatch(base, next int64, epoch int32) record.Batch {
 	b, _, _ := record.Parse(record.AppendEmpty(nil, record.Batch{
 		BaseOffset: base, LeaderEpoch: epoch, LastOffsetDelta: int32(min(next-base, math.MaxInt32) - 1),

@@ -36,7 +36,7 @@ func (ids *producerIDs) take(m *meta) (int64, error) {
 	return id, nil
 }
 
-// reserve durably reserves the next block, so that its IDs are never reused.
+// reserve durably reserves the next block in the metadata store m, so that its IDs are never reused.
 func (ids *producerIDs) reserve(m *meta) error {
 	v, err := m.get(plainKey(keyNextProducerID))
 	if err != nil {

@@ -20,9 +20,9 @@ const (
 	keyLastProcess    = 'm' // → processRecord: the last process's boot ID, and whether it shut down cleanly
 	keyEpoch          = 'p' // → leader epoch of the last start
 	keyTopic          = 't' // topic → topicValue
-	keyDeletedTopic   = 'x' // topic → "": deleted, but its files may remain
+	keyDeletedTopic   = 'x' // topic → "": the topic is deleted, but its files may remain
 	keyState          = 's' // topic, partition → partitionState
-	keyDropped        = 'd' // topic, partition, base offset, generation unless 0 → "": deletion marker of a segment file
+	keyDropped        = 'd' // topic, partition, base offset, generation (omitted if 0) → "": the segment file is to be deleted
 	keySegment        = 'g' // topic, partition, base offset → segmentValue
 	keyCompacted      = 'l' // topic, partition, base offset → compactedValue: the segment is one that compaction wrote
 	keyCompactedBelow = 'k' // topic, partition → offset before which the log is compacted
@@ -46,24 +46,24 @@ func partitionKey(kind byte, id uuid.UUID, index int32) []byte {
 	return binary.BigEndian.AppendUint32(topicKey(kind, id), uint32(index))
 }
 
-// numberKey is a key of one partition that ends with an offset or producer id.
+// numberKey returns a partition's key followed by n, which is an offset or a producer ID.
 func numberKey(kind byte, id uuid.UUID, index int32, n int64) []byte {
 	return binary.BigEndian.AppendUint64(partitionKey(kind, id, index), uint64(n))
 }
 
-// The lengths of the keys of topicKey, partitionKey and numberKey.
+// These are the lengths of the keys that topicKey, partitionKey and numberKey return.
 const (
 	topicKeySize     = 1 + 16
 	partitionKeySize = topicKeySize + 4
 	numberKeySize    = partitionKeySize + 8
 )
 
-// lastNumber is the number that ends a key of numberKey.
+// lastNumber returns the number n of a key that numberKey has built.
 func lastNumber(key []byte) int64 {
 	return int64(binary.BigEndian.Uint64(key[numberKeySize-8:]))
 }
 
-// droppedKey returns the key of a segment file's deletion marker.
+// droppedKey returns the key that marks a segment file for deletion.
 func droppedKey(id uuid.UUID, index int32, base int64, generation uint32) []byte {
 	key := numberKey(keyDropped, id, index, base)
 	if generation == 0 {
@@ -80,8 +80,8 @@ func droppedSegment(key []byte) segmentID {
 	return segmentID{lastNumber(key), binary.BigEndian.Uint32(key[numberKeySize:])}
 }
 
-// splitPartition returns topic and partition of a key of partitionKey or
-// numberKey.
+// splitPartition returns the topic ID and partition of a key that partitionKey
+// or numberKey has built.
 func splitPartition(key []byte) (uuid.UUID, int32) {
 	// The kind byte is followed by 16 bytes of topic ID and 4 of partition.
 	return uuid.UUID(key[1:17]), int32(binary.BigEndian.Uint32(key[17:21]))
@@ -120,7 +120,7 @@ func splitEntry(key []byte) (kind, name string, ok bool) {
 
 // splitOffset is the reverse of offsetKey; ok is false for a malformed key.
 func splitOffset(key []byte) (group string, p backend.Partition, ok bool) {
-	group, rest, ok := splitEntry(key) // which has the same layout
+	group, rest, ok := splitEntry(key) // an entry key also begins with a length-prefixed string
 	if !ok || len(rest) != 16+4 {
 		return "", p, false
 	}

@@ -14,8 +14,9 @@ import (
 // key-value store, the "metadata". For each partition, the loader collects its metadata and its
 // files, and then recovers it, because the two can disagree after a crash.
 
-// loader recovers a store whose metadata is open. It runs a recovery for each
-// partition; recover.go describes the procedure.
+// loader recovers a store whose metadata is open. It runs a recovery for each partition; recover.go
+// describes the procedure. The embedded logStorage provides the metadata (meta), the file system
+// (fs) and the data directory (dir).
 type loader struct {
 	*logStorage
 	topics   *topicTable
@@ -23,9 +24,9 @@ type loader struct {
 	identity *identity
 	bootID   func() string
 
-	// unrecovered is set if a partition could not be read after a possible power failure. This
-	// start is then recorded without the operating system's boot ID, so that the next start checks
-	// for lost writes again.
+	// unrecovered is set if a partition could not be read after a possible power failure. loadAll
+	// then does not store the operating system's boot ID. The next start therefore assumes a reboot,
+	// and checks for lost writes again.
 	unrecovered bool
 }
 
@@ -73,14 +74,15 @@ type storedPartition struct {
 	present  []segmentID        // the files in the directory
 	obsolete map[segmentID]bool // files that are marked for deletion
 	// chosenBases has the base offsets of the files that chooseFiles has selected, in order.
-	// substitute is true for those whose generation differs from the one in the metadata.
+	// substitute is true for a base offset whose file is a fallback, because the file that the
+	// metadata names is missing.
 	chosenBases []int64
 	substitute  map[int64]bool
 }
 
 // loadedKeys lists the kinds of per-partition metadata keys that are read at startup, with the
-// length of each kind in bytes. They are in the order in which storedPartition.decodeKey needs
-// them.
+// length of each kind in bytes. The order matters: decodeKey adds each keyAborted entry to the
+// checkpoint that keyTransactions has created.
 var loadedKeys = []struct {
 	kind byte
 	size int
@@ -143,8 +145,8 @@ func (l *loader) load(ctx context.Context, last processRecord) error {
 				return errBadValue
 			}
 			id, index := splitPartition(key)
-			if f := storedFor(backend.Partition{Topic: id, Index: index}); f != nil {
-				return f.decodeKey(key, value)
+			if stored := storedFor(backend.Partition{Topic: id, Index: index}); stored != nil {
+				return stored.decodeKey(key, value)
 			}
 			return nil
 		})
@@ -164,10 +166,10 @@ func (l *loader) load(ctx context.Context, last processRecord) error {
 	// dropped maps the name of each obsolete file to the metadata key that marks it for deletion.
 	// removeDropped deletes the files, and then those keys.
 	dropped := map[string][]byte{}
-	for _, f := range all {
-		f.chooseFiles() // selects one file for each segment, since compaction can leave several
-		for id := range f.obsolete {
-			dropped[f.file(id)] = droppedKey(f.p.topic.id, f.p.index, id.base, id.generation)
+	for _, stored := range all {
+		stored.chooseFiles() // selects one file for each segment, since compaction can leave several
+		for id := range stored.obsolete {
+			dropped[stored.file(id)] = droppedKey(stored.p.topic.id, stored.p.index, id.base, id.generation)
 		}
 	}
 	if err := l.remover.removeDropped(dropped); err != nil {
@@ -202,8 +204,8 @@ func (l *loader) listFiles(storedFor func(backend.Partition) *storedPartition) e
 			if !ok {
 				continue
 			}
-			if f := storedFor(backend.Partition{Topic: id, Index: index}); f != nil {
-				f.present = append(f.present, segmentID{base, generation})
+			if stored := storedFor(backend.Partition{Topic: id, Index: index}); stored != nil {
+				stored.present = append(stored.present, segmentID{base, generation})
 			} else {
 				l.dir.reportStray(l.fs.PathJoin(t.dir, name), "ignoring a segment file that belongs to no partition")
 			}

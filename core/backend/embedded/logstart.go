@@ -9,12 +9,13 @@ import (
 )
 
 // This file advances a partition's log start offset, for DeleteRecords and for retention. A
-// partition has two locks: w serializes writes, and mu guards the state that readers use.
+// partition has two locks: w serializes writes, and mu guards the state that readers use. "mu is
+// held" means that the caller must hold that lock.
 
 // deleteRecords advances the log start offset to before, deletes the segments that are entirely
-// below it, and returns the resulting log start offset. source is empty for a client's request. If
-// the topic is a mirror, a copy of another cluster's topic, clients may not delete records. The
-// task that copies the topic may, and passes that cluster as source.
+// below it, and returns the resulting log start offset. source is empty for a client's request.
+// Clients may not delete records from a mirror, which is a copy of another cluster's topic. Only
+// the task that fills the mirror may do so, and it passes the other cluster as source.
 func (r *retention) deleteRecords(id backend.Partition, before int64, source string) (int64, error) {
 	p, start, err := r.moveStart(id, before, source)
 	if p == nil { // an error, or the offset has not changed
@@ -26,8 +27,9 @@ func (r *retention) deleteRecords(id backend.Partition, before int64, source str
 	return start, nil
 }
 
-// moveStart advances and stores the log start offset, and returns it, or −1
-// with an error. It returns the partition only if the offset has changed.
+// moveStart advances the log start offset and stores it durably enough to be acknowledged to a
+// client. It returns the new offset, or −1 with an error. It returns the partition only if the
+// offset has changed.
 func (r *retention) moveStart(id backend.Partition, before int64, source string) (_ *partition, start int64, _ error) {
 	// Block the topic's deletion, which could otherwise miss the metadata key that is written below.
 	r.topics.committing.RLock()
@@ -90,7 +92,7 @@ func (p *partition) removeOldest(n int) (old []*segment) {
 	p.watchers.Wake() // fetch sessions report the new start
 	// Dropped records no longer need to be synced.
 	p.syncedBelow = max(p.syncedBelow, first)
-	// If the last segment is gone, so is any reason to avoid appending to it.
+	// mustRoll forbids appends to the last segment, so clear it if no segment is left.
 	p.mustRoll = p.mustRoll && len(p.segments) > 0
 	return old
 }

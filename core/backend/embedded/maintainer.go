@@ -16,62 +16,63 @@ type tasks struct {
 }
 
 // maintainer schedules the background work: checkpoints, syncs of full
-// segments, retention, compaction and checks of the free space.
+// segments, retention, compaction and checks of the free space. A checkpoint saves a partition's
+// state in the metadata store, so that recovery has less to scan.
 type maintainer struct {
 	*logStorage
 	retention         *retention
 	compactor         *compactor
 	topics            *topicTable
 	retentionInterval time.Duration
-	wake              watch.Watcher // starts a round before the next tick
+	wake              watch.Watcher // runs an iteration of the loop in run before the next tick
 }
 
 // start launches the background goroutines: one for compaction, and one for everything else.
-func (k *maintainer) start() {
+func (m *maintainer) start() {
 	select {
-	case <-k.wake: // work queued by recovery waits for the first tick
+	case <-m.wake: // work queued by recovery waits for the first tick
 	default:
 	}
-	k.disk.checkDisk()
+	m.disk.checkDisk()
 	// Start the flush.ms timers for records that the previous process left unsynced.
-	for _, t := range k.topics.all() {
-		k.topics.scheduleFlushes(t)
+	for _, t := range m.topics.all() {
+		m.topics.scheduleFlushes(t)
 	}
-	k.tasks.Go(k.run)
-	k.tasks.Go(func() { k.compactor.run(k.tasks.ctx) })
+	m.tasks.Go(m.run)
+	m.tasks.Go(func() { m.compactor.run(m.tasks.ctx) })
 }
 
 // stop cancels the background work and waits for it.
-func (k *maintainer) stop() {
-	k.tasks.stop()
-	k.tasks.Wait()
+func (m *maintainer) stop() {
+	m.tasks.stop()
+	m.tasks.Wait()
 }
 
 // run is the loop for all background work except compaction. On a full disk, it applies retention
 // in every round instead of waiting for the retention interval.
-func (k *maintainer) run() {
+func (m *maintainer) run() {
 	checkpoints := time.NewTicker(checkpointInterval)
 	defer checkpoints.Stop()
-	retention := time.NewTicker(k.retentionInterval)
+	retention := time.NewTicker(m.retentionInterval)
 	defer retention.Stop()
 	for {
 		select {
-		case <-k.tasks.ctx.Done():
+		case <-m.tasks.ctx.Done():
 			return
-		case <-k.wake:
+		case <-m.wake:
 		case <-checkpoints.C:
 		case <-retention.C:
-			k.retention.apply()
+			m.retention.apply()
 			continue
 		}
-		if k.disk.checkDisk(); k.disk.full() {
-			k.retention.apply()
+		if m.disk.checkDisk(); m.disk.full() {
+			m.retention.apply()
 		}
-		k.checkpoints.syncFullSegments()
-		// Checkpoint the partitions that have changed. Their logs may have unsynced writes (false).
-		err := k.checkpoints.save(k.checkpoints.takeDirty(), false)
-		if err != nil && k.meta.failure() == nil { // a failure of the metadata store is already logged
-			k.log.Warn("checkpoint failed; recovery at the next start will take longer", errorField(err))
+		m.checkpoints.syncFullSegments()
+		// Checkpoint the partitions that have changed. false means that their logs may not be synced.
+		err := m.checkpoints.save(m.checkpoints.takeDirty(), false)
+		if err != nil && m.meta.failure() == nil { // a failure of the metadata store is already logged
+			m.log.Warn("checkpoint failed; recovery at the next start will take longer", errorField(err))
 		}
 	}
 }

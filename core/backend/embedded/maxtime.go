@@ -20,11 +20,12 @@ func (ts timeSearch) maxTimestampRecord(ctx context.Context) (backend.Found, err
 	if err != nil {
 		return notFound, err
 	}
-	// The first batch with that time holds the record, so the search ends there,
-	// unless its records with that time were deleted or compacted away.
+	// findTime passes each batch that reaches this timestamp to the callback, until the callback
+	// reports a match. The first batch matches, unless its records with the timestamp were deleted
+	// or compacted away.
 	return ts.findTime(ctx, start, latest, func(b record.Batch) (backend.Found, bool, error) {
-		if deleted := offsetsBelow(b, start); deleted > 0 {
-			delta, timestamp, ok, err := record.MaxTimeFrom(b, deleted)
+		if deletedOffsets := offsetsBelow(b, start); deletedOffsets > 0 {
+			delta, timestamp, ok, err := record.MaxTimeFrom(b, deletedOffsets)
 			return backend.Found{Offset: b.BaseOffset + int64(delta), Timestamp: timestamp}, ok && timestamp >= latest, err
 		}
 		delta, timestamp, err := record.MaxTime(b)
@@ -92,10 +93,10 @@ func (ts timeSearch) maxTimestampIn(ctx context.Context, g *segment, start int64
 	return latest, nil
 }
 
-// maxTimestampFromIndex returns a segment's largest timestamp. proven is true if the index shows that a
-// record at or after start has that timestamp, so that the segment need not be read. That is the
-// case if the last index entry is at or after start, and all records before that entry have smaller
-// timestamps.
+// maxTimestampFromIndex returns a segment's largest timestamp. proven is true if its sparse index
+// shows that a record at or after start has that timestamp, so that the segment need not be read.
+// That is the case if the last index entry is at or after start, and all records before that entry
+// have smaller timestamps.
 func (ts timeSearch) maxTimestampFromIndex(g *segment, start int64) (latest int64, proven bool, err error) {
 	ts.p.mu.Lock()
 	latest, next := g.visibleMaxTime, g.next

@@ -42,13 +42,13 @@ type meta struct {
 	// can open for reading on a full disk.
 	recovering atomic.Bool
 	// flushWaiters counts the operations that are waiting for a memtable flush. Pebble
-	// retries a failed flush for ever, so a background error fails the store while
-	// this is above zero.
+	// retries a failed flush for ever, so a background error marks the store as failed while the
+	// count is above zero. The operations would otherwise hang.
 	flushWaiters atomic.Int32
 	// lastSynced is the sequence number of the last batch synced to disk. The next commit writes
-	// that number to the write-ahead log, and resets this field to 0. At the next start, the number
-	// shows whether unreadable log entries had been synced, which means damage, or may have been
-	// lost in a power failure; see pebblefile.SyncNote.
+	// that number to the write-ahead log, and resets this field to 0. The next start uses the number
+	// to classify unreadable log entries: synced ones are damaged, and others may have been lost in
+	// a power failure. See pebblefile.SyncNote.
 	lastSynced atomic.Uint64
 	// layoutMu serializes changes of the version of the on-disk format; see raiseLayout.
 	layoutMu sync.Mutex
@@ -85,9 +85,8 @@ const (
 	blockCache = 8 << 20
 )
 
-// metaLogs is the number of write-ahead logs: the current one, and those that
-// Pebble keeps for reuse. Each is as large as the memtable, or as a single
-// larger commit.
+// metaLogs is the number of write-ahead logs: the current one, and those that Pebble keeps for
+// reuse. Only tests use it. Each is as large as the memtable, or as a single larger commit.
 const metaLogs = 4
 
 // pebbleFormat is the last format version whose write-ahead log does not record
@@ -115,7 +114,8 @@ func openMeta(dir string, fs vfs.FS, how access, log *zap.Logger, freeSpace func
 		Logger:             metaLogger{m},
 		FormatMajorVersion: pebbleFormat,
 	}
-	// Commits must not wait for compactions that a damaged table keeps failing.
+	// Never stall commits to wait for Pebble's compactions, which fail for ever if a table is
+	// damaged.
 	opts.L0StopWritesThreshold = math.MaxInt32
 	logLimit := rate.Sometimes{Interval: time.Minute} // Pebble retries failed work indefinitely
 	opts.EventListener = &pebble.EventListener{

@@ -17,8 +17,8 @@ import (
 
 var errEmpty = errors.New("store is empty")
 
-// metaOpener opens the metadata of a data directory. It refuses if opening
-// would lose data.
+// metaOpener opens the metadata store of a data directory. That is a Pebble database, which holds
+// everything but the records. metaOpener returns an error if opening it would lose data.
 type metaOpener struct {
 	*dataDir
 	bootID         func() string
@@ -58,8 +58,8 @@ func (o metaOpener) open() (*meta, error) {
 	return m, nil
 }
 
-// initialize stores the first layout version (formats.go) in a new store. It does nothing for an
-// existing store, whose version checkMeta has already checked.
+// initialize writes the first version number of the on-disk format (formats.go) to a new store. It
+// does nothing for an existing store, whose version checkMeta has already checked.
 func (o metaOpener) initialize(m *meta) error {
 	if v, err := m.get(plainKey(keyFormat)); err != nil {
 		return o.unreadable(err)
@@ -135,7 +135,8 @@ func (o metaOpener) inspectMeta(files vfs.FS, dir string) (_ *pebblefile.Gap, er
 	if err != nil {
 		return nil, err
 	}
-	// Without a reboot, or after a clean shutdown, no power failure can have caused the gap.
+	// last describes the previous process. If the machine has not rebooted since it ran, or if it
+	// shut down cleanly, no power failure can have caused the gap.
 	if gap := findings.Gap; gap != nil && (last.inBoot(o.bootID()) || closedCleanly(gap)) {
 		return nil, gap.Err()
 	}
@@ -154,8 +155,8 @@ func closedCleanly(gap *pebblefile.Gap) bool {
 	return gap.Closed && json.Unmarshal(gap.Value(plainKey(keyLastProcess)), &last) == nil && last.Clean
 }
 
-// keepTornLog quarantines a write-ahead log with a gap, which Pebble is about
-// to delete.
+// keepTornLog saves a copy of a write-ahead log with a gap in the quarantine directory, for the
+// operator. Pebble is about to delete the original.
 func (o metaOpener) keepTornLog(dir string, gap *pebblefile.Gap) error {
 	kept, err := o.keepInQuarantine(o.fs.PathJoin(dir, gap.File))
 	if err == nil {

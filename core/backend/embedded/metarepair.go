@@ -30,8 +30,8 @@ const (
 	// newMetaDir is where a repair writes the metadata before renaming it to
 	// metaDir.
 	newMetaDir = "meta.new"
-	// lostProducerIDs is how many producer IDs a rebuild skips. The latest record of which IDs were
-	// issued may be lost, and an ID must never be issued twice.
+	// lostProducerIDs is how many producer IDs a rebuild skips. The latest value of the ID counter
+	// may be lost, and an ID must never be issued twice.
 	lostProducerIDs = 1 << 32
 )
 
@@ -139,7 +139,7 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 	layout, _ := strconv.Atoi(string(values[string(plainKey(keyFormat))]))
 	values[string(plainKey(keyFormat))] = encodeLayout(max(layout, layoutCompacted))
 	// Recovery suspects a power failure if the machine has rebooted since the store was last open,
-	// and then takes zeroed sectors in a segment for the end of the log. Store the current boot ID,
+	// and then treats zeroed sectors in a segment as the end of the log. Store the current boot ID,
 	// so that recovery instead skips such sectors as damage and keeps the records after them.
 	values[string(plainKey(keyLastProcess))] = processRecord{Boot: r.bootID()}.encode()
 	if err := r.adoptDirectories(values); err != nil {
@@ -160,7 +160,7 @@ func (r metaRepair) rebuildMeta(source string) (vfs.FS, error) {
 
 // keepLogStart preserves the log start offset of a partition whose checkpoint, stored under
 // stateKey, is about to be dropped. It copies the offset from the checkpoint to the partition's
-// keyStart, unless that has a higher one, so that deleted records do not reappear.
+// keyStart entry, so that deleted records do not reappear. A higher offset in that entry is kept.
 func keepLogStart(values map[string][]byte, stateKey []byte) {
 	state, err := decodeState(values[string(stateKey)])
 	key := string(append(plainKey(keyStart), stateKey[1:]...))
@@ -171,8 +171,8 @@ func keepLogStart(values map[string][]byte, stateKey []byte) {
 
 // adoptDirectories updates the topics in values, the salvaged keys and values, so that every
 // segment file on disk belongs to a partition. It raises a topic's partition count if there are
-// files of further partitions. For a directory whose topic is lost, it creates a topic named
-// "recovered-<id>" with unlimited retention. It skips topics that are marked as deleted.
+// files with higher partition numbers. For a directory whose topic is lost, it creates a topic
+// named "recovered-<id>" with unlimited retention. It skips topics that are marked as deleted.
 func (r metaRepair) adoptDirectories(values map[string][]byte) error {
 	root := r.fs.PathJoin(r.path, topicsDir)
 	dirs, err := r.fs.List(root)

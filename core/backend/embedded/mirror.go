@@ -20,8 +20,9 @@ import (
 //
 // Nothing from the source may be written after a promotion. Imports, and commits of consumer
 // offsets that are copied from the source, therefore hold the read lock of topicTable.committing
-// while they check the source and write. A promotion takes the write lock. Other changes go through
-// WhileMirror, which holds off a promotion with a different lock, Store.altering.
+// while they check the source and write. A promotion takes the write lock. Other changes that are
+// copied from the source go through WhileMirror, which holds off a promotion with a different lock,
+// Store.altering.
 
 var (
 	_ backend.Mirrors = (*Store)(nil)
@@ -56,8 +57,8 @@ func (s *Store) WhileMirror(ctx context.Context, id uuid.UUID, source string, ch
 }
 
 // RaiseEpoch implements mirror.Store. It raises the mirror's leader epoch above sourceEpoch, the
-// leader epoch in the source cluster. Imported batches are always stored with epoch 0, whatever the
-// topic's epoch is, so no batch changes.
+// leader epoch in the source cluster. Stored batches are not affected, because imported batches
+// always get epoch 0.
 func (s *Store) RaiseEpoch(_ context.Context, p backend.Partition, source string, sourceEpoch int32) error {
 	// Store.do keeps the store open while the function runs.
 	return s.do(func() error {

@@ -63,37 +63,37 @@ type offsetBudget struct {
 }
 
 func newOffsetBudget(limit int64) *offsetBudget {
-	r := &offsetBudget{limit: limit, threshold: limit - limit/nearLimitDivisor, counted: -limit}
-	r.estimate.Store(r.threshold)
-	return r
+	b := &offsetBudget{limit: limit, threshold: limit - limit/nearLimitDivisor, counted: -limit}
+	b.estimate.Store(b.threshold)
+	return b
 }
 
 // take charges a commit to the budget, and reports whether the commit fits. size is the total size
 // of its keys and values. growth returns how many bytes it really adds, and is called only near the
 // limit.
 //
-// The limit is higher for the offsets of a transaction that were accepted earlier, so that the
-// transaction can still commit; see backend.OffsetLimitFor.
-func (r *offsetBudget) take(ctx context.Context, size int64, growth func() (int64, error)) (bool, error) {
-	if r.add(size, r.threshold) {
+// A higher limit applies when a transaction commits offsets that were accepted earlier, so that the
+// transaction can complete; see backend.OffsetLimitFor.
+func (b *offsetBudget) take(ctx context.Context, size int64, growth func() (int64, error)) (bool, error) {
+	if b.add(size, b.threshold) {
 		return true, nil
 	}
 	more, err := growth()
 	if err != nil {
 		return false, err
 	}
-	return more == 0 || r.add(more, backend.OffsetLimitFor(ctx, r.limit)), nil
+	return more == 0 || b.add(more, backend.OffsetLimitFor(ctx, b.limit)), nil
 }
 
 // add atomically adds n to the estimate, unless the sum would exceed limit. It reports whether it
 // did.
-func (r *offsetBudget) add(n, limit int64) bool {
+func (b *offsetBudget) add(n, limit int64) bool {
 	for {
-		used := r.estimate.Load()
+		used := b.estimate.Load()
 		if used+n > limit {
 			return false
 		}
-		if r.estimate.CompareAndSwap(used, used+n) {
+		if b.estimate.CompareAndSwap(used, used+n) {
 			return true
 		}
 	}
@@ -105,36 +105,36 @@ func (r *offsetBudget) add(n, limit int64) bool {
 // A recount is needed after a rejected commit, or when the estimate has reached the threshold and
 // is more than halfway from the last recount's result to the limit. None is due while another runs,
 // or during the pause after it.
-func (r *offsetBudget) recountDue(rejected bool) bool {
-	used := r.estimate.Load()
-	if !rejected && used < r.threshold {
+func (b *offsetBudget) recountDue(rejected bool) bool {
+	used := b.estimate.Load()
+	if !rejected && used < b.threshold {
 		return false
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	halfway := max(r.counted, r.counted+(r.limit-r.counted)/2)
-	if r.counting || !rejected && used <= halfway || time.Now().Before(r.nextRecount) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	halfway := max(b.counted, b.counted+(b.limit-b.counted)/2)
+	if b.counting || !rejected && used <= halfway || time.Now().Before(b.nextRecount) {
 		return false
 	}
-	r.counting = true
+	b.counting = true
 	return true
 }
 
 // recount calls count to measure the real size, and corrects the estimate with the result. Commits
 // continue meanwhile.
-func (r *offsetBudget) recount(count func() (int64, error)) error {
-	before, began := r.estimate.Load(), time.Now()
+func (b *offsetBudget) recount(count func() (int64, error)) error {
+	before, began := b.estimate.Load(), time.Now()
 	actual, err := count()
 	wait := recountPauseFactor * time.Since(began)
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	if err != nil {
 		wait = max(wait, pauseAfterFailedRecount)
 	} else {
-		r.estimate.Add(actual - before) // keeps the charges made during the count
-		r.counted = actual
+		b.estimate.Add(actual - before) // keeps the charges made during the count
+		b.counted = actual
 	}
-	r.counting, r.nextRecount = false, time.Now().Add(wait)
+	b.counting, b.nextRecount = false, time.Now().Add(wait)
 	return err
 }
 
@@ -154,7 +154,8 @@ func (o *offsetStore) countOffsets(quit <-chan struct{}) (size int64, err error)
 }
 
 // recountOffsets starts a recount in a background goroutine, which gives up when the store closes
-// or reopens. The caller holds the lock Store.lifecycle, so the store cannot be closing already.
+// or reopens. The caller holds the read lock Store.lifecycle, which keeps the store from closing
+// before the goroutine has started.
 func (o *offsetStore) recountOffsets() {
 	budget := o.budget
 	o.tasks.Go(func() {
@@ -170,8 +171,8 @@ func (o *offsetStore) recountOffsets() {
 type offsetChange struct{ key, value []byte }
 
 // admit returns an error if the disk is too full for a commit, or if the commit
-// would grow the offsets beyond their limit. They grow with a partition that is
-// new to the group, or with longer metadata.
+// would grow the offsets beyond their limit. A commit grows them if it has a partition that is new
+// to the group, or a longer metadata string than before.
 func (o *offsetStore) admit(ctx context.Context, changes []offsetChange) error {
 	var size int64
 	for _, c := range changes {

@@ -18,12 +18,13 @@ type offsetStore struct {
 	tasks  *tasks
 	log    *zap.Logger
 
-	// groupLocks keep a group's offsets from expiring during a commit.
-	// These locks are taken after the lock topicTable.committing.
+	// groupLocks keep a group's offsets from expiring during a commit. A commit first takes the lock
+	// topics.committing, which keeps its topics from being deleted, and then its group's lock.
 	groupLocks *groupLocks
 	// budget limits the total size of the committed offsets.
 	budget *offsetBudget
-	// counter measures the committed offsets, and gives up when quit is closed.
+	// counter returns the total size of the committed offsets in bytes, and gives up when quit is
+	// closed.
 	counter func(quit <-chan struct{}) (int64, error)
 }
 
@@ -72,7 +73,7 @@ func (o *offsetStore) offsetChanges(group string, commits []backend.Commit) []of
 	return changes
 }
 
-// fetch returns a group's offsets of some partitions, or of all if ps is nil.
+// fetch returns a group's offsets for the partitions in ps, or all of its offsets if ps is nil.
 func (o *offsetStore) fetch(group string, ps []backend.Partition) (map[backend.Partition]backend.CommittedOffset, error) {
 	found := map[backend.Partition]backend.CommittedOffset{}
 	if ps == nil {

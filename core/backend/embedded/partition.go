@@ -12,8 +12,8 @@ import (
 )
 
 // partition is the in-memory state of one Kafka partition, whose records are in a list of segment
-// files. append.go writes to it, read.go and seek.go read from it, and checkpoint.go saves its
-// state to the metadata store.
+// files. append.go writes to it, read.go and seek.go read from it, and checkpoint.go periodically
+// saves its state (a "checkpoint") to the metadata store.
 //
 // It has two locks, so that appends do not block readers. w, the write lock, serializes appends and
 // is held during file I/O. mu guards the state that readers use and is held only briefly. w is
@@ -38,8 +38,8 @@ type partition struct {
 	dirty bool
 	// unsynced is true if the partition may have writes that have not been synced to disk.
 	unsynced bool
-	// mustRoll is true if the next append must start a new segment: the last one is sealed, its
-	// file may end with the remains of a failed write, or a roll has failed.
+	// mustRoll is true if the next append must start a new segment: the last one is closed to
+	// appends, its file may end with the remains of a failed write, or a roll has failed.
 	mustRoll bool
 	// closed is true once the topic has been deleted. Changing it takes both w and mu.
 	closed bool
@@ -120,7 +120,7 @@ func (p *partition) last() *segment {
 	return p.segments[len(p.segments)-1]
 }
 
-// syncFiles syncs the files of segments, and their directory.
+// syncFiles syncs the files of the given segments, and then their directory.
 func (p *partition) syncFiles(segments ...*segment) error {
 	for _, g := range segments {
 		if err := p.files.sync(g); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
-// clock is Options.Now.
+// clock returns the current time. It is set from Options.Now, so that tests can replace it.
 type clock func() time.Time
 
 func (c clock) ms() int64 { return c().UnixMilli() }
@@ -23,11 +23,11 @@ type logStorage struct {
 	dir         *dataDir
 	fs          vfs.FS
 	meta        *meta
-	files       *files
-	disk        *diskGuard
+	files       *files     // the cache of open segment files
+	disk        *diskGuard // rejects writes when the disk is full or has failed
 	remover     *fileRemover
-	checkpoints *checkpointer
-	tasks       *tasks
+	checkpoints *checkpointer // saves the partitions' state in the metadata store
+	tasks       *tasks        // the background goroutines
 	flushSlots  chan struct{} // a semaphore for the partitions that are being flushed
 	log         *zap.Logger
 	clock       clock
@@ -47,10 +47,10 @@ type components struct {
 	admin       *topicAdmin
 	offsets     *offsetStore
 	groups      groupStore
-	entries     entryStore
+	entries     entryStore // named values such as ACLs
 	retention   *retention
-	replacer    *segmentReplacer
-	maintainer  *maintainer
+	replacer    *segmentReplacer // swaps in segments that compaction or repair has rewritten
+	maintainer  *maintainer      // schedules the background work
 }
 
 // load creates the components on top of the open metadata store m, and then runs recovery.

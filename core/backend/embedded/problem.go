@@ -18,7 +18,7 @@ type Problem struct {
 	stray bool // Path does not belong to the store
 }
 
-// problemList collects problems from concurrent recoveries.
+// problemList collects the problems that are found while partitions are recovered concurrently.
 type problemList struct {
 	mu  sync.Mutex
 	all []Problem
@@ -28,7 +28,7 @@ func (p *partition) newProblem(path, description, action string) Problem {
 	return Problem{Path: path, Description: fmt.Sprintf("%s: %s", p.name(), description), Action: action}
 }
 
-// oneLine is an error without line breaks in its text.
+// oneLine wraps an error, and removes the line breaks from its text.
 type oneLine struct{ error }
 
 func (e oneLine) Error() string { return strings.Join(strings.Fields(e.error.Error()), " ") }

@@ -10,7 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// quarantineDir holds what recovery and repair set aside. The store never reads or deletes it.
+// quarantineDir is the subdirectory of the data directory in which recovery and Repair keep damaged
+// files. The store never reads or deletes it.
 const quarantineDir = "quarantine"
 
 // quarantine preserves damaged files for the operator. Each run of the gateway or of Repair uses
@@ -19,14 +20,15 @@ const quarantineDir = "quarantine"
 type quarantine struct {
 	fs   vfs.FS
 	root string // the data directory
-	dir  string
+	dir  string // this run's subdirectory
 }
 
 func newQuarantine(files vfs.FS, root string, now time.Time) quarantine {
 	return quarantine{files, root, files.PathJoin(root, quarantineDir, now.UTC().Format("2006-01-02T15-04-05"))}
 }
 
-// keep preserves a file that is about to be replaced or deleted, and returns the new path.
+// keep links or copies a file into the quarantine before the file is replaced or deleted. It
+// returns the path of the copy.
 func (q quarantine) keep(path string) (string, error) {
 	return q.put(path, q.linkOrCopy)
 }
@@ -44,7 +46,7 @@ func (q quarantine) linkOrCopy(from, to string) error {
 	return err
 }
 
-// move takes a file or directory out of the store.
+// move moves a file or directory into the quarantine.
 func (q quarantine) move(path string) error {
 	if _, err := q.put(path, q.fs.Rename); err != nil {
 		return err

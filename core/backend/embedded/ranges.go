@@ -27,8 +27,8 @@ const (
 	rangeLimitDivisor = 4
 )
 
-// ranges counts the open ranges of a store. It is kept when the store reopens itself, because
-// ranges may still be being sent.
+// ranges counts the open ranges of a store. The count is kept when the store reopens itself after a
+// disk error, because connections may still be sending ranges.
 type ranges struct {
 	log  *zap.Logger
 	open atomic.Int64
@@ -39,12 +39,12 @@ type ranges struct {
 
 // read returns a range with whole batches from an offset on. It checks their headers as Store.Read
 // does. ok is false if the caller must use Store.Read instead: after any error, for a small read,
-// and for batches from before the last recovery, whose CRCs have to be verified.
+// and for batches from before the store was opened, whose CRCs have to be verified.
 func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batches, ok bool) {
 	// at is the position of the batch with that offset. Its segment is nil at the end of the log.
 	at, bounds, err := p.seek(offset)
 	g := at.segment
-	// The first g.sizeAtOpen bytes of the segment were written before the last recovery.
+	// The first g.sizeAtOpen bytes of the segment were written before the store was opened.
 	if err != nil || g == nil || at.pos < g.sizeAtOpen {
 		return b, false
 	}
@@ -68,10 +68,11 @@ func (r *ranges) read(p *partition, offset int64, maxBytes int) (b rangelog.Batc
 	return b, true
 }
 
-// checkHeaders returns the record count, last offset and total size of the whole batches that fit
-// in maxBytes. It also checks the header that follows them, which would reveal a corrupt length.
-// The size is 0 if a range cannot be used: a header is invalid, the batches are too small, or a
-// batch has no records, which the Fetch handler would have to remove from its response.
+// checkHeaders returns the record count, last offset and total size of the whole batches that start
+// at this position and fit in maxBytes. It also checks the header that follows them, which would
+// reveal a corrupt length. The size is 0 if a range cannot be used: a header is invalid, the
+// batches are too small, or a batch has no records, which the Fetch handler would have to remove
+// from its response.
 func (at readPosition) checkHeaders(file vfs.File, offset, maxBytes int64) (b rangelog.Batches, size int64) {
 	buf := make([]byte, record.HeaderSize)
 	for batches := int64(1); at.pos+size < at.limit; batches++ {

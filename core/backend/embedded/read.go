@@ -11,7 +11,8 @@ import (
 
 // This file is a partition's read path. seek (seek.go) finds the segment and byte position for an
 // offset, and the functions here copy whole batches from there. Headers are always checked. CRCs
-// are checked for batches that were written before the last recovery, and after any sign of damage.
+// are checked for batches that were written before the store was opened, and after any sign of
+// damage.
 
 // read returns whole batches from an offset on.
 func (p *partition) read(r backend.Read) ([]byte, backend.Bounds, error) {
@@ -32,8 +33,9 @@ func (p *partition) read(r backend.Read) ([]byte, backend.Bounds, error) {
 }
 
 // readGap is the result of a read that finds no records at or after its offset. At the log end
-// offset, it is empty. Below that offset, the file with the last records is missing, and readGap
-// returns an empty batch that covers their offsets, so that the consumer moves past them.
+// offset, it is empty. At a lower offset, such a read means that the file with the last records is
+// missing. readGap then returns an empty batch, with leader epoch -1, that covers their offsets, so
+// that the consumer moves past them.
 func readGap(r backend.Read, bounds backend.Bounds) []byte {
 	if r.Offset >= bounds.End || r.MaxBytes < record.HeaderSize && !r.AtLeastOne {
 		return nil
@@ -53,7 +55,7 @@ func (p *partition) readFrom(at readPosition, r backend.Read) ([]byte, error) {
 	if at.pos, err = p.findPositionWithCRCs(at, r.Offset); err != nil {
 		return nil, err
 	}
-	if b, err = p.readBatches(at, r, true); err != nil && len(b) == 0 {
+	if b, err = p.readBatches(at, r, true); err != nil && len(b) == 0 { // true: check CRCs
 		return nil, p.readError(at.segment, at.pos, err)
 	}
 	return b, nil
@@ -96,15 +98,16 @@ func (p *partition) readBatches(at readPosition, r backend.Read, checkCRC bool) 
 	return b[:end:end], err
 }
 
-// startsWith reports whether a batch can be the first of a read at an offset. It must contain the
-// offset, or else follow a gap: one before the segment, or one that compaction has left in it.
-// A segment's generation is above 0 once it has been rewritten.
+// startsWith reports whether a batch can be the first of a read at an offset. The batch must
+// contain the offset, unless the offset is in a gap before the segment, or in a gap that compaction
+// has left in the segment. A segment's generation is above 0 once it has been rewritten.
 func (at readPosition) startsWith(h header, offset int64) bool {
 	return h.last >= offset && (at.segment.generation > 0 || h.base <= max(offset, at.segment.base))
 }
 
 // wholeBatches returns the length of the whole, valid batches at the start of
-// b, and the offset after them. An error means that an invalid batch follows.
+// b, and the offset after them. next is the expected base offset of the first batch. An error means
+// that an invalid batch follows the valid ones.
 func (at readPosition) wholeBatches(b []byte, next int64, checkCRC bool) (end, after int64, _ error) {
 	for end+record.HeaderSize <= int64(len(b)) {
 		h, err := parseHeader(b[end:])

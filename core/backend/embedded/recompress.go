@@ -9,11 +9,12 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// recompressor is a semaphore for the batches that are being recompressed.
+// recompressor is a semaphore that limits how many batches are recompressed at a time.
 type recompressor chan struct{}
 
-// inTopicCodec returns a batch in the codec of the topic's compression.type: b
-// itself, or a copy. As in Kafka, max.message.bytes also applies to the copy.
+// inTopicCodec converts a batch to the codec of the topic's compression.type. It returns b itself
+// if no conversion is needed, and otherwise a copy. As in Kafka, max.message.bytes also applies to
+// the copy.
 func (r recompressor) inTopicCodec(ctx context.Context, t *topic, b *record.Batch) (*record.Batch, error) {
 	cfg := &t.info.Load().Config
 	if !cfg.Recompress || b.Codec() == cfg.Codec {

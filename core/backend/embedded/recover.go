@@ -29,16 +29,17 @@ import (
 //
 //   - The segments are the source of truth for records. A checkpoint only saves
 //     work: losing one makes recovery read more, and loses no record.
-//   - Records below a checkpoint's durable offset were synced before it was
-//     written. Invalid bytes there are damage, never a lost write.
+//   - A checkpoint has a "durable offset". The records below it were synced before
+//     the checkpoint was written, so invalid bytes there are damage, never a lost
+//     write.
 //   - A file that holds records is never truncated or overwritten. After a torn
 //     write, the segment ends at its last valid batch and appends go to a new
 //     file, so leftover bytes cannot turn into records later.
 //   - A file that holds records is deleted only after a deletion marker for it
 //     is durable in Pebble. The marker is deleted only after the file's removal is
 //     durable. So a deleted segment cannot come back, and a lost one is noticed.
-//   - Before recovery ends a segment in front of intact batches, it preserves the
-//     file in quarantine/.
+//   - Before recovery cuts intact batches off a segment, it saves a copy of the
+//     file in the directory quarantine/.
 //   - Recovery itself can be interrupted at any point and repeated. If the
 //     metadata cannot be written, it runs in memory, and the store serves reads.
 //
@@ -80,8 +81,8 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*stor
 	var work errgroup.Group
 	work.SetLimit(max(2, runtime.NumCPU()))
 	var changed []*partition
-	for _, f := range all {
-		r := &recovery{storedPartition: f, cleanShutdown: last.Clean, sameBoot: sameBoot}
+	for _, stored := range all {
+		r := &recovery{storedPartition: stored, cleanShutdown: last.Clean, sameBoot: sameBoot}
 		work.Go(func() error {
 			if err := ctx.Err(); err != nil {
 				return err
@@ -92,12 +93,12 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*stor
 	if err := work.Wait(); err != nil {
 		return err
 	}
-	for _, f := range all {
+	for _, stored := range all {
 		// A partition that could not be read after a reboot has not been checked for lost writes.
 		// Setting unrecovered makes the next start repeat that check.
-		l.unrecovered = l.unrecovered || f.p.failure != nil && !sameBoot
-		if f.p.dirty { // it differs from its last checkpoint
-			changed = append(changed, f.p)
+		l.unrecovered = l.unrecovered || stored.p.failure != nil && !sameBoot
+		if stored.p.dirty { // it differs from its last checkpoint
+			changed = append(changed, stored.p)
 		}
 	}
 	return l.checkpoints.save(changed, false) // false: the logs may have unsynced writes
@@ -113,7 +114,7 @@ func (l *loader) recoverAll(ctx context.Context, all map[backend.Partition]*stor
 //     offset of the active segment, or −1. The records below durable are known to be synced.
 //   - sealed: the metadata of the sealed segments, by base offset.
 //   - chosenBases: the base offsets of the files to use, in order.
-//   - substitute: true for a file that is used because the generation in the metadata is missing.
+//   - substitute: true for a fallback file, used because the file that the metadata names is missing.
 type recovery struct {
 	*storedPartition
 	// cleanShutdown is set if the previous process shut down cleanly.
@@ -201,7 +202,8 @@ func (r *recovery) buildSegments() error {
 			r.p.dir.reportStray(g.name, "ignoring a segment file that compaction has replaced")
 			continue
 		}
-		// An empty file does not end the segment before it: a failed roll can have left it.
+		// The base offset of the next non-empty file bounds this segment's offsets. Empty files are
+		// skipped, because a failed roll can leave one behind.
 		nextBase := int64(math.MaxInt64)
 		if k := slices.IndexFunc(lengths[i+1:], func(n int64) bool { return n > 0 }); k >= 0 {
 			nextBase = r.chosenBases[i+1+k]
@@ -267,8 +269,8 @@ func (r *recovery) loadSegment(g *segment, length, nextBase int64) error {
 	return nil
 }
 
-// discard removes a file without records from the log. The next segment may get
-// the same name, so a file that is not empty is renamed and kept.
+// discard removes a file without records from the log. An empty file is deleted. Any other file is
+// kept, but renamed, because the next segment may need its name.
 func (r *recovery) discard(g *segment, length int64) (err error) {
 	p := r.p
 	r.changed = true
@@ -328,7 +330,8 @@ func (r *recovery) finish() error {
 	if err != nil {
 		return err
 	}
-	// After a power failure, producers and index entries may be ahead of the state.
+	// Nothing needs correcting if the log matches its checkpoint. After a power failure that is not
+	// enough, because the stored producers and index entries may be ahead of the checkpoint.
 	noPowerLoss := r.cleanShutdown || r.sameBoot
 	if noPowerLoss && !r.changed && !txnsChanged && p.next == r.state.next && p.start == r.state.start {
 		return nil

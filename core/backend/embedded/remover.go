@@ -22,7 +22,8 @@ type fileRemover struct {
 // removeDropped deletes the files of dropped segments. markers maps the file
 // names to the keys of their deletion markers. The directories are synced before
 // those keys are deleted, because an unmarked file that reappeared after a power
-// failure would be read as records. Files that need a retry stay in the map.
+// failure would be read as records. removeDropped deletes the entries of removed files from
+// markers, so that the caller can retry the rest.
 func (r *fileRemover) removeDropped(markers map[string][]byte) error {
 	if len(markers) == 0 {
 		return nil

@@ -28,8 +28,8 @@ var (
 	errMetaDamaged = fmt.Errorf("%w: metadata store: a table is damaged", backend.ErrStorage)
 )
 
-// Healthy returns an error while the store is closed or its metadata has failed. A
-// full disk alone is no error: clients must be able to read and to free space.
+// Healthy returns an error while the store is closed or its metadata has failed. A full disk alone
+// is not an error: clients must be able to read and to free space.
 func (s *Store) Healthy(context.Context) error {
 	if !s.lifecycle.TryRLock() { // it is being closed or reopened
 		return backend.ErrUnavailable
@@ -46,7 +46,7 @@ func (s *Store) Healthy(context.Context) error {
 	return backend.ErrUnavailable
 }
 
-// supervise reopens the store whenever it has failed and the disk works again. It does not if
+// supervise reopens the store whenever it has failed and the disk works again. It does not try if
 // the data directory was removed or the metadata is damaged.
 func (s *Store) supervise(ctx context.Context) {
 	retries := backoff.Policy{First: reopenInterval, Max: reopenIntervalMax}
@@ -63,7 +63,8 @@ func (s *Store) supervise(ctx context.Context) {
 }
 
 // reopen discards the state in memory and recovers it from the files, as a start
-// after a crash does. Calls wait meanwhile, and the directory stays locked.
+// after a crash does. Other calls to the store block meanwhile, and the data directory stays
+// locked.
 func (s *Store) reopen(ctx context.Context) error {
 	s.lifecycle.Lock()
 	defer s.lifecycle.Unlock()

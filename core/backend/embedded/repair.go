@@ -78,7 +78,8 @@ func (r *segmentReplacer) repair(ctx context.Context, p *partition, g *segment) 
 }
 
 // copyIntact writes the intact batches of g to w, and records them in the new segment out. If the
-// last ones are lost, empty batches take their offsets, so that the segment ends where it did.
+// last batches of g are damaged, it writes empty batches for their offsets, so that out ends at the
+// same offset as g.
 func copyIntact(ctx context.Context, p *partition, g, out *segment, w io.Writer) error {
 	var epoch int32
 	put := func(b *record.Batch) error {

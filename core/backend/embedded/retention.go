@@ -30,8 +30,9 @@ func (r *retention) apply() {
 // active segment, if all of its records have expired or are below the log start
 // offset.
 func (r *retention) applyTo(p *partition, cfg topicconfig.Config, now int64) error {
-	// Holding checkpoints.saving excludes a concurrent checkpoint. p.w serializes writes to
-	// the partition, and p.mu, taken below, guards the state that readers use.
+	// Holding checkpoints.saving excludes a concurrent checkpoint, which saves the partition's state
+	// in the metadata store. p.w serializes writes to the partition, and p.mu, taken below, guards
+	// the state that readers use.
 	r.checkpoints.saving.Lock()
 	defer r.checkpoints.saving.Unlock()
 	p.w.Lock()
@@ -95,8 +96,8 @@ func (p *partition) dropSegments(old []*segment) error {
 		p.meta.fail(b.err)
 		return b.err
 	}
-	// Add a checkpoint to the batch; false means that the log may have unsynced writes. The
-	// partition now considers its changes saved, so there must be no return before the commit.
+	// Add a checkpoint to the batch; false means that the log may have unsynced writes. This call
+	// marks the partition's changes as saved, so the function must not return before the commit.
 	p.addCheckpointLocked(b, false)
 	if err := b.commit(durable); err != nil {
 		return err

@@ -6,8 +6,9 @@ import (
 	"strings"
 )
 
-// processRecord records the last process that opened the store. It is written at each
-// start, and again with Clean set at a clean shutdown.
+// processRecord describes the last process that opened the store. It is written to the metadata
+// store at each start, and again with Clean set at a clean shutdown. Recovery uses it to decide
+// whether a power failure may have lost unsynced writes.
 type processRecord struct {
 	Boot  string `json:"boot"`  // the operating system's boot ID
 	Clean bool   `json:"clean"` // all data was synced before the store closed

@@ -11,8 +11,8 @@ import (
 
 // This file is the part of recovery (recover.go) that reads a segment file beyond its last
 // checkpoint, the size that the metadata store has recorded. It also decides what to do about
-// invalid bytes. A damage value describes them: from and to are positions in the file, and first
-// and next bound the offsets that they held. A "sealed" segment gets no more appends.
+// invalid bytes. The type damage describes such bytes: they are at the file positions [from, to),
+// and held the record offsets [first, next). A "sealed" segment gets no more appends.
 
 // scan checks the batches from g.size, the known size of the segment, to length, the size of its
 // file, and adds them to the segment. nextBase is the base offset of the next segment, or
@@ -97,8 +97,8 @@ func (r *recovery) add(g *segment, b *record.Batch) error {
 }
 
 // truncateAtDamage ends a segment before invalid bytes. They stay in the file, and later
-// appends go to a new segment. lost means that a power failure explains them,
-// and intactFollows that the file has intact batches after them.
+// appends go to a new segment. lost means that a power failure explains the invalid bytes.
+// intactFollows means that the file has intact batches after them.
 func (r *recovery) truncateAtDamage(g *segment, length int64, bad *damage, lost, intactFollows bool) error {
 	p := r.p
 	r.changed = true

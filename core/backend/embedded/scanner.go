@@ -72,9 +72,9 @@ func isInvalidBatch(err error) bool { return errors.Is(err, errDamaged) || error
 // out most random bytes before their CRC is computed.
 const maxGap = 1 << 40
 
-// candidate returns the batch at a position if it is intact and its offsets fit. They need their
-// own check, because the CRC does not cover the base offset. gapAllowed means that the batch may
-// begin above the expected offset, as it does after damage or compaction.
+// candidate returns the batch at a position if it is intact and has the expected offsets. The
+// offsets need their own check, because the CRC does not cover the base offset. gapAllowed means
+// that the batch may begin above the expected offset, as it does after damage or compaction.
 func (s *scanner) candidate(pos int64, gapAllowed bool) (record.Batch, error) {
 	h, err := s.header(pos)
 	if err != nil {
@@ -89,7 +89,7 @@ func (s *scanner) candidate(pos int64, gapAllowed bool) (record.Batch, error) {
 var errOffsets = fmt.Errorf("%w: offsets out of order", errDamaged)
 
 // resume finds the first intact batch after the invalid one at s.pos, and its
-// position. Without one, the position is the end of the file.
+// position. If there is none, it returns the end of the file as the position.
 func (s *scanner) resume() (record.Batch, int64, error) {
 	h, err := s.header(s.pos)
 	if err != nil && !isInvalidBatch(err) {
@@ -98,15 +98,15 @@ func (s *scanner) resume() (record.Batch, int64, error) {
 	validHeader := err == nil
 	// First try the position at which the invalid batch ends according to its own header.
 	if validHeader && s.pos+h.size < s.length {
-		if b, err := s.candidate(s.pos+h.size, true); !isInvalidBatch(err) {
+		if b, err := s.candidate(s.pos+h.size, true); !isInvalidBatch(err) { // true: allow a gap
 			return b, s.pos + h.size, err
 		}
 	}
 	// Search for the next batch byte by byte. A record's value can itself contain a valid batch,
-	// which must not be mistaken for part of the log. So if the invalid batch seems merely cut off
-	// by the end of the file (torn), a batch found inside it is accepted only if the invalid
-	// batch's CRC matches the bytes up to there. That proves that only its length field was
-	// corrupt.
+	// which must not be mistaken for part of the log. That matters if the invalid batch is torn,
+	// meaning that its length reaches past the end of the file. A batch found inside a torn one is
+	// accepted only if the torn batch's CRC matches the bytes up to that position, which proves that
+	// only its length field was corrupt.
 	torn := validHeader && h.base == s.offset && s.pos+h.size > s.length
 	for pos := s.pos + record.HeaderSize; pos+record.HeaderSize <= s.length; pos++ {
 		err := s.skipToMagic(&pos)
@@ -131,7 +131,8 @@ func (s *scanner) resume() (record.Batch, int64, error) {
 const magicAt = 16
 
 // skipToMagic advances pos to the next position at which a batch could begin, judging by the magic
-// byte. It looks at most one sector ahead, and skips the positions it has checked if none fits.
+// byte. It looks at most one sector ahead. If it finds no magic byte, it advances pos past the
+// positions that it has checked.
 func (s *scanner) skipToMagic(pos *int64) error {
 	b, err := s.bytes(*pos, min(sectorSize, s.length-*pos))
 	if err != nil {

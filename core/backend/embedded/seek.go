@@ -13,7 +13,8 @@ import (
 
 // This file translates an offset into a byte position in a segment file. It first tries the
 // cursors, which cache where recent reads ended. Otherwise it looks up the nearest entry of the
-// sparse index, and reads batch headers from there. mu is the partition's lock for readers.
+// sparse index, and reads batch headers from there. "mu is held" means that the caller must hold
+// partition.mu, which guards the state that readers use.
 
 // readPosition is the position of a batch, with the limit up to which readers may read
 // its segment.
@@ -21,7 +22,7 @@ type readPosition struct {
 	segment *segment // nil: the end of the log
 	pos     int64
 	limit   int64
-	next    int64 // the segment's offsets are below it
+	next    int64 // the offset after the segment's last record
 	// laterBytes is the number of readable bytes in later segments.
 	laterBytes int64
 }
@@ -148,8 +149,8 @@ func (p *partition) storedIndexEntry(id segmentID, offset int64) (indexEntry, er
 	return e, nil
 }
 
-// walk reads headers from an index entry, and returns the position of the batch
-// that contains the offset, or else of the first one after it.
+// walk reads batch headers, starting at an index entry, and returns the position of the batch that
+// contains the offset, or else of the first one after it.
 func (p *partition) walk(at readPosition, from indexEntry, offset int64) (int64, error) {
 	next := from.offset
 	for h, err := range p.headers(at.segment, from.pos, at.limit) {
@@ -166,7 +167,7 @@ func (p *partition) walk(at readPosition, from indexEntry, offset int64) (int64,
 	return 0, errDamaged
 }
 
-// follows reports whether a batch is valid where the offset next is expected.
+// follows reports whether a batch with header h can come next, if the expected base offset is next.
 // Only a segment that compaction has rewritten (generation > 0) may have gaps.
 func (at readPosition) follows(h header, next int64) bool {
 	return h.last < at.next && (h.base == next || h.base > next && at.segment.generation > 0)

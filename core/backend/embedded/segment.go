@@ -12,11 +12,13 @@ import (
 // entries. Batches between entries are found by reading headers.
 const indexInterval = 64 << 10
 
-// segment is one file of a partition. Unless another guard is named, the
-// partition's mu guards the fields that change.
+// segment is one file of a partition's log. The lock partition.mu guards the fields that change,
+// unless their comment names another lock. "The metadata" is the key-value store that describes the
+// segments.
 type segment struct {
 	base int64 // offset of its first record, and part of its name
-	// generation is 0 for a file written by appends. Each rewrite increments it.
+	// generation is 0 for a file written by appends. Each rewrite, by compaction or repair,
+	// increments it.
 	generation uint32
 	name       string // path
 	// logPosition is the byte position of the segment in the whole log. Only differences between such
@@ -29,7 +31,7 @@ type segment struct {
 	maxTime     int64 // largest timestamp, ms; −1: none
 	// visibleMaxTime is the largest timestamp that readers may see.
 	visibleMaxTime int64
-	created        int64 // ms since the epoch
+	created        int64 // creation time, in Unix milliseconds
 
 	// sizeAtOpen is the number of bytes that were already in the file when the store opened. Reads
 	// check the CRCs of those batches, which may have been damaged since they were written.
@@ -43,7 +45,7 @@ type segment struct {
 	unsavedIndex   []indexEntry // index entries that are not in the metadata yet
 	lastIndexedPos int64        // position of the last entry; the first batch needs none
 	sealed         bool         // it gets no more appends; they go to a later segment
-	inMetadata     bool         // the metadata has its segmentValue
+	inMetadata     bool         // the metadata describes the whole sealed segment (segmentValue)
 
 	slot        slot        // holds the open file, if any; has its own lock
 	errorLogged atomic.Bool // a read error has been logged
@@ -60,7 +62,7 @@ func (g *segment) add(offset, size, next, maxTime int64) {
 	g.maxTime = max(g.maxTime, maxTime)
 }
 
-// addBatch is add for a batch that has been read or rewritten.
+// addBatch calls add with the offsets, size and largest timestamp of a parsed batch.
 func (g *segment) addBatch(b *record.Batch) {
 	latest := b.MaxTimestamp
 	if b.Count == 0 {
@@ -82,7 +84,7 @@ func (g *segment) holds(offset int64) bool { return g.base <= offset && offset <
 
 func (g *segment) id() segmentID { return segmentID{g.base, g.generation} }
 
-// sizeOf returns the bytes of batches in segments.
+// sizeOf returns the total size of the segments in bytes.
 func sizeOf(segments []*segment) int64 {
 	return lists.Sum(segments, func(g *segment) int64 { return g.size })
 }
@@ -97,7 +99,8 @@ func segmentFile(partition int32, base int64, generation uint32) string {
 
 // parseSegmentFile is the reverse of segmentFile; ok is false for other names.
 func parseSegmentFile(name string) (partition int32, base int64, generation uint32, ok bool) {
-	// A name without a generation ends the scan early. Formatting finds all other errors.
+	// Sscanf's error is ignored, because a valid name may have no generation. The name is validated
+	// by formatting the results again and comparing.
 	_, _ = fmt.Sscanf(name, "%d-%d.%d.log", &partition, &base, &generation)
 	return partition, base, generation, partition >= 0 && segmentFile(partition, base, generation) == name
 }

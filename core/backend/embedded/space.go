@@ -29,7 +29,8 @@ const (
 	// is deleted to free space for metadata when another program fills the disk.
 	ballastFile = "RESERVE"
 	ballastMax  = 16 << 20
-	// diskBlock is what a write can take beyond its own size.
+	// diskBlock is the disk space that a write can use beyond its own size, through rounding to
+	// blocks.
 	diskBlock = 4 << 10
 )
 
@@ -85,8 +86,8 @@ func (s *space) errBelow(limit int64) error {
 	return fmt.Errorf("%w: less than %d MiB free in %s", backend.ErrStorage, limit>>20, s.dir)
 }
 
-// take deducts a batch of the given size from the allowance, and measures the free space if that is
-// used up. It returns an error if the batch does not fit.
+// take deducts a batch of the given size from the allowance, and measures the free space if the
+// allowance is used up. It returns an error if the batch does not fit.
 func (s *space) take(size int64) error {
 	if s.allowance.Add(-size-diskBlock) >= 0 {
 		return nil
@@ -113,8 +114,9 @@ func (s *space) checkMetadataFits() error {
 	return nil
 }
 
-// growBallastFile grows ballastFile to half of the free space beyond keepFree bytes, up to ballastMax.
-// The file is an extra safeguard that not every file system supports, so errors are ignored.
+// growBallastFile grows ballastFile to (free space − keepFree) / 2 bytes, but at most to
+// ballastMax. The file is an extra safeguard that not every file system supports, so errors are
+// ignored.
 func (s *space) growBallastFile(keepFree int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -24,7 +24,8 @@ type Store struct {
 	opts    Options
 	log     *zap.Logger
 
-	// After a disk error, the store reopens itself (reopen.go). These fields persist across that.
+	// After a disk error, the store reopens itself (reopen.go). The fields in this group survive a
+	// reopen.
 	dir          *dataDir
 	identity     identity // the cluster ID and the leader epoch
 	ids          producerIDs
@@ -64,8 +65,8 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 	}
 }
 
-// Start locks the data directory and recovers the store. An error is a single
-// line that names the problem and its remedy; the data is then unchanged.
+// Start locks the data directory and recovers the store. If it fails, the data is unchanged, and
+// the error is a single line that names the problem and its remedy.
 func (s *Store) Start(ctx context.Context) error {
 	if err := s.cfg.Validate(); err != nil {
 		return err
@@ -136,7 +137,7 @@ func (s *Store) Close() error {
 		s.maintainer.stop()
 		err = s.shutDown()
 		// The ballast file only reserves disk space, so that the next start works even on a full disk.
-		s.dir.space.growBallastFile(0) // the argument is the free space to set aside first
+		s.dir.space.growBallastFile(0) // 0: no free space is held back from it
 	}
 	s.up, s.reopenErr, s.stopSupervisor = false, nil, nil
 	if err := errors.Join(err, s.dir.lock.Close()); err != nil {
@@ -178,7 +179,7 @@ func (s *Store) enter() error {
 	return nil
 }
 
-// enterPartition is enter for a call about one partition.
+// enterPartition is like enter, but also looks up a partition.
 func (s *Store) enterPartition(id backend.Partition) (*partition, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
@@ -218,7 +219,8 @@ func onPartition[T any](s *Store, id backend.Partition, f func(*partition) (T, e
 	return f(p)
 }
 
-// readPartitionState calls read with the mu of a usable partition held.
+// readPartitionState looks up a partition, and calls read while holding partition.mu. It fails if
+// the partition is deleted or offline.
 func readPartitionState[T any](s *Store, id backend.Partition, read func(*partition) T) (T, error) {
 	return onPartition(s, id, func(p *partition) (zero T, _ error) {
 		p.mu.Lock()

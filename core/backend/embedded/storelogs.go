@@ -16,8 +16,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// This file has the methods of Store for records, leader epochs and transactions. Most only make
-// sure that the store is open (Store.enter), look up the partition and delegate to it.
+// This file has the methods of Store for records, leader epochs and transactions. Most only look up
+// the partition and delegate to it. The helpers enter and enterPartition (store.go) keep the store
+// open during the call by read-locking s.lifecycle, which the caller must unlock.
 
 var (
 	_ backend.LeaderEpochs = (*Store)(nil)
@@ -49,8 +50,9 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 }
 
 // Concurrency implements backend.Concurrent. Appends may overlap while they wait for the disk. self
-// is the backend as the caller sees it. If that is a wrapper which has inherited this method by
-// embedding the store, it has not opted in, and appends do not overlap.
+// is the backend as the caller sees it. It differs from s if a wrapper has inherited this method by
+// embedding the store. Such a wrapper may not support overlapping appends, so they are then turned
+// off.
 func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
 	own, _ := self.(*Store)
 	return backend.Concurrency{Appends: own == s}
@@ -156,7 +158,8 @@ func (s *Store) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
 	}
 }
 
-// OnChange implements backend.WatchCallbacks.
+// OnChange implements backend.WatchCallbacks. It registers changed as a callback for the partition.
+// grown is the channel that Watch has returned.
 func (s *Store) OnChange(id backend.Partition, grown <-chan struct{}, changed func()) bool {
 	registered, _ := onPartition(s, id, func(p *partition) (bool, error) { return p.watchers.OnWake(grown, changed), nil })
 	return registered
@@ -230,13 +233,14 @@ func (s *Store) EpochEnd(ctx context.Context, id backend.Partition, epoch int32)
 	}
 }
 
-// GuardAppend implements backend.Transactions.
+// GuardAppend implements backend.Transactions. It returns the token that a transactional batch
+// needs in order to be appended.
 func (s *Store) GuardAppend(_ context.Context, w backend.TransactionalWrite) (backend.Guard, error) {
 	return onPartition(s, w.Partition, func(p *partition) (backend.Guard, error) { return p.guardAppend(w) })
 }
 
-// WriteMarkers implements backend.Transactions. Markers may use the disk space that
-// records leave to metadata, so that transactions can end on a full disk.
+// WriteMarkers implements backend.Transactions. Commit and abort markers may use the disk space
+// that is reserved for metadata, so that transactions can end on a full disk.
 func (s *Store) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
 	results := s.appendAll(ctx, len(markers), func(i int) (backend.Appended, *pendingSync) {
 		p, err := s.topics.partition(markers[i].Partition)
@@ -254,7 +258,8 @@ func (s *Store) WriteMarkers(ctx context.Context, markers []backend.Marker) []er
 	return lists.Map(results, func(r backend.Appended) error { return r.Err })
 }
 
-// Stable implements backend.Transactions.
+// Stable implements backend.Transactions. It returns the last stable offset and the aborted
+// transactions.
 func (s *Store) Stable(_ context.Context, id backend.Partition) (backend.Stable, error) {
 	return readPartitionState(s, id, (*partition).stable)
 }

@@ -33,7 +33,7 @@ func (s *Store) LogDir(context.Context) (backend.LogDir, error) {
 	return call(s, func() (backend.LogDir, error) { return s.dir.describe(), nil })
 }
 
-// Sizes implements backend.Disk. It counts the bytes of batches in segment files.
+// Sizes implements backend.Disk. It returns the size of each partition's log in bytes.
 func (s *Store) Sizes(_ context.Context, id uuid.UUID) ([]int64, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
@@ -144,8 +144,9 @@ func (s *Store) DeleteOffsets(_ context.Context, group string) error {
 	return s.do(func() error { return s.offsets.delete(group) })
 }
 
-// ExpireOffsets implements backend.Groups. keep is called without locks, so it
-// may call the store.
+// ExpireOffsets implements backend.Groups. It deletes the offsets that a group committed before the
+// given time, except those of topics for which keep returns true, and returns how many are left.
+// keep is called without locks, so it may call the store.
 func (s *Store) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (left int, err error) {
 	present, err := s.FetchOffsets(ctx, group, nil)
 	if err != nil {
@@ -173,8 +174,8 @@ func (s *Store) SaveGroup(_ context.Context, group string, state []byte) error {
 	return s.do(func() error { return s.groups.save(group, state) })
 }
 
-// EachGroup implements backend.Groups. It reads a page at a time and holds no
-// lock while it calls each, which may call the store.
+// EachGroup implements backend.Groups. It reads a page at a time and holds no lock during the
+// callback, so the callback may call the store.
 func (s *Store) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
 	for from := ""; ; {
 		page, err := call(s, func() ([]savedGroup, error) { return s.groups.page(from) })

@@ -12,8 +12,9 @@ import (
 
 // This file implements storage.sync (Config.Sync), with which an append is acknowledged and shown
 // to readers only after an fsync. A partition runs one fsync at a time, and the appends that arrive
-// meanwhile share the next. Without storage.sync, flush.go decides when to sync. w and mu are the
-// partition's two locks.
+// meanwhile share the next. Without storage.sync, flush.go decides when to sync. A partition has
+// two locks: w serializes writes, and mu guards the state that readers use. "w is held" means that
+// the caller must hold w.
 
 // pendingSync is an appended batch that must be synced before it is
 // acknowledged.

@@ -59,7 +59,8 @@ func (r *batchReader) bytes(pos, n int64) ([]byte, error) {
 	return (*r.buf)[pos-r.bufStart:][:n], nil
 }
 
-// header returns the header at a position; errTorn or errDamaged if there is none.
+// header returns the batch header at a position. It returns errTorn or errDamaged if there is no
+// valid header.
 func (r *batchReader) header(pos int64) (header, error) {
 	head, err := r.bytes(pos, record.HeaderSize)
 	if err != nil {
@@ -72,8 +73,8 @@ func (r *batchReader) header(pos int64) (header, error) {
 // read into memory. A corrupt length field could otherwise cause a huge allocation.
 const hugeBatch = 16 << 20
 
-// batch returns the batch at a position, checked by its CRC; errTorn or
-// errDamaged if there is none.
+// batch returns the batch at a position, after checking its CRC. It returns errTorn or errDamaged
+// if there is no valid batch.
 func (r *batchReader) batch(pos int64) (record.Batch, error) {
 	h, err := r.header(pos)
 	if err == nil && h.size > hugeBatch {
@@ -101,7 +102,7 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// crcAt is where a batch has its CRC, which covers all that follows.
+// crcAt is the position of the 4-byte CRC in a batch. The CRC covers the rest of the batch.
 const crcAt = 17
 
 // checkCRC checks the CRC of the batch at pos, assuming that the batch ends at position end,

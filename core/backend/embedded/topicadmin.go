@@ -14,8 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// topicAdmin creates, changes and deletes topics, one at a time. It stores each
-// change before publishing it in the topic table.
+// topicAdmin creates, changes and deletes topics, one at a time. It writes each change to the
+// metadata store, a key-value database, before publishing it in the in-memory topic table.
 type topicAdmin struct {
 	*logStorage
 	topics   *topicTable
@@ -26,7 +26,8 @@ type topicAdmin struct {
 	partitions int        // total across all topics
 }
 
-// loadTopics reads the topics and removes what is left of deleted ones.
+// loadTopics reads the topics from the metadata store, and removes the remaining files of deleted
+// topics.
 func (a *topicAdmin) loadTopics() error {
 	var deleted []uuid.UUID
 	err := a.meta.scan(plainKey(keyDeletedTopic), func(key, _ []byte) error {
@@ -71,7 +72,8 @@ func (a *topicAdmin) create(n backend.NewTopic) (backend.Topic, error) {
 	t := a.topics.newTopic(uuid.New(), v)
 	epoch := a.identity.epoch
 	// A mirror, a read-only copy of another cluster's topic, needs a leader epoch above any that
-	// its source can have used. epochAfter derives one from the clock; 0 is the previous epoch.
+	// its source can have used. epochAfter derives an epoch from the clock. Its argument 0 says that
+	// there is no earlier epoch to exceed.
 	if t.mirrorSource() != "" {
 		var err error
 		if epoch, err = a.identity.epochAfter(a.meta, 0, a.clock); err != nil {
@@ -87,7 +89,8 @@ func (a *topicAdmin) create(n backend.NewTopic) (backend.Topic, error) {
 	return *t.info.Load(), nil
 }
 
-// checkRoomForPartitions returns an error if more partitions cannot be added; mu is held.
+// checkRoomForPartitions returns an error if the partition limit or a full disk forbids more
+// partitions. The caller holds a.mu.
 func (a *topicAdmin) checkRoomForPartitions(more int32) error {
 	if a.partitions+int(more) > partitionsMax {
 		return fmt.Errorf("%w: the limit is %d partitions across all topics", backend.ErrTooManyTopics, partitionsMax)
@@ -96,11 +99,11 @@ func (a *topicAdmin) checkRoomForPartitions(more int32) error {
 }
 
 func (a *topicAdmin) storeTopic(t *topic, v topicValue) error {
-	b, err := v.encode()
+	encoded, err := v.encode()
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", v.Name, err)
 	}
-	return a.meta.set(topicKey(keyTopic, t.id), b, durable)
+	return a.meta.set(topicKey(keyTopic, t.id), encoded, durable)
 }
 
 // changeTopic calls change on a topic with mu held, which excludes all other
@@ -151,7 +154,7 @@ func (a *topicAdmin) alter(id uuid.UUID, change func(map[string]string) (map[str
 			return &backend.ConfigError{Name: topicconfig.MirrorSource, Reason: err.Error()}
 		}
 		// The change is accepted even on a full disk, because it may lower the retention.
-		// wakeIfFull then has retention applied at once.
+		// wakeIfFull then makes the background goroutine apply retention at once.
 		defer a.disk.wakeIfFull()
 		v := topicValue{Name: t.name, Partitions: info.Partitions, Overrides: maps.Clone(overrides)}
 		// The only change of the source that the check above allows is its removal, which turns a
@@ -211,8 +214,8 @@ func (a *topicAdmin) deleteTopic(t *topic) error {
 	return nil
 }
 
-// retireTopic deletes a topic's keys and closes its partitions. It blocks
-// checkpoints meanwhile, which would write the keys again.
+// retireTopic deletes a topic's metadata keys and closes its partitions. It blocks checkpoints
+// (saves of partition state) and offset commits meanwhile, because they would write keys again.
 func (a *topicAdmin) retireTopic(t *topic) error {
 	a.checkpoints.saving.Lock()
 	defer a.checkpoints.saving.Unlock()

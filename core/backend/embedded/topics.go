@@ -34,6 +34,7 @@ type topic struct {
 	partitions atomic.Pointer[[]*partition]
 }
 
+// makeDir creates the topic's directory. If sync is set, it also syncs the parent directory.
 func (t *topic) makeDir(files vfs.FS, sync bool) error {
 	if err := files.MkdirAll(t.dir, dirMode); err != nil {
 		return err
@@ -47,7 +48,7 @@ func (t *topic) makeDir(files vfs.FS, sync bool) error {
 	return nil
 }
 
-// sizes returns the bytes of batches in each partition.
+// sizes returns the size of each partition's log in bytes.
 func (t *topic) sizes() []int64 {
 	return lists.Map(*t.partitions.Load(), func(p *partition) int64 {
 		p.mu.Lock()
@@ -61,7 +62,7 @@ type topicTable struct {
 	*logStorage // for new partitions
 	configs     Resolver
 
-	// committing keeps a topic from being deleted while its keys, such as
+	// committing keeps a topic from being deleted while its entries in the metadata store, such as
 	// committed offsets, are written. Such writers take the read lock.
 	committing sync.RWMutex
 
@@ -162,7 +163,7 @@ func (tt *topicTable) publishInfo(t *topic, v topicValue) {
 	})
 }
 
-// grow adds empty partitions.
+// grow adds empty partitions until the topic has total partitions.
 func (tt *topicTable) grow(t *topic, total int32) {
 	ps := slices.Clone(*t.partitions.Load())
 	more := make([]partition, int(total)-len(ps))
@@ -181,8 +182,8 @@ func (tt *topicTable) republish(t *topic, v topicValue) {
 	tt.sorted = nil
 }
 
-// scheduleFlushes applies flush.ms to the unsynced records that a topic has already,
-// after a recovery or a change of its configs.
+// scheduleFlushes starts the flush.ms timer for each of a topic's partitions that has unsynced
+// records. It is called after recovery, and after a change of the topic's configs.
 func (tt *topicTable) scheduleFlushes(t *topic) {
 	ms := t.info.Load().Config.FlushMs
 	if ms == 0 || tt.syncWrites {

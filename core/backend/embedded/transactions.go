@@ -9,7 +9,8 @@ import (
 )
 
 // transactions is a partition's index of open and aborted transactions. Changing it takes both of
-// the partition's locks, w and mu; reading it takes either.
+// the partition's locks, w and mu; reading it takes either. "w is held" means that the caller must
+// hold that lock.
 type transactions struct {
 	txnindex.Index
 	// trimmed is the offset below which the index has forgotten aborted transactions.

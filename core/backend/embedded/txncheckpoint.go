@@ -21,9 +21,9 @@ import (
 //   - The log ends before the checkpoint, as after a power failure. If a commit or abort marker was
 //     lost, its transaction is open again, but the saved index no longer knows where it began.
 //     Recovery rebuilds the index by reading the log from a rewind point (see rewindPoint).
-//   - The files do not match the checkpoint, as after some restores from a backup: the log has old
-//     records whose transactions the index has dropped, or ends before the rewind point, or has
-//     other versions of compacted segments. Recovery reads the whole log.
+//   - The files do not match the checkpoint, as after some restores from a backup. Recovery then
+//     reads the whole log. It detects this case if the log has old records whose transactions the
+//     index has dropped, ends before the rewind point, or has other versions of compacted segments.
 
 // rewindPoint says how far back recovery must read to find all open transactions. It records two
 // offsets at one moment: the log end offset ("end"), and the first offset of the oldest open
@@ -92,8 +92,8 @@ func (p *partition) advanceRewind(synced bool) rewindPoint {
 }
 
 // ensureTxnCheckpoint is called for each transactional batch that recovery scans. If the partition
-// has no saved index, this is its first such batch. An empty index that ends just before the batch
-// then stands in, so that recovery.recoverTransactions replays the log from there.
+// has no saved index, this is its first such batch. The function then creates an empty checkpoint
+// that ends just before the batch, so that recovery.recoverTransactions replays the log from there.
 func (r *recovery) ensureTxnCheckpoint(b *record.Batch) {
 	if r.txns == nil {
 		r.txns = &txnCheckpoint{next: b.BaseOffset, rewind: rewindPoint{from: b.BaseOffset}}
@@ -117,7 +117,7 @@ func (r *recovery) recoverTransactions() (changed bool, _ error) {
 	}
 	rewind, now := rewindPoint{saved.rewind.end, min(saved.rewind.from, p.next)}, p.clock.ms()
 	// replayAll is the third case in the comment at the top of this file. r.substitute lists the
-	// compacted segments whose file is of another version than the metadata says.
+	// compacted segments whose file is a different version from the one that the metadata names.
 	replayAll := p.next < rewind.end || p.start < saved.trimmed || len(r.substitute) > 0
 	if replayAll {
 		rewind = rewindPoint{from: p.start}
@@ -131,7 +131,7 @@ func (r *recovery) recoverTransactions() (changed bool, _ error) {
 	return replayAll || p.next != saved.next, err
 }
 
-// replay passes the intact batches that end at or after an offset to apply, in order.
+// replay calls apply, in order, for each intact batch that ends at or after the offset from.
 func (r *recovery) replay(from int64, apply func(*record.Batch)) error {
 	p := r.p
 	for _, g := range p.segments[p.segmentIndexFor(from):] {

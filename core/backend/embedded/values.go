@@ -10,7 +10,8 @@ import (
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
-// This file has the encodings of most values in the metadata store.
+// This file has the encodings of most values in the metadata store, the key-value database that
+// holds everything but the records.
 
 // valueVersion is the first byte of a binary value. Fixed-size, big-endian fields follow it. A value
 // with an unexpected length is corrupt. A store with values of a later version is refused at startup.
@@ -54,7 +55,7 @@ type partitionState struct {
 	size    int64 // the active segment's length in bytes, up to next
 	maxTime int64 // its largest timestamp, ms; −1: none
 	created int64 // its creation time, ms
-	durable int64 // records below this offset are on disk; never inside a segment before active
+	durable int64 // records below this offset are on disk; before the active segment, it is a segment boundary
 	synced  bool  // the whole log up to next is on disk
 }
 
@@ -67,7 +68,7 @@ func (v partitionState) encode() []byte {
 }
 
 func decodeState(b []byte) (v partitionState, err error) {
-	if len(b) != 1+7*8+1 {
+	if len(b) != 1+7*8+1 { // the version byte, seven numbers and the synced flag
 		return v, errBadValue
 	}
 	err = decodeNumbers(b[:len(b)-1], &v.start, &v.next, &v.active, &v.size, &v.maxTime, &v.created, &v.durable)
@@ -129,7 +130,8 @@ type segmentID struct {
 	generation uint32
 }
 
-// encode returns the value of the entry, for the segment id. The entry's offset is in the key.
+// encode returns the stored value of the entry. id is the segment that the entry belongs to. The
+// entry's offset is stored in the key instead.
 func (e indexEntry) encode(id segmentID) []byte {
 	b := appendNumbers(nil, id.base, e.pos, e.maxTime)
 	if id.generation == 0 {
@@ -139,7 +141,7 @@ func (e indexEntry) encode(id segmentID) []byte {
 }
 
 func decodeIndex(key, b []byte) (id segmentID, e indexEntry, err error) {
-	const sizeWithoutGeneration = 1 + 3*8
+	const sizeWithoutGeneration = 1 + 3*8 // the version byte and three numbers
 	if len(key) != numberKeySize {
 		return id, e, errBadValue
 	}
@@ -161,7 +163,7 @@ func appendNumbers(b []byte, ns ...int64) []byte {
 	return b
 }
 
-// decodeNumbers decodes a value that appendNumbers has encoded into ns.
+// decodeNumbers is the reverse of appendNumbers. It stores the numbers through the pointers in ns.
 func decodeNumbers(b []byte, ns ...*int64) error {
 	if err := format.EmbeddedValue.Check(b); err != nil {
 		return err

@@ -24,12 +24,13 @@ type Report struct {
 	Records int64
 	// Problems is sorted by path.
 	Problems []Problem
-	// Quarantine is the directory in which Repair has set files aside, or "".
+	// Quarantine is the directory in which Repair has kept damaged and stray files, or "" if it kept
+	// none.
 	Quarantine string
 }
 
-// Verify reads all of a store that no gateway has open, and changes nothing.
-// Damage is not an error: the report lists it, with what Repair would do.
+// Verify reads a whole store and changes nothing. No gateway may have the store open. Damage is not
+// an error: the report lists it, with what Repair would do.
 func Verify(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	s, err := lockOffline(cfg, opts)
 	if err != nil {
@@ -57,7 +58,8 @@ func Verify(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	return checkSegments(ctx, s.dir, s.topics.all(), func(*partition, *segment) error { return nil })
 }
 
-// noConfigs is the Resolver of a store that applies neither retention nor compaction.
+// noConfigs is a Resolver that gives every topic an empty config, so that the store applies neither
+// retention nor compaction.
 type noConfigs struct{}
 
 func (noConfigs) Resolve(map[string]string) topicconfig.Config { return topicconfig.Config{} }
@@ -78,7 +80,7 @@ func lockOffline(cfg Config, opts Options) (*Store, error) {
 	return s, d.acquire()
 }
 
-// checkSegments reads every batch, and calls onDamaged for segments with invalid ones.
+// checkSegments reads every batch, and calls onDamaged for each segment that has invalid batches.
 func checkSegments(ctx context.Context, dir *dataDir, topics []*topic, onDamaged func(*partition, *segment) error) (Report, error) {
 	report := Report{Topics: len(topics)}
 	for _, t := range topics {

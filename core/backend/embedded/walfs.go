@@ -11,10 +11,10 @@ import (
 )
 
 // walFS is the file system that Pebble uses. It lets a commit survive kill -9
-// without paying for an fsync. Pebble buffers an unsynced commit inside the
-// process, so the store asks it to sync acknowledged commits, which makes it
-// write them to the write-ahead log. walFS then skips that log's fsync, unless
-// a commit must survive a power failure. Other files are synced as usual.
+// without paying for an fsync. Pebble buffers an unsynced commit inside the process. For a commit
+// that is acknowledged to a client, the store therefore requests a sync, which makes Pebble write
+// it to the write-ahead log. walFS then skips that log's fsync, unless a commit must survive a
+// power failure. Other files are synced as usual.
 type walFS struct {
 	vfs.FS
 	// durableCommits counts the in-flight commits that must reach the disk. While it is

@@ -19,9 +19,9 @@ type positionedHeader struct {
 	pos int64
 }
 
-// headers yields the batch headers of a segment from pos up to limit, or to the
-// first error. It reads in large blocks, and skips the rest of any batch that
-// extends beyond a block.
+// headers yields the batch headers of a segment between the byte positions pos and limit. It stops
+// after the first error. It reads in large blocks, and skips the rest of any batch that extends
+// beyond a block.
 func (p *partition) headers(g *segment, pos, limit int64) iter.Seq2[positionedHeader, error] {
 	return func(yield func(positionedHeader, error) bool) {
 		file, err := p.files.acquire(&g.slot, g.name, false) // false: open it read-only
@@ -47,7 +47,7 @@ func (p *partition) headers(g *segment, pos, limit int64) iter.Seq2[positionedHe
 
 // readAt reads n bytes of a segment.
 func (p *partition) readAt(g *segment, pos, n int64) ([]byte, error) {
-	file, err := p.files.acquire(&g.slot, g.name, false)
+	file, err := p.files.acquire(&g.slot, g.name, false) // false: open it read-only
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func (p *partition) headerAt(g *segment, pos int64) (h header, err error) {
 	return h, p.readError(g, pos, err)
 }
 
-// batchAt reads the batch of a header.
+// batchAt reads the whole batch whose header and position are in h.
 func (p *partition) batchAt(g *segment, h positionedHeader) (b record.Batch, err error) {
 	whole, err := p.readAt(g, h.pos, h.size)
 	if err == nil {

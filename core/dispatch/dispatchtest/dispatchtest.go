@@ -1,7 +1,7 @@
 // Package dispatchtest provides handlers for testing the dispatcher and the
 // server. Each serves a real API, mostly with a function that the test
-// supplies. Together they cover both BadRequest policies, flexible and legacy
-// versions, a response to unsupported versions, records, and requests without a
+// supplies. Together they cover both policies for malformed requests, flexible and non-flexible
+// versions, a response to unsupported versions, messages that carry records, and requests without a
 // response.
 package dispatchtest
 
@@ -20,14 +20,14 @@ import (
 // version, the schema, and a policy that says whether a malformed request gets an error response or
 // closes the connection.
 
-// Func handles the requests of one API.
+// Func handles the requests of one API. Q is the request type, and R the response type.
 type Func[Q, R any] func(context.Context, handler.Call, Q) (R, error)
 
 // ApiVersions serves versions 0 to 4 of API 18 by listing the APIs that are served. For other
 // versions it responds as Kafka does: in version 0, with UNSUPPORTED_VERSION
 // and only its own version range.
 func ApiVersions() handler.Handler {
-	shape := guard.Body(3, guard.String().Since(3), guard.String().Since(3))
+	schema := guard.Body(3, guard.String().Since(3), guard.String().Since(3))
 	policy := handler.InvalidRequest(func(r *kmsg.ApiVersionsResponse, code int16) { r.ErrorCode = code })
 	unsupported := func(call handler.Call) kmsg.Response {
 		r := kmsg.NewPtrApiVersionsResponse()
@@ -39,7 +39,7 @@ func ApiVersions() handler.Handler {
 		}
 		return r
 	}
-	return handler.New(0, 4, shape, policy, apiVersions, handler.Unsupported(unsupported))
+	return handler.New(0, 4, schema, policy, apiVersions, handler.Unsupported(unsupported))
 }
 
 func apiVersions(_ context.Context, call handler.Call, _ *kmsg.ApiVersionsRequest) (*kmsg.ApiVersionsResponse, error) {
@@ -57,7 +57,7 @@ func toAPIKey(api handler.Range) kmsg.ApiVersionsResponseApiKey {
 // Heartbeat serves versions 0 to 4 of API 12. With a nil fn, every request
 // succeeds.
 func Heartbeat(fn Func[*kmsg.HeartbeatRequest, *kmsg.HeartbeatResponse]) handler.Handler {
-	shape := guard.Body(4, guard.String(), guard.Int32(), guard.String(),
+	schema := guard.Body(4, guard.String(), guard.Int32(), guard.String(),
 		guard.String().Since(3).NullableSince(3))
 	policy := handler.InvalidRequest(func(r *kmsg.HeartbeatResponse, code int16) { r.ErrorCode = code })
 	if fn == nil {
@@ -65,24 +65,24 @@ func Heartbeat(fn Func[*kmsg.HeartbeatRequest, *kmsg.HeartbeatResponse]) handler
 			return kmsg.NewPtrHeartbeatResponse(), nil
 		}
 	}
-	return handler.New(0, 4, shape, policy, fn)
+	return handler.New(0, 4, schema, policy, fn)
 }
 
 // DescribeGroups serves versions 0 to 6 of API 15. A malformed body closes the
 // connection.
 func DescribeGroups(fn Func[*kmsg.DescribeGroupsRequest, *kmsg.DescribeGroupsResponse]) handler.Handler {
-	shape := guard.Body(5, guard.Array[string](guard.String()), guard.Bool().Since(3))
-	return handler.New(0, 6, shape, handler.CloseConnection, fn)
+	schema := guard.Body(5, guard.Array[string](guard.String()), guard.Bool().Since(3))
+	return handler.New(0, 6, schema, handler.CloseConnection, fn)
 }
 
 // Produce serves versions 3 to 11 of API 0, and sends no response for acks=0.
 // As each partition's base offset, it returns the size of its records in bytes.
 func Produce() handler.Handler {
-	shape := guard.Body(9, guard.String().Nullable(), guard.Int16(), guard.Int32(),
+	schema := guard.Body(9, guard.String().Nullable(), guard.Int16(), guard.Int32(),
 		guard.Array[kmsg.ProduceRequestTopic](guard.String(),
 			guard.Array[kmsg.ProduceRequestTopicPartition](guard.Int32(), guard.Bytes().Nullable())))
 	// AdvertiseFrom(0) makes ApiVersions list versions from 0, although they are served only from 3.
-	return handler.New(3, 11, shape, handler.CloseConnection, produce, handler.AdvertiseFrom(0))
+	return handler.New(3, 11, schema, handler.CloseConnection, produce, handler.AdvertiseFrom(0))
 }
 
 func produce(_ context.Context, _ handler.Call, req *kmsg.ProduceRequest) (*kmsg.ProduceResponse, error) {
@@ -107,7 +107,7 @@ func produce(_ context.Context, _ handler.Call, req *kmsg.ProduceRequest) (*kmsg
 // Fetch serves versions 4 to 11 of API 1. Its response has one partition, with
 // the bytes that records returns.
 func Fetch(records func(context.Context, handler.Call, *kmsg.FetchRequest) ([]byte, error)) handler.Handler {
-	shape := guard.Body(12, guard.Int32(), guard.Int32(), guard.Int32(), guard.Int32(), guard.Int8(),
+	schema := guard.Body(12, guard.Int32(), guard.Int32(), guard.Int32(), guard.Int32(), guard.Int8(),
 		guard.Int32().Since(7), guard.Int32().Since(7),
 		guard.Array[kmsg.FetchRequestTopic](guard.String(),
 			guard.Array[kmsg.FetchRequestTopicPartition](guard.Int32(), guard.Int32().Since(9), guard.Int64(),
@@ -130,7 +130,7 @@ func Fetch(records func(context.Context, handler.Call, *kmsg.FetchRequest) ([]by
 	}
 	// Sized estimates the encoded response in bytes. Parts names the fields that are sent without
 	// copying.
-	return handler.New(4, 11, shape, handler.CloseConnection, fn, handler.Sized(fetchSize), handler.Parts(fetchParts))
+	return handler.New(4, 11, schema, handler.CloseConnection, fn, handler.Sized(fetchSize), handler.Parts(fetchParts))
 }
 
 func fetchSize(r *kmsg.FetchResponse) int {

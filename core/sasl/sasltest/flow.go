@@ -27,7 +27,7 @@ const flowTimeout = time.Minute
 //	versions 3 unnamed            the same with an empty client software name
 //	handshake 1 PLAIN             SaslHandshake
 //	token 1 "\x00alice\x00alice"  SaslAuthenticate
-//	bare "\x00alice\x00alice"     a token without a request header
+//	bare "\x00alice\x00alice"     a raw token, without a Kafka request header
 //	metadata 1                    Metadata without topics
 //	wait 1000                     sleep, in ms
 func Flow(t *testing.T, addr, steps string) string {
@@ -134,6 +134,6 @@ func bare(c *rawclient.Conn, token string) (string, error) {
 	if _, err := c.Write(append(frame, token...)); err != nil {
 		return "", err
 	}
-	answer, err := c.ReadFrame()
-	return fmt.Sprintf("%q", answer), err
+	reply, err := c.ReadFrame()
+	return fmt.Sprintf("%q", reply), err
 }

@@ -19,9 +19,10 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Login is a scripted handler.Login that records its calls.
+// Login is a fake handler.Login (a connection's SASL session). It returns scripted results, and
+// records its calls.
 type Login struct {
-	// The scripted results: Mechanisms and Code of Handshake, and Answer of Authenticate.
+	// The scripted results. Handshake returns Mechanisms and Code, and Authenticate returns Answer.
 	Mechanisms []string
 	Code       int16
 	Answer     handler.Authenticated
@@ -51,9 +52,11 @@ func (l *Login) Authenticate(_ context.Context, token []byte) handler.Authentica
 // name and a keyword, separated by a space. The keyword selects the outcome:
 //
 //   - "right" succeeds.
-//   - "brief" succeeds for one second, and "late" with an expired credential.
+//   - "brief" succeeds with a credential that expires in one second.
+//   - "late" succeeds with a credential that has already expired.
 //   - "more" asks for another token.
-//   - "wrong" fails, and "told" fails with an error challenge.
+//   - "wrong" fails.
+//   - "told" fails with an error challenge: a token that the client must reply to first.
 //   - "broken", "away" and "slow" leave the credentials unchecked. They return
 //     sasl.ErrUnavailable, a *sasl.Unavailable and a timeout, respectively.
 //
@@ -69,7 +72,7 @@ func (w Words) Begin(security.Requester) sasl.Exchange { return words{} }
 type words struct{}
 
 // Next implements sasl.Exchange. It returns the token for the client, and the login if the exchange
-// has succeeded. Neither a login nor an error means that another token is needed.
+// has succeeded. If the login and the error are both nil, another token is needed.
 func (words) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login, error) {
 	user, word, _ := strings.Cut(string(token), " ")
 	login := &sasl.Login{Principal: security.User(user)}

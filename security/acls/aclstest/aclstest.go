@@ -1,5 +1,5 @@
-// Package aclstest provides ACL lists and datadriven commands for handler
-// tests.
+// Package aclstest provides ACL stores (acls.List) and datadriven commands for the tests of the ACL
+// handlers.
 package aclstest
 
 import (
@@ -17,10 +17,10 @@ import (
 	"github.com/iggykafka/gateway/security/acls"
 )
 
-// Max is the maximum number of ACLs in a list from Open.
+// Max is the maximum number of ACLs in a List that Open returns.
 const Max = 1000
 
-// Open returns an empty list with its own store.
+// Open returns an empty acls.List, which keeps its ACLs in a new embedded backend.
 func Open(t testing.TB) *acls.List {
 	t.Helper()
 	l := acls.New(embeddedtest.Open(t), acls.Config{Max: Max})
@@ -53,7 +53,7 @@ func All() security.ACLFilter {
 	}
 }
 
-// Commands returns the datadriven commands for scenarios:
+// Commands returns the commands that datadriven test files can run against l:
 //
 //	create    creates one ACL per input line, such as "ALLOW User:a * READ TOPIC LITERAL t"
 //	acls      prints all ACLs in the same format
@@ -93,7 +93,7 @@ func parse(t *testing.T, line string) (a security.ACL) {
 	return a
 }
 
-// Failing is a list whose methods fail with an error.
+// Failing is a security.ACLs whose methods all fail with Err.
 type Failing struct{ Err error }
 
 // DescribeACLs implements security.ACLs.

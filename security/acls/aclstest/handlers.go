@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Scenarios runs the files in testdata, with [Commands], against the handler
-// that newHandler returns for an empty list of ACLs.
+// Scenarios runs the datadriven test files in testdata against the handler that newHandler returns
+// for an empty ACL store. The files can create and print ACLs; see [Commands].
 func Scenarios(t *testing.T, newHandler func(security.ACLs) handler.Handler) {
 	t.Helper()
 	handlertest.Scenarios(t, "testdata", func(t *testing.T) handlertest.Env {
@@ -29,10 +29,9 @@ type Result struct {
 	Message *string
 }
 
-// Errors checks a handler's error responses at every version, without an ACL
-// list and with lists that fail. request must return a request with two items.
-// The response must round-trip through its version's encoding; results extracts
-// the outcome of each item.
+// Errors checks a handler's error responses at every version, without an ACL store and with stores
+// that fail. request must return a request with two items, such as two ACLs to create. The response
+// must round-trip through its version's encoding; results extracts the outcome of each item.
 func Errors(t *testing.T, newHandler func(security.ACLs) handler.Handler, request func(version int16) kmsg.Request, results func(kmsg.Response) []Result) {
 	t.Helper()
 	for _, c := range []struct {

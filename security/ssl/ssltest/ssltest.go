@@ -28,7 +28,7 @@ import (
 type Authority struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
-	// PEM is its own certificate.
+	// PEM is the CA's certificate.
 	PEM []byte
 }
 
@@ -38,7 +38,7 @@ func NewAuthority(t testing.TB) *Authority {
 	return selfSigned(t, newKey(t))
 }
 
-// Renew returns the CA with a new certificate for the same name and key.
+// Renew returns a CA that has the same key and a new certificate.
 func (a *Authority) Renew(t testing.TB, opts ...Option) *Authority {
 	t.Helper()
 	return selfSigned(t, a.key, opts...)
@@ -75,7 +75,7 @@ func (a *Authority) Write(t testing.TB, dir string) string {
 // Option changes a certificate before it is signed.
 type Option func(*x509.Certificate)
 
-// Server issues the certificate for 127.0.0.1 and localhost.
+// Server makes the certificate a server certificate for 127.0.0.1 and localhost.
 func Server() Option {
 	return func(c *x509.Certificate) {
 		c.Subject = pkix.Name{CommonName: "localhost"}
@@ -84,7 +84,7 @@ func Server() Option {
 	}
 }
 
-// Client issues the certificate for a client with a common name.
+// Client makes the certificate a client certificate with the given common name.
 func Client(name string) Option {
 	return func(c *x509.Certificate) {
 		c.Subject = pkix.Name{CommonName: name}
@@ -93,11 +93,11 @@ func Client(name string) Option {
 }
 
 // Until sets a certificate's expiry time.
-func Until(end time.Time) Option {
+func Until(expiry time.Time) Option {
 	return func(c *x509.Certificate) {
-		c.NotAfter = end
-		if !c.NotBefore.Before(end) {
-			c.NotBefore = end.Add(-time.Hour)
+		c.NotAfter = expiry
+		if !c.NotBefore.Before(expiry) {
+			c.NotBefore = expiry.Add(-time.Hour)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func Until(end time.Time) Option {
 // Issued is a certificate and its key, in PEM.
 type Issued struct{ Certificate, Key []byte }
 
-// Issue signs a certificate that is valid for a year.
+// Issue creates a key and signs a certificate for it. By default, the certificate is valid for a year.
 func (a *Authority) Issue(t testing.TB, opts ...Option) Issued {
 	t.Helper()
 	template := newTemplate(t)

@@ -5,8 +5,8 @@
 //  3. No process gets two copies (active or standby) of a task, so there may be fewer
 //     standby tasks than configured.
 //  4. The copies of a task go to processes whose client tags, such as a zone, differ.
-//  5. A standby task goes to a member that has its state, unless that member has its
-//     share of tasks, or else to the process with the fewest tasks per member.
+//  5. A standby task goes to a member that has its state, unless that member already has
+//     its share of tasks. Otherwise it goes to the process with the fewest tasks per member.
 package sticky
 
 import (
@@ -14,7 +14,7 @@ import (
 	"slices"
 )
 
-// Task is one partition of a subtopology, which is named by its index.
+// Task is one partition of a subtopology, which is identified by its index.
 type Task struct {
 	Subtopology int
 	Partition   int32
@@ -31,13 +31,13 @@ type Subtopology struct {
 	Stateful bool
 }
 
-// Assignment lists one member's tasks in order.
+// Assignment lists one member's tasks, sorted by [Compare].
 type Assignment struct{ Active, Standby []Task }
 
 // Member is a stream thread.
 type Member struct {
 	Process string
-	// Tags holds the value of each tag over which copies are spread, "" if it is missing.
+	// Tags holds the member's value for each client tag over which copies are spread, or "" if unset.
 	Tags     []string
 	Previous Assignment
 	// Stored lists further tasks whose state the member has on disk.
@@ -70,7 +70,7 @@ type placement struct {
 type assignor struct {
 	members   []*member
 	processes []*process
-	tasks     []*placement // in order
+	tasks     []*placement // sorted by Compare
 }
 
 // Assign returns the assignment of each member. The same input gives the same output.
@@ -127,9 +127,9 @@ func newAssignor(members []Member, subtopologies []Subtopology) *assignor {
 // remainder goes to some members as one extra task each.
 func (a *assignor) assignActive() {
 	fairShare, extra := len(a.tasks)/len(a.members), len(a.tasks)%len(a.members)
-	hasRoom := func(m *member) bool { return len(m.Active) < fairShare || len(m.Active) == fairShare && extra > 0 }
+	hasCapacity := func(m *member) bool { return len(m.Active) < fairShare || len(m.Active) == fairShare && extra > 0 }
 	give := func(t *placement, m *member) {
-		if m == nil || !hasRoom(m) {
+		if m == nil || !hasCapacity(m) {
 			return
 		}
 		if len(m.Active) == fairShare {
@@ -147,12 +147,12 @@ func (a *assignor) assignActive() {
 	}
 	for _, t := range a.tasks {
 		if t.copies == nil {
-			give(t, leastLoaded(t.warm, hasRoom))
+			give(t, leastLoaded(t.warm, hasCapacity))
 		}
 	}
 	for _, t := range a.tasks {
 		if t.copies == nil {
-			give(t, leastLoaded(a.members, hasRoom))
+			give(t, leastLoaded(a.members, hasCapacity))
 		}
 	}
 }
@@ -162,7 +162,8 @@ func (a *assignor) assignActive() {
 func (a *assignor) assignStandby(standbys int) {
 	stateful := slices.DeleteFunc(slices.Clone(a.tasks), func(t *placement) bool { return !t.stateful })
 	fairShare := (len(a.tasks) + standbys*len(stateful) + len(a.members) - 1) / len(a.members)
-	// fill gives a task standbys until it has enough or no candidate is suitable.
+	// fill gives a task standbys until it has enough or no candidate is suitable. A candidate must
+	// have fewer than limit tasks.
 	fill := func(t *placement, candidates []*member, limit int) {
 		for len(t.copies) <= standbys {
 			least := a.leastOverlap(t)
@@ -183,7 +184,7 @@ func (a *assignor) assignStandby(standbys int) {
 		fill(t, t.warm, fairShare)
 	}
 	for _, t := range stateful {
-		fill(t, a.members, len(a.tasks))
+		fill(t, a.members, len(a.tasks)) // no effective limit
 	}
 }
 
@@ -204,7 +205,7 @@ func (t *placement) overlap(p *process) (n int) {
 	return n
 }
 
-// leastOverlap returns the lowest overlap of a process without a copy of a task.
+// leastOverlap returns the lowest overlap with t among the processes that have no copy of t.
 func (a *assignor) leastOverlap(t *placement) int {
 	least := -1
 	for _, p := range a.processes {
@@ -217,8 +218,8 @@ func (a *assignor) leastOverlap(t *placement) int {
 	return least
 }
 
-// leastLoaded returns the suitable member with the fewest tasks in the process with the
-// fewest tasks per member, or nil.
+// leastLoaded returns the suitable member with the lowest load, as lessLoaded compares it, or nil
+// if no member is suitable.
 func leastLoaded(members []*member, suitable func(*member) bool) (best *member) {
 	for _, m := range members {
 		if (best == nil || lessLoaded(m, best)) && suitable(m) {

@@ -20,14 +20,15 @@ type Layout struct {
 	Tasks []int32
 	// Missing holds the internal topics to create, with their partition counts.
 	Missing []coordinator.InternalTopic
-	// Topology has the partition counts of the internal topics if there is no problem.
+	// Topology is the checked topology. If Problem is nil, the partition counts of its internal
+	// topics are filled in.
 	Topology coordinator.Topology
 }
 
 // counts holds partition counts by topic name.
 type counts map[string]int32
 
-// largest returns the highest count of some topics.
+// largest returns the highest count among the named topics.
 func (c counts) largest(names []string) (n int32) {
 	for _, name := range names {
 		n = max(n, c[name])
@@ -35,7 +36,7 @@ func (c counts) largest(names []string) (n int32) {
 	return n
 }
 
-// format prints the counts of some topics as Java prints a map.
+// format prints the counts of the named topics as Java prints a map.
 func (c counts) format(names []string) string {
 	entries := make([]string, len(names))
 	for i, name := range names {
@@ -80,7 +81,7 @@ func (t *Topology) Layout(existing func(topic string) int32) Layout {
 	return layout
 }
 
-// apply returns a copy of topics with their counts.
+// apply returns a copy of topics with the partition counts from c filled in.
 func (c counts) apply(topics []coordinator.InternalTopic) []coordinator.InternalTopic {
 	topics = slices.Clone(topics)
 	for i := range topics {
@@ -111,7 +112,7 @@ func (t *Topology) partitionCounts(existing func(string) int32) (counts, *coordi
 	maps.Copy(wanted, fixed)
 	// A repartition topic without a chosen count gets one partition for each task of the largest
 	// subtopology that writes to it.
-	for _, i := range t.order {
+	for _, i := range t.order { // writers come before readers, except in a cycle
 		s := t.spec.Subtopologies[i]
 		n := wanted.largest(Inputs(s))
 		for _, sink := range s.RepartitionSinks {
@@ -140,12 +141,12 @@ func (t *Topology) partitionCounts(existing func(string) int32) (counts, *coordi
 	return wanted, nil
 }
 
-// copartition gives all topics of a copartition group the same partition count. That is the count
-// of the group's source topics. If it has none, it is the count that the application chose for its
-// repartition topics, which is in the argument fixed, or, failing that, the highest count in the
-// group. It returns a problem if counts that cannot be changed disagree.
+// copartition gives all topics of a copartition group the same partition count. The group's source
+// topics determine that count. Without source topics, the counts that the application chose for the
+// repartition topics (in fixed) determine it. Without those, it is the highest count in the group.
+// copartition returns a problem if counts that cannot be changed disagree.
 func (c counts) copartition(group []string, fixed counts) *coordinator.StreamsStatus {
-	var sources, pinned []string
+	var sources, pinned []string // pinned: the repartition topics with a chosen count
 	for _, name := range group {
 		if n, isRepartition := fixed[name]; !isRepartition {
 			sources = append(sources, name)

@@ -1,6 +1,6 @@
 // Package topology validates the topology of a Kafka Streams application, and derives
 // its tasks and the partition counts of its internal topics from the source topics.
-// Messages that Kafka also has are in Kafka's words.
+// Where Kafka reports the same problem, the message is Kafka's.
 package topology
 
 import (
@@ -75,17 +75,17 @@ func check(s coordinator.Subtopology) error {
 
 // sort orders the subtopologies topologically, in t.order. A repartition topic gets its partition
 // count from the subtopologies that write to it, so those come before its readers. If the topology
-// has a cycle, a subtopology in it is taken once the count of at least one of its inputs is known.
-// sort fails if some repartition topic can get no count.
+// has a cycle, a subtopology in it is ordered once the count of at least one of its inputs is known.
+// sort fails if the count of some repartition topic cannot be derived.
 func (t *Topology) sort() error {
 	subtopologies := t.spec.Subtopologies
-	known := map[string]bool{} // repartition topics with a partition count
+	known := map[string]bool{} // for each repartition topic, whether its partition count is known
 	for _, s := range subtopologies {
 		for _, topic := range s.RepartitionSources {
 			known[topic.Name] = known[topic.Name] || topic.Partitions > 0
 		}
 	}
-	var ready, partlyReady []int // subtopologies with all, and with some, of their input counts
+	var ready, partlyReady []int // subtopologies whose inputs' partition counts are all known, or partly known
 	// unknown holds, for each subtopology, the number of inputs whose count is not known yet.
 	unknown, done := make([]int, len(subtopologies)), make([]bool, len(subtopologies))
 	enqueue := func(i int) {
@@ -191,7 +191,7 @@ func (t *Topology) Topics() []string { return t.topics }
 // Readers returns the indexes of the subtopologies that read a topic.
 func (t *Topology) Readers(topic string) []int { return t.readers[topic] }
 
-// Index returns the index of the subtopology with an ID.
+// Index returns the index of the subtopology with the given ID, and whether it exists.
 func (t *Topology) Index(id string) (int, bool) {
 	return slices.BinarySearchFunc(t.spec.Subtopologies, id, func(s coordinator.Subtopology, id string) int { return strings.Compare(s.ID, id) })
 }

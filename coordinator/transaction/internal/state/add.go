@@ -21,7 +21,7 @@ type Group struct {
 // PendingOffset is an offset that becomes the committed one if its transaction commits.
 type PendingOffset struct {
 	transaction.Offset
-	// Time is when the producer sent the offset, in ms since the epoch. It becomes the
+	// Time is when the coordinator received the offset, in Unix milliseconds. It becomes the
 	// commit time.
 	Time int64
 	// Replaces identifies the partition's committed offset at the time when this one was
@@ -32,10 +32,10 @@ type PendingOffset struct {
 // Committed identifies one commit of an offset.
 type Committed struct {
 	Offset int64
-	Time   int64 // ms since the epoch
+	Time   int64 // Unix milliseconds
 }
 
-// SupersededBy reports whether the partition's committed offset was sent after this one.
+// SupersededBy reports whether current, the partition's committed offset, was sent after p.
 // As in Kafka, the offset that was sent last wins, no matter when its transaction ends. The
 // rule also makes it safe to complete a transaction twice.
 //
@@ -113,7 +113,8 @@ func (s *State) Group(id string) (Group, bool) {
 func (s *State) begin(now time.Time) *State {
 	next := s.updated(now) // a copy, with a new update time
 	if s.Phase != transaction.Ongoing {
-		// Previous serves retries of the last epoch bump. A new transaction makes it obsolete.
+		// Previous is the producer ID and epoch before the last epoch bump, kept to recognize
+		// retries. A new transaction makes it obsolete.
 		next.Phase, next.Started, next.Previous = transaction.Ongoing, now, transaction.NoProducer()
 	}
 	return next

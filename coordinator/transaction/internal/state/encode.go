@@ -39,8 +39,8 @@ const (
 	offsetSize    = 88
 )
 
-// Size returns an upper bound of the encoded size in bytes. Deciding to commit or abort does not
-// change it.
+// Size returns an upper bound of the encoded size in bytes. Moving to PrepareCommit or PrepareAbort
+// does not change it.
 func (s *State) Size() int {
 	size := headerSize + partitionSize*len(s.Partitions)
 	for _, g := range s.Groups {

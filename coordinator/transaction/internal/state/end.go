@@ -36,7 +36,8 @@ func (s *State) End(env Env, r transaction.EndRequest) (*State, transaction.Code
 	return s, transaction.InvalidTxnState
 }
 
-// prepare records the decision on an ongoing transaction.
+// prepare moves an ongoing transaction to phase, which is PrepareCommit or PrepareAbort. If
+// bumpEpoch is true, it also increments the producer epoch.
 func (s *State) prepare(env Env, phase transaction.State, bumpEpoch bool) *State {
 	next := s.updated(env.Now) // a copy, with a new update time
 	next.Phase = phase
@@ -50,7 +51,7 @@ func (s *State) prepare(env Env, phase transaction.State, bumpEpoch bool) *State
 	return next
 }
 
-// NextProducer returns the producer's identity once the transaction is complete.
+// NextProducer returns the producer ID and epoch that apply once the transaction is complete.
 func (s *State) NextProducer() transaction.Producer {
 	if s.NextProducerID >= 0 {
 		return transaction.Producer{ID: s.NextProducerID}
@@ -58,11 +59,11 @@ func (s *State) NextProducer() transaction.Producer {
 	return s.Producer
 }
 
-// Marker describes the markers that end a transaction.
+// Marker describes the control batch that commits or aborts a transaction in each of its partitions.
 type Marker struct {
 	Producer transaction.Producer
 	Commit   bool
-	// Bumped reports that the marker's epoch is higher than that of the records.
+	// Bumped reports that the marker's epoch is higher than that of the transaction's records.
 	Bumped bool
 }
 
@@ -91,9 +92,10 @@ func (s *State) Complete(now time.Time) *State {
 	return next
 }
 
-// OrphanMarker examines a transaction that is open in a partition. It returns the marker to
-// write, and true, if the coordinator would never end it. That happens when the store has
-// lost a marker or the coordinator's state, as it can in a power failure. s may be nil.
+// OrphanMarker examines a transaction that is open in a partition. If the coordinator would
+// never end that transaction, it is an "orphan", and OrphanMarker returns the marker to write and
+// true. Orphans arise when the store has lost a marker or the coordinator's state, as it can in a
+// power failure. s may be nil.
 func (s *State) OrphanMarker(p transaction.Producer, partition transaction.Partition) (Marker, bool) {
 	if s.Open() && s.Has(partition) && (p == s.Producer || p == s.Previous) {
 		return Marker{}, false

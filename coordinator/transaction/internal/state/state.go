@@ -30,12 +30,12 @@ const lastEpoch = math.MaxInt16 - 1
 type State struct {
 	Phase    transaction.State
 	Producer transaction.Producer
-	// Previous is the identity before the latest epoch bump, which a retried request
-	// still carries. It is NoProducer once the new identity has begun a transaction, and
-	// after a new instance has taken over.
+	// Previous is the producer ID and epoch before the latest epoch bump, which a retried
+	// request still carries. It is NoProducer once a transaction has begun with the new
+	// epoch, and after a new instance of the producer has taken over the transactional ID.
 	Previous transaction.Producer
-	// NextProducerID is the producer ID that replaces an exhausted one when the prepared
-	// transaction completes, or -1.
+	// NextProducerID is the producer ID to switch to when the prepared transaction
+	// completes, because the current one has run out of epochs. Otherwise it is -1.
 	NextProducerID int64
 	Timeout        time.Duration
 	// Started is when the latest transaction of any of the ID's producers began, or zero.
@@ -59,7 +59,7 @@ func (s *State) NeedsProducerID() bool { return s == nil || s.Producer.Epoch >= 
 // Open reports whether a transaction has begun and is not yet complete.
 func (s *State) Open() bool { return s != nil && s.Phase.Open() }
 
-// Prepared reports whether a transaction is decided but not yet complete.
+// Prepared reports whether a transaction is in PrepareCommit or PrepareAbort.
 func (s *State) Prepared() bool { return s != nil && s.Phase.Prepared() }
 
 // Has reports whether a partition is part of the open transaction.

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// Open starts a store in memory that is closed when the test ends. Each change
-// may set options, such as a clock.
+// Open starts a store in memory that is closed when the test ends. Each function
+// in changes may modify the config and options first, for example to set a clock.
 func Open(t testing.TB, changes ...func(*embedded.Config, *embedded.Options)) *embedded.Store {
 	t.Helper()
 	cfg, opts := embedded.DefaultConfig(), embedded.Options{FS: vfs.NewMem()}

@@ -1,5 +1,5 @@
-// Package changes describes admin requests and their outcomes for the audit log. It copies
-// only the fields that it names, and never an error message, so that no secret is logged.
+// Package changes describes admin requests and their outcomes for the audit log. It copies only
+// explicitly listed fields, and never an error message, so that no secret is logged.
 package changes
 
 import (
@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// maxDetails bounds the details of one change. It exceeds the number of topic configs.
+	// maxDetails is the most details, such as configs or partitions, that are listed for one change.
+	// It exceeds the number of topic configs.
 	maxDetails = 64
 	// The estimated memory of a change with its result, and of each of its details, in bytes.
 	changeMemory, detailMemory = 256, 64
@@ -164,8 +165,8 @@ func (l *List) addChanges(req kmsg.Request) bool {
 
 var scramMechanisms = map[int8]string{1: "SCRAM-SHA-256", 2: "SCRAM-SHA-512"}
 
-// plainSuffixes end the names of the configs whose values are logged. Any other value may be a
-// secret: clients send configs that the gateway does not know, and plugins add their own.
+// A config's value is logged only if its name ends in one of the plainSuffixes. Any other value may
+// be a secret: clients send configs that the gateway does not know, and plugins add their own.
 var plainSuffixes = []string{".ms", ".bytes", ".messages", ".policy", ".type", ".enable", ".replicas", ".ratio"}
 
 // config describes a config, with its value only if that cannot be a secret.
@@ -192,7 +193,8 @@ func quota(op kmsg.AlterClientQuotasRequestEntryOp) string {
 	return "SET " + op.Key + "=" + strconv.FormatFloat(op.Value, 'f', -1, 64)
 }
 
-// entity names a quota's entity, whatever the order of its parts.
+// entity formats a quota's entity, such as "client-id=a,user=b". The parts are sorted, so that a
+// request and its response give the same string.
 func entity[E kmsg.AlterClientQuotasRequestEntryEntity | kmsg.AlterClientQuotasResponseEntryEntity](parts []E) string {
 	names := describeEach(parts, func(e E) string {
 		part := kmsg.AlterClientQuotasRequestEntryEntity(e)

@@ -7,7 +7,8 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Pebble stores a CRC-32C rotated by checksumShift, plus checksumDelta.
+// Pebble's checksum is a CRC-32C that is rotated left by checksumShift bits and then increased by
+// checksumDelta.
 const (
 	checksumShift = 17
 	checksumDelta = 0xa282ead8

@@ -16,7 +16,7 @@ import (
 // This file lists the files of a Pebble database, and reads from its manifest (Pebble's log of
 // changes to its set of files) which write-ahead logs are still needed.
 
-// firstSequence is the sequence number of the first key in a database.
+// firstSequence is the sequence number that Pebble gives to the first write in a database.
 const firstSequence = 10
 
 // directory is the list of a database's files.
@@ -60,7 +60,7 @@ type numbered struct {
 	number uint64
 }
 
-// withSuffix returns the files that have the suffix and a number of at least from, in order.
+// withSuffix returns the files that have the suffix and a number of at least from, sorted by number.
 func (d directory) withSuffix(suffix string, from uint64) (files []numbered) {
 	for _, name := range d.names {
 		stem, ok := strings.CutSuffix(name, suffix)
@@ -76,7 +76,7 @@ func (d directory) withSuffix(suffix string, from uint64) (files []numbered) {
 // has only the fields that tell which write-ahead logs and writes are still needed.
 type version struct {
 	firstLog     uint64 // the file number of the oldest log that is still needed
-	lastSequence uint64 // no key in a table has a higher sequence number
+	lastSequence uint64 // no key in a table (.sst file) has a higher sequence number
 }
 
 // The tags of the fields that a manifest record begins with.

@@ -21,15 +21,15 @@ var ErrDamaged = errors.New("damaged")
 
 const syncNote = "synced"
 
-// SyncNote returns data for pebble.Batch.LogData. It records that the batch with
-// this sequence number has reached the disk, so that Inspect knows that a power
-// failure cannot have torn the log before it.
+// SyncNote returns a note to write to the write-ahead log with pebble.Batch.LogData.
+// The note says that the batch with this sequence number has reached the disk. Inspect
+// then knows that a power failure cannot have torn the log before that batch.
 func SyncNote(sequence uint64) []byte {
 	return binary.BigEndian.AppendUint64([]byte(syncNote), sequence)
 }
 
 // Findings are irregularities that may or may not be damage. The caller decides, because that
-// depends on how the last process ended.
+// depends on whether the last process shut down cleanly, crashed or lost power.
 type Findings struct {
 	// NoLog means that there is no write-ahead log at all.
 	NoLog bool

@@ -21,8 +21,8 @@ const (
 	sectorSize     = 512
 )
 
-// The part of its record that a chunk holds. In a manifest, this is the chunk's type. In a
-// write-ahead log, the type is 4 higher.
+// These values say which part of its record a chunk holds. In a manifest, the value is the chunk's
+// type. In a write-ahead log, the type is 4 higher.
 const (
 	wholeChunk = iota + 1
 	firstChunk
@@ -37,11 +37,11 @@ type logFile struct {
 	number uint32
 }
 
-// logContent is what is intact in a logFile.
+// logContent holds the intact records of a logFile, and says where its damage begins.
 type logContent struct {
 	records              [][]byte
 	invalidAt            int  // position of the first invalid chunk, or -1
-	recordsBeforeInvalid int  // number of records that precede it; all, if there is none
+	recordsBeforeInvalid int  // number of records before invalidAt, or of all records if it is -1
 	closed               bool // the end-of-file marker of a write-ahead log was found
 }
 

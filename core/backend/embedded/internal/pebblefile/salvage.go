@@ -56,7 +56,7 @@ func Salvage(fs vfs.FS, path string) (map[string][]byte, error) {
 	values := map[string][]byte{}
 	for key, op := range latest {
 		live := op.kind == pebble.InternalKeyKindSet || op.kind == pebble.InternalKeyKindSetWithDelete
-		// A range deletion removes the older keys from r.key up to, but not including, r.value.
+		// A range deletion r removes the keys in [r.key, r.value) that were written before it.
 		for _, r := range rangeDeletes {
 			live = live && (r.sequence <= op.sequence || key < string(r.key) || key >= string(r.value))
 		}
@@ -136,8 +136,8 @@ func openTable(data []byte) (*sstable.Reader, error) {
 	return r, nil
 }
 
-// correctTable undoes one flipped bit in each data block, and reports whether it did.
-// A block is followed by a type byte, and a checksum of both.
+// correctTable undoes up to one flipped bit in each data block, and reports whether it undid any.
+// A block is followed by a type byte, and by a 4-byte checksum of the block and that byte.
 func correctTable(data []byte) (changed bool) {
 	r, err := openTable(data)
 	if err != nil {
