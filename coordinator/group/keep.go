@@ -143,9 +143,10 @@ func (g *Group) canSave(growth int64) bool {
 // canSaveAssignments reports whether the group can be saved with new assignments of the given
 // total size.
 func (g *Group) canSaveAssignments(bytes int64) bool {
-	return !g.persistent || g.bytes+bytes <= coordinator.MaxSavedState-stateBytes
+	names := int64(len(g.protocolType) + len(g.protocol) + len(g.leader.id))
+	return !g.persistent || stateBytes+names+g.bytes+bytes <= coordinator.MaxSavedState
 }
 
-// stateBytes is the allowance for the group's own fields in a saved state. The field Group.bytes
+// stateBytes is the allowance for the numbers in the header of a saved state. The field Group.bytes
 // counts only members and pending IDs.
 const stateBytes = 64

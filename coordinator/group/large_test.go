@@ -2,6 +2,7 @@ package group_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -88,6 +89,31 @@ func TestKeptGroupsCanBeSaved(t *testing.T) {
 	for n := range members {
 		require.Equal(t, coordinator.None, join(name(n), true, piece+100*n))
 	}
+}
+
+// The protocol type, the protocol and the leader's ID are saved too, and may be long.
+func TestLargestAcceptedAssignmentCanBeSavedWithLongNames(t *testing.T) {
+	t.Parallel()
+	cfg := coordinator.DefaultConfig()
+	cfg.InitialRebalanceDelay = 0
+	cfg.MaxMemberBytes = 2 * coordinator.MaxSavedState
+	long := strings.Repeat("x", 30_000)
+	g := group.NewKept("g", &cfg)
+	g.Step(epoch, group.Join{Call: 1, NewID: long, Room: grouptest.Plenty, Request: coordinator.JoinRequest{
+		Group: "g", SessionTimeout: 20 * time.Minute, RebalanceTimeout: time.Hour, ProtocolType: long,
+		Protocols: []coordinator.Protocol{{Name: long}},
+	}})
+	require.Equal(t, coordinator.CompletingRebalance, g.State())
+
+	assignment := make([]byte, coordinator.MaxSavedState)
+	for size := len(assignment); g.State() != coordinator.Stable; size -= 1000 {
+		require.Greater(t, size, len(assignment)-6*len(long), "an assignment that fits is rejected")
+		g.Step(epoch, group.Sync{Call: group.Call(size), Room: grouptest.Plenty, Request: coordinator.SyncRequest{
+			Group: "g", MemberID: long, Generation: g.Generation(),
+			Assignments: []coordinator.Assignment{{MemberID: long, Data: assignment[:size]}},
+		}})
+	}
+	require.LessOrEqual(t, len(g.Snapshot()), coordinator.MaxSavedState)
 }
 
 // Groups that are not persistent are limited only by the configuration.
