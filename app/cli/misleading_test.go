@@ -81,3 +81,24 @@ func TestCommandsThatCannotDoWhatTheySay(t *testing.T) {
 	}
 	require.Contains(t, run("groups describe g --json"), `"committed": 3`)
 }
+
+// An empty table or a JSON null would suggest that there are no topics.
+func TestTopicsPrintNothingIfTheirOffsetsAreDenied(t *testing.T) {
+	t.Parallel()
+	addr := gatewaytest.Start(t, plugin.New("denying", plugin.Around(func(
+		ctx context.Context, _ handler.Call, _ *kmsg.ListOffsetsRequest, next plugin.Next[*kmsg.ListOffsetsResponse],
+	) (*kmsg.ListOffsetsResponse, error) {
+		resp, err := next(ctx)
+		if err == nil {
+			resp.Topics[0].Partitions[0].ErrorCode = kerr.TopicAuthorizationFailed.Code
+		}
+		return resp, err
+	})))
+	_, err := execute(t, "topics", "create", "t", "--bootstrap", addr)
+	require.NoError(t, err)
+	for _, line := range []string{"topics list", "topics list --json", "topics describe t", "topics describe t --json"} {
+		out, err := execute(t, append(strings.Fields(line), "--bootstrap", addr)...)
+		require.ErrorContains(t, err, "TOPIC_AUTHORIZATION_FAILED", line)
+		require.Empty(t, out, line)
+	}
+}

@@ -101,7 +101,7 @@ func topicsList(o *options) *cobra.Command {
 }
 
 // summarize returns a row for each topic, with its number of records and its size.
-func summarize(ctx context.Context, admin adminClient, found kadm.TopicDetails) (topicRows, error) {
+func summarize(ctx context.Context, admin adminClient, found kadm.TopicDetails) (result, error) {
 	starts, ends, err := offsetBounds(ctx, admin, found.Names())
 	if err != nil {
 		return nil, err
@@ -242,7 +242,7 @@ func topicsDescribe(o *options) *cobra.Command {
 	return c
 }
 
-func describeTopics(ctx context.Context, admin adminClient, found kadm.TopicDetails) (topicDetailsList, error) {
+func describeTopics(ctx context.Context, admin adminClient, found kadm.TopicDetails) (result, error) {
 	starts, ends, err := offsetBounds(ctx, admin, found.Names())
 	if err != nil {
 		return nil, err
