@@ -34,14 +34,14 @@ func (r *route) serveAudited(ctx context.Context, from *Caller, call handler.Cal
 		key := kmsg.Key(r.spec.Key)
 		for c := range requested.Outcomes(resp) {
 			if c.Outcome == security.ChangeUnknown && call.Access != nil && !access.granted.Load() {
-				// The outcome is unknown, but the client passed no authorization check for a change, so
+				// The outcome is unknown, but no authorization check has allowed the client a change, so
 				// nothing has changed. The audit log limits the rate of refused changes, which keeps
 				// such a client from flooding it.
 				c.Outcome = security.ChangeRefused
 			}
 			// Kafka Streams deletes records all the time, so a successful DeleteRecords is logged
-			// only once for each connection and topic. Peer.First returns true only the first time
-			// that it gets a string on this connection.
+			// only once for each connection and topic. Peer.First reports whether its argument is
+			// new on this connection.
 			if key != kmsg.DeleteRecords || c.Outcome != security.ChangeMade || call.Peer.First("delete records "+c.Resource) {
 				call.Changed(key, c) // writes the change to the audit log
 			}

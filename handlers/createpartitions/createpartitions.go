@@ -2,9 +2,9 @@
 // raises the number of partitions of topics. Existing records and offsets stay where they are.
 // Version 2 is flexible; version 3 has the same fields, and may get THROTTLING_QUOTA_EXCEEDED.
 //
-// The whole request fails if its timeout is not positive, or if it adds more partitions than
-// one request may. Otherwise each topic succeeds or fails independently. With validate_only,
-// the same checks run but nothing is added.
+// If the client may alter any of the topics, the whole request fails if its timeout is not
+// positive, or if it adds more partitions than one request may. Otherwise each topic succeeds or
+// fails independently. With validate_only, the same checks run but nothing is added.
 package createpartitions
 
 import (
@@ -138,9 +138,9 @@ func (c creator) addPartitions(ctx context.Context, call handler.Call, t *kmsg.C
 	if req.ValidateOnly {
 		return topicadmin.Fault{}
 	}
-	// Fenced normally just calls the function. But the gateway's migration tool names a source
-	// cluster in a tagged field. Fenced then adds the partitions only if the topic is still a mirror
-	// (a read-only copy) of that cluster's topic.
+	// The gateway's migration tool names a source cluster in a tagged field. In that case,
+	// mirror.Fenced calls GrowTopic only if the topic is still a mirror (a read-only copy) of that
+	// cluster's topic. For any other client, it always calls GrowTopic.
 	err := mirror.Fenced(ctx, c.topics, found.topic, &t.UnknownTags, func() error { return c.topics.GrowTopic(ctx, found.topic.ID, t.Count) })
 	if errors.Is(err, backend.ErrPartitionCount) { // a concurrent request added partitions first
 		return topicadmin.Refuse(kerr.InvalidPartitions, "%v", backend.ErrPartitionCount)

@@ -40,8 +40,9 @@ func checks() []handler.Check {
 	broker := topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	client := topicadmin.TopicCheck(kmsg.ACLOperationDescribe)
 	// The topic check is made only if the cluster check fails, so a denial always has the topic
-	// check's error code. The When field documents the condition under which a check is made.
-	broker.Code, client.When = client.Code, "the previous check is denied"
+	// check's error code.
+	broker.Code = client.Code
+	client.When = "the previous check is denied" // for the documentation
 	return []handler.Check{broker, client}
 }
 

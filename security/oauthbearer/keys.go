@@ -25,8 +25,8 @@ const (
 	maxKeys = 100
 	// fetchTimeout bounds one load of the key set.
 	fetchTimeout = 10 * time.Second
-	// minReloadInterval is the minimum time between two loads, so that tokens with
-	// unknown key IDs cannot make the gateway flood the issuer.
+	// minReloadInterval is how long after a load a token with an unknown key ID can
+	// cause another, so that such tokens cannot make the gateway flood the issuer.
 	minReloadInterval = 10 * time.Second
 )
 
@@ -125,7 +125,7 @@ func fileError(err error) error { return fmt.Errorf("sasl.oauthbearer.jwks: %w",
 // Stop stops the background reloads.
 func (k *Keys) Stop() { k.watcher.Stop() }
 
-// watch reloads the set until ctx is done. It retries sooner after a failure.
+// watch reloads the set until ctx is done. After a failure, it retries every minReloadInterval.
 func (k *Keys) watch(ctx context.Context) {
 	failing := k.failed.Load()
 	for {

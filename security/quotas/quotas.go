@@ -26,9 +26,9 @@ type Quotas struct {
 	index    atomic.Pointer[index]
 	accounts *accounts // the recent usage of each client
 
-	// reloader reloads the list when the stored quotas may differ from it: after a change through
-	// another gateway, or a write whose outcome is unknown. Its lock is held for the whole of a
-	// change, including the write to the backend.
+	// reloader reads the stored quotas again when those in memory may be outdated: after a change
+	// through another gateway, or a write whose outcome is unknown. The reloader's lock is held for
+	// the whole of a change, including the write to the backend.
 	reloader *entrysync.Reader
 	mu       sync.RWMutex
 	list     map[string]security.QuotaEntry // by name of the stored entry; guarded by mu
@@ -52,7 +52,7 @@ func (q *Quotas) Close() { q.reloader.Close() }
 func (q *Quotas) Load(ctx context.Context) error { return q.reloader.Load(ctx) }
 
 func (q *Quotas) load(ctx context.Context) error {
-	stored, err := q.entries.Entries(ctx, kind) // this kind selects the entries that hold quotas
+	stored, err := q.entries.Entries(ctx, kind) // the constant kind selects the entries that hold quotas
 	if err != nil {
 		return fmt.Errorf("read the quotas: %w", err)
 	}

@@ -48,7 +48,7 @@ func trustedPKCS12(content []byte, password string) ([]*x509.Certificate, error)
 // least one such certificate. The pkcs12 library returns all certificates in file order, but not
 // their attributes. Java writes the key's chain consecutively, starting with leaf, so the
 // certificates outside that run are the marked ones. A certificate that could be either part of the
-// chain or marked is left out.
+// chain or marked is left out, unless no other certificate can be the marked one.
 func marked(certificates []*x509.Certificate, leaf *x509.Certificate) (found []*x509.Certificate) {
 	var lastInChain *x509.Certificate // the latest certificate of the chain, or nil outside the chain
 	for _, c := range certificates {

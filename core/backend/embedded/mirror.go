@@ -109,13 +109,13 @@ func (s *Store) Import(ctx context.Context, imports []backend.Import) []backend.
 		}
 		// deleteRecords moves the log start offset, which cannot pass the high watermark. With
 		// Config.Sync, the high watermark advances only after the sync, so this step comes last.
-		// Like Store.do, call keeps the store open while the function runs.
+		// The helper named call keeps the store open while deleteRecords runs.
 		start, err := call(s, func() (int64, error) { return s.retention.deleteRecords(in.Partition, newStart, in.Source) })
 		switch {
 		case result.Err != nil: // the error of the append takes precedence
 		case err == nil:
 			result.Bounds.Start = start
-		// The store was reopened after a disk error in the meantime, and has lost the new batches.
+		// Out of range means that the store was reopened after a disk error, and lost the new batches.
 		case errors.Is(err, backend.ErrOffsetOutOfRange):
 			result.Err = backend.ErrOutcomeUnknown
 		// ErrNotMirror is ignored: the topic was promoted after the batches were stored.

@@ -30,7 +30,8 @@ type offsetStore struct {
 
 // commit stores a group's offsets atomically. A negative offset deletes the stored one. A commit
 // with a MirrorSource was copied from another cluster, and is rejected unless its topic is still a
-// mirror, that is, a read-only copy, of the topic in that cluster.
+// mirror, that is, a read-only copy, of the topic in that cluster. Commits for topics that no
+// longer exist are skipped.
 func (o *offsetStore) commit(ctx context.Context, group string, commits []backend.Commit) error {
 	o.topics.committing.RLock()
 	defer o.topics.committing.RUnlock()
