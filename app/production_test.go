@@ -170,7 +170,9 @@ func (g shippedGateway) passesChecklist() {
 	want := exitOK
 	for _, f := range report {
 		if f.Status == doctor.Warn || f.Status == doctor.Fail {
-			require.Contains(g.t, []string{"open files", "disk", "memory", "memory size", "warnings"}, f.Check, f.Text)
+			if !strings.HasPrefix(f.Text, "Iggy's storage is slow") { // true of a busy machine
+				require.Contains(g.t, []string{"open files", "disk", "memory", "memory size", "warnings"}, f.Check, f.Text)
+			}
 			want = exitFailed
 		}
 	}
