@@ -3,10 +3,10 @@ package standintest
 import (
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
 // conn010 is the part of a connection that only server 0.10 has.
@@ -18,7 +18,7 @@ type conn010 struct {
 	evicted bool
 
 	waits   waits
-	sending sync.Mutex // held while a reply is written
+	sending iolock.Mutex // held while a reply is written
 }
 
 // handlers010 are those of server 0.9, except where the behavior has changed. Requests for
