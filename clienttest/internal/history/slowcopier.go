@@ -132,6 +132,20 @@ func (m *member) join(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// connect creates a client if there is none, and lets it discover the brokers. Otherwise franz-go asks
+// one random seed for the coordinator, without a retry, and could meet standbys many times in a row.
+func (m *member) connect(ctx context.Context) error {
+	if m.client != nil {
+		return nil
+	}
+	m.client = m.newClient(kgo.RequestRetries(3))
+	_, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, m.client)
+	if err != nil {
+		m.disconnect()
+	}
+	return err
+}
+
 func (m *member) disconnect() {
 	if m.client != nil {
 		m.client.Close()
@@ -147,8 +161,8 @@ func (m *member) leave(ctx context.Context) {
 }
 
 func (m *member) heartbeat(ctx context.Context) error {
-	if m.client == nil {
-		m.client = m.newClient(kgo.RequestRetries(3))
+	if err := m.connect(ctx); err != nil {
+		return err
 	}
 	request := &kmsg.ConsumerGroupHeartbeatRequest{
 		Group: m.group, MemberID: m.id, MemberEpoch: m.epoch, RebalanceTimeoutMillis: int32(rebalanceTimeout.Milliseconds()),
