@@ -21,10 +21,10 @@ type Refusal uint32
 
 func (r Refusal) Error() string { return fmt.Sprint("Iggy responded with status ", uint32(r)) }
 
-// elsewhere reports whether another node of a cluster may accept the request.
-func (r Refusal) elsewhere() bool {
-	const notAdmitted = 58
-	return r == notAdmitted || r == notPrimary
+// needsNewConnection reports whether another node of a cluster, or a new session, may accept the request.
+func (r Refusal) needsNewConnection() bool {
+	const unauthenticated, notAdmitted = 40, 58
+	return r == unauthenticated || r == notAdmitted || r == notPrimary
 }
 
 // Native is Iggy's root user with a client of its own, for any version of a real or fake server or
@@ -102,7 +102,7 @@ func (n *Native) call(code uint32, body []byte) (reply []byte, err error) {
 			reply, err = n.exchange(code, body)
 		}
 		refusal, refused := errors.AsType[Refusal](err)
-		if err == nil || sent && refused && !refusal.elsewhere() {
+		if err == nil || sent && refused && !refusal.needsNewConnection() {
 			return reply, err
 		}
 		n.Close()
