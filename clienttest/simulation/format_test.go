@@ -53,7 +53,7 @@ func (p *plan) drawFormat(seed uint64, forced iggytest.Format) {
 // compress makes most of the workload's batches compressed ones.
 func (p plan) compress(c *history.Config) {
 	c.Padding, c.TopicConfigs = 100, map[string]*string{"compression.type": &p.TopicCodec}
-	c.Options = append(c.Options, kgo.ProducerBatchCompression(codecs[p.Codec].client))
+	c.Codec = new(codecs[p.Codec].client)
 }
 
 func (r *run) stream() string { return r.Gateways[0].Config.Iggy.Stream }

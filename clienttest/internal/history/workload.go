@@ -55,6 +55,9 @@ type Config struct {
 	Java []string
 	// Pause is the shortest time between two rounds of a client. Raise it to lower the load.
 	Pause time.Duration
+	// Codec replaces franz-go's default compression. It cannot be one of the Options, because each new
+	// client would write to the slice that the option holds.
+	Codec *kgo.CompressionCodec
 	// Options are added to those of every franz-go client. Raw connections use their kgo.Dialer too.
 	Options []kgo.Opt
 }
@@ -264,7 +267,7 @@ func (w *Workload) newProducer(kind string) *producer {
 
 // clientOptions make a client notice a fault soon and retry often.
 func (w *Workload) clientOptions() []kgo.Opt {
-	return append([]kgo.Opt{
+	options := []kgo.Opt{
 		kgo.SeedBrokers(w.config.Brokers...),
 		kgo.DefaultProduceTopic(w.config.Topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
@@ -279,7 +282,11 @@ func (w *Workload) clientOptions() []kgo.Opt {
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }),
 		kgo.FetchMaxWait(200 * time.Millisecond),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-	}, w.config.Options...)
+	}
+	if w.config.Codec != nil {
+		options = append(options, kgo.ProducerBatchCompression(*w.config.Codec))
+	}
+	return append(options, w.config.Options...)
 }
 
 func (w *Workload) newClient(options ...kgo.Opt) *kgo.Client {
