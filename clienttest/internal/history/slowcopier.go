@@ -3,12 +3,15 @@ package history
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // slowCopier is a copier with the worst timing: it has a transaction open through every fault.
@@ -60,6 +63,8 @@ func (c slowCopier) copy(ctx context.Context, m *member, index int, stall func()
 	commit := &kmsg.TxnOffsetCommitRequest{
 		TransactionalID: c.copier(index), ProducerID: id, ProducerEpoch: epoch, Group: c.group(), MemberID: m.id, Generation: m.epoch,
 	}
+	stopHeartbeats := m.heartbeatInBackground(ctx)
+	defer stopHeartbeats()
 	records, offsets, err := c.read(ctx, client)
 	if err != nil {
 		return false
@@ -69,6 +74,7 @@ func (c slowCopier) copy(ctx context.Context, m *member, index int, stall func()
 	if !attempt.ok(Produce, client.BeginTransaction()) || !attempt.ok(Produce, client.ProduceSync(ctx, copiesOf(records)...).FirstErr()) {
 		return false
 	}
+	stopHeartbeats()
 	stall()
 	for err = sendOffsets(ctx, client, commit); retriable(err) && c.recorder.rest(ctx, longPause); {
 		err = sendOffsets(ctx, client, commit)
@@ -130,6 +136,22 @@ func (m *member) join(ctx context.Context) error {
 		}
 	}
 	return ctx.Err()
+}
+
+// heartbeatInBackground keeps the session alive during work that may take longer than its timeout. It
+// does not join again if the member is removed. The caller must not use m until it has called stop.
+func (m *member) heartbeatInBackground(ctx context.Context) (stop func()) {
+	var running sync.WaitGroup
+	stopping, cancel := context.WithCancel(ctx)
+	running.Go(func() {
+		for m.epoch != 0 && backoff.Sleep(stopping, time.Second) == nil {
+			_ = m.heartbeat(ctx)
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // connect creates a client if there is none, and lets it discover the brokers. Otherwise franz-go asks
