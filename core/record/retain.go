@@ -21,6 +21,10 @@ func (b Batch) DeleteHorizon() (ms int64, ok bool) {
 // Retainer rewrites batches without some of their records, as log compaction does.
 // It keeps memory from one batch to the next; one goroutine at a time may use it.
 type Retainer struct {
+	// Shorten makes a new batch end with its last record, instead of spanning the old offsets.
+	// Its last sequence number changes too, so it is for readers and not for the log.
+	Shorten bool
+
 	build Builder
 	kept  []bool // of the records that Select has seen
 	count int    // of those that are kept
@@ -62,12 +66,15 @@ func (t *Retainer) Append(ctx context.Context, dst []byte, b Batch, horizon int6
 		attributes |= horizonBit
 	}
 	t.build.Begin(dst, start)
-	shift, i := b.BaseTimestamp-start.BaseTimestamp, 0
+	shift, i, lastDelta := b.BaseTimestamp-start.BaseTimestamp, 0, b.LastOffsetDelta
 	// What Select took is not too long.
 	err := b.Read(ctx, math.MaxInt32, func(r *Record) error {
 		if t.kept[i] {
 			r.TimestampDelta += shift
 			t.build.Add(r)
+			if t.Shorten {
+				lastDelta = r.OffsetDelta
+			}
 		}
 		i++
 		return nil
@@ -75,7 +82,7 @@ func (t *Retainer) Append(ctx context.Context, dst []byte, b Batch, horizon int6
 	if err != nil {
 		return dst, err
 	}
-	out := t.build.Finish(b.LastOffsetDelta)
+	out := t.build.Finish(lastDelta)
 	sealRebuilt(out[len(dst):], b, attributes)
 	return out, nil
 }

@@ -55,7 +55,8 @@ func configured(configs ...string) func(*fakes) {
 	return func(f *fakes) { f.configs = append(f.configs, configs...) }
 }
 
-// batchTest runs a test in virtual time.
+// batchTest runs a test in virtual time. The test must not use zstd: its pooled decoders have channels,
+// which belong to the synctest bubble that created them.
 func batchTest(t *testing.T, test func(t *testing.T, f *txnFakes), prepare ...func(*fakes)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { test(t, newBatchFakes(t, prepare...)) })
@@ -270,35 +271,35 @@ func TestSkippedPositionsLeaveNoGapInOffsets(t *testing.T) {
 }
 
 func TestUncachedBatchesAreServedAsStored(t *testing.T) {
-	batchTest(t, func(t *testing.T, f *txnFakes) {
-		var want []byte
-		for i, codec := range []record.Codec{record.None, record.Gzip, record.Snappy, record.LZ4, record.Zstd} {
-			b := by(1, int32(100*i), numbers(100)...).Compressed(codec)
-			require.Equal(t, storedAt(int64(100*i)), f.append(0, b))
-			payload := f.message(int64(i)).Payload
-			require.Equal(t, b.Bytes()[16:], payload[16:], "all after the leader epoch is the producer's")
-			want = append(want, payload...)
-		}
-		f.again()
-		got, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: 50, MaxBytes: manyBytes})
-		require.NoError(t, err)
-		require.Equal(t, want, got)
-	})
+	t.Parallel()
+	f := newBatchFakes(t)
+	var want []byte
+	for i, codec := range []record.Codec{record.None, record.Gzip, record.Snappy, record.LZ4, record.Zstd} {
+		b := by(1, int32(100*i), numbers(100)...).Compressed(codec)
+		require.Equal(t, storedAt(int64(100*i)), f.append(0, b))
+		payload := f.message(int64(i)).Payload
+		require.Equal(t, b.Bytes()[16:], payload[16:], "all after the leader epoch is the producer's")
+		want = append(want, payload...)
+	}
+	f.again()
+	got, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: 50, MaxBytes: manyBytes})
+	require.NoError(t, err)
+	require.Equal(t, want, got)
 }
 
 func TestBatchesFollowTheTopicsCodecAndTime(t *testing.T) {
-	batchTest(t, func(t *testing.T, f *txnFakes) {
-		appended := f.append(0, recordtest.Values(numbers(100)...).Compressed(record.Gzip))
-		require.NoError(t, appended.Err)
-		cached, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), MaxBytes: manyBytes})
-		require.NoError(t, err)
-		require.Equal(t, f.message(0).Payload, cached)
-		b, _, err := record.Parse(cached)
-		require.NoError(t, err)
-		require.True(t, b.ValidCRC() && b.LogAppendTime())
-		require.Equal(t, record.Zstd, b.Codec())
-		require.Equal(t, appended.AppendTime, b.MaxTimestamp)
-	}, configured("compression.type", "zstd", "message.timestamp.type", "LogAppendTime"))
+	t.Parallel()
+	f := newBatchFakes(t, configured("compression.type", "zstd", "message.timestamp.type", "LogAppendTime"))
+	appended := f.append(0, recordtest.Values(numbers(100)...).Compressed(record.Gzip))
+	require.NoError(t, appended.Err)
+	cached, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), MaxBytes: manyBytes})
+	require.NoError(t, err)
+	require.Equal(t, f.message(0).Payload, cached)
+	b, _, err := record.Parse(cached)
+	require.NoError(t, err)
+	require.True(t, b.ValidCRC() && b.LogAppendTime())
+	require.Equal(t, record.Zstd, b.Codec())
+	require.Equal(t, appended.AppendTime, b.MaxTimestamp)
 }
 
 func TestTransactionsInBatches(t *testing.T) {
@@ -331,7 +332,7 @@ func TestCompactionFiltersBatches(t *testing.T) {
 			for _, key := range strings.Split(keys, "") {
 				b = append(b, recordtest.Record{Key: []byte(key), Value: []byte(key)})
 			}
-			require.NoError(t, f.append(0, recordtest.New(b...).Compressed(record.Zstd)).Err)
+			require.NoError(t, f.append(0, recordtest.New(b...).Compressed(record.LZ4)).Err)
 			f.writes.write(0, natives("native"))
 		}
 		require.Len(t, f.consume(0, 0, manyBytes), 8)
@@ -346,6 +347,34 @@ func TestCompactionFiltersBatches(t *testing.T) {
 		require.EqualValues(t, 2, found.Offset)
 		require.ErrorIs(t, f.part(0).ForCleaner().DeleteSegment(t.Context()), errNativeMessages)
 	}, configured("cleanup.policy", "compact", "segment.ms", "1000"))
+}
+
+// librdkafka's position would otherwise never reach the end of a log whose last records are hidden.
+func TestCompactedBatchEndsWithItsLastVisibleRecord(t *testing.T) {
+	batchTest(t, func(t *testing.T, f *txnFakes) {
+		batch := recordtest.New(recordtest.Record{Key: []byte("a"), Value: []byte("a")}, recordtest.Record{Key: []byte("b")}, recordtest.Record{Key: []byte("c")})
+		require.NoError(t, f.append(0, batch.Compressed(record.Gzip)).Err)
+		c := cleaner.New(cleaner.Options{MaxKeys: 100, MaxStateBytes: 1 << 20, Now: time.Now, Log: f.opts.Log})
+		for range 3 { // tombstones are hidden after their retention
+			time.Sleep(time.Hour)
+			c.Round(t.Context(), []cleaner.Partition{{
+				ID: f.id(0), Log: f.part(0).ForCleaner(), Settings: func() cleaner.Settings { return cleaner.Settings{Config: f.topic.Config} },
+			}})
+		}
+		f.requireLog("0=a")
+
+		read := func(offset int64) []byte {
+			batches, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: offset, MaxBytes: manyBytes})
+			require.NoError(t, err)
+			return batches
+		}
+		visible, rest, err := record.Parse(read(0))
+		require.NoError(t, err)
+		require.Empty(t, rest)
+		require.True(t, visible.ValidCRC())
+		require.Zero(t, visible.LastOffset())
+		require.Equal(t, message.AppendGap(nil, 1, 2), read(1))
+	}, configured("cleanup.policy", "compact", "segment.ms", "1000", "delete.retention.ms", "1000"))
 }
 
 func TestRetentionAndDeleteRecordsInBatches(t *testing.T) {

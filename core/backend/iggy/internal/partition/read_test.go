@@ -74,7 +74,7 @@ func TestTailIsServedFromTheCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newReaderFakes(t, 1)
 		f.bounds(0)
-		first := f.produce(0, recordtest.Values("a", "b").Compressed(record.Zstd), 1)
+		first := f.produce(0, recordtest.Values("a", "b").Compressed(record.LZ4), 1)
 		second := f.produce(0, recordtest.Values("c"), 2)
 		f.records.polls()
 		want := append(bytes.Clone(first.Bytes), second.Bytes...)

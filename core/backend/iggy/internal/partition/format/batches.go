@@ -276,6 +276,9 @@ func (h *hiddenFilter) apply(ctx context.Context, b record.Batch, v batchcache.V
 	if err != nil || kept == 0 {
 		return nil, err
 	}
+	// librdkafka's position moves only to the offset after a record. If the batch ends there, the
+	// consumer asks for the hidden offsets that follow, and gets a gap marker.
+	h.retainer.Shorten = true
 	h.memory, err = h.retainer.Append(ctx, h.memory[:0], b, -1)
 	return h.memory, err
 }
