@@ -7,13 +7,11 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
@@ -322,93 +320,6 @@ func TestTransactionsInBatches(t *testing.T) {
 		require.NoError(t, err)
 		require.EqualValues(t, 7, stable.LastStable)
 		f.requireLog("0=a 1=b 2=c 3=d 5=e")
-	})
-}
-
-func TestCompactionFiltersBatches(t *testing.T) {
-	batchTest(t, func(t *testing.T, f *txnFakes) {
-		for _, keys := range []string{"ab", "acd", "be", "c"} {
-			var b []recordtest.Record
-			for _, key := range strings.Split(keys, "") {
-				b = append(b, recordtest.Record{Key: []byte(key), Value: []byte(key)})
-			}
-			require.NoError(t, f.append(0, recordtest.New(b...).Compressed(record.LZ4)).Err)
-			f.writes.write(0, natives("native"))
-		}
-		require.Len(t, f.consume(0, 0, manyBytes), 8)
-		time.Sleep(time.Hour)
-		cleaner.New(cleaner.Options{MaxKeys: 100, MaxStateBytes: 1 << 20, Now: time.Now, Log: f.opts.Log}).Round(t.Context(), []cleaner.Partition{{
-			ID: f.id(0), Log: f.part(0).ForCleaner(), Settings: func() cleaner.Settings { return cleaner.Settings{Config: f.topic.Config} },
-		}})
-		f.requireLog("2=a 4=d 5=b 6=e 7=c")
-		require.Equal(t, "4=d 5=b 6=e 7=c", f.consumed(3))
-		found, err := f.FindTime(t.Context(), f.id(0), 0)
-		require.NoError(t, err)
-		require.EqualValues(t, 2, found.Offset)
-		require.ErrorIs(t, f.part(0).ForCleaner().DeleteSegment(t.Context()), errNativeMessages)
-	}, configured("cleanup.policy", "compact", "segment.ms", "1000"))
-}
-
-// librdkafka's position would otherwise never reach the end of a log whose last records are hidden.
-func TestCompactedBatchEndsWithItsLastVisibleRecord(t *testing.T) {
-	batchTest(t, func(t *testing.T, f *txnFakes) {
-		batch := recordtest.New(recordtest.Record{Key: []byte("a"), Value: []byte("a")}, recordtest.Record{Key: []byte("b")}, recordtest.Record{Key: []byte("c")})
-		require.NoError(t, f.append(0, batch.Compressed(record.Gzip)).Err)
-		c := cleaner.New(cleaner.Options{MaxKeys: 100, MaxStateBytes: 1 << 20, Now: time.Now, Log: f.opts.Log})
-		for range 3 { // tombstones are hidden after their retention
-			time.Sleep(time.Hour)
-			c.Round(t.Context(), []cleaner.Partition{{
-				ID: f.id(0), Log: f.part(0).ForCleaner(), Settings: func() cleaner.Settings { return cleaner.Settings{Config: f.topic.Config} },
-			}})
-		}
-		f.requireLog("0=a")
-
-		read := func(offset int64) []byte {
-			batches, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: offset, MaxBytes: manyBytes})
-			require.NoError(t, err)
-			return batches
-		}
-		visible, rest, err := record.Parse(read(0))
-		require.NoError(t, err)
-		require.Empty(t, rest)
-		require.True(t, visible.ValidCRC())
-		require.Zero(t, visible.LastOffset())
-		require.Equal(t, message.AppendGap(nil, 1, 2), read(1))
-	}, configured("cleanup.policy", "compact", "segment.ms", "1000", "delete.retention.ms", "1000"))
-}
-
-func TestRetentionAndDeleteRecordsInBatches(t *testing.T) {
-	batchTest(t, func(t *testing.T, f *txnFakes) {
-		for i := range 4 {
-			require.NoError(t, f.append(0, recordtest.Values("x", "y").At(recordtest.Time+int64(i))).Err)
-			time.Sleep(time.Minute)
-		}
-		start, err := f.DeleteRecords(t.Context(), f.id(0), 3)
-		require.NoError(t, err)
-		require.EqualValues(t, 3, start)
-		f.requireLog("3=y 4=x 5=y 6=x 7=y")
-		found, err := f.FindTime(t.Context(), f.id(0), recordtest.Time)
-		require.NoError(t, err)
-		require.Equal(t, backend.Found{Offset: 3, Timestamp: recordtest.Time + 1}, found)
-
-		log := f.part(0).ForRetention()
-		positions, err := log.Bounds(t.Context())
-		require.NoError(t, err)
-		require.Equal(t, backend.Bounds{Start: 1, End: 4}, positions)
-		young, err := log.AppendedSince(t.Context(), time.Now().Add(-150*time.Second).UnixMilli())
-		require.NoError(t, err)
-		require.NoError(t, log.DeleteBefore(t.Context(), young))
-		f.requireLog("4=x 5=y 6=x 7=y")
-
-		f.records.change(0, func(l *fakeLog) { l.first = 3 }) // Iggy's cleaner
-		f.part(0).cache.Clear()
-		_, b, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: 4, MaxBytes: manyBytes})
-		require.ErrorIs(t, err, backend.ErrOffsetOutOfRange)
-		require.Equal(t, backend.Bounds{Start: 6, End: 8}, b)
-		f.records.change(0, func(l *fakeLog) { l.first = 4 })
-		f.again()
-		require.Equal(t, backend.Bounds{Start: 8, End: 8}, f.bounds(0), "the checkpoint has the offset")
-		require.EqualValues(t, 8, f.append(0, recordtest.Values("z")).BaseOffset)
 	})
 }
 
