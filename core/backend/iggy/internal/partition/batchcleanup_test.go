@@ -14,6 +14,17 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
+// compactHourly runs rounds of one cleaner on partition 0, each after an hour of virtual time.
+func compactHourly(t *testing.T, f *txnFakes, rounds int) {
+	c := cleaner.New(cleaner.Options{MaxKeys: 100, MaxStateBytes: 1 << 20, Now: time.Now, Log: f.opts.Log})
+	for range rounds {
+		time.Sleep(time.Hour)
+		c.Round(t.Context(), []cleaner.Partition{{
+			ID: f.id(0), Log: f.part(0).ForCleaner(), Settings: func() cleaner.Settings { return cleaner.Settings{Config: f.topic.Config} },
+		}})
+	}
+}
+
 func TestCompactionFiltersBatches(t *testing.T) {
 	batchTest(t, func(t *testing.T, f *txnFakes) {
 		for _, keys := range []string{"ab", "acd", "be", "c"} {
@@ -25,10 +36,7 @@ func TestCompactionFiltersBatches(t *testing.T) {
 			f.writes.write(0, natives("native"))
 		}
 		require.Len(t, f.consume(0, 0, manyBytes), 8)
-		time.Sleep(time.Hour)
-		cleaner.New(cleaner.Options{MaxKeys: 100, MaxStateBytes: 1 << 20, Now: time.Now, Log: f.opts.Log}).Round(t.Context(), []cleaner.Partition{{
-			ID: f.id(0), Log: f.part(0).ForCleaner(), Settings: func() cleaner.Settings { return cleaner.Settings{Config: f.topic.Config} },
-		}})
+		compactHourly(t, f, 1)
 		f.requireLog("2=a 4=d 5=b 6=e 7=c")
 		require.Equal(t, "4=d 5=b 6=e 7=c", f.consumed(3))
 		found, err := f.FindTime(t.Context(), f.id(0), 0)
@@ -43,13 +51,7 @@ func TestCompactedBatchEndsWithItsLastVisibleRecord(t *testing.T) {
 	batchTest(t, func(t *testing.T, f *txnFakes) {
 		batch := recordtest.New(recordtest.Record{Key: []byte("a"), Value: []byte("a")}, recordtest.Record{Key: []byte("b")}, recordtest.Record{Key: []byte("c")})
 		require.NoError(t, f.append(0, batch.Compressed(record.Gzip)).Err)
-		c := cleaner.New(cleaner.Options{MaxKeys: 100, MaxStateBytes: 1 << 20, Now: time.Now, Log: f.opts.Log})
-		for range 3 { // tombstones are hidden after their retention
-			time.Sleep(time.Hour)
-			c.Round(t.Context(), []cleaner.Partition{{
-				ID: f.id(0), Log: f.part(0).ForCleaner(), Settings: func() cleaner.Settings { return cleaner.Settings{Config: f.topic.Config} },
-			}})
-		}
+		compactHourly(t, f, 3) // tombstones are hidden after their retention
 		f.requireLog("0=a")
 
 		read := func(offset int64) []byte {
