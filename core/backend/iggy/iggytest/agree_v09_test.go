@@ -154,6 +154,27 @@ func TestAgree09Send(t *testing.T) {
 	})
 }
 
+// The gateway relies on this while responses are slow.
+func TestAgree09RequestMayFollowAPing(t *testing.T) {
+	agree09(t, func(t *testing.T, server iggytest.Server) {
+		p := login09(t, server)
+		p.createTopic("t", saveAll)
+		for offset := range 100 {
+			ping, send := p.Next(wiretest.Ping, nil), p.Next(wiretest.SendMessages, vsrtest.SendBody("s", "t", 0, messages("a")...))
+			_, err := p.Write(append(ping.Bytes(), send.Bytes()...))
+			require.NoError(t, err)
+			reply, err := vsrtest.ReadReply(p, ping)
+			require.NoError(t, err)
+			require.Zero(t, reply.Status)
+			require.Empty(t, reply.Body)
+			reply, err = vsrtest.ReadReply(p, send)
+			require.NoError(t, err)
+			require.Len(t, reply.Body, 24)
+			require.EqualValues(t, offset, binary.LittleEndian.Uint64(reply.Body[16:]))
+		}
+	})
+}
+
 func TestAgree09FullDiskHangsTheServer(t *testing.T) {
 	agree09(t, func(t *testing.T, server iggytest.Server) {
 		p := login09(t, server)

@@ -55,8 +55,8 @@ type Conn struct {
 
 	awaited   atomic.Pointer[exchange]
 	responses chan Response
-	// pingsAhead counts the responses that precede the awaited one.
-	pingsAhead atomic.Int32
+	// ahead is a ping whose response precedes the awaited one.
+	ahead atomic.Pointer[sentPing]
 
 	closing sync.Once
 	cause   error         // valid once closed is closed
@@ -70,6 +70,12 @@ type exchange struct {
 	payload [][]byte
 	number  uint64
 	buf     []byte // optional memory for the response
+}
+
+// sentPing is a ping that a request may follow before its response has arrived.
+type sentPing struct {
+	number   uint64
+	answered chan struct{} // closed by the response
 }
 
 func newConn(socket net.Conn, protocol Protocol, session Session, maxReply int64) *Conn {
@@ -152,13 +158,17 @@ func (c *Conn) exchange(e *exchange) (Response, error) {
 	}
 }
 
-// pingAhead sends a ping, and lets the next request follow before the response. The server must
-// respond in order.
-func (c *Conn) pingAhead() {
-	c.pingsAhead.Add(1)
-	if _, err := c.socket.Write(c.protocol.Ping()); err != nil {
+// pingAhead sends a ping, and lets one request follow before the response; see Options.PipelinedPings.
+// The response closes the channel, unless it is an error, which closes the connection.
+// No earlier ping may be ahead: without request numbers, the responses would be mixed up.
+func (c *Conn) pingAhead() (answered <-chan struct{}) {
+	frame := c.protocol.Ping()
+	ping := &sentPing{number: c.session.Seal(frame), answered: make(chan struct{})}
+	c.ahead.Store(ping)
+	if _, err := c.socket.Write(frame); err != nil {
 		c.close(fmt.Errorf("writing to the Iggy server: %w", err))
 	}
+	return ping.answered
 }
 
 // write returns false only if no byte can have reached the server.
@@ -197,10 +207,12 @@ func (c *Conn) read() error {
 		if header.BodySize > c.maxReply {
 			return fmt.Errorf("%w: %d bytes", driver.ErrReplyTooLarge, header.BodySize)
 		}
-		if c.pingsAhead.Load() > 0 {
-			if c.pingsAhead.Add(-1); header != (Header{}) {
-				err = fmt.Errorf("the Iggy server responded to a ping with status %d", header.Status)
+		if ping := c.ahead.Load(); ping != nil && ping.number == header.Number {
+			if header.Status != 0 || header.BodySize != 0 {
+				return fmt.Errorf("the Iggy server responded to a ping with status %d and %d bytes", header.Status, header.BodySize)
 			}
+			c.ahead.CompareAndSwap(ping, nil)
+			close(ping.answered)
 		} else if e := c.awaited.Load(); e != nil && e.number == header.Number {
 			err = c.deliver(in, e, raw, header)
 		} else if err = c.protocol.Unsolicited(raw); err == nil {

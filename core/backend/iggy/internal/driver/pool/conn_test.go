@@ -32,8 +32,8 @@ func TestReadBody(t *testing.T) {
 func TestPingAhead(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct{ pong, err string }{
-		"the ping succeeds": {pong: ".\x00\x00\x00"},
-		"the ping fails":    {pong: ".\x00\x07\x00", err: "responded to a ping"},
+		"the ping succeeds": {pong: ".\x00\x01\x00"},
+		"the ping fails":    {pong: "!\x00\x01\x00", err: "responded to a ping"},
 	} {
 		near, far := net.Pipe()
 		c := newConn(near, new(toy), new(toySession), 0)

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// pings fires when a connection needs a ping. Requests wait for a ping, so there are fewer while
-// responses are slow, and the connections of a lane do not all send theirs together.
+// pings fires when a connection needs a ping. If requests have to wait for a ping, there are fewer
+// while responses are slow, and the connections of a lane do not all send theirs together.
 type pings struct {
 	*time.Timer
 	// required is Options.OnlyPingsCount. latest is then when even a busy connection has to ping.

@@ -51,8 +51,11 @@ type Options struct {
 	Priority bool
 	// LoginsBlock extends the timeouts of requests while one of the pool's logins runs.
 	LoginsBlock bool
-	// OnlyPingsCount is true if the server takes no other request for a heartbeat. It must respond in order.
+	// OnlyPingsCount is true if the server takes no other request for a heartbeat.
 	OnlyPingsCount bool
+	// PipelinedPings is true if the server gives a ping an empty response before it begins the
+	// connection's next request. While responses are slow, requests then do not wait for pings.
+	PipelinedPings bool
 	// Diagnose optionally looks for a wrong setting behind a failure to connect at startup.
 	// It returns a better error, or the given one.
 	Diagnose func(context.Context, transport.Dialer, error) error

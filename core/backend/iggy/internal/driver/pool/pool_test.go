@@ -28,7 +28,7 @@ const (
 )
 
 // toy is a protocol whose sessions outlive connections. A request is a letter, a u8 session and
-// a u16 number. The response is a copy of it.
+// a u16 number. The response is a copy of it, or has the letter ! for an error.
 type toy struct{ sessions atomic.Uint32 }
 
 func request(letter byte) []byte { return []byte{letter, 0, 0, 0} }
@@ -39,7 +39,11 @@ func (*toy) Judge(*Request, Response) (Verdict, error) { return Answered, nil }
 func (*toy) Ping() []byte                              { return request('.') }
 func (p *toy) NewSession() Session                     { return &toySession{id: byte(p.sessions.Add(1))} }
 func (*toy) ParseHeader(b []byte) (Header, error) {
-	return Header{Number: uint64(binary.LittleEndian.Uint16(b[2:]))}, nil
+	header := Header{Number: uint64(binary.LittleEndian.Uint16(b[2:]))}
+	if b[0] == '!' {
+		header.Status = 1
+	}
+	return header, nil
 }
 
 type toySession struct {

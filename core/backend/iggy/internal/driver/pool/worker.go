@@ -165,12 +165,15 @@ func (w *worker) serve(ctx context.Context, c *Conn, allowed <-chan struct{}) {
 			pings.postpone()
 		case <-pings.C:
 			began := time.Now()
-			if w.lane == Priority && pings.required && w.took >= slowRequest && c.pingsAhead.Load() == 0 {
-				c.pingAhead() // if the server hangs, the next request or ping times out
+			if p.opts.PipelinedPings && w.took >= slowRequest && c.ahead.Load() == nil {
+				pings.sent(began) // it delays no request, so the usual interval applies
+				if call := w.pingAhead(c, timer, shared, pinned); call != nil {
+					w.answer(c, timer, call)
+				}
 			} else {
 				_, _ = w.execute(c, timer, &Request{Frame: p.protocol.Ping(), Name: NamePing})
+				pings.sent(began)
 			}
-			pings.sent(began)
 		case <-c.closed:
 		case <-ctx.Done():
 		}
@@ -179,6 +182,32 @@ func (w *worker) serve(ctx context.Context, c *Conn, allowed <-chan struct{}) {
 		limit := time.AfterFunc(closeGrace, func() { c.close(errClosed) })
 		defer limit.Stop()
 		w.session.Close(c)
+	}
+}
+
+// pingAhead pings a slow server, and returns a call that arrives before the response, or nil. That
+// call's own response or timeout then shows whether the server is alive. Once the ping has taken
+// twice the last round trip, the connection may be dead, and calls are left to the others.
+func (w *worker) pingAhead(c *Conn, timer *watchdog, shared, pinned <-chan *call) *call {
+	start := w.pool.timeouts.now()
+	timer.arm(start)
+	defer timer.disarm()
+	answered, overdue := c.pingAhead(), time.After(2*w.took)
+	for {
+		select {
+		case call := <-shared:
+			return call
+		case call := <-pinned:
+			return call
+		case <-overdue:
+			shared, pinned = nil, nil
+		case <-answered:
+			w.observe(NamePing, start, nil)
+			return nil
+		case <-c.closed:
+			w.observe(NamePing, start, c.cause)
+			return nil
+		}
 	}
 }
 
@@ -253,16 +282,22 @@ func (w *worker) roundTrip(c *Conn, timer *watchdog, r *Request, e *exchange) (R
 	timer.arm(start)
 	response, err := c.exchange(e)
 	timer.disarm()
+	w.observe(r.Name, start, err)
+	return response, err
+}
+
+// observe records a round trip that has just ended.
+func (w *worker) observe(name Name, start time.Duration, err error) {
+	p := w.pool
 	end := p.timeouts.now()
 	w.took = end - start
-	p.opts.Metrics.Observe(r.Name, w.took)
+	p.opts.Metrics.Observe(name, w.took)
 	if err == nil {
 		p.state.responded(end)
 	} else if errors.Is(err, transport.ErrTimeout) {
 		p.opts.Metrics.timeouts.Inc()
 		p.state.timedOut(start)
 	}
-	return response, err
 }
 
 func (w *worker) judge(r *Request, response Response) (Verdict, error) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,26 +12,122 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 )
 
-// Nothing waits for the response to a ping that is sent ahead, and no request follows it.
-func TestIdleConnectionTimesOutAfterAPingAhead(t *testing.T) {
+// unnumbered is a session without request numbers, as those of Iggy 0.8 are.
+type unnumbered struct{ toySession }
+
+func (*unnumbered) Seal([]byte) uint64 { return 0 }
+func (*unnumbered) Close(*Conn)        {}
+
+// slowConn is a worker whose last request was slow. The test plays the server.
+type slowConn struct {
+	t        *testing.T
+	worker   *worker
+	conn     *Conn
+	server   net.Conn
+	requests chan []byte // that the server has received
+}
+
+// withSlowConn runs a test in virtual time, from the moment at which the server has the first ping.
+func withSlowConn(t *testing.T, session Session, test func(t *testing.T, s slowConn, ping []byte)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg := config("127.0.0.1:1") // the pool is not started
-		cfg.RequestTimeout = time.Second
+		cfg.RequestTimeout = 5 * pingInterval
 		p := newPool(t, cfg, zap.NewNop())
-		p.opts.OnlyPingsCount = true
+		p.opts.PipelinedPings = true
 		near, far := net.Pipe()
-		go func() { _, _ = io.Copy(io.Discard, far) }()
-		w := &worker{pool: p, lane: Priority, session: new(toySession), took: slowRequest}
-		c := newConn(near, p.protocol, w.session, 0)
-		ctx, cancel := context.WithTimeout(t.Context(), soon)
-		defer cancel()
-		w.serve(ctx, c, nil)
-		c.shutdown()
-		require.ErrorIs(t, c.cause, transport.ErrTimeout)
-		require.EqualValues(t, 1, c.pingsAhead.Load())
+		w := &worker{pool: p, lane: Send, metrics: p.opts.Metrics.ofLane(Send), pinned: make(chan *call), session: session, took: slowRequest}
+		s := slowConn{t, w, newConn(near, p.protocol, session, 0), far, make(chan []byte, 10)}
+		allowed := make(chan struct{})
+		close(allowed)
+		var running sync.WaitGroup
+		running.Go(s.receive)
+		running.Go(func() { w.serve(context.Background(), s.conn, allowed) })
+		defer running.Wait()
+		defer s.conn.shutdown()
+		test(t, s, <-s.requests)
+	})
+}
+
+func (s slowConn) receive() {
+	for {
+		frame := make([]byte, 4)
+		if _, err := io.ReadFull(s.server, frame); err != nil {
+			return
+		}
+		s.requests <- frame
+	}
+}
+
+// respond returns when the worker has dealt with the response.
+func (s slowConn) respond(request []byte) {
+	_, err := s.server.Write(request)
+	require.NoError(s.t, err)
+	synctest.Wait()
+}
+
+// offer gives the worker a request, and reports whether it is taken at once.
+func (s slowConn) offer(r Request) (_ *call, taken bool) {
+	c := &call{Request: r, done: make(chan error, 1)}
+	synctest.Wait()
+	select {
+	case s.worker.pinned <- c:
+		return c, true
+	default:
+		return nil, false
+	}
+}
+
+func TestRequestDoesNotWaitForASlowPing(t *testing.T) {
+	for name, session := range map[string]Session{"with request numbers": new(toySession), "without": new(unnumbered)} {
+		t.Run(name, func(t *testing.T) {
+			withSlowConn(t, session, func(t *testing.T, s slowConn, ping []byte) {
+				c, taken := s.offer(Request{Frame: request('a'), Name: NameSend})
+				require.True(t, taken)
+				sent := <-s.requests
+				s.respond(ping)
+				require.Empty(t, c.done, "the response to the ping is not that to the request")
+				s.respond(sent)
+				require.NoError(t, <-c.done)
+				require.Equal(t, sent, c.response.Header)
+			})
+		})
+	}
+}
+
+func TestUnansweredSlowPingTimesOut(t *testing.T) {
+	withSlowConn(t, new(toySession), func(t *testing.T, s slowConn, _ []byte) {
+		time.Sleep(2 * slowRequest)
+		_, taken := s.offer(Request{Frame: request('a'), Name: NameSend})
+		require.False(t, taken, "the ping is overdue")
+		<-s.conn.closed
+		require.ErrorIs(t, s.conn.cause, transport.ErrTimeout)
+		require.Empty(t, s.requests, "the first ping has timed out")
+	})
+}
+
+func TestFastPingEndsPipelining(t *testing.T) {
+	withSlowConn(t, new(toySession), func(t *testing.T, s slowConn, ping []byte) {
+		require.NotNil(t, s.conn.ahead.Load())
+		s.respond(ping)
+		<-s.requests
+		require.Nil(t, s.conn.ahead.Load())
+	})
+}
+
+// A request that is rejected without being sent ends the wait for a ping, whose response is still due.
+func TestResponsesToTwoPingsAreNotMixedUp(t *testing.T) {
+	withSlowConn(t, new(unnumbered), func(t *testing.T, s slowConn, first []byte) {
+		rejected, taken := s.offer(Request{Frame: request('a'), Name: NameSend, Connection: 7})
+		require.True(t, taken)
+		require.ErrorIs(t, <-rejected.done, driver.ErrConnectionChanged)
+		second := <-s.requests
+		s.respond(first)
+		s.respond(second)
+		require.False(t, s.conn.isClosed())
 	})
 }

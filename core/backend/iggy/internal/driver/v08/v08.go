@@ -54,7 +54,8 @@ func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 	d.metrics = pool.NewMetrics(func() bool { return d.Up() }) // the pool does not exist yet
 	var err error
 	d.Pool, err = pool.New(cfg, protocol{cfg}, pool.Options{
-		Log: d.log, Metrics: d.metrics, Network: opts.Network, Generation: &d.generation, Priority: opts.PriorityStream != "", LoginsBlock: true, OnlyPingsCount: true,
+		Log: d.log, Metrics: d.metrics, Network: opts.Network, Generation: &d.generation, Priority: opts.PriorityStream != "",
+		LoginsBlock: true, OnlyPingsCount: true, PipelinedPings: true,
 	})
 	if err == nil {
 		err = d.metrics.Register(d.registry)

@@ -42,6 +42,7 @@ type Pool struct {
 func New(cfg driver.Config, dialect codec.Dialect, opts pool.Options) (*Pool, error) {
 	p := protocol{cfg, dialect}
 	opts.Diagnose = p.diagnose
+	opts.PipelinedPings = dialect != codec.V010 // see Ping
 	connections, err := pool.New(cfg, p, opts)
 	return &Pool{Pool: connections, protocol: p, waiter: waiter{permits: make(chan struct{}, maxWaits)}}, err
 }
