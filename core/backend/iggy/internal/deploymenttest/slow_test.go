@@ -120,9 +120,17 @@ func (c *cluster) keepTransacting() (committed *atomic.Int32, stop func()) {
 	return committed, stop
 }
 
+// trips counts the round trips to Iggy that requests take.
+type trips struct {
+	// After a second without a write, a Produce first polls the log end offset, however fast Iggy is.
+	idleProduce int
+	produce     int // right after another
+	commit      int
+}
+
 // roundTrips sends requests at varying moments, and requires that none is refused. It returns the
-// most delays that a Produce has taken, and a commit.
-func (c *cluster) roundTrips(controller *node, partitions []backend.Partition, delay time.Duration, rounds int) (produce, commit int) {
+// most delays that each kind has taken.
+func (c *cluster) roundTrips(controller *node, partitions []backend.Partition, delay time.Duration, rounds int) (most trips) {
 	c.t.Helper()
 	timed := func(n *node, request kmsg.Request) int {
 		c.t.Helper()
@@ -131,16 +139,20 @@ func (c *cluster) roundTrips(controller *node, partitions []backend.Partition, d
 		return int((time.Since(began) + delay*2/3) / delay) // a topic lookup adds up to a fifth of a second
 	}
 	for round := range rounds {
-		time.Sleep(time.Duration(round) * 170 * time.Millisecond)
+		time.Sleep(time.Second + time.Duration(round)*170*time.Millisecond)
 		p := partitions[round%len(partitions)]
-		produce = max(produce, timed(c.leaderOf(p), produceRequest("t", p.Index, by(-1, -1, "a").From(-1, -1, -1))))
-		commit = max(commit, timed(controller, &kmsg.OffsetCommitRequest{Version: 7, Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+		produce := func() int {
+			return timed(c.leaderOf(p), produceRequest("t", p.Index, by(-1, -1, "a").From(-1, -1, -1)))
+		}
+		most.idleProduce = max(most.idleProduce, produce())
+		most.produce = max(most.produce, produce())
+		most.commit = max(most.commit, timed(controller, &kmsg.OffsetCommitRequest{Version: 7, Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 			{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: int64(round)}}},
 		}}))
 		timed(controller, &kmsg.OffsetFetchRequest{Version: 7, Group: "g"})
 		require.Equal(c.t, controller.Gateway, c.Controller())
 	}
-	return produce, commit
+	return most
 }
 
 // eachSlowness runs a test for each kind of slow storage, on Iggy 0.8 and 0.9.
@@ -220,10 +232,10 @@ func slowsInProportion(t *testing.T, c *cluster, mode sim.Mode, slow slowness, d
 	losses := c.idleConsumer()
 	c.roundTrips(controller, partitions, short, 6) // a partition's first writes need commits
 	heal := slow(c, short)
-	produce, _ := c.roundTrips(controller, partitions, short, 3)
+	fast := c.roundTrips(controller, partitions, short, 3)
 	began := time.Now()
 	require.NoError(t, controller.set("key", "value"))
-	commit := int(time.Since(began) / short)
+	fast.commit = int(time.Since(began) / short)
 	heal()
 	committed, stop := c.keepTransacting()
 	c.Await("a transaction", func() bool { return committed.Load() > 0 })
@@ -232,10 +244,11 @@ func slowsInProportion(t *testing.T, c *cluster, mode sim.Mode, slow slowness, d
 	defer heal()
 	before := committed.Load()
 	time.Sleep(7 * time.Second) // it adapts within two writes of the journal
-	slowProduce, slowCommit := c.roundTrips(controller, partitions, delay, 9)
-	t.Logf("round trips: %d and %d for Produce, %d and %d for a commit; %d transactions", produce, slowProduce, commit, slowCommit, committed.Load()-before)
-	require.LessOrEqual(t, slowProduce, 2*produce)
-	require.LessOrEqual(t, slowCommit, 2*commit)
+	slowed := c.roundTrips(controller, partitions, delay, 9)
+	t.Logf("round trips: %+v when fast, %+v when slow; %d transactions", fast, slowed, committed.Load()-before)
+	require.LessOrEqual(t, slowed.idleProduce, 2*fast.idleProduce)
+	require.LessOrEqual(t, slowed.produce, 2*fast.produce)
+	require.LessOrEqual(t, slowed.commit, 2*fast.commit)
 	stop()
 	require.Greater(t, committed.Load(), before+1)
 	require.Zero(t, losses.Load())
