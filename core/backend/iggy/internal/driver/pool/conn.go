@@ -39,9 +39,9 @@ type Response struct {
 
 // Conn is a connection with at most one request in flight: servers reorder pipelined
 // requests, and a cluster drops some. Iggy 0.8 keeps their order, but by default uses Nagle's
-// algorithm, so a second response waits 40 ms for the delayed ACK of the first. A goroutine
-// reads all the time, so an idle connection notices at once that the server has closed it.
-// The one exception is pingAhead.
+// algorithm, so a second response waits 40 ms for the delayed ACK of the first. The one exception
+// is pingAhead. A goroutine reads all the time, so an idle connection notices at once that the
+// server has closed it.
 type Conn struct {
 	socket   net.Conn
 	joined   *bufio.Writer // of socket; nil until it is needed
@@ -159,7 +159,7 @@ func (c *Conn) exchange(e *exchange) (Response, error) {
 }
 
 // pingAhead sends a ping, and lets one request follow before the response; see Options.PipelinedPings.
-// The response closes the channel, unless it is an error, which closes the connection.
+// answered is closed when the ping succeeds. A failed ping closes the connection.
 // No earlier ping may be ahead: without request numbers, the responses would be mixed up.
 func (c *Conn) pingAhead() (answered <-chan struct{}) {
 	frame := c.protocol.Ping()

@@ -165,7 +165,7 @@ func (w *worker) serve(ctx context.Context, c *Conn, allowed <-chan struct{}) {
 			pings.postpone()
 		case <-pings.C:
 			began := time.Now()
-			if p.opts.PipelinedPings && w.took >= slowRequest && c.ahead.Load() == nil {
+			if w.mayPingAhead(c) {
 				pings.sent(began) // it delays no request, so the usual interval applies
 				if call := w.pingAhead(c, timer, shared, pinned); call != nil {
 					w.answer(c, timer, call)
@@ -185,14 +185,20 @@ func (w *worker) serve(ctx context.Context, c *Conn, allowed <-chan struct{}) {
 	}
 }
 
+// mayPingAhead reports whether a request should be able to follow the next ping. Nagle's algorithm
+// can hold its response back for another round trip, so two must fit into the request timeout.
+func (w *worker) mayPingAhead(c *Conn) bool {
+	return w.pool.opts.PipelinedPings && w.took >= slowRequest && 2*w.took < w.pool.timeouts.request && c.ahead.Load() == nil
+}
+
 // pingAhead pings a slow server, and returns a call that arrives before the response, or nil. That
-// call's own response or timeout then shows whether the server is alive. Once the ping has taken
-// twice the last round trip, the connection may be dead, and calls are left to the others.
+// call, or else the next ping, then shows whether the server is alive. Once the ping is overdue,
+// the connection may be dead, and takes no call until the response arrives.
 func (w *worker) pingAhead(c *Conn, timer *watchdog, shared, pinned <-chan *call) *call {
 	start := w.pool.timeouts.now()
 	timer.arm(start)
 	defer timer.disarm()
-	answered, overdue := c.pingAhead(), time.After(2*w.took)
+	answered, overdue := c.pingAhead(), time.After(min(2*w.took, w.pool.timeouts.request/2))
 	for {
 		select {
 		case call := <-shared:

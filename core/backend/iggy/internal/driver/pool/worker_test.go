@@ -119,6 +119,18 @@ func TestFastPingEndsPipelining(t *testing.T) {
 	})
 }
 
+func TestPingsArePipelinedOnlyWellWithinTheRequestTimeout(t *testing.T) {
+	t.Parallel()
+	cfg := config("127.0.0.1:1") // the pool is not started
+	cfg.RequestTimeout = 5 * time.Second
+	p := newPool(t, cfg, zap.NewNop())
+	p.opts.PipelinedPings = true
+	for took, want := range map[time.Duration]bool{time.Millisecond: false, slowRequest: true, 2 * time.Second: true, 3 * time.Second: false} {
+		w := worker{pool: p, took: took}
+		require.Equal(t, want, w.mayPingAhead(new(Conn)), "after a round trip of %v", took)
+	}
+}
+
 // A request that is rejected without being sent ends the wait for a ping, whose response is still due.
 func TestResponsesToTwoPingsAreNotMixedUp(t *testing.T) {
 	withSlowConn(t, new(unnumbered), func(t *testing.T, s slowConn, first []byte) {
