@@ -4,6 +4,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -134,7 +135,12 @@ func (l *Lost) Unwrap() []error { return []error{backend.ErrOutcomeUnknown, l.ca
 
 // Code returns the server's code of an error, or 0 when the server is not where
 // it came from.
-func Code(err error) ierror.Code { return driver.Code(err) }
+func Code(err error) ierror.Code {
+	if cause, ok := errors.AsType[ierror.IggyError](err); ok {
+		return cause.Code()
+	}
+	return 0
+}
 
 // Unreadable reports whether an error says that there is a message among those asked
 // for that the server itself cannot read, which a kill or a full disk can leave behind

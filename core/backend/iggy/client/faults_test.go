@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 )
@@ -229,6 +230,9 @@ func TestCodes(t *testing.T) {
 			}
 			if test.code < 1_000_000 {
 				require.Equal(t, test.code, Code(err))
+			}
+			if test.is == backend.ErrUnavailable {
+				require.Zero(t, driver.Code(err), "the store would take a code for a rejection")
 			}
 			require.Eventually(t, func() bool { return f.count(cmdLogin) == test.logins }, soon, tick)
 			require.Eventually(t, func() bool { return c.Send(t.Context(), anywhere, 0, messages(1)) == nil }, soon, tick)

@@ -25,6 +25,9 @@ var (
 	// ErrConnectionChanged means that TornWrites.SendOn sent nothing, because the
 	// connection is closed.
 	ErrConnectionChanged = errors.New("the connection to the Iggy server is another one")
+	// ErrSessionDropped means that the server responded by ending the session. If it may have
+	// executed a write first, this is the cause of an *Unanswered instead.
+	ErrSessionDropped = errors.New("the Iggy server has dropped the session")
 )
 
 // Unavailable wraps the cause of a failure that had no effect in backend.ErrUnavailable.
@@ -142,9 +145,10 @@ func (e *ConfigError) Unwrap() error { return e.Cause }
 const CodeTooManyTopics ierror.Code = 2021
 
 // Code returns the server's error code, or 0 if the error is not from the server. A
-// server's error implements ierror.IggyError.
+// server's error implements ierror.IggyError. The code behind ErrSessionDropped does not count:
+// it says nothing about the request, and callers would take it for a rejection.
 func Code(err error) ierror.Code {
-	if err == nil {
+	if err == nil || errors.Is(err, ErrSessionDropped) {
 		return 0
 	}
 	var rejected ierror.IggyError

@@ -3,6 +3,7 @@ package v08
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
 
@@ -46,7 +47,7 @@ func (protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, er
 	switch code := driver.Code(err); {
 	case err == nil:
 	case endsSession(code):
-		return pool.Dropped, err
+		return pool.Dropped, fmt.Errorf("%w: %w", driver.ErrSessionDropped, err)
 	case outOfStep(code):
 		return pool.AnsweredLast, err
 	case r.Name == pool.NameSend && !rejectsSend(code) && WriteFailure(err) == driver.NoWriteFailure:

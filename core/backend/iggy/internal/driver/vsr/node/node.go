@@ -136,8 +136,6 @@ var ErrPending = errors.New("the Iggy server has not completed the request yet")
 
 var errNotFinal = errors.New("the Iggy server does not prove that its result is final")
 
-var errDropped = errors.New("the Iggy server has dropped the session")
-
 // protocol implements pool.Protocol.
 type protocol struct {
 	cfg     driver.Config
@@ -163,9 +161,9 @@ func (protocol) Unsolicited([]byte) error { return nil }
 func (p protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, error) {
 	if code := ierror.Code(response.Status); code == ierror.UnauthenticatedCode || code == ierror.StaleClientCode {
 		if r.Write && (p.dialect == codec.V010 || code == ierror.StaleClientCode || response.Repeated) { // the write may have been admitted first
-			return pool.Undecided, errDropped
+			return pool.Undecided, driver.ErrSessionDropped
 		}
-		return pool.Dropped, errDropped
+		return pool.Dropped, driver.ErrSessionDropped
 	}
 	if r.Repeatable {
 		switch err := Response(response).finality(p.dialect); {
