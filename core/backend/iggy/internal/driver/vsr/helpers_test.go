@@ -64,7 +64,9 @@ func newFixture(t *testing.T, server iggytest.Server) fixture {
 	_, err = d.EnsureStream(t.Context(), topic.Stream)
 	require.NoError(t, err)
 	require.NoError(t, d.CreateTopic(t.Context(), topic, driver.TopicSettings{Partitions: 2, Retention: driver.KeepAll, SegmentSize: 1}))
-	return fixture{t, d, server}
+	f := fixture{t, d, server}
+	f.awaitPartitions()
+	return f
 }
 
 // each runs a test on the fakes of all builds, and on the real servers.
@@ -117,4 +119,19 @@ func (f fixture) restart() {
 	f.server.Kill()
 	f.server.Start()
 	require.Eventually(f, func() bool { return f.Generation() >= before+3 && f.Up() }, patience, tick)
+}
+
+// awaitPartitions waits until a real server has the files of the topic's partitions, which it creates
+// after its response. Killed between a segment's log and its index, the prerelease never starts again.
+func (f fixture) awaitPartitions() {
+	f.Helper()
+	if _, fake := f.server.(*iggytest.Standin); fake {
+		return
+	}
+	other, err := start(f.T, config(f.server), optionsFor(f.server)) // a barrier changes what a driver knows
+	require.NoError(f, err)
+	defer other.Close()
+	for id := range uint32(2) {
+		require.NoError(f, other.Sync(f.Context(), topic, id))
+	}
 }
