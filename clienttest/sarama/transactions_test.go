@@ -44,7 +44,17 @@ func (x *transactor) Send(_ context.Context, topic string, values []string) erro
 	for i, value := range values {
 		messages = append(messages, &sarama.ProducerMessage{Topic: topic, Partition: int32(i % 3), Value: sarama.StringEncoder(value)})
 	}
-	return x.producer.SendMessages(messages)
+	if x.config.Version.IsAtLeast(sarama.V2_5_0_0) {
+		return x.producer.SendMessages(messages)
+	}
+	// After an error, Sarama drops its unsent batches although they have sequence numbers. Before 2.5 it
+	// cannot bump its epoch, so the gap remains and is rejected. Sent one by one, no batch is left to drop.
+	for _, message := range messages {
+		if _, _, err := x.producer.SendMessage(message); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (x *transactor) End(_ context.Context, commit bool) error {
