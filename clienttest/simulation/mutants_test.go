@@ -2,6 +2,8 @@
 
 package simulation
 
+import "slices"
+
 // mutant is a planted bug that the simulator must find.
 type mutant struct {
 	name string
@@ -23,7 +25,14 @@ func uncached(p plan) bool { return onIggy(p) && p.CacheBytes == 0 }
 // misread matches the anomalies of a log whose readers and writers disagree on which batches count.
 const misread = "lost: |duplicated: |reordered: |skipped: |conflict: |aborted read: "
 
-var mutants = []mutant{
+// mutants joins the tables. A subject with several mutants has its own, in mutants_SUBJECT_test.go.
+var mutants = slices.Concat(
+	generalMutants,
+	journalMutants,
+	partitionMutants,
+)
+
+var generalMutants = []mutant{
 	{
 		"partition handed over before its revocation", "coordinator/consumer/reconcile.go",
 		"if h.owned.mayInclude(h.m, isRevoking) {", "if h.owned == nil {",
@@ -50,11 +59,6 @@ var mutants = []mutant{
 		both(recordFormat, uncached), "altered: ",
 	},
 	{
-		"DeleteRecords not stored in Iggy", "core/backend/iggy/internal/partition/trim.go",
-		"metastore.SetNumber(key, before)", "metastore.SetNumber(key, 1)",
-		both(onIggy, with("deleter")), "undeleted: ",
-	},
-	{
 		"DeleteRecords not stored on disk", "core/backend/embedded/logstart.go",
 		"encodeStart(before), acknowledged)", "encodeStart(0), acknowledged)",
 		both(onDisk, with("deleter")), "undeleted: ",
@@ -68,17 +72,6 @@ var mutants = []mutant{
 		"retention by size keeps one segment", "core/backend/embedded/retention.go",
 		"total-g.size >= cfg.RetentionBytes", "total > g.size",
 		both(onDisk, with("retention")), "must be kept",
-	},
-	{
-		"journal compaction drops aborted transactions", "core/backend/iggy/journal/generation.go",
-		"j.copy(ctx, next, j.content.snapshot(), between)",
-		`j.copy(ctx, next, func(m *pairs.Map) *pairs.Map { for key := range m.Clone().Scan("a/") { m.Set(key, nil) }; return m }(j.content.snapshot()), between)`,
-		func(p plan) bool { return p.CompactJournal }, "aborted read: ",
-	},
-	{
-		"lookup by time ignores early timestamps", "core/backend/iggy/internal/partition/reader/times.go",
-		"max(ms, l.skew)-l.skew", "ms",
-		both(recordFormat, with("lookups")), "wrong lookup: ",
 	},
 	{
 		"deletion of an ACL not stored", "security/acls/list.go",
@@ -101,19 +94,9 @@ var mutants = []mutant{
 		both(batchFormat, uncached), misread,
 	},
 	{
-		"a displaced batch is acknowledged", "core/backend/iggy/internal/partition/recovery/send.go",
-		"if at.Base != r.Base {", "if at.Base < r.Base {",
-		batchFormat, misread,
-	},
-	{
 		"coordinators refuse requests on a slow disk", "internal/feature/coordinators/gate.go",
 		"g.roles.AwaitCoordinating(ctx)", "ctx == nil",
 		both(active, singleServer), "OffsetFetch refused",
-	},
-	{
-		"a refused connection counts as a crash", "core/backend/iggy/internal/lease/monitor.go",
-		"m.found == Dead || ", "m.found != Alive || ",
-		func(p plan) bool { return active(p) && p.Cluster }, "a short reset has cost a lease",
 	},
 	{
 		"retried batch stored again", "core/backend/producerstate/producerstate.go",

@@ -27,7 +27,7 @@ func (m mutant) apply(t *testing.T) (path, mutated string) {
 	require.NoError(t, err)
 	source, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.Equal(t, 1, strings.Count(string(source), m.old), "%s must contain %q once; adapt the mutant in mutants_test.go", m.file, m.old)
+	require.Equal(t, 1, strings.Count(string(source), m.old), "%s must contain %q once; adapt the mutant", m.file, m.old)
 	return path, strings.Replace(string(source), m.old, m.new, 1)
 }
 
@@ -88,5 +88,5 @@ func TestMutantsAreFound(t *testing.T) {
 			t.Errorf("the mutant has survived the seeds %v", m.seeds())
 		})
 	}
-	require.NotZero(t, selected, "MUTANT matches no name in mutants_test.go")
+	require.NotZero(t, selected, "MUTANT matches the name of no mutant")
 }

@@ -1,0 +1,22 @@
+//go:build synctests
+
+package simulation
+
+// partitionMutants are in the partitions of the Iggy backend.
+var partitionMutants = []mutant{
+	{
+		"DeleteRecords not stored in Iggy", "core/backend/iggy/internal/partition/trim.go",
+		"metastore.SetNumber(key, before)", "metastore.SetNumber(key, 1)",
+		both(onIggy, with("deleter")), "undeleted: ",
+	},
+	{
+		"lookup by time ignores early timestamps", "core/backend/iggy/internal/partition/reader/times.go",
+		"max(ms, l.skew)-l.skew", "ms",
+		both(recordFormat, with("lookups")), "wrong lookup: ",
+	},
+	{
+		"a displaced batch is acknowledged", "core/backend/iggy/internal/partition/recovery/send.go",
+		"if at.Base != r.Base {", "if at.Base < r.Base {",
+		batchFormat, misread,
+	},
+}
