@@ -71,9 +71,8 @@ func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	}
 	l.checkAuthorization(r.Reject)
 	l.checkScaleOut(choices, r)
-	// server.OnePort reports whether two listen addresses would conflict.
 	for _, listener := range l.Server.All() {
-		if !r.Rejected("admin.listen") && server.OnePort(l.Admin.Listen, listener.Listen) {
+		if !r.Rejected("admin.listen") && server.AddressesConflict(l.Admin.Listen, listener.Listen) {
 			r.Reject("admin.listen", "%q uses the same port as %slisten, %q; the admin listener needs its own port", l.Admin.Listen, listener.Section, listener.Listen)
 		}
 	}
@@ -99,7 +98,7 @@ func (l *loaded) checkScaleOut(choices map[string][]string, r *config.Report) {
 	}
 	admin := server.NamedListener{Section: "admin.", ListenerConfig: server.ListenerConfig{Listen: l.Admin.Listen}}
 	for _, listener := range append(l.Server.All(), admin) {
-		if !r.Rejected("scale_out.listen") && server.OnePort(l.ScaleOut.Listen, listener.Listen) {
+		if !r.Rejected("scale_out.listen") && server.AddressesConflict(l.ScaleOut.Listen, listener.Listen) {
 			r.Reject("scale_out.listen", "%q uses the same port as %slisten, %q; the listener for gateways needs its own port", l.ScaleOut.Listen, listener.Section, listener.Listen)
 		}
 	}

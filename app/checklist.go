@@ -129,8 +129,7 @@ func (l loaded) checkSecrets(s doctor.Setup) (i checklistItem) {
 		if _, err := os.Stat(f.Path); err != nil {
 			i.unchecked = fmt.Sprintf("the permissions of %s: %v", f.Key, err)
 		}
-		// Find out whether other users of this machine can read or change the file.
-		othersRead, othersWrite := permissions.Others(f.Path)
+		othersRead, othersWrite := permissions.WorldAccess(f.Path)
 		i.require(!othersWrite && (!othersRead || !f.Secret), fmt.Sprintf("%s (%s) is open to every user of this machine", f.Path, f.Key), "remove their permissions from it and its directory")
 	}
 	if slices.ContainsFunc(l.keyTree().Keys(), l.isPluginSecret) {

@@ -50,9 +50,8 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 		if g, err = p.buildGraph(l, log); err != nil {
 			return err
 		}
-		// g.iggy is the Iggy backend. Make the new one the successor of the earlier one, which is
-		// closed, so that the new one need not wait for the earlier lease to expire.
-		iggy.Succeed(g.iggy, earlier)
+		// The earlier store is closed, so the new one need not wait for its leases to expire.
+		iggy.InheritLeases(g.iggy, earlier)
 	}
 }
 

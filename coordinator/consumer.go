@@ -23,7 +23,7 @@ type ConsumerGroups interface {
 	ConsumerHeartbeat(ctx context.Context, r ConsumerHeartbeatRequest) ConsumerHeartbeatResult
 	// DescribeConsumers is like [Describer.Describe] for consumer groups. It has the same
 	// result order and errors. b is the size budget of the response.
-	DescribeConsumers(ctx context.Context, ids []string, b ConsumerBill) ([]ConsumerDescription, error)
+	DescribeConsumers(ctx context.Context, ids []string, b DescribeConsumersBudget) ([]ConsumerDescription, error)
 	// CheckFetch returns None if a member may fetch committed offsets, and otherwise the
 	// error code for the fetch. Only consumer groups and streams groups check the member
 	// and its epoch.
@@ -164,11 +164,11 @@ func (c *Catalog) Find(name string) (Topic, bool) {
 	return c.Topics[i], true
 }
 
-// ConsumerBill is the size budget of a DescribeConsumers response, which is checked before the
+// DescribeConsumersBudget is the size budget of a DescribeConsumers response, which is checked before the
 // response is built. Price returns the bytes that one group adds, and Limit is the maximum for all
 // groups together. Reserve is called with the total before anything is copied, so that the caller
-// can reserve memory. [Bill] is the equivalent for classic groups.
-type ConsumerBill struct {
+// can reserve memory. [DescribeBudget] is the equivalent for classic groups.
+type DescribeConsumersBudget struct {
 	Limit   int64
 	Price   func(ConsumerLengths) int64
 	Reserve func(ctx context.Context, sum int64) error

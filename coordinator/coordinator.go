@@ -198,11 +198,11 @@ type Describer interface {
 	// if that is because a group grew during the call. It returns an error from b.Reserve
 	// unchanged. A coordinator that is still loading its groups waits, and returns an error
 	// if ctx is done or the coordinator stops first.
-	Describe(ctx context.Context, ids []string, b Bill) ([]Description, error)
+	Describe(ctx context.Context, ids []string, b DescribeBudget) ([]Description, error)
 }
 
-// Bill is the size budget of a Describe response, which is checked before the response is built.
-type Bill struct {
+// DescribeBudget is the size budget of a Describe response, which is checked before the response is built.
+type DescribeBudget struct {
 	// Limit is the maximum total size in bytes, as computed by Price.
 	Limit int64
 	// Price returns the number of bytes that one group adds to the response.

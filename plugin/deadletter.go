@@ -142,7 +142,7 @@ func (g *letterGuard) check(ctx context.Context, call handler.Call, letter *Reco
 // read fills visible from an offset on. Originals that are gone, corrupt or forbidden are left out.
 func (g *letterGuard) read(ctx context.Context, call handler.Call, source origin, offset int64) error {
 	g.source, g.visible = source, map[int64]digest{}
-	if g.hops == maxLetterHops || !call.Shown(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, source.topic) {
+	if g.hops == maxLetterHops || !call.AllowedUnaudited(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, source.topic) {
 		return nil
 	}
 	var data []byte

@@ -69,7 +69,7 @@ func (r *fetchRun) filterTopic(ctx context.Context, t *kmsg.FetchResponseTopic) 
 		case errors.Is(lookupErr, backend.ErrUnknownTopic): // deleted since it was read
 			failPartition(p, kerr.UnknownTopicID.Code)
 		case lookupErr != nil:
-			failPartition(p, errcode.Fetch(lookupErr))
+			failPartition(p, errcode.ForFetch(lookupErr))
 		case filtered:
 			if err := r.filterPartition(ctx, name, t, p); err != nil {
 				return err
@@ -144,7 +144,7 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 		}
 		if unread, ok := errors.AsType[unreadOriginal](err); ok {
 			if len(out.records) == 0 {
-				p.ErrorCode = errcode.Fetch(unread.error)
+				p.ErrorCode = errcode.ForFetch(unread.error)
 			}
 			break
 		}

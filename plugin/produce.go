@@ -107,12 +107,12 @@ func (f *filter) filterRequest(ctx context.Context, call handler.Call, req *kmsg
 		name, filtered, err := f.match(ctx, req.Version, t.Topic, t.TopicID)
 		switch {
 		case err != nil:
-			run.failTopic(t, &failure{code: errcode.Log(err), message: "The topic could not be looked up."})
+			run.failTopic(t, &failure{code: errcode.ForPartition(err), message: "The topic could not be looked up."})
 		case !filtered:
 			for j := range t.Partitions {
 				run.forget(t, &t.Partitions[j])
 			}
-		case !call.Shown(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, name): // the handler audits it
+		case !call.AllowedUnaudited(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, name): // the handler audits it
 			run.failTopic(t, &failure{code: kerr.TopicAuthorizationFailed.Code, message: "Not authorized to write to the topic."})
 		default:
 			if err := run.filterTopic(ctx, name, t); err != nil {

@@ -15,7 +15,7 @@ func (c *Console) consumerGroup(ctx context.Context, r *http.Request, p *groupPa
 	if !ok {
 		return nil
 	}
-	found, err := groups.DescribeConsumers(ctx, []string{p.Name}, coordinator.ConsumerBill{
+	found, err := groups.DescribeConsumers(ctx, []string{p.Name}, coordinator.DescribeConsumersBudget{
 		Limit: describeLimit,
 		Price: func(l coordinator.ConsumerLengths) int64 {
 			return int64(l.Members)*256 + int64(l.Topics)*64 + int64(l.Partitions)*4
@@ -58,7 +58,7 @@ func (c *Console) countConsumers(ctx context.Context, listed []groupRow, counts 
 	if !ok || ids == nil {
 		return nil
 	}
-	_, err := groups.DescribeConsumers(ctx, ids, coordinator.ConsumerBill{
+	_, err := groups.DescribeConsumers(ctx, ids, coordinator.DescribeConsumersBudget{
 		Limit:   math.MaxInt64,
 		Price:   func(l coordinator.ConsumerLengths) int64 { counts[l.Group] = l.Members; return 1 },
 		Reserve: func(context.Context, int64) error { return errPriced },

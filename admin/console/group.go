@@ -78,7 +78,7 @@ func (c *Console) group(ctx context.Context, r *http.Request) (any, error) {
 		return nil, &missing{"The URL has no group name."}
 	}
 	name := r.URL.Query().Get("name")
-	found, err := c.Groups.Describe(ctx, []string{name}, coordinator.Bill{Limit: describeLimit, Price: heldBytes})
+	found, err := c.Groups.Describe(ctx, []string{name}, coordinator.DescribeBudget{Limit: describeLimit, Price: heldBytes})
 	if err != nil {
 		return nil, err
 	}

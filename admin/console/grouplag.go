@@ -101,7 +101,7 @@ func (c *Console) topicsRead(ctx context.Context, group, groupType string) ([]st
 		}
 		return nil, nil
 	}
-	found, err := c.Groups.Describe(ctx, []string{group}, coordinator.Bill{Limit: describeLimit, Price: heldBytes})
+	found, err := c.Groups.Describe(ctx, []string{group}, coordinator.DescribeBudget{Limit: describeLimit, Price: heldBytes})
 	if err != nil || len(found) == 0 || found[0].ProtocolType != consumerType {
 		return nil, err
 	}

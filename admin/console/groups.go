@@ -128,7 +128,7 @@ func (c *Console) loadMembers(ctx context.Context, groups []groupRow) error {
 		return nil
 	}
 	counts := make(map[string]int, len(ids))
-	_, err := c.Groups.Describe(ctx, ids, coordinator.Bill{
+	_, err := c.Groups.Describe(ctx, ids, coordinator.DescribeBudget{
 		Limit:   math.MaxInt64,
 		Price:   func(l coordinator.Lengths) int64 { counts[l.Group] = l.Members; return 1 },
 		Reserve: func(context.Context, int64) error { return errPriced },

@@ -20,9 +20,9 @@ import (
 // checkTimeout limits the readiness checks.
 const checkTimeout = 2 * time.Second
 
-// Healthier is an optional interface for a backend or coordinator that may be
+// Checker is an optional interface for a backend or coordinator that may be
 // running but unable to serve.
-type Healthier interface {
+type Checker interface {
 	// Healthy returns nil, or a readable reason why the component cannot serve now.
 	// It may be called before startup and after shutdown, and returns when ctx
 	// ends.
@@ -69,7 +69,7 @@ func components(s *server.Server, b backend.Backend, c coordinator.Coordinator) 
 		{"listener", func(context.Context) error { return s.Ready() }},
 		{"store", func(ctx context.Context) error { return backend.Healthy(ctx, b) }},
 	}
-	if h, ok := coordinator.As[Healthier](c); ok {
+	if h, ok := coordinator.As[Checker](c); ok {
 		all = append(all, component{"coordinator", h.Healthy})
 	}
 	return all

@@ -23,7 +23,7 @@ func (s Setup) permissions() (findings []Finding) {
 			fmt.Sprintf("remove that permission (chmod %s %s)", mode, f.Path)))
 	}
 	for _, f := range s.Files {
-		switch othersRead, othersWrite := permissions.Others(f.Path); {
+		switch othersRead, othersWrite := permissions.WorldAccess(f.Path); {
 		case othersWrite:
 			warn(f, "change", "o-w")
 		case othersRead && f.Secret:

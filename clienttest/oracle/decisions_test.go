@@ -137,12 +137,12 @@ func decisions(t *testing.T, list *acls.List) map[string]int32 {
 	for kind, short := range map[kmsg.ACLResourceType]string{kmsg.ACLResourceTypeTopic: "topic ", kmsg.ACLResourceTypeGroup: "group "} {
 		for _, name := range decidedNames {
 			out[short+name] = -1
-			if call.Shown(ctx, kmsg.ACLOperationDescribe, kind, name) {
+			if call.AllowedUnaudited(ctx, kmsg.ACLOperationDescribe, kind, name) {
 				out[short+name] = call.Operations(ctx, kind, name)
 			}
 		}
 	}
-	if call.ShownCluster(ctx, kmsg.ACLOperationDescribe) {
+	if call.AllowedClusterUnaudited(ctx, kmsg.ACLOperationDescribe) {
 		out["cluster"] = call.Operations(ctx, kmsg.ACLResourceTypeCluster, security.ClusterName)
 	}
 	if call.AllowedCluster(ctx, kmsg.ACLOperationIdempotentWrite) || call.AllowedAny(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic) {

@@ -28,7 +28,7 @@ type Env struct {
 // newClassic returns an empty classic group.
 func (e *Env) newClassic(id string) *group.Group {
 	if e.Keep {
-		return group.NewKept(id, e.Config) // a persistent group
+		return group.NewPersistent(id, e.Config)
 	}
 	return group.New(id, e.Config)
 }

@@ -215,22 +215,22 @@ func (g *Group) History() []coordinator.Rebalance { return g.current().History()
 // Snapshot returns the state to save; see [Restore].
 func (g *Group) Snapshot() []byte { return g.current().Snapshot() }
 
-// Spoiled reports whether the group is dirty: it has changed since the last call of
-// [Group.Unsaved]. Unlike Unsaved, it does not clear the dirty flag.
-func (g *Group) Spoiled() bool {
+// Dirty reports whether the group has changed since the last call of [Group.TakeUnsaved]. Unlike
+// TakeUnsaved, it does not clear the dirty flag.
+func (g *Group) Dirty() bool {
 	if g.classic != nil {
-		return g.classic.Spoiled()
+		return g.classic.Dirty()
 	}
-	return g.account.Spoiled()
+	return g.account.Dirty()
 }
 
-// Unsaved reports whether and how the group has changed since the last call, so that the caller can
+// TakeUnsaved reports whether and how the group has changed since the last call, so that the caller can
 // save it. It clears the dirty flag.
-func (g *Group) Unsaved() group.Unsaved {
+func (g *Group) TakeUnsaved() group.Unsaved {
 	if g.classic != nil {
-		return g.classic.Unsaved()
+		return g.classic.TakeUnsaved()
 	}
-	return g.account.Unsaved()
+	return g.account.TakeUnsaved()
 }
 
 // Revision returns the number of the group's latest change. A caller that saves a Snapshot passes

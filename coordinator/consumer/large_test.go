@@ -53,9 +53,9 @@ func TestLargeGroup(t *testing.T) {
 	w.verify()
 
 	w.g.MarkSaved(w.g.Revision())
-	w.g.Unsaved()
+	w.g.TakeUnsaved()
 	round()
-	require.False(t, w.g.Spoiled())
+	require.False(t, w.g.Dirty())
 	for _, m := range members {
 		require.False(t, m.Unsaved)
 		require.Nil(t, m.Assignment)

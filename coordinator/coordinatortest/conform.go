@@ -232,7 +232,7 @@ func staticRequestFrom(m coordinator.JoinResult, instance string) coordinator.He
 
 // unlimitedSize is a response size budget that accepts every description, because its Price
 // function counts each as 0 bytes.
-var unlimitedSize = coordinator.Bill{Price: func(coordinator.Lengths) int64 { return 0 }}
+var unlimitedSize = coordinator.DescribeBudget{Price: func(coordinator.Lengths) int64 { return 0 }}
 
 // describe returns the description of one group.
 func (s *suite) describe(group string) coordinator.Description {

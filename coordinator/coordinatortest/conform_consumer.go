@@ -38,9 +38,7 @@ func (s *suite) consumerHeartbeat(member string, epoch int32, owned ...int32) co
 // describeConsumer returns the description of the group "g". It names the group twice, to check
 // that a repeated ID gives only one result.
 func (s *suite) describeConsumer() coordinator.ConsumerDescription {
-	// A ConsumerBill limits the size of a response: Price gives the size of one group, and Limit is
-	// the maximum total.
-	unlimitedSize := coordinator.ConsumerBill{Limit: math.MaxInt64, Price: func(coordinator.ConsumerLengths) int64 { return 1 }}
+	unlimitedSize := coordinator.DescribeConsumersBudget{Limit: math.MaxInt64, Price: func(coordinator.ConsumerLengths) int64 { return 1 }}
 	found, err := s.consumers().DescribeConsumers(s.Context(), []string{"g", "g"}, unlimitedSize)
 	require.NoError(s, err)
 	require.Len(s, found, 1)

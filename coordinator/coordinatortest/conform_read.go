@@ -112,9 +112,9 @@ func readRules() rules {
 			a, b := s.stablePair()
 			var measured []coordinator.Lengths
 			var reserved []int64
-			// A Bill is a size budget for the response. Describe calls Price for the size of each
-			// group, compares the total with Limit, and passes it to Reserve to reserve memory.
-			budget := coordinator.Bill{
+			// Describe calls Price for the size of each group, compares the total with Limit, and passes it
+			// to Reserve to reserve memory.
+			budget := coordinator.DescribeBudget{
 				Limit:   20,
 				Price:   func(l coordinator.Lengths) int64 { measured = append(measured, l); return 10 },
 				Reserve: func(_ context.Context, sum int64) error { reserved = append(reserved, sum); return nil },
@@ -150,7 +150,7 @@ func readRules() rules {
 			// Each member has the size 1. Reserve runs after the group has been measured, and adds a
 			// second member, which takes the group over the limit.
 			first := s.join("a")
-			budget := coordinator.Bill{
+			budget := coordinator.DescribeBudget{
 				Limit: 1,
 				Price: func(l coordinator.Lengths) int64 { return int64(l.Members) },
 				Reserve: func(context.Context, int64) error {

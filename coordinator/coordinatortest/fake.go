@@ -13,7 +13,7 @@ import (
 //
 //   - Join, Sync, Heartbeat, Leave and CheckCommit: NotCoordinator. The result of Join names
 //     the member id of the request.
-//   - Describe: every distinct id is Dead, in order of first appearance. The [coordinator.Bill],
+//   - Describe: every distinct id is Dead, in order of first appearance. The [coordinator.DescribeBudget],
 //     which is the size budget for the response, is ignored.
 //   - Remove: GroupIDNotFound.
 //   - List, History and Count: an empty result.
@@ -25,7 +25,7 @@ type Fake struct {
 	HeartbeatFunc   func(context.Context, coordinator.HeartbeatRequest) coordinator.Code
 	LeaveFunc       func(context.Context, string, []coordinator.Identity) (coordinator.Code, []coordinator.Code)
 	CheckCommitFunc func(context.Context, coordinator.HeartbeatRequest) coordinator.Code
-	DescribeFunc    func(context.Context, []string, coordinator.Bill) ([]coordinator.Description, error)
+	DescribeFunc    func(context.Context, []string, coordinator.DescribeBudget) ([]coordinator.Description, error)
 	ListFunc        func(context.Context, coordinator.Filter) []coordinator.Listing
 	RemoveFunc      func(context.Context, string) coordinator.Code
 	HistoryFunc     func(context.Context, string) []coordinator.Rebalance
@@ -75,7 +75,7 @@ func (f *Fake) CheckCommit(ctx context.Context, r coordinator.HeartbeatRequest) 
 }
 
 // Describe calls DescribeFunc.
-func (f *Fake) Describe(ctx context.Context, ids []string, budget coordinator.Bill) ([]coordinator.Description, error) {
+func (f *Fake) Describe(ctx context.Context, ids []string, budget coordinator.DescribeBudget) ([]coordinator.Description, error) {
 	if f.DescribeFunc != nil {
 		return f.DescribeFunc(ctx, ids, budget)
 	}

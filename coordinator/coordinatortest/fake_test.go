@@ -26,7 +26,7 @@ func TestZeroFakeTakesNobodyIn(t *testing.T) {
 	code, codes := f.Leave(ctx, "g", nil)
 	require.Equal(t, coordinator.NotCoordinator, code)
 	require.Empty(t, codes)
-	got, err := f.Describe(ctx, []string{"b", "a", "b"}, coordinator.Bill{})
+	got, err := f.Describe(ctx, []string{"b", "a", "b"}, coordinator.DescribeBudget{})
 	require.NoError(t, err)
 	require.Equal(t, []coordinator.Description{{Group: "b", State: coordinator.Dead}, {Group: "a", State: coordinator.Dead}}, got)
 	require.Empty(t, f.List(ctx, coordinator.Filter{}))
@@ -51,7 +51,7 @@ func TestFakeCallsItsFunctions(t *testing.T) {
 		CheckCommitFunc: func(context.Context, coordinator.HeartbeatRequest) coordinator.Code {
 			return coordinator.IllegalGeneration
 		},
-		DescribeFunc: func(context.Context, []string, coordinator.Bill) ([]coordinator.Description, error) {
+		DescribeFunc: func(context.Context, []string, coordinator.DescribeBudget) ([]coordinator.Description, error) {
 			return nil, coordinator.ErrTooLarge
 		},
 		ListFunc: func(context.Context, coordinator.Filter) []coordinator.Listing {
@@ -64,7 +64,7 @@ func TestFakeCallsItsFunctions(t *testing.T) {
 	_, codes := f.Leave(ctx, "g", make([]coordinator.Identity, 2))
 	require.Len(t, codes, 2)
 	require.Equal(t, coordinator.IllegalGeneration, f.CheckCommit(ctx, coordinator.HeartbeatRequest{}))
-	_, err := f.Describe(ctx, nil, coordinator.Bill{})
+	_, err := f.Describe(ctx, nil, coordinator.DescribeBudget{})
 	require.ErrorIs(t, err, coordinator.ErrTooLarge)
 	require.Len(t, f.List(ctx, coordinator.Filter{}), 1)
 }

@@ -59,7 +59,7 @@ func (c *Coordinator) CheckCommit(ctx context.Context, r coordinator.HeartbeatRe
 
 // Describe describes groups; see [coordinator.Describer]. It waits until they
 // are loaded. budget computes and limits the size of the response.
-func (c *Coordinator) Describe(ctx context.Context, ids []string, budget coordinator.Bill) ([]coordinator.Description, error) {
+func (c *Coordinator) Describe(ctx context.Context, ids []string, budget coordinator.DescribeBudget) ([]coordinator.Description, error) {
 	if err := c.awaitLoad(ctx); err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, r coordinator.Consu
 
 // DescribeConsumers implements [coordinator.ConsumerGroups]. It waits until the groups
 // are loaded. budget computes and limits the size of the response.
-func (c *Coordinator) DescribeConsumers(ctx context.Context, ids []string, budget coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
+func (c *Coordinator) DescribeConsumers(ctx context.Context, ids []string, budget coordinator.DescribeConsumersBudget) ([]coordinator.ConsumerDescription, error) {
 	if err := c.awaitLoad(ctx); err != nil {
 		return nil, err
 	}

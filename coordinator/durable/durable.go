@@ -1,6 +1,6 @@
 // Package durable is the [coordinator.Coordinator] whose groups outlive their
 // members and the process, as in a Kafka 4.4 broker. Package host runs the groups,
-// made persistent by the option [host.Kept], and a [coordinator.Ledger] (the
+// made persistent by the option [host.WithPersistence], and a [coordinator.Ledger] (the
 // metadata store) stores them.
 //
 //   - A group without members is Empty, with its protocol type, for as long as it
@@ -71,7 +71,7 @@ var (
 func New(cfg coordinator.Config, store coordinator.Ledger, log *zap.Logger, opts ...host.Option) *Coordinator {
 	cfg.RetainClientIdentity = cfg.RetainClientIdentity.Or(coordinator.On)
 	c := &Coordinator{cfg: cfg, store: store, log: log, shutDown: func() {}, loaded: make(chan struct{})}
-	c.host = host.New(cfg, append([]host.Option{host.Kept(c.save)}, opts...)...)
+	c.host = host.New(cfg, append([]host.Option{host.WithPersistence(c.save)}, opts...)...)
 	c.clock = c.host.Clock()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c

@@ -135,7 +135,7 @@ func TestStopWhileLoading(t *testing.T) {
 		require.NoError(t, c.Start(t.Context()))
 		failed := make(chan error, 1)
 		go func() {
-			_, err := c.Describe(t.Context(), []string{"g"}, coordinator.Bill{})
+			_, err := c.Describe(t.Context(), []string{"g"}, coordinator.DescribeBudget{})
 			failed <- err
 		}()
 		ctx, cancel := context.WithCancel(t.Context())

@@ -26,7 +26,7 @@
 //
 // A group that does not exist is the same as an empty one. A fresh group from [New] responds
 // as Kafka does for an unknown group, and the caller should discard a group if
-// [Group.Empty] is true after a step. [NewKept] creates a persistent group, which outlives its
+// [Group.Empty] is true after a step. [NewPersistent] creates a persistent group, which outlives its
 // members.
 //
 // # Lifecycle

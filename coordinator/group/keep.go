@@ -11,7 +11,7 @@ import (
 // "pending ID" is a member ID that was returned with MEMBER_ID_REQUIRED, and with which its client
 // has not joined yet. A "non-member" is a client that commits offsets without joining the group.
 
-// NewKept returns an empty persistent group, which follows the rules of a Kafka broker:
+// NewPersistent returns an empty persistent group, which follows the rules of a Kafka broker:
 //
 //   - The group outlives its members. When the last one leaves, it becomes
 //     [coordinator.Empty], keeps its protocol type and increments its generation. It exists
@@ -20,10 +20,10 @@ import (
 //   - A commit by a non-member creates the group if it does not exist.
 //   - DescribeGroups reports the selected protocol and the metadata only while Stable.
 //   - Pending IDs are not members: a group that has only those is in the state Empty.
-//   - [Group.Unsaved] reports what must be saved.
+//   - [Group.TakeUnsaved] reports what must be saved.
 //
 // As with [New], the configuration is shared, and must be valid.
-func NewKept(id string, cfg *coordinator.Config) *Group {
+func NewPersistent(id string, cfg *coordinator.Config) *Group {
 	g := &Group{id: id, cfg: cfg, persistent: true}
 	g.reset()
 	return g
@@ -40,16 +40,16 @@ const (
 	Generation                // a generation began, or received its assignments
 )
 
-// Unsaved returns what has changed since the last call, and resets it to Saved.
-func (g *Group) Unsaved() Unsaved {
+// TakeUnsaved returns what has changed since the last call, and resets it to Saved.
+func (g *Group) TakeUnsaved() Unsaved {
 	u := g.unsaved
 	g.unsaved = Saved
 	return u
 }
 
-// Spoiled reports whether the saved state is out of date, that is, whether the group has an unsaved
-// change. Unlike [Group.Unsaved], it resets nothing.
-func (g *Group) Spoiled() bool { return g.unsaved != Saved }
+// Dirty reports whether the saved state is out of date, that is, whether the group has an unsaved
+// change. Unlike [Group.TakeUnsaved], it resets nothing.
+func (g *Group) Dirty() bool { return g.unsaved != Saved }
 
 // markUnsaved marks the saved state as outdated. It does nothing unless the group is persistent.
 func (g *Group) markUnsaved(u Unsaved) {

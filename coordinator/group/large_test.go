@@ -23,7 +23,7 @@ func TestKeptGroupsCanBeSaved(t *testing.T) {
 	cfg.RetainClientIdentity = coordinator.On
 	cfg.MaxMemberBytes = 4 << 20
 	const piece = 500 << 10
-	g, now, call := group.NewKept("g", &cfg), epoch, group.Call(0)
+	g, now, call := group.NewPersistent("g", &cfg), epoch, group.Call(0)
 	step := func(event func(group.Call) group.Event) []group.Effect {
 		call++
 		effects := g.Step(now, event(call))
@@ -98,7 +98,7 @@ func TestLargestAcceptedAssignmentCanBeSavedWithLongNames(t *testing.T) {
 	cfg.InitialRebalanceDelay = 0
 	cfg.MaxMemberBytes = 2 * coordinator.MaxSavedState
 	long := strings.Repeat("x", 30_000)
-	g := group.NewKept("g", &cfg)
+	g := group.NewPersistent("g", &cfg)
 	g.Step(epoch, group.Join{Call: 1, NewID: long, Room: grouptest.Plenty, Request: coordinator.JoinRequest{
 		Group: "g", SessionTimeout: 20 * time.Minute, RebalanceTimeout: time.Hour, ProtocolType: long,
 		Protocols: []coordinator.Protocol{{Name: long}},

@@ -30,7 +30,7 @@ type random struct {
 func TestAnyEvents(t *testing.T) {
 	t.Parallel()
 	t.Run("groups that are deleted with their last member", func(t *testing.T) { anyEvents(t, group.New) })
-	t.Run("persistent groups", func(t *testing.T) { anyEvents(t, group.NewKept) })
+	t.Run("persistent groups", func(t *testing.T) { anyEvents(t, group.NewPersistent) })
 }
 
 func anyEvents(t *testing.T, open func(string, *coordinator.Config) *group.Group) {

@@ -80,7 +80,7 @@ func (m *member) snapshot(b []byte) []byte {
 // that has only offsets. Session timeouts and rebalance deadlines restart, so each member has
 // a full session timeout to reconnect. An invalid snapshot is an error.
 func Restore(id string, cfg *coordinator.Config, state []byte, now time.Time) (*Group, error) {
-	g := NewKept(id, cfg) // a persistent group
+	g := NewPersistent(id, cfg)
 	g.existsWhenEmpty = true
 	if len(state) == 0 {
 		return g, nil

@@ -16,7 +16,7 @@ import (
 
 // keptGroup returns a stable persistent group of a dynamic leader and a static member.
 func keptGroup(t require.TestingT, cfg *coordinator.Config) *group.Group {
-	g := group.NewKept("g", cfg)
+	g := group.NewPersistent("g", cfg)
 	join := func(call group.Call, id string, instance *string) {
 		g.Step(epoch, group.Join{Call: call, NewID: id, Room: grouptest.Plenty, Request: coordinator.JoinRequest{
 			Group: "g", ClientID: "c", ClientHost: "/10.0.0.7", InstanceID: instance, SessionTimeout: 10 * time.Second,
@@ -51,7 +51,7 @@ func TestSnapshotAndRestore(t *testing.T) {
 	require.Equal(t, g.Usage(), back.Usage())
 	require.Equal(t, g.Snapshot(), back.Snapshot())
 	require.True(t, later.Add(10*time.Second).Equal(back.Next()), "sessions start anew")
-	require.Equal(t, group.Saved, back.Unsaved())
+	require.Equal(t, group.Saved, back.TakeUnsaved())
 }
 
 // A member that has not completed its first join is not saved. After a restart, the members of
@@ -77,10 +77,10 @@ func TestEmptySnapshot(t *testing.T) {
 	t.Parallel()
 	cfg := coordinator.DefaultConfig()
 	g := keptGroup(t, &cfg)
-	require.Equal(t, group.Generation, g.Unsaved())
+	require.Equal(t, group.Generation, g.TakeUnsaved())
 	gone := epoch.Add(8 * time.Second)
 	g.Step(gone, group.Leave{Call: 5, Identities: []coordinator.Identity{{MemberID: "a"}, {InstanceID: pointer("i")}}})
-	require.Equal(t, group.Changed, g.Unsaved())
+	require.Equal(t, group.Changed, g.TakeUnsaved())
 	back, err := group.Restore("g", &cfg, g.Snapshot(), epoch.Add(time.Hour))
 	require.NoError(t, err)
 	require.Equal(t, coordinator.Empty, back.State())

@@ -45,11 +45,11 @@ type Group struct {
 	parkedCalls map[Call]*member // the parked calls: JoinGroup and SyncGroup requests that wait for a response
 	responses   []Effect         // the responses to the event that is being handled (the current step)
 
-	// These fields are for a persistent group, which is saved and outlives its members; see NewKept.
+	// These fields are for a persistent group, which is saved and outlives its members; see NewPersistent.
 	persistent      bool    // the group follows the rules for persistent groups
 	existsWhenEmpty bool    // the group exists even without members
 	justEmptied     bool    // the current step removed the last member
-	unsaved         Unsaved // changes since the last call of Unsaved
+	unsaved         Unsaved // changes since the last call of TakeUnsaved
 	emptySince      instant // when the last member left
 	lastCommit      instant // when a client that is not a member last committed
 

@@ -70,9 +70,7 @@ func (d *Replay) call(ctx context.Context, id string, ev any) []string {
 	case Tick: // a LeaveGroup without members only makes the group apply its timeouts
 		d.c.Leave(ctx, id, nil)
 	case Describe:
-		// A Bill is a size budget for the response, and Price computes each group's size in bytes.
-		// With a size of 0, the limit is never reached.
-		unlimitedSize := coordinator.Bill{Limit: 1, Price: func(coordinator.Lengths) int64 { return 0 }}
+		unlimitedSize := coordinator.DescribeBudget{Limit: 1, Price: func(coordinator.Lengths) int64 { return 0 }}
 		described, err := d.c.Describe(ctx, e.Groups, unlimitedSize)
 		require.NoError(d.t, err)
 		return DescriptionLines(described)

@@ -39,7 +39,7 @@ func BenchmarkList10000(b *testing.B) {
 
 func BenchmarkDescribe10000(b *testing.B) {
 	c, ids, _ := groups(b, 10_000)
-	bill := coordinator.Bill{Limit: 1 << 30, Price: func(l coordinator.Lengths) int64 { return l.MemberIDs.Legacy(2) + l.Metadata.Legacy(4) }}
+	bill := coordinator.DescribeBudget{Limit: 1 << 30, Price: func(l coordinator.Lengths) int64 { return l.MemberIDs.Legacy(2) + l.Metadata.Legacy(4) }}
 	b.ReportAllocs()
 	for b.Loop() {
 		d, err := c.Describe(b.Context(), ids, bill)

@@ -139,7 +139,7 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group,
 
 // DescribeConsumers implements [coordinator.ConsumerGroups]. budget limits the size of the
 // response, and budget.Price computes the size of one group from the lengths of its fields.
-func (c *Host) DescribeConsumers(ctx context.Context, ids []string, budget coordinator.ConsumerBill) ([]coordinator.ConsumerDescription, error) {
+func (c *Host) DescribeConsumers(ctx context.Context, ids []string, budget coordinator.DescribeConsumersBudget) ([]coordinator.ConsumerDescription, error) {
 	sizeOf := func(e *entry) int64 {
 		if g, ok := e.machine.(*consumer.Group); ok {
 			return budget.Price(g.ConsumerLengths())

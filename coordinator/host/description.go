@@ -11,7 +11,7 @@ import (
 
 // Describe describes groups; see [coordinator.Describer]. budget limits the size of the response,
 // and budget.Price computes the size of one group from the lengths of its fields.
-func (c *Host) Describe(ctx context.Context, ids []string, budget coordinator.Bill) ([]coordinator.Description, error) {
+func (c *Host) Describe(ctx context.Context, ids []string, budget coordinator.DescribeBudget) ([]coordinator.Description, error) {
 	sizeOf := func(e *entry) int64 {
 		// consumer.Group is the state machine of classic groups too.
 		if g, ok := e.machine.(*consumer.Group); ok {

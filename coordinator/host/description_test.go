@@ -31,7 +31,7 @@ func newStableGroup(t *testing.T) stableGroup {
 }
 
 func (g stableGroup) describe() coordinator.Description {
-	found, err := g.Describe(g.t.Context(), []string{"g"}, coordinator.Bill{Price: func(coordinator.Lengths) int64 { return 0 }})
+	found, err := g.Describe(g.t.Context(), []string{"g"}, coordinator.DescribeBudget{Price: func(coordinator.Lengths) int64 { return 0 }})
 	require.NoError(g.t, err)
 	return found[0]
 }

@@ -14,7 +14,7 @@ import (
 // pausable returns a running host, and a function that lets time pass while the host does not serve.
 func pausable(t *testing.T) (c *Host, pause func(time.Duration)) {
 	var total atomic.Int64
-	c = New(quick(), Kept(nowhere), WithDowntime(func() time.Duration { return time.Duration(total.Load()) }))
+	c = New(quick(), WithPersistence(nowhere), WithDowntime(func() time.Duration { return time.Duration(total.Load()) }))
 	c.Run()
 	t.Cleanup(func() { c.Close(t.Context()) })
 	return c, func(d time.Duration) {

@@ -14,7 +14,7 @@
 //
 // A Join or Sync that has to wait holds no lock, and blocks on its own channel. While one
 // waits, a timer applies its group's timeouts at every deadline. Unless groups are persistent (see
-// [Kept]), a group without requests or waiting calls uses no CPU time.
+// [WithPersistence]), a group without requests or waiting calls uses no CPU time.
 //
 // # Limits
 //

@@ -207,12 +207,12 @@ func TestMany(t *testing.T) {
 	ctx := t.Context()
 	for range 200 {
 		c.List(ctx, coordinator.Filter{})
-		_, err := c.Describe(ctx, []string{"g0", "g1", "g2", "none"}, coordinator.Bill{Limit: 1 << 30, Price: func(l coordinator.Lengths) int64 { return l.Metadata.Bytes }})
+		_, err := c.Describe(ctx, []string{"g0", "g1", "g2", "none"}, coordinator.DescribeBudget{Limit: 1 << 30, Price: func(l coordinator.Lengths) int64 { return l.Metadata.Bytes }})
 		require.NoError(t, err)
 	}
 	wg.Wait()
 	for _, l := range c.List(ctx, coordinator.Filter{}) {
-		d, err := c.Describe(ctx, []string{l.Group}, coordinator.Bill{Limit: 1 << 30, Price: func(coordinator.Lengths) int64 { return 0 }})
+		d, err := c.Describe(ctx, []string{l.Group}, coordinator.DescribeBudget{Limit: 1 << 30, Price: func(coordinator.Lengths) int64 { return 0 }})
 		require.NoError(t, err)
 		for _, m := range d[0].Members {
 			_, codes := c.Leave(ctx, l.Group, []coordinator.Identity{{MemberID: m.MemberID}})

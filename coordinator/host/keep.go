@@ -14,8 +14,8 @@ import (
 // Save replaces the stored state of a group. A nil state deletes it.
 type Save func(ctx context.Context, group string, state []byte) error
 
-// Kept returns the option that makes the host's groups persistent. Their state is saved, and
-// they still exist after their last member has left; see [group.NewKept]. Once [Host.Run] has
+// WithPersistence returns the option that makes the host's groups persistent. Their state is saved, and
+// they still exist after their last member has left; see [group.NewPersistent]. Once [Host.Run] has
 // been called, each has a timer that applies its timeouts. Members' client IDs and hosts are
 // kept only with groups.retain_client_identity, which package durable turns on by default.
 //
@@ -37,7 +37,7 @@ type Save func(ctx context.Context, group string, state []byte) error
 // Their snapshot is taken only when a save begins, so that it covers all earlier changes. A
 // heartbeat waits for the save only if its own member has changed. A failed save is retried
 // until it succeeds.
-func Kept(save Save) Option {
+func WithPersistence(save Save) Option {
 	return func(h *Host) {
 		ctx, cancel := context.WithCancel(context.Background())
 		h.persister = &persister{save: save, ctx: ctx, cancel: cancel, closing: make(chan struct{})}

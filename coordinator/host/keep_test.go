@@ -18,7 +18,7 @@ import (
 
 // kept returns a running host with persistent groups, which it saves with save.
 func kept(t testing.TB, cfg coordinator.Config, save Save) *Host {
-	c := New(cfg, Kept(save))
+	c := New(cfg, WithPersistence(save))
 	c.Run()
 	t.Cleanup(func() { c.Close(context.Background()) })
 	return c
@@ -152,7 +152,7 @@ func TestClose(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		saved := 0
-		c := New(quick(), Kept(func(ctx context.Context, _ string, state []byte) error {
+		c := New(quick(), WithPersistence(func(ctx context.Context, _ string, state []byte) error {
 			select {
 			case <-time.After(time.Second):
 				saved++
@@ -170,7 +170,7 @@ func TestClose(t *testing.T) {
 		require.Nil(t, c.groups["g"].stopTimer)
 		require.Equal(t, coordinator.CoordinatorNotAvailable, c.Join(t.Context(), newcomer("g", "late")).Code, "nothing is saved any more")
 
-		c = New(quick(), Kept(func(ctx context.Context, _ string, state []byte) error { <-ctx.Done(); return ctx.Err() }))
+		c = New(quick(), WithPersistence(func(ctx context.Context, _ string, state []byte) error { <-ctx.Done(); return ctx.Err() }))
 		code := make(chan coordinator.Code, 1)
 		go func() { code <- c.Join(t.Context(), newcomer("g", "a")).Code }()
 		synctest.Wait()
@@ -203,7 +203,7 @@ func TestManyKept(t *testing.T) {
 	}
 	wg.Wait()
 	for _, l := range c.List(t.Context(), coordinator.Filter{}) {
-		d, err := c.Describe(t.Context(), []string{l.Group}, coordinator.Bill{Limit: 1 << 30, Price: func(coordinator.Lengths) int64 { return 0 }})
+		d, err := c.Describe(t.Context(), []string{l.Group}, coordinator.DescribeBudget{Limit: 1 << 30, Price: func(coordinator.Lengths) int64 { return 0 }})
 		require.NoError(t, err)
 		for _, m := range d[0].Members {
 			c.Leave(t.Context(), l.Group, []coordinator.Identity{{MemberID: m.MemberID}})

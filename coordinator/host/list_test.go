@@ -18,7 +18,7 @@ func TestListsShowWhatWasAnswered(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]*Host{
 		"gone with the last": New(quick()),
-		"kept":               New(quick(), Kept(func(context.Context, string, []byte) error { return nil })),
+		"kept":               New(quick(), WithPersistence(func(context.Context, string, []byte) error { return nil })),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -33,7 +33,7 @@ func TestEmptyGroupIsSavedAfterAFailedRemoval(t *testing.T) {
 		unreachable.Store(false)
 		time.Sleep(saveRetries.Max)
 
-		restarted := New(quick(), Kept(nowhere))
+		restarted := New(quick(), WithPersistence(nowhere))
 		defer restarted.Close(t.Context())
 		require.NoError(t, restarted.Restore("g", *saved.Load()))
 		require.Zero(t, restarted.Count().Members)

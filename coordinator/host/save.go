@@ -12,7 +12,7 @@ import (
 
 // This file saves persistent groups. A group with unsaved changes has one goroutine, which writes
 // one state at a time. A response that depends on a change is held until that write has finished.
-// See [Kept] for the guarantees.
+// See [WithPersistence] for the guarantees.
 //
 // An "entry" is one group in the host, with its state machine and its lock. A "step" is the handling
 // of one request or timeout by that machine, and an "effect" is a response. A machine is Idle if it
@@ -85,7 +85,7 @@ func (c *Host) mustAwaitSave(e *entry, eff group.Effect) bool {
 	if c.persister == nil {
 		return false
 	}
-	dirty := e.machine.Spoiled()  // Spoiled: the group has a change for which no save is queued yet
+	dirty := e.machine.Dirty()
 	isLeave := len(eff.Codes) > 0 // only LeaveGroup has a code for each member
 	return dirty && isLeave || (dirty || e.saves.last() != nil) && revealsGeneration(eff)
 }
@@ -104,7 +104,7 @@ func (c *Host) queueSaveIfNeeded(e *entry, effects []group.Effect) []group.Effec
 			sendNow = append(sendNow, eff)
 		}
 	}
-	if unsaved := e.machine.Unsaved(); unsaved != group.Saved {
+	if unsaved := e.machine.TakeUnsaved(); unsaved != group.Saved {
 		c.enqueueState(e, unsaved)
 	}
 	if s := e.saves.last(); s != nil {

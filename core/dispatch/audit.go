@@ -43,7 +43,7 @@ func (r *route) serveAudited(ctx context.Context, from *Caller, call handler.Cal
 			// only once for each connection and topic. Peer.First reports whether its argument is
 			// new on this connection.
 			if key != kmsg.DeleteRecords || c.Outcome != security.ChangeMade || call.Peer.First("delete records "+c.Resource) {
-				call.Changed(key, c) // writes the change to the audit log
+				call.AuditChange(key, c)
 			}
 		}
 	}()

@@ -21,7 +21,7 @@ func (o *outcomes) Changed(_ security.Requester, _ kmsg.Key, c security.Change) 
 
 // deleteRecords returns a function that sends DeleteRecords for a topic over one connection.
 func deleteRecords(t *testing.T, audit *outcomes, a security.Authorizer, handle func(context.Context, handler.Call, *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsResponse, error)) func(string) error {
-	table, err := NewTable([]handler.Handler{handler.New(0, 2, guard.Of(new(kmsg.DeleteRecordsRequest)), handler.CloseConnection, handle)}, nil)
+	table, err := NewTable([]handler.Handler{handler.New(0, 2, guard.SchemaOf(new(kmsg.DeleteRecordsRequest)), handler.CloseConnection, handle)}, nil)
 	require.NoError(t, err)
 	d, err := New(table, Limits{}, nil, WithAuthorizer(a, nil))
 	require.NoError(t, err)

@@ -114,10 +114,10 @@ type Caller struct {
 	clientID string
 
 	// The state of the current request. These are reused, to save allocations.
-	memory  memory  // the buffers and the share of the memory budget that it holds
-	answer  Answer  // its encoded response
-	access  access  // its authorization checks
-	account account // its quota usage and throttle time
+	memory  memory   // the buffers and the share of the memory budget that it holds
+	answer  Response // its encoded response
+	access  access   // its authorization checks
+	account account  // its quota usage and throttle time
 	stats   requestStats
 }
 
@@ -134,9 +134,9 @@ func (c *Caller) setClientID(id []byte) {
 	}
 }
 
-// Dispatch handles one request, given the payload of its frame, and returns the
-// encoded response in buffers from pool. The response (an Answer) is nil if the request expects
-// none. The response must be released before the same [Caller] is used again.
+// Dispatch handles one request, given the payload of its frame, and returns the encoded response in
+// buffers from pool. The response is nil if the request expects none. The response must be released
+// before the same [Caller] is used again.
 //
 // The request's body may be modified, and is not used after Dispatch returns.
 // lease is the request's share of the gateway's memory budget; the server releases it once the
@@ -145,7 +145,7 @@ func (c *Caller) setClientID(id []byte) {
 // The error is an *Error and means that the connection has to close.
 func (d *Dispatcher) Dispatch(
 	ctx context.Context, from *Caller, payload []byte, lease *guard.Lease, pool *wire.Pool,
-) (*Answer, error) {
+) (*Response, error) {
 	from.account.throttle = 0
 	// After SaslHandshake v0, the client sends SASL tokens without a request header. Bare reports
 	// whether such a token is expected.
@@ -186,7 +186,7 @@ func (d *Dispatcher) Dispatch(
 // if it has none.
 func (d *Dispatcher) rejectVersion(
 	r *route, from *Caller, head wire.Header, lease *guard.Lease, pool *wire.Pool,
-) (*Answer, error) {
+) (*Response, error) {
 	r.unsupported.Inc()
 	if r.spec.Unsupported == nil {
 		return nil, from.fail(head, UnsupportedVersion, fmt.Errorf("%w (supported: %d to %d)",
@@ -200,7 +200,7 @@ func (d *Dispatcher) rejectVersion(
 // and traces, charges quotas and recovers from panics.
 func (d *Dispatcher) serveRequest(
 	ctx context.Context, r *route, from *Caller, head wire.Header, body []byte, lease *guard.Lease, pool *wire.Pool,
-) (answer *Answer, err error) {
+) (answer *Response, err error) {
 	began := time.Since(started)
 	d.metrics.inFlight.Inc()
 	from.memory.lease, from.memory.pool = lease, pool
@@ -339,12 +339,12 @@ func (d *Dispatcher) newCall(from *Caller, key int16) handler.Call {
 // encode encodes a response at the version that is set in it.
 func (d *Dispatcher) encode(
 	r *route, from *Caller, head wire.Header, resp kmsg.Response, pool *wire.Pool,
-) (*Answer, error) {
+) (*Response, error) {
 	if resp.Key() != head.Key {
 		return nil, from.fail(head, HandlerFailed, fmt.Errorf("%w (%d)", errWrongResponse, resp.Key()))
 	}
 	r.codes.countCodes(resp, &from.stats.codes) // updates the metric of error codes
-	answer := from.newAnswer(pool)
+	answer := from.newResponse(pool)
 	if !answer.write(r, &d.placeholder, head, resp) {
 		answer.Release()
 		return nil, from.fail(head, AnswerTooLarge, errFieldTooLong)

@@ -76,7 +76,7 @@ func (b *bench) ask(payload []byte) ([]byte, error) {
 }
 
 // whole returns a response's bytes as they are sent, and releases it.
-func whole(t testing.TB, out *Answer) []byte {
+func whole(t testing.TB, out *Response) []byte {
 	t.Helper()
 	answer := bytes.Join(out.Pieces(), nil)
 	require.Len(t, answer, out.Size())

@@ -91,7 +91,7 @@ func (m *metrics) route(e entry) *route {
 
 // recordRequest records the metrics of a completed request. answer is the encoded response, or nil
 // if there is none.
-func (r *route) recordRequest(version int16, took time.Duration, stats requestStats, answer *Answer) {
+func (r *route) recordRequest(version int16, took time.Duration, stats requestStats, answer *Response) {
 	r.createSeries.Do(func() {
 		r.duration = r.metrics.duration.WithLabelValues(r.name)
 		r.processing = r.metrics.processing.WithLabelValues(r.name)

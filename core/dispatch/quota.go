@@ -92,7 +92,7 @@ func (a *account) raiseThrottle(kind security.QuotaKind, d time.Duration) {
 // and is nil for a Produce with acks=0. As in Kafka, that producer is still throttled, but is not
 // charged for time.
 func (d *Dispatcher) chargeQuotas(
-	r *route, from *Caller, head wire.Header, resp kmsg.Response, answer *Answer, processing time.Duration,
+	r *route, from *Caller, head wire.Header, resp kmsg.Response, answer *Response, processing time.Duration,
 ) {
 	a := &from.account
 	if a.quotas == nil {

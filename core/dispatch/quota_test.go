@@ -129,7 +129,7 @@ func TestProducedBytes(t *testing.T) {
 	t.Parallel()
 	for _, acks := range []int16{-1, 0} {
 		l := &fakeQuotas{throttle: map[security.QuotaKind]time.Duration{security.ProducedBytes: time.Second}}
-		b := metered(t, l, using(dispatchtest.Produce(), handler.Uses(security.ProducedBytes)))
+		b := metered(t, l, using(dispatchtest.Produce(), handler.ChargesQuota(security.ProducedBytes)))
 		frame := payload(produceTo(acks, 1000), 9)
 		got, err := b.ask(frame)
 		require.NoError(t, err)
@@ -152,7 +152,7 @@ func fetching(t *testing.T, l *fakeQuotas) *bench {
 			resp.Groups = []kmsg.DescribeGroupsResponseGroup{{Group: member}}
 			return resp, nil
 		},
-		handler.Uses(security.FetchedBytes),
+		handler.ChargesQuota(security.FetchedBytes),
 		handler.WhenThrottled(func(*kmsg.DescribeGroupsResponse) *kmsg.DescribeGroupsResponse {
 			return kmsg.NewPtrDescribeGroupsResponse()
 		})))
@@ -225,7 +225,7 @@ func TestChange(t *testing.T) {
 	var strict, ok bool
 	l := &fakeQuotas{}
 	b := metered(t, l, dispatchtest.Heartbeat(func(_ context.Context, call handler.Call, _ *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
-		ok = call.Change(5, strict)
+		ok = call.ChargePartitions(5, strict)
 		return kmsg.NewPtrHeartbeatResponse(), nil
 	}))
 	for _, strict = range []bool{false, true} {
@@ -244,7 +244,7 @@ func TestChange(t *testing.T) {
 		_, charged := l.used[security.PartitionChanges]
 		require.Equal(t, !strict, charged)
 	}
-	require.True(t, handler.Call{}.Change(5, true), "without quotas")
+	require.True(t, handler.Call{}.ChargePartitions(5, true), "without quotas")
 	require.Equal(t, math.MaxInt, handler.Call{}.MaxBytes())
 }
 

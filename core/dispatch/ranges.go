@@ -10,8 +10,8 @@ import (
 // This file lets a response refer to a range of a file, which the server sends with sendfile(2)
 // instead of copying it. The handler attaches the range to the request's memory, gets a short
 // placeholder, and puts that into the response. The server later looks up the range for the
-// placeholder with the method Range of Answer, the encoded response. See package filerange. The
-// type memory tracks the buffers and ranges of one request.
+// placeholder with [Response.Range]. See package filerange. The type memory tracks the buffers and
+// ranges of one request.
 
 // rangeHandler is a handler with a variant whose responses may refer to files.
 type rangeHandler interface {
@@ -80,9 +80,9 @@ func (m *memory) closeRanges() {
 	m.ranges = nil
 }
 
-// HasRanges reports whether some of the slices from [Answer.Pieces] may stand for ranges of files.
+// HasRanges reports whether some of the slices from [Response.Pieces] may stand for ranges of files.
 // That requires [Caller.SendsRanges].
-func (a *Answer) HasRanges() bool { return len(a.memory.ranges) > 0 }
+func (a *Response) HasRanges() bool { return len(a.memory.ranges) > 0 }
 
 // Range returns the range to send instead of a piece, or nil.
-func (a *Answer) Range(piece []byte) *filerange.Range { return a.memory.rangeOf(piece) }
+func (a *Response) Range(piece []byte) *filerange.Range { return a.memory.rangeOf(piece) }

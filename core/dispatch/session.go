@@ -86,7 +86,7 @@ func (c *Caller) handlerSession() handler.Login {
 // encoded response, which is also a token without a header.
 func (d *Dispatcher) handleBareToken(
 	ctx context.Context, from *Caller, token []byte, pool *wire.Pool,
-) (answer *Answer, err error) {
+) (answer *Response, err error) {
 	head := wire.Header{Key: int16(kmsg.SASLHandshake)} // errors name the handshake that preceded the token
 	defer func() {
 		if p := recover(); p != nil {
@@ -103,7 +103,7 @@ func (d *Dispatcher) handleBareToken(
 	case result.Code != 0: // a bare token cannot carry an error code
 		return nil, from.fail(head, LoginRefused, fmt.Errorf("%w: %s", ErrLogin, result.Message))
 	}
-	answer = from.newAnswer(pool)
+	answer = from.newResponse(pool)
 	answer.writeToken(result.Token)
 	return answer, nil
 }

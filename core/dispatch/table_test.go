@@ -113,7 +113,7 @@ func TestFaults(t *testing.T) {
 		set("foreign", func(s *handler.Spec) { s.BadRequest = foreign }),
 		set("advertising", func(s *handler.Spec) { s.AdvertisedMin = 1 }),
 		mute{changed{named("mute"), func() handler.Spec { s := named("mute").Spec(); s.Key = 13; return s }()}},
-		handler.New(0, 4, guard.Shape{}, handler.CloseConnection,
+		handler.New(0, 4, guard.Schema{}, handler.CloseConnection,
 			(func(context.Context, handler.Call, *kmsg.LeaveGroupRequest) (*kmsg.LeaveGroupResponse, error))(nil)),
 	}
 	replacements := []handler.Handler{named("y.Replace"), named("x.Replace"), nil,

@@ -34,7 +34,7 @@ func (d *Dispatcher) startSpan(ctx context.Context, r *route, from *Caller, head
 // endSpan ends the span of a request. answer is the encoded response, or nil. An
 // error code in the response is recorded only as an attribute. An error that
 // closes the connection marks the span as failed.
-func endSpan(span trace.Span, stats requestStats, answer *Answer, err error) {
+func endSpan(span trace.Span, stats requestStats, answer *Response, err error) {
 	defer span.End()
 	if !span.IsRecording() {
 		return

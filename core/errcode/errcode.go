@@ -13,20 +13,21 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// Log is the code of an error about the log of a partition: of Produce,
+// ForPartition is the code of an error about the log of a partition: of Produce,
 // ListOffsets, DeleteRecords, OffsetForLeaderEpoch and DescribeProducers; 0 for nil.
-func Log(err error) int16 {
+func ForPartition(err error) int16 {
 	return code(err, kerr.NotLeaderForPartition, kerr.RequestTimedOut, kerr.KafkaStorageError)
 }
 
-// Fetch is the code of an error of Fetch; 0 for nil. It never is
+// ForFetch is the code of an error of Fetch; 0 for nil. It never is
 // REQUEST_TIMED_OUT, which the Java consumer throws at its user.
-func Fetch(err error) int16 {
+func ForFetch(err error) int16 {
 	return code(err, kerr.NotLeaderForPartition, kerr.NotLeaderForPartition, kerr.KafkaStorageError)
 }
 
-// Offsets is the code of an error about committed offsets; 0 for nil.
-func Offsets(err error) int16 {
+// ForOffsets is the code of an error about committed offsets, or other state of a
+// coordinator; 0 for nil.
+func ForOffsets(err error) int16 {
 	switch {
 	case errors.Is(err, backend.ErrTooLarge):
 		return kerr.InvalidCommitOffsetSize.Code
@@ -36,24 +37,24 @@ func Offsets(err error) int16 {
 	return code(err, kerr.CoordinatorLoadInProgress, kerr.CoordinatorLoadInProgress, kerr.CoordinatorLoadInProgress)
 }
 
-// Topics is the code of an error about topics and configs; 0 for nil.
-func Topics(err error) int16 {
+// ForTopics is the code of an error about topics and configs; 0 for nil.
+func ForTopics(err error) int16 {
 	return code(err, kerr.NotController, kerr.RequestTimedOut, kerr.KafkaStorageError)
 }
 
-// Disk is the code of an error about where logs lie: of DescribeLogDirs and
+// ForLogDirs is the code of an error about where logs lie: of DescribeLogDirs and
 // AlterReplicaLogDirs; 0 for nil. A store that cannot be reached reads as a
 // directory that is offline.
-func Disk(err error) int16 {
+func ForLogDirs(err error) int16 {
 	if errors.Is(err, backend.ErrNotLeader) {
 		return kerr.ReplicaNotAvailable.Code
 	}
 	return code(err, kerr.KafkaStorageError, kerr.KafkaStorageError, kerr.KafkaStorageError)
 }
 
-// LeaderEpoch is the code for the leader epoch that a client believes to be
+// ForLeaderEpoch is the code for the leader epoch that a client believes to be
 // current (KIP-320); 0 if it is right, or −1 to skip the check.
-func LeaderEpoch(believed, current int32) int16 {
+func ForLeaderEpoch(believed, current int32) int16 {
 	switch {
 	case believed == current, believed == -1:
 		return 0

@@ -45,10 +45,10 @@ func TestCodes(t *testing.T) {
 			if err != nil {
 				err = fmt.Errorf("partition 3: %w", err)
 			}
-			require.Equal(t, c.log, Log(err))
-			require.Equal(t, c.fetch, Fetch(err))
-			require.Equal(t, c.offsets, Offsets(err))
-			require.Equal(t, c.topics, Topics(err))
+			require.Equal(t, c.log, ForPartition(err))
+			require.Equal(t, c.fetch, ForFetch(err))
+			require.Equal(t, c.offsets, ForOffsets(err))
+			require.Equal(t, c.topics, ForTopics(err))
 		})
 	}
 }
@@ -59,6 +59,6 @@ func TestDisk(t *testing.T) {
 		nil: 0, backend.ErrUnavailable: 56, backend.ErrOutcomeUnknown: 56, context.DeadlineExceeded: 56, backend.ErrStorage: 56,
 		errors.New("nobody foresaw this"): -1, backend.ErrUnknownPartition: 3, backend.ErrNotLeader: 9,
 	} {
-		require.Equal(t, want, Disk(err), "%v", err)
+		require.Equal(t, want, ForLogDirs(err), "%v", err)
 	}
 }

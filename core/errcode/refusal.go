@@ -9,5 +9,5 @@ func Refusal(err error) (code int16, message *string) {
 	if code, text, ok := security.Refused(err); ok {
 		return code, &text
 	}
-	return Topics(err), nil
+	return ForTopics(err), nil
 }

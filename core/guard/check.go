@@ -28,14 +28,14 @@ type Result struct {
 // Check walks a body of the given version. It rejects one that does not match
 // the schema or would need more than limit bytes to decode. It allocates only
 // on error.
-func (s Shape) Check(version int16, body []byte, limit int64) (Result, error) {
+func (s Schema) Check(version int16, body []byte, limit int64) (Result, error) {
 	w := walk{body: body, version: version, flexible: version >= s.flexible, limit: limit}
 	err := w.fields(s.fields, w.flexible)
 	return Result{Cost: w.cost, Rest: len(w.body)}, err
 }
 
 // Smallest returns the length in bytes of the smallest body of a version.
-func (s Shape) Smallest(version int16) int {
+func (s Schema) Smallest(version int16) int {
 	return smallest(s.fields, version, version >= s.flexible, version >= s.flexible)
 }
 

@@ -9,21 +9,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// derived has the Shape of each request type.
+// derived has the Schema of each request type.
 var derived sync.Map
 
-// Of returns the schema of one of kmsg's requests, at every version:
+// SchemaOf returns the schema of one of kmsg's requests, at every version:
 //
-//	guard.Of(new(kmsg.HeartbeatRequest))
+//	guard.SchemaOf(new(kmsg.HeartbeatRequest))
 //
 // It finds the fields by changing each in turn and comparing the encodings.
-func Of(req kmsg.Request) Shape {
+func SchemaOf(req kmsg.Request) Schema {
 	t := reflect.TypeOf(req).Elem()
 	if s, ok := derived.Load(t); ok {
-		return s.(Shape)
+		return s.(Schema)
 	}
 	root := withDefaults(t)
-	p, s := probe{root.Addr().Interface().(kmsg.Request)}, Shape{flexible: NeverFlexible}
+	p, s := probe{root.Addr().Interface().(kmsg.Request)}, Schema{flexible: NeverFlexible}
 	for v := p.MaxVersion(); v >= 0; v-- {
 		if p.SetVersion(v); p.IsFlexible() {
 			s.flexible = v

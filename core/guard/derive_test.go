@@ -14,7 +14,7 @@ func TestOfEqualsAWrittenSchema(t *testing.T) {
 		guard.Array[kmsg.MetadataRequestTopic](guard.UUID().Since(10).Until(13), guard.String().NullableSince(10).Until(13)).NullableSince(1).Until(13),
 		guard.Bool().Since(4).Until(13), guard.Bool().Since(8).Until(10), guard.Bool().Since(8).Until(13),
 	)
-	require.Equal(t, written, guard.Of(new(kmsg.MetadataRequest)))
+	require.Equal(t, written, guard.SchemaOf(new(kmsg.MetadataRequest)))
 }
 
 // The handlers' conformance tests do much more for the requests that are served.
@@ -31,7 +31,7 @@ func TestOfDescribesEveryRequest(t *testing.T) {
 	for _, req := range requests {
 		for version := range req.MaxVersion() + 1 {
 			req.SetVersion(version)
-			found, err := guard.Of(req).Check(version, req.AppendTo(nil), 1<<20)
+			found, err := guard.SchemaOf(req).Check(version, req.AppendTo(nil), 1<<20)
 			require.NoError(t, err, "%T v%d", req, version)
 			require.Zero(t, found.Rest, "%T v%d", req, version)
 		}

@@ -79,7 +79,7 @@ type Check struct {
 
 // Allowed reports whether the caller may perform op on a resource. A denial is audited, so
 // use Allowed only if the denial will be reported to the client. Otherwise, use
-// [Call.Shown].
+// [Call.AllowedUnaudited].
 func (c Call) Allowed(ctx context.Context, op kmsg.ACLOperation, on kmsg.ACLResourceType, name string) bool {
 	return c.Access == nil || c.Access.Authorize(ctx, op, security.Resource{Type: on, Name: name}, false)
 }
@@ -89,14 +89,14 @@ func (c Call) AllowedCluster(ctx context.Context, op kmsg.ACLOperation) bool {
 	return c.Access == nil || c.Access.Authorize(ctx, op, security.Cluster, false)
 }
 
-// Shown is like [Call.Allowed], but does not audit a denial. Use it for resources that are
+// AllowedUnaudited is like [Call.Allowed], but does not audit a denial. Use it for resources that are
 // silently omitted from a response, and for the first of two alternative checks.
-func (c Call) Shown(ctx context.Context, op kmsg.ACLOperation, on kmsg.ACLResourceType, name string) bool {
+func (c Call) AllowedUnaudited(ctx context.Context, op kmsg.ACLOperation, on kmsg.ACLResourceType, name string) bool {
 	return c.Access == nil || c.Access.Authorize(ctx, op, security.Resource{Type: on, Name: name}, true)
 }
 
-// ShownCluster is like [Call.Shown] for the cluster resource.
-func (c Call) ShownCluster(ctx context.Context, op kmsg.ACLOperation) bool {
+// AllowedClusterUnaudited is like [Call.AllowedUnaudited] for the cluster resource.
+func (c Call) AllowedClusterUnaudited(ctx context.Context, op kmsg.ACLOperation) bool {
 	return c.Access == nil || c.Access.Authorize(ctx, op, security.Cluster, true)
 }
 
@@ -132,7 +132,7 @@ var operations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 func (c Call) Operations(ctx context.Context, on kmsg.ACLResourceType, name string) int32 {
 	var set int32
 	for _, op := range operations[on] {
-		if c.Shown(ctx, op, on, name) {
+		if c.AllowedUnaudited(ctx, op, on, name) {
 			set |= 1 << op
 		}
 	}

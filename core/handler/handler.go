@@ -19,7 +19,7 @@
 // # What a handler may rely on
 //
 // Before Handle is called, the request has been validated against the handler's
-// [guard.Shape] and decoded at a version within its [Range]. The request's byte slices
+// [guard.Schema] and decoded at a version within its [Range]. The request's byte slices
 // point into the request frame. The handler may modify them, but they are valid only until
 // Handle returns, so it must copy any bytes that it retains. Strings are already copies.
 //
@@ -80,7 +80,7 @@ type Spec struct {
 	ShownWhile func() bool
 	// Shape is the schema of the request body in every supported version. A body is
 	// validated against it before it is decoded.
-	Shape guard.Shape
+	Shape guard.Schema
 	// BadRequest determines what happens if a body does not match Shape or cannot be
 	// decoded. Every handler must set it: the gateway does not start with the zero Policy.
 	BadRequest Policy
@@ -158,9 +158,9 @@ type Call struct {
 	// Access authorizes the caller's operations; see [Call.Allowed]. If it is nil, as in a
 	// gateway without an authorizer, every operation is allowed.
 	Access Access
-	// Audit records administrative changes; see [Call.Changed]. It may be nil.
+	// Audit records administrative changes; see [Call.AuditChange]. It may be nil.
 	Audit security.ChangeAudit
-	// Account applies the caller's quotas; see [Call.Change] and [Call.MaxBytes]. If it is
+	// Account applies the caller's quotas; see [Call.ChargePartitions] and [Call.MaxBytes]. If it is
 	// nil, as in a gateway without quotas, no limits apply.
 	Account Account
 	// Login is the connection's SASL session. It is nil if the listener does not use SASL.

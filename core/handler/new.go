@@ -63,8 +63,8 @@ func ClosesAfter(last func(kmsg.Response) bool) Option { return func(s *Spec) { 
 // Authorizes declares the handler's authorization checks; see [Check].
 func Authorizes(checks ...Check) Option { return func(s *Spec) { s.Checks = checks } }
 
-// Uses selects the byte quota that the API is charged to; see [Spec.Uses].
-func Uses(kind security.QuotaKind) Option { return func(s *Spec) { s.Uses = kind } }
+// ChargesQuota selects the byte quota that the API is charged to; see [Spec.Uses].
+func ChargesQuota(kind security.QuotaKind) Option { return func(s *Spec) { s.Uses = kind } }
 
 // WhenThrottled sets the function that replaces the response to a client that has exceeded
 // a quota; see [Spec.Throttled].
@@ -105,7 +105,7 @@ func Unmetered() Option { return func(s *Spec) { s.Unmetered = true } }
 // The dispatcher validates all handlers together at startup and reports every error at
 // once.
 func New[T any, R kmsg.Response, P Req[T, R]](
-	min, max int16, shape guard.Shape, bad Policy,
+	min, max int16, shape guard.Schema, bad Policy,
 	fn func(context.Context, Call, P) (R, error), opts ...Option,
 ) Handler {
 	spec := Spec{

@@ -12,13 +12,13 @@ type Account interface {
 	MaxBytes() int
 }
 
-// Change charges partitions that are about to be created or deleted to the caller's quota
+// ChargePartitions charges partitions that are about to be created or deleted to the caller's quota
 // (KIP-599). If it returns false, the handler must not make the change.
 //
-// Set strict if the request's version supports THROTTLING_QUOTA_EXCEEDED. Change then
+// Set strict if the request's version supports THROTTLING_QUOTA_EXCEEDED. It then
 // returns false when the caller is over its quota. Without strict, it always returns true,
 // and the caller is throttled instead.
-func (c Call) Change(partitions int, strict bool) (ok bool) {
+func (c Call) ChargePartitions(partitions int, strict bool) (ok bool) {
 	return c.Account == nil || c.Account.Change(partitions, strict)
 }
 

@@ -38,8 +38,8 @@ func TestAccess(t *testing.T) {
 	ctx := t.Context()
 	require.True(t, call.Allowed(ctx, read, topic, "a"))
 	require.False(t, call.Allowed(ctx, read, topic, "b"))
-	require.False(t, call.Shown(ctx, read, kmsg.ACLResourceTypeGroup, "a"))
-	require.True(t, call.Shown(ctx, write, topic, "b"))
+	require.False(t, call.AllowedUnaudited(ctx, read, kmsg.ACLResourceTypeGroup, "a"))
+	require.True(t, call.AllowedUnaudited(ctx, write, topic, "b"))
 	require.True(t, call.AllowedAny(ctx, read, topic))
 	require.False(t, call.AllowedAny(ctx, read, kmsg.ACLResourceTypeGroup))
 	var lines []string
@@ -77,7 +77,7 @@ func TestChecks(t *testing.T) {
 	var seen checksSeen
 	require.Equal(t, declared, seen.unused(declared))
 	call.Allowed(ctx, kmsg.ACLOperationRead, topic, "a")
-	call.Shown(ctx, kmsg.ACLOperationRead, topic, "a")
+	call.AllowedUnaudited(ctx, kmsg.ACLOperationRead, topic, "a")
 	require.Empty(t, seen.see(declared, a.Asked()))
 	require.Equal(t, []handler.Check{operations, anyRead}, seen.unused(declared))
 	call.Operations(ctx, topic, "a")

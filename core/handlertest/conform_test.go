@@ -60,7 +60,7 @@ func TestConform(t *testing.T) {
 	t.Run("DescribeGroups", func(t *testing.T) { Conform(t, describe(describeGroupsShape)) })
 }
 
-func describe(s guard.Shape) handler.Handler {
+func describe(s guard.Schema) handler.Handler {
 	return handler.New(0, 6, s, handler.CloseConnection,
 		func(_ context.Context, _ handler.Call, r *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {
 			resp := kmsg.NewPtrDescribeGroupsResponse()
@@ -84,7 +84,7 @@ func TestSmallestElements(t *testing.T) {
 
 // A wrong shape must not pass. Each is the right one with one mistake.
 func TestWrongShapes(t *testing.T) {
-	for name, wrong := range map[string]guard.Shape{
+	for name, wrong := range map[string]guard.Schema{
 		"flexible too late":    guard.Body(6, guard.Array[string](guard.String()), guard.Bool().Since(3)),
 		"a field is missing":   guard.Body(5, guard.Array[string](guard.String())),
 		"a field too early":    guard.Body(5, guard.Array[string](guard.String()), guard.Bool()),

@@ -16,11 +16,11 @@ const (
 	othersSearch = fs.FileMode(0o001)
 )
 
-// Others reports whether everybody on this machine can read a file, or what is in a
+// WorldAccess reports whether everybody on this machine can read a file, or what is in a
 // folder, and whether everybody can change it or put another one in its place. Links
 // are followed. Where nobody knows, as on systems without these permissions, both are
 // false.
-func Others(path string) (read, change bool) {
+func WorldAccess(path string) (read, change bool) {
 	path, err := filepath.Abs(path)
 	if err == nil {
 		path, err = filepath.EvalSymlinks(path)

@@ -53,7 +53,7 @@ func TestOthers(t *testing.T) {
 			require.NoError(t, os.Chmod(folder, c.folder))
 			require.NoError(t, os.Chmod(outer, c.outer))
 			for _, path := range []string{file, link} {
-				read, change := permissions.Others(path)
+				read, change := permissions.WorldAccess(path)
 				require.Equal(t, c.read, read, path)
 				require.Equal(t, c.change, change, path)
 			}
@@ -67,7 +67,7 @@ func TestOthersOfFolders(t *testing.T) {
 	folder := shared(t)
 	for mode, want := range map[os.FileMode]bool{0o700: false, 0o750: false, 0o755: true, 0o711: true, 0o704: true} {
 		require.NoError(t, os.Chmod(folder, mode))
-		read, change := permissions.Others(folder)
+		read, change := permissions.WorldAccess(folder)
 		require.Equal(t, want, read, mode)
 		require.False(t, change)
 	}
@@ -75,7 +75,7 @@ func TestOthersOfFolders(t *testing.T) {
 
 func TestOthersOfNothing(t *testing.T) {
 	t.Parallel()
-	read, change := permissions.Others(filepath.Join(t.TempDir(), "missing"))
+	read, change := permissions.WorldAccess(filepath.Join(t.TempDir(), "missing"))
 	require.False(t, read)
 	require.False(t, change)
 }

@@ -200,8 +200,8 @@ func TestBruteForceFromManyAddressesIsBounded(t *testing.T) {
 func TestThrottledHandshakesShareSlots(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		suspects := security.TurnsOf(1).Suspects
-		g := newGuessing(t, sasl.DefaultConfig(), time.Millisecond, sasl.WithSuspects(suspects))
+		suspects := security.NewCPULimiterWithSlots(1).Suspects
+		g := newGuessing(t, sasl.DefaultConfig(), time.Millisecond, sasl.WithThrottledAddresses(suspects))
 		for i := range 300 {
 			host := fmt.Sprintf("10.1.%d.%d", i/100, i%100)
 			for range 8 {

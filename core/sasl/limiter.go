@@ -48,8 +48,8 @@ const (
 type limiter struct {
 	delay, maxDelay time.Duration // sasl.failure_delay and sasl.max_failure_delay
 	seed            maphash.Seed
-	history         *history           // recent failures of each address, and accounts that have authenticated
-	throttled       *security.Suspects // the IP addresses whose TLS handshakes are throttled; may be nil
+	history         *history                     // recent failures of each address, and accounts that have authenticated
+	throttled       *security.ThrottledAddresses // may be nil
 
 	accounts  *slots[account]
 	addresses *slots[addressKey]
@@ -58,7 +58,7 @@ type limiter struct {
 	// The three semaphores above hold the failure slots. The next two hold the running slots, which
 	// limit the number of checks that run at once, for each address and in total.
 	checksPerAddress *slots[netip.Addr]
-	checks           security.Places // a plain semaphore: Take acquires, Give releases
+	checks           security.Semaphore // a plain semaphore: Take acquires, Give releases
 }
 
 // addressKey selects one of an address's two sets of failure slots: the set for users that have
@@ -68,7 +68,7 @@ type addressKey struct {
 	knownUsers bool
 }
 
-func newLimiter(c Config, throttled *security.Suspects) *limiter {
+func newLimiter(c Config, throttled *security.ThrottledAddresses) *limiter {
 	return &limiter{
 		delay: c.FailureDelay, maxDelay: c.MaxFailureDelay,
 		seed: maphash.MakeSeed(), history: newHistory(), throttled: throttled,
@@ -76,7 +76,7 @@ func newLimiter(c Config, throttled *security.Suspects) *limiter {
 		addresses:        newSlots[addressKey](slotsPerAddress),
 		shared:           newSlots[struct{}](sharedSlots),
 		checksPerAddress: newSlots[netip.Addr](c.MaxLoginsPerAddress),
-		checks:           make(security.Places, c.MaxLogins),
+		checks:           make(security.Semaphore, c.MaxLogins),
 	}
 }
 

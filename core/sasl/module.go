@@ -21,23 +21,20 @@ type params struct {
 	Mechanisms []Mechanism    `group:"gateway.mechanisms"`
 	Audit      security.Audit `optional:"true"`
 	Metrics    prometheus.Registerer
-	// Turns is the semaphore that limits concurrent TLS handshakes and password checks. Only its
-	// field Suspects is used here: the IP addresses that are throttled because their connections
-	// mostly fail.
-	Turns *security.Turns `optional:"true"`
+	// Only the limiter's throttled addresses are used here.
+	Limiter *security.CPULimiter `optional:"true"`
 }
 
-// Module provides *Sasl, also as server.Logins, the interface through which the
-// server creates SASL sessions. It requires the application's mechanisms, a
-// [Config] and a prometheus.Registerer. If a *security.Turns (the TLS handshake
-// limiter) is provided, the IP addresses that it throttles get a stricter limit
-// on authentication attempts.
+// Module provides *Sasl, also as server.Logins, the interface through which the server creates SASL
+// sessions. It requires the application's mechanisms, a [Config] and a prometheus.Registerer. If a
+// *security.CPULimiter is provided, the IP addresses that it throttles get a stricter limit on
+// authentication attempts.
 var Module = fx.Module("sasl", fx.Provide(
 	fx.Annotate(
 		func(p params) (*Sasl, error) {
 			var opts []Option
-			if p.Turns != nil {
-				opts = append(opts, WithSuspects(p.Turns.Suspects))
+			if p.Limiter != nil {
+				opts = append(opts, WithThrottledAddresses(p.Limiter.Suspects))
 			}
 			return New(p.Config, p.Mechanisms, p.Audit, p.Metrics, opts...)
 		},

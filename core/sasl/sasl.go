@@ -17,8 +17,8 @@ import (
 // Sasl creates the SASL sessions of connections. It is safe for concurrent use.
 type Sasl struct {
 	cfg        Config
-	mechanisms []Mechanism        // the enabled ones, in configuration order
-	throttled  *security.Suspects // IP addresses whose TLS handshakes are throttled; may be nil
+	mechanisms []Mechanism                  // the enabled ones, in configuration order
+	throttled  *security.ThrottledAddresses // may be nil
 	limits     *limiter
 	metrics    *metrics
 	audit      security.Audit
@@ -27,9 +27,9 @@ type Sasl struct {
 // Option configures a Sasl.
 type Option func(*Sasl)
 
-// WithSuspects passes the IP addresses whose TLS handshakes the server throttles. They get the same
+// WithThrottledAddresses passes the IP addresses whose TLS handshakes the server throttles. They get the same
 // stricter limit on authentication attempts as addresses that repeatedly fail to authenticate.
-func WithSuspects(throttled *security.Suspects) Option {
+func WithThrottledAddresses(throttled *security.ThrottledAddresses) Option {
 	return func(s *Sasl) { s.throttled = throttled }
 }
 

@@ -4,7 +4,7 @@
 // security/securitytest has conformance tests for implementations.
 //
 // The package also has the limiters that keep unauthenticated clients from using up the CPU: see
-// [Turns], [Suspects] and [Queue].
+// [CPULimiter], [ThrottledAddresses] and [Queue].
 //
 // Operations, resource types, permissions and patterns use the types of franz-go's kmsg package,
 // such as kmsg.ACLOperation, whose values are those of the Kafka protocol.

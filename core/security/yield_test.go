@@ -13,7 +13,7 @@ func TestYieldGivesAwayHalfOfTheTimeAtMost(t *testing.T) {
 	t.Parallel()
 	for away, want := range map[time.Duration]int{0: 100, time.Millisecond: 100, 10 * time.Millisecond: 10} {
 		synctest.Test(t, func(t *testing.T) {
-			turns, yields := TurnsOf(1), 0
+			turns, yields := NewCPULimiterWithSlots(1), 0
 			turns.yield = func() { yields++; time.Sleep(away) }
 			for range 100 {
 				turns.Yield()

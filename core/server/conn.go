@@ -234,7 +234,7 @@ func (c *conn) answer(t *turn) error {
 }
 
 // send writes a response.
-func (c *conn) send(answer *dispatch.Answer, lease *guard.Lease) error {
+func (c *conn) send(answer *dispatch.Response, lease *guard.Lease) error {
 	if err := c.ctx.Err(); err != nil {
 		return err
 	}

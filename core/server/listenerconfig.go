@@ -99,7 +99,7 @@ func (c Config) checkListeners(fault func(format string, args ...any)) {
 			fault(`%slisten: the top-level listen setting already defines the listener "default"; rename this listener, or set listen to ""`, l.Section)
 		}
 		for _, before := range all[:i] {
-			if OnePort(before.Listen, l.Listen) {
+			if AddressesConflict(before.Listen, l.Listen) {
 				fault("%slisten: %q uses the same port as %slisten, %q; each listener needs its own port", l.Section, l.Listen, before.Section, before.Listen)
 			}
 		}
@@ -141,9 +141,9 @@ func checkRate(fault func(format string, args ...any), key string, rate float64)
 	}
 }
 
-// OnePort reports whether two listen addresses conflict. Port 0 never
+// AddressesConflict reports whether two listen addresses conflict. Port 0 never
 // conflicts. Host names are compared without being resolved.
-func OnePort(a, b string) bool {
+func AddressesConflict(a, b string) bool {
 	hostA, portA, errA := net.SplitHostPort(a)
 	hostB, portB, errB := net.SplitHostPort(b)
 	if errA != nil || errB != nil {

@@ -38,24 +38,24 @@ type in struct {
 	Audit      security.Audit  `optional:"true"`
 	Quotas     security.Quotas `optional:"true"`
 	Network    network.Network `optional:"true"`
-	Turns      *security.Turns
+	Limiter    *security.CPULimiter
 }
 
 // Module provides *Server, started and stopped with the application, and the shared
-// *guard.Budget, dispatch.Limits and *security.Turns. It needs a Config, a
+// *guard.Budget, dispatch.Limits and *security.CPULimiter. It needs a Config, a
 // *dispatch.Dispatcher, a *settings.Node, a *zap.Logger and a prometheus.Registerer.
 // The protocols of [ProtocolOut], Logins, security.Audit and security.Quotas are
 // optional.
 var Module = fx.Module("server",
 	fx.Provide(
-		security.NewTurns,
+		security.NewCPULimiter,
 		func(c Config) *guard.Budget { return guard.NewBudget(c.MemoryBudget, earlyMemory(c), c.BudgetWait) },
 		func(c Config) dispatch.Limits {
 			return dispatch.Limits{MaxFrame: c.MaxFrameSize, RequestMemory: c.RequestMemory}
 		},
 		func(i in) (*Server, error) {
 			s, err := New(i.Config, i.Dispatcher, i.Budget, i.Node, i.Log, i.Metrics,
-				WithProtocols(i.Listed.Protocols...), WithLogins(i.Logins), WithAudit(i.Audit), WithQuotas(i.Quotas), WithTurns(i.Turns),
+				WithProtocols(i.Listed.Protocols...), WithLogins(i.Logins), WithAudit(i.Audit), WithQuotas(i.Quotas), WithCPULimiter(i.Limiter),
 				func(w *collaborators) { w.network = i.Network })
 			if err != nil {
 				return nil, err

@@ -35,7 +35,7 @@ func newProgress(timeout time.Duration, size int, lease *guard.Lease) progress {
 }
 
 // newResponseProgress is newProgress for a response. It reduces lease to that response.
-func newResponseProgress(timeout time.Duration, answer *dispatch.Answer, lease *guard.Lease) progress {
+func newResponseProgress(timeout time.Duration, answer *dispatch.Response, lease *guard.Lease) progress {
 	p := newProgress(timeout, answer.Size(), lease)
 	if !lease.Sending(answer.Memory()) {
 		p.yieldAt = time.Now().Add(yieldAfter)

@@ -14,7 +14,7 @@ func (c *conn) sendsRanges() bool {
 }
 
 // writeWithRanges writes a response of which some pieces are ranges.
-func (s *socket) writeWithRanges(answer *dispatch.Answer) error {
+func (s *socket) writeWithRanges(answer *dispatch.Response) error {
 	var unwritten net.Buffers
 	for _, piece := range answer.Pieces() {
 		switch r := answer.Range(piece); {

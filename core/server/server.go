@@ -63,7 +63,7 @@ type Server struct {
 	listeners []*listener
 	rate      *rate.Limiter // across all listeners; nil: unlimited
 	// computing limits concurrent handshake computation.
-	computing *security.Turns
+	computing *security.CPULimiter
 	// drain ends when the shutdown begins, base when requests are abandoned.
 	drain, base          context.Context
 	beginDrain, endCalls context.CancelFunc
@@ -85,7 +85,7 @@ type collaborators struct {
 	logins    Logins
 	audit     security.Audit
 	quotas    security.Quotas
-	turns     *security.Turns
+	turns     *security.CPULimiter
 	network   network.Network
 }
 
@@ -106,9 +106,9 @@ func WithAudit(a security.Audit) Option { return func(w *collaborators) { w.audi
 // WithQuotas applies connection rate quotas per address.
 func WithQuotas(q security.Quotas) Option { return func(w *collaborators) { w.quotas = q } }
 
-// WithTurns shares the handshakes' CPU permits with other work for
+// WithCPULimiter shares the handshakes' CPU permits with other work for
 // unauthenticated clients.
-func WithTurns(t *security.Turns) Option { return func(w *collaborators) { w.turns = t } }
+func WithCPULimiter(t *security.CPULimiter) Option { return func(w *collaborators) { w.turns = t } }
 
 // New returns a server that is not started. A nil reg registers no metrics. The
 // error lists every configuration problem.
@@ -132,7 +132,7 @@ func New(
 	s.bulk = newBulk(&s.pool)
 	s.records.New = func() any { return bufio.NewWriterSize(nil, oneRecord) }
 	if s.computing = s.with.turns; s.computing == nil {
-		s.computing = security.NewTurns()
+		s.computing = security.NewCPULimiter()
 	}
 	s.rates = newRates(s.with.quotas)
 	s.drain, s.beginDrain = context.WithCancel(context.Background())

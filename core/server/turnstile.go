@@ -17,13 +17,13 @@ import (
 // while queued uses no permit.
 
 // computingEach is the number of permits that one address may hold at once.
-func computingEach(all *security.Turns) int { return max(1, all.Most()/2) }
+func computingEach(all *security.CPULimiter) int { return max(1, all.Slots()/2) }
 
 // turnstile acquires one connection's handshake permits.
 type turnstile struct {
 	ctx     context.Context
 	own     *security.Queue // the address's queue
-	all     *security.Turns
+	all     *security.CPULimiter
 	opening *security.Opening
 	suspect func() bool // whether the address is throttled
 	gone    func() bool // whether the client has disconnected

@@ -36,8 +36,8 @@ func TestFewCompute(t *testing.T) {
 			now.Add(-1)
 		}}
 		r := pipesWith(t, []Option{g.protocol(false)}, byGreeting, newParked().asks())
-		r.computing = security.NewTurns()
-		all := r.computing.Most()
+		r.computing = security.NewCPULimiter()
+		all := r.computing.Slots()
 		const clients = 6
 		for range 10 {
 			r.pipeFrom("10.0.0.9").sendRaw([]byte("ali")) // and no more: they stall
@@ -59,7 +59,7 @@ func TestUntakenGreetingsHoldNoTurn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := &greeting{}
-		r := pipesWith(t, []Option{g.protocol(false), WithTurns(security.TurnsOf(1))}, byGreeting, dispatchtest.Heartbeat(nil))
+		r := pipesWith(t, []Option{g.protocol(false), WithCPULimiter(security.NewCPULimiterWithSlots(1))}, byGreeting, dispatchtest.Heartbeat(nil))
 		for range 3 {
 			c := r.pipeFrom("10.0.0.9")
 			c.sendRaw([]byte("alice"))
@@ -83,7 +83,7 @@ func TestUntakenGreetingsHoldNoTurn(t *testing.T) {
 func TestAddressesTakeTurns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := security.TurnsOf(1)
+		all := security.NewCPULimiterWithSlots(1)
 		many, one := security.NewQueue(1), security.NewQueue(1)
 		enter := func(own *security.Queue) {
 			turn := &turnstile{ctx: t.Context(), own: own, all: all, opening: opening(all), suspect: never, gone: never}
@@ -105,7 +105,7 @@ func TestAddressesTakeTurns(t *testing.T) {
 // A client that gives up leaves no queue entry behind.
 func TestGivingUpTheTurn(t *testing.T) {
 	t.Parallel()
-	all, own := security.TurnsOf(1), security.NewQueue(1)
+	all, own := security.NewCPULimiterWithSlots(1), security.NewQueue(1)
 	ctx, cancel := context.WithCancel(t.Context())
 	require.NoError(t, all.Take(t.Context()))
 	waiting := &turnstile{ctx: ctx, own: own, all: all, opening: opening(all), suspect: never, gone: never}
@@ -117,7 +117,7 @@ func TestGivingUpTheTurn(t *testing.T) {
 	require.Equal(t, 1, all.Taken())
 }
 
-func opening(all *security.Turns) *security.Opening { return all.Suspects.Opens(netip.Addr{}) }
+func opening(all *security.CPULimiter) *security.Opening { return all.Suspects.Opens(netip.Addr{}) }
 
 func never() bool  { return false }
 func always() bool { return true }
@@ -127,7 +127,7 @@ func always() bool { return true }
 func TestSuspectsWaitInTheirLane(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all := security.TurnsOf(1)
+		all := security.NewCPULimiterWithSlots(1)
 		took := func(suspect func() bool) time.Duration {
 			began := time.Now()
 			turn := &turnstile{ctx: t.Context(), own: security.NewQueue(1), all: all, opening: opening(all), suspect: suspect, gone: never}
@@ -165,7 +165,7 @@ func TestLostHandshakes(t *testing.T) {
 		const compute = 10 * time.Millisecond
 		g := &greeting{compute: func() { time.Sleep(compute) }}
 		r := pipesWith(t, []Option{g.protocol(false), WithAudit(blind{})}, byGreeting, dispatchtest.Heartbeat(nil))
-		r.computing = security.TurnsOf(1)
+		r.computing = security.NewCPULimiterWithSlots(1)
 		greet := func() (*client, time.Duration) {
 			began, c := time.Now(), r.pipe()
 			c.greet("alice")
@@ -219,7 +219,7 @@ func TestNoSuspects(t *testing.T) {
 	for how, want := range map[string]bool{"away": false, "bug": false, "slow": false, "open": false, "stall": true, "wrong": true, "mistyped": false, "": true} {
 		synctest.Test(t, func(t *testing.T) {
 			r := pipesWith(t, []Option{(&greeting{}).protocol(true), WithLogins(&logins{})}, byGreeting, broken)
-			r.computing = security.TurnsOf(1)
+			r.computing = security.NewCPULimiterWithSlots(1)
 			var clients []*client
 			for range 8 {
 				c := r.pipe()
@@ -257,7 +257,7 @@ func TestLeftBeforeTheTurn(t *testing.T) {
 			<-free
 		}
 	}}
-	r := startWith(t, []Option{g.protocol(false), WithAudit(blind{}), WithTurns(security.TurnsOf(1))}, byGreeting, dispatchtest.Heartbeat(nil))
+	r := startWith(t, []Option{g.protocol(false), WithAudit(blind{}), WithCPULimiter(security.NewCPULimiterWithSlots(1))}, byGreeting, dispatchtest.Heartbeat(nil))
 	holds := r.dial()
 	holds.sendRaw([]byte("alice"))
 	<-first
@@ -282,7 +282,7 @@ func TestLeftBeforeTheTurn(t *testing.T) {
 func TestOneOfMany(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all, own := security.TurnsOf(1), security.NewQueue(1)
+		all, own := security.NewCPULimiterWithSlots(1), security.NewQueue(1)
 		shake := func(patience time.Duration) bool {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
@@ -324,7 +324,7 @@ func TestBegunIsEnded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for _, suspect := range []func() bool{never, always} {
-			all, own := security.TurnsOf(1), security.NewQueue(1)
+			all, own := security.NewCPULimiterWithSlots(1), security.NewQueue(1)
 			began, first := time.Now(), make(chan time.Duration, 100)
 			for range 100 {
 				go func() {
@@ -352,7 +352,7 @@ func TestBegunIsEnded(t *testing.T) {
 func TestBytesOneByOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		all, own := security.TurnsOf(1), security.NewQueue(1)
+		all, own := security.NewCPULimiterWithSlots(1), security.NewQueue(1)
 		ctx, stop := context.WithCancel(t.Context())
 		var slow sync.WaitGroup
 		for range 100 {

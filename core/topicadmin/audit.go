@@ -18,5 +18,5 @@ func AuditCreation(call handler.Call, key kmsg.Key, topic string, code int16) {
 	case security.ChangeUnknown:
 		change.Errors = []int16{code}
 	}
-	call.Changed(key, change)
+	call.AuditChange(key, change)
 }

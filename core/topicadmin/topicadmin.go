@@ -53,7 +53,7 @@ var (
 // Failed returns the fault for an error of the backend about topics or configs;
 // the zero Fault for nil. The text of an error that nobody foresaw stays here.
 func Failed(err error) Fault {
-	code := errcode.Topics(err)
+	code := errcode.ForTopics(err)
 	var refused *backend.ConfigError
 	switch {
 	case err == nil:

@@ -19,7 +19,7 @@ import (
 func main() { app.Main(gateway.Plugins(), tokens) }
 
 // shape describes the request at every version.
-var shape = guard.Of(new(kmsg.DescribeDelegationTokenRequest))
+var shape = guard.SchemaOf(new(kmsg.DescribeDelegationTokenRequest))
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeDelegationTokenResponse, code int16) { r.ErrorCode = code })
 

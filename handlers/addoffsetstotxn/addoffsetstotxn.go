@@ -27,7 +27,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.AddOffsetsToTxnResponse, co
 
 // New returns the handler. With a nil coordinator, the API is not advertised.
 func New(txns transaction.Coordinator) handler.Handler {
-	return handler.New(0, 4, guard.Of(new(kmsg.AddOffsetsToTxnRequest)), badRequest, adder{txns}.add, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 4, guard.SchemaOf(new(kmsg.AddOffsetsToTxnRequest)), badRequest, adder{txns}.add, handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(txns == nil), handler.Authorizes(txnapi.IDCheck, groupapi.MemberCheck))
 }
 

@@ -40,7 +40,7 @@ func New(txns transaction.Coordinator, topics backend.Topics) handler.Handler {
 	id, topic, cluster := txnapi.IDCheck, topicadmin.TopicCheck(kmsg.ACLOperationWrite), topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	// These values only document the authorization checks. When names the versions that make each.
 	id.When, topic.When, cluster.When = "v0–3", "v0–3", "v4+"
-	return handler.New(0, 5, guard.Of(new(kmsg.AddPartitionsToTxnRequest)), handler.CloseConnection, adder{txns, topics}.handle,
+	return handler.New(0, 5, guard.SchemaOf(new(kmsg.AddPartitionsToTxnRequest)), handler.CloseConnection, adder{txns, topics}.handle,
 		handler.RunsOn(handler.Coordinator), handler.FailsWith(fail),
 		handler.HiddenIf(txns == nil), handler.Authorizes(id, topic, cluster))
 }
@@ -101,7 +101,7 @@ func (a adder) add(ctx context.Context, call handler.Call, version int16, topics
 			if allowed {
 				var err error
 				p, _, err = topics.Partition(ctx, t.Topic, index)
-				code = errcode.Offsets(err) // converts a backend error to a coordinator's Kafka code, or nil to 0
+				code = errcode.ForOffsets(err)
 			}
 			*codes[len(partitions)] = code
 			partitions = append(partitions, transaction.Partition(p))

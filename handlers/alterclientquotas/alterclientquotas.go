@@ -26,7 +26,7 @@ import (
 // New returns the handler. If quotas is nil, the API is not advertised and every change is
 // rejected. A malformed request closes the connection, because error codes are per entity.
 func New(quotas security.QuotaList) handler.Handler {
-	return handler.New(0, 1, guard.Of(new(kmsg.AlterClientQuotasRequest)), handler.CloseConnection, alterer{quotas}.alter,
+	return handler.New(0, 1, guard.SchemaOf(new(kmsg.AlterClientQuotasRequest)), handler.CloseConnection, alterer{quotas}.alter,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlterConfigs)), handler.HiddenIf(quotas == nil))
 }

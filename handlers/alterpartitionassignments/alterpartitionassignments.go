@@ -35,7 +35,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.AlterPartitionAssignmentsRe
 
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node) handler.Handler {
-	return handler.New(0, 1, guard.Of(new(kmsg.AlterPartitionAssignmentsRequest)), badRequest, mover{topics, node}.move,
+	return handler.New(0, 1, guard.SchemaOf(new(kmsg.AlterPartitionAssignmentsRequest)), badRequest, mover{topics, node}.move,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

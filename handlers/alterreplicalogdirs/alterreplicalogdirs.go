@@ -27,7 +27,7 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store) handler.Handler {
-	return handler.New(1, 2, guard.Of(new(kmsg.AlterReplicaLogDirsRequest)), handler.CloseConnection, mover{store, topology.LeadersOf(store)}.move,
+	return handler.New(1, 2, guard.SchemaOf(new(kmsg.AlterReplicaLogDirsRequest)), handler.CloseConnection, mover{store, topology.LeadersOf(store)}.move,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 
@@ -56,7 +56,7 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterRepli
 				out := lists.Slot(&topic.Partitions, partitionAt, partitionKey{topicAt[t.Topic], index}, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: index})
 				switch {
 				case dirErr != nil:
-					out.ErrorCode = errcode.Disk(dirErr) // converts a backend error to a Kafka error code
+					out.ErrorCode = errcode.ForLogDirs(dirErr)
 				case d.Dir != dir.Path:
 					out.ErrorCode = kerr.LogDirNotFound.Code
 				default:
@@ -64,7 +64,7 @@ func (m mover) move(ctx context.Context, call handler.Call, req *kmsg.AlterRepli
 					if partitionErr == nil {
 						partitionErr = m.leaders.Check(p) // fails unless this gateway leads the partition
 					}
-					out.ErrorCode = errcode.Disk(partitionErr)
+					out.ErrorCode = errcode.ForLogDirs(partitionErr)
 				}
 			}
 		}

@@ -22,7 +22,7 @@ const entryMemory = 512
 func newHandler(offsets shareapi.Offsets) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.AlterShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })
 	// ChangeChecks declares the authorization checks: READ on the group and on each topic.
-	return handler.New(0, 0, guard.Of(new(kmsg.AlterShareGroupOffsetsRequest)), badRequest, alterer{offsets}.alter,
+	return handler.New(0, 0, guard.SchemaOf(new(kmsg.AlterShareGroupOffsetsRequest)), badRequest, alterer{offsets}.alter,
 		handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationRead))
 }

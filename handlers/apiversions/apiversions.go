@@ -42,7 +42,7 @@ type Params struct {
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.ApiVersionsResponse, code int16) { r.ErrorCode = code })
-	return handler.New(minVersion, maxVersion, guard.Of(new(kmsg.ApiVersionsRequest)), badRequest, server(p).apiVersions,
+	return handler.New(minVersion, maxVersion, guard.SchemaOf(new(kmsg.ApiVersionsRequest)), badRequest, server(p).apiVersions,
 		handler.Unsupported(unsupported), handler.BeforeLogin(), handler.ClosesAfter(misdirected))
 }
 

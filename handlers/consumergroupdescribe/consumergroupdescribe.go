@@ -29,7 +29,7 @@ const (
 // New returns the handler. If groups is nil, the API is not advertised and every
 // group gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ConsumerGroups) handler.Handler {
-	return handler.New(0, 1, guard.Of(new(kmsg.ConsumerGroupDescribeRequest)), handler.CloseConnection, describer{groups}.describe,
+	return handler.New(0, 1, guard.SchemaOf(new(kmsg.ConsumerGroupDescribeRequest)), handler.CloseConnection, describer{groups}.describe,
 		handler.RunsOn(handler.Coordinator),
 		// DescribeChecks declares the authorization checks. The string is for the documentation.
 		groupapi.DescribeChecks("each assigned topic"), handler.HiddenIf(groups == nil))

@@ -44,12 +44,12 @@ func newSize(version int16, refused []kmsg.ConsumerGroupDescribeResponseGroup, r
 	return s
 }
 
-// budget returns a ConsumerBill: the size limit and the callbacks that the coordinator uses while
-// it describes groups. The coordinator calls Price for each group to get its encoded size, and fails
-// if the sum exceeds Limit. It then calls Reserve with the sum, and only then copies the groups.
-func (s *size) budget(call handler.Call) coordinator.ConsumerBill {
+// budget returns the size limit and the callbacks that the coordinator uses while it describes groups.
+// The coordinator calls Price for each group to get its encoded size, and fails if the sum exceeds
+// Limit. It then calls Reserve with the sum, and only then copies the groups.
+func (s *size) budget(call handler.Call) coordinator.DescribeConsumersBudget {
 	base := s.wire
-	return coordinator.ConsumerBill{
+	return coordinator.DescribeConsumersBudget{
 		Limit: int64(call.MaxFrame) - base,
 		Price: func(l coordinator.ConsumerLengths) int64 {
 			var message *string

@@ -42,7 +42,7 @@ type Topics interface {
 // request gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ConsumerGroups, topics Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics), patterns: newPatterns()}
-	return handler.New(0, 1, guard.Of(new(kmsg.ConsumerGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 1, guard.SchemaOf(new(kmsg.ConsumerGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 
@@ -97,8 +97,7 @@ func describable(ctx context.Context, call handler.Call, topics []string) []stri
 	}
 	var allowed []string
 	for _, topic := range topics {
-		// Shown is an authorization check that does not audit a denial.
-		if call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic) {
+		if call.AllowedUnaudited(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic) {
 			allowed = append(allowed, topic)
 		}
 	}

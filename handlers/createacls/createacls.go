@@ -22,7 +22,7 @@ import (
 // ACLs. A malformed request closes the connection, because no version has a top-level error
 // code.
 func New(acls security.ACLs) handler.Handler {
-	return handler.New(1, 3, guard.Of(new(kmsg.CreateACLsRequest)), handler.CloseConnection, creator{acls}.create,
+	return handler.New(1, 3, guard.SchemaOf(new(kmsg.CreateACLsRequest)), handler.CloseConnection, creator{acls}.create,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }

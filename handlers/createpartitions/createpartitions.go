@@ -27,7 +27,7 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node, cfg settings.Topics) handler.Handler {
-	return handler.New(0, 3, guard.Of(new(kmsg.CreatePartitionsRequest)), handler.CloseConnection, creator{topics, node, cfg}.create,
+	return handler.New(0, 3, guard.SchemaOf(new(kmsg.CreatePartitionsRequest)), handler.CloseConnection, creator{topics, node, cfg}.create,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(aclCheck))
 }
@@ -129,10 +129,9 @@ func (c creator) addPartitions(ctx context.Context, call handler.Call, t *kmsg.C
 	if fault := c.check(t, found.topic.Partitions); !fault.OK() {
 		return fault
 	}
-	// Change charges the new partitions to the client's controller mutation quota. If the quota is
-	// exceeded, Change returns false for versions from strictSince on. For older versions it returns
-	// true, and the client is throttled afterwards. As in Kafka, validate_only requests count too.
-	if !call.Change(int(t.Count-found.topic.Partitions), req.Version >= strictSince) {
+	// Before version strictSince, a client that exceeds its quota is throttled afterwards instead of
+	// refused. As in Kafka, validate_only requests count too.
+	if !call.ChargePartitions(int(t.Count-found.topic.Partitions), req.Version >= strictSince) {
 		return topicadmin.OverQuota
 	}
 	if req.ValidateOnly {

@@ -32,9 +32,8 @@ var denial = topicadmin.Refuse(kerr.TopicAuthorizationFailed, "Authorization fai
 // deniedNames returns the names that the caller may not create. Duplicated names are rejected
 // anyway, so the authorizer is not called for them.
 func deniedNames(ctx context.Context, call handler.Call, req *kmsg.CreateTopicsRequest, repeated map[string]bool) map[string]bool {
-	// ShownCluster is an authorization check that does not audit a denial, because a topic's own
-	// ACLs may still allow the creation.
-	if call.ShownCluster(ctx, kmsg.ACLOperationCreate) {
+	// A denial is not audited, because a topic's own ACLs may still allow the creation.
+	if call.AllowedClusterUnaudited(ctx, kmsg.ACLOperationCreate) {
 		return nil
 	}
 	denied := map[string]bool{}

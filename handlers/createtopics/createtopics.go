@@ -31,7 +31,7 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) handler.Handler {
-	return handler.New(2, 7, guard.Of(new(kmsg.CreateTopicsRequest)), handler.CloseConnection, creator{topics, catalog, node, cfg}.create,
+	return handler.New(2, 7, guard.SchemaOf(new(kmsg.CreateTopicsRequest)), handler.CloseConnection, creator{topics, catalog, node, cfg}.create,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(checks...))
 }
@@ -131,9 +131,8 @@ func (c *creation) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestT
 		return refuse(t.Topic, fault)
 	}
 	partitions := c.Partitions(t)
-	// Change charges the partitions to the client's controller mutation quota, and returns false
-	// if the topic must be rejected. As in Kafka, validate_only counts too.
-	if !c.call.Change(int(partitions), c.strict) {
+	// As in Kafka, validate_only counts too.
+	if !c.call.ChargePartitions(int(partitions), c.strict) {
 		return refuse(t.Topic, topicadmin.OverQuota)
 	}
 	if c.validateOnly {
@@ -151,8 +150,7 @@ func (c *creation) createTopic(ctx context.Context, t *kmsg.CreateTopicsRequestT
 func (c *creation) created(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, topic backend.Topic) kmsg.CreateTopicsResponseTopic {
 	result := kmsg.NewCreateTopicsResponseTopic()
 	result.Topic, result.TopicID = topic.Name, topic.ID
-	// Shown is an authorization check that does not audit a denial.
-	if !c.call.Shown(ctx, kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeTopic, topic.Name) {
+	if !c.call.AllowedUnaudited(ctx, kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeTopic, topic.Name) {
 		result.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
 		result.NumPartitions, result.ReplicationFactor = -1, -1
 		result.Configs = []kmsg.CreateTopicsResponseTopicConfig{}

@@ -24,7 +24,7 @@ import (
 // ACLs. A malformed request closes the connection, because no version has a top-level error
 // code.
 func New(acls security.ACLs) handler.Handler {
-	return handler.New(1, 3, guard.Of(new(kmsg.DeleteACLsRequest)), handler.CloseConnection, deleter{acls}.delete,
+	return handler.New(1, 3, guard.SchemaOf(new(kmsg.DeleteACLsRequest)), handler.CloseConnection, deleter{acls}.delete,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }

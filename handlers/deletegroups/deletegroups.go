@@ -52,7 +52,7 @@ func New(groups coordinator.Remover, offsets backend.Offsets) handler.Handler {
 }
 
 func (d deleter) handler() handler.Handler {
-	return handler.New(0, 3, guard.Of(new(kmsg.DeleteGroupsRequest)), handler.CloseConnection, d.delete,
+	return handler.New(0, 3, guard.SchemaOf(new(kmsg.DeleteGroupsRequest)), handler.CloseConnection, d.delete,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(check))
 }
 
@@ -92,9 +92,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 // the client has disconnected.
 func (d deleter) remove(ctx context.Context, group string) int16 {
 	if err := ctx.Err(); err != nil {
-		// errcode.Offsets converts a backend error to a coordinator's Kafka error code, or to 0 for
-		// nil.
-		return errcode.Offsets(err)
+		return errcode.ForOffsets(err)
 	}
 	code := d.groups.Remove(ctx, group)
 	if code != coordinator.None && code != coordinator.GroupIDNotFound {
@@ -103,7 +101,7 @@ func (d deleter) remove(ctx context.Context, group string) int16 {
 	if d.shares != nil {
 		existed, err := d.shares.Delete(ctx, group)
 		if err != nil {
-			return errcode.Offsets(err)
+			return errcode.ForOffsets(err)
 		}
 		if existed {
 			code = coordinator.None
@@ -116,11 +114,11 @@ func (d deleter) remove(ctx context.Context, group string) int16 {
 	if code == coordinator.GroupIDNotFound && !hadPending {
 		committed, err := d.offsets.FetchOffsets(ctx, group, nil) // nil: all partitions
 		if err != nil {
-			return errcode.Offsets(err)
+			return errcode.ForOffsets(err)
 		}
 		if len(committed) == 0 {
 			return int16(code)
 		}
 	}
-	return errcode.Offsets(d.offsets.DeleteOffsets(ctx, group))
+	return errcode.ForOffsets(d.offsets.DeleteOffsets(ctx, group))
 }

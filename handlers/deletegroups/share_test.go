@@ -20,7 +20,7 @@ func TestShareOffsetsGoWithTheirGroup(t *testing.T) {
 	require.Zero(t, groups.ShareHeartbeat(t.Context(), coordinator.ShareHeartbeatRequest{Group: "live", MemberID: "a", Topics: []string{"t"}}).Code)
 	shares := &sharegroupstest.Partitions{State: map[string][]coordinator.ShareOffset{"live": nil, "stopped": nil}, Err: backend.ErrUnavailable}
 	d := deleter{groups, embeddedtest.Open(t), shares, txnapi.None}
-	require.Equal(t, errcode.Offsets(shares.Err), d.remove(t.Context(), "stopped"))
+	require.Equal(t, errcode.ForOffsets(shares.Err), d.remove(t.Context(), "stopped"))
 	shares.Err = nil
 	require.Equal(t, kerr.NonEmptyGroup.Code, d.remove(t.Context(), "live"))
 	require.Zero(t, d.remove(t.Context(), "stopped"))

@@ -30,7 +30,7 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store) handler.Handler {
-	return handler.New(0, 2, guard.Of(new(kmsg.DeleteRecordsRequest)), handler.CloseConnection, deleter{store, topology.LeadersOf(store)}.delete,
+	return handler.New(0, 2, guard.SchemaOf(new(kmsg.DeleteRecordsRequest)), handler.CloseConnection, deleter{store, topology.LeadersOf(store)}.delete,
 		handler.Authorizes(topicadmin.TopicCheck(kmsg.ACLOperationDelete)))
 }
 
@@ -101,9 +101,7 @@ func mergeDuplicates(req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsResponse
 // start offset and an error code. The checks run in Kafka's order.
 func (d deleter) deleteFromPartition(ctx context.Context, topics *topicadmin.Finder, topic string, index int32, offset int64) (int64, int16) {
 	if err := ctx.Err(); err != nil {
-		// errcode.Log converts a backend error about a partition's log to a Kafka error code, or to
-		// 0 for nil.
-		return noOffset, errcode.Log(err)
+		return noOffset, errcode.ForPartition(err)
 	}
 	p, found, err := topics.Partition(ctx, topic, index)
 	if err == nil {
@@ -111,7 +109,7 @@ func (d deleter) deleteFromPartition(ctx context.Context, topics *topicadmin.Fin
 	}
 	switch {
 	case err != nil:
-		return noOffset, errcode.Log(err)
+		return noOffset, errcode.ForPartition(err)
 	// Records cannot be deleted from a topic that is only compacted, or from a mirror, which is a
 	// read-only copy of another cluster's topic.
 	case found.Config.Compact && !found.Config.Delete, found.Config.MirrorSource != "":
@@ -121,13 +119,13 @@ func (d deleter) deleteFromPartition(ctx context.Context, topics *topicadmin.Fin
 	case offset == logEnd:
 		bounds, err := d.store.Bounds(ctx, p)
 		if err != nil {
-			return noOffset, errcode.Log(err)
+			return noOffset, errcode.ForPartition(err)
 		}
 		offset = bounds.End
 	}
 	start, err := d.store.DeleteRecords(ctx, p, offset)
 	if err != nil {
-		return noOffset, errcode.Log(err)
+		return noOffset, errcode.ForPartition(err)
 	}
 	return start, 0
 }

@@ -22,7 +22,7 @@ var errNoOffsets = security.Refuse(kerr.UnknownTopicOrPartition, "the group has 
 func newHandler(offsets shareapi.Offsets) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.DeleteShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })
 	// ChangeChecks declares the authorization checks: DELETE on the group, and READ on each topic.
-	return handler.New(0, 0, guard.Of(new(kmsg.DeleteShareGroupOffsetsRequest)), badRequest, deleter{offsets}.delete,
+	return handler.New(0, 0, guard.SchemaOf(new(kmsg.DeleteShareGroupOffsetsRequest)), badRequest, deleter{offsets}.delete,
 		handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationDelete))
 }

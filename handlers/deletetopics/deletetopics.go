@@ -27,7 +27,7 @@ import (
 // New returns the handler.
 func New(topics backend.Topics, cfg settings.Topics) handler.Handler {
 	kept, _ := backend.As[backend.KeptTopics](topics)
-	return handler.New(1, 6, guard.Of(new(kmsg.DeleteTopicsRequest)), handler.CloseConnection, deleter{topics, kept, cfg.DeleteEnable}.delete,
+	return handler.New(1, 6, guard.SchemaOf(new(kmsg.DeleteTopicsRequest)), handler.CloseConnection, deleter{topics, kept, cfg.DeleteEnable}.delete,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(checks...))
 }
@@ -104,9 +104,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		if it.failure.OK() {
 			it.failure = topicadmin.Expired(ctx) // fails after a timeout or a disconnect
 		}
-		// Change charges the topic's partitions to the client's controller mutation quota, and
-		// returns false if the deletion must be rejected.
-		if it.failure.OK() && !call.Change(int(it.partitions), req.Version >= strictSince) {
+		if it.failure.OK() && !call.ChargePartitions(int(it.partitions), req.Version >= strictSince) {
 			it.failure = topicadmin.OverQuota
 		}
 		if it.failure.OK() {

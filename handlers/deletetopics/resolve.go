@@ -40,11 +40,10 @@ type permissions struct {
 }
 
 // onCluster reports whether the caller has DELETE on the cluster, which allows it to delete every
-// topic. ShownCluster checks that without writing a denial to the audit log, because the topic's
-// own ACLs may still allow the deletion.
+// topic. A denial is not audited, because the topic's own ACLs may still allow the deletion.
 func (p *permissions) onCluster(ctx context.Context) bool {
 	if !p.clusterChecked {
-		p.clusterChecked, p.clusterAllowed = true, p.call.ShownCluster(ctx, kmsg.ACLOperationDelete)
+		p.clusterChecked, p.clusterAllowed = true, p.call.AllowedClusterUnaudited(ctx, kmsg.ACLOperationDelete)
 	}
 	return p.clusterAllowed
 }
@@ -55,10 +54,9 @@ func (p *permissions) onTopic(ctx context.Context, name string, quiet bool) (may
 	if p.onCluster(ctx) {
 		return true, true
 	}
-	// Allowed and Shown make the same check, but only Allowed audits a denial.
 	allowed := p.call.Allowed
 	if quiet {
-		allowed = p.call.Shown
+		allowed = p.call.AllowedUnaudited
 	}
 	mayDescribe = allowed(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, name)
 	return mayDescribe, allowed(ctx, kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, name)

@@ -26,7 +26,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeACLsResponse, code 
 
 // New returns the handler. acls is nil if there is no authorizer, or if it does not manage ACLs.
 func New(acls security.ACLs) handler.Handler {
-	return handler.New(1, 3, guard.Of(new(kmsg.DescribeACLsRequest)), badRequest, describer{acls}.describe,
+	return handler.New(1, 3, guard.SchemaOf(new(kmsg.DescribeACLsRequest)), badRequest, describer{acls}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 

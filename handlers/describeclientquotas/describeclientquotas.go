@@ -27,7 +27,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeClientQuotasRespons
 
 // New returns the handler. If quotas is nil, the API is not advertised and returns no entries.
 func New(quotas security.QuotaList) handler.Handler {
-	return handler.New(0, 1, guard.Of(new(kmsg.DescribeClientQuotasRequest)), badRequest, describer{quotas}.describe,
+	return handler.New(0, 1, guard.SchemaOf(new(kmsg.DescribeClientQuotasRequest)), badRequest, describer{quotas}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribeConfigs)), handler.HiddenIf(quotas == nil))
 }
 

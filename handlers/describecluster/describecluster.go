@@ -29,7 +29,7 @@ const (
 
 // New returns the handler for a cluster.
 func New(c *cluster.Cluster) handler.Handler {
-	return handler.New(0, 2, guard.Of(new(kmsg.DescribeClusterRequest)), handler.InvalidRequest(refuse), describer{c}.describe,
+	return handler.New(0, 2, guard.SchemaOf(new(kmsg.DescribeClusterRequest)), handler.InvalidRequest(refuse), describer{c}.describe,
 		handler.Authorizes(checks...))
 }
 
@@ -64,8 +64,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	}
 	id, err := d.cluster.ID(ctx)
 	if err != nil {
-		// errcode.Topics converts a backend error to a Kafka error code.
-		refuse(resp, errcode.Topics(err))
+		refuse(resp, errcode.ForTopics(err))
 		return resp, nil
 	}
 	// Snapshot returns the cluster's brokers and controller, as seen from the client's listener.

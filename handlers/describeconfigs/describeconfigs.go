@@ -42,7 +42,7 @@ type Params struct {
 
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
-	return handler.New(1, 4, guard.Of(new(kmsg.DescribeConfigsRequest)), handler.CloseConnection, server(p).describe,
+	return handler.New(1, 4, guard.SchemaOf(new(kmsg.DescribeConfigsRequest)), handler.CloseConnection, server(p).describe,
 		handler.Authorizes(topicadmin.ConfigChecks(kmsg.ACLOperationDescribeConfigs)...))
 }
 

@@ -37,7 +37,7 @@ import (
 func New(groups coordinator.Describer) handler.Handler {
 	p, ok := coordinator.As[coordinator.Persistent](groups)
 	d := describer{groups: groups, alwaysOperations: ok && p.PersistsGroups()}
-	return handler.New(0, 6, guard.Of(new(kmsg.DescribeGroupsRequest)), handler.CloseConnection, d.describe, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 6, guard.SchemaOf(new(kmsg.DescribeGroupsRequest)), handler.CloseConnection, d.describe, handler.RunsOn(handler.Coordinator),
 		handler.Sized(estimateSize), handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",

@@ -37,7 +37,7 @@ type shelf struct {
 	copied int
 }
 
-func (s *shelf) describe(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
+func (s *shelf) describe(ctx context.Context, ids []string, b coordinator.DescribeBudget) ([]coordinator.Description, error) {
 	s.asked = append(s.asked, strings.Join(ids, ","))
 	var sum int64
 	for _, id := range ids {

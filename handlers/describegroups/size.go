@@ -54,11 +54,11 @@ func (s *sizer) addDenied(ids []string) error {
 	return nil
 }
 
-// budget returns a Bill: a size limit and two callbacks. The coordinator calls Price to get each
-// group's encoded size in bytes, and Reserve with their sum. The coordinator counts only groups, so
-// Limit is max_frame_size minus the rest of the response.
-func (s *sizer) budget() coordinator.Bill {
-	return coordinator.Bill{
+// budget returns a size limit and two callbacks. The coordinator calls Price to get each group's
+// encoded size in bytes, and Reserve with their sum. The coordinator counts only groups, so Limit is
+// max_frame_size minus the rest of the response.
+func (s *sizer) budget() coordinator.DescribeBudget {
+	return coordinator.DescribeBudget{
 		Limit: int64(s.call.MaxFrame) - s.base,
 		Price: func(l coordinator.Lengths) int64 {
 			wireSize := groupSize(s.version, &l)

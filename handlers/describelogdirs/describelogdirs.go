@@ -38,7 +38,7 @@ type Store interface {
 // New returns the handler. A malformed request closes the connection, because below v3 there
 // is no top-level error code.
 func New(store Store) handler.Handler {
-	return handler.New(1, 5, guard.Of(new(kmsg.DescribeLogDirsRequest)), handler.CloseConnection, describer{store, topology.LeadersOf(store)}.describe,
+	return handler.New(1, 5, guard.SchemaOf(new(kmsg.DescribeLogDirsRequest)), handler.CloseConnection, describer{store, topology.LeadersOf(store)}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 
@@ -186,7 +186,7 @@ func buildResponse(ctx context.Context, dir kmsg.DescribeLogDirsResponseDir, err
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	dir.ErrorCode = errcode.Disk(err) // converts a backend error to a Kafka error code, or nil to 0
+	dir.ErrorCode = errcode.ForLogDirs(err)
 	if err != nil {
 		dir.TotalBytes, dir.UsableBytes = -1, -1
 	}

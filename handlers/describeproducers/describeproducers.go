@@ -42,7 +42,7 @@ func New(store Store) handler.Handler {
 	check.When = "the name is legal"
 	txns, _ := backend.As[backend.Transactions](store)
 	d := describer{store, topology.LeadersOf(store), txns}
-	return handler.New(0, 0, guard.Of(new(kmsg.DescribeProducersRequest)), handler.CloseConnection, d.describe, handler.Authorizes(check))
+	return handler.New(0, 0, guard.SchemaOf(new(kmsg.DescribeProducersRequest)), handler.CloseConnection, d.describe, handler.Authorizes(check))
 }
 
 // none marks an absent value. A producer without transactions has no coordinator epoch and no
@@ -146,9 +146,7 @@ func (d describer) describePartition(ctx context.Context, topics *topicadmin.Fin
 	if errors.Is(err, backend.ErrUnknownTopic) {
 		return errorResult(index, topicadmin.Refuse(kerr.UnknownTopicOrPartition, "%s", kerr.UnknownTopicOrPartition.Description))
 	}
-	// errcode.Log converts a backend error about a partition's log to a Kafka error code, or to 0
-	// for nil.
-	out.ErrorCode = errcode.Log(err)
+	out.ErrorCode = errcode.ForPartition(err)
 	return out
 }
 

@@ -48,7 +48,7 @@ func NewHandler(p Params) handler.Handler {
 	if p.Now == nil {
 		p.Now = time.Now
 	}
-	return handler.New(0, 2, guard.Of(new(kmsg.DescribeQuorumRequest)), badRequest, describer(p).describe,
+	return handler.New(0, 2, guard.SchemaOf(new(kmsg.DescribeQuorumRequest)), badRequest, describer(p).describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 

@@ -27,7 +27,7 @@ type (
 )
 
 func newHandler(service *share.Service, topics backend.Topics) handler.Handler {
-	return handler.New(0, 1, guard.Of(new(kmsg.DescribeShareGroupOffsetsRequest)), handler.CloseConnection, describer{service, topics}.describe,
+	return handler.New(0, 1, guard.SchemaOf(new(kmsg.DescribeShareGroupOffsetsRequest)), handler.CloseConnection, describer{service, topics}.describe,
 		handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(service == nil), handler.Authorizes(
 			handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code},
@@ -84,8 +84,7 @@ func (d describer) topicsOf(ctx context.Context, call handler.Call, g kmsg.Descr
 	allowed := false
 	for i, o := range offsets {
 		if i == 0 || offsets[i-1].Topic != o.Topic {
-			// Shown is like Allowed, but does not audit a denial.
-			if allowed = call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, o.Topic); allowed {
+			if allowed = call.AllowedUnaudited(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, o.Topic); allowed {
 				topics = append(topics, topicRequest{Topic: o.Topic})
 			}
 		}

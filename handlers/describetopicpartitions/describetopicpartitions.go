@@ -33,7 +33,7 @@ import (
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node, cfg settings.Describe) handler.Handler {
 	d := describer{topics, topology.GatewaysOf(topics), leaderepoch.Current(topics), backend.ReplicasOf(topics), node, cfg.PartitionsMax}
-	return handler.New(0, 0, guard.Of(new(kmsg.DescribeTopicPartitionsRequest)), handler.CloseConnection, d.describe,
+	return handler.New(0, 0, guard.SchemaOf(new(kmsg.DescribeTopicPartitionsRequest)), handler.CloseConnection, d.describe,
 		handler.Authorizes(checks()...))
 }
 
@@ -155,7 +155,7 @@ func (p *page) find(ctx context.Context, name string) (backend.Topic, int16) {
 	if errors.Is(err, backend.ErrUnknownTopic) {
 		return backend.Topic{}, kerr.UnknownTopicOrPartition.Code
 	}
-	return topic, errcode.Topics(err) // the Kafka error code for a backend error, or 0
+	return topic, errcode.ForTopics(err)
 }
 
 // fillFromAll fills the page from a sorted list of topics, skipping those that the caller may not
@@ -164,8 +164,7 @@ func (p *page) fillFromAll(ctx context.Context, topics []backend.Topic) {
 	for i := range topics {
 		switch t := &topics[i]; {
 		case t.Name < p.cursor.Topic:
-		// Shown is an authorization check that does not audit a denial.
-		case !p.call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name):
+		case !p.call.AllowedUnaudited(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name):
 		case p.left == 0:
 			p.setNextCursor(t.Name, 0)
 			return

@@ -37,7 +37,7 @@ type Params struct {
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(0, 0, guard.Of(new(kmsg.DescribeTransactionsRequest)), handler.CloseConnection, describer{p.Transactions, p.Topics, fallback}.describe,
+	return handler.New(0, 0, guard.SchemaOf(new(kmsg.DescribeTransactionsRequest)), handler.CloseConnection, describer{p.Transactions, p.Topics, fallback}.describe,
 		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{
@@ -111,8 +111,7 @@ func (d describer) describeID(ctx context.Context, call handler.Call, id string)
 	}
 	topics, err := d.visibleTopics(ctx, call, txn.Partitions)
 	if err != nil {
-		// errcode.Offsets converts a backend error to a coordinator's Kafka error code.
-		return state{TransactionalID: id, ErrorCode: errcode.Offsets(err)}
+		return state{TransactionalID: id, ErrorCode: errcode.ForOffsets(err)}
 	}
 	s := state{
 		TransactionalID: id, State: string(txn.State), StartTimestamp: -1,
@@ -141,8 +140,7 @@ func (d describer) visibleTopics(ctx context.Context, call handler.Call, partiti
 			if err != nil && !errors.Is(err, backend.ErrUnknownTopic) {
 				return nil, err
 			}
-			// Shown is an authorization check that does not audit a denial.
-			current, visible = p.Topic, err == nil && call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic.Name)
+			current, visible = p.Topic, err == nil && call.AllowedUnaudited(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, topic.Name)
 			if visible {
 				topics = append(topics, stateTopic{Topic: topic.Name})
 			}

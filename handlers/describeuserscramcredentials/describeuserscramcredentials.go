@@ -27,7 +27,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeUserSCRAMCredential
 
 // New returns the handler. If users is nil, the API is not advertised and returns no credentials.
 func New(users security.ScramCredentials) handler.Handler {
-	return handler.New(0, 0, guard.Of(new(kmsg.DescribeUserSCRAMCredentialsRequest)), badRequest, describer{users}.describe,
+	return handler.New(0, 0, guard.SchemaOf(new(kmsg.DescribeUserSCRAMCredentialsRequest)), badRequest, describer{users}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)), handler.HiddenIf(users == nil))
 }
 

@@ -29,7 +29,7 @@ import (
 // top-level error code.
 func New(topics backend.Topics) handler.Handler {
 	losses, _ := backend.As[backend.LossRecovery](topics)
-	return handler.New(0, 2, guard.Of(new(kmsg.ElectLeadersRequest)), handler.CloseConnection, elector{topics, losses}.elect,
+	return handler.New(0, 2, guard.SchemaOf(new(kmsg.ElectLeadersRequest)), handler.CloseConnection, elector{topics, losses}.elect,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

@@ -65,7 +65,7 @@ func (fs *fetchState) checkEpochs(ctx context.Context, e *entry) {
 	e.epoch = current
 	// The code is FENCED_LEADER_EPOCH if the client's epoch is older than the current one, and
 	// UNKNOWN_LEADER_EPOCH if it is newer.
-	e.code = errcode.LeaderEpoch(max(e.requested.CurrentLeaderEpoch, -1), current)
+	e.code = errcode.ForLeaderEpoch(max(e.requested.CurrentLeaderEpoch, -1), current)
 	switch {
 	case e.code != 0:
 	case lastFetched > current:

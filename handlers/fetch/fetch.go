@@ -83,8 +83,8 @@ func (h *fetchHandler) is(other handler.Handler) bool {
 //   - WhenReceived hashes each request before middleware runs, so that fetch can tell whether
 //     middleware has changed the request.
 func (f fetcher) handler() handler.Handler {
-	return handler.New(4, 18, guard.Of(new(kmsg.FetchRequest)), handler.CloseConnection, f.fetch,
-		handler.Sized(estimateSize), handler.Parts(eachRecordsField), handler.Uses(security.FetchedBytes),
+	return handler.New(4, 18, guard.SchemaOf(new(kmsg.FetchRequest)), handler.CloseConnection, f.fetch,
+		handler.Sized(estimateSize), handler.Parts(eachRecordsField), handler.ChargesQuota(security.FetchedBytes),
 		handler.WhenReceived(saveFingerprint), handler.WhenThrottled(f.throttledResponse), handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationClusterAction, Resource: kmsg.ACLResourceTypeCluster,

@@ -215,7 +215,7 @@ func (fs *fetchState) lookUp(ctx context.Context, key topicKey, authorize bool) 
 // fail sets an entry's error code. An unknown topic or partition, which may just not
 // exist yet, does not end the wait for the other partitions. Every other error does.
 func (fs *fetchState) fail(e *entry, err error) {
-	e.code, e.available = errcode.Fetch(err), 0
+	e.code, e.available = errcode.ForFetch(err), 0
 	switch {
 	case errors.Is(err, backend.ErrUnknownTopic) && usesTopicIDs(fs.req):
 		e.code = kerr.UnknownTopicID.Code

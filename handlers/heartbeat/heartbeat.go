@@ -22,7 +22,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.HeartbeatResponse, code int
 
 // New returns the handler for the given coordinator.
 func New(groups coordinator.Heartbeater) handler.Handler {
-	return handler.New(0, 4, guard.Of(new(kmsg.HeartbeatRequest)), badRequest, heartbeater{groups}.heartbeat,
+	return handler.New(0, 4, guard.SchemaOf(new(kmsg.HeartbeatRequest)), badRequest, heartbeater{groups}.heartbeat,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 

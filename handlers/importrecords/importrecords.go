@@ -50,10 +50,9 @@ type importer struct {
 }
 
 func (im importer) handler() handler.Handler {
-	// guard.Of derives the request's schema, and is unrelated to im.guards. HiddenIf(true) keeps
-	// the API out of ApiVersions. Uses charges each request to the client's produce quota.
-	return handler.New(0, 0, guard.Of(new(mirror.ImportRequest)), handler.CloseConnection, im.importRecords,
-		handler.HiddenIf(true), handler.Uses(security.ProducedBytes),
+	// HiddenIf(true) keeps the API out of ApiVersions.
+	return handler.New(0, 0, guard.SchemaOf(new(mirror.ImportRequest)), handler.CloseConnection, im.importRecords,
+		handler.HiddenIf(true), handler.ChargesQuota(security.ProducedBytes),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter), topicadmin.TopicCheck(kmsg.ACLOperationWrite)))
 }
 
@@ -206,7 +205,7 @@ func (r refusal) Unwrap() error { return r.code }
 
 // failed converts an error to a partition's result, with a Kafka error code and usually a message.
 func failed(err error) mirror.ImportResult {
-	result := mirror.ImportResult{ErrorCode: lookup.Code(err, errcode.Log), LogStart: -1, End: -1}
+	result := mirror.ImportResult{ErrorCode: lookup.Code(err, errcode.ForPartition), LogStart: -1, End: -1}
 	switch {
 	case errors.Is(err, record.ErrCorrupt):
 		result.ErrorCode = kerr.CorruptMessage.Code

@@ -31,7 +31,7 @@ type Params struct {
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
 	a := topicadmin.Alterer{Topics: p.Topics, Catalog: p.Catalog, Node: p.Node.ID, Stored: p.Stored}
-	return handler.New(0, 1, guard.Of(new(kmsg.IncrementalAlterConfigsRequest)), handler.CloseConnection, server{a}.alter,
+	return handler.New(0, 1, guard.SchemaOf(new(kmsg.IncrementalAlterConfigsRequest)), handler.CloseConnection, server{a}.alter,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ConfigChecks(kmsg.ACLOperationAlterConfigs)...))
 }

@@ -43,7 +43,7 @@ func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 // txnapi.None, which finds nothing.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 	badRequest := handler.InvalidRequest(refuse)
-	return handler.New(0, 5, guard.Of(new(kmsg.InitProducerIDRequest)), badRequest, producers{p.Producers, p.Transactions, fallback}.init,
+	return handler.New(0, 5, guard.SchemaOf(new(kmsg.InitProducerIDRequest)), badRequest, producers{p.Producers, p.Transactions, fallback}.init,
 		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{
@@ -88,9 +88,8 @@ func (p producers) assign(ctx context.Context, call handler.Call, req *kmsg.Init
 	switch id := req.TransactionalID; {
 	case id != nil && !call.Allowed(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTransactionalId, *id):
 		return producer, kerr.TransactionalIDAuthorizationFailed.Code
-	// ShownCluster is an authorization check that does not audit a denial, because the second check
-	// may still pass.
-	case id == nil && !call.ShownCluster(ctx, kmsg.ACLOperationIdempotentWrite) &&
+	// A denial is not audited, because the second check may still pass.
+	case id == nil && !call.AllowedClusterUnaudited(ctx, kmsg.ACLOperationIdempotentWrite) &&
 		!call.AllowedAny(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic): // KIP-679: WRITE on any topic is enough
 		return producer, kerr.ClusterAuthorizationFailed.Code
 	case id != nil && *id == "", (req.ProducerID == none) != (req.ProducerEpoch == none):
@@ -112,7 +111,5 @@ func (p producers) assign(ctx context.Context, call handler.Call, req *kmsg.Init
 	if errors.Is(err, backend.ErrNotController) {
 		err = backend.ErrUnavailable // a non-transactional producer cannot act on NOT_COORDINATOR
 	}
-	// Despite its name, errcode.Offsets is not specific to offsets: it maps backend errors to a
-	// coordinator's error codes.
-	return transaction.Producer{ID: id}, errcode.Offsets(err)
+	return transaction.Producer{ID: id}, errcode.ForOffsets(err)
 }

@@ -38,7 +38,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.JoinGroupResponse, code int
 
 // New returns the handler for the given coordinator.
 func New(groups coordinator.Joiner) handler.Handler {
-	return handler.New(0, 9, guard.Of(new(kmsg.JoinGroupRequest)), badRequest, joiner{groups}.join,
+	return handler.New(0, 9, guard.SchemaOf(new(kmsg.JoinGroupRequest)), badRequest, joiner{groups}.join,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 

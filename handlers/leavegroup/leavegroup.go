@@ -28,7 +28,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.LeaveGroupResponse, code in
 
 // New returns the handler for the given coordinator.
 func New(groups coordinator.Leaver) handler.Handler {
-	return handler.New(0, 5, guard.Of(new(kmsg.LeaveGroupRequest)), badRequest, leaver{groups}.leave,
+	return handler.New(0, 5, guard.SchemaOf(new(kmsg.LeaveGroupRequest)), badRequest, leaver{groups}.leave,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 

@@ -50,7 +50,7 @@ type Params struct {
 
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
-	return handler.New(0, 1, guard.Of(new(kmsg.ListConfigResourcesRequest)), badRequest, lister(p).list,
+	return handler.New(0, 1, guard.SchemaOf(new(kmsg.ListConfigResourcesRequest)), badRequest, lister(p).list,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribeConfigs)))
 }
 
@@ -83,8 +83,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListConfi
 		}
 		names, err := l.names(ctx, call.Listener, t)
 		if err != nil {
-			// errcode.Topics converts a backend error about topics to a Kafka error code.
-			resp.ErrorCode = errcode.Topics(err)
+			resp.ErrorCode = errcode.ForTopics(err)
 			return resp, nil
 		}
 		for _, name := range names {

@@ -36,7 +36,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.ListGroupsResponse, code in
 func New(groups coordinator.Lister) handler.Handler { return lister{groups: groups}.handler() }
 
 func (l lister) handler() handler.Handler {
-	return handler.New(0, 5, guard.Of(new(kmsg.ListGroupsRequest)), badRequest, l.list, handler.RunsOn(handler.Coordinator), handler.Sized(estimateSize), handler.Authorizes(
+	return handler.New(0, 5, guard.SchemaOf(new(kmsg.ListGroupsRequest)), badRequest, l.list, handler.RunsOn(handler.Coordinator), handler.Sized(estimateSize), handler.Authorizes(
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster},
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", When: "the previous check is denied"},
 	))
@@ -61,9 +61,8 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroup
 		resp.ErrorCode = kerr.CoordinatorNotAvailable.Code
 		return resp, nil
 	}
-	// Without DESCRIBE on the cluster, each group is authorized separately. ShownCluster and Shown
-	// are authorization checks that do not audit a denial.
-	if !call.ShownCluster(ctx, kmsg.ACLOperationDescribe) {
+	// Without DESCRIBE on the cluster, each group is authorized separately.
+	if !call.AllowedClusterUnaudited(ctx, kmsg.ACLOperationDescribe) {
 		found = visibleGroups(ctx, call, found)
 	}
 	// Reserve fails if the response exceeds max_frame_size, and otherwise charges its encoded size
@@ -79,7 +78,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListGroup
 func visibleGroups(ctx context.Context, call handler.Call, all []coordinator.Listing) []coordinator.Listing {
 	kept := make([]coordinator.Listing, 0, len(all))
 	for i := range all {
-		if call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, all[i].Group) {
+		if call.AllowedUnaudited(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeGroup, all[i].Group) {
 			kept = append(kept, all[i])
 		}
 	}

@@ -39,7 +39,7 @@ type Store interface {
 func New(store Store) handler.Handler {
 	txns, _ := backend.As[backend.Transactions](store)
 	l := lister{store, txns, topology.LeadersOf(store), leaderepoch.Of(store), backend.ConcurrencyOf(store).Reads}
-	return handler.New(1, 11, guard.Of(new(kmsg.ListOffsetsRequest)), handler.CloseConnection, l.list,
+	return handler.New(1, 11, guard.SchemaOf(new(kmsg.ListOffsetsRequest)), handler.CloseConnection, l.list,
 		handler.Authorizes(topicadmin.TopicCheck(kmsg.ACLOperationDescribe)))
 }
 
@@ -150,9 +150,7 @@ func check(
 	}
 	id, _, err := topics.Partition(ctx, topic, p.Partition)
 	out := noOffset(p.Partition)
-	// errcode.Log converts a backend error about a partition's log to a Kafka error code, or to 0
-	// for nil.
-	out.ErrorCode = errcode.Log(err)
+	out.ErrorCode = errcode.ForPartition(err)
 	return id, out
 }
 
@@ -162,11 +160,11 @@ func (l lister) searchPartition(
 ) kmsg.ListOffsetsResponseTopicPartition {
 	out := noOffset(p.Partition)
 	epoch, err := l.leaders.Epoch(id) // fails unless this gateway leads the partition
-	if out.ErrorCode = errcode.Log(err); err != nil {
+	if out.ErrorCode = errcode.ForPartition(err); err != nil {
 		return out
 	}
 	// The client's leader epoch, if it sent one, must be the current one.
-	if out.ErrorCode = errcode.LeaderEpoch(p.CurrentLeaderEpoch, epoch); out.ErrorCode != 0 {
+	if out.ErrorCode = errcode.ForLeaderEpoch(p.CurrentLeaderEpoch, epoch); out.ErrorCode != 0 {
 		return out
 	}
 	found, err := find(ctx, l.store, id, p.Timestamp)
@@ -175,7 +173,7 @@ func (l lister) searchPartition(
 	}
 	switch {
 	case err != nil:
-		out.ErrorCode = errcode.Log(err)
+		out.ErrorCode = errcode.ForPartition(err)
 	case found.Offset >= 0:
 		out.Timestamp, out.Offset, out.LeaderEpoch = found.Timestamp, found.Offset, epoch
 		// An existing record may be from an earlier epoch than the current one.

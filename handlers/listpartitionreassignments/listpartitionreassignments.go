@@ -19,7 +19,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.ListPartitionReassignmentsR
 
 // New returns the handler.
 func New() handler.Handler {
-	return handler.New(0, 0, guard.Of(new(kmsg.ListPartitionReassignmentsRequest)), badRequest, list,
+	return handler.New(0, 0, guard.SchemaOf(new(kmsg.ListPartitionReassignmentsRequest)), badRequest, list,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 

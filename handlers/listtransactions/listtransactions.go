@@ -39,7 +39,7 @@ func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 // deprecated constructors pass a fallback that looks in each request's context. NewHandler passes
 // txnapi.None, which finds nothing.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(0, 2, guard.Of(new(kmsg.ListTransactionsRequest)), badRequest, lister{p.Transactions, fallback}.list,
+	return handler.New(0, 2, guard.SchemaOf(new(kmsg.ListTransactionsRequest)), badRequest, lister{p.Transactions, fallback}.list,
 		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "each id"}))
@@ -73,8 +73,7 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListTrans
 			return nil, err
 		}
 		d := &all[i]
-		// Shown is an authorization check that does not audit a denial.
-		if !f.matches(d) || !call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTransactionalId, d.ID) {
+		if !f.matches(d) || !call.AllowedUnaudited(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTransactionalId, d.ID) {
 			continue
 		}
 		// The 8 bytes are the producer ID.

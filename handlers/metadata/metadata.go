@@ -41,7 +41,7 @@ import (
 // New returns the handler.
 func New(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics) handler.Handler {
 	s := server{topics, c.Gateways(), leaderepoch.Current(topics), backend.ReplicasOf(topics), c, cfg}
-	return handler.New(0, 13, guard.Of(new(kmsg.MetadataRequest)), handler.CloseConnection, s.metadata, handler.Authorizes(checks...))
+	return handler.New(0, 13, guard.SchemaOf(new(kmsg.MetadataRequest)), handler.CloseConnection, s.metadata, handler.Authorizes(checks...))
 }
 
 // checks lists the authorization checks that the handler makes.
@@ -144,8 +144,7 @@ func (s server) allTopics(ctx context.Context, call handler.Call) ([]entry, erro
 	entries := make([]entry, 0, len(topics))
 	for i := range topics {
 		t := &topics[i]
-		// Shown is an authorization check that does not audit a denial.
-		if call.Shown(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name) {
+		if call.AllowedUnaudited(ctx, kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, t.Name) {
 			entries = append(entries, entryOf(t))
 		}
 	}

@@ -91,11 +91,10 @@ func entryOf(t *backend.Topic) entry {
 // byID returns the entry for a topic ID. The ID is not secret, but the name is returned only
 // to a caller that may describe the topic.
 func (s server) byID(ctx context.Context, call handler.Call, id [16]byte) entry {
-	// ByID also authorizes the topic. lookup.Code converts its error to a Kafka error code, with
-	// errcode.Topics for the errors of the backend.
+	// ByID also authorizes the topic.
 	t, err := lookup.ByID(ctx, call, s.topics, kmsg.ACLOperationDescribe, id)
 	if err != nil {
-		return entry{id: id, code: lookup.Code(err, errcode.Topics)}
+		return entry{id: id, code: lookup.Code(err, errcode.ForTopics)}
 	}
 	return entryOf(&t)
 }
@@ -119,7 +118,7 @@ func (s server) byName(ctx context.Context, name *string, c *creation) entry {
 		return s.create(ctx, name, c)
 	}
 	if err != nil {
-		return entry{name: name, code: errcode.Topics(err)}
+		return entry{name: name, code: errcode.ForTopics(err)}
 	}
 	return entryOf(&t)
 }
@@ -134,11 +133,11 @@ type creation struct {
 	clusterChecked, clusterAllowed bool
 }
 
-// mayCreate reports whether the caller may create a topic. ShownCluster checks the cluster-wide
-// permission without auditing a denial, because the topic's own ACLs may still allow the creation.
+// mayCreate reports whether the caller may create a topic. A denial on the cluster is not audited,
+// because the topic's own ACLs may still allow the creation.
 func (c *creation) mayCreate(ctx context.Context, name string) bool {
 	if !c.clusterChecked {
-		c.clusterChecked, c.clusterAllowed = true, c.call.ShownCluster(ctx, kmsg.ACLOperationCreate)
+		c.clusterChecked, c.clusterAllowed = true, c.call.AllowedClusterUnaudited(ctx, kmsg.ACLOperationCreate)
 	}
 	return c.clusterAllowed || topicadmin.AllowedTopic(ctx, c.call, kmsg.ACLOperationCreate, name)
 }
@@ -153,18 +152,16 @@ func (s server) create(ctx context.Context, name *string, c *creation) entry {
 	colliding, err := c.collisions.Find(ctx, *name)
 	switch {
 	case err != nil:
-		return refused(errcode.Topics(err))
+		return refused(errcode.ForTopics(err))
 	case colliding != "":
 		return refused(kerr.InvalidTopicException.Code)
 	}
 
-	// Change charges the partitions to the client's quota of partition changes (KIP-599). With true
-	// (strict), it returns false if the client is over that quota.
-	if !c.call.Change(int(s.cfg.DefaultPartitions), true) {
+	if !c.call.ChargePartitions(int(s.cfg.DefaultPartitions), true) {
 		return refused(kerr.UnknownTopicOrPartition.Code) // over the quota; the client retries
 	}
 	t, err := s.topics.CreateTopic(ctx, backend.NewTopic{Name: *name, Partitions: s.cfg.DefaultPartitions})
-	topicadmin.AuditCreation(c.call, kmsg.Metadata, *name, errcode.Topics(err))
+	topicadmin.AuditCreation(c.call, kmsg.Metadata, *name, errcode.ForTopics(err))
 	if errors.Is(err, backend.ErrTopicExists) { // a concurrent request created it first
 		t, err = s.topics.Topic(ctx, *name)
 	}
@@ -172,7 +169,7 @@ func (s server) create(ctx context.Context, name *string, c *creation) entry {
 	case errors.Is(err, backend.ErrOutcomeUnknown), errors.Is(err, backend.ErrNotController):
 		return refused(kerr.LeaderNotAvailable.Code) // the topic may exist soon, so the client should retry
 	case err != nil:
-		return refused(errcode.Topics(err))
+		return refused(errcode.ForTopics(err))
 	}
 	c.collisions.Add(*name)
 	return entryOf(&t)

@@ -98,7 +98,7 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 		// lookup.Code converts the error to a Kafka error code, or to 0 for nil. The migration tool
 		// copies offsets from another cluster, and names that cluster in a tagged field, which
 		// mirror.Marked reads. For an ordinary commit, source is empty.
-		code, source := lookup.Code(err, errcode.Offsets), mirror.Marked(&from.UnknownTags)
+		code, source := lookup.Code(err, errcode.ForOffsets), mirror.Marked(&from.UnknownTags)
 		for j := range from.Partitions {
 			p, result := &from.Partitions[j], &to.Partitions[j]
 			result.Partition = p.Partition

@@ -28,9 +28,7 @@ func (c committer) markCopied(ctx context.Context, commit *backend.Commit, topic
 		err = backend.ErrOffsetOutOfRange
 	}
 	commit.LeaderEpoch, commit.MirrorSource = -1, source
-	// errcode.Offsets converts a backend error to a coordinator's Kafka error code, or to 0 for
-	// nil.
-	return errcode.Offsets(err)
+	return errcode.ForOffsets(err)
 }
 
 // storeCode converts the store's error to the code for all commits of the request.
@@ -40,5 +38,5 @@ func storeCode(err error) int16 {
 	if errors.Is(err, backend.ErrNotMirror) {
 		return kerr.CoordinatorLoadInProgress.Code
 	}
-	return errcode.Offsets(err)
+	return errcode.ForOffsets(err)
 }

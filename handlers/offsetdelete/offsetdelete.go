@@ -70,7 +70,7 @@ func New(groups coordinator.Describer, store Store) handler.Handler {
 }
 
 func (d deleter) handler() handler.Handler {
-	return handler.New(0, 0, guard.Of(new(kmsg.OffsetDeleteRequest)), badRequest, d.delete,
+	return handler.New(0, 0, guard.SchemaOf(new(kmsg.OffsetDeleteRequest)), badRequest, d.delete,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(checks...))
 }
 
@@ -120,9 +120,7 @@ func (d deleter) remove(ctx context.Context, group string, commits []backend.Com
 	if _, code := d.txnsFor(ctx).DropPending(ctx, group, partitions); code != 0 {
 		return code
 	}
-	// errcode.Offsets converts a backend error to a coordinator's Kafka error code, or to 0 for
-	// nil.
-	return errcode.Offsets(d.store.CommitOffsets(ctx, group, commits))
+	return errcode.ForOffsets(d.store.CommitOffsets(ctx, group, commits))
 }
 
 // checkGroup returns which of the request's topics the group's members subscribe to, or an error
@@ -136,10 +134,9 @@ func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.Of
 		return nil, kerr.InvalidGroupID.Code, nil
 	}
 	// Describe the group, with no size limit. The description shares the members' metadata with the
-	// coordinator, so only the member structs need memory. A coordinator.Bill is a size budget for
-	// the description. Its Price function estimates a group's size in bytes, and the coordinator
-	// passes the estimate to Reserve, which charges it to the memory budget.
-	found, err := d.groups.Describe(ctx, []string{req.Group}, coordinator.Bill{
+	// coordinator, so only the member structs need memory. Price estimates a group's size in bytes, and
+	// the coordinator passes the estimate to Reserve, which charges it to the memory budget.
+	found, err := d.groups.Describe(ctx, []string{req.Group}, coordinator.DescribeBudget{
 		Limit:   math.MaxInt64,
 		Price:   func(l coordinator.Lengths) int64 { return int64(l.Members) * memberMemory },
 		Reserve: call.Reserve,
@@ -162,7 +159,7 @@ func (d deleter) checkGroup(ctx context.Context, call handler.Call, req *kmsg.Of
 		}
 		committed, err := d.store.FetchOffsets(ctx, req.Group, nil) // nil: all partitions
 		if err != nil {
-			return nil, errcode.Offsets(err), nil
+			return nil, errcode.ForOffsets(err), nil
 		}
 		if len(committed) == 0 {
 			return nil, kerr.GroupIDNotFound.Code, nil
@@ -189,7 +186,7 @@ func (d deleter) resolve(ctx context.Context, call handler.Call, req *kmsg.Offse
 		found, ok := known[from.Topic]
 		if !ok {
 			topic, err := lookup.ByName(ctx, call, d.store, kmsg.ACLOperationRead, from.Topic) // also authorizes the topic
-			found = outcome{topic, lookup.Code(err, errcode.Offsets)}
+			found = outcome{topic, lookup.Code(err, errcode.ForOffsets)}
 			known[from.Topic] = found
 		}
 		to.Topic, to.Partitions = from.Topic, make([]kmsg.OffsetDeleteResponseTopicPartition, len(from.Partitions))

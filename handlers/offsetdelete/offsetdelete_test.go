@@ -70,7 +70,7 @@ func Fuzz(f *testing.F)        { handlertest.Fuzz(f, open()) }
 
 // describing is a coordinator with one group.
 func describing(group *coordinator.Description) *coordinatortest.Fake {
-	return &coordinatortest.Fake{DescribeFunc: func(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
+	return &coordinatortest.Fake{DescribeFunc: func(ctx context.Context, ids []string, b coordinator.DescribeBudget) ([]coordinator.Description, error) {
 		if ids[0] != group.Group {
 			return []coordinator.Description{{Group: ids[0], State: coordinator.Dead}}, nil
 		}

@@ -74,10 +74,10 @@ func (d deleter) consumerSubscriptions(ctx context.Context, call handler.Call, r
 	if !ok {
 		return nil, kerr.NonEmptyGroup.Code, nil
 	}
-	// Describe the group, with no size limit. A coordinator.ConsumerBill is a size budget for the
-	// description. Its Price function estimates the size in bytes, with 4 for each partition index.
-	// The coordinator passes the estimate to Reserve, which charges it to the memory budget.
-	found, err := groups.DescribeConsumers(ctx, []string{req.Group}, coordinator.ConsumerBill{
+	// Describe the group, with no size limit. Price estimates the size in bytes, with 4 for each
+	// partition index. The coordinator passes the estimate to Reserve, which charges it to the memory
+	// budget.
+	found, err := groups.DescribeConsumers(ctx, []string{req.Group}, coordinator.DescribeConsumersBudget{
 		Limit: math.MaxInt64,
 		Price: func(l coordinator.ConsumerLengths) int64 {
 			return int64(l.Members+l.Topics)*topicMemory + 4*int64(l.Partitions)

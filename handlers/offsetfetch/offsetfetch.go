@@ -65,7 +65,7 @@ func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 // constructors pass a fallback that looks in each request's context. NewHandler passes txnapi.None,
 // which finds nothing.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(1, 10, guard.Of(new(kmsg.OffsetFetchRequest)), handler.CloseConnection, fetcher{p, fallback}.fetch,
+	return handler.New(1, 10, guard.SchemaOf(new(kmsg.OffsetFetchRequest)), handler.CloseConnection, fetcher{p, fallback}.fetch,
 		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{

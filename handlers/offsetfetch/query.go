@@ -64,8 +64,7 @@ func (q *query) fetchGroup(ctx context.Context, requested *kmsg.OffsetFetchReque
 	var failed *backendError
 	switch {
 	case errors.As(err, &failed):
-		// errcode.Offsets converts a backend error to a coordinator's Kafka error code.
-		result.ErrorCode = errcode.Offsets(failed.cause)
+		result.ErrorCode = errcode.ForOffsets(failed.cause)
 	case err != nil:
 		return result, err
 	default:

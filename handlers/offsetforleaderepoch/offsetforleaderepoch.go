@@ -28,7 +28,7 @@ type Store interface {
 // New returns the handler.
 func New(store Store) handler.Handler {
 	f := finder{store, topology.LeadersOf(store), leaderepoch.Of(store)}
-	return handler.New(2, 4, guard.Of(new(kmsg.OffsetForLeaderEpochRequest)), handler.CloseConnection, f.find, handler.Authorizes(checks()...))
+	return handler.New(2, 4, guard.SchemaOf(new(kmsg.OffsetForLeaderEpochRequest)), handler.CloseConnection, f.find, handler.Authorizes(checks()...))
 }
 
 // none stands for no leader epoch.
@@ -59,9 +59,8 @@ func (f finder) find(ctx context.Context, call handler.Call, req *kmsg.OffsetFor
 		return nil, err
 	}
 	topics := topicadmin.NewFinder(f.store) // looks each topic up only once
-	// ShownCluster is an authorization check that does not audit a denial, because each topic's own
-	// ACLs may still allow the request.
-	clusterAllowed := call.ShownCluster(ctx, kmsg.ACLOperationClusterAction)
+	// A denial is not audited, because each topic's own ACLs may still allow the request.
+	clusterAllowed := call.AllowedClusterUnaudited(ctx, kmsg.ACLOperationClusterAction)
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -86,23 +85,21 @@ func (f finder) findEpochEnd(ctx context.Context, topics *topicadmin.Finder, top
 	}
 	id, _, err := topics.Partition(ctx, topic, p.Partition)
 	if err != nil {
-		// errcode.Log converts a backend error about a partition's log to a Kafka error code, or to
-		// 0 for nil.
-		out.ErrorCode = errcode.Log(err)
+		out.ErrorCode = errcode.ForPartition(err)
 		return out
 	}
 	current, err := f.leaders.Epoch(id) // fails unless this gateway leads the partition
-	if out.ErrorCode = errcode.Log(err); err != nil {
+	if out.ErrorCode = errcode.ForPartition(err); err != nil {
 		return out
 	}
 	// The client's current leader epoch, if it sent one, must match the partition's.
-	out.ErrorCode = errcode.LeaderEpoch(p.CurrentLeaderEpoch, current)
+	out.ErrorCode = errcode.ForLeaderEpoch(p.CurrentLeaderEpoch, current)
 	// If the requested epoch is missing or newer than the current one, the epoch and offset stay −1.
 	if out.ErrorCode != 0 || p.LeaderEpoch > current || p.LeaderEpoch == none {
 		return out
 	}
 	end, err := f.epochs.EpochEnd(ctx, id, p.LeaderEpoch)
-	if out.ErrorCode = errcode.Log(err); err == nil {
+	if out.ErrorCode = errcode.ForPartition(err); err == nil {
 		out.LeaderEpoch, out.EndOffset = end.Epoch, end.Offset
 	}
 	return out

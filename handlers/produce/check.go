@@ -100,14 +100,13 @@ func (c *checker) find(ctx context.Context, e *entry) (topicconfig.Config, bool)
 	case c.denied:
 		e.code = kerr.TopicAuthorizationFailed.Code
 	case c.err != nil:
-		// errcode.Log converts a backend error about a partition's log to a Kafka error code.
-		// topicCode makes that UNKNOWN_TOPIC_ID if the request has an unknown topic ID.
-		e.code = topicCode(c.req.Version, c.err, errcode.Log(c.err))
+		// topicCode returns UNKNOWN_TOPIC_ID if the request has an unknown topic ID.
+		e.code = topicCode(c.req.Version, c.err, errcode.ForPartition(c.err))
 	case e.index < 0 || e.index >= c.topic.Partitions:
 		e.code = kerr.UnknownTopicOrPartition.Code
 	case c.leaders.Several(): // with several active gateways, another one may be the leader
 		epoch, err := c.leaders.Epoch(e.partition())
-		if e.code, e.appended.Err = errcode.Log(err), err; err == nil {
+		if e.code, e.appended.Err = errcode.ForPartition(err), err; err == nil {
 			e.term = leaderTermOf(epoch) // saved to detect a later change of leader
 		}
 	}
@@ -192,7 +191,7 @@ func (c *checker) failValidation(e *entry, err error) {
 	case errors.Is(err, record.ErrInvalid):
 		e.fail(kerr.InvalidRecord, "%v", err)
 	default:
-		e.code = errcode.Log(err)
+		e.code = errcode.ForPartition(err)
 	}
 	if errors.As(err, &rejected) {
 		c.errorsLeft -= len(rejected.Records)

@@ -377,8 +377,7 @@ func (o order) enforceKey(ctx context.Context, req *kmsg.ProduceRequest, txns tr
 func (o order) refuseIfProducerUnknown(ctx context.Context, version int16, e *entry, refused refusal) {
 	known, err := o.logs.DescribeProducers(ctx, e.partition())
 	if err != nil {
-		// Convert the backend's error to a Kafka error code.
-		e.code = topicCode(version, err, errcode.Log(err))
+		e.code = topicCode(version, err, errcode.ForPartition(err))
 	} else if !slices.ContainsFunc(known, func(p backend.ProducerState) bool { return p.ID == e.batch.ProducerID }) {
 		e.fail(kerr.OutOfOrderSequenceNumber, "The batch with sequence %d was refused, and must be sent again before sequence %d.",
 			refused.first, e.batch.BaseSequence)

@@ -89,11 +89,9 @@ func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handle
 		}
 		return s.order.observe(ctx, call, req, next)
 	}
-	// AdvertiseFrom(0) makes ApiVersions list the versions from 0 on. Uses charges each request to
-	// the client's produce quota. guard.Of derives the request's schema, and is unrelated to
-	// backend.Guard.
-	h := handler.New(3, 13, guard.Of(new(kmsg.ProduceRequest)), handler.CloseConnection, s.produce,
-		handler.AdvertiseFrom(0), handler.Uses(security.ProducedBytes), handler.Authorizes(checks...),
+	// AdvertiseFrom(0) makes ApiVersions list the versions from 0 on.
+	h := handler.New(3, 13, guard.SchemaOf(new(kmsg.ProduceRequest)), handler.CloseConnection, s.produce,
+		handler.AdvertiseFrom(0), handler.ChargesQuota(security.ProducedBytes), handler.Authorizes(checks...),
 		handler.Outermost(outermost))
 	// Overlapping lets a connection's next request start before the previous one is complete.
 	if self = (&serial{h}); backend.ConcurrencyOf(store).Appends {
@@ -202,9 +200,7 @@ func (s server) append(ctx context.Context, version int16, entries []entry) {
 			if err := e.appended.Err; errors.Is(err, backend.ErrInvalidTxnState) && (errors.Is(err, backend.ErrUnavailable) || s.leaderChanged(e)) {
 				e.appended.Err = backend.ErrNotLeader
 			}
-			// errcode.Log converts a backend error about a partition's log to a Kafka error code,
-			// or to 0 for nil.
-			e.code = topicCode(version, e.appended.Err, errcode.Log(e.appended.Err))
+			e.code = topicCode(version, e.appended.Err, errcode.ForPartition(e.appended.Err))
 			// A mirror is a read-only copy of another cluster's topic. Promotion makes it an
 			// ordinary topic.
 			if errors.Is(e.appended.Err, backend.ErrMirror) {

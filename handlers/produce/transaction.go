@@ -98,8 +98,7 @@ func (t transactions) acquireGuard(ctx context.Context, version int16, e *entry)
 		Partition: e.partition(), ProducerID: e.batch.ProducerID, ProducerEpoch: e.batch.ProducerEpoch,
 		BaseSequence: e.batch.BaseSequence, EpochPerTransaction: version >= implicitAddVersion,
 	})
-	// topicCode and errcode.Log convert the store's error to a Kafka error code, or to 0 for nil.
-	e.code, e.guard.Skipped = topicCode(version, err, errcode.Log(err)), e.skipped
+	e.code, e.guard.Skipped = topicCode(version, err, errcode.ForPartition(err)), e.skipped
 }
 
 // verify asks the coordinator whether the partitions are part of the transaction. From Produce

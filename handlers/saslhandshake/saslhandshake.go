@@ -20,7 +20,7 @@ import (
 // New returns the handler. It delegates to call.Login, the connection's authentication state. The
 // API may be used before authentication (BeforeLogin), and is exempt from quotas (Unmetered).
 func New() handler.Handler {
-	return handler.New(0, 1, guard.Of(new(kmsg.SASLHandshakeRequest)), handler.CloseConnection, handshake, handler.BeforeLogin(), handler.Unmetered())
+	return handler.New(0, 1, guard.SchemaOf(new(kmsg.SASLHandshakeRequest)), handler.CloseConnection, handshake, handler.BeforeLogin(), handler.Unmetered())
 }
 
 func handshake(_ context.Context, call handler.Call, req *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {

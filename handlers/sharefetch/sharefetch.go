@@ -37,11 +37,11 @@ const partitionMemory = 768
 func newHandler(service *share.Service, topics backend.Topics, limits settings.Fetch) handler.Handler {
 	f := fetcher{service, topics, topology.LeadersOf(topics), limits}
 	badRequest := handler.InvalidRequest(func(r *kmsg.ShareFetchResponse, code int16) { r.ErrorCode = code })
-	// ConsumeChecks declares the authorization checks. HiddenIf omits the API from ApiVersions if
-	// share groups are off. With Parts, large record batches are sent without a copy into the
-	// encoded response. Uses charges responses to the client's fetch quota.
-	return handler.New(1, 2, guard.Of(new(kmsg.ShareFetchRequest)), badRequest, f.fetch, handler.HiddenIf(service == nil), shareapi.ConsumeChecks,
-		handler.Sized(shareapi.FetchResponseSize), handler.Parts(eachRecordsField), handler.Uses(security.FetchedBytes), handler.Outermost(f.deliver))
+	// ConsumeChecks declares the authorization checks. HiddenIf omits the API from ApiVersions if share
+	// groups are off. With Parts, large record batches are sent without a copy into the encoded
+	// response.
+	return handler.New(1, 2, guard.SchemaOf(new(kmsg.ShareFetchRequest)), badRequest, f.fetch, handler.HiddenIf(service == nil), shareapi.ConsumeChecks,
+		handler.Sized(shareapi.FetchResponseSize), handler.Parts(eachRecordsField), handler.ChargesQuota(security.FetchedBytes), handler.Outermost(f.deliver))
 }
 
 type fetcher struct {

@@ -27,7 +27,7 @@ const groupMemory = 256
 // New returns the handler. If groups is nil, the API is not advertised and every group
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ShareGroups, partitions coordinator.SharePartitions) handler.Handler {
-	return handler.New(1, 1, guard.Of(new(kmsg.ShareGroupDescribeRequest)), handler.CloseConnection, describer{groups, partitions}.describe,
+	return handler.New(1, 1, guard.SchemaOf(new(kmsg.ShareGroupDescribeRequest)), handler.CloseConnection, describer{groups, partitions}.describe,
 		handler.RunsOn(handler.Coordinator),
 		groupapi.DescribeChecks("each assigned topic"), handler.HiddenIf(groups == nil))
 }

@@ -29,7 +29,7 @@ type Topics interface {
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ShareGroups, topics Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics)}
-	return handler.New(1, 1, guard.Of(new(kmsg.ShareGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
+	return handler.New(1, 1, guard.SchemaOf(new(kmsg.ShareGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(groupapi.MemberCheck, groupapi.SubscriptionCheck), handler.HiddenIf(groups == nil))
 }
 

@@ -35,7 +35,7 @@ const deniedTopicsMessage = "The described group uses topics that the client is 
 // New returns the handler. If groups is nil, the API is not advertised and every group
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.StreamsGroups) handler.Handler {
-	return handler.New(0, 1, guard.Of(new(kmsg.StreamsGroupDescribeRequest)), handler.CloseConnection, describer{groups}.describe,
+	return handler.New(0, 1, guard.SchemaOf(new(kmsg.StreamsGroupDescribeRequest)), handler.CloseConnection, describer{groups}.describe,
 		handler.RunsOn(handler.Coordinator),
 		groupapi.DescribeChecks("each topic of a topology"), handler.HiddenIf(groups == nil))
 }

@@ -49,7 +49,7 @@ var checks = []handler.Check{
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.StreamsGroups, topics backend.Topics, configs *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: topiccatalog.New(topics), internalTopics: internalTopics{topics, configs, node, cfg}}
-	return handler.New(0, 1, guard.Of(new(kmsg.StreamsGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 1, guard.SchemaOf(new(kmsg.StreamsGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 

@@ -46,9 +46,8 @@ func (it internalTopics) create(ctx context.Context, call handler.Call, missing 
 	ctx, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
 	creator := topiccreate.New(it.topics, it.configs, it.node, it.cfg)
-	// ShownCluster is an authorization check that does not audit a denial, because each topic's own
-	// ACLs may still allow the creation.
-	mayCreateAny := call.ShownCluster(ctx, kmsg.ACLOperationCreate)
+	// A denial is not audited, because each topic's own ACLs may still allow the creation.
+	mayCreateAny := call.AllowedClusterUnaudited(ctx, kmsg.ACLOperationCreate)
 	var denied, failed []string
 	var partitions int64
 	for _, topic := range missing {
@@ -92,9 +91,7 @@ func (it internalTopics) createOne(ctx context.Context, call handler.Call, creat
 		return fault
 	case int64(topic.Partitions) > int64(it.cfg.MaxNewPartitions):
 		return topicadmin.Refuse(kerr.PolicyViolation, "Excessively large number of partitions per request.")
-	// Change charges the partitions to the client's quota of partition changes (KIP-599). With true
-	// (strict), it returns false if the client is over that quota.
-	case !call.Change(int(topic.Partitions), true):
+	case !call.ChargePartitions(int(topic.Partitions), true):
 		return topicadmin.OverQuota
 	}
 	_, fault = creator.Create(ctx, t, overrides)

@@ -28,7 +28,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.SyncGroupResponse, code int
 
 // New returns the handler for the given coordinator.
 func New(groups coordinator.Syncer) handler.Handler {
-	return handler.New(0, 5, guard.Of(new(kmsg.SyncGroupRequest)), badRequest, syncer{groups}.sync,
+	return handler.New(0, 5, guard.SchemaOf(new(kmsg.SyncGroupRequest)), badRequest, syncer{groups}.sync,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 

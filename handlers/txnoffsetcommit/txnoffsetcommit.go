@@ -49,7 +49,7 @@ const partitionMemory = 512
 func New(txns transaction.Coordinator, groups coordinator.CommitChecker, topics backend.Topics, limits settings.Offsets) handler.Handler {
 	persistent, ok := coordinator.As[coordinator.Persistent](groups)
 	c := committer{txns: txns, groups: groups, topics: topics, limits: limits, groupsInMemory: !ok || !persistent.PersistsGroups()}
-	return handler.New(0, 6, guard.Of(new(kmsg.TxnOffsetCommitRequest)), handler.CloseConnection, c.commit, handler.RunsOn(handler.Coordinator),
+	return handler.New(0, 6, guard.SchemaOf(new(kmsg.TxnOffsetCommitRequest)), handler.CloseConnection, c.commit, handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(txns == nil),
 		handler.Authorizes(txnapi.IDCheck, groupapi.MemberCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
 }
@@ -120,7 +120,7 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Txn
 			// lookup.Topic authorizes the topic, and finds it by name or, if its last argument is
 			// true, by ID. lookup.Code converts its error to a Kafka error code, or to 0 for nil.
 			topic, err = lookup.Topic(ctx, call, c.topics, kmsg.ACLOperationRead, from.Topic, from.TopicID, req.Version >= topicIDsSince)
-			code = lookup.Code(err, errcode.Offsets)
+			code = lookup.Code(err, errcode.ForOffsets)
 		}
 		for j, p := range from.Partitions {
 			result := &to.Partitions[j]

@@ -29,7 +29,7 @@ type Params struct {
 
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
-	return handler.New(0, 0, guard.Of(new(kmsg.UnregisterBrokerRequest)), badRequest, unregisterer(p).unregister,
+	return handler.New(0, 0, guard.SchemaOf(new(kmsg.UnregisterBrokerRequest)), badRequest, unregisterer(p).unregister,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

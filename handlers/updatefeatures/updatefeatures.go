@@ -44,7 +44,7 @@ type Params struct {
 
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
-	return handler.New(0, 2, guard.Of(new(kmsg.UpdateFeaturesRequest)), badRequest, updater(p).update, handler.RunsOn(handler.Controller),
+	return handler.New(0, 2, guard.SchemaOf(new(kmsg.UpdateFeaturesRequest)), badRequest, updater(p).update, handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

@@ -27,7 +27,7 @@ func New(store backend.Topics) handler.Handler {
 	// CLUSTER_ACTION.
 	operator, broker := topicadmin.ClusterCheck(kmsg.ACLOperationAlter), topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	broker.When = "the previous check is denied"
-	return handler.New(1, 2, guard.Of(new(kmsg.WriteTxnMarkersRequest)), handler.CloseConnection, writer{store, topology.LeadersOf(store), txns}.write,
+	return handler.New(1, 2, guard.SchemaOf(new(kmsg.WriteTxnMarkersRequest)), handler.CloseConnection, writer{store, topology.LeadersOf(store), txns}.write,
 		handler.Authorizes(operator, broker), handler.HiddenIf(!capable))
 }
 
@@ -49,9 +49,8 @@ func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxn
 	if err := call.Reserve(ctx, requestMemory(req)); err != nil {
 		return nil, err
 	}
-	// Either permission is enough. ShownCluster is like AllowedCluster, but does not audit a
-	// denial.
-	if !call.ShownCluster(ctx, kmsg.ACLOperationAlter) && !call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction) {
+	// Either permission is enough.
+	if !call.AllowedClusterUnaudited(ctx, kmsg.ACLOperationAlter) && !call.AllowedCluster(ctx, kmsg.ACLOperationClusterAction) {
 		return response(req, kerr.ClusterAuthorizationFailed.Code), ctx.Err()
 	}
 	if w.txns == nil {
@@ -73,9 +72,7 @@ func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxn
 					err = w.leaders.Check(p) // fails unless this gateway leads the partition
 				}
 				if err != nil {
-					// errcode.Log converts a backend error about a partition's log to a Kafka error
-					// code, or to 0 for nil.
-					result.ErrorCode = errcode.Log(err)
+					result.ErrorCode = errcode.ForPartition(err)
 					continue
 				}
 				codes = append(codes, &result.ErrorCode)
@@ -87,7 +84,7 @@ func (w writer) write(ctx context.Context, call handler.Call, req *kmsg.WriteTxn
 		}
 	}
 	for i, err := range w.txns.WriteMarkers(ctx, markers) {
-		*codes[i] = errcode.Log(err)
+		*codes[i] = errcode.ForPartition(err)
 	}
 	return resp, ctx.Err()
 }

@@ -25,9 +25,9 @@ func checkFilter(f security.ACLFilter) error {
 	return nil
 }
 
-// Chooses reports whether a filter matches an ACL, like Kafka's AclBindingFilter.matches. Every
+// Matches reports whether a filter matches an ACL, like Kafka's AclBindingFilter.matches. Every
 // field of the filter must match. A field that is nil or ANY matches every value.
-func Chooses(f security.ACLFilter, acl security.ACL) bool {
+func Matches(f security.ACLFilter, acl security.ACL) bool {
 	return (f.Type == kmsg.ACLResourceTypeAny || f.Type == acl.Type) &&
 		matchesPattern(f, acl) &&
 		(f.Principal == nil || *f.Principal == acl.Principal) &&

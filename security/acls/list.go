@@ -134,7 +134,7 @@ func (l *List) matching(filter security.ACLFilter) []security.ACL {
 	var matched []security.ACL
 	l.mu.RLock()
 	for acl := range l.acls {
-		if Chooses(filter, acl) { // the filter matches the ACL
+		if Matches(filter, acl) {
 			matched = append(matched, acl)
 		}
 	}

@@ -48,7 +48,7 @@ func (a *Authorizer) DescribeACLs(ctx context.Context, filter security.ACLFilter
 	}
 	var matched []security.ACL
 	for _, acl := range all {
-		if acls.Chooses(filter, acl) { // the filter matches the ACL
+		if acls.Matches(filter, acl) {
 			matched = append(matched, acl)
 		}
 	}

@@ -13,12 +13,12 @@ import (
 // credentials.
 //
 // A check costs one round of HMAC per iteration of the credential, or some
-// milliseconds of CPU. A semaphore, [security.Turns], limits how many checks run
+// milliseconds of CPU. A semaphore, [security.CPULimiter], limits how many checks run
 // at once, to leave CPU for other work. A correct password is cached for as long
 // as its credential is unchanged, so returning clients cost almost nothing.
 type Passwords struct {
 	mechanisms []*Mechanism
-	slots      *security.Turns // a semaphore: Take acquires, Give releases, Yield lets other work run
+	slots      *security.CPULimiter // a semaphore: Take acquires, Give releases, Yield lets other work run
 	cache      *passwordcache.Passwords[verified]
 }
 
@@ -34,9 +34,9 @@ type verified struct {
 // NewPasswords returns a password checker for the credentials in users. slots is
 // the semaphore that the checks share with other CPU-intensive work, such as TLS
 // handshakes. If slots is nil, the checker gets its own semaphore.
-func NewPasswords(users security.ScramCredentials, slots *security.Turns) *Passwords {
+func NewPasswords(users security.ScramCredentials, slots *security.CPULimiter) *Passwords {
 	if slots == nil {
-		slots = security.NewTurns()
+		slots = security.NewCPULimiter()
 	}
 	p := &Passwords{slots: slots, cache: passwordcache.New[verified](maxCached)}
 	for _, number := range security.ScramMechanisms {

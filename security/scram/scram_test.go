@@ -325,7 +325,7 @@ func TestPasswords(t *testing.T) {
 func TestPasswordsAreRemembered(t *testing.T) {
 	t.Parallel()
 	users := withUsers(t, map[string]string{"alice": "secret"})
-	turns := security.TurnsOf(1)
+	turns := security.NewCPULimiterWithSlots(1)
 	passwords := scram.NewPasswords(users, turns)
 	check := func(password string, timeout time.Duration) (bool, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
@@ -389,8 +389,8 @@ func (b *blocking) ScramCredential(user string, mechanism int8) (security.ScramC
 func TestPasswordsAreBounded(t *testing.T) {
 	t.Parallel()
 	users := &blocking{looked: make(chan struct{}, 1000), held: make(chan struct{})}
-	turns := security.TurnsOf(2)
-	passwords, most := scram.NewPasswords(users, turns), turns.Most()
+	turns := security.NewCPULimiterWithSlots(2)
+	passwords, most := scram.NewPasswords(users, turns), turns.Slots()
 	done := make(chan error, most)
 	for range most {
 		go func() {

@@ -236,5 +236,5 @@ func worldAccess(file setting) (readable, writable bool) {
 	if file.value == "" {
 		return false, false
 	}
-	return permissions.Others(file.value)
+	return permissions.WorldAccess(file.value)
 }

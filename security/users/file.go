@@ -125,7 +125,7 @@ func (s *Store) readFile() error {
 
 // warnAboutPermissions warns if the file is world-readable or world-writable.
 func (s *Store) warnAboutPermissions() {
-	switch readable, writable := permissions.Others(s.file); {
+	switch readable, writable := permissions.WorldAccess(s.file); {
 	case writable:
 		s.log.Warn("users file is world-writable, so any local user can authenticate as anyone; remove that permission from the file and its directory (chmod o-w)", zap.String("file", s.file))
 	case readable:

@@ -11,7 +11,7 @@ type Account struct {
 	reserved  group.Usage // obtained from Env.Reserve since the last call of Reserved
 
 	revision uint64 // the number of the group's latest change
-	reported uint64 // the revision at the last call of Unsaved
+	reported uint64 // the revision at the last call of TakeUnsaved
 	saved    uint64 // the highest revision that is stored
 }
 
@@ -44,15 +44,15 @@ func (a *Account) Reserved() group.Usage {
 	return reserved
 }
 
-// Spoiled reports whether the group is dirty: it has changed since the last call of Unsaved, so no
-// save is queued for that change yet. Unlike Unsaved, it does not reset anything.
-func (a *Account) Spoiled() bool { return a.reported != a.revision }
+// Dirty reports whether the group has changed since the last call of TakeUnsaved, so no save is queued
+// for that change yet. Unlike TakeUnsaved, it does not reset anything.
+func (a *Account) Dirty() bool { return a.reported != a.revision }
 
-// Unsaved tells the coordinator whether to queue a save of the group. It returns group.Changed if
+// TakeUnsaved tells the coordinator whether to queue a save of the group. It returns group.Changed if
 // the group has changed since the last call. Otherwise it returns group.Saved, which means that
 // there is nothing new to save; an earlier save may still be in progress.
-func (a *Account) Unsaved() group.Unsaved {
-	if !a.Spoiled() {
+func (a *Account) TakeUnsaved() group.Unsaved {
+	if !a.Dirty() {
 		return group.Saved
 	}
 	a.reported = a.revision

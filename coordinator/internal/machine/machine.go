@@ -69,11 +69,11 @@ type Machine interface {
 	Revision() uint64
 	// MarkSaved records that the snapshot of a revision is stored.
 	MarkSaved(revision uint64)
-	// Unsaved reports what kind of change, if any, has occurred since the last call and must be saved.
-	Unsaved() group.Unsaved
-	// Spoiled reports whether the group is dirty: it has a change that Unsaved has not reported
-	// yet. Unlike Unsaved, it does not reset the flag.
-	Spoiled() bool
+	// TakeUnsaved reports what kind of change, if any, has occurred since the last call and must be saved.
+	TakeUnsaved() group.Unsaved
+	// Dirty reports whether the group has a change that TakeUnsaved has not reported yet. Unlike
+	// TakeUnsaved, it does not reset the flag.
+	Dirty() bool
 }
 
 // Env is what all groups of a coordinator share.

@@ -62,9 +62,9 @@ func (s *Store) Withdraw() { s.withdraw() }
 // With Config.Standby, the program can close it and start a new store, which stands by.
 func (s *Store) LeaseLost() bool { return s.leaseLost() }
 
-// Succeed spares a store the wait for the leases of an earlier one in the same process. Call it
+// InheritLeases spares a store the wait for the leases of an earlier one in the same process. Call it
 // before next starts. It does nothing unless the earlier store is closed.
-func Succeed(next, earlier *Store) {
+func InheritLeases(next, earlier *Store) {
 	if earlier.state.Load() != stateClosed {
 		return
 	}

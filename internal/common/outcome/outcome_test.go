@@ -22,7 +22,7 @@ func TestUnknownOutcomeIsNeverRefused(t *testing.T) {
 		errors.New("unexpected"), context.Canceled, context.DeadlineExceeded,
 		backend.ErrStorage, backend.ErrUnavailable, backend.ErrNotController, backend.ErrNotLeader,
 	}
-	for name, code := range map[string]func(error) int16{"topics": errcode.Topics, "offsets": errcode.Offsets, "log": errcode.Log} {
+	for name, code := range map[string]func(error) int16{"topics": errcode.ForTopics, "offsets": errcode.ForOffsets, "log": errcode.ForPartition} {
 		for _, cause := range causes {
 			err := fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, cause)
 			assert.Equal(t, security.ChangeUnknown, Of(code(err)), "%s: %v", name, err)
@@ -31,7 +31,7 @@ func TestUnknownOutcomeIsNeverRefused(t *testing.T) {
 }
 
 func TestOutcomeOfSeveralParts(t *testing.T) {
-	refused, unknown := errcode.Topics(backend.ErrTopicExists), errcode.Topics(backend.ErrOutcomeUnknown)
+	refused, unknown := errcode.ForTopics(backend.ErrTopicExists), errcode.ForTopics(backend.ErrOutcomeUnknown)
 	assert.Equal(t, security.ChangeRefused, Of(refused))
 	assert.Equal(t, security.ChangeUnknown, Of(refused, unknown))
 	assert.Equal(t, security.ChangeMade, Of(refused, unknown, 0))

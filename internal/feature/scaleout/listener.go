@@ -25,7 +25,7 @@ func newNode(c Config, kept *Secrets, log *zap.Logger) (*peer.Node, error) {
 // warnOfSecrets logs what is wrong with the secret files, short of making them unusable.
 func warnOfSecrets(c Config, log *zap.Logger) {
 	for _, file := range []string{c.SecretFile, c.SecondSecretFile} {
-		switch read, change := permissions.Others(file); {
+		switch read, change := permissions.WorldAccess(file); {
 		case file == "":
 		case change:
 			log.Warn("secret file is world-writable, so any local user can pose as a gateway; remove that permission from the file and its directory (chmod o-w)", zap.String("file", file))

@@ -211,7 +211,7 @@ func groupsOf(described []coordinator.Description, history func(string) []coordi
 			}
 			return out
 		},
-		DescribeFunc: func(ctx context.Context, ids []string, b coordinator.Bill) ([]coordinator.Description, error) {
+		DescribeFunc: func(ctx context.Context, ids []string, b coordinator.DescribeBudget) ([]coordinator.Description, error) {
 			var out []coordinator.Description
 			for _, id := range ids {
 				d := coordinator.Description{Group: id, State: coordinator.Dead}

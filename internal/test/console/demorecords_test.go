@@ -19,7 +19,7 @@ import (
 func demoSensitive(store *demoStore) console.Sensitive {
 	return console.Sensitive{
 		Off:   func() []string { return nil },
-		Fetch: handler.New(4, 18, guard.Shape{}, handler.CloseConnection, store.fetch),
+		Fetch: handler.New(4, 18, guard.Schema{}, handler.CloseConnection, store.fetch),
 		ACLs:  demoAccess{}, Users: demoAccess{}, Quotas: demoAccess{},
 		SuperUsers: []string{"User:admin"}, DefaultQuotas: security.QuotaValues{"producer_byte_rate": 50 << 20},
 	}

@@ -277,7 +277,7 @@ func TestSensitivePagesCanStayOffWithALogin(t *testing.T) {
 func TestRecordFiltersSeeTheUser(t *testing.T) {
 	t.Parallel()
 	mask := plugin.New("mask", plugin.Filter{Topics: []string{"orders"}, Fetch: func(ctx context.Context, call handler.Call, r *plugin.Record) error {
-		if !call.Shown(ctx, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeTopic, r.Topic) {
+		if !call.AllowedUnaudited(ctx, kmsg.ACLOperationAlter, kmsg.ACLResourceTypeTopic, r.Topic) {
 			r.Value = []byte("masked for " + call.Principal.Name + call.Host)
 		}
 		return nil

@@ -40,10 +40,10 @@ var ConsumeChecks = handler.Authorizes(
 )
 
 // Code returns the code and the message for an error about records; 0 and nil for nil.
-func Code(err error) (int16, *string) { return codeOf(err, errcode.Fetch) }
+func Code(err error) (int16, *string) { return codeOf(err, errcode.ForFetch) }
 
 // OffsetsCode is [Code] for an error about share group offsets.
-func OffsetsCode(err error) (int16, *string) { return codeOf(err, errcode.Offsets) }
+func OffsetsCode(err error) (int16, *string) { return codeOf(err, errcode.ForOffsets) }
 
 func codeOf(err error, ofBackend func(error) int16) (int16, *string) {
 	if err == nil {

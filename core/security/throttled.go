@@ -9,15 +9,15 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
-// Suspects detects and throttles IP addresses whose connection attempts mostly fail: the clients
+// ThrottledAddresses detects and throttles IP addresses whose connection attempts mostly fail: the clients
 // start a TLS handshake, but never authenticate or send a request. Such an address is called a
 // suspect, and a connection attempt is called an [Opening].
 //
-// A suspect's handshake must acquire a slot here before it waits for a slot of [Turns]. The slot
-// here is released only after a delay ([SuspectRest]), so that all suspects together get about a
-// sixteenth of the capacity of Turns. Suspects is safe for concurrent use.
-type Suspects struct {
-	lane  Places // the slots that all suspects share; as many as Turns has
+// A suspect's handshake must acquire a slot here before it waits for a slot of [CPULimiter]. The slot
+// here is released only after a delay ([ThrottleDelay]), so that all suspects together get about a
+// sixteenth of the capacity of CPULimiter. ThrottledAddresses is safe for concurrent use.
+type ThrottledAddresses struct {
+	lane  Semaphore // the slots that all suspects share; as many as CPULimiter has
 	began time.Time
 
 	mu    sync.Mutex
@@ -53,38 +53,38 @@ type openings struct {
 	// as failed, except for those in young, whose wait began in the current or the previous second.
 	waiting int
 	young   [2]int // indexed by the parity of the second in which the wait began
-	second  int64  // value of Suspects.second when young was last brought up to date
+	second  int64  // value of ThrottledAddresses.second when young was last brought up to date
 }
 
-func newSuspects(places int) *Suspects {
+func newThrottledAddresses(slots int) *ThrottledAddresses {
 	known, _ := simplelru.NewLRU[netip.Addr, *openings](knownOpenings, nil) // fails for sizes below 1 only
-	return &Suspects{lane: make(Places, places), began: time.Now(), known: known}
+	return &ThrottledAddresses{lane: make(Semaphore, slots), began: time.Now(), known: known}
 }
 
 // Take acquires one of the suspects' slots, waiting in order of arrival. Call it before
-// [Turns.Take]. It returns ctx.Err() if ctx is done first. If it returns nil, the caller must call
+// [CPULimiter.Take]. It returns ctx.Err() if ctx is done first. If it returns nil, the caller must call
 // Give.
-func (s *Suspects) Take(ctx context.Context) error { return s.lane.Take(ctx) }
+func (s *ThrottledAddresses) Take(ctx context.Context) error { return s.lane.Take(ctx) }
 
-// Give releases the slot after a delay of SuspectRest(used), without blocking. used is how long the
-// caller held its slot of [Turns]. If used is zero, the slot is released immediately.
-func (s *Suspects) Give(used time.Duration) {
+// Give releases the slot after a delay of ThrottleDelay(used), without blocking. used is how long the
+// caller held its slot of [CPULimiter]. If used is zero, the slot is released immediately.
+func (s *ThrottledAddresses) Give(used time.Duration) {
 	if used <= 0 {
 		s.lane.Give()
 		return
 	}
-	time.AfterFunc(SuspectRest(used), s.lane.Give)
+	time.AfterFunc(ThrottleDelay(used), s.lane.Give)
 }
 
-// SuspectRest returns how long a suspect's slot stays unavailable after work that took used: 15
+// ThrottleDelay returns how long a suspect's slot stays unavailable after work that took used: 15
 // times as long, and at most a second. This limits a flood from suspects to about a sixteenth of
 // the time. A larger share noticeably slows established clients on a machine with few CPUs.
-func SuspectRest(used time.Duration) time.Duration { return min(suspectRest*used, longestRest) }
+func ThrottleDelay(used time.Duration) time.Duration { return min(suspectRest*used, longestRest) }
 
 // Has reports whether a source address (see [SourceOf]) is a suspect: at least eight of its recent
 // attempts have failed, and more have failed than succeeded. An unfinished attempt counts as failed
 // once the server has been waiting for the client for one to two seconds.
-func (s *Suspects) Has(source netip.Addr) bool {
+func (s *ThrottledAddresses) Has(source netip.Addr) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.known.Contains(source) {
@@ -96,11 +96,11 @@ func (s *Suspects) Has(source netip.Addr) bool {
 }
 
 // second returns the number of whole seconds since s was created. The caller holds mu.
-func (s *Suspects) second() int64 { return int64(time.Since(s.began) / time.Second) }
+func (s *ThrottledAddresses) second() int64 { return int64(time.Since(s.began) / time.Second) }
 
 // of returns the counts of a source address, and creates them if necessary. It first applies the
 // halvings that are due and clears the expired entries of young. The caller holds mu.
-func (s *Suspects) of(source netip.Addr) *openings {
+func (s *ThrottledAddresses) of(source netip.Addr) *openings {
 	now, second := time.Now(), s.second()
 	o, known := s.known.Get(source)
 	if !known {
@@ -137,19 +137,19 @@ func (o *openings) bound() {
 // handshake until the outcome is known. The first call of Good, Lost, Left or Void records the
 // outcome; after that, all methods do nothing. An Opening is safe for concurrent use.
 type Opening struct {
-	suspects *Suspects
+	suspects *ThrottledAddresses
 	source   netip.Addr
 
 	// Guarded by suspects.mu.
 	over    bool      // the outcome has been recorded
 	waits   bool      // the server is waiting for the client
-	second  int64     // if waits is true: the value of Suspects.second when that wait began
+	second  int64     // if waits is true: the value of ThrottledAddresses.second when that wait began
 	working time.Time // if waits is false: when the client began to wait for the server
 }
 
 // Opens starts tracking a connection attempt from a source address (see [SourceOf]). Initially, the
 // client is waiting for the server.
-func (s *Suspects) Opens(source netip.Addr) *Opening {
+func (s *ThrottledAddresses) Opens(source netip.Addr) *Opening {
 	return &Opening{suspects: s, source: source, working: time.Now()}
 }
 

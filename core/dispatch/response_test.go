@@ -64,7 +64,7 @@ func TestPieces(t *testing.T) {
 	m, r := newPartPlaceholder(), fetchRoute()
 	rapid.Check(t, func(t *rapid.T) {
 		head := wire.Header{Key: 1, CorrelationID: rapid.Int32().Draw(t, "correlation id")}
-		a := from.newAnswer(&pool)
+		a := from.newResponse(&pool)
 		for range rapid.IntRange(1, 2).Draw(t, "times") { // throttling encodes it again
 			resp := drawFetchResponse(t)
 			want := encoded(head, resp)
@@ -97,7 +97,7 @@ func TestPartsAreNotCopied(t *testing.T) {
 			topic.Partitions = append(topic.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, topic)
-		a := from.newAnswer(&pool)
+		a := from.newResponse(&pool)
 		a.write(r, &m, wire.Header{Key: 1}, resp)
 		for i, p := range topic.Partitions {
 			require.Same(t, &p.RecordBatches[0], &a.Pieces()[2*i+1][0])
@@ -111,14 +111,14 @@ func TestPartsAreNotCopied(t *testing.T) {
 			for i, size := range sizes {
 				topic.Partitions[i].RecordBatches = make([]byte, size)
 			}
-			a = from.newAnswer(&pool)
+			a = from.newResponse(&pool)
 			a.write(r, &m, wire.Header{Key: 1}, resp)
 			require.Len(t, a.Pieces(), 1)
 			a.Release()
 		}
 		topic.Partitions[1].RecordBatches = make([]byte, minPartsTotal/2)
 		topic.Partitions[2].RecordBatches = make([]byte, minPartSize-1)
-		a = from.newAnswer(&pool)
+		a = from.newResponse(&pool)
 		a.write(r, &m, wire.Header{Key: 1}, resp)
 		require.Equal(t, 5, len(a.Pieces()), "two of three, and what is around them")
 		a.Release()
@@ -140,7 +140,7 @@ func TestManyParts(t *testing.T) {
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	resp.Topics = append(resp.Topics, topic)
-	a := from.newAnswer(&pool)
+	a := from.newResponse(&pool)
 	a.write(r, &m, wire.Header{Key: 1}, resp)
 	require.Len(t, a.Pieces(), 2001)
 	require.True(t, bytes.Equal(encoded(wire.Header{Key: 1}, resp), bytes.Join(a.Pieces(), nil)))
@@ -162,7 +162,7 @@ func TestPartsThatAreNotEncoded(t *testing.T) {
 		resp := kmsg.NewPtrFetchResponse()
 		resp.SetVersion(version)
 		require.PanicsWithValue(t, "Spec.Parts names a field that this version does not have, or lists fields out of order", func() {
-			from.newAnswer(&pool).write(r, &m, wire.Header{Key: 1}, resp)
+			from.newResponse(&pool).write(r, &m, wire.Header{Key: 1}, resp)
 		})
 	}
 }

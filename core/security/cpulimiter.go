@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// Places is a counting semaphore. The capacity of the channel is the number of slots, so
-// make(Places, 2) allows two holders at once. It is safe for concurrent use.
-type Places chan struct{}
+// Semaphore is a counting semaphore. The capacity of the channel is the number of slots, so
+// make(Semaphore, 2) allows two holders at once. It is safe for concurrent use.
+type Semaphore chan struct{}
 
 // Take acquires a slot, waiting if none is free. Waiters are served in order of arrival. It returns
 // ctx.Err() if ctx is done first. If it returns nil, the caller must call Give.
-func (p Places) Take(ctx context.Context) error {
+func (p Semaphore) Take(ctx context.Context) error {
 	if err := ctx.Err(); err != nil { // if both cases are ready, select picks one at random
 		return err
 	}
@@ -26,29 +26,29 @@ func (p Places) Take(ctx context.Context) error {
 }
 
 // Give releases a slot.
-func (p Places) Give() { <-p }
+func (p Semaphore) Give() { <-p }
 
-// Turns is a semaphore for the CPU-intensive work that unauthenticated clients can cause without
+// CPULimiter is a semaphore for the CPU-intensive work that unauthenticated clients can cause without
 // limit: TLS handshakes and password checks. All such work shares its slots, which leaves the
 // remaining CPUs to established clients. A caller should not hold a slot while it waits for
-// something else, such as the network. Turns is safe for concurrent use.
-type Turns struct {
-	Places
+// something else, such as the network. CPULimiter is safe for concurrent use.
+type CPULimiter struct {
+	Places // a [Semaphore]; an embedded field keeps the name that it was released with
 	// Suspects tracks the throttled addresses. Their handshakes must acquire one of its slots
 	// before they wait for a slot here.
-	Suspects *Suspects
+	Suspects *ThrottledAddresses
 
 	yield     func() // gives up the CPU; tests replace it
 	began     time.Time
 	nextYield atomic.Int64 // earliest time of the next yield, in nanoseconds since began
 }
 
-// NewTurns returns a Turns with GOMAXPROCS/2 slots, and at least one.
-func NewTurns() *Turns { return TurnsOf(max(1, runtime.GOMAXPROCS(0)/2)) }
+// NewCPULimiter returns a CPULimiter with GOMAXPROCS/2 slots, and at least one.
+func NewCPULimiter() *CPULimiter { return NewCPULimiterWithSlots(max(1, runtime.GOMAXPROCS(0)/2)) }
 
-// TurnsOf returns a Turns with the given number of slots.
-func TurnsOf(places int) *Turns {
-	return &Turns{Places: make(Places, places), Suspects: newSuspects(places), yield: yield, began: time.Now()}
+// NewCPULimiterWithSlots returns a CPULimiter with the given number of slots.
+func NewCPULimiterWithSlots(slots int) *CPULimiter {
+	return &CPULimiter{Places: make(Semaphore, slots), Suspects: newThrottledAddresses(slots), yield: yield, began: time.Now()}
 }
 
 // Yield lets other goroutines and threads that are waiting for this CPU run. The holder of a slot
@@ -57,7 +57,7 @@ func TurnsOf(places int) *Turns {
 //
 // After each yield, calls by any holder do nothing for as long as that yield took. So even on a
 // constantly busy machine, a holder spends at most about half of its time yielding.
-func (t *Turns) Yield() {
+func (t *CPULimiter) Yield() {
 	before := time.Since(t.began)
 	if int64(before) < t.nextYield.Load() {
 		return
@@ -67,8 +67,8 @@ func (t *Turns) Yield() {
 	t.nextYield.Store(int64(after + (after - before)))
 }
 
-// Most returns the total number of slots.
-func (t *Turns) Most() int { return cap(t.Places) }
+// Slots returns the total number of slots.
+func (t *CPULimiter) Slots() int { return cap(t.Places) }
 
 // Taken returns the number of slots in use.
-func (t *Turns) Taken() int { return len(t.Places) }
+func (t *CPULimiter) Taken() int { return len(t.Places) }

@@ -15,8 +15,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // There are no more turns than places; who gives up takes none.
 func TestTurns(t *testing.T) {
 	t.Parallel()
-	turns := security.TurnsOf(2)
-	for range turns.Most() {
+	turns := security.NewCPULimiterWithSlots(2)
+	for range turns.Slots() {
 		require.NoError(t, turns.Take(t.Context()))
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -28,5 +28,5 @@ func TestTurns(t *testing.T) {
 	require.ErrorIs(t, turns.Take(ctx), context.Canceled, "a place is no use to one who is gone")
 	require.Equal(t, 1, turns.Taken())
 	require.NoError(t, turns.Take(t.Context()))
-	require.Positive(t, security.NewTurns().Most())
+	require.Positive(t, security.NewCPULimiter().Slots())
 }

@@ -18,7 +18,7 @@ var (
 )
 
 // ended is how many connections of a source end in one way, which waited for their client.
-func ended(n int, how func(*security.Opening), s *security.Suspects, source netip.Addr) {
+func ended(n int, how func(*security.Opening), s *security.ThrottledAddresses, source netip.Addr) {
 	for range n {
 		o := s.Opens(source)
 		o.Waits()
@@ -27,7 +27,7 @@ func ended(n int, how func(*security.Opening), s *security.Suspects, source neti
 }
 
 // stalled are connections of a source that wait for their client.
-func stalled(n int, s *security.Suspects, source netip.Addr) (all []*security.Opening) {
+func stalled(n int, s *security.ThrottledAddresses, source netip.Addr) (all []*security.Opening) {
 	for range n {
 		o := s.Opens(source)
 		o.Waits()
@@ -50,7 +50,7 @@ var ways = []func(*security.Opening){(*security.Opening).Good, (*security.Openin
 func TestSuspects(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := security.TurnsOf(1).Suspects
+		s := security.NewCPULimiterWithSlots(1).Suspects
 		ended(7, ways[lost], s, alice)
 		require.False(t, s.Has(alice))
 		ended(100, ways[void], s, alice)
@@ -72,7 +72,7 @@ func TestSuspects(t *testing.T) {
 func TestOpeningsEndOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := security.TurnsOf(1).Suspects
+		s := security.NewCPULimiterWithSlots(1).Suspects
 		var stalled []*security.Opening
 		for _, how := range ways {
 			o := s.Opens(alice)
@@ -101,7 +101,7 @@ func TestSuspectsLeave(t *testing.T) {
 	t.Parallel()
 	for wait, want := range map[time.Duration]bool{2 * time.Second: true, 2*time.Second + 1: false} {
 		synctest.Test(t, func(t *testing.T) {
-			s := security.TurnsOf(1).Suspects
+			s := security.NewCPULimiterWithSlots(1).Suspects
 			for range 8 {
 				o := s.Opens(alice)
 				o.Waits()
@@ -119,7 +119,7 @@ func TestSuspectsLeave(t *testing.T) {
 func TestSuspectsStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := security.TurnsOf(1).Suspects
+		s := security.NewCPULimiterWithSlots(1).Suspects
 		waiting := stalled(8, s, alice)
 		time.Sleep(time.Second)
 		require.False(t, s.Has(alice), "they may still come")
@@ -146,7 +146,7 @@ func TestSuspectsStall(t *testing.T) {
 func TestCrowd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := security.TurnsOf(1).Suspects
+		s := security.NewCPULimiterWithSlots(1).Suspects
 		crowd := stalled(1000, s, alice)
 		time.Sleep(900 * time.Millisecond)
 		for _, o := range crowd { // all have done their part, and wait
@@ -166,7 +166,7 @@ func TestCrowd(t *testing.T) {
 func TestSuspectsAreForgotten(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := security.TurnsOf(1).Suspects
+		s := security.NewCPULimiterWithSlots(1).Suspects
 		ended(64, ways[lost], s, alice)
 		time.Sleep(time.Minute - time.Nanosecond)
 		require.True(t, s.Has(alice))
@@ -187,7 +187,7 @@ func TestSuspectsAreForgotten(t *testing.T) {
 func TestSuspectsAreBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := security.TurnsOf(1).Suspects
+		s := security.NewCPULimiterWithSlots(1).Suspects
 		waiting := stalled(20, s, alice)
 		time.Sleep(time.Minute)
 		require.True(t, s.Has(alice))
@@ -214,14 +214,14 @@ func TestSuspectsAreBounded(t *testing.T) {
 func TestLaneOfSuspects(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		turns := security.TurnsOf(2)
+		turns := security.NewCPULimiterWithSlots(2)
 		lane := turns.Suspects
 		waited := func() time.Duration {
 			began := time.Now()
 			require.NoError(t, lane.Take(t.Context()))
 			return time.Since(began)
 		}
-		for range turns.Most() {
+		for range turns.Slots() {
 			require.Zero(t, waited())
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

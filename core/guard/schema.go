@@ -3,7 +3,7 @@
 //
 // A small valid frame can decode to far more memory than its size: a 64 KiB
 // Metadata request becomes 6 MB of Go values. So each handler declares its
-// request schema as a [Shape], usually with [Of], and [Shape.Check] walks a body
+// request schema as a [Schema], usually with [SchemaOf], and [Schema.Check] walks a body
 // without allocating before the codec sees it. Every count must fit in the remaining
 // bytes. Check also computes the exact memory needed for decoding, which is
 // then charged to the [Budget] or refused.
@@ -14,9 +14,9 @@ package guard
 
 import "reflect"
 
-// Shape is a request schema: the body's fields in wire order, at every version.
-// The zero Shape describes a body without fields that is never flexible.
-type Shape struct {
+// Schema is a request schema: the body's fields in wire order, at every version.
+// The zero Schema describes a body without fields that is never flexible.
+type Schema struct {
 	flexible int16
 	fields   []Field
 }
@@ -27,8 +27,8 @@ const NeverFlexible int16 = 1<<15 - 1
 
 // Body returns the schema of a request whose layout is flexible (KIP-482:
 // compact lengths and tag sections) from the given version on.
-func Body(flexibleFrom int16, fields ...Field) Shape {
-	return Shape{flexible: flexibleFrom, fields: fields}
+func Body(flexibleFrom int16, fields ...Field) Schema {
+	return Schema{flexible: flexibleFrom, fields: fields}
 }
 
 type kind uint8
@@ -42,7 +42,7 @@ const (
 	kindNested             // only the fields
 )
 
-// Field is one field of a Shape: a type from the constructors below, narrowed
+// Field is one field of a Schema: a type from the constructors below, narrowed
 // to some versions by [Field.Since], [Field.Until] and [Field.NullableSince].
 type Field struct {
 	kind     kind
@@ -121,7 +121,7 @@ func (f Field) at(version int16) bool { return f.since <= version && version <= 
 // Arrays returns the minimum encoded element size, in bytes, of each array at a
 // version, in wire order with outer arrays first. It is for the test that
 // compares schemas with the codec.
-func (s Shape) Arrays(version int16) []int {
+func (s Schema) Arrays(version int16) []int {
 	return arrays(nil, s.fields, version, version >= s.flexible)
 }
 

@@ -26,10 +26,10 @@ const (
 	maxReusedParts = 64
 )
 
-// Answer is an encoded response as it is sent on the wire, including the length prefix. Large
+// Response is an encoded response as it is sent on the wire, including the length prefix. Large
 // fields that the handler declares as parts ([handler.Spec.Parts]) are not copied into it, but sent
-// from their own buffers. Each Caller has one Answer, which it reuses for every response.
-type Answer struct {
+// from their own buffers. Each Caller has one Response, which it reuses for every response.
+type Response struct {
 	pool    *wire.Pool
 	memory  *memory
 	encoded *wire.Buffer // the encoded response, without the parts
@@ -40,15 +40,15 @@ type Answer struct {
 }
 
 // Last reports whether the connection has to close after this response.
-func (a *Answer) Last() bool { return a.last }
+func (a *Response) Last() bool { return a.last }
 
 // Size returns the length in bytes.
-func (a *Answer) Size() int { return a.size }
+func (a *Response) Size() int { return a.size }
 
 // Memory returns how many bytes the response keeps in use until Release. Buffers count with their
 // capacity, except those that hold fetched records (handler.ElasticMemory), which count only with
 // the bytes that are sent.
-func (a *Answer) Memory() int64 {
+func (a *Response) Memory() int64 {
 	n := cap(a.encoded.B)
 	for _, part := range a.parts {
 		n += a.memory.sizeOf(part) // its length, or that of the file range that it stands for
@@ -62,11 +62,11 @@ func (a *Answer) Memory() int64 {
 // Pieces returns the byte slices to send, in order. There is only one unless
 // the response has large parts, such as records. The caller owns them until
 // Release, and may modify them.
-func (a *Answer) Pieces() [][]byte { return a.pieces }
+func (a *Response) Pieces() [][]byte { return a.pieces }
 
 // Release returns the response's buffers, and those that the handler borrowed,
 // to the pool. None of them may be used afterwards.
-func (a *Answer) Release() {
+func (a *Response) Release() {
 	a.pool.Put(a.encoded)
 	a.memory.releaseBuffers()
 	a.encoded, a.size = nil, 0
@@ -83,15 +83,15 @@ func resetList(list [][]byte) [][]byte {
 	return list[:0]
 }
 
-// newAnswer resets and returns the caller's Answer for a new response.
-func (c *Caller) newAnswer(pool *wire.Pool) *Answer {
+// newResponse resets and returns the caller's Response.
+func (c *Caller) newResponse(pool *wire.Pool) *Response {
 	a := &c.answer
 	a.pool, a.memory, a.encoded, a.last = pool, &c.memory, nil, false
 	return a
 }
 
 // writeToken encodes a SASL token without a response header, as used after SaslHandshake v0.
-func (a *Answer) writeToken(token []byte) {
+func (a *Response) writeToken(token []byte) {
 	a.encoded = a.pool.Get(wire.PrefixSize + len(token))
 	a.encoded.B = append(a.encoded.B, 0, 0, 0, 0) // the length, which finish writes
 	a.encoded.B = append(a.encoded.B, token...)
@@ -100,7 +100,7 @@ func (a *Answer) writeToken(token []byte) {
 }
 
 // finish writes the length prefix.
-func (a *Answer) finish() {
+func (a *Response) finish() {
 	a.size = 0
 	for _, piece := range a.pieces {
 		a.size += a.memory.sizeOf(piece)
@@ -109,7 +109,7 @@ func (a *Answer) finish() {
 }
 
 // payloadSize returns the length in bytes without the prefix.
-func (a *Answer) payloadSize() int { return a.size - wire.PrefixSize }
+func (a *Response) payloadSize() int { return a.size - wire.PrefixSize }
 
 // partPlaceholder stands in for a part while the response around it is encoded.
 // Its bytes are random, so that client data cannot imitate it.
@@ -122,7 +122,7 @@ func newPartPlaceholder() (p partPlaceholder) {
 
 // write encodes a response, replacing any earlier content. It reports false if
 // a field is too long for the response's version.
-func (a *Answer) write(r *route, placeholder *partPlaceholder, head wire.Header, resp kmsg.Response) bool {
+func (a *Response) write(r *route, placeholder *partPlaceholder, head wire.Header, resp kmsg.Response) bool {
 	a.extractParts(r, placeholder, resp)
 	if a.encoded == nil {
 		size := 0
@@ -169,7 +169,7 @@ func (a *Answer) write(r *route, placeholder *partPlaceholder, head wire.Header,
 // extractParts replaces the large parts of a response with placeholders, unless copying them is
 // cheaper. A part that stands for a range of a file is always replaced, because its bytes are
 // not in memory.
-func (a *Answer) extractParts(r *route, placeholder *partPlaceholder, resp kmsg.Response) {
+func (a *Response) extractParts(r *route, placeholder *partPlaceholder, resp kmsg.Response) {
 	a.parts = a.parts[:0]
 	if r.spec.Parts == nil {
 		return
@@ -193,7 +193,7 @@ func (a *Answer) extractParts(r *route, placeholder *partPlaceholder, resp kmsg.
 }
 
 // restoreParts puts back the parts that extractParts replaced.
-func (a *Answer) restoreParts(r *route, placeholder *partPlaceholder, resp kmsg.Response) {
+func (a *Response) restoreParts(r *route, placeholder *partPlaceholder, resp kmsg.Response) {
 	if len(a.parts) == 0 {
 		return
 	}

@@ -1,0 +1,6 @@
+package host
+
+// Kept is the former name of [WithPersistence].
+//
+// Deprecated: Use [WithPersistence].
+func Kept(save Save) Option { return WithPersistence(save) }

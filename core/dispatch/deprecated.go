@@ -1,0 +1,6 @@
+package dispatch
+
+// Answer is the former name of [Response].
+//
+// Deprecated: Use [Response].
+type Answer = Response
