@@ -20,7 +20,7 @@ func (t *Table) Audits(key int16) bool {
 
 // serveAudited serves an admin request and records its changes. It does so even if the handler
 // fails or panics, because otherwise a client could hide a change by disconnecting.
-func (r *route) serveAudited(ctx context.Context, from *Caller, call handler.Call, req kmsg.Request) (resp kmsg.Response, err error) {
+func (r *route) serveAudited(ctx context.Context, call handler.Call, req kmsg.Request) (resp kmsg.Response, err error) {
 	// Middleware may modify the request, so the requested changes are listed first.
 	requested, err := changes.Requested(req, func(bytes int64) error { return call.Reserve(ctx, bytes) })
 	if err != nil {
@@ -47,7 +47,7 @@ func (r *route) serveAudited(ctx context.Context, from *Caller, call handler.Cal
 			}
 		}
 	}()
-	return r.serve(ctx, from, call, req)
+	return r.serve(ctx, call, req)
 }
 
 // watchedAccess wraps a request's authorization checks. It sets granted once the client is allowed

@@ -1,24 +1,28 @@
 package dispatch
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/internal/common/capability"
 )
 
-// logTurnedOff logs the name of each middleware that turns off one of two optimizations: handling
-// several Produce requests of a connection at once, and sending fetched records directly from
-// files.
+// logTurnedOff logs the name of each middleware and replacement that turns off an optimization of
+// Produce or Fetch.
 func (t *Table) logTurnedOff(log *zap.Logger) {
-	// The second result of Overlap names the middleware, if any, that allows only one request at a
-	// time.
 	if _, name := t.Overlap(kmsg.Produce.Int16()); name != "" {
 		capability.LogTurnedOff(log, name, capability.OverlappingProduce)
 	}
-	// Middleware sees the records of a response, so any middleware around Fetch requires them to be
-	// read into memory.
-	for _, name := range t.Chain(kmsg.Fetch.Int16()) {
-		capability.LogTurnedOff(log, name, capability.ZeroCopyFetch)
+	fetch := t.entries[kmsg.Fetch.Int16()]
+	for _, name := range fetch.wrappedBy {
+		capability.LogTurnedOff(log, name, capability.FetchSessions, capability.ZeroCopyFetch)
+	}
+	// A plugin's middleware sees the records of a response, so they must be read into memory.
+	for _, name := range fetch.chain {
+		if !slices.Contains(fetch.wrappedBy, name) {
+			capability.LogTurnedOff(log, name, capability.ZeroCopyFetch)
+		}
 	}
 }

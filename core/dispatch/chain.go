@@ -25,20 +25,26 @@ func (t *Table) Chain(key int16) []string { return t.entries[key].chain }
 // the wrappers' names in e.chain.
 //
 // It also decides whether several requests for the API may be in progress on one connection
-// (e.overlaps). The handler and every wrapper must allow that. If a wrapper does not,
-// disableOverlap clears e.overlaps and records the name of that wrapper.
+// (e.overlaps). The handler and every wrapper must allow that. If a wrapper or a replacement does
+// not, disableOverlap clears e.overlaps and records its name.
 func (e *entry) wrap(middleware []Middleware, links []chain.Link[handler.Handler]) {
-	e.overlaps = handler.Overlaps(e.Handler)
+	e.overlaps = handler.Overlaps(e.Handler) || handler.Overlaps(e.replaced)
+	if !handler.Overlaps(e.Handler) {
+		e.disableOverlap(e.spec.Origin)
+	}
+	if !handler.IsDirect(e.Handler) {
+		e.wrappedBy = append(e.wrappedBy, e.spec.Origin)
+	}
 	for _, mw := range slices.Backward(middleware) {
 		e.Handler = mw(e.Handler)
 		e.chain = append(e.chain, mw.name())
+		if !handler.IsDirect(e.Handler) { // a Middleware may return the handler unchanged
+			e.wrappedBy = append(e.wrappedBy, mw.name())
+		}
 		if !handler.Overlaps(e.Handler) {
 			e.disableOverlap(mw.name())
 		}
 	}
-	// Save the handler with its Middleware, but without the plugins' wrappers. The dispatcher
-	// passes this value in handler.Call.Served. A handler that finds itself in that field knows that
-	// no Middleware wraps it.
 	e.served = e.Handler
 	var next handler.Handler = &layer{Handler: e.Handler, spec: e.spec}
 	for _, link := range chain.InnermostFirst(links) {

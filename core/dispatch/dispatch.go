@@ -286,21 +286,23 @@ func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call ha
 	if r.spec.Received != nil {
 		ctx = r.spec.Received(ctx, req)
 	}
-	call.Served = r.served           // lets the handler detect that middleware wraps it
+	call.Served, call.Wrapped = r.served, len(r.wrappedBy) > 0
+	// Any code around the handler would mistake the placeholder of a file range for data.
+	from.memory.acceptsRanges = from.SendsRanges && !call.Wrapped && len(r.chain) == 0
 	call.Overlap = r.overlapOf(from) // nil unless the connection's next request may start early
 	if r.audited && call.Audit != nil {
-		return r.serveAudited(ctx, from, call, req)
+		return r.serveAudited(ctx, call, req)
 	}
-	return r.serve(ctx, from, call, req)
+	return r.serve(ctx, call, req)
 }
 
 // serve calls the API's handler inside its middleware. An API may supply a function,
 // Spec.Outermost, that runs around all middleware.
-func (r *route) serve(ctx context.Context, from *Caller, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
+func (r *route) serve(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
 	if r.spec.Outermost != nil {
-		return r.spec.Outermost(ctx, call, req, r.handlerFor(from))
+		return r.spec.Outermost(ctx, call, req, r.Handler)
 	}
-	return r.handlerFor(from).Handle(ctx, call, req)
+	return r.Handler.Handle(ctx, call, req)
 }
 
 // errBadRequest marks a malformed body for an API whose policy is to close the

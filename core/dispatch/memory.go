@@ -25,6 +25,8 @@ type memory struct {
 	borrowed pooledBuffers   // from Buffer
 	elastic  pooledBuffers   // from BufferUpTo and AwaitBuffer
 	ranges   []attachedRange // parts of files that are sent with sendfile(2) as part of the response
+
+	acceptsRanges bool // the connection can send ranges, and only the dispatcher sees the response
 }
 
 var _ handler.ElasticMemory = (*memory)(nil)

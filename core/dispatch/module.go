@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/tracing"
+	"github.com/iggykafka/gateway/internal/common/replacement"
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
@@ -27,11 +28,18 @@ type Wrap struct {
 	Middleware Middleware `group:"gateway.middleware"`
 }
 
+// replacementsIn collects the replacements without the handlers, some of which depend on them.
+type replacementsIn struct {
+	fx.In
+	Replacements []handler.Handler `group:"gateway.replacements"`
+}
+
 // tableIn lists the dependencies of the Table.
 type tableIn struct {
 	fx.In
-	// Given holds the handlers that modules provide, and the replacements that override them.
-	Given handler.In
+	// Given holds the handlers that modules provide.
+	Given        handler.In
+	Replacements *replacement.Set
 	// Middleware holds the functions that modules provide with [Wrap].
 	Middleware []Middleware `group:"gateway.middleware"`
 	// Plugins holds the wrappers that are registered through package plugin.
@@ -64,12 +72,13 @@ type dispatcherIn struct {
 // *tracing.Tracer traces requests, a security.Authorizer authorizes them, and
 // security.Quotas throttles them.
 var Module = fx.Module("dispatch", fx.Provide(
+	func(in replacementsIn) *replacement.Set { return replacement.NewSet(in.Replacements) },
 	func(in tableIn) (*Table, error) {
 		// fx delivers a group's values in random order. Sort them, so that every start is the same.
 		slices.SortFunc(in.Middleware, func(a, b Middleware) int { return cmp.Compare(a.name(), b.name()) })
-		table, err := newTable(in.Given.Handlers, in.Given.Replacements, in.Middleware, in.Plugins.Links)
+		table, err := newTable(in.Given.Handlers, in.Replacements, in.Middleware, in.Plugins.Links)
 		if err == nil {
-			table.logTurnedOff(in.Log) // names the middleware that disables an optimization
+			table.logTurnedOff(in.Log)
 		}
 		return table, err
 	},

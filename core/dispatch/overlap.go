@@ -11,7 +11,7 @@ import (
 
 // Overlap reports whether requests for an API may overlap on a connection; see [handler.Overlap].
 // If the handler allows it but middleware does not, serialBy is that middleware's name, as
-// [Table.Chain] lists it.
+// [Table.Chain] lists it. If a replacement does not, it is the replacement's Origin.
 func (t *Table) Overlap(key int16) (overlaps bool, serialBy string) {
 	e := t.entries[key]
 	return e.overlaps, e.serialBy

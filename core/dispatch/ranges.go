@@ -3,7 +3,6 @@ package dispatch
 import (
 	"encoding/binary"
 
-	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/filerange"
 )
 
@@ -12,26 +11,6 @@ import (
 // placeholder, and puts that into the response. The server later looks up the range for the
 // placeholder with [Response.Range]. See package filerange. The type memory tracks the buffers and
 // ranges of one request.
-
-// rangeHandler is a handler with a variant whose responses may refer to files.
-type rangeHandler interface {
-	// WithRanges returns the variant. The caller passes the registered handler as self. If that is
-	// not the receiver, it is a wrapper that inherited this method by embedding. WithRanges then
-	// returns nil, because the variant would bypass the wrapper.
-	WithRanges(self handler.Handler) handler.Handler
-}
-
-// handlerFor returns the handler for a request. It returns the variant that uses file ranges only
-// if the connection can send them and the API has no middleware, which would mistake placeholders
-// for data.
-func (r *route) handlerFor(from *Caller) handler.Handler {
-	if h, ok := r.Handler.(rangeHandler); ok && from.SendsRanges && len(r.chain) == 0 {
-		if variant := h.WithRanges(r.Handler); variant != nil {
-			return variant
-		}
-	}
-	return r.Handler
-}
 
 // attachedRange is a range and its placeholder. The placeholder's bytes encode the range's index in
 // memory.ranges.
@@ -43,6 +22,9 @@ type attachedRange struct {
 const placeholderSize = 8
 
 var _ filerange.Sink = (*memory)(nil)
+
+// AcceptsRanges implements filerange.Sink.
+func (m *memory) AcceptsRanges() bool { return m.acceptsRanges }
 
 // Attach implements filerange.Sink. It keeps r for the response, and returns the placeholder that
 // the handler puts into a byte field instead of the data.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/apikey"
+	"github.com/iggykafka/gateway/internal/common/replacement"
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
@@ -36,6 +37,11 @@ type entry struct {
 	handler.Handler
 	spec   handler.Spec
 	served handler.Handler // the handler inside its Middleware, but without the plugins' wrappers
+	// replaced is the handler that this one replaces, or nil.
+	replaced handler.Handler
+	// wrappedBy names the handler and each Middleware whose result is not a handler.Direct. If it
+	// is empty, only plugins stand between a client and the code that handles its request.
+	wrappedBy []string
 	// flexibleFrom is the first supported version with a flexible body, or
 	// spec.Max+1 if there is none.
 	flexibleFrom int16
@@ -52,19 +58,19 @@ type entry struct {
 // involved: two handlers or two replacements for one API, a replacement for an
 // API without a handler, and any invalid Spec.
 func NewTable(handlers, replacements []handler.Handler, middleware ...Middleware) (*Table, error) {
-	return newTable(handlers, replacements, middleware, nil)
+	return newTable(handlers, replacement.NewSet(replacements), middleware, nil)
 }
 
 // newTable is NewTable with one more argument, links. These are the wrappers that
 // plugins add, and they go around all other middleware.
-func newTable(handlers, replacements []handler.Handler, middleware []Middleware, links []chain.Link[handler.Handler]) (*Table, error) {
+func newTable(handlers []handler.Handler, replacements *replacement.Set, middleware []Middleware, links []chain.Link[handler.Handler]) (*Table, error) {
 	var probs problems
 	served := probs.collect("handler", handlers)
-	replacementsByKey := probs.collect("replacement", replacements)
+	replacementsByKey := probs.collect("replacement", probs.built(replacements.Build(handlers...)))
 	for key, h := range replacementsByKey {
 		old, ok := served[key]
 		if !ok {
-			probs.add(key, "the replacement %s replaces nothing: no handler serves this API key", h.spec.Origin)
+			probs.add(key, replacesNothing, h.spec.Origin)
 		} else if h.spec.Origin == old.spec.Origin && typeOf(h) != typeOf(old) {
 			// Spec.Origin is the handler's name in error messages. The same name with a different
 			// type means that the replacement wraps the original handler and returns that
@@ -72,6 +78,7 @@ func newTable(handlers, replacements []handler.Handler, middleware []Middleware,
 			h.spec.Origin = typeOf(h) + " around " + h.spec.Origin
 		}
 		inherit(&h.spec, old.spec) // fills in what the replacement leaves unset
+		h.replaced = old.Handler
 		served[key] = h
 	}
 	if err := probs.err(); err != nil {
@@ -150,6 +157,24 @@ func (probs problems) err() error {
 
 // noKey stands for the API key in a problem that concerns no particular API. It sorts first.
 const noKey int16 = -1 << 15
+
+const replacesNothing = "the replacement %s replaces nothing: no handler serves this API key"
+
+// built returns the replacements' handlers, without those that handler.Replace could not build.
+func (probs *problems) built(replacements []replacement.Replacement) (handlers []handler.Handler) {
+	for _, r := range replacements {
+		_, unbuilt := r.Handler.(handler.Unbuilt)
+		switch {
+		case unbuilt:
+			probs.add(r.Handler.Spec().Key, replacesNothing, r.Handler.Spec().Origin)
+		case r.From != nil && (r.Handler == nil || r.Handler.Spec().Key != r.From.Spec().Key):
+			probs.add(r.From.Spec().Key, "the replacement %s must return a handler for this API", r.From.Spec().Origin)
+		default:
+			handlers = append(handlers, r.Handler)
+		}
+	}
+	return handlers
+}
 
 // collect validates handlers and returns them by API key. kind is what error messages call them:
 // "handler" or "replacement".

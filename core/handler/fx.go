@@ -11,7 +11,8 @@ type Out struct {
 
 // Replacement is the result type of an fx constructor that replaces the existing handler of
 // an API. The gateway does not start if the API has no handler to replace, or has more than
-// one replacement. To wrap a handler instead, use plugin.Around.
+// one replacement. [Replace] builds one on the existing handler. To only see or change requests
+// and responses, use plugin.Around.
 type Replacement struct {
 	fx.Out
 	Handler Handler `group:"gateway.replacements"`

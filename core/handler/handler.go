@@ -176,9 +176,12 @@ type Call struct {
 	// response is written. If it is nil, nothing is charged, which is convenient in tests.
 	Memory Memory
 	// Served is the handler that the dispatcher has for the API, including any
-	// dispatch.Middleware but excluding plugins. A handler can use it to detect that it is
-	// wrapped. It may be nil.
+	// dispatch.Middleware but excluding plugins. It may be nil.
 	Served Handler
+	// Wrapped reports whether the request may have passed through a dispatch.Middleware or
+	// another handler. Plugins do not count. The dispatcher can rule that out only for a
+	// [Direct] handler, and sets Wrapped for all others.
+	Wrapped bool
 	// Drain is canceled when the gateway starts to shut down. If it is nil, the call is
 	// never notified of a shutdown.
 	Drain context.Context

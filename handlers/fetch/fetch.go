@@ -39,51 +39,25 @@ type Store interface {
 	backend.Logs
 }
 
-// New returns the handler. It has its own cache of fetch sessions.
+// New returns the handler, with a cache of fetch sessions of its own. Unlike the handler of
+// [Module], it has no metrics for them, and does not close them when the gateway stops. To build on
+// that one, use handler.Replace.
 func New(store Store, limits settings.Fetch) handler.Handler {
 	return newHandler(store, limits, newCache())
 }
 
 func newHandler(store Store, limits settings.Fetch, sessions *cache) handler.Handler {
-	f := fetcher{self: new(fetchHandler), store: store, epochs: newEpochs(store), limits: limits, sessions: sessions}
+	f := fetcher{store: store, epochs: newEpochs(store), limits: limits, sessions: sessions}
 	// backend.As returns an optional interface of the store, or nil if the store lacks it.
 	f.txns, _ = backend.As[backend.Transactions](store)
 	f.leaders = topology.LeadersOf(store)
 	f.maxReaders = backend.ConcurrencyOf(store).Reads
 	f.callbacks, _ = backend.As[backend.WatchCallbacks](store)
-	// f.self is the handler to return, and has up to two variants. Each call of f.handler takes a
-	// copy of f. The first is made before f.ranges is set, so that variant copies records into the
-	// response. The second variant uses f.ranges to send them directly from the store's files.
-	f.self.Handler = f.handler()
-	if f.ranges = rangelog.Of(store); f.ranges != nil {
-		f.self.rangeHandler = f.handler()
-	}
-	return f.self
-}
-
-// fetchHandler is the handler that New returns. It is used as a pointer, so that comparing it with
-// another handler shows whether middleware or a plugin has wrapped it.
-type fetchHandler struct {
-	handler.Handler
-	// rangeHandler is a variant that sends records directly from the store's files, without copying
-	// them. It is nil if the store does not support that.
-	rangeHandler handler.Handler
-}
-
-// is reports whether other is h itself, and not a wrapper around it.
-func (h *fetchHandler) is(other handler.Handler) bool {
-	same, _ := other.(*fetchHandler)
-	return same == h
-}
-
-// handler builds a handler from a copy of f. Three of its options need explanation:
-//
-//   - Parts lets large record batches be sent without being copied into the encoded response.
-//   - Uses charges responses to the client's fetch quota.
-//   - WhenReceived hashes each request before middleware runs, so that fetch can tell whether
-//     middleware has changed the request.
-func (f fetcher) handler() handler.Handler {
-	return handler.New(4, 18, guard.SchemaOf(new(kmsg.FetchRequest)), handler.CloseConnection, f.fetch,
+	f.ranges = rangelog.Of(store)
+	// Parts lets large record batches be sent without being copied into the encoded response.
+	// WhenReceived hashes each request before middleware runs, so that fetch can tell whether
+	// middleware has changed the request.
+	h := handler.New(4, 18, guard.SchemaOf(new(kmsg.FetchRequest)), handler.CloseConnection, f.fetch,
 		handler.Sized(estimateSize), handler.Parts(eachRecordsField), handler.ChargesQuota(security.FetchedBytes),
 		handler.WhenReceived(saveFingerprint), handler.WhenThrottled(f.throttledResponse), handler.Authorizes(
 			handler.Check{
@@ -95,11 +69,11 @@ func (f fetcher) handler() handler.Handler {
 				Code: kerr.TopicAuthorizationFailed.Code, When: "the request is from a client",
 			},
 		))
+	return handler.Direct(h)
 }
 
 // fetcher holds the dependencies that all Fetch requests share.
 type fetcher struct {
-	self       *fetchHandler
 	store      Store
 	txns       txnapi.StableReader    // nil if the store has no transactions
 	callbacks  backend.WatchCallbacks // nil if the store cannot report changes by callback
@@ -121,11 +95,12 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 		f.txns = txnapi.From(ctx).StableReader(f.store)
 	}
 	fs := &fetchState{fetcher: f, call: call, req: req, readCommitted: req.IsolationLevel == readCommitted && f.txns != nil}
-	// acquire takes the client's session from the cache, or creates one; slot is nil if the request
-	// has no session. The last argument says whether a session is allowed. None is allowed if
-	// middleware wraps the handler or has changed the request, because a session assumes that the
-	// handler and the client see the same partitions.
-	slot, code := f.sessions.acquire(call.Principal, req, !f.handlerWrapped(call) && !requestRewritten(ctx, req))
+	// A session assumes that the handler and the client see the same partitions, so a rewritten
+	// request gets none. Neither does a wrapped handler: a wrapper that hides topics may check only
+	// those in the request, and would miss the others that a session adds to the response.
+	sessionAllowed := !call.Wrapped && !requestRewritten(ctx, req)
+	// slot is the client's session, from the cache or new. It is nil if the request has no session.
+	slot, code := f.sessions.acquire(call.Principal, req, sessionAllowed)
 	switch {
 	case slot != nil:
 		// Return the session to the cache, and keep it only if the request succeeds. The session

@@ -15,10 +15,10 @@ import (
 // Module adds the handler to the gateway. It registers the metrics of fetch sessions if a
 // prometheus.Registerer is provided.
 //
-// Module also supplies the marker share.BuiltinFetch, which share groups require. So share groups
+// Module also provides share.BuiltinFetch, which share groups require. So share groups
 // are off if a plugin replaces this module. Otherwise, ShareFetch would let clients bypass the
 // rules that the plugin applies to Fetch.
-var Module = fx.Module("fetch", fx.Provide(provide), fx.Supply(share.BuiltinFetch{Present: true}))
+var Module = fx.Module("fetch", fx.Provide(provide))
 
 type params struct {
 	fx.In
@@ -28,13 +28,14 @@ type params struct {
 	Metrics   prometheus.Registerer `optional:"true"`
 }
 
-func provide(p params) (_ handler.Out, err error) {
+func provide(p params) (_ handler.Out, _ share.BuiltinFetch, err error) {
 	sessions := newCache()
 	p.Lifecycle.Append(fx.StopHook(sessions.clear))
 	if p.Metrics != nil {
 		err = registerMetrics(p.Metrics, sessions)
 	}
-	return handler.Out{Handler: newHandler(p.Backend, p.Limits, sessions)}, err
+	h := newHandler(p.Backend, p.Limits, sessions)
+	return handler.Out{Handler: h}, share.BuiltinFetch{Handler: h}, err
 }
 
 func registerMetrics(reg prometheus.Registerer, sessions *cache) error {

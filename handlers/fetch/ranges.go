@@ -3,24 +3,12 @@ package fetch
 import (
 	"context"
 
-	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/filerange"
 )
 
 // This file lets Fetch send records without copying them. The store returns a range of one of its
 // files or of its cache, the response holds a placeholder for it, and the server sends the range in
 // its place; see package filerange.
-
-// WithRanges returns the variant of the handler whose responses may hold ranges. The dispatcher
-// uses it on plaintext connections. self is the handler that the dispatcher holds. If that is a
-// wrapper around h, WithRanges returns nil, because the wrapper would mistake placeholders for
-// records.
-func (h *fetchHandler) WithRanges(self handler.Handler) handler.Handler {
-	if !h.is(self) {
-		return nil
-	}
-	return h.rangeHandler
-}
 
 // tryFileRange tries to satisfy the read r with a range. If it leaves r unchanged, the caller
 // copies the records instead. That happens if the store has no range ready. It also happens if a
@@ -31,7 +19,7 @@ func (fs *fetchState) tryFileRange(ctx context.Context, r *partitionRead) {
 	// The request's memory account may also be a Sink, which holds ranges until the response is
 	// sent. Its Attach method takes over a range and returns the placeholder.
 	sink, ok := fs.call.Memory.(filerange.Sink)
-	if fs.ranges == nil || !ok || fs.readCommitted && len(e.stable.Aborted) > 0 {
+	if fs.ranges == nil || !ok || !sink.AcceptsRanges() || fs.readCommitted && len(e.stable.Aborted) > 0 {
 		return
 	}
 	batches, ok := fs.ranges(ctx, e.partition, r.request.Offset, r.request.MaxBytes)

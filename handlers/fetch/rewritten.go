@@ -5,21 +5,10 @@ import (
 	"hash/maphash"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/iggykafka/gateway/core/handler"
 )
 
 // This file detects the requests that must be served without a fetch session (KIP-227), because
 // middleware or a plugin could conflict with the session.
-
-// handlerWrapped reports whether another handler or a dispatch.Middleware wraps this handler. That
-// is so if call.Served, the outermost handler, is not this handler (f.self).
-//
-// A wrapper that hides topics from a client may check only those named in the request. In a session,
-// the response also has topics that the request does not name, and the wrapper would miss those.
-func (f fetcher) handlerWrapped(call handler.Call) bool {
-	return call.Served != nil && !f.self.is(call.Served)
-}
 
 // fingerprintKey is the context key for the hash of the request as the client sent it.
 //

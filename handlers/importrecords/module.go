@@ -4,11 +4,13 @@ import (
 	"time"
 
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/capability"
 	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
@@ -20,6 +22,7 @@ type params struct {
 	Lifecycle fx.Lifecycle
 	Backend   backend.Backend
 	Guards    importguard.In
+	Log       *zap.Logger                 `optional:"true"`
 	Groups    coordinator.Coordinator     `optional:"true"`
 	Shares    coordinator.SharePartitions `optional:"true"`
 	Peers     *peer.Node                  `optional:"true"`
@@ -48,6 +51,12 @@ func provide(p params) handler.Out {
 	// log cannot record imports.
 	im.mirrors, _ = backend.As[backend.Mirrors](p.Backend)
 	im.audit, _ = p.Audit.(audit)
+	// A filter concerns only some topics, and the refusal of an import names it.
+	for _, guard := range im.guards {
+		if im.mirrors != nil && guard.Covers == nil {
+			capability.LogTurnedOff(p.Log, guard.Name, capability.Imports)
+		}
+	}
 	// roles.Of returns nil unless several gateways are active. One of them, the controller, then
 	// hosts all groups, and serve makes im.readers query it. In both cases, im.readers.started is
 	// set to the time from which members can join their groups. For a while after that time, a

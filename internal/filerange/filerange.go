@@ -5,8 +5,9 @@
 // [Sink] and puts the placeholder into its response. The dispatcher encodes the response around
 // the placeholder, and closes the range after the server has sent it.
 //
-// Nothing else may see such a response, because a placeholder is not the data. Each layer
-// therefore offers ranges only to a caller that holds that very layer, not a wrapper of it.
+// Nothing else may see such a response, because a placeholder is not the data. A backend
+// therefore offers ranges only to a caller that holds that very backend, not a wrapper of it, and
+// the dispatcher accepts them only from a handler that nothing wraps.
 package filerange
 
 import "errors"
@@ -49,6 +50,8 @@ func (r *Range) Size() int { return r.size }
 
 // Sink takes the ranges of one response. The handler.Memory of a call implements it.
 type Sink interface {
+	// AcceptsRanges reports whether Attach may be called.
+	AcceptsRanges() bool
 	// Attach takes ownership of a range, and returns the placeholder for its bytes. The response
 	// may leave the placeholder out, or have it in one of its handler.Spec.Parts.
 	Attach(*Range) (placeholder []byte)

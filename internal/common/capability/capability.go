@@ -12,8 +12,10 @@ import (
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
-// The capabilities that a plugin's middleware can turn off too.
+// The capabilities that middleware or a replaced handler can turn off.
 const (
+	FetchSessions      = "fetch sessions"
+	Imports            = "imports into mirrors"
 	OverlappingProduce = "overlapping Produce requests"
 	ZeroCopyFetch      = "Fetch without copying"
 )

@@ -6,16 +6,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/common/replacement"
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
 // bypassed lists the code around or in place of Fetch that has not opted in to share groups. It
 // may have been written to hide records, when Fetch was the only way to read them.
-func bypassed(builtinFetch bool, replacements []handler.Handler, middleware int, links []chain.Link[handler.Handler]) (reasons []string) {
-	if !builtinFetch {
+func bypassed(builtinFetch handler.Handler, replacements *replacement.Set, middleware int, links []chain.Link[handler.Handler]) (reasons []string) {
+	if builtinFetch == nil {
 		reasons = append(reasons, "the gateway's own Fetch handler is left out")
 	}
-	for _, h := range replacements {
+	for _, r := range replacements.Build(builtinFetch) {
+		h := r.Handler
 		if _, allows := h.(interface{ AllowShareGroups() }); h != nil && !allows && h.Spec().Key == kmsg.Fetch.Int16() {
 			reasons = append(reasons, fmt.Sprintf("the handler %T replaces Fetch and has no method AllowShareGroups()", h))
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/common/groupconfig"
 	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/replacement"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
@@ -18,8 +19,8 @@ import (
 // are off.
 var Module = fx.Module("share", fx.Provide(provide))
 
-// BuiltinFetch is supplied by the module of the gateway's own Fetch handler.
-type BuiltinFetch struct{ Present bool }
+// BuiltinFetch is the gateway's own Fetch handler, which its module provides.
+type BuiltinFetch struct{ Handler handler.Handler }
 
 // sharePartitionsUser is a coordinator that expires empty groups.
 type sharePartitionsUser interface {
@@ -36,7 +37,7 @@ type params struct {
 	Peers       *peer.Node                `optional:"true"`
 
 	Fetch        BuiltinFetch          `optional:"true"`
-	Replacements []handler.Handler     `group:"gateway.replacements"`
+	Replacements *replacement.Set      `optional:"true"`
 	Middleware   []dispatch.Middleware `group:"gateway.middleware"`
 	Plugins      chain.In[handler.Handler]
 }
@@ -46,7 +47,7 @@ func provide(p params) (*Service, coordinator.SharePartitions) {
 		return nil, nil
 	}
 	log := p.Log.Named("share")
-	if reasons := bypassed(p.Fetch.Present, p.Replacements, len(p.Middleware), p.Plugins.Links); len(reasons) > 0 {
+	if reasons := bypassed(p.Fetch.Handler, p.Replacements, len(p.Middleware), p.Plugins.Links); len(reasons) > 0 {
 		p.Lifecycle.Append(fx.StartHook(func() {
 			log.Warn("share groups are off, because ShareFetch would bypass code that controls Fetch", zap.Strings("reasons", reasons))
 		}))
