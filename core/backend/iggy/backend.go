@@ -329,7 +329,7 @@ func (s *Store) ChangeEntries(ctx context.Context, kind string, changes map[stri
 	return meta.ChangeEntries(ctx, kind, changes)
 }
 
-// entriesOf returns where the entries of a kind are. The mirror lacks those of transactions.
+// entriesOf returns where the entries of a kind are. A member's cache lacks those of transactions.
 func (s *Store) entriesOf(kind string) (*metastore.Store, error) {
 	if kind != format.KindTransaction {
 		return s.meta, nil

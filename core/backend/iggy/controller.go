@@ -98,7 +98,7 @@ func (c *controller) start(ctx context.Context) error {
 }
 
 // privateCopy returns topic configs whose defaults change independently. The shared ones follow
-// the mirror, which lags behind the journal.
+// the member's cache, which lags behind the journal.
 func privateCopy(configs Resolver) (Resolver, error) {
 	if shared, ok := configs.(*topicconfig.Catalog); ok {
 		return shared.With(shared.Defaults())
@@ -133,7 +133,7 @@ func (c *controller) refreshTopics(ctx context.Context, r refreshRequest) (catal
 	if err := await(ctx, c.loaded); err != nil {
 		return catalog.Statistics{}, err
 	}
-	return c.owner.Load().catalog.ForMirror(ctx, r.WithTotals)
+	return c.owner.Load().catalog.ForSubscriber(ctx, r.WithTotals)
 }
 
 // SetTopics implements catalog.Leaders.

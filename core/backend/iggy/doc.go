@@ -12,7 +12,7 @@
 //	internal/cleaner     compaction, by hiding records; cleanup.go runs it
 //	internal/retention   retention, by moving the log start offset; cleanup.go runs it
 //	internal/metastore   offsets, groups, ids and entries, in the journal
-//	internal/pairs       the content of the journal or of a mirror, in memory
+//	internal/pairs       the content of the journal, or of a member's cache of it, in memory
 //	internal/batchcache  recently produced or read batches
 //	internal/gaps        offsets that readers skip
 //	internal/fence       writer epochs, which hide late writes
@@ -21,7 +21,7 @@
 //	internal/diskguard   stops writes after the server failed to write to its disk
 //	internal/inspect     checks of the server's configuration
 //	internal/selftest    checks of the server's behavior, in a scratch stream
-//	internal/member      a gateway's lease and its mirror of the journal, among several active ones
+//	internal/member      a gateway's lease and its cache of the journal, among several active ones
 //	internal/control     the controller's leases and assignments; protocol has the calls and records
 //	internal/placement   which gateway should lead each partition
 //
@@ -37,8 +37,8 @@
 //
 // A store has one of two modes. lone.go is the only active gateway. With [ScaleOutOptions],
 // gateway.go joins the other gateways and implements the roles. leader.go serves the topics and the
-// assigned partitions from the mirror. controller.go takes over what only the holder of the journal
-// does, if the gateway gets the journal.
+// assigned partitions from the member's cache. controller.go takes over what only the holder of the
+// journal does, if the gateway gets the journal.
 //
 // # Guarantees
 //

@@ -127,12 +127,12 @@ func (g *gateway) holdsJournal() bool { return g.controller.holds() }
 
 // compareSettings checks a member that has joined against its controller, which is running then.
 func (g *gateway) compareSettings(ctx context.Context) error {
-	mirror := g.member.Journal()
+	cache := g.member.Journal()
 	holder, _, _ := g.follower.Holder()
-	if err := g.gate.Admit(mirror, holder); err != nil {
+	if err := g.gate.Admit(cache, holder); err != nil {
 		return err
 	}
-	_ = g.gate.StoreMember(ctx, mirror, g.opts.ScaleOut.NodeID, g.id) // only doctor reads them
+	_ = g.gate.StoreMember(ctx, cache, g.opts.ScaleOut.NodeID, g.id) // only doctor reads them
 	return nil
 }
 
@@ -222,7 +222,7 @@ func (g *gateway) changed(keys []string) {
 	}
 }
 
-// refreshTopics is catalog.MirrorDeps.Refresh.
+// refreshTopics is catalog.SubscriberDeps.Refresh.
 func (g *gateway) refreshTopics(ctx context.Context, withTotals bool) (catalog.Statistics, error) {
 	ctx, cancel := context.WithTimeout(ctx, min(g.cfg.RequestTimeout, g.cfg.leaseTime()))
 	defer cancel()

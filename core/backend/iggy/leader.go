@@ -26,7 +26,7 @@ import (
 const totalsInterval = 15 * time.Second
 
 // leader is the member side of a gateway. It keeps the topics and the partitions that it leads in
-// step with the mirror, and is the same on the controller.
+// step with the member's cache, and is the same on the controller.
 type leader struct {
 	*environment
 	member  *member.Member
@@ -35,7 +35,7 @@ type leader struct {
 	// start sets these. They may be used once view is set.
 	meta      *metastore.Store
 	clusterID string
-	topics    *catalog.Mirror
+	topics    *catalog.Subscriber
 	logs      *partition.Assigned
 
 	// view is the one that logs have. Nobody hears of an assignment before that.
@@ -66,7 +66,7 @@ func (l *leader) currentView() *member.View {
 	return l.member.View()
 }
 
-// start builds the parts on the mirror of a member that has joined.
+// start builds the parts on the cache of a member that has joined.
 func (l *leader) start(ctx context.Context) error {
 	// Only the controller can confirm that a restarted server has kept this gateway's assignments.
 	held := &lease.Connected{Held: l.member.Journal().Current, Prove: lease.UnlessSameRun(l.server, l.member.Confirm), Generation: l.server.Generation}
@@ -97,7 +97,7 @@ func (l *leader) assemble(held fence.Lease) (err error) {
 	}
 	id, _ := l.meta.Get(metastore.KeyCluster) // the controller stores it before it admits members
 	l.clusterID = string(id)
-	l.topics = catalog.NewMirror(catalog.MirrorDeps{
+	l.topics = catalog.NewSubscriber(catalog.SubscriberDeps{
 		Server: fence.Guard(l.server, held), Meta: l.meta, Configs: l.configs, Guard: l.guard, Tasks: l.tasks, Refresh: l.refresh,
 	})
 	l.logs = partition.NewAssigned(l.partitionConfig(), l.partitionDeps(held, l.meta, l.topics),
@@ -105,7 +105,7 @@ func (l *leader) assemble(held fence.Lease) (err error) {
 	return l.applyLocked(nil)
 }
 
-// apply follows the changes of some keys in the mirror, or of any if keys is nil. It does no I/O.
+// apply follows the changes of some keys in the cache, or of any if keys is nil. It does no I/O.
 func (l *leader) apply(keys []string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

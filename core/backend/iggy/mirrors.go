@@ -20,7 +20,7 @@ import (
 )
 
 // This file implements mirror topics: read-only copies of another cluster's topics, with the same
-// offsets. They are unrelated to a member's mirror of the journal.
+// offsets.
 //
 // A promotion has two steps. The holder of the journal first removes the topic's source. Copied
 // commits and partitions go through that gateway too, so a lock fences them. Then the leader of

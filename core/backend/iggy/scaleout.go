@@ -56,7 +56,7 @@ func (s *Store) Unassign(ctx context.Context, partitions []backend.Partition) ([
 
 // The calls between stores. Packages member and control have their own.
 const (
-	// refreshCall is catalog.Catalog.ForMirror on the controller.
+	// refreshCall is catalog.Catalog.ForSubscriber on the controller.
 	refreshCall peer.Method[refreshRequest, catalog.Statistics] = "iggy.RefreshTopics"
 	// drainCall returns when a leader has no send in flight to a topic that is being deleted.
 	drainCall peer.Method[uuid.UUID, peer.Empty] = "iggy.DrainTopic"

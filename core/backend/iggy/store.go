@@ -54,7 +54,7 @@ type mode interface {
 	close() error
 }
 
-// parts are what serves requests. Among several gateways, they are built on the member's mirror.
+// parts are what serves requests. Among several gateways, they are built on the member's cache.
 type parts struct {
 	meta      *metastore.Store
 	clusterID string

@@ -6,7 +6,7 @@
 // its identity (identity.go), and is kept while the topic is merely absent (kept.go).
 //
 // Among several active gateways, only the controller has a [Catalog]. Its [Publisher] stores the
-// topics in the journal, and every gateway reads them from there through a [Mirror].
+// topics in the journal, and every gateway reads them from there through a [Subscriber].
 package catalog
 
 import (
@@ -68,7 +68,7 @@ type Topic struct {
 	Listing
 	// Managed is true if the gateway applies the topic's cleanup.policy.
 	Managed bool
-	// Deleting is true in a Mirror while the controller tries to delete the topic. Its name may
+	// Deleting is true in a Subscriber while the controller tries to delete the topic. Its name may
 	// mean another topic at any moment, so nothing may be sent to it or read from it.
 	Deleting bool
 	sizes    *sizeCache

@@ -24,7 +24,7 @@ type Leaders interface {
 	Quiesce(ctx context.Context, topic backend.Topic) error
 }
 
-// Publisher is the Partitions of the controller's Catalog. It stores the topics for the Mirror of
+// Publisher is the Partitions of the controller's Catalog. It stores the topics for the Subscriber of
 // every gateway, as a part of each refresh.
 type Publisher struct {
 	meta    *metastore.Store

@@ -25,7 +25,7 @@ const (
 	hangTime, hangMemory = time.Second, 5 * time.Second
 )
 
-// Reader looks topics up in a cache, for a Catalog or a Mirror. It is safe for concurrent use.
+// Reader looks topics up in a cache, for a Catalog or a Subscriber. It is safe for concurrent use.
 type Reader struct {
 	server driver.Driver
 	caps   driver.Capabilities

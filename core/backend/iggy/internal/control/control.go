@@ -1,6 +1,6 @@
 // Package control is the controller of several active gateways. It runs in the gateway that owns
 // the journal, grants leases to the members (package member), assigns partitions to them, and
-// keeps their mirrors of the journal up to date.
+// keeps their caches of the journal up to date.
 //
 // Package lease has the rules of those leases. A new controller assumes that every stored member has
 // just got one, except for its predecessor, whose only lease was that of the journal.
@@ -22,11 +22,11 @@
 // accepted, the member's earlier ones are in the journal or never will be. A member can change
 // only the keys of its own partitions.
 //
-// # Mirrors
+// # Caches
 //
 // A member loads a snapshot from each new controller, and then fetches commits in order. Responses
 // carry a position, which the member awaits: it reads its own writes, and uses a lease only with a
-// current mirror. A snapshot is served only within the journal's lease, so no mirror goes back.
+// current cache. A snapshot is served only within the journal's lease, so no cache goes back.
 //
 // # A journal that loses its end
 //

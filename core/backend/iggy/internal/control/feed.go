@@ -13,11 +13,11 @@ import (
 const (
 	// responseBytes is the size at which a response takes no further commit or pair.
 	responseBytes = 1 << 20
-	// backlogBytes bounds the commits that are kept. A mirror that is further behind loads a snapshot.
+	// backlogBytes bounds the commits that are kept. A cache that is further behind loads a snapshot.
 	backlogBytes = 16 << 20
 )
 
-// feed is the mirrored part of the journal, and its latest commits.
+// feed is the part of the journal that members cache, and its latest commits.
 type feed struct {
 	grown notify.Signal
 
@@ -34,7 +34,7 @@ func newFeed() *feed { return &feed{content: pairs.New()} }
 func (f *feed) append(commit []journal.Change) (leadership bool) {
 	var changes []protocol.Change
 	for _, c := range commit {
-		if metastore.Mirrored(c.Key) {
+		if metastore.Cached(c.Key) {
 			changes = append(changes, protocol.NewChange(c))
 			leadership = leadership || protocol.IsLeadership(c.Key)
 		}

@@ -115,18 +115,18 @@ func get(view journal.View, key string) string {
 
 func TestAmendOfAMemberIsAtomic(t *testing.T) {
 	m := newMembership(t)
-	mirror, key := m.member.Journal(), metastore.PartitionKey(metastore.KeyEnd, m.own)
+	cache, key := m.member.Journal(), metastore.PartitionKey(metastore.KeyEnd, m.own)
 	var callers sync.WaitGroup
 	for i := range 20 {
 		callers.Go(func() {
-			assert.NoError(t, mirror.Commit(t.Context(), []journal.Change{{Key: fmt.Sprint("key", i), Value: []byte("v")}}))
-			assert.NoError(t, mirror.Amend(t.Context(), func() []journal.Change {
-				return []journal.Change{{Key: key, Value: []byte(get(mirror, key) + "x")}}
+			assert.NoError(t, cache.Commit(t.Context(), []journal.Change{{Key: fmt.Sprint("key", i), Value: []byte("v")}}))
+			assert.NoError(t, cache.Amend(t.Context(), func() []journal.Change {
+				return []journal.Change{{Key: key, Value: []byte(get(cache, key) + "x")}}
 			}))
 		})
 		callers.Go(func() {
 			refused := []journal.Change{{Key: key, Value: []byte("v")}, {Key: metastore.PartitionKey(metastore.KeyEnd, m.foreign), Value: []byte("v")}}
-			assert.ErrorIs(t, mirror.Commit(t.Context(), refused), backend.ErrNotLeader)
+			assert.ErrorIs(t, cache.Commit(t.Context(), refused), backend.ErrNotLeader)
 		})
 	}
 	callers.Wait()

@@ -35,7 +35,7 @@ func (s slowEntries) Entries(ctx context.Context, kind string) (map[string][]byt
 	return s.Backend.Entries(ctx, kind)
 }
 
-// arrival is less than a read of slowEntries takes, and more than a change needs to reach a mirror.
+// arrival is less than a read of slowEntries takes, and more than a change needs to reach a cache.
 const arrival = 2 * time.Millisecond
 
 // owners are the owners of some entries on the controller and on a member.

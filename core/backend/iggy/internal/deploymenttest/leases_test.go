@@ -79,7 +79,7 @@ func TestLongLeaseIsRenewedBeforeAccessRulesAreOutdated(t *testing.T) {
 	}, endlessLease)
 }
 
-func TestNoLeaseWithAStaleMirror(t *testing.T) {
+func TestNoLeaseWithAStaleCache(t *testing.T) {
 	simulate(t, func(t *testing.T, c *cluster) {
 		a, b := c.add(), c.add()
 		former := b.store()

@@ -237,7 +237,7 @@ func TestMemberChangesMetadataThroughTheController(t *testing.T) {
 		})
 		require.NoError(t, a.set("ends the waiting fetch", "v"))
 		p := b.create("t", 1)[0]
-		require.NotEqual(t, backend.NoGateway, b.leader(p).ID, "it returns when the mirror has the topic")
+		require.NotEqual(t, backend.NoGateway, b.leader(p).ID, "it returns when the cache has the topic")
 		err := as[backend.TopicDefaults](b).AlterTopicDefaults(ctx, func(topicconfig.Defaults) (topicconfig.Defaults, error) {
 			return topicconfig.Defaults{Cluster: map[string]string{"log.retention.ms": "soon"}}, nil
 		})

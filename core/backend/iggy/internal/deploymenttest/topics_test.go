@@ -42,8 +42,8 @@ func TestMemberShowsTheControllersTopics(t *testing.T) {
 			owned, err := a.store().AllTopics(ctx)
 			require.NoError(t, err)
 			c.AwaitWithin(propagation, "the same topics", func() bool {
-				mirrored, err := b.store().AllTopics(ctx)
-				return err == nil && reflect.DeepEqual(owned, mirrored)
+				cached, err := b.store().AllTopics(ctx)
+				return err == nil && reflect.DeepEqual(owned, cached)
 			})
 			topic, _ := b.store().Topic(ctx, "t")
 			return topic
@@ -73,7 +73,7 @@ func TestNewPartitionsAppearWithTheirLeaders(t *testing.T) {
 	simulate(t, func(t *testing.T, c *cluster) {
 		a, b := c.add(), c.add()
 		var checks atomic.Int32
-		c.intercept(b, "control.Fetch", func(ctx context.Context, _ *sim.Call) error { // it runs between two changes of the mirror
+		c.intercept(b, "control.Fetch", func(ctx context.Context, _ *sim.Call) error { // it runs between two changes of the cache
 			ended, end := context.WithCancel(ctx) // so that the lookup cannot ask the controller
 			end()
 			for i := range 10 {

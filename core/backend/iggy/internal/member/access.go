@@ -24,14 +24,14 @@ var fakeSecret = metastore.EntryPrefix(format.KindSCRAM) + format.SCRAMSecret
 // accessWatch ends the lease of a member that may have missed a change of the ACLs or users for
 // entrysync.MaxStale. Its clients then reconnect to other gateways. A denial would be fatal to them.
 //
-// A renewal proves that the mirror is current. While there is no controller, so does the journal
+// A renewal proves that the cache is current. While there is no controller, so does the journal
 // in Iggy, and the member keeps serving.
 type accessWatch struct {
 	lease    *lease
-	mirror   journal.View
+	cache    journal.View
 	follower Follower
 
-	current time.Time // the mirror had all changes until then
+	current time.Time // the cache had all changes until then
 }
 
 // run also notices the end of a granted lease while nobody asks for it.
@@ -56,10 +56,10 @@ func (w *accessWatch) outdated() bool {
 	for _, kind := range []string{format.KindACL, format.KindSCRAM} {
 		prefix := metastore.EntryPrefix(kind)
 		pairs, at := w.follower.Scan(prefix)
-		stored, mirrored := maps.Collect(pairs), maps.Collect(w.mirror.Scan(prefix))
+		stored, cached := maps.Collect(pairs), maps.Collect(w.cache.Scan(prefix))
 		delete(stored, fakeSecret)
-		delete(mirrored, fakeSecret)
-		used, same = used || len(stored)+len(mirrored) > 0, same && maps.EqualFunc(stored, mirrored, bytes.Equal)
+		delete(cached, fakeSecret)
+		used, same = used || len(stored)+len(cached) > 0, same && maps.EqualFunc(stored, cached, bytes.Equal)
 		if at.Before(read) {
 			read = at
 		}

@@ -41,7 +41,7 @@ func TestMemberWithoutAControllerStopsBeforeItsAccessRulesAreOutdated(t *testing
 	fakeSecret := faketest.NewJournal()
 	require.NoError(t, fakeSecret.Commit(t.Context(), []journal.Change{{Key: metastore.EntryPrefix(format.KindSCRAM) + format.SCRAMSecret, Value: []byte("a")}}))
 	for name, c := range map[string]struct {
-		mirror journal.View
+		cache  journal.View
 		stored storedJournal
 		stops  bool
 	}{
@@ -59,10 +59,10 @@ func TestMemberWithoutAControllerStopsBeforeItsAccessRulesAreOutdated(t *testing
 			require.NoError(t, l.begin(time.Now()))
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			go (&accessWatch{lease: l, mirror: c.mirror, follower: c.stored}).run(ctx)
+			go (&accessWatch{lease: l, cache: c.cache, follower: c.stored}).run(ctx)
 			for range 3 {
 				time.Sleep(entrysync.MaxStale - time.Second)
-				require.NoError(t, l.extend(time.Now()), "%s: a renewal proves that the mirror is current", name)
+				require.NoError(t, l.extend(time.Now()), "%s: a renewal proves that the cache is current", name)
 			}
 			time.Sleep(entrysync.MaxStale)
 			require.Equal(t, c.stops, l.check() != nil, name)

@@ -17,14 +17,14 @@ const probeInterval = 250 * time.Millisecond
 
 var errNoController = fmt.Errorf("%w: there is no controller at the moment", backend.ErrUnavailable)
 
-// client calls the controller, and waits for the mirror to show the results.
+// client calls the controller, and waits for the cache to show the results.
 type client struct {
 	self    protocol.Header
 	peers   *peer.Node
 	timeout time.Duration // of one call
 	lease   *lease
 	locator *locator
-	mirror  *mirror
+	cache   *cache
 }
 
 func (c *client) header(to *controller) protocol.Header {
@@ -69,10 +69,10 @@ func (m *Member) WhileControllerResponds(ctx context.Context) (context.Context, 
 	return ctx, cancel
 }
 
-// source returns the controller if the mirror follows it, and nil otherwise. Only that
-// controller's positions mean something to the mirror.
+// source returns the controller if the cache follows it, and nil otherwise. Only that
+// controller's positions mean something to the cache.
 func (c *client) source() *controller {
-	if to := c.locator.current(); to != nil && to.id == c.mirror.published.Load().source {
+	if to := c.locator.current(); to != nil && to.id == c.cache.published.Load().source {
 		return to
 	}
 	return nil
@@ -89,21 +89,21 @@ func (c *client) connected(ctx context.Context) (to *controller, err error) {
 	return to, err
 }
 
-// await returns when the mirror has reached a position of a source. The snapshot of a successor
+// await returns when the cache has reached a position of a source. The snapshot of a successor
 // has everything that the source has stored.
 func (c *client) await(ctx context.Context, from *controller, position protocol.Position) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	return c.until(ctx, func() bool {
-		at := c.mirror.published.Load()
+		at := c.cache.published.Load()
 		return at.source != from.id || at.position >= position
 	})
 }
 
-// until waits for a condition on the mirror. Its error matches backend.ErrUnavailable.
+// until waits for a condition on the cache. Its error matches backend.ErrUnavailable.
 func (c *client) until(ctx context.Context, done func() bool) error {
 	for {
-		advanced := c.mirror.advanced.Next()
+		advanced := c.cache.advanced.Next()
 		if err := c.lease.check(); err != nil || done() {
 			return err
 		}
@@ -131,7 +131,7 @@ func retriable(err error) bool {
 	return (errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown)) && !errors.Is(err, backend.ErrNotLeader)
 }
 
-// unknown converts the error of a change that may be in the journal without being in the mirror.
+// unknown converts the error of a change that may be in the journal without being in the cache.
 func unknown(err error) error {
 	if err == nil {
 		return nil

@@ -19,12 +19,12 @@ import (
 
 var errNotFollowing = fmt.Errorf("%w: the gateway cannot read the journal from Iggy", backend.ErrUnavailable)
 
-// follow keeps the mirror up to date. After Join, nothing else changes the mirror.
+// follow keeps the cache up to date. After Join, nothing else changes the cache.
 func (m *Member) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := m.advance(ctx)
 		if err != nil && !retriable(err) {
-			m.lease.end(err) // the mirror cannot take a value
+			m.lease.end(err) // the cache cannot take a value
 		}
 		if err != nil && m.client.pause(ctx) != nil {
 			return
@@ -33,7 +33,7 @@ func (m *Member) follow(ctx context.Context) {
 }
 
 func (m *Member) advance(ctx context.Context) error {
-	to, at := m.client.locator.current(), m.mirror.published.Load()
+	to, at := m.client.locator.current(), m.cache.published.Load()
 	switch {
 	case to == nil:
 		return errNoController
@@ -48,13 +48,13 @@ func (m *Member) advance(ctx context.Context) error {
 	case err != nil || response.Position == at.position:
 		return err
 	}
-	return m.mirror.apply(response)
+	return m.cache.apply(response)
 }
 
 func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error) {
 	request := protocol.SnapshotRequest{Header: m.client.header(from)}
-	if m.lease.begun() && from.id != m.mirror.published.Load().source {
-		if request.Seen, err = protocol.ReadProgress(m.mirror); err != nil {
+	if m.lease.begun() && from.id != m.cache.published.Load().source {
+		if request.Seen, err = protocol.ReadProgress(m.cache); err != nil {
 			return err
 		}
 	}
@@ -69,7 +69,7 @@ func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error)
 		}
 		protocol.Apply(content, page.Pairs)
 		if page.Next == "" {
-			m.mirror.replace(content, cursor{from.id, page.Position})
+			m.cache.replace(content, cursor{from.id, page.Position})
 			return nil
 		}
 		request.From, request.Position = page.Next, page.Position
@@ -113,7 +113,7 @@ func (m *Member) keepLease(ctx context.Context) {
 	}
 }
 
-// renew extends the lease once the mirror is as recent as the grant. A member that is cut off
+// renew extends the lease once the cache is as recent as the grant. A member that is cut off
 // from Iggy says so, and then stops asking, so that its partitions move. It also reports how long
 // it has waited for a grant, because the controller cannot see that its responses are lost.
 func (m *Member) renew(ctx context.Context, confirm bool, waited time.Duration) error {

@@ -1,5 +1,5 @@
 // Package member is one of several active gateways, as the controller sees it. A member holds a
-// lease, mirrors the journal, and learns from that mirror which partitions it leads. Package
+// lease, caches the journal, and learns from that cache which partitions it leads. Package
 // control describes the protocol.
 //
 // A member is one incarnation. Once its lease has ended, it is lost for good.
@@ -52,7 +52,7 @@ type Deps struct {
 	Log      *zap.Logger
 	// Connections returns the gateway's connections to Iggy, as the server lists them. It may be nil.
 	Connections func() []string
-	// Changed is called, without overlap, after the mirror has applied changes and View shows
+	// Changed is called, without overlap, after the cache has applied changes and View shows
 	// them; keys is nil after a snapshot. Commit and Sync return after it. It must not block.
 	Changed func(keys []string)
 }
@@ -63,7 +63,7 @@ type Member struct {
 	log      *zap.Logger
 	tasks    *tasks.Group
 	lease    *lease
-	mirror   *mirror
+	cache    *cache
 	client   *client
 	writer   *writer
 	failures failures
@@ -74,9 +74,9 @@ type Member struct {
 // New returns a new incarnation, which does nothing before Join or Promote.
 func New(cfg Config, deps Deps) *Member {
 	self := protocol.Header{Node: cfg.NodeID, Incarnation: cfg.Incarnation}
-	m := &Member{cfg: cfg, log: deps.Log, tasks: tasks.New(), lease: newLease(leaseFactor*cfg.LeaseTime, leases.Grace(cfg.LeaseTime), deps.Log), mirror: newMirror(self, deps.Changed)}
+	m := &Member{cfg: cfg, log: deps.Log, tasks: tasks.New(), lease: newLease(leaseFactor*cfg.LeaseTime, leases.Grace(cfg.LeaseTime), deps.Log), cache: newCache(self, deps.Changed)}
 	m.client = &client{
-		self: self, peers: deps.Peers, timeout: cfg.LeaseTime, lease: m.lease, mirror: m.mirror,
+		self: self, peers: deps.Peers, timeout: cfg.LeaseTime, lease: m.lease, cache: m.cache,
 		locator: &locator{follower: deps.Follower, maxLag: cfg.LeaseTime},
 	}
 	m.writer, m.connections = newWriter(m.client), deps.Connections
@@ -85,15 +85,15 @@ func New(cfg Config, deps Deps) *Member {
 	return m
 }
 
-// Journal returns the mirror. Its Current checks the member's lease, and may wait for it. Lost is
+// Journal returns the cache. Its Current checks the member's lease, and may wait for it. Lost is
 // closed when that has ended. Commits go to the controller, and may change the keys of only those
 // partitions that the member leads. Amend is atomic only among the changes of this member.
-func (m *Member) Journal() metastore.Journal { return mirrorJournal{m.mirror, m.lease, m.writer} }
+func (m *Member) Journal() metastore.Journal { return cachedJournal{m.cache, m.lease, m.writer} }
 
 // View returns the members and assignments. It is the same pointer until one of them changes.
-func (m *Member) View() *View { return m.mirror.state.Load().view }
+func (m *Member) View() *View { return m.cache.state.Load().view }
 
-// Join waits for a controller, which may be this gateway, for a lease and for the mirror. It then
+// Join waits for a controller, which may be this gateway, for a lease and for the cache. It then
 // keeps both up to date in the background. Call it once. It gives up on protocol.ErrDuplicate,
 // on peer.ErrSecret, and on values that this version cannot read.
 func (m *Member) Join(ctx context.Context, former leases.Predecessors) error {
@@ -121,7 +121,7 @@ func (m *Member) Join(ctx context.Context, former leases.Predecessors) error {
 	m.tasks.Go(m.writer.run)
 	m.tasks.Go(m.follow)
 	m.tasks.Go(m.keepLease)
-	m.tasks.Go((&accessWatch{lease: m.lease, mirror: m.mirror, follower: m.client.locator.follower}).run)
+	m.tasks.Go((&accessWatch{lease: m.lease, cache: m.cache, follower: m.client.locator.follower}).run)
 	return nil
 }
 
@@ -208,7 +208,7 @@ func (m *Member) changePartitions(ctx context.Context, method peer.Method[protoc
 // journal. Call it after a new connection to Iggy, which may have lost the end of the journal.
 func (m *Member) Confirm(ctx context.Context) error { return m.renew(ctx, true, 0) }
 
-// Sync returns when the mirror has every change that the controller had stored at the time of the call.
+// Sync returns when the cache has every change that the controller had stored at the time of the call.
 func (m *Member) Sync(ctx context.Context) error {
 	to, err := m.client.connected(ctx)
 	if err != nil {

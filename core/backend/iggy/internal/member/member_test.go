@@ -54,9 +54,9 @@ func TestPromotedLeaseIsTheJournals(t *testing.T) {
 
 // Whoever waits for a position finds that Changed has returned.
 func TestChangedComesBetweenViewAndPosition(t *testing.T) {
-	var m *mirror
+	var m *cache
 	var reported [][]string
-	m = newMirror(protocol.Header{}, func(keys []string) {
+	m = newCache(protocol.Header{}, func(keys []string) {
 		reported = append(reported, keys)
 		require.Len(t, m.state.Load().view.Membership().Gateways, len(keys))
 		require.Zero(t, m.published.Load().position)

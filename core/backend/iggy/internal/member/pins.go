@@ -35,7 +35,7 @@ func (m *Member) Pin(ctx context.Context, leaders map[backend.Partition]int32) e
 	}
 	// The wait ends early if the topic is deleted, the gateway leaves, or another one is chosen.
 	moving := func(p backend.Partition) bool {
-		to, live := m.View().members[protocol.ReadPin(m.mirror, p)]
+		to, live := m.View().members[protocol.ReadPin(m.cache, p)]
 		return live && to.Eligible() && to.Node == leaders[p] && elsewhere(p)
 	}
 	return unknown(m.client.until(ctx, func() bool { return !slices.ContainsFunc(partitions, moving) }))
@@ -47,7 +47,7 @@ func (m *Member) Unpin(ctx context.Context, partitions []backend.Partition) (rem
 		return nil, err
 	}
 	for _, p := range partitions {
-		if _, ok := protocol.ChosenLeader(m.mirror, m.View().members, p); ok {
+		if _, ok := protocol.ChosenLeader(m.cache, m.View().members, p); ok {
 			removed = append(removed, p)
 		}
 	}

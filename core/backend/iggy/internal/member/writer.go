@@ -76,7 +76,7 @@ func copyChanges(changes []journal.Change) []protocol.Change {
 	return copied
 }
 
-// insist makes an idempotent ordered call, and repeats it until the mirror shows its result. It
+// insist makes an idempotent ordered call, and repeats it until the cache shows its result. It
 // returns errors.ErrUnsupported if the controller's release does not have the method.
 func insist[Request any](ctx context.Context, w *writer, method peer.Method[Request, protocol.Position], request func(protocol.Header) Request) error {
 	attempt := func(running context.Context) error {
@@ -182,7 +182,7 @@ func (w *writer) commit(ctx context.Context, commits ...[]protocol.Change) (refu
 	return refused, err
 }
 
-// call makes a call to the mirror's source, and waits until the mirror shows its result.
+// call makes a call to the cache's source, and waits until the cache shows its result.
 func (w *writer) call(ctx context.Context, send func(*controller) (protocol.Position, error)) error {
 	to := w.client.source()
 	if to == nil {

@@ -102,8 +102,8 @@ func TopicDeletions(view journal.View, id uuid.UUID) (changes []journal.Change) 
 	return changes
 }
 
-// Mirrored reports whether all active gateways need a key, and not only the controller.
-func Mirrored(key string) bool {
+// Cached reports whether members cache a key, because not only the controller needs it.
+func Cached(key string) bool {
 	return !strings.HasPrefix(key, KeyOffset) && !strings.HasPrefix(key, KeyGroup) &&
 		!strings.HasPrefix(key, KeyEntry+format.KindTransaction+"\x00")
 }

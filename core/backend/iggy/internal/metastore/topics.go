@@ -165,7 +165,7 @@ func (s *Store) RaiseVersion(format string) []journal.Change {
 		return nil
 	}
 	// A member gets values from its controller, perhaps before it reads the journal's record. To an
-	// older release, this one is a topic entry of a newer version, so its mirror stops here.
+	// older release, this one is a topic entry of a newer version, so its cache stops here.
 	return []journal.Change{{Key: journal.KeyBatchTopics, Value: []byte("v2:")}}
 }
 

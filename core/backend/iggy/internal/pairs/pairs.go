@@ -1,4 +1,4 @@
-// Package pairs holds the keys and values of the journal, or of a mirror, in memory.
+// Package pairs holds the keys and values of the journal, or of a member's cache of it, in memory.
 package pairs
 
 import (

@@ -38,7 +38,7 @@ const (
 	Renew peer.Method[RenewRequest, Position] = "control.Renew"
 	// Sync returns the position of the latest change.
 	Sync peer.Method[Header, Position] = "control.Sync"
-	// Snapshot returns a page of the mirrored content.
+	// Snapshot returns a page of the content that members cache.
 	Snapshot peer.Method[SnapshotRequest, SnapshotResponse] = "control.Snapshot"
 	// Fetch returns the changes after a position.
 	Fetch peer.Method[FetchRequest, FetchResponse] = "control.Fetch"
@@ -52,6 +52,7 @@ const (
 const Probe peer.Method[uuid.UUID, peer.Empty] = "member.Probe"
 
 // The controller's refusals. A call that is meant for another controller gets backend.ErrNotController.
+// Gateways recognize an error by its text, which therefore cannot change: ErrBehind means the member's cache.
 var (
 	ErrNotMember   = fmt.Errorf("%w: the controller does not list this gateway as a member", backend.ErrUnavailable)
 	ErrAhead       = fmt.Errorf("%w: the journal has lost changes that this gateway has seen", backend.ErrUnavailable)
@@ -73,7 +74,7 @@ type Header struct {
 	Sequence uint64
 }
 
-// Position counts the commits with mirrored keys that one controller has seen.
+// Position counts the commits that one controller has seen, except those of which members cache nothing.
 type Position uint64
 
 // JoinRequest is the request of Join.
@@ -191,7 +192,7 @@ func Size(changes ...Change) (bytes int) {
 	return bytes
 }
 
-// Apply makes changes in the mirrored content, which keeps their values.
+// Apply makes changes in the content that members cache, which keeps their values.
 func Apply(content *pairs.Map, changes []Change) {
 	for _, c := range changes {
 		content.Set(c.Key, c.Journal().Value)

@@ -208,7 +208,7 @@ type Progress struct {
 	Revision int64
 }
 
-// ReadProgress returns the progress of a journal or mirror.
+// ReadProgress returns the progress of a journal, or of a member's cache.
 func ReadProgress(view journal.View) (p Progress, err error) {
 	if p.Term, err = ReadTerm(view); err != nil {
 		return p, err

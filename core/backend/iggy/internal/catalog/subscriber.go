@@ -27,8 +27,8 @@ type Statistics struct {
 	Totals map[uuid.UUID][2]int64
 }
 
-// ForMirror is the controller's side of MirrorDeps.Refresh.
-func (c *Catalog) ForMirror(ctx context.Context, withTotals bool) (Statistics, error) {
+// ForSubscriber is the controller's side of SubscriberDeps.Refresh.
+func (c *Catalog) ForSubscriber(ctx context.Context, withTotals bool) (Statistics, error) {
 	if err := c.Refresh(ctx, time.Now().Add(-missAge)); err != nil {
 		return Statistics{}, err
 	}
@@ -46,51 +46,51 @@ func (c *Catalog) ForMirror(ctx context.Context, withTotals bool) (Statistics, e
 	return s, nil
 }
 
-// MirrorDeps are the dependencies of a Mirror.
-type MirrorDeps struct {
+// SubscriberDeps are the dependencies of a Subscriber.
+type SubscriberDeps struct {
 	// Server is asked only for sizes.
 	Server  driver.Driver
 	Meta    *metastore.Store
 	Configs Resolver
 	Guard   *diskguard.Guard
 	Tasks   *tasks.Group
-	// Refresh calls ForMirror on the controller, and then waits until Load has been called for
+	// Refresh calls ForSubscriber on the controller, and then waits until Load has been called for
 	// everything that the controller has published.
 	Refresh func(ctx context.Context, withTotals bool) (Statistics, error)
 }
 
-// Mirror is the topics that the controller has published. It writes nothing. A known topic is
+// Subscriber is the topics that the controller has published. It writes nothing. A known topic is
 // served from memory, also while there is no controller. An unknown one counts as missing only
 // after the controller has confirmed that.
-type Mirror struct {
+type Subscriber struct {
 	*Reader
-	deps MirrorDeps
+	deps SubscriberDeps
 	// loaded has the descriptions of the cached topics. It belongs to Load.
 	loaded map[uuid.UUID][]byte
 }
 
-// NewMirror returns a mirror without topics.
-func NewMirror(deps MirrorDeps) *Mirror {
-	m := &Mirror{deps: deps, loaded: map[uuid.UUID][]byte{}}
-	m.Reader = newReader(deps.Server, deps.Tasks, func(ctx context.Context) error { return m.ask(ctx, false) })
+// NewSubscriber returns a subscriber without topics.
+func NewSubscriber(deps SubscriberDeps) *Subscriber {
+	s := &Subscriber{deps: deps, loaded: map[uuid.UUID][]byte{}}
+	s.Reader = newReader(deps.Server, deps.Tasks, func(ctx context.Context) error { return s.ask(ctx, false) })
 	// Changes arrive by themselves, but another gateway may have seen one a moment ago.
-	m.maxAge, m.missAge, m.failsFast = math.MaxInt64, 0, true
-	return m
+	s.maxAge, s.missAge, s.failsFast = math.MaxInt64, 0, true
+	return s
 }
 
 // RefreshTotals brings the topics and their totals up to date.
-func (m *Mirror) RefreshTotals(ctx context.Context) error { return m.ask(ctx, true) }
+func (s *Subscriber) RefreshTotals(ctx context.Context) error { return s.ask(ctx, true) }
 
 // ask has the controller confirm the topics.
-func (m *Mirror) ask(ctx context.Context, withTotals bool) error {
+func (s *Subscriber) ask(ctx context.Context, withTotals bool) error {
 	began := time.Now()
-	s, err := m.deps.Refresh(ctx, withTotals)
+	stats, err := s.deps.Refresh(ctx, withTotals)
 	if err != nil {
 		return err
 	}
-	m.cache.confirm(began, s.Counts)
-	for id, sums := range s.Totals {
-		if t := m.cache.get(id); t != nil {
+	s.cache.confirm(began, stats.Counts)
+	for id, sums := range stats.Totals {
+		if t := s.cache.get(id); t != nil {
 			t.totals.Store(&totals{messages: sums[0], bytes: sums[1]})
 		}
 	}
@@ -100,24 +100,24 @@ func (m *Mirror) ask(ctx context.Context, withTotals bool) error {
 // Load follows changes of the journal's keys. It reads the topics whose description or assignments
 // are among them, or all topics if keys is nil. It passes them to update just before lookups see
 // them. It does no I/O, and calls must not overlap.
-func (m *Mirror) Load(keys []string, update func(Changes)) error {
-	_, unsaved := m.deps.Meta.Get(metastore.KeyUnsaved)
-	m.deps.Guard.ControllerUnsaved.Store(unsaved)
+func (s *Subscriber) Load(keys []string, update func(Changes)) error {
+	_, unsaved := s.deps.Meta.Get(metastore.KeyUnsaved)
+	s.deps.Guard.ControllerUnsaved.Store(unsaved)
 	var newDefaults bool
 	var err error
 	if keys == nil || slices.Contains(keys, metastore.EntryPrefix(topicdefaults.Kind)+topicdefaults.Name) {
-		defaults, _ := m.deps.Meta.Entry(topicdefaults.Kind, topicdefaults.Name)
-		if newDefaults, err = topicdefaults.Load(m.deps.Configs, defaults); err != nil {
+		defaults, _ := s.deps.Meta.Entry(topicdefaults.Kind, topicdefaults.Name)
+		if newDefaults, err = topicdefaults.Load(s.deps.Configs, defaults); err != nil {
 			return err
 		}
 	}
-	stored, changes := m.read(keys, keys == nil || newDefaults), Changes{}
+	stored, changes := s.read(keys, keys == nil || newDefaults), Changes{}
 	for id, value := range stored {
-		t := m.cache.get(id)
+		t := s.cache.get(id)
 		if old := t; value == nil {
 			t = nil
-		} else if newDefaults || !bytes.Equal(value, m.loaded[id]) {
-			if t, err = decodeDescription(id, value, m.deps.Configs); err != nil {
+		} else if newDefaults || !bytes.Equal(value, s.loaded[id]) {
+			if t, err = decodeDescription(id, value, s.deps.Configs); err != nil {
 				return err
 			}
 			if old != nil {
@@ -127,33 +127,33 @@ func (m *Mirror) Load(keys []string, update func(Changes)) error {
 		changes[id] = t
 	}
 	for id, value := range stored {
-		if m.loaded[id] = value; value == nil {
-			delete(m.loaded, id)
+		if s.loaded[id] = value; value == nil {
+			delete(s.loaded, id)
 		}
 	}
 	update(changes)
-	m.cache.apply(changes)
+	s.cache.apply(changes)
 	return nil
 }
 
 // read returns the descriptions of the topics that keys concern, or of all. A missing one is nil.
-func (m *Mirror) read(keys []string, all bool) map[uuid.UUID][]byte {
+func (s *Subscriber) read(keys []string, all bool) map[uuid.UUID][]byte {
 	stored := map[uuid.UUID][]byte{}
 	for _, key := range keys {
 		if strings.HasPrefix(key, metastore.KeyDescription) || strings.HasPrefix(key, metastore.KeyAssignment) {
 			p, _ := metastore.SplitTopicKey(key)
-			stored[p.Topic], _ = m.deps.Meta.Get(metastore.TopicKey(metastore.KeyDescription, p.Topic))
+			stored[p.Topic], _ = s.deps.Meta.Get(metastore.TopicKey(metastore.KeyDescription, p.Topic))
 		}
 	}
 	if all {
-		for id := range m.loaded {
+		for id := range s.loaded {
 			stored[id] = nil
 		}
-		for key := range m.deps.Meta.Scan(metastore.KeyAssignment) { // they precede a new topic's description
+		for key := range s.deps.Meta.Scan(metastore.KeyAssignment) { // they precede a new topic's description
 			p, _ := metastore.SplitTopicKey(key)
 			stored[p.Topic] = nil
 		}
-		maps.Insert(stored, descriptions(m.deps.Meta))
+		maps.Insert(stored, descriptions(s.deps.Meta))
 	}
 	return stored
 }

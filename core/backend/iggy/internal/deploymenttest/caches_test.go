@@ -24,7 +24,7 @@ import (
 	"github.com/iggykafka/gateway/internal/test/sim"
 )
 
-func TestMirrorHasWhatMembersNeed(t *testing.T) {
+func TestCacheHasWhatMembersNeed(t *testing.T) {
 	simulate(t, func(t *testing.T, c *cluster) {
 		a, ctx := c.add(), t.Context()
 		p := a.create("t", 1)[0]
@@ -94,7 +94,7 @@ func TestMemberChangesOnlyItsOwnKeys(t *testing.T) {
 	})
 }
 
-// The mirror never gets such a commit from that controller, so its caller could not read it.
+// The cache never gets such a commit from that controller, so its caller could not read it.
 func TestControllerStopsDuringACommit(t *testing.T) {
 	simulate(t, func(t *testing.T, c *cluster) {
 		a, b := c.add(), c.add()
@@ -142,7 +142,7 @@ func TestDelayedCommit(t *testing.T) {
 	})
 }
 
-func TestMirrorFallsBehindTheBacklog(t *testing.T) {
+func TestCacheFallsBehindTheBacklog(t *testing.T) {
 	simulate(t, func(t *testing.T, c *cluster) {
 		a, b := c.add(), c.add()
 		before, heal := b.store(), c.fail(b, "control.Fetch", sim.ErrRefused)
