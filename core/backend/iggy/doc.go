@@ -1,6 +1,10 @@
 // Package iggy is a backend that stores records in an Apache Iggy server. A Kafka topic is
-// an Iggy topic, a record is a message, and its Kafka offset is its Iggy offset. Native Iggy
-// clients therefore read what Kafka clients write, and the reverse.
+// an Iggy topic, in one of two formats:
+//
+//   - In the record format, the default, a record is a message, and its Kafka offset is its Iggy
+//     offset. Native Iggy clients therefore read what Kafka clients write, and the reverse.
+//   - In the batch format, a record batch is a message, which holds the batch's Kafka offsets.
+//     Native consumers have to decode it, and Kafka clients never get a native producer's messages.
 //
 // # Packages
 //
@@ -21,14 +25,22 @@
 //	internal/diskguard   stops writes after the server failed to write to its disk
 //	internal/inspect     checks of the server's configuration
 //	internal/selftest    checks of the server's behavior, in a scratch stream
+//	internal/apache      reads the topic map and the offsets of Apache Iggy's own Kafka gateway
+//	internal/clock       the skew between the server's clock and the gateway's
+//	internal/notify      wakes goroutines that wait for a change
+//	internal/lease       when a gateway may act, and when another may replace it
+//	internal/agreement   compares the settings of the gateways that share a journal
 //	internal/member      a gateway's lease and its cache of the journal, among several active ones
 //	internal/control     the controller's leases and assignments; protocol has the calls and records
 //	internal/placement   which gateway should lead each partition
 //
 //	client    the exported facade of the driver for Iggy 0.8
-//	message   converts between records and messages, without I/O
+//	message   converts records and batches to messages and back, without I/O
 //	journal   a replayable key-value log in Iggy, which one gateway owns at a time
 //	iggytest  fake and real servers for tests
+//
+// Tests also use internal/faketest, which has fakes in memory. Those of several gateways are in
+// internal/deploymenttest.
 //
 // A server's faults are described where the code guards against them. Package iggytest
 // checks those descriptions against real servers.
