@@ -1,6 +1,7 @@
 package compat_test
 
 import (
+	"path/filepath"
 	"regexp"
 	"testing"
 
@@ -16,5 +17,10 @@ func TestAllNameTheSameRelease(t *testing.T) {
 	require.Equal(t, []string{release.Latest, releasetest.Latest}, newest[1:])
 	require.Contains(t, readFile(t, "../../../deploy/helm/kafka-gateway/Chart.yaml"), "version: "+release.Latest+"\nappVersion: "+release.Latest+"\n")
 	require.Contains(t, current().run(t, "version"), "kafka-gateway v"+release.Latest)
-	require.FileExists(t, "testdata/"+releasetest.Latest+"/api.gz")
+	var recorded []string
+	for _, api := range recordings(t, "api.gz") {
+		recorded = append(recorded, filepath.Base(filepath.Dir(api)))
+	}
+	require.ElementsMatch(t, releasetest.All, recorded)
+	require.Contains(t, recorded, releasetest.Latest)
 }

@@ -1,4 +1,4 @@
-// Package releasetest builds the gateways of earlier releases from the Git history.
+// Package releasetest takes the gateways and the source of earlier releases from the Git history.
 package releasetest
 
 import (
@@ -15,25 +15,41 @@ import (
 
 // The commits of releases.
 const (
+	V010 = "9732b88"
+	V020 = "f83319a"
 	// V030 is the first release with several active gateways.
 	V030 = "6c5973b8"
 	V040 = "258142ec"
+	V050 = "ee15767d"
 	// Latest is the commit of release.Latest.
-	Latest = V040
+	Latest = V050
 )
+
+// All has every release, the oldest first.
+var All = []string{V010, V020, V030, V040, V050}
 
 // Build returns the path of a commit's gateway, which it builds unless the cache has it.
 func Build(t *testing.T, commit string) string {
+	skipWithout(t, commit)
+	dir := clienttest.Install(t, "gateway-"+commit, nil, func(dir string) {
+		clienttest.Command(t, Source(t, commit), "env", "CGO_ENABLED=0", "go", "build", "-buildvcs=false", "-trimpath", "-o", dir+string(os.PathSeparator), "./app/kafka-gateway")
+	})
+	return filepath.Join(dir, "kafka-gateway")
+}
+
+// Source returns a temporary directory with some paths of a commit, or else with all of it.
+func Source(t *testing.T, commit string, paths ...string) string {
+	skipWithout(t, commit)
+	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
+	require.NoError(t, err)
+	source, archive := t.TempDir(), filepath.Join(t.TempDir(), "source.tar")
+	clienttest.Command(t, strings.TrimSpace(string(root)), "git", append([]string{"archive", "--output", archive, commit}, paths...)...)
+	clienttest.Command(t, source, "tar", "-xf", archive)
+	return source
+}
+
+func skipWithout(t *testing.T, commit string) {
 	if err := exec.Command("git", "cat-file", "-e", commit+"^{commit}").Run(); err != nil { // #nosec G204 -- a test's constant
 		t.Skipf("commit %s is missing, as in a shallow clone or a source archive: %v", commit, err)
 	}
-	dir := clienttest.Install(t, "gateway-"+commit, nil, func(dir string) {
-		root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
-		require.NoError(t, err)
-		source, archive := t.TempDir(), filepath.Join(t.TempDir(), "source.tar")
-		clienttest.Command(t, strings.TrimSpace(string(root)), "git", "archive", "--output", archive, commit)
-		clienttest.Command(t, source, "tar", "-xf", archive)
-		clienttest.Command(t, source, "env", "CGO_ENABLED=0", "go", "build", "-buildvcs=false", "-trimpath", "-o", dir+string(os.PathSeparator), "./app/kafka-gateway")
-	})
-	return filepath.Join(dir, "kafka-gateway")
 }
