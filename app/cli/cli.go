@@ -208,7 +208,7 @@ func (o *options) connect(ctx context.Context, opts ...kgo.Opt) (adminClient, er
 	defer cancel()
 	// An attempt holds the TLS and SASL settings and the --command-config properties, and records
 	// what is needed to explain a failure to connect.
-	attempt, err := o.connection.newAttempt()
+	attempt, err := o.connection.newAttempt(ctx)
 	if err != nil {
 		return adminClient{}, err
 	}
@@ -280,7 +280,7 @@ func Connect(ctx context.Context, addresses []string, connection Connection) (*k
 
 // connect is Connect with a wrapper for each connection, which may be nil, and client options.
 func connect(ctx context.Context, addresses []string, connection Connection, wrapConn func(net.Conn) net.Conn, opts ...kgo.Opt) (*kgo.Client, error) {
-	attempt, err := connection.newAttempt()
+	attempt, err := connection.newAttempt(ctx)
 	if err != nil {
 		return nil, err
 	}

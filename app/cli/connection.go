@@ -21,6 +21,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/keystore"
 	"github.com/iggykafka/gateway/internal/util/config"
+	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/parse"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 	"github.com/iggykafka/gateway/security/ssl"
@@ -73,17 +74,18 @@ const (
 type connectionAttempt struct {
 	Connection
 	connectionSettings
-	usedTLS atomic.Bool // a server responded with a TLS handshake, even if the connection failed later
+	network network.Network // nil, except in a simulation
+	usedTLS atomic.Bool     // a server responded with a TLS handshake, even if the connection failed later
 }
 
 // newAttempt reads the connection's files and prepares an attempt. It returns the same errors as
 // [Connection.Settle].
-func (c Connection) newAttempt() (*connectionAttempt, error) {
+func (c Connection) newAttempt(ctx context.Context) (*connectionAttempt, error) {
 	s, err := c.resolve()
 	if err != nil {
 		return nil, err
 	}
-	a := &connectionAttempt{Connection: c, connectionSettings: s}
+	a := &connectionAttempt{Connection: c, connectionSettings: s, network: network.From(ctx)}
 	if s.tls == nil {
 		return a, nil
 	}
@@ -112,6 +114,8 @@ func (a *connectionAttempt) options(wrapConn func(net.Conn) net.Conn) (opts []kg
 		}))
 	case a.tls != nil:
 		opts = append(opts, kgo.DialTLSConfig(a.tls))
+	case a.network != nil:
+		opts = append(opts, kgo.Dialer(a.dial))
 	}
 	if a.connectionSettings.login != nil {
 		opts = append(opts, kgo.SASL(a.connectionSettings.login))
@@ -119,12 +123,14 @@ func (a *connectionAttempt) options(wrapConn func(net.Conn) net.Conn) (opts []kg
 	return opts
 }
 
-func (a *connectionAttempt) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (a *connectionAttempt) dial(ctx context.Context, protocol, address string) (net.Conn, error) {
 	tcp := &net.Dialer{Timeout: dialTimeout}
 	if a.tls == nil {
-		return tcp.DialContext(ctx, network, address)
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		return network.Dial(ctx, a.network, tcp, address)
 	}
-	return (&tls.Dialer{NetDialer: tcp, Config: a.tls}).DialContext(ctx, network, address)
+	return (&tls.Dialer{NetDialer: tcp, Config: a.tls}).DialContext(ctx, protocol, address)
 }
 
 // Settle resolves the connection's settings: it reads their files, and returns the TLS configuration

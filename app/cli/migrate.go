@@ -253,7 +253,7 @@ func (o *migrateOptions) connectSource(ctx context.Context, follow bool, d displ
 		return source, err
 	}
 	d.say("%v", err)
-	attempt, err := o.from.connection.newAttempt()
+	attempt, err := o.from.connection.newAttempt(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/parse"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
@@ -38,7 +39,7 @@ func migrateRun(o *migrateOptions) *cobra.Command {
 				if !run.Follow {
 					return UsageError{errors.New("--admin-listen needs --follow")}
 				}
-				stop, err := serveProgress(listen, run.Progress)
+				stop, err := serveProgress(c.Context(), listen, run.Progress)
 				if err != nil {
 					return err
 				}
@@ -56,8 +57,8 @@ func migrateRun(o *migrateOptions) *cobra.Command {
 }
 
 // serveProgress serves the metrics and readiness of a run over HTTP, until stop is called.
-func serveProgress(address string, p *migrate.Progress) (stop func(), err error) {
-	listener, err := net.Listen("tcp", address)
+func serveProgress(ctx context.Context, address string, p *migrate.Progress) (stop func(), err error) {
+	listener, err := network.Listen(ctx, network.From(ctx), new(net.ListenConfig), address)
 	if err != nil {
 		return nil, fmt.Errorf("--admin-listen: %w", err)
 	}

@@ -15,6 +15,19 @@ type Network interface {
 	Listen(address string) (net.Listener, error)
 }
 
+type contextKey struct{}
+
+// With returns a context that carries n, for commands, which have no injected dependencies.
+func With(ctx context.Context, n Network) context.Context {
+	return context.WithValue(ctx, contextKey{}, n)
+}
+
+// From returns the Network of a context, or nil.
+func From(ctx context.Context) Network {
+	n, _ := ctx.Value(contextKey{}).(Network)
+	return n
+}
+
 // Dial connects through n, or through system if n is nil. Only ctx limits the wait.
 func Dial(ctx context.Context, n Network, system *net.Dialer, address string) (net.Conn, error) {
 	if n != nil {
