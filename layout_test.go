@@ -20,18 +20,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The rules of the house, held by tests. Rooms are folders; imports between
-// them point one way:
+// These tests enforce the repository's layout. Imports point one way:
 //
 //	app, plugins.go → handlers, coordinator/*, core/server → core/dispatch → core/handler, core/wire
 //
-// Tests, and packages that are there for tests (their names end in "test"), may
-// import what they like: they stand outside the house.
+// Tests, and packages that support them (their names end in "test"), may import
+// anything.
 
 const modulePath = "github.com/iggykafka/gateway"
 
-// notForSecurity is what only security/ssl, which wraps connections, and the rooms
-// of Iggy's users, which ask its server, may import of security.
+// notForSecurity lists what most packages in security must not import. The exceptions are
+// security/ssl, which wraps connections, and those for Iggy's users, which query its server.
 var notForSecurity = []string{modulePath + "/core/server/...", modulePath + "/core/backend/embedded/...", modulePath + "/core/backend/iggy/..."}
 
 // schemaLibraries are large, and a program that uses only the gateway's lower packages does without them.
@@ -48,10 +47,10 @@ var features = []string{modulePath + "/internal/feature/..."}
 
 const featuresAreOnTop = "a feature builds on this package; move what both need to internal/common"
 
-// forbidden lists what the packages of a room, its folders included, must not
-// import. A path that ends in "..." stands for the folder and all below it.
+// forbidden lists what the packages in a directory and below it must not
+// import. A path that ends in "..." stands for the directory and all below it.
 var forbidden = []struct {
-	room    string
+	dir     string
 	imports []string
 	because string
 }{
@@ -61,7 +60,7 @@ var forbidden = []struct {
 		"what secures the gateway knows no handler and no frame"},
 	{"security/acls", notForSecurity, "it decides over values"},
 	{"security/authorizer", notForSecurity, "it decides over values"},
-	{"security/audit", notForSecurity, "it writes down values"},
+	{"security/audit", notForSecurity, "it logs values"},
 	{"security/quotas", notForSecurity, "it counts values"},
 	{"security/users", notForSecurity, "it keeps credentials in whatever store there is"},
 	{"security/scram", notForSecurity, "a mechanism sees tokens, and neither connections nor stores"},
@@ -106,7 +105,7 @@ func TestImportsPointOneWay(t *testing.T) {
 		folder := path.Dir(file)
 		for _, imported := range importsOf(t, file) {
 			for _, rule := range forbidden {
-				if !within(folder, rule.room) || strings.HasSuffix(folder, "test") || folder == validationPlugin && rule.because == decodersAreOptional {
+				if !within(folder, rule.dir) || strings.HasSuffix(folder, "test") || folder == validationPlugin && rule.because == decodersAreOptional {
 					continue
 				}
 				for _, pattern := range rule.imports {
@@ -297,8 +296,8 @@ func TestEveryHandlerHasItsFiles(t *testing.T) {
 // goFiles returns every Go file of the repository, with slashes.
 func goFiles(t *testing.T) []string { return files(t, ".go") }
 
-// files returns the files with one of the given endings. What the tests
-// download and what programs write is not part of the house.
+// files returns the files with one of the given endings. It skips what the tests
+// download and what programs write.
 func files(t *testing.T, endings ...string) []string {
 	t.Helper()
 	var found []string
@@ -341,9 +340,9 @@ func importsOf(t *testing.T, file string) []string {
 	return imports
 }
 
-// within reports whether a folder is a room or lies in it.
-func within(folder, room string) bool {
-	return folder == room || strings.HasPrefix(folder, room+"/")
+// within reports whether folder is dir or lies below it.
+func within(folder, dir string) bool {
+	return folder == dir || strings.HasPrefix(folder, dir+"/")
 }
 
 func matches(pattern, imported string) bool {

@@ -1,5 +1,5 @@
-// Command audit is a gateway that writes down who describes consumer groups. It
-// takes the key DescribeGroups over with a handler that wraps the gateway's own.
+// Command audit is a gateway that logs who describes consumer groups. It replaces
+// the DescribeGroups handler with one that wraps the original.
 package main
 
 import (
@@ -11,18 +11,18 @@ import (
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
-	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/handlers/describegroups"
 )
 
 func main() { app.Main(gateway.Plugins(), audit) }
 
-var audit = fx.Module("audit", fx.Provide(func(groups coordinator.Coordinator, log *zap.Logger) handler.Replacement {
-	return handler.Replacement{Handler: audited{describegroups.New(groups), log}}
+var audit = fx.Module("audit", fx.Provide(func(log *zap.Logger) handler.Replacement {
+	return handler.Replace(kmsg.DescribeGroups, func(original handler.Handler) handler.Handler {
+		return audited{original, log}
+	})
 }))
 
-// audited is the handler it holds, with a line in the log before each answer.
+// audited logs each request before the original handler handles it.
 type audited struct {
 	handler.Handler
 	log *zap.Logger

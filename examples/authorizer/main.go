@@ -1,7 +1,7 @@
-// Command authorizer is a gateway in which each team has what begins with its name:
-// whoever logs in as orders may do everything with topics, groups and transactions
-// whose names begin with "orders.", and look at the cluster; who is in no team may
-// do nothing. The configuration chooses it by authorization.authorizer: teams.
+// Command authorizer is a gateway in which each team owns the names with its prefix.
+// The user orders may describe the cluster, and do anything with the topics, groups
+// and transactional IDs that begin with "orders.". A user who is in no team is denied
+// everything. The setting authorization.authorizer: teams selects this authorizer.
 package main
 
 import (
@@ -26,7 +26,7 @@ var module = fx.Module("teams", fx.Provide(func() authorizer.Out {
 	}}
 }))
 
-// teams are the users who may do something.
+// teams lists the users who have any permissions.
 type teams []string
 
 func (t teams) Authorize(ctx context.Context, who security.Requester, op kmsg.ACLOperation, on security.Resource) bool {
@@ -36,8 +36,8 @@ func (t teams) Authorize(ctx context.Context, who security.Requester, op kmsg.AC
 	return strings.HasPrefix(on.Name, who.Principal.Name+".") && t.AuthorizeAny(ctx, who, op, on.Type)
 }
 
-// AuthorizeAny tells who could have something of a type. Numbers that are no
-// operation and no type come from clients, too.
+// AuthorizeAny reports whether the user may use any resource of a type. Clients can
+// send invalid operations and types, which must be denied.
 func (t teams) AuthorizeAny(ctx context.Context, who security.Requester, op kmsg.ACLOperation, on kmsg.ACLResourceType) bool {
 	return ctx.Err() == nil && who.Principal.Type == security.UserType && slices.Contains(t, who.Principal.Name) &&
 		op >= kmsg.ACLOperationRead && op <= kmsg.ACLOperationAlterConfigs &&

@@ -22,7 +22,7 @@ func TestTeams(t *testing.T) {
 	open := gatewaytest.Start(t, module,
 		gatewaytest.Listener("guarded", server.ListenerConfig{Protocol: "SASL_PLAINTEXT"}, &guarded),
 		gatewaytest.Config(func(c *app.Config) {
-			c.Authorization.Authorizer, c.Authorization.SuperUsers = "teams", []string{"User:ANONYMOUS"} // who makes the user
+			c.Authorization.Authorizer, c.Authorization.SuperUsers = "teams", []string{"User:ANONYMOUS"} // creates the user
 		}))
 	users, err := connect(t, open).AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{
 		{User: "orders", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"},

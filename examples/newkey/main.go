@@ -1,6 +1,5 @@
-// Command newkey is a gateway that serves one key more: DescribeDelegationToken
-// (41), which lists the tokens that users hand to others. The handler lives here,
-// outside of the gateway's own folders, and is added by one word in main.
+// Command newkey is a gateway that serves one more API: DescribeDelegationToken
+// (41). The handler is defined here, outside the gateway's module, and main adds it.
 package main
 
 import (
@@ -18,16 +17,16 @@ import (
 
 func main() { app.Main(gateway.Plugins(), tokens) }
 
-// shape describes the request at every version.
-var shape = guard.SchemaOf(new(kmsg.DescribeDelegationTokenRequest))
+// schema describes the request at every version.
+var schema = guard.SchemaOf(new(kmsg.DescribeDelegationTokenRequest))
 
 var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeDelegationTokenResponse, code int16) { r.ErrorCode = code })
 
 var tokens = fx.Module("describedelegationtoken", fx.Provide(func() handler.Out {
-	return handler.Out{Handler: handler.New(1, 3, shape, badRequest, describe)}
+	return handler.Out{Handler: handler.New(1, 3, schema, badRequest, describe)}
 }))
 
-// describe says that there are no tokens, as Kafka does without a key to make them with.
+// describe reports that delegation tokens are disabled, as Kafka does without a secret key.
 func describe(context.Context, handler.Call, *kmsg.DescribeDelegationTokenRequest) (*kmsg.DescribeDelegationTokenResponse, error) {
 	resp := kmsg.NewPtrDescribeDelegationTokenResponse()
 	resp.ErrorCode = kerr.DelegationTokenAuthDisabled.Code

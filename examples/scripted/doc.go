@@ -1,3 +1,3 @@
-// Package scripted is a test that plays the group coordinator itself: what a
-// real client does when its coordinator answers as the script says.
+// Package scripted is a test with a scripted group coordinator. It shows how a real
+// client reacts to the coordinator's responses.
 package scripted

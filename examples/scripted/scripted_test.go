@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/coordinatortest"
 )
 
-// A consumer that is told of a rebalance by its heartbeat joins its group again.
+// A consumer rejoins its group when a heartbeat reports a rebalance.
 func TestConsumerJoinsAgain(t *testing.T) {
 	joins := make(chan coordinator.JoinRequest, 100)
 	fake := &coordinatortest.Fake{

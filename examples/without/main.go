@@ -1,5 +1,5 @@
-// Command without is a gateway that nobody can delete topics from: it leaves the
-// key DeleteTopics (20) out, and its clients see that in ApiVersions.
+// Command without is a gateway on which nobody can delete topics. It omits the
+// DeleteTopics handler (20), so ApiVersions does not advertise that API.
 package main
 
 import (
