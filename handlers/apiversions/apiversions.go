@@ -39,7 +39,8 @@ type Params struct {
 	imports mirror.Served
 }
 
-// NewHandler returns the handler.
+// NewHandler returns the handler. Unlike the handler of [Module], it does not tell "migrate" that
+// the gateway accepts imports. To build on that one, use handler.Replace.
 func NewHandler(p Params) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.ApiVersionsResponse, code int16) { r.ErrorCode = code })
 	return handler.New(minVersion, maxVersion, guard.SchemaOf(new(kmsg.ApiVersionsRequest)), badRequest, server(p).apiVersions,

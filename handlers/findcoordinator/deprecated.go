@@ -7,13 +7,14 @@ import (
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
-// New returns the handler for the given node. It looks for a transaction coordinator in each
-// request's context, and refuses transactional IDs if there is none.
+// New returns the handler for a cluster that consists of a single gateway. It looks for a
+// transaction coordinator in each request's context, and refuses transactional IDs if there is none.
 //
 // Deprecated: Use [NewHandler].
 func New(node *settings.Node) handler.Handler { return NewTransactional(node, nil) }
 
-// NewTransactional returns the handler. If txns is nil, it is like [New].
+// NewTransactional returns the handler for a cluster that consists of a single gateway. If txns is
+// nil, it is like [New].
 //
 // Deprecated: Use [NewHandler].
 func NewTransactional(node *settings.Node, txns transaction.Coordinator) handler.Handler {

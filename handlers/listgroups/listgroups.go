@@ -32,7 +32,8 @@ import (
 // top-level error code.
 var badRequest = handler.InvalidRequest(func(r *kmsg.ListGroupsResponse, code int16) { r.ErrorCode = code })
 
-// New returns the handler for the given coordinator.
+// New returns the handler for the given coordinator. Unlike the handler of [Module], it does not
+// list share groups that have only start offsets. To build on that one, use handler.Replace.
 func New(groups coordinator.Lister) handler.Handler { return lister{groups: groups}.handler() }
 
 func (l lister) handler() handler.Handler {

@@ -18,7 +18,7 @@ type Coordinators struct {
 	Transactions transaction.PendingOffsets
 }
 
-// New is NewCoordinated with the zero Coordinators.
+// New is NewCoordinated with the zero Coordinators. It finds them in each request's context.
 //
 // Deprecated: Use [NewHandler].
 func New(store Store) handler.Handler { return NewCoordinated(store, Coordinators{}) }

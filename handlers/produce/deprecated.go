@@ -6,13 +6,14 @@ import (
 	"github.com/iggykafka/gateway/internal/common/txnapi"
 )
 
-// New returns a handler that finds the transaction coordinator in each request's context.
+// New returns a handler that finds the transaction coordinator in each request's context. It
+// remembers refused batches for a day, whatever the setting for the expiration of producer IDs.
 //
 // Deprecated: Use [NewHandler].
 func New(store Store) handler.Handler { return NewTransactional(store, nil) }
 
 // NewTransactional returns the handler. If txns is nil, it is like [New]. It refuses
-// transactions if the store lacks backend.Transactions.
+// transactions if the store lacks backend.Transactions, and ignores the same setting.
 //
 // Deprecated: Use [NewHandler].
 func NewTransactional(store Store, txns transaction.Coordinator) handler.Handler {
