@@ -18,14 +18,14 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 
 # Only the race detector and confluent-kafka-go need cgo, which recompiles every package above net and slows linking.
 export CGO_ENABLED := 0
-test-race test-race-short test-clients test-scale-out lint-cgo: CGO_ENABLED := 1
+test-race test-race-short test-clients test-scale-out test-replaced lint-cgo: CGO_ENABLED := 1
 
 # All checks, and the programs that tests build, have the same tags, so nothing is compiled twice.
 # synctests lets franz-go run in virtual time, and pebblegozstd spares compiling zstd's C code.
 # `make build` has neither: it builds what is released, and only franz-go's client and its few importers differ.
 TAGS := synctests,pebblegozstd
 test test-system test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out \
-	test-compat simulate mutants lint lint-cgo generate: GOFLAGS += -tags=$(TAGS)
+	test-replaced test-compat simulate mutants lint lint-cgo generate: GOFLAGS += -tags=$(TAGS)
 
 # select names the tests that a target adds to `make test`, or the packages of a tier.
 select = $(or $(shell CGO_ENABLED=0 GOFLAGS='$(GOFLAGS)' $(GO) run ./internal/test/selecttests $(1)),$(error cannot select the tests))
@@ -38,7 +38,7 @@ packages-with = $(sort $(dir $(shell grep -lE '$(1)' $(filter %_test.go,$(SOURCE
 
 .DEFAULT_GOAL := help
 .PHONY: test test-system test-full test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out
-.PHONY: help build dist run test-compat simulate mutants lint lint-cgo generate tidy fuzz bench clean
+.PHONY: help build dist run test-replaced test-compat simulate mutants lint lint-cgo generate tidy fuzz bench clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -131,10 +131,15 @@ test-rust: ## Apache's Rust client against the fake of Iggy 0.10, and through th
 test-stress: ## kill loops, floods and soak tests; uses the real Iggy servers that are named
 	$(TEST) -p 1 -timeout 2h -tags $(TAGS),stress,clients -run '^TestStress' $(call packages-with,^//go:build .*stress)
 
+CLIENTS ?= $(addprefix ./clienttest/,franz sarama kafkago confluent python javascript kcat cli)
+
 # Clients bootstrap from a gateway that is not the controller.
 test-scale-out: ## the client tests against three gateways, on the fake server and the real ones that are named
-	CI=true KAFKA_GATEWAY_TEST_GATEWAYS=3 $(TEST) -p 1 -timeout 2h -tags $(TAGS),stress,clients \
-		$(addprefix ./clienttest/,franz sarama kafkago confluent python javascript kcat cli)
+	CI=true KAFKA_GATEWAY_TEST_GATEWAYS=3 $(TEST) -p 1 -timeout 2h -tags $(TAGS),stress,clients $(CLIENTS)
+
+test-replaced: ## the client tests with every handler replaced by one that delegates, on one gateway and on three
+	CI=true KAFKA_GATEWAY_TEST_REPLACED=true $(TEST) -tags $(TAGS),clients $(CLIENTS)
+	CI=true KAFKA_GATEWAY_TEST_REPLACED=true KAFKA_GATEWAY_TEST_GATEWAYS=3 $(TEST) -p 1 -timeout 2h -tags $(TAGS),clients $(CLIENTS)
 
 simulate: ## run SEEDS seeds (default 200) of the simulator from FIRST on; failures are saved in .cache/simulation
 	$(GO) test -vet=off -c -o .cache/simulation/run ./clienttest/simulation

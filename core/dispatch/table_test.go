@@ -64,6 +64,53 @@ func TestReplacementThatWraps(t *testing.T) {
 	require.Equal(t, inner.Spec().Origin, table.Specs()[0].Origin)
 }
 
+func TestReplaceHandsOverTheOriginal(t *testing.T) {
+	t.Parallel()
+	type wrapper struct{ handler.Handler }
+	original := handler.Direct(dispatchtest.Heartbeat(nil))
+	var handed []handler.Handler
+	replacements := []handler.Handler{handler.Replace(kmsg.Heartbeat, func(h handler.Handler) handler.Handler {
+		handed = append(handed, h)
+		return wrapper{h}
+	}).Handler}
+	table, err := NewTable([]handler.Handler{dispatchtest.Produce(), original}, replacements)
+	require.NoError(t, err)
+	require.Equal(t, wrapper{original}, table.Handler(12))
+
+	// Another gateway may use the same replacement, and must not get the first one's handler.
+	other := handler.Direct(dispatchtest.Heartbeat(nil))
+	_, err = NewTable([]handler.Handler{other}, replacements)
+	require.NoError(t, err)
+	require.Len(t, handed, 2)
+	require.Same(t, original, handed[0])
+	require.Same(t, other, handed[1])
+}
+
+func TestReplaceMistakes(t *testing.T) {
+	t.Parallel()
+	same := func(h handler.Handler) handler.Handler { return h }
+	for name, c := range map[string]struct {
+		replacements []handler.Replacement
+		want         string
+	}{
+		"no such API":  {[]handler.Replacement{handler.Replace(kmsg.Fetch, same)}, `key 1 \(Fetch\): the replacement \S+ replaces nothing`},
+		"nil function": {[]handler.Replacement{handler.Replace(kmsg.Heartbeat, nil)}, "the replacement nil function must return a handler"},
+		"nil result": {[]handler.Replacement{handler.Replace(kmsg.Heartbeat, func(handler.Handler) handler.Handler { return nil })},
+			`TestReplaceMistakes\S+ must return a handler for this API`},
+		"another API": {[]handler.Replacement{handler.Replace(kmsg.Heartbeat, func(handler.Handler) handler.Handler { return dispatchtest.Produce() })},
+			`key 12 \(Heartbeat\): .* must return a handler for this API`},
+		"two": {[]handler.Replacement{handler.Replace(kmsg.Heartbeat, same), {Handler: dispatchtest.Heartbeat(nil)}}, "more than one replacement"},
+	} {
+		var replacements []handler.Handler
+		for _, r := range c.replacements {
+			replacements = append(replacements, r.Handler)
+		}
+		_, err := NewTable([]handler.Handler{dispatchtest.Heartbeat(nil), dispatchtest.Produce()}, replacements)
+		require.Error(t, err, name)
+		require.Regexp(t, c.want, err.Error(), name)
+	}
+}
+
 // answering returns a Heartbeat handler that responds with an error code.
 func answering(code func(*kmsg.HeartbeatRequest) int16) handler.Handler {
 	return dispatchtest.Heartbeat(

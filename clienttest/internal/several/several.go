@@ -2,6 +2,8 @@
 //
 // KAFKA_GATEWAY_TEST_GATEWAYS=3 has the client tests use three wherever they would start one. The
 // first has the node ID 1 and is the controller. Clients bootstrap from the last.
+//
+// KAFKA_GATEWAY_TEST_REPLACED=true replaces all their handlers with ones that delegate.
 package several
 
 import (
@@ -18,9 +20,13 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/test/replacetest"
 )
 
-const countVar = "KAFKA_GATEWAY_TEST_GATEWAYS"
+const (
+	countVar    = "KAFKA_GATEWAY_TEST_GATEWAYS"
+	replacedVar = "KAFKA_GATEWAY_TEST_REPLACED"
+)
 
 // Count returns how many gateways the client tests use.
 func Count(t testing.TB) int {
@@ -32,6 +38,9 @@ func Count(t testing.TB) int {
 	require.True(t, err == nil && n > 0, "%s is %q, and must be a positive number", countVar, text)
 	return n
 }
+
+// Replaced reports whether the gateways' handlers are replaced, which turns off fetch sessions.
+func Replaced() bool { return os.Getenv(replacedVar) == "true" }
 
 // Reserve returns an address for each gateway but the last. There is none if Count is 1.
 func Reserve(t testing.TB) (others []string) {
@@ -52,6 +61,9 @@ func SecretFile(t testing.TB) string {
 // same options, and start before the one whose address it returns.
 func Start(t testing.TB, others []string, opts ...gatewaytest.Option) (addr string) {
 	t.Helper()
+	if Replaced() {
+		opts = append(slices.Clip(opts), replacetest.Module(replacetest.Table(t)), gatewaytest.Config(replacetest.AllowImports))
+	}
 	if len(others) == 0 {
 		return gatewaytest.Start(t, opts...)
 	}

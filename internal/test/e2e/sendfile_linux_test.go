@@ -87,6 +87,9 @@ func TestSendfile(t *testing.T) {
 		"replacement": {fx.Provide(func(b backend.Backend, limits settings.Fetch) handler.Replacement {
 			return handler.Replacement{Handler: wrappedHandler{fetch.New(b, limits)}}
 		}), 12, 0, 0},
+		"replacement of the original": {fx.Provide(func() handler.Replacement {
+			return handler.Replace(kmsg.Fetch, func(original handler.Handler) handler.Handler { return wrappedHandler{original} })
+		}), 12, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var store backend.Backend

@@ -127,6 +127,11 @@ func TestMiddlewareRemovesAFetchedPartition(t *testing.T) {
 	client.roundTrip(7)
 }
 
+// replacing replaces the handler of an API with what build returns for it.
+func replacing(key kmsg.Key, build func(handler.Handler) handler.Handler) fx.Option {
+	return fx.Provide(func() handler.Replacement { return handler.Replace(key, build) })
+}
+
 // Code that predates sessions may rely on every request listing all of its partitions.
 func TestWrappedFetchHandlerHasNoSessions(t *testing.T) {
 	t.Parallel()
@@ -141,8 +146,20 @@ func TestWrappedFetchHandlerHasNoSessions(t *testing.T) {
 		option  fx.Option
 		session bool
 	}{
-		"the handler itself":  {replace(func(h handler.Handler) handler.Handler { return h }), true},
-		"a wrapper":           {replace(wrap), false},
+		"the handler itself": {replace(func(h handler.Handler) handler.Handler { return h }), true},
+		"a wrapper":          {replace(wrap), false},
+		"a handler that delegates": {replace(func(h handler.Handler) handler.Handler {
+			return handler.New(4, 18, h.Spec().Shape, handler.CloseConnection,
+				func(ctx context.Context, call handler.Call, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+					resp, err := h.Handle(ctx, call, req)
+					return resp.(*kmsg.FetchResponse), err
+				})
+		}), false},
+		"the original":              {replacing(kmsg.Fetch, func(h handler.Handler) handler.Handler { return h }), true},
+		"a wrapper of the original": {replacing(kmsg.Fetch, wrap), false},
+		"dispatch.Middleware for other APIs": {fx.Provide(func() dispatch.Wrap {
+			return dispatch.Wrap{Middleware: func(h handler.Handler) handler.Handler { return h }}
+		}), true},
 		"dispatch.Middleware": {fx.Provide(func() dispatch.Wrap { return dispatch.Wrap{Middleware: wrap} }), false},
 	} {
 		req := kmsg.NewPtrFetchRequest()
