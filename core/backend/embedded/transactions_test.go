@@ -168,7 +168,7 @@ func TestTransactionEndsOnFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := newSmallDisk(100 << 20)
 	b := boxOn(t, disk)
-	p := newTopic(b, "t")
+	p := newTopic(b, "t", "retention.ms", "-1") // the test records are old
 	transact(b, p, recordtest.Values("a").From(7, 0, 0))
 	disk.setFree(16 << 20)
 	require.NoError(t, b.store.Tick())
@@ -235,5 +235,58 @@ func TestLiveBackupWithTransactions(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// The producer keeps its epoch, so only the index or the damage shows that a marker is missing.
+func TestLostAbortMarkerCommitsNothing(t *testing.T) {
+	t.Parallel()
+	for _, last := range []bool{false, true} {
+		for _, metadata := range []string{"kept", "rebuilt"} {
+			t.Run(fmt.Sprintf("last=%v/%s", last, metadata), func(t *testing.T) {
+				t.Parallel()
+				b := newBox(t, nil, embedded.DefaultConfig())
+				p := newTopic(b, "t")
+				file := segmentPath(b, p, "0")
+				transact(b, p, recordtest.Values("aborted").From(7, 0, 0))
+				mark(b, p, 7, 0, abortMarker)
+				markerEnd := len(contents(t, b.fs, "/data")[file])
+				var want []string
+				if put(b, p, recordtest.Values("plain")); !last {
+					transact(b, p, recordtest.Values("committed").From(7, 0, 1))
+					mark(b, p, 7, 0, commitMarker)
+					want = []string{"committed"}
+				}
+				b.close()
+				edit(t, b.fs, file, func(data []byte) []byte { data[markerEnd-1]++; return data })
+				if metadata == "rebuilt" {
+					require.NoError(t, b.fs.RemoveAll("/data/meta"))
+				}
+				repair(b)
+				mark(b, p, 7, 0, commitMarker)
+				for range 2 {
+					require.Equal(t, append([]string{"plain"}, want...), committedValues(b, p))
+					b.reopen()
+				}
+			})
+		}
+	}
+}
+
+func TestMarkerLostWithTheEndOfTheLogKeepsItsOutcome(t *testing.T) {
+	t.Parallel()
+	for commit, want := range map[bool]string{commitMarker: "first", abortMarker: "second"} {
+		b := newBox(t, nil, embedded.DefaultConfig())
+		p := newTopic(b, "t")
+		file := segmentPath(b, p, "0")
+		transact(b, p, recordtest.Values("first").From(7, 0, 0))
+		size := len(contents(t, b.fs, "/data")[file])
+		mark(b, p, 7, 0, commit)
+		b.close()
+		edit(t, b.fs, file, func(data []byte) []byte { return data[:size] })
+		b.open()
+		transact(b, p, recordtest.Values("second").From(7, 0, 1))
+		mark(b, p, 7, 0, !commit)
+		require.Equal(t, []string{want}, committedValues(b, p))
 	}
 }

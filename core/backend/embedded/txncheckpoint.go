@@ -2,7 +2,10 @@ package embedded
 
 import (
 	"context"
+	"math"
 	"slices"
+
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
@@ -18,9 +21,9 @@ import (
 //
 //   - The log ends at or after the checkpoint, as after kill -9. Recovery loads the saved index and
 //     applies the batches that follow it.
-//   - The log ends before the checkpoint, as after a power failure. If a commit or abort marker was
-//     lost, its transaction is open again, but the saved index no longer knows where it began.
-//     Recovery rebuilds the index by reading the log from a rewind point (see rewindPoint).
+//   - The log ends before the checkpoint, as after a power failure. Recovery rebuilds the index
+//     by reading the log from a rewind point (see rewindPoint). A transaction keeps the outcome that
+//     the saved index has, even if its marker is lost.
 //   - The files do not match the checkpoint, as after some restores from a backup. Recovery then
 //     reads the whole log. It detects this case if the log has old records whose transactions the
 //     index has dropped, ends before the rewind point, or has other versions of compacted segments.
@@ -118,23 +121,46 @@ func (r *recovery) recoverTransactions() (changed bool, _ error) {
 	rewind, now := rewindPoint{saved.rewind.end, min(saved.rewind.from, p.next)}, p.clock.ms()
 	// replayAll is the third case in the comment at the top of this file. r.substitute lists the
 	// compacted segments whose file is a different version from the one that the metadata names.
-	replayAll := p.next < rewind.end || p.start < saved.trimmed || len(r.substitute) > 0
+	covered := saved.next
+	replayAll := p.start < saved.trimmed || len(r.substitute) > 0
+	if replayAll {
+		covered = 0 // the log may have aborted transactions that the index has dropped
+	}
+	replayAll = replayAll || p.next < rewind.end
+	// The lost offsets from first up to next may have had markers that the saved index lacks.
+	lost := func(first, next int64) {
+		if next <= covered {
+			return
+		}
+		for id := range index.Settle(txnindex.Loss{At: first}) {
+			p.log.Warn("a transaction is open where a partition has lost records; it is aborted and its producer is fenced, unless the coordinator can prove a commit",
+				zap.String("topic", p.topic.name), zap.Int32("partition", p.index), zap.Int64("producer_id", id), zap.Int64("offset", first))
+		}
+	}
 	if replayAll {
 		rewind = rewindPoint{from: p.start}
 	}
 	if replayAll || p.next < saved.next {
-		err = index.Rebuild(p.next, now, func(apply func(*record.Batch)) error { return r.replay(rewind.from, apply) })
+		err = index.Rebuild(p.next, covered, now, func(apply func(*record.Batch)) error { return r.replay(rewind.from, apply, lost) })
 	} else {
-		err = r.replay(saved.next, func(b *record.Batch) { index.Apply(b, now) })
+		err = r.replay(saved.next, func(b *record.Batch) { index.Apply(b, now) }, lost)
+	}
+	if p.next < saved.next {
+		lost(p.next, math.MaxInt64)
 	}
 	p.txns = &transactions{Index: index, trimmed: saved.trimmed, rewinds: []rewindPoint{rewind}}
 	return replayAll || p.next != saved.next, err
 }
 
-// replay calls apply, in order, for each intact batch that ends at or after the offset from.
-func (r *recovery) replay(from int64, apply func(*record.Batch)) error {
+// replay calls apply, in order, for each intact batch that ends at or after the offset from. It
+// calls lost for damaged bytes, and for the offsets of a segment that is short or missing.
+func (r *recovery) replay(from int64, apply func(*record.Batch), lost func(first, next int64)) error {
 	p := r.p
-	for _, g := range p.segments[p.segmentIndexFor(from):] {
+	for i := p.segmentIndexFor(from); i < len(p.segments); i++ {
+		g := p.segments[i]
+		if i > 0 && p.segments[i-1].next < g.base {
+			lost(p.segments[i-1].next, g.base)
+		}
 		if g.next <= from {
 			continue
 		}
@@ -147,7 +173,7 @@ func (r *recovery) replay(from int64, apply func(*record.Batch)) error {
 				apply(b)
 			}
 			return nil
-		}, func(*damage) {}) // damaged bytes are skipped
+		}, func(d *damage) { lost(d.first, d.next) })
 		if err != nil {
 			return err
 		}

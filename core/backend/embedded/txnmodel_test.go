@@ -35,7 +35,7 @@ type txnRecord struct {
 	offset     int64
 	key, value string
 	producer   int64
-	marker     int64 // offset; 0 while the transaction is open
+	marker     int64 // offset; 0 while the transaction is open, and -1 if only its outcome is left
 	committed  bool
 }
 
@@ -83,9 +83,17 @@ func (m *txnModel) losePower() {
 	m.opts.BootID = func() string { return boot }
 	bounds := txntest.Stable(m, m.open(), m.p).Bounds // Start moves if the only file is lost
 	m.written = slices.DeleteFunc(m.written, func(r *txnRecord) bool { return r.offset < bounds.Start || r.offset >= bounds.End })
+	open, err := m.store.OpenTransactions(m.Context())
+	require.NoError(m, err)
 	for _, r := range m.written {
-		if r.marker >= bounds.End {
+		// A lost marker keeps its effect if the checkpoint has it.
+		reopened := slices.ContainsFunc(open, func(p backend.TransactionalProducer) bool {
+			return p.ProducerID == r.producer && p.FirstOffset <= r.offset
+		})
+		if r.marker >= bounds.End && reopened {
 			r.marker, r.committed = 0, false
+		} else if r.marker >= bounds.End {
+			r.marker = -1
 		}
 	}
 	m.check()

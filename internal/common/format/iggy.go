@@ -30,3 +30,6 @@ var (
 // BatchEnd is the format of the checkpoint of a partition that stores whole batches. It is written
 // only with journal record version 4.
 var BatchEnd = Format{"batch checkpoint", 1, textPrefix}
+
+// LostMarkers is the format of what a partition knew of its transactions when it lost records.
+var LostMarkers = Format{"outcomes of transactions at a loss", 1, textPrefix}

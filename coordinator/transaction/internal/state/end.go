@@ -102,8 +102,11 @@ func (s *State) OrphanMarker(p transaction.Producer, partition transaction.Parti
 	}
 	// An orphan is aborted, unless it is known to be the transaction that last committed. Only
 	// transaction version 2 can prove that, because each transaction has its own epoch.
-	commit := s != nil && s.Phase == transaction.CompleteCommit && p == s.Previous
-	return Marker{Producer: p, Commit: commit}, true
+	if s != nil && s.Phase == transaction.CompleteCommit && p == s.Previous {
+		p.Epoch++ // as in the lost marker, which shows the partition that this one is no later transaction's
+		return Marker{Producer: p, Commit: true, Bumped: true}, true
+	}
+	return Marker{Producer: p}, true
 }
 
 func (s *State) isComplete() bool {

@@ -65,20 +65,31 @@ func (x *Index) setAborted(all []backend.AbortedTransaction) {
 }
 
 // Rebuild finds the open transactions again, in a log that now ends at end. Transactions
-// that were aborted before end stay aborted, even if their marker is lost. After an error,
-// the index must not be used.
+// that have ended keep their outcome, even if their marker is lost. The index must have every
+// aborted transaction of the log before covered. After an error, the index must not be used.
 //
 // scan must pass apply the batches of the log, in order. It may start at the log start
 // offset, or at what FirstUnstable returned at any time when the log ended at or
 // before end.
-func (x *Index) Rebuild(end, now int64, scan func(apply func(*record.Batch)) error) error {
-	x.forget(func(a backend.AbortedTransaction) bool { return a.MarkerOffset >= end })
-	known := x.aborted
+func (x *Index) Rebuild(end, covered, now int64, scan func(apply func(*record.Batch)) error) error {
+	x.forget(func(a backend.AbortedTransaction) bool { return a.FirstOffset >= end })
+	known, before := x.aborted, x.producers
+	for i := range known {
+		if a := &known[i]; a.MarkerOffset >= end {
+			a.MarkerOffset = end - 1
+			x.markChanged(a.FirstOffset, new(*a))
+		}
+	}
 	x.producers, x.open, x.aborted, x.instance = nil, nil, nil, 0
 	find := backend.Stable{Aborted: known}.AbortFinder()
 	err := scan(func(b *record.Batch) {
-		if _, aborted := find(b.ProducerID, b.BaseOffset); b.Control() || !aborted {
+		p := before[b.ProducerID]
+		wasOpen := p.isOpen() && b.BaseOffset >= p.first
+		if _, aborted := find(b.ProducerID, b.BaseOffset); b.Control() || !aborted && (wasOpen || b.BaseOffset >= covered) {
 			x.Apply(b, now)
+		}
+		if again := x.producers[b.ProducerID]; wasOpen && again.isOpen() && again.first == p.first {
+			again.doubtBefore = max(again.doubtBefore, p.doubtBefore)
 		}
 	})
 	x.setAborted(slices.Concat(known, x.aborted))

@@ -47,6 +47,9 @@ func (x *Index) Guard(w backend.TransactionalWrite, now int64) (backend.Guard, e
 		return backend.Guard{}, err
 	}
 	p := x.producer(w.ProducerID, now)
+	if err := p.checkDoubt(w); err != nil {
+		return backend.Guard{}, err
+	}
 	if !p.isOpen() {
 		p.since = now
 	}
@@ -113,6 +116,7 @@ func (x *Index) CheckMarker(m backend.Marker, now int64) (record.Batch, error) {
 	if err := x.checkProducer(m.ProducerID, m.ProducerEpoch); err != nil {
 		return record.Batch{}, err
 	}
+	m = x.Resolve(m)
 	switch p := x.producers[m.ProducerID]; {
 	case p == nil:
 	case m.EpochPerTransaction && p.isOpen() && m.ProducerEpoch == p.epoch && p.epoch != math.MaxInt16:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -17,14 +18,22 @@ import (
 // first offset and time, all big-endian.
 const producerSize = 8 + 2 + 4 + 8 + 8
 
+// doubtEpoch is stored in place of the coordinator epoch of a transaction in doubt. To releases up to
+// 0.5.0, it is an epoch that fences no coordinator.
+const doubtEpoch = -2
+
 var errProducers = errors.New("invalid transactional producer state")
 
 // AppendProducers appends the encoded producers to b. The backend adds a version marker.
 func (x *Index) AppendProducers(b []byte) []byte {
 	for _, p := range x.logged() {
+		coordinatorEpoch := p.coordinatorEpoch
+		if p.inDoubt() {
+			coordinatorEpoch = doubtEpoch
+		}
 		b = binary.BigEndian.AppendUint64(b, uint64(p.id))
 		b = binary.BigEndian.AppendUint16(b, uint16(p.epoch))
-		b = binary.BigEndian.AppendUint32(b, uint32(p.coordinatorEpoch))
+		b = binary.BigEndian.AppendUint32(b, uint32(coordinatorEpoch))
 		b = binary.BigEndian.AppendUint64(b, uint64(p.first))
 		b = binary.BigEndian.AppendUint64(b, uint64(p.since))
 	}
@@ -62,6 +71,9 @@ func Restore(producers []byte, aborted []backend.AbortedTransaction) (Index, err
 		}
 		if p.id <= previous || p.epoch < 0 || p.first < none {
 			return Index{}, errProducers
+		}
+		if p.coordinatorEpoch == doubtEpoch && p.isOpen() {
+			p.coordinatorEpoch, p.doubtBefore = none, math.MaxInt64
 		}
 		x.producers[p.id], previous = p, p.id
 		if p.isOpen() {

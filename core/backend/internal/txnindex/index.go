@@ -13,7 +13,7 @@
 //
 // The log is the truth. A backend stores the index as a checkpoint, and after a crash
 // applies the batches that follow the checkpoint. If the log has lost batches that the
-// checkpoint knows, it calls [Index.Rebuild].
+// checkpoint knows, it calls [Index.Rebuild], or [Index.Loss] and [Index.Settle].
 package txnindex
 
 import (
@@ -53,6 +53,8 @@ type producer struct {
 	guard            guard
 	// bumped is EpochPerTransaction of the marker that is being written. The log does not hold it.
 	bumped bool
+	// doubtBefore is 0, or the offset of a loss that may include the open transaction's marker.
+	doubtBefore int64
 }
 
 func (p *producer) isOpen() bool { return p != nil && p.first != none }
@@ -66,6 +68,9 @@ func (x *Index) Apply(b *record.Batch, now int64) {
 	if b.Control() {
 		if m, ok := b.Marker(); ok {
 			p := x.producer(m.ProducerID, now)
+			if m.Commit && m.ProducerEpoch == p.epoch && p.inDoubt() {
+				x.abortDoubted(p, b.BaseOffset)
+			}
 			// A commit raises the epoch by at most one. A higher one is of a later transaction,
 			// so the log has lost the marker of the open one.
 			x.end(p, m.Commit && int(m.ProducerEpoch) <= int(p.epoch)+1, b.BaseOffset)
@@ -101,7 +106,7 @@ func (x *Index) end(p *producer, commit bool, marker int64) {
 		x.aborted = append(x.aborted, a)
 		x.markChanged(a.FirstOffset, &a)
 	}
-	p.first = none
+	p.first, p.doubtBefore = none, 0
 }
 
 // FirstUnstable returns the first offset of the oldest open transaction, or end if that

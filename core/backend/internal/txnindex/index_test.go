@@ -71,7 +71,7 @@ func TestLostAbortMarker(t *testing.T) {
 			x.Apply(test.log[0], 0)
 			x.Apply(marker(1, 7, 0, false), 0)
 		}
-		require.NoError(t, x.Rebuild(4, 0, func(apply func(*record.Batch)) error {
+		require.NoError(t, x.Rebuild(4, 0, 0, func(apply func(*record.Batch)) error {
 			for _, b := range test.log {
 				apply(b)
 			}

@@ -25,6 +25,22 @@ type model struct {
 	// floors holds what FirstUnstable returned, by the log end offset at the time.
 	floors []int64
 	stored map[int64]backend.AbortedTransaction // by first offset
+	// lost says of the batches whose marker is lost whether it was a commit.
+	lost map[*record.Batch]bool
+}
+
+// outcome returns how the transaction of the batch at an offset has ended.
+func (m *model) outcome(offset int) (commit, ended bool) {
+	b := m.log[offset]
+	if commit, ended = m.lost[b]; ended {
+		return commit, true
+	}
+	j := slices.IndexFunc(m.log[offset:], func(c *record.Batch) bool { return c.Control() && c.ProducerID == b.ProducerID })
+	if j < 0 {
+		return false, false
+	}
+	marker, _ := m.log[offset+j].Marker()
+	return marker.Commit, true
 }
 
 func (m *model) end() int64 { return int64(len(m.log)) }
@@ -79,8 +95,14 @@ func (m *model) truncate() {
 	}
 	end := max(m.start, m.end()-1-m.rng.Int64N(8))
 	from := m.floors[max(0, end-m.rng.Int64N(8))]
+	for i, b := range m.log {
+		if commit, ended := m.outcome(i); ended {
+			m.lost[b] = commit
+		}
+	}
+	covered := m.end()
 	m.log, m.floors = m.log[:end], m.floors[:end]
-	require.NoError(m, m.index.Rebuild(end, 0, func(apply func(*record.Batch)) error {
+	require.NoError(m, m.index.Rebuild(end, covered, 0, func(apply func(*record.Batch)) error {
 		for _, b := range m.log[from:] {
 			apply(b)
 		}
@@ -99,12 +121,12 @@ func (m *model) check() {
 		if b.Control() {
 			continue
 		}
-		j := slices.IndexFunc(m.log[i:], func(c *record.Batch) bool { return c.Control() && c.ProducerID == b.ProducerID })
-		if j < 0 {
+		commit, ended := m.outcome(i)
+		if !ended {
 			lastStable = max(b.BaseOffset, m.start)
 			break
 		}
-		if marker, _ := m.log[i+j].Marker(); marker.Commit && b.BaseOffset >= m.start {
+		if commit && b.BaseOffset >= m.start {
 			committed = append(committed, fmt.Sprint(b.BaseOffset))
 		}
 	}
@@ -122,7 +144,7 @@ func (m *model) check() {
 func TestModel(t *testing.T) {
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			m := &model{T: t, rng: rand.New(rand.NewPCG(seed, 0)), stored: map[int64]backend.AbortedTransaction{}}
+			m := &model{T: t, rng: rand.New(rand.NewPCG(seed, 0)), stored: map[int64]backend.AbortedTransaction{}, lost: map[*record.Batch]bool{}}
 			for range 150 {
 				switch id, n := m.rng.Int64N(4), m.rng.IntN(30); {
 				case n < 16:

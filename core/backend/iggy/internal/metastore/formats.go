@@ -33,7 +33,9 @@ var formats = map[string]format.Format{
 }
 
 // suffixFormats has those whose keys continue a partition's key of KeyIncarnation.
-var suffixFormats = map[string]format.Format{suffixLineage: format.Lineage, suffixMarker: format.DeferredMarker, suffixBatchEnd: format.BatchEnd}
+var suffixFormats = map[string]format.Format{
+	suffixLineage: format.Lineage, suffixMarker: format.DeferredMarker, suffixBatchEnd: format.BatchEnd, suffixLost: format.LostMarkers,
+}
 
 // CheckFormat returns an error that names the value if a newer version has written it.
 // Group states are opaque here. The coordinator that saved them checks them.

@@ -75,7 +75,11 @@ func PartitionKey(prefix string, p backend.Partition) string {
 const (
 	suffixLineage = "l" // → the messages by which the log is recognized, and a loss that nobody has accepted
 	suffixMarker  = "m" // producer id → a transaction marker that waits for the topic to return
+	suffixLost    = "t" // → the outcomes of transactions whose markers an accepted loss may include
 )
+
+// LostMarkersKey returns the key of a partition's list of txnindex.Loss.
+func LostMarkersKey(p backend.Partition) string { return PartitionKey(KeyIncarnation, p) + suffixLost }
 
 // LineageKey returns the key of a partition's bounds.Lineage.
 func LineageKey(p backend.Partition) string { return PartitionKey(KeyIncarnation, p) + suffixLineage }

@@ -253,8 +253,8 @@ func TestCorruptCheckpointIsRebuiltFromTheLog(t *testing.T) {
 	}
 }
 
-// A lost marker reopens its transaction, and must not apply to the records that reuse offsets.
-func TestTruncationReopensTransactions(t *testing.T) {
+// A lost marker still decides its transaction, and must not apply to the records that reuse offsets.
+func TestTruncationKeepsOutcomes(t *testing.T) {
 	t.Parallel()
 	for _, running := range []bool{true, false} {
 		f := newTxnFakes(t, func(f *fakes) { f.cfg.AcceptTruncation = true })
@@ -273,15 +273,16 @@ func TestTruncationReopensTransactions(t *testing.T) {
 		} else {
 			f.kill()
 		}
-		require.EqualValues(t, 2, f.stable().LastStable)
+		require.EqualValues(t, 4, f.stable().LastStable)
+		f.transact(7, 2, "c")
 		f.mark(7, true)
 		for range 2 {
-			require.Equal(t, []string{"a", "b"}, f.committed())
+			require.Equal(t, []string{"c"}, f.committed())
 			f.kill()
 			f.stable()
 			f.checkpoint()
 		}
-		require.Equal(t, 1, f.journal.Keys(metastore.KeyAborted))
+		require.Equal(t, 2, f.journal.Keys(metastore.KeyAborted))
 	}
 }
 

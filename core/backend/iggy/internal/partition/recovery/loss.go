@@ -202,7 +202,7 @@ func (r *Loss) CheckLoss(ctx context.Context, at message.Mark, length message.Po
 	r.Bounds.Checkpoint.Rewind(end)
 	r.Bounds.Checkpoint.MarkSaved(end)
 	// Nothing that hides offsets may apply to the records that will get them.
-	changes := slices.Concat(r.Bounds.Hidden.Truncate(at, length), r.Txns.Invalidation(), r.Bounds.TailChanges(at))
+	changes := slices.Concat(r.Bounds.Hidden.Truncate(at, length), r.Txns.LossChanges(loss, true), r.Bounds.TailChanges(at))
 	return r.Partition.Meta.Commit(ctx, append(changes, r.Bounds.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Bounds.EndChange(end)))
 }
 

@@ -53,7 +53,7 @@ func Load(who *part.Identity, b *bounds.Tracker, settings *Settings) *Index {
 	if err == nil {
 		t.index, err = txnindex.Restore(c.Producers, aborted)
 	}
-	t.usedAt, t.saved.exists = t.Now(), true
+	t.usedAt, t.saved.exists, t.compactedEnd = t.Now(), true, b.Hidden.Compacted.Load().End()
 	// The index has forgotten the aborted records that a corrupt compaction state used to hide.
 	if _, compacted := t.who.Meta.Get(t.who.Key(metastore.KeyCompacted)); err != nil || compacted && t.bounds.Hidden.Compacted.Load() == nil {
 		t.who.Log.Error("ignoring the stored transactions of a partition; its whole log is read to find them", zap.Error(err))
@@ -62,6 +62,7 @@ func Load(who *part.Identity, b *bounds.Tracker, settings *Settings) *Index {
 	}
 	t.active, t.covered = c.Active, c.Covered
 	t.saved = progress{exists: true, active: c.Active, covered: c.Covered, unknown: true}
+	t.loadLosses()
 	b.RequireOffset(c.Covered) // a log that ends before it has lost records
 	return t
 }
@@ -69,19 +70,15 @@ func Load(who *part.Identity, b *bounds.Tracker, settings *Settings) *Index {
 // startOver makes the index apply the whole log, if that has ever had transactions.
 func (t *Index) startOver() {
 	if t.saved.exists {
-		t.index, t.active, t.covered, t.compacted = txnindex.Index{}, true, 0, nil
+		t.index, t.active, t.covered, t.compacted, t.compactedEnd, t.written = txnindex.Index{}, true, 0, nil, 0, false
 		t.saved = progress{exists: true, stale: true, unknown: true, invalid: true}
+		t.loadLosses()
 	}
 }
 
-// Invalidation returns the change that makes a later gateway apply the whole log.
-func (t *Index) Invalidation() []journal.Change {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !t.saved.exists {
-		return nil
-	}
-	return []journal.Change{metastore.SetTransactions(t.who.ID, metastore.TransactionCheckpoint{Active: true})}
+// invalidation returns the change that makes a later gateway apply the whole log.
+func (t *Index) invalidation() journal.Change {
+	return metastore.SetTransactions(t.who.ID, metastore.TransactionCheckpoint{Active: true})
 }
 
 // BetweenCheckpoints calls do while no checkpoint is being stored. One from before a truncation must
@@ -139,7 +136,7 @@ func (t *Index) saveLocked(ctx context.Context) error {
 	// it covers, and a checkpoint that is invalid is replaced before they change.
 	changes := append(metastore.ChangeAborted(t.who.ID, added, removed), metastore.SetTransactions(t.who.ID, c))
 	if before.invalid {
-		changes = slices.Concat(t.Invalidation(), changes)
+		changes = slices.Insert(changes, 0, t.invalidation())
 	}
 	ctx, cancel := t.who.Meta.WithTimeout(ctx)
 	defer cancel()
@@ -157,7 +154,7 @@ func (t *Index) saveLocked(ctx context.Context) error {
 func (t *Index) shrinkIndex() {
 	t.index.Trim(t.bounds.Visible().Start)
 	if state := t.bounds.Hidden.Compacted.Load(); state != t.compacted {
-		t.compacted = state
+		t.compacted, t.compactedEnd = state, max(t.compactedEnd, state.End())
 		hidden := state.Cursor(0)
 		t.index.Hide(hidden.Hides)
 	}

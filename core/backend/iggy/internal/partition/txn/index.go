@@ -62,9 +62,15 @@ type Index struct {
 	// sending is true while the writer has a request in flight, which it will apply itself.
 	sending bool
 	usedAt  time.Time // of the last transactional send, or of the start
-	// compacted is the compaction state by which the index was last shrunk.
-	compacted *cleaner.State
-	saved     progress
+	// written is true once the writer has found the index at the end of the log.
+	written bool
+	// losses are the accepted ones that the index has not passed.
+	losses []txnindex.Loss
+	// compacted is the compaction state by which the index was last shrunk. It has forgotten no
+	// aborted transaction whose marker is at or after compactedEnd.
+	compacted    *cleaner.State
+	compactedEnd int64
+	saved        progress
 }
 
 // Stable returns the decided part of the log, without a request.
@@ -124,8 +130,10 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Forma
 		valid := t.bounds.TruncationCount() == truncations
 		if valid && next > t.covered {
 			if t.covered = next; b != nil {
+				t.settle(b.BaseOffset)
 				t.index.Apply(b, storedAt)
 			}
+			t.settle(next)
 		}
 		return valid
 	}
@@ -157,6 +165,9 @@ func (t *Index) Admit(b *record.Batch, marker *backend.Marker, guard backend.Gua
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if marker != nil {
+		if t.index.Resolve(*marker) != *marker {
+			return false, fmt.Errorf("%w: the log has lost records since the marker was queued", backend.ErrUnavailable)
+		}
 		_, err = t.index.CheckMarker(*marker, now)
 		return false, err
 	}
@@ -184,7 +195,7 @@ func (t *Index) InTransaction(producerID int64) bool {
 // request is transactional, it makes sure that the journal has the partition as active.
 func (t *Index) BeginRequest(ctx context.Context, base int64, transactional bool) error {
 	t.mu.Lock()
-	if t.sending = true; transactional {
+	if t.sending, t.written = true, true; transactional {
 		t.usedAt = t.Now()
 	}
 	announced := t.saved.active

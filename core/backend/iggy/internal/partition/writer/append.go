@@ -54,26 +54,28 @@ type Lookup func(context.Context, backend.Partition) (*Writer, error)
 
 // Append queues batches at their writers, and waits for their results.
 func Append(ctx context.Context, writerOf Lookup, batches []backend.Append) []backend.Appended {
-	return appendAll(ctx, len(batches), func(b *pending) error { return writerOf.enqueue(ctx, b, &batches[b.index]) })
+	return appendAll(ctx, len(batches), func(b *pending) error {
+		w, err := writerOf(ctx, batches[b.index].Partition)
+		if err != nil {
+			return err
+		}
+		return w.enqueue(ctx, b, &batches[b.index])
+	})
 }
 
 // AppendMarkers is Append for transaction markers, which get a timestamp in ms.
 func AppendMarkers(ctx context.Context, writerOf Lookup, markers []backend.Marker, ms int64) []backend.Appended {
 	return appendAll(ctx, len(markers), func(b *pending) error {
-		m := markers[b.index]
+		w, err := writerOf(ctx, markers[b.index].Partition)
+		if err != nil {
+			return err
+		}
+		m := w.Txns.Resolve(markers[b.index])
 		b.marker = &m
-		return writerOf.enqueue(ctx, b, &backend.Append{Partition: m.Partition, Batch: record.Marker{
+		return w.enqueue(ctx, b, &backend.Append{Partition: m.Partition, Batch: record.Marker{
 			ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Commit,
 		}.Batch(ms)})
 	})
-}
-
-func (writerOf Lookup) enqueue(ctx context.Context, b *pending, a *backend.Append) error {
-	w, err := writerOf(ctx, a.Partition)
-	if err != nil {
-		return err
-	}
-	return w.enqueue(ctx, b, a)
 }
 
 // appendAll calls enqueue for each of n batches, and waits for their results.
