@@ -366,6 +366,8 @@ const MaxEntries = 1 << 20
 
 // Producers allocates producer IDs.
 type Producers interface {
-	// NewProducerID returns an ID that has never been returned before, even across crashes.
+	// NewProducerID returns an ID that has never been returned before, even across crashes. A client
+	// may hold an ID of another cluster, or one from after a restored backup, so the IDs should begin
+	// at a large random number.
 	NewProducerID(ctx context.Context) (int64, error)
 }

@@ -64,6 +64,8 @@ type Host struct {
 	// mayHaveOrphans is set from TakeOver until all partitions have been searched for orphans:
 	// transactions that are open in a partition but unknown to the coordinator.
 	mayHaveOrphans atomic.Bool
+	// countsFromZero is set while the store assigns producer IDs that other clusters assign too.
+	countsFromZero atomic.Bool
 	// expiredEarly counts the idle IDs that were removed before their expiry, to make room for new
 	// ones under transactions.max_ids.
 	expiredEarly atomic.Uint64

@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
+	"github.com/iggykafka/gateway/internal/common/producerid"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -34,7 +35,7 @@ func (h *Host) Init(ctx context.Context, r transaction.InitRequest) (transaction
 		}
 		for {
 			s := e.state.Load()
-			env, err := h.transitionEnv(ctx, s)
+			env, err := h.initEnv(ctx, s)
 			if err != nil {
 				return h.unavailable(ctx, e, err)
 			}
@@ -264,8 +265,21 @@ func (h *Host) withEntry(ctx context.Context, id string, request func(context.Co
 func (h *Host) transitionEnv(ctx context.Context, s *state.State) (env state.Env, err error) {
 	if s.NeedsProducerID() {
 		env.NewProducerID, err = h.store.NewProducerID(ctx)
+		h.countsFromZero.Store(err == nil && producerid.FromZero(env.NewProducerID))
 	}
 	env.Now = time.Now()
+	return env, err
+}
+
+// initEnv is transitionEnv for Init. It replaces a producer ID that an earlier release has counted
+// from 0, because a client of another cluster may hold it too. A store that still counts from 0 has
+// no better one.
+func (h *Host) initEnv(ctx context.Context, s *state.State) (state.Env, error) {
+	if s == nil || !producerid.FromZero(s.Producer.ID) || h.countsFromZero.Load() {
+		return h.transitionEnv(ctx, s)
+	}
+	env, err := h.transitionEnv(ctx, nil)
+	env.Renumber = !producerid.FromZero(env.NewProducerID)
 	return env, err
 }
 

@@ -6,8 +6,8 @@
 // An acknowledged write has been handed to the operating system, so it survives
 // a crash of the process, including kill -9. With Config.Sync it has also been
 // synced, so it survives a power failure, and readers see it only after the
-// sync. Topics, their configs and IDs, the cluster ID and blocks of producer IDs
-// are always synced before they are acknowledged.
+// sync. Topics, their configs and IDs, and the cluster ID are always synced
+// before they are acknowledged.
 //
 // Without Config.Sync, a power failure may lose the most recent records and
 // offset commits, as on a Kafka broker. What remains is consistent: no record is

@@ -16,7 +16,7 @@ import (
 const (
 	keyFormat         = 'f' // → version of the store's format
 	keyCluster        = 'c' // → cluster id
-	keyNextProducerID = 'n' // → first producer id that is not reserved
+	keyNextProducerID = 'n' // → first producer id that releases up to 0.5.0 have not reserved
 	keyLastProcess    = 'm' // → processRecord: the last process's boot ID, and whether it shut down cleanly
 	keyEpoch          = 'p' // → leader epoch of the last start
 	keyTopic          = 't' // topic → topicValue

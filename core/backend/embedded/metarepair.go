@@ -31,7 +31,7 @@ const (
 	// metaDir.
 	newMetaDir = "meta.new"
 	// lostProducerIDs is how many producer IDs a rebuild skips. The latest value of the ID counter
-	// may be lost, and an ID must never be issued twice.
+	// may be lost, and after a downgrade, a release that uses it must not issue an ID twice.
 	lostProducerIDs = 1 << 32
 )
 

@@ -184,7 +184,7 @@ func TestRepairWithoutMetadata(t *testing.T) {
 	require.EqualValues(t, 10, repair(b).Records)
 	id, err := b.store.NewProducerID(t.Context())
 	require.NoError(t, err)
-	require.EqualValues(t, 1<<32, id, "producers may still use the lost IDs")
+	require.Greater(t, id, int64(1<<32), "producers may still use the lost IDs")
 }
 
 func TestRepairSetsOrphansAside(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/internal/common/producerid"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
@@ -27,8 +29,8 @@ type Store struct {
 	// After a disk error, the store reopens itself (reopen.go). The fields in this group survive a
 	// reopen.
 	dir          *dataDir
-	identity     identity // the cluster ID and the leader epoch
-	ids          producerIDs
+	identity     identity      // the cluster ID and the leader epoch
+	producerID   atomic.Int64  // the last one that was assigned
 	ranges       ranges        // counts the file descriptors that fetches hold for sendfile
 	offsetBudget *offsetBudget // limits the total size of committed offsets
 	recompressor recompressor  // limits how many batches are recompressed at a time
@@ -55,7 +57,7 @@ var _ backend.Backend = (*Store)(nil)
 // New returns a store that does nothing until Start.
 func New(cfg Config, configs Resolver, opts Options) *Store {
 	opts = opts.withDefaults()
-	return &Store{
+	s := &Store{
 		cfg: cfg, configs: configs, opts: opts, log: opts.Log,
 		dir:          newDataDir(opts.FS, cfg.Dir, opts.Log, opts.Now()),
 		ranges:       ranges{log: opts.Log},
@@ -63,6 +65,8 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		recompressor: make(recompressor, runtime.GOMAXPROCS(0)),
 		keyLimit:     int(max(cfg.Compaction.Memory/compaction.BytesPerKey, 1)),
 	}
+	s.producerID.Store(producerid.Start())
+	return s
 }
 
 // Start locks the data directory and recovers the store. If it fails, the data is unchanged, and

@@ -52,7 +52,7 @@ func (s *Store) NewProducerID(context.Context) (int64, error) {
 		return -1, err
 	}
 	defer s.lifecycle.RUnlock()
-	return s.ids.take(s.meta)
+	return s.producerID.Add(1), nil
 }
 
 // Topic implements backend.Topics.

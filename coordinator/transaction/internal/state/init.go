@@ -24,6 +24,7 @@ func (s *State) Init(env Env, r transaction.InitRequest) (*State, transaction.Co
 		return s, transaction.ProducerFenced
 	case s.Phase == transaction.Ongoing: // the argument true makes the abort bump the epoch
 		return s.prepare(env, transaction.PrepareAbort, true), transaction.ConcurrentTransactions
+	case newInstance && env.Renumber:
 	case !s.NeedsProducerID(): // the epochs are not exhausted, so the producer ID stays
 		next.Producer = transaction.Producer{ID: s.Producer.ID, Epoch: s.Producer.Epoch + 1}
 	}

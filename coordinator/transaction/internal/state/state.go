@@ -51,6 +51,8 @@ type Env struct {
 	Now time.Time
 	// NewProducerID is an unused producer ID. It must be set if [State.NeedsProducerID] is true.
 	NewProducerID int64
+	// Renumber makes Init give a new instance of the producer NewProducerID, instead of the next epoch.
+	Renumber bool
 }
 
 // NeedsProducerID reports whether Init, End or Tick may use a new producer ID.

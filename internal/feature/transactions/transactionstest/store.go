@@ -108,6 +108,13 @@ func (s *Store) Save(_ context.Context, id string, state []byte) error {
 	})
 }
 
+// CountFrom makes the following producer IDs begin above start.
+func (s *Store) CountFrom(start int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.lastID = start
+}
+
 // NewProducerID implements host.Store.
 func (s *Store) NewProducerID(context.Context) (id int64, err error) {
 	err = s.do("id", func() { s.lastID++; id = s.lastID })

@@ -3,26 +3,17 @@ package metastore
 import (
 	"context"
 	"encoding/base64"
-	"math/rand/v2"
 	"sync/atomic"
 
 	"github.com/google/uuid"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/common/producerid"
 )
 
 // idBlock is the number of producer ids that one commit reserves.
 const idBlock = 1000
-
-// A producer id is a random salt, which each gateway process chooses, followed by a
-// number from the journal. The ids in a log's tail decide which batches are duplicates.
-// Without the salt, the producers of another gateway or of a lost internal stream would
-// be mistaken for this gateway's, and their new records dropped.
-const (
-	saltBits   = 30
-	numberBits = 32
-)
 
 // ClusterID returns the cluster id. It creates one if the journal has none.
 func (s *Store) ClusterID(ctx context.Context) (string, error) {
@@ -35,6 +26,9 @@ func (s *Store) ClusterID(ctx context.Context) (string, error) {
 }
 
 // ProducerIDs allocates producer ids. It is safe for concurrent use.
+//
+// An id is the sum of a random salt, which each gateway process chooses, and a number from the
+// journal. Package producerid explains why the number alone is not enough.
 type ProducerIDs struct {
 	store     *Store
 	lock      *semaphore.Weighted
@@ -87,7 +81,7 @@ func (p *ProducerIDs) reserve(ctx context.Context) error {
 		return err
 	}
 	if p.end == 0 {
-		p.salt = rand.Int64N(1<<saltBits) << numberBits // #nosec G404 -- ids must differ, and are not secret
+		p.salt = producerid.Start()
 	}
 	p.next, p.end = first, first+idBlock
 	return nil

@@ -47,6 +47,7 @@ func TestProducerIDs(t *testing.T) {
 		id, err := ids.Next(t.Context())
 		require.NoError(t, err)
 		require.False(t, seen[id], id)
+		require.GreaterOrEqual(t, id, int64(1<<62), "Kafka and earlier releases assign the lower ids")
 		seen[id] = true
 	}
 	for range idBlock + 1 {
