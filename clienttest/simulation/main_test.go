@@ -62,10 +62,12 @@ func TestMain(m *testing.M) {
 	}))
 }
 
-// TestSeeds runs each seed in a process of its own, so that a panic fails only that seed.
-func TestSeeds(t *testing.T) {
+func TestSeeds(t *testing.T) { runSeeds(t, func(t *testing.T) { simulate(t, *first, *saveIn) }) }
+
+// runSeeds runs each seed in a process of its own, so that a panic fails only that seed. There, it is the flag -first.
+func runSeeds(t *testing.T, seed func(*testing.T)) {
 	if *child {
-		sim.Run(t, func(t *testing.T) { simulate(t, *first, *saveIn) })
+		sim.Run(t, seed)
 		return
 	}
 	if *saveIn != "" {
@@ -85,7 +87,7 @@ func runChild(t *testing.T, seed uint64) error {
 	if err != nil {
 		return err
 	}
-	log, state, err := runProcess(t, os.Args[0], seed, forcedFormat, dir)
+	log, state, err := runProcess(t, os.Args[0], t.Name(), seed, forcedFormat, dir)
 	if state == nil {
 		return err
 	}
@@ -108,10 +110,10 @@ func runChild(t *testing.T, seed uint64) error {
 	return os.WriteFile(filepath.Join(dir, logFile), log, 0o600)
 }
 
-// runProcess runs one seed with a binary of this package. The state is nil if it could not start.
-func runProcess(t *testing.T, binary string, seed uint64, format iggytest.Format, dir string) (log []byte, _ *os.ProcessState, _ error) {
-	command := exec.CommandContext(t.Context(), binary, "-test.run=^TestSeeds$", "-test.timeout=15m", "-child",
-		fmt.Sprint("-first=", seed), "-format="+string(format), fmt.Sprint("-debug=", *debug), "-save="+dir)
+// runProcess runs one seed of a test with a binary of this package. The state is nil if it could not start.
+func runProcess(t *testing.T, binary, test string, seed uint64, format iggytest.Format, dir string) (log []byte, _ *os.ProcessState, _ error) {
+	command := exec.CommandContext(t.Context(), binary, "-test.run=^"+test+"$", "-test.timeout=15m", "-child",
+		fmt.Sprint("-first=", seed), "-format="+string(format), fmt.Sprint("-debug=", *debug), "-faults="+*faultPattern, "-save="+dir)
 	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=all")
 	log, err := command.CombinedOutput()
 	return log, command.ProcessState, err

@@ -45,6 +45,14 @@ func (m mutant) build(t *testing.T) (binary string) {
 	return binary
 }
 
+// test returns the test whose seeds must find the mutant.
+func (m mutant) test() string {
+	if strings.HasPrefix(m.name, "replica: ") {
+		return "TestReplica"
+	}
+	return "TestSeeds"
+}
+
 // seeds returns the first seeds that can find the mutant. They draw their own formats.
 func (m mutant) seeds() (suitable []uint64) {
 	for seed := *first; len(suitable) < *budget && seed < *first+10_000; seed++ {
@@ -75,7 +83,7 @@ func TestMutantsAreFound(t *testing.T) {
 			t.Parallel()
 			binary, finding := m.build(t), regexp.MustCompile("("+m.finding+").{0,120}")
 			for i, seed := range m.seeds() {
-				log, _, err := runProcess(t, binary, seed, "", t.TempDir())
+				log, _, err := runProcess(t, binary, m.test(), seed, "", t.TempDir())
 				if err == nil {
 					continue
 				}

@@ -1,0 +1,229 @@
+//go:build synctests
+
+package simulation
+
+import (
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/app"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/test/sim"
+)
+
+const (
+	replicaRounds = 8
+	// recoveryTime limits how long the replica and its operator may need once all faults have healed.
+	recoveryTime = 2 * time.Minute
+)
+
+// TestReplica follows a source through rounds of faults, and then promotes the replica or finishes the
+// migration. In every second, the oracle judges what migrate says.
+func TestReplica(t *testing.T) {
+	if *faultPattern == "" {
+		t.Skip("choose the faults with -faults")
+	}
+	runSeeds(t, func(t *testing.T) {
+		s := newReplicaScene(t, *first)
+		fleet := s.startFleet()
+		for range replicaRounds {
+			s.round()
+			s.recover()
+		}
+		require.NotZero(t, s.applications.committed, "transactions")
+		if s.random.IntN(3) == 0 {
+			s.finish()
+		} else {
+			s.promote(fleet)
+		}
+	})
+}
+
+// replicaScene is one seed's source, replica and service that runs migrate. The test's goroutine does
+// everything else, one tick after another.
+type replicaScene struct {
+	*sim.Deployment
+	t               *testing.T
+	random          *rand.Rand
+	log             *zap.SugaredLogger
+	source, replica *replicaSide
+	applications    *sourceApplications
+	judge           *replicaJudge
+	monitor         *http.Client
+	trap            atomic.Pointer[requestTrap]
+	processes       sync.WaitGroup
+
+	// service is nil while a fault keeps it down.
+	service *migrateProcess
+	active  []*replicaOutage
+	// restore brings back the replica's backup. It is nil if there is none.
+	restore func()
+	// signals are the latest, and zero if the run did not respond.
+	signals runSignals
+	// quiet stops the applications. settled says that the replica has been healthy. ending says that the run may end.
+	quiet, settled, ending bool
+}
+
+func newReplicaScene(t *testing.T, seed uint64) *replicaScene {
+	s := &replicaScene{t: t, random: rand.New(rand.NewPCG(seed, 3))}
+	s.Deployment = sim.New(t, sim.Spec{
+		Iggy: iggytest.V09, Seed: seed, Latency: pick(s.random, time.Millisecond, 10*time.Millisecond), Jitter: 5 * time.Millisecond, Log: os.Stdout,
+		Configure: func(c *app.Config) {
+			c.Groups.Coordinator, c.Storage.Dir, c.Storage.Compaction.Interval = "durable", "/data", 5*time.Second
+		},
+	})
+	s.log = s.Log.Named("simulator").Sugar()
+	s.source, s.replica = newReplicaSide(t, "source", s.Add(), &s.trap), newReplicaSide(t, "replica", s.Add(), &s.trap)
+	c := &s.source.Config
+	c.Storage.Backend, c.Authorization.Authorizer, c.Authorization.AllowIfNoACL = "embedded", "acls", true
+	if seed%8 != 0 {
+		s.replica.Config.Storage.Backend = "embedded"
+	}
+	s.log.Infof("seed %d: the replica's backend is %s", seed, s.replica.Config.Storage.Backend)
+	s.applications, s.judge = &sourceApplications{replicaScene: s}, newReplicaJudge(t, s.source.history, s.replica.history)
+	s.monitor = &http.Client{Transport: &http.Transport{DialContext: s.Clients.DialContext, DisableCompression: true}}
+	t.Cleanup(func() {
+		s.monitor.CloseIdleConnections()
+		s.processes.Wait()
+	})
+	s.boot(s.source)
+	s.boot(s.replica)
+	for _, topic := range replicaTopics {
+		s.source.createTopic(topic)
+	}
+	for range 20 {
+		s.applications.step()
+	}
+	s.startService()
+	return s
+}
+
+func (s *replicaScene) boot(side *replicaSide) {
+	side.Start()
+	s.Await("the "+side.name, side.up)
+	side.observe()
+	side.storeACLs()
+}
+
+func (s *replicaScene) startService() {
+	// The ACLs of the faults would lock migrate out of the replica too.
+	s.service = s.migrate("run", "--offsets", "same", "--follow", "--skip-acls", "--admin-listen", replicaAdmin)
+}
+
+func (s *replicaScene) tick() {
+	time.Sleep(time.Second)
+	s.heal(func(o *replicaOutage) bool { return time.Now().After(o.until) })
+	if p := s.service; p != nil && !p.running() && !s.ending { // as the systemd unit does
+		require.Error(s.t, p.err, "stuck: the run has ended by itself")
+		s.startService()
+	}
+	if s.source.up() && s.quiet {
+		s.applications.endTransaction()
+	} else if s.source.up() {
+		s.applications.step()
+	}
+	signals, responds := s.scrape()
+	s.source.observe()
+	s.replica.observe()
+	if s.signals = (runSignals{}); responds {
+		s.signals = signals
+		s.judge.signals(signals)
+	}
+	if !s.ending {
+		s.judge.progress(s.active)
+	}
+}
+
+func (s *replicaScene) wait(d time.Duration) {
+	for deadline := time.Now().Add(d); time.Now().Before(deadline); {
+		s.tick()
+	}
+}
+
+func (s *replicaScene) upTo(limit time.Duration) time.Duration {
+	return time.Duration(s.random.Int64N(int64(limit)))
+}
+
+// round injects faults that overlap, and returns once they have healed.
+func (s *replicaScene) round() {
+	if s.settled && s.replica.Config.Storage.Backend == "embedded" {
+		s.restore = s.replica.Backup()
+		defer func() { s.restore = nil }()
+	}
+	s.wait(s.upTo(pick(s.random, time.Second, 30*time.Second))) // unsynced data builds up
+	// Most faults are short, which is cheap. Some outlast the minute that /readyz allows.
+	longest := pick(s.random, 3*time.Second, 3*time.Second, 10*time.Second, 10*time.Second, 45*time.Second, 2*time.Minute)
+	for range 1 + s.random.IntN(6) {
+		s.strike(longest/2 + s.upTo(longest/2))
+		s.wait(s.upTo(2 * time.Second))
+	}
+	if s.random.IntN(3) == 0 {
+		s.wait(s.upTo(longest))
+		s.check()
+	}
+	for len(s.active) > 0 {
+		s.tick()
+	}
+}
+
+// check asks whether clients can switch, as an operator does who has stopped them.
+func (s *replicaScene) check() {
+	s.quiet = true
+	s.wait(s.upTo(6 * time.Second))
+	if s.random.IntN(3) == 0 {
+		p := s.migrate("verify", "--timeout", "5s")
+		s.await(p)
+		s.judge.verification(p)
+	} else {
+		s.status()
+	}
+	s.quiet = false
+}
+
+func (s *replicaScene) status() migrateReport {
+	p := s.migrate("status", "--check", "--observe", "500ms", "--timeout", "5s")
+	report := s.await(p)
+	s.judge.status(p, report)
+	return report
+}
+
+// recover returns once the replica is healthy. The operator does only what the manual says: delete the
+// copy of a topic that status calls broken. The run is not restarted.
+func (s *replicaScene) recover() {
+	healed := time.Now()
+	for repaired := healed; !s.judge.healthy(s.signals, healed); s.tick() {
+		if time.Since(healed) > recoveryTime {
+			s.status()
+			s.t.Fatalf("stuck: the replica is not healthy %v after the faults: %s %v", recoveryTime, s.signals.reason, s.signals.metrics)
+		}
+		if len(s.judge.damaged) > 0 && time.Since(repaired) > 5*time.Second {
+			s.repair()
+			repaired = time.Now()
+		}
+	}
+	s.log.Info("the replica is healthy")
+	clear(s.judge.damaged)
+	s.settled = true
+}
+
+func (s *replicaScene) repair() {
+	for _, t := range s.status().Topics {
+		if !slices.Contains([]string{"stopped", "blocked", "stale"}, t.State) || !slices.Contains(s.replica.history.places(), place{t.Name, 0}) {
+			continue
+		}
+		if _, damaged := s.judge.damaged[t.Name]; damaged {
+			s.log.Infof("the operator deletes the copy of %s, which is %s", t.Name, t.State)
+			s.replica.deleteTopic(t.Name)
+			s.judge.recopy(t.Name)
+		}
+	}
+}
