@@ -52,55 +52,77 @@ func TestKafka(t *testing.T) {
 	})
 }
 
-// startKafka runs a broker that compacts at once, until the end of the test.
-func startKafka(t *testing.T) *server {
+// kafkaNode is a Kafka 4.4 process that is both a broker and a controller.
+type kafkaNode struct {
+	t                *testing.T
+	jars, properties string
+	process          *exec.Cmd
+}
+
+// newKafkaNode formats a node's storage. The node is killed at the end of the test.
+func newKafkaNode(t *testing.T, id int, addr, controller, properties string) *kafkaNode {
 	clienttest.NeedCommand(t, "java", "mvn")
-	jars := clienttest.Install(t, "kafka-broker", []string{"../cli/pom-4.4.xml"}, func(dir string) {
+	dir := t.TempDir()
+	n := &kafkaNode{t: t, properties: filepath.Join(dir, "server.properties")}
+	n.jars = clienttest.Install(t, "kafka-broker", []string{"../cli/pom-4.4.xml"}, func(dir string) {
 		clienttest.Command(t, dir, "mvn", "-B", "-q", "-f", "pom-4.4.xml", "dependency:copy-dependencies", "-DoutputDirectory="+dir)
 	})
-	dir, addr := t.TempDir(), porttest.Address(t)
-	properties := filepath.Join(dir, "server.properties")
-	require.NoError(t, os.WriteFile(properties, fmt.Appendf(nil, `
+	require.NoError(t, os.WriteFile(n.properties, fmt.Appendf(nil, `
 process.roles=broker,controller
-node.id=1
-controller.quorum.voters=1@%[2]s
-listeners=PLAINTEXT://%[1]s,CONTROLLER://%[2]s
-advertised.listeners=PLAINTEXT://%[1]s
+node.id=%[1]d
+listeners=PLAINTEXT://%[2]s,CONTROLLER://%[3]s
+advertised.listeners=PLAINTEXT://%[2]s
 controller.listener.names=CONTROLLER
-log.dirs=%[3]s/data
+log.dirs=%[4]s/data
 log.cleaner.dedupe.buffer.size=2097152
+offsets.topic.num.partitions=2
+transaction.state.log.num.partitions=1
+%[5]s`, id, addr, controller, dir, properties), 0o600))
+	out, err := n.java("kafka.tools.StorageTool", "format", "-t", "bWlncmF0ZW1pZ3JhdGVtaQ", "-c", n.properties).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	t.Cleanup(n.kill)
+	return n
+}
+
+func (n *kafkaNode) java(args ...string) *exec.Cmd {
+	return exec.Command("java", append([]string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", filepath.Join(n.jars, "*")}, args...)...)
+}
+
+func (n *kafkaNode) start() {
+	process := n.java("kafka.Kafka", n.properties)
+	require.NoError(n.t, process.Start())
+	n.process = process
+}
+
+func (n *kafkaNode) kill() {
+	if n.process != nil {
+		_ = n.process.Process.Kill()
+		_ = n.process.Wait()
+	}
+}
+
+// startKafka runs a broker that compacts at once, until the end of the test.
+func startKafka(t *testing.T) *server {
+	addr, controller := porttest.Address(t), porttest.Address(t)
+	node := newKafkaNode(t, 1, addr, controller, `
+controller.quorum.voters=1@`+controller+`
 log.cleaner.backoff.ms=200
 # A broker that is killed before this checkpoint brings back the records that DeleteRecords removed.
 log.flush.start.offset.checkpoint.interval.ms=200
 log.initial.task.delay.ms=200
 offsets.topic.replication.factor=1
-offsets.topic.num.partitions=2
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
-transaction.state.log.num.partitions=1
-`, addr, porttest.Address(t), dir), 0o600))
-	java := func(args ...string) *exec.Cmd {
-		return exec.Command("java", append([]string{"-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", filepath.Join(jars, "*")}, args...)...)
-	}
-	out, err := java("kafka.tools.StorageTool", "format", "-t", "bWlncmF0ZW1pZ3JhdGVtaQ", "-c", properties).CombinedOutput()
-	require.NoError(t, err, "%s", out)
-
+`)
 	s := &server{Side: migratetest.Connect(t, addr)}
-	var broker *exec.Cmd
 	start := func() {
-		broker = java("kafka.Kafka", properties)
-		require.NoError(t, broker.Start())
+		node.start()
 		migratetest.Await(t, "Kafka", func() bool {
 			brokers, err := s.Admin.ListBrokers(t.Context())
 			return err == nil && len(brokers) > 0 && s.Client.Ping(t.Context()) == nil
 		})
 	}
-	kill := func() {
-		_ = broker.Process.Kill()
-		_ = broker.Wait()
-	}
-	t.Cleanup(kill)
 	start()
-	s.crashes = []func(){func() { kill(); start() }}
+	s.crashes = []func(){func() { node.kill(); start() }}
 	return s
 }

@@ -43,7 +43,7 @@ func Connect(t testing.TB, addr string) *Side {
 // NewClient returns another client, which produces to the partitions that records name.
 func (s *Side) NewClient(t testing.TB, opts ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(s.Addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
+		kgo.SeedBrokers(strings.Split(s.Addr, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
 		kgo.MetadataMinAge(10 * time.Millisecond), kgo.UnknownTopicRetries(-1), kgo.FetchMaxWait(100 * time.Millisecond),
 		kgo.ProducerBatchMaxBytes(16 << 20), kgo.DisableClientMetrics(),
 	}, opts...)...)
