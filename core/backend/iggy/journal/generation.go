@@ -18,11 +18,6 @@ import (
 )
 
 const (
-	// growth is the maximum ratio of log size to content size, above the floors.
-	growth = 4
-	// slowPostponement is how many times larger the log may grow while writes are slow, because
-	// commits take turns with the writes of a cut.
-	slowPostponement = 4
 	// chunkSize is the approximate size of the content in one message.
 	chunkSize = 1 << 20
 	// retryAfter is the delay before retrying a failed cut or a failed deletion of

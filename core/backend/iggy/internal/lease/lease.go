@@ -131,9 +131,10 @@ func (m *moment) advance(to time.Time) {
 	}
 }
 
-// within uses both clocks: the monotonic one stops while the machine sleeps, and the wall clock
-// can be set back.
-func (m *moment) within(d time.Duration, now time.Time) bool {
-	at := m.load()
-	return now.Sub(at) < d && now.Round(0).Sub(at.Round(0)) < d
+func (m *moment) within(d time.Duration, now time.Time) bool { return Within(m.load(), d, now) }
+
+// Within reports whether less than d has passed since a time. It uses both clocks: the monotonic one
+// stops while the machine sleeps, and the wall clock can be set back.
+func Within(since time.Time, d time.Duration, now time.Time) bool {
+	return now.Sub(since) < d && now.Round(0).Sub(since.Round(0)) < d
 }

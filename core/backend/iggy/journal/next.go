@@ -1,0 +1,155 @@
+package journal
+
+import "time"
+
+const (
+	// growth is the maximum ratio of log size to content size, above the floors.
+	growth = 4
+	// slowPostponement is how many times larger the log may grow while writes are slow, because
+	// commits take turns with the writes of a compaction.
+	slowPostponement = 4
+)
+
+// action is one step of the loop.
+type action int
+
+const (
+	endRound         action = iota
+	doCommit                // write the queued commits, if there are any
+	doRenew                 // write a renewal, along with the queued commits
+	doRenewAlone            // write a renewal, while commits have to wait
+	doRepair                // reread a short log, and start a compaction to replace it
+	doResend                // finish the write that has waited for a repair
+	doCompact               // start a compaction
+	doCopy                  // make its next write to the new generation
+	doSeal                  // seal the old generation, and switch to the new one
+	doCommitWithMark        // write the new generation's mark, along with the queued commits
+	doMark                  // write the mark if it is still missing, and end the compaction
+	doCollect               // delete a discarded generation
+)
+
+// turn is how far a round has come. Commits and chores take turns, so that neither starves the other.
+type turn int
+
+const (
+	commitsTurn turn = iota
+	choreTurn        // for one of repair, compaction, renewal and collection
+	collectTurn      // follows a renewal
+	noTurn
+)
+
+// stage is how far a compaction has come.
+type stage int
+
+const (
+	notCompacting stage = iota
+	copying             // the new generation gets a snapshot of the content
+	catchingUp          // it gets what has changed since the snapshot, so commits have to wait
+	copied              // it has everything, and the old generation needs its seal
+	sealed              // it is the current generation, and needs its mark
+)
+
+// size is that of a log, or of a log with one record for each pair of the content.
+type size struct{ records, bytes int64 }
+
+// situation is everything that next depends on, besides the time.
+type situation struct {
+	turn   turn
+	last   action // the round's previous action
+	failed bool   // it returned an error
+
+	stopping   bool // the journal is closed or lost
+	slow       bool // writes are slow
+	unfinished bool // a write has found the log short, and has no outcome yet
+	renewal    renewal
+
+	short    bool // the server has lost the end of the log
+	obsolete bool // the log should be replaced before the next commit
+	damaged  bool // the log is misread, or has an accepted loss
+
+	log, content, floor size
+	compactAfter        time.Time // postpones a compaction after a failure
+	stage               stage
+	serving             bool // commits continue during the compaction
+
+	garbage      bool      // there is a generation to delete
+	collectAfter time.Time // postpones that after a failure
+}
+
+// next returns the loop's next action, and the turn that follows it. A compaction or a repair runs to
+// its end within the turn that has started it. testdata/next has the resulting sequences.
+func next(s situation, now time.Time) (action, turn) {
+	switch {
+	case s.stage != notCompacting:
+		return nextInCompaction(s, now), s.turn
+	case s.unfinished && s.short:
+		return doRepair, s.turn
+	case s.unfinished:
+		return doResend, s.turn
+	case s.turn == commitsTurn && s.obsolete && !s.short && !s.stopping && s.compactionDue(now):
+		return doCompact, commitsTurn
+	case s.turn == commitsTurn:
+		return doCommit, choreTurn
+	case s.turn == choreTurn && !s.stopping:
+		return nextChore(s, now)
+	case s.turn == collectTurn && s.slow && !s.failed && s.collectionDue(now):
+		return doCollect, noTurn // a slow renewal can be due in every round
+	}
+	return endRound, noTurn
+}
+
+// nextChore returns the most urgent chore.
+func nextChore(s situation, now time.Time) (action, turn) {
+	switch {
+	case s.short:
+		return doRepair, noTurn
+	case s.compactionDue(now):
+		return doCompact, noTurn
+	case s.renewal.due(now):
+		return doRenew, collectTurn
+	case s.collectionDue(now):
+		return doCollect, noTurn
+	}
+	return endRound, noTurn
+}
+
+// nextInCompaction lets at most one other write come between two of a compaction. Until the seal, that
+// goes to the old generation, which standbys still follow.
+func nextInCompaction(s situation, now time.Time) action {
+	renew := s.renewal.dueInCompaction(now)
+	switch {
+	case s.stage == sealed && s.last == doSeal && s.serving:
+		return doCommitWithMark
+	case s.stage == sealed:
+		return doMark
+	case s.stage == copied:
+		return doSeal
+	case s.last != doCopy:
+		return doCopy
+	case s.stage == copying && s.serving && renew:
+		return doRenew
+	case s.stage == copying && s.serving:
+		return doCommit
+	case s.stage == catchingUp && s.slow && s.renewal.outlastsSeal(now):
+		return doCopy // saves the waiting commits a slow write
+	case renew:
+		return doRenewAlone
+	}
+	return doCopy
+}
+
+// compactionDue reports whether the log has to be replaced, or is much larger than its content.
+func (s situation) compactionDue(now time.Time) bool {
+	if now.Before(s.compactAfter) {
+		return false
+	}
+	factor := int64(1)
+	if s.slow {
+		factor = slowPostponement
+	}
+	return s.damaged || s.obsolete ||
+		s.log.bytes/factor > s.floor.bytes+growth*s.content.bytes ||
+		s.log.records/factor > s.floor.records+growth*s.content.records
+}
+
+func (s situation) collectionDue(now time.Time) bool { return s.garbage && now.After(s.collectAfter) }
