@@ -38,7 +38,7 @@ func (j *Journal) expired() bool {
 	if !j.opts.Standby || !j.opened || j.held.Lasts() {
 		return false
 	}
-	j.lose(errExpired)
+	j.queue.lose(errExpired)
 	j.drop()
 	return true
 }

@@ -69,7 +69,7 @@ func (j *Journal) cut(ctx context.Context, serving bool) error {
 		case errors.Is(err, errShort):
 			j.short = true
 		case final(err):
-			j.lose(err)
+			j.queue.lose(err)
 		}
 		return err
 	}
@@ -77,7 +77,7 @@ func (j *Journal) cut(ctx context.Context, serving bool) error {
 	next.state.content = j.content
 	j.log, j.short = next, false
 	if serving {
-		if err := j.store(ctx, j.take(), newEntry(record{kind: kindMark})); j.short || j.isLost() {
+		if err := j.store(ctx, j.queue.take(), newEntry(record{kind: kindMark})); j.short || j.queue.isLost() {
 			return err
 		}
 	}
@@ -89,7 +89,7 @@ func (j *Journal) cut(ctx context.Context, serving bool) error {
 			j.short = true
 			return err
 		case final(err):
-			j.lose(err)
+			j.queue.lose(err)
 			return err
 		case err != nil && pause(ctx, attempt) != nil:
 			return err
@@ -224,13 +224,13 @@ func (j *Journal) heal(ctx context.Context, es []*entry) error {
 	}
 	switch {
 	case final(err):
-		j.lose(err)
+		j.queue.lose(err)
 		return err
 	case err != nil:
 		return unavailable(err)
 	case !j.ours(l.state) || l.state.sealed != 0:
 		err := fmt.Errorf("%w: process %d on host %s", errFenced, l.state.lease.PID, l.state.lease.Host)
-		j.lose(err)
+		j.queue.lose(err)
 		return err
 	}
 	for _, e := range missing(left) {
@@ -272,7 +272,7 @@ func (j *Journal) reclaim(ctx context.Context, l *topicLog) error {
 	err := j.claim(ctx, l)
 	owned := new(OwnedError)
 	if final(err) || errors.As(err, &owned) {
-		j.lose(err)
+		j.queue.lose(err)
 	}
 	return err
 }

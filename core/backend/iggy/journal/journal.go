@@ -6,15 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
@@ -97,15 +94,8 @@ type Options struct {
 	Deployment Deployment
 }
 
-const (
-	maxGroupRecords = 1000
-	// maxGroupBytes limits the size of one send, unless one record is larger.
-	maxGroupBytes = 4 << 20
-	// maxWaiting limits the bytes of queued commits.
-	maxWaiting = 64 << 20
-	// closeTimeout limits a graceful shutdown.
-	closeTimeout = 3 * time.Second
-)
+// closeTimeout limits a graceful shutdown.
+const closeTimeout = 3 * time.Second
 
 // Journal is a log that this gateway owns. All methods are safe for concurrent
 // use.
@@ -117,16 +107,8 @@ type Journal struct {
 	content *live
 	live    context.Context // canceled to abort the loop
 	drop    context.CancelFunc
-	closing chan struct{}
 	done    chan struct{} // the loop has ended
-	wake    chan struct{}
-	lost    chan struct{}
-
-	mu      sync.Mutex
-	waiting []*commit
-	bytes   int64 // of waiting
-	stalled bool  // no progress for Options.Patience
-	err     error // why commits are rejected
+	queue   *commitQueue
 
 	// held is granted by each successful write.
 	held   *lease.Lease
@@ -146,21 +128,9 @@ type Journal struct {
 	retryDelete time.Time
 	standby     lease.Standby
 	pace        lease.Pace
-	unwatch     func() // ends the current watch
-	slow        bool   // slow writes have been logged
-	short       bool   // the server has lost the end of the log
-	inherited   byte   // the highest version of an earlier owner's lease
-}
-
-// commit is a call of Commit.
-type commit struct {
-	*entry
-	decide func() []Change // set by Amend; returns the changes when the commit is processed
-	writer uuid.UUID       // set by AmendFor
-	size   int             // of the changes
-	done   chan struct{}
-	err    error // valid after done
-	taken  bool  // the loop has dequeued it
+	slow        bool // slow writes have been logged
+	short       bool // the server has lost the end of the log
+	inherited   byte // the highest version of an earlier owner's lease
 }
 
 // Open acquires the journal and replays it. While the server is unreachable, or
@@ -178,7 +148,7 @@ func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Jour
 	opts = opts.withDefaults()
 	j := &Journal{
 		server: server, caps: server.Capabilities(), opts: opts, id: opts.ID, since: time.Now(),
-		closing: make(chan struct{}), done: make(chan struct{}), wake: make(chan struct{}, 1), lost: make(chan struct{}),
+		done: make(chan struct{}), queue: newCommitQueue(opts.Stream, opts.Log),
 		passed: map[uint64]bool{}, held: lease.New(cmp.Or(opts.LeaseTime, opts.TTL), cmp.Or(opts.Grace, opts.LeaseTime)),
 	}
 	j.live, j.drop = context.WithCancel(context.WithoutCancel(ctx))
@@ -218,14 +188,10 @@ func (j *Journal) Size() int64 {
 
 // Lost is closed when the journal fails permanently: another gateway has taken
 // it over, or its log is gone. Err returns the reason.
-func (j *Journal) Lost() <-chan struct{} { return j.lost }
+func (j *Journal) Lost() <-chan struct{} { return j.queue.lost }
 
 // Err returns why the journal rejects commits, or nil if it accepts them.
-func (j *Journal) Err() error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.err
-}
+func (j *Journal) Err() error { return j.queue.err() }
 
 // Commit applies the changes atomically and in order. When it returns nil they
 // are in the log, and a crash keeps all of them or none. Concurrent calls share
@@ -248,105 +214,13 @@ func (j *Journal) submit(ctx context.Context, c *commit, changes []byte) error {
 	if j.expired() {
 		return j.Err()
 	}
-	if err := j.enqueue(c); err != nil {
-		return err
-	}
-	select {
-	case <-c.done:
-		return c.err
-	case <-ctx.Done():
-		return j.abandon(c, ctx.Err())
-	}
+	return j.queue.submit(ctx, c)
 }
-
-func (j *Journal) enqueue(c *commit) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	size := int64(c.size)
-	switch {
-	case j.err != nil:
-		return j.err
-	case j.stalled:
-		return fmt.Errorf("%w: the journal is waiting for the Iggy server", backend.ErrUnavailable)
-	case j.bytes+size > maxWaiting && len(j.waiting) > 0:
-		return fmt.Errorf("%w: the journal's write queue is full", backend.ErrUnavailable)
-	}
-	j.waiting = append(j.waiting, c)
-	j.bytes += size
-	select {
-	case j.wake <- struct{}{}:
-	default:
-	}
-	return nil
-}
-
-// abandon handles a commit whose caller has stopped waiting.
-func (j *Journal) abandon(c *commit, cause error) error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if notify.Closed(c.done) {
-		return c.err
-	}
-	if c.taken {
-		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, cause)
-	}
-	if i := slices.Index(j.waiting, c); i >= 0 {
-		j.waiting = slices.Delete(j.waiting, i, i+1)
-		j.bytes -= int64(c.size)
-	}
-	return fmt.Errorf("%w: %w", backend.ErrUnavailable, cause)
-}
-
-// take dequeues the commits for one send.
-func (j *Journal) take() []*commit {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	n, size := 0, 0
-	for n < len(j.waiting) && n < maxGroupRecords-2 { // new terms and a renewal may join them
-		c := j.waiting[n]
-		size += c.size
-		follows := c.writer != uuid.Nil && slices.ContainsFunc(j.waiting[:n], func(other *commit) bool { return other.writer == c.writer })
-		if n > 0 && (size > maxGroupBytes || c.alone() || follows) {
-			break
-		}
-		if n++; c.alone() {
-			break
-		}
-	}
-	group := j.waiting[:n:n]
-	j.waiting = j.waiting[n:]
-	for _, c := range group {
-		c.taken = true
-		j.bytes -= int64(c.size)
-	}
-	return group
-}
-
-// answer completes a commit. It may be called with or without j.mu.
-func (c *commit) answer(err error) {
-	c.err = err
-	close(c.done)
-}
-
-// refuseWaiting fails all queued commits. The caller holds j.mu.
-func (j *Journal) refuseWaiting(err error) {
-	for _, c := range j.waiting {
-		c.answer(err)
-	}
-	j.waiting, j.bytes = nil, 0
-}
-
-var errClosed = fmt.Errorf("%w: the journal is closed", backend.ErrUnavailable)
 
 // Close finishes in-flight commits, releases the lease and stops the journal.
 // It takes at most a few seconds.
 func (j *Journal) Close() error {
-	j.mu.Lock()
-	if !notify.Closed(j.closing) {
-		close(j.closing)
-		j.err = cmp.Or(j.err, errClosed)
-	}
-	j.mu.Unlock()
+	j.queue.close()
 	timer := time.AfterFunc(closeTimeout, j.drop)
 	defer timer.Stop()
 	<-j.done
@@ -356,18 +230,3 @@ func (j *Journal) Close() error {
 	}
 	return nil
 }
-
-// lose fails the journal permanently.
-func (j *Journal) lose(cause error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.isLost() {
-		return
-	}
-	j.err = fmt.Errorf("%w: the journal in stream %s is lost: %w", backend.ErrUnavailable, j.opts.Stream, cause)
-	j.opts.Log.Error("the gateway has lost its journal and cannot store metadata any more", zap.String("stream", j.opts.Stream), zap.Error(cause))
-	j.refuseWaiting(j.err)
-	close(j.lost)
-}
-
-func (j *Journal) isLost() bool { return notify.Closed(j.lost) }

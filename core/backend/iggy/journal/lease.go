@@ -138,7 +138,7 @@ func (j *Journal) renewDue() bool {
 func (j *Journal) renew(ctx context.Context) error {
 	renewal := newEntry(record{kind: kindRenew, lease: j.lease(ctx)})
 	covered := j.own.local // a lease without addresses covers them too: it ends only by time
-	err := j.store(ctx, j.take(), renewal)
+	err := j.store(ctx, j.queue.take(), renewal)
 	if err == nil {
 		j.sends().AllowSends(covered)
 	}

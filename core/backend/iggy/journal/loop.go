@@ -3,10 +3,7 @@ package journal
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
-
-	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
@@ -24,12 +21,12 @@ func (j *Journal) run() {
 	}
 	for {
 		select {
-		case <-j.closing:
+		case <-j.queue.closing:
 			j.finish()
 			return
-		case <-j.lost:
+		case <-j.queue.lost:
 			return
-		case <-j.wake:
+		case <-j.queue.wake:
 		case <-ticker.C:
 		case <-connected:
 			connected = j.sends().Changed()
@@ -41,12 +38,12 @@ func (j *Journal) run() {
 
 // step does any due work and reports whether to run again immediately.
 func (j *Journal) step(ctx context.Context) bool {
-	j.unwatch = j.watch()
-	defer func() { j.unwatch() }()
+	j.watch()
+	defer j.queue.unwatch()
 	if j.log.obsolete && !j.short && j.Err() == nil && j.cutDue() {
 		j.tryCut(ctx)
 	}
-	group := j.take()
+	group := j.queue.take()
 	_ = j.store(ctx, group)
 	switch {
 	case j.Err() != nil:
@@ -78,13 +75,12 @@ var errRepaired = errors.New("the journal was repaired during a cut")
 // serve is keepLease, and also writes the queued commits. It fails if that has needed a repair,
 // which is a cut of its own.
 func (j *Journal) serve(ctx context.Context) (err error) {
-	j.unwatch() // the cut has made progress
-	j.unwatch = j.watch()
+	j.watch() // the cut has made progress
 	old := j.log
 	if j.opts.LeaseTime > 0 && j.renewDue() {
 		err = j.renew(ctx)
 	} else {
-		err = j.store(ctx, j.take())
+		err = j.store(ctx, j.queue.take())
 	}
 	if err == nil && j.log != old {
 		return errRepaired
@@ -123,7 +119,7 @@ func (j *Journal) store(ctx context.Context, group []*commit, own ...*entry) err
 			c.answer(err)
 		case errors.Is(err, backend.ErrStorage):
 			c.answer(unknown(err)) // it may be in the log, which cannot be read
-		case j.isLost():
+		case j.queue.isLost():
 			c.answer(j.Err())
 		default:
 			c.answer(unavailable(err))
@@ -132,35 +128,15 @@ func (j *Journal) store(ctx context.Context, group []*commit, own ...*entry) err
 	return err
 }
 
-// watch rejects queued commits if the step stalls. Call its result to stop it.
-func (j *Journal) watch() func() {
-	over := false
-	timer := time.AfterFunc(j.opts.Patience+lease.Allowance(j.slowWrite()), func() {
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		if !over {
-			j.stalled = true
-			j.opts.Log.Warn("a journal write is waiting for the Iggy server; commits and other metadata changes are rejected until it completes", zap.String("stream", j.opts.Stream))
-			j.refuseWaiting(fmt.Errorf("%w: the journal is waiting for the Iggy server", backend.ErrUnavailable))
-		}
-	})
-	return func() {
-		timer.Stop()
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		if j.stalled {
-			j.opts.Log.Info("the journal accepts metadata changes again", zap.String("stream", j.opts.Stream))
-		}
-		over, j.stalled = true, false
-	}
-}
+// watch has the queue reject commits unless the loop makes progress soon.
+func (j *Journal) watch() { j.queue.watch(j.opts.Patience + lease.Allowance(j.slowWrite())) }
 
 // finish writes the queued commits and releases the lease.
 func (j *Journal) finish() {
-	for group := j.take(); len(group) > 0; group = j.take() {
+	for group := j.queue.take(); len(group) > 0; group = j.queue.take() {
 		_ = j.store(j.live, group)
 	}
-	if !j.isLost() && !j.short {
+	if !j.queue.isLost() && !j.short {
 		_ = j.append(j.live, j.log, newEntry(record{kind: kindRelease}))
 	}
 }

@@ -134,7 +134,7 @@ func TestSlowWritesOfACrashedOwnerAreForgotten(t *testing.T) {
 		disk.delay.Store(int64(time.Second))
 		time.Sleep(time.Minute)
 		j.drop() // it writes no more
-		j.lose(errClosed)
+		j.queue.lose(errClosed)
 		for _, want := range []time.Duration{time.Second, 0} {
 			view, err := Read(t.Context(), disk, testStream)
 			require.NoError(t, err)

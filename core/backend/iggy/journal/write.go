@@ -190,14 +190,14 @@ func (j *Journal) write(ctx context.Context, es ...*entry) error {
 			j.held.Grant(began)
 			return nil
 		case final(err):
-			j.lose(err)
+			j.queue.lose(err)
 			return err
 		default:
 			return err
 		}
 		// Which of es are in the log is known only after heal succeeds.
 		if err := j.heal(ctx, es); err != nil {
-			if j.isLost() {
+			if j.queue.isLost() {
 				return err
 			}
 			if pause(ctx, attempt) != nil {

@@ -1,0 +1,215 @@
+package journal
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/notify"
+)
+
+const (
+	maxGroupRecords = 1000
+	// maxGroupBytes limits the size of one send, unless one record is larger.
+	maxGroupBytes = 4 << 20
+	// maxWaiting limits the bytes of queued commits.
+	maxWaiting = 64 << 20
+)
+
+var (
+	errClosed    = fmt.Errorf("%w: the journal is closed", backend.ErrUnavailable)
+	errStalled   = fmt.Errorf("%w: the journal is waiting for the Iggy server", backend.ErrUnavailable)
+	errQueueFull = fmt.Errorf("%w: the journal's write queue is full", backend.ErrUnavailable)
+)
+
+// commit is a call of Commit.
+type commit struct {
+	*entry
+	decide func() []Change // set by Amend; returns the changes when the commit is processed
+	writer uuid.UUID       // set by AmendFor
+	size   int             // of the changes
+	done   chan struct{}
+	err    error // valid after done
+	taken  bool  // the loop has dequeued it
+}
+
+// answer completes a commit.
+func (c *commit) answer(err error) {
+	c.err = err
+	close(c.done)
+}
+
+// commitQueue holds the commits that wait for the loop. It rejects commits while it is full or the loop
+// is stalled, and for good once the journal is closed or lost. It is safe for concurrent use.
+type commitQueue struct {
+	stream  string
+	log     *zap.Logger
+	wake    chan struct{} // a commit has been queued
+	closing chan struct{}
+	lost    chan struct{}
+
+	mu       sync.Mutex
+	waiting  []*commit
+	bytes    int64       // of waiting
+	watchdog *time.Timer // between watch and unwatch
+	stalled  bool        // the watchdog has fired
+	ended    error       // why commits are rejected for good
+}
+
+func newCommitQueue(stream string, log *zap.Logger) *commitQueue {
+	return &commitQueue{stream: stream, log: log, wake: make(chan struct{}, 1), closing: make(chan struct{}), lost: make(chan struct{})}
+}
+
+// submit queues a commit, and waits for its result.
+func (q *commitQueue) submit(ctx context.Context, c *commit) error {
+	if err := q.enqueue(c); err != nil {
+		return err
+	}
+	select {
+	case <-c.done:
+		return c.err
+	case <-ctx.Done():
+		return q.abandon(c, ctx.Err())
+	}
+}
+
+func (q *commitQueue) enqueue(c *commit) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	size := int64(c.size)
+	switch {
+	case q.ended != nil:
+		return q.ended
+	case q.stalled:
+		return errStalled
+	case q.bytes+size > maxWaiting && len(q.waiting) > 0:
+		return errQueueFull
+	}
+	q.waiting = append(q.waiting, c)
+	q.bytes += size
+	select {
+	case q.wake <- struct{}{}:
+	default:
+	}
+	return nil
+}
+
+// abandon handles a commit whose caller has stopped waiting.
+func (q *commitQueue) abandon(c *commit, cause error) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if notify.Closed(c.done) {
+		return c.err
+	}
+	if c.taken {
+		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, cause)
+	}
+	if i := slices.Index(q.waiting, c); i >= 0 {
+		q.waiting = slices.Delete(q.waiting, i, i+1)
+		q.bytes -= int64(c.size)
+	}
+	return fmt.Errorf("%w: %w", backend.ErrUnavailable, cause)
+}
+
+// take dequeues the commits for one send.
+func (q *commitQueue) take() []*commit {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	n, size := 0, 0
+	for n < len(q.waiting) && n < maxGroupRecords-2 { // new terms and a renewal may join them
+		c := q.waiting[n]
+		size += c.size
+		follows := c.writer != uuid.Nil && slices.ContainsFunc(q.waiting[:n], func(other *commit) bool { return other.writer == c.writer })
+		if n > 0 && (size > maxGroupBytes || c.alone() || follows) {
+			break
+		}
+		if n++; c.alone() {
+			break
+		}
+	}
+	group := q.waiting[:n:n]
+	q.waiting = q.waiting[n:]
+	for _, c := range group {
+		c.taken = true
+		q.bytes -= int64(c.size)
+	}
+	return group
+}
+
+// watch stalls the queue, and fails its commits, unless watch or unwatch is called within a timeout.
+func (q *commitQueue) watch(timeout time.Duration) {
+	q.unwatch()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	var watchdog *time.Timer
+	watchdog = time.AfterFunc(timeout, func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		if q.watchdog == watchdog {
+			q.stalled = true
+			q.log.Warn("a journal write is waiting for the Iggy server; commits and other metadata changes are rejected until it completes", zap.String("stream", q.stream))
+			q.refuseWaiting(errStalled)
+		}
+	})
+	q.watchdog = watchdog
+}
+
+// unwatch stops the watchdog, and ends a stall.
+func (q *commitQueue) unwatch() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.watchdog != nil {
+		q.watchdog.Stop()
+	}
+	if q.stalled {
+		q.log.Info("the journal accepts metadata changes again", zap.String("stream", q.stream))
+	}
+	q.watchdog, q.stalled = nil, false
+}
+
+// close rejects new commits. Those in the queue are still to be written.
+func (q *commitQueue) close() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !notify.Closed(q.closing) {
+		close(q.closing)
+		q.ended = cmp.Or(q.ended, errClosed)
+	}
+}
+
+// lose fails the journal permanently, along with the queued commits.
+func (q *commitQueue) lose(cause error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.isLost() {
+		return
+	}
+	q.ended = fmt.Errorf("%w: the journal in stream %s is lost: %w", backend.ErrUnavailable, q.stream, cause)
+	q.log.Error("the gateway has lost its journal and cannot store metadata any more", zap.String("stream", q.stream), zap.Error(cause))
+	q.refuseWaiting(q.ended)
+	close(q.lost)
+}
+
+func (q *commitQueue) isLost() bool { return notify.Closed(q.lost) }
+
+// err returns why commits are rejected for good, or nil.
+func (q *commitQueue) err() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.ended
+}
+
+// refuseWaiting fails all queued commits. The caller holds q.mu.
+func (q *commitQueue) refuseWaiting(err error) {
+	for _, c := range q.waiting {
+		c.answer(err)
+	}
+	q.waiting, q.bytes = nil, 0
+}
