@@ -56,7 +56,7 @@ func (j *Journal) acquire(ctx context.Context) error {
 
 // attempt is one try of acquire. Nothing is deleted before the lease is held.
 func (j *Journal) attempt(ctx context.Context) error {
-	if _, err := j.server.EnsureStream(ctx, j.opts.Stream); err != nil {
+	if _, err := j.stream.server.EnsureStream(ctx, j.opts.Stream); err != nil {
 		return err
 	}
 	l, err := j.find(ctx)
@@ -67,7 +67,7 @@ func (j *Journal) attempt(ctx context.Context) error {
 		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; restore Iggy's data from a backup, or start once with iggy.accept_truncation to continue without them", backend.ErrStorage, l.at.Name, n)
 	}
 	l.voidable = l.skipping
-	l.obsolete = l.voidable || j.lessDurable[generationOf(l.at.Name)]
+	l.obsolete = l.voidable || j.lessDurable[l.number()]
 	if l.skipping {
 		j.opts.Log.Warn("the gateway's journal ends with records that the Iggy server cannot return; if they were acknowledged, the last changes to committed offsets, groups, configs, users or ACLs are lost",
 			zap.String("topic", l.at.Name), zap.Uint64("from", l.hole), zap.Uint64("records", l.next-l.hole))
@@ -120,14 +120,6 @@ func (j *Journal) attempt(ctx context.Context) error {
 	return nil
 }
 
-// durability returns the durability of a new generation.
-func (j *Journal) durability() driver.Durability {
-	if j.opts.Fsync {
-		return driver.DurabilitySynced
-	}
-	return driver.DurabilityWritten
-}
-
 // releaseClaim releases the lease if a failed acquire has claimed it. Otherwise the next
 // gateway would wait until it expires.
 func (j *Journal) releaseClaim() {
@@ -137,38 +129,19 @@ func (j *Journal) releaseClaim() {
 	ctx, cancel := context.WithTimeout(j.live, closeTimeout)
 	defer cancel()
 	// The claim may have been stored without a response.
-	if j.sync(ctx, j.log) == nil && j.log.catchUp(ctx, nil, false) == nil && j.log.state.owns(j.id) {
+	if j.stream.sync(ctx, j.log) == nil && j.log.catchUp(ctx, nil, false) == nil && j.log.state.owns(j.id) {
 		_ = j.append(ctx, j.log, newEntry(record{kind: kindRelease}))
 	}
-}
-
-// generations returns the numbers of the existing generations, newest first.
-func (j *Journal) generations(ctx context.Context) ([]uint64, error) {
-	topics, err := j.server.Topics(ctx, j.opts.Stream)
-	if err != nil {
-		return nil, err
-	}
-	var numbers []uint64
-	j.lessDurable = map[uint64]bool{}
-	for _, t := range topics {
-		if n := generationOf(t.Name); n > 0 {
-			numbers = append(numbers, n)
-			j.highest = max(j.highest, n)
-			j.lessDurable[n] = t.Durability != driver.DurabilityUnknown && t.Durability < j.durability()
-		}
-	}
-	slices.Sort(numbers)
-	slices.Reverse(numbers)
-	return numbers, nil
 }
 
 // find returns the log of the newest marked generation or, if that is sealed, of
 // its successor.
 func (j *Journal) find(ctx context.Context) (*topicLog, error) {
-	numbers, err := j.generations(ctx)
+	numbers, lessDurable, err := j.stream.list(ctx)
 	if err != nil {
 		return nil, err
 	}
+	j.lessDurable = lessDurable
 	clear(j.passed)
 	for _, n := range numbers {
 		l, err := j.replay(ctx, n)
@@ -186,7 +159,7 @@ func (j *Journal) find(ctx context.Context) (*topicLog, error) {
 	if len(numbers) > 0 {
 		return nil, fmt.Errorf("%w: stream %s has the topics %s%v and none of them is complete", backend.ErrStorage, j.opts.Stream, topicPrefix, numbers)
 	}
-	if err := j.create(ctx, 1); err != nil && driver.Code(err) != ierror.TopicNameAlreadyExistsCode {
+	if err := j.stream.create(ctx, 1); err != nil && driver.Code(err) != ierror.TopicNameAlreadyExistsCode {
 		return nil, err
 	}
 	return j.replay(ctx, 1)
@@ -209,20 +182,15 @@ func (j *Journal) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
 }
 
 func (j *Journal) replay(ctx context.Context, number uint64) (*topicLog, error) {
-	l := newTopicLog(j.server, j.opts.Stream, number, j.opts.Log)
+	l := j.stream.open(number)
 	l.follower = j.opts.Follower
-	if err := j.awaitSaved(ctx, l, driver.FailedSend{}); err != nil {
+	if err := j.stream.awaitSaved(ctx, l, driver.FailedSend{}); err != nil {
 		return nil, err
 	}
-	if err := j.sync(ctx, l); err != nil {
+	if err := j.stream.sync(ctx, l); err != nil {
 		return nil, err
 	}
 	return l, l.replay(ctx, nil)
-}
-
-func (j *Journal) create(ctx context.Context, number uint64) error {
-	settings := driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: j.durability()}
-	return j.server.CreateTopic(ctx, driver.Topic{Stream: j.opts.Stream, Name: topicName(number)}, settings)
 }
 
 // await returns when the lease is free: it was released, or its owner is
@@ -230,7 +198,7 @@ func (j *Journal) create(ctx context.Context, number uint64) error {
 func (j *Journal) await(ctx context.Context, l *topicLog) error {
 	s, start, gone, told := l.state, time.Now(), 0, false
 	for s.last != none && !s.released && time.Since(start) < j.expiry(s.lease) {
-		if departed(ctx, j.caps.Peers, s.lease.addresses) {
+		if departed(ctx, j.stream.caps.Peers, s.lease.addresses) {
 			gone++
 		} else {
 			gone = 0
@@ -254,7 +222,7 @@ func (j *Journal) await(ctx context.Context, l *topicLog) error {
 		switch {
 		case s.sealed != 0:
 			return errMoved
-		case s.last != before && !s.released && !departed(ctx, j.caps.Peers, s.lease.addresses):
+		case s.last != before && !s.released && !departed(ctx, j.stream.caps.Peers, s.lease.addresses):
 			// A killed owner's in-flight write does not prove that it is alive.
 			return &OwnedError{j.opts.Stream, s.lease}
 		}
@@ -269,7 +237,7 @@ func (j *Journal) claim(ctx context.Context, l *topicLog) error {
 	j.sends().HoldSends() // the claim names the connections so far, and renewals name the others
 	rec := record{kind: kindClaim, after: s.last, lease: j.lease(ctx)}
 	if s.last == none {
-		rec.kind, rec.number = kindBegin, generationOf(l.at.Name)
+		rec.kind, rec.number = kindBegin, l.number()
 		// Only the first generation is valid without content. Another is empty if the server has lost it.
 		rec.previous = rec.number - 1
 	}
@@ -287,11 +255,11 @@ func (j *Journal) claim(ctx context.Context, l *topicLog) error {
 // newest checks that no generation has replaced l, and schedules all others for
 // deletion.
 func (j *Journal) newest(ctx context.Context, l *topicLog) error {
-	numbers, err := j.generations(ctx)
+	numbers, _, err := j.stream.list(ctx)
 	if err != nil {
 		return err
 	}
-	own := generationOf(l.at.Name)
+	own := l.number()
 	for _, n := range numbers {
 		if n <= own || j.passed[n] {
 			continue // passed generations cannot be marked while we hold the lease
@@ -304,6 +272,6 @@ func (j *Journal) newest(ctx context.Context, l *topicLog) error {
 			return errMoved
 		}
 	}
-	j.garbage = slices.DeleteFunc(numbers, func(n uint64) bool { return n == own })
+	j.stream.garbage = slices.DeleteFunc(numbers, func(n uint64) bool { return n == own })
 	return nil
 }

@@ -10,10 +10,8 @@ import (
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
-	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 )
 
@@ -64,7 +62,7 @@ func (j *Journal) cut(ctx context.Context, serving bool) error {
 		return err
 	}
 	if err := j.grant(ctx, j.log, newEntry(record{kind: kindSeal, number: next.state.number})); err != nil {
-		j.discard(next)
+		j.stream.discard(next)
 		switch {
 		case errors.Is(err, errShort):
 			j.short = true
@@ -85,7 +83,7 @@ func (j *Journal) cut(ctx context.Context, serving bool) error {
 		err := j.grant(ctx, j.log, newEntry(record{kind: kindMark}))
 		switch {
 		case errors.Is(err, errShort):
-			j.discard(old)
+			j.stream.discard(old)
 			j.short = true
 			return err
 		case final(err):
@@ -95,7 +93,7 @@ func (j *Journal) cut(ctx context.Context, serving bool) error {
 			return err
 		}
 	}
-	j.discard(old)
+	j.stream.discard(old)
 	j.wrote = time.Now()
 	j.opts.Log.Info("journal compacted", zap.String("stream", j.opts.Stream), zap.String("topic", j.log.at.Name),
 		zap.Int64("records_before", old.state.records), zap.Int64("records", j.log.state.records))
@@ -113,35 +111,33 @@ func (j *Journal) fill(ctx context.Context, between func(context.Context) error)
 		err = j.copy(ctx, next, j.content.snapshot(), between)
 	}
 	if err != nil {
-		j.discard(next)
+		j.stream.discard(next)
 		return nil, err
 	}
 	return next, nil
 }
 
-// begin creates the topic. Numbers are never reused, so a former owner's late
-// request cannot affect a live generation.
+// begin creates the topic.
 func (j *Journal) begin(ctx context.Context, between func(context.Context) error) (*topicLog, error) {
-	for {
-		j.highest++
-		next := newTopicLog(j.server, j.opts.Stream, j.highest, j.opts.Log)
-		next.state.content = nil
-		err := j.create(ctx, j.highest)
-		if driver.Code(err) == ierror.TopicNameAlreadyExistsCode {
-			continue
-		}
-		if err == nil {
-			err = between(ctx)
-		}
-		if err == nil {
-			err = j.append(ctx, next, newEntry(record{kind: kindBegin, number: j.highest,
-				previous: generationOf(j.log.at.Name), lease: j.lease(ctx)}))
-		}
-		if err != nil {
-			j.discard(next)
-			return nil, err
-		}
-		return next, nil
+	next, err := j.stream.createNext(ctx)
+	next.state.content = nil
+	if err == nil {
+		err = between(ctx)
+	}
+	if err == nil {
+		err = j.append(ctx, next, newEntry(record{kind: kindBegin, number: next.number(), previous: j.log.number(), lease: j.lease(ctx)}))
+	}
+	if err != nil {
+		j.stream.discard(next)
+		return nil, err
+	}
+	return next, nil
+}
+
+// collect deletes one discarded generation, if that is due.
+func (j *Journal) collect(ctx context.Context) {
+	if len(j.stream.garbage) > 0 && time.Now().After(j.stream.collectAfter) {
+		j.stream.collect(ctx)
 	}
 }
 
@@ -190,27 +186,6 @@ func (j *Journal) appendChunks(ctx context.Context, to *topicLog, changes iter.S
 	return flush()
 }
 
-// discard schedules a generation for deletion.
-func (j *Journal) discard(l *topicLog) {
-	j.garbage = append(j.garbage, generationOf(l.at.Name))
-}
-
-// collect deletes one discarded generation, if that is due.
-func (j *Journal) collect(ctx context.Context) {
-	if len(j.garbage) == 0 || !time.Now().After(j.retryDelete) {
-		return
-	}
-	number := j.garbage[0]
-	err := j.server.DeleteTopic(ctx, driver.Topic{Stream: j.opts.Stream, Name: topicName(number)})
-	if err != nil && !notFound(err) {
-		j.retryDelete = time.Now().Add(retryAfter)
-		j.opts.Log.Warn("cannot delete an old journal generation; will retry", zap.String("topic", topicName(number)), zap.Error(err))
-		j.garbage = append(j.garbage[1:], number)
-		return
-	}
-	j.garbage = j.garbage[1:]
-}
-
 // heal repairs a log whose end the server has lost, as after a kill with
 // buffered writes. It rereads the log to find which of es are stored, and then
 // writes a new generation from memory, which still has everything.
@@ -252,7 +227,7 @@ func (j *Journal) heal(ctx context.Context, es []*entry) error {
 
 // reread replays one of our generations, and marks the entries found as stored.
 func (j *Journal) reread(ctx context.Context, topic string, es []*entry) (*topicLog, error) {
-	l := newTopicLog(j.server, j.opts.Stream, generationOf(topic), j.opts.Log)
+	l := j.stream.open(generationOf(topic))
 	err := l.replay(ctx, func(id iggcon.MessageID, r *record) {
 		if i := slices.IndexFunc(es, func(e *entry) bool { return e.id == id && !e.stored }); i >= 0 {
 			j.content.apply(r.changes)
@@ -260,7 +235,7 @@ func (j *Journal) reread(ctx context.Context, topic string, es []*entry) (*topic
 		}
 	})
 	if notFound(err) {
-		if gone := j.present(ctx, l); errors.Is(gone, errGone) {
+		if gone := j.stream.present(ctx, l); errors.Is(gone, errGone) {
 			return nil, gone
 		}
 	}

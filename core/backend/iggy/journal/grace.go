@@ -81,8 +81,8 @@ func (j *Journal) wantedTerms() terms {
 	if j.opts.StoreSlowWrites {
 		t.SlowWrite = j.slowWrite()
 	}
-	if t.Grace > 0 && j.caps.Peers != nil && j.opts.Deployment == nil {
-		t.Connections = j.caps.Peers.Locals()
+	if t.Grace > 0 && j.stream.caps.Peers != nil && j.opts.Deployment == nil {
+		t.Connections = j.stream.caps.Peers.Locals()
 	}
 	return t
 }

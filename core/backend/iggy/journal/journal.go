@@ -100,8 +100,7 @@ const closeTimeout = 3 * time.Second
 // Journal is a log that this gateway owns. All methods are safe for concurrent
 // use.
 type Journal struct {
-	server  driver.Storage
-	caps    driver.Capabilities
+	stream  *stream
 	opts    Options
 	id      uuid.UUID // of this owner
 	content *live
@@ -120,12 +119,9 @@ type Journal struct {
 	since       time.Time
 	own         addresses
 	wrote       time.Time // the last successful write
-	highest     uint64    // the highest generation seen
 	passed      map[uint64]bool
 	lessDurable map[uint64]bool // generations that are less durable than a new one
-	garbage     []uint64        // generations to delete
 	retryCut    time.Time
-	retryDelete time.Time
 	standby     lease.Standby
 	pace        lease.Pace
 	slow        bool // slow writes have been logged
@@ -147,7 +143,7 @@ func Open(ctx context.Context, c Client, opts Options) (*Journal, error) {
 func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Journal, error) {
 	opts = opts.withDefaults()
 	j := &Journal{
-		server: server, caps: server.Capabilities(), opts: opts, id: opts.ID, since: time.Now(),
+		stream: newStream(server, opts), opts: opts, id: opts.ID, since: time.Now(),
 		done: make(chan struct{}), queue: newCommitQueue(opts.Stream, opts.Log),
 		passed: map[uint64]bool{}, held: lease.New(cmp.Or(opts.LeaseTime, opts.TTL), cmp.Or(opts.Grace, opts.LeaseTime)),
 	}

@@ -13,12 +13,12 @@ import (
 // LastWrite returns the times of the last record in a stream's journal, or the zero value if there
 // is none. Like Read, it can run beside the owner, and is for the gateway's own use.
 func LastWrite(ctx context.Context, server driver.Storage, stream string) (clock.Write, error) {
-	numbers, err := (&Journal{server: server, opts: Options{Stream: stream}}).generations(ctx)
+	found, err := generations(ctx, server, stream)
 	if err != nil && !driver.IsMissing(err) {
 		return clock.Write{}, err
 	}
-	for _, n := range numbers {
-		p, err := server.Poll(ctx, driver.Topic{Stream: stream, Name: topicName(n)}, 0, iggcon.LastPollingStrategy(), 1)
+	for _, g := range found {
+		p, err := server.Poll(ctx, driver.Topic{Stream: stream, Name: topicName(g.number)}, 0, iggcon.LastPollingStrategy(), 1)
 		if err != nil {
 			return clock.Write{}, err
 		}

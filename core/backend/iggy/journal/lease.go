@@ -102,10 +102,10 @@ func (j *Journal) listed(ctx context.Context) ([]string, error) {
 
 // peers returns the server's list of connections. Without one, a lease ends only by time.
 func (j *Journal) peers() driver.Peers {
-	if j.caps.Peers == nil || j.opts.LeaseTime > 0 {
+	if j.stream.caps.Peers == nil || j.opts.LeaseTime > 0 {
 		return noPeers{}
 	}
-	return j.caps.Peers
+	return j.stream.caps.Peers
 }
 
 type noPeers struct{}

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -29,8 +27,6 @@ type Client interface {
 }
 
 const (
-	// topicPrefix is followed by a generation's number to form a topic name.
-	topicPrefix = "state-"
 	// replyTarget is the target response size of a replay poll, in bytes.
 	replyTarget = 4 << 20
 	// maxPoll bounds the messages of one poll.
@@ -85,24 +81,14 @@ type topicLog struct {
 	voidable bool
 }
 
-func topicName(number uint64) string { return topicPrefix + strconv.FormatUint(number, 10) }
-
-// generationOf returns the generation in a topic's name, or 0 for other topics.
-func generationOf(name string) uint64 {
-	digits, ok := strings.CutPrefix(name, topicPrefix)
-	n, err := strconv.ParseUint(digits, 10, 63)
-	if !ok || err != nil || topicName(n) != name {
-		return 0
-	}
-	return n
-}
-
 func newTopicLog(server driver.Storage, stream string, number uint64, log *zap.Logger) *topicLog {
 	return &topicLog{
 		server: server, layout: server.Capabilities().Layout, sparse: server.Capabilities().SparseOffsets, stale: server.Capabilities().Unordered(),
 		at: driver.Topic{Stream: stream, Name: topicName(number)}, log: log, state: newState(), limit: firstPoll,
 	}
 }
+
+func (l *topicLog) number() uint64 { return generationOf(l.at.Name) }
 
 // entry is a record that is being written to a log.
 type entry struct {

@@ -19,13 +19,12 @@ var ErrNoJournal = errors.New("the stream has no journal")
 // take the lease, so it can run beside the owner. It may fail while the owner starts a
 // new generation. It is for the gateway's own tools.
 func Read(ctx context.Context, server driver.Storage, stream string) (View, error) {
-	j := &Journal{server: server, opts: Options{Stream: stream}}
-	numbers, err := j.generations(ctx)
+	found, err := generations(ctx, server, stream)
 	if err != nil && !driver.IsMissing(err) {
 		return nil, err
 	}
-	for _, n := range numbers {
-		l := newTopicLog(server, stream, n, zap.NewNop())
+	for _, g := range found {
+		l := newTopicLog(server, stream, g.number, zap.NewNop())
 		if err := l.replay(ctx, nil); err != nil {
 			return nil, fmt.Errorf("journal in stream %s: %w", stream, err)
 		}

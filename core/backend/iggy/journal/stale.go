@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -32,12 +31,4 @@ func (l *topicLog) checkReceipt(receipt driver.Receipt, count int) error {
 	}
 	l.minEnd = receipt.BaseOffset + uint64(count)
 	return nil
-}
-
-// sync makes later polls show every acknowledged record.
-func (j *Journal) sync(ctx context.Context, l *topicLog) error {
-	if j.caps.Barrier == nil {
-		return nil
-	}
-	return j.caps.Barrier.Sync(ctx, l.at, 0)
 }

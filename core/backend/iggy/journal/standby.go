@@ -137,7 +137,7 @@ func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 		j.opts.Log.Info("taking over from the active gateway", zap.String("host", s.lease.Host), zap.Int("pid", s.lease.PID),
 			zap.Bool("lease_released", s.released), zap.Duration("silent_for", j.standby.Silence()))
 	}
-	return j.awaitSaved(ctx, l, driver.FailedSend{})
+	return j.stream.awaitSaved(ctx, l, driver.FailedSend{})
 }
 
 // owner describes the owner of a log to lease.Standby.
@@ -173,7 +173,7 @@ func (j *Journal) checkOwner(ctx context.Context, s *state, results chan<- owner
 		checking, cancel := context.WithTimeout(ctx, t.Grace)
 		defer cancel()
 		if j.opts.Deployment == nil || address == "" {
-			if departed(checking, j.caps.Peers, t.Connections) {
+			if departed(checking, j.stream.caps.Peers, t.Connections) {
 				result.found = lease.Disconnected
 			}
 		} else if j.opts.Deployment.Gone(checking, t.Owner, address) {
@@ -207,7 +207,7 @@ func (j *Journal) awaitPoll(ctx context.Context, checks <-chan ownerCheck) error
 // is silent.
 func (j *Journal) poll(ctx context.Context, l *topicLog) error {
 	began := time.Now()
-	current := j.opts.Deployment != nil && (!l.stale || j.standby.Silence() > j.opts.Renew && j.sync(ctx, l) == nil)
+	current := j.opts.Deployment != nil && (!l.stale || j.standby.Silence() > j.opts.Renew && j.stream.sync(ctx, l) == nil)
 	err := l.follow(ctx)
 	if current && err == nil && l.state.sealed == 0 && l.skips == 0 {
 		j.opts.Deployment.Observe(l.state.content, began)

@@ -77,7 +77,7 @@ func TestServerTornFirstOfASegment(t *testing.T) {
 				want := fillSegment(t, j)
 				if c.restarts {
 					// As a kill does: a lease that is given back is a message, too.
-					j.caps.Peers.(*client.Client).Close()
+					j.stream.caps.Peers.(*client.Client).Close()
 				}
 				server.Tear(testStream, "state-1", 0)
 				if c.lost {
@@ -87,7 +87,7 @@ func TestServerTornFirstOfASegment(t *testing.T) {
 				}
 				for round := range 3 {
 					if c.restarts {
-						j.caps.Peers.(*client.Client).Close()
+						j.stream.caps.Peers.(*client.Client).Close()
 						former := j
 						j = open(t, connect(t, server), onServer(t))
 						require.Equal(t, want, all(j))
@@ -97,7 +97,7 @@ func TestServerTornFirstOfASegment(t *testing.T) {
 					insist(t, j, want, fmt.Sprint("c", round))
 				}
 				require.Eventually(t, func() bool {
-					topics, err := j.server.Topics(t.Context(), testStream)
+					topics, err := j.stream.server.Topics(t.Context(), testStream)
 					return err == nil && len(topics) == 1 && topics[0].Name != "state-1"
 				}, soon, tick, "the log is replaced")
 				keeps(t, server, j, want)
@@ -126,7 +126,7 @@ func TestServerTornFirstTwice(t *testing.T) {
 func createLog(t *testing.T, c Client) {
 	_, err := c.EnsureStream(t.Context(), testStream)
 	require.NoError(t, err)
-	require.NoError(t, (&Journal{server: clientdriver.Wrap(c), opts: options()}).create(t.Context(), 1))
+	require.NoError(t, newStream(clientdriver.Wrap(c), options()).create(t.Context(), 1))
 }
 
 // darken has the server show nothing of what comes to the log from now on, until the

@@ -14,20 +14,20 @@ import (
 // awaitSaved returns once the log does not end with records that the server failed to
 // save (see driver.FailedWrites). That takes a restart of the server. Until then the log must
 // be neither read, because it shows those records, nor written.
-func (j *Journal) awaitSaved(ctx context.Context, l *topicLog, known driver.FailedSend) error {
-	if j.caps.FailedWrites == nil {
+func (s *stream) awaitSaved(ctx context.Context, l *topicLog, known driver.FailedSend) error {
+	if s.caps.FailedWrites == nil {
 		return nil
 	}
 	l.follower.responded() // the check takes five polls, and follows a successful request
 	reported := false
 	for attempt := 0; ; attempt++ {
-		from, unsaved, err := j.caps.FailedWrites.Unsaved(ctx, l.at, 0, known)
+		from, unsaved, err := s.caps.FailedWrites.Unsaved(ctx, l.at, 0, known)
 		if unsaved && !reported {
 			reported = true
-			j.opts.Log.Error("the Iggy server failed to write the gateway's journal to its disk; commits and produce requests fail until you free disk space and restart the Iggy server",
+			s.log.Error("the Iggy server failed to write the gateway's journal to its disk; commits and produce requests fail until you free disk space and restart the Iggy server",
 				zap.String("stream", l.at.Stream), zap.String("topic", l.at.Name), zap.Uint64("offset", from))
-			j.opts.Unsaved.Store(true)
-			defer j.opts.Unsaved.Store(false)
+			s.unsaved.Store(true)
+			defer s.unsaved.Store(false)
 		}
 		if !unsaved && !errors.Is(err, backend.ErrUnavailable) && ctx.Err() == nil {
 			l.follower.responded()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -69,7 +68,7 @@ func (j *Journal) append(ctx context.Context, l *topicLog, es ...*entry) error {
 			if err := j.settle(ctx, lost); err != nil {
 				return err
 			}
-			if err := j.awaitSaved(ctx, l, lost.FailedSend(left[sent-1].id, l.next+uint64(sent))); err != nil {
+			if err := j.stream.awaitSaved(ctx, l, lost.FailedSend(left[sent-1].id, l.next+uint64(sent))); err != nil {
 				return unknown(err)
 			}
 		}
@@ -121,7 +120,7 @@ func (j *Journal) settle(ctx context.Context, lost *driver.Unanswered) error {
 func (j *Journal) verify(ctx context.Context, l *topicLog, es []*entry, sure bool, seen uint64) error {
 	for attempt := 0; ; attempt++ {
 		err := l.catchUp(ctx, es, sure)
-		if errors.Is(err, errStale) && j.caps.Barrier != nil && j.sync(ctx, l) == nil {
+		if errors.Is(err, errStale) && j.stream.caps.Barrier != nil && j.stream.sync(ctx, l) == nil {
 			if err = l.catchUp(ctx, es, sure); errors.Is(err, errStale) {
 				return fmt.Errorf("%w: topic %s had reached %d", errShort, l.at.Name, max(l.next, l.minEnd))
 			}
@@ -132,7 +131,7 @@ func (j *Journal) verify(ctx context.Context, l *topicLog, es []*entry, sure boo
 		case errors.Is(err, errShort), errors.Is(err, backend.ErrStorage):
 			return err
 		case notFound(err):
-			if err := j.present(ctx, l); errors.Is(err, errGone) {
+			if err := j.stream.present(ctx, l); errors.Is(err, errGone) {
 				return err
 			}
 		case driver.IsUnreachable(err) && !errors.Is(err, errStale):
@@ -150,19 +149,6 @@ func (j *Journal) fenced(l *topicLog, seen uint64) error {
 		return nil
 	}
 	return fmt.Errorf("%w: process %d on host %s", errFenced, l.state.lease.PID, l.state.lease.Host)
-}
-
-// present checks the topic list, because a starting server may wrongly report a
-// topic as missing.
-func (j *Journal) present(ctx context.Context, l *topicLog) error {
-	topics, err := j.server.Topics(ctx, l.at.Stream)
-	if err != nil && !notFound(err) {
-		return err
-	}
-	if slices.ContainsFunc(topics, func(t driver.TopicInfo) bool { return t.Name == l.at.Name }) {
-		return nil
-	}
-	return fmt.Errorf("%w: stream %s, topic %s", errGone, l.at.Stream, l.at.Name)
 }
 
 // final reports whether err means that this owner can no longer write the log.

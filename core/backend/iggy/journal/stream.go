@@ -1,0 +1,144 @@
+package journal
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	ierror "github.com/apache/iggy/foreign/go/errors"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+)
+
+// topicPrefix is followed by a generation's number to form a topic name.
+const topicPrefix = "state-"
+
+func topicName(number uint64) string { return topicPrefix + strconv.FormatUint(number, 10) }
+
+// generationOf returns the generation in a topic's name, or 0 for other topics.
+func generationOf(name string) uint64 {
+	digits, ok := strings.CutPrefix(name, topicPrefix)
+	n, err := strconv.ParseUint(digits, 10, 63)
+	if !ok || err != nil || topicName(n) != name {
+		return 0
+	}
+	return n
+}
+
+// generation describes one topic of a journal.
+type generation struct {
+	number     uint64
+	durability driver.Durability
+}
+
+// generations returns those that exist in a stream, newest first.
+func generations(ctx context.Context, server driver.Storage, stream string) ([]generation, error) {
+	topics, err := server.Topics(ctx, stream)
+	if err != nil {
+		return nil, err
+	}
+	var found []generation
+	for _, t := range topics {
+		if n := generationOf(t.Name); n > 0 {
+			found = append(found, generation{n, t.Durability})
+		}
+	}
+	slices.SortFunc(found, func(a, b generation) int { return cmp.Compare(b.number, a.number) })
+	return found, nil
+}
+
+// stream creates and deletes the generations of a journal, and asks the server about them.
+type stream struct {
+	server     driver.Storage
+	caps       driver.Capabilities
+	name       string
+	durability driver.Durability // of a new generation
+	log        *zap.Logger
+	unsaved    *atomic.Bool // Options.Unsaved
+
+	highest      uint64    // the highest generation seen
+	garbage      []uint64  // generations to delete
+	collectAfter time.Time // postpones that after a failure
+}
+
+func newStream(server driver.Storage, opts Options) *stream {
+	s := &stream{server: server, caps: server.Capabilities(), name: opts.Stream, durability: driver.DurabilityWritten, log: opts.Log, unsaved: opts.Unsaved}
+	if opts.Fsync {
+		s.durability = driver.DurabilitySynced
+	}
+	return s
+}
+
+// list returns the numbers of the generations, newest first, and which are less durable than a new one.
+func (s *stream) list(ctx context.Context) (numbers []uint64, lessDurable map[uint64]bool, err error) {
+	found, err := generations(ctx, s.server, s.name)
+	lessDurable = map[uint64]bool{}
+	for _, g := range found {
+		numbers = append(numbers, g.number)
+		lessDurable[g.number] = g.durability != driver.DurabilityUnknown && g.durability < s.durability
+		s.highest = max(s.highest, g.number)
+	}
+	return numbers, lessDurable, err
+}
+
+// open returns the log of a generation, of which nothing has been read yet.
+func (s *stream) open(number uint64) *topicLog { return newTopicLog(s.server, s.name, number, s.log) }
+
+func (s *stream) topic(number uint64) driver.Topic {
+	return driver.Topic{Stream: s.name, Name: topicName(number)}
+}
+
+func (s *stream) create(ctx context.Context, number uint64) error {
+	return s.server.CreateTopic(ctx, s.topic(number), driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: s.durability})
+}
+
+// createNext creates a generation. Numbers are never reused, so a former owner's late request cannot
+// affect a live generation. It also returns the log after an error, because the topic may exist.
+func (s *stream) createNext(ctx context.Context) (*topicLog, error) {
+	for {
+		s.highest++
+		if err := s.create(ctx, s.highest); driver.Code(err) != ierror.TopicNameAlreadyExistsCode {
+			return s.open(s.highest), err
+		}
+	}
+}
+
+// discard schedules a generation for deletion.
+func (s *stream) discard(l *topicLog) { s.garbage = append(s.garbage, l.number()) }
+
+// collect deletes the first discarded generation. After a failure, that one goes last.
+func (s *stream) collect(ctx context.Context) {
+	number := s.garbage[0]
+	s.garbage = s.garbage[1:]
+	if err := s.server.DeleteTopic(ctx, s.topic(number)); err != nil && !notFound(err) {
+		s.garbage, s.collectAfter = append(s.garbage, number), time.Now().Add(retryAfter)
+		s.log.Warn("cannot delete an old journal generation; will retry", zap.String("topic", topicName(number)), zap.Error(err))
+	}
+}
+
+// present checks the topic list, because a starting server may wrongly report a
+// topic as missing.
+func (s *stream) present(ctx context.Context, l *topicLog) error {
+	topics, err := s.server.Topics(ctx, l.at.Stream)
+	if err != nil && !notFound(err) {
+		return err
+	}
+	if slices.ContainsFunc(topics, func(t driver.TopicInfo) bool { return t.Name == l.at.Name }) {
+		return nil
+	}
+	return fmt.Errorf("%w: stream %s, topic %s", errGone, l.at.Stream, l.at.Name)
+}
+
+// sync makes later polls show every acknowledged record.
+func (s *stream) sync(ctx context.Context, l *topicLog) error {
+	if s.caps.Barrier == nil {
+		return nil
+	}
+	return s.caps.Barrier.Sync(ctx, l.at, 0)
+}
