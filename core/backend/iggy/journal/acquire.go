@@ -104,13 +104,13 @@ func (j *Journal) attempt(ctx context.Context) error {
 		return err
 	}
 	if !l.state.marked {
-		if err := j.append(ctx, l, newEntry(record{kind: kindMark})); err != nil {
+		if err := j.appender.append(ctx, l, newEntry(record{kind: kindMark})); err != nil {
 			return err
 		}
 	}
 	// The claim may be from an earlier attempt. While writes are slow, a recent one is left for the first
 	// commit to renew, because the members' leases are running out.
-	if j.opts.LeaseTime > 0 && (j.slowWrite() == 0 || !j.held.GrantedWithin(j.opts.LeaseTime/4)) {
+	if j.opts.LeaseTime > 0 && (j.appender.pace.slowWrite(time.Now()) == 0 || !j.held.GrantedWithin(j.opts.LeaseTime/4)) {
 		if err := j.grant(ctx, l, append(j.propose(l), newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))...); err != nil {
 			return err
 		}
@@ -130,7 +130,7 @@ func (j *Journal) releaseClaim() {
 	defer cancel()
 	// The claim may have been stored without a response.
 	if j.stream.sync(ctx, j.log) == nil && j.log.catchUp(ctx, nil, false) == nil && j.log.state.owns(j.id) {
-		_ = j.append(ctx, j.log, newEntry(record{kind: kindRelease}))
+		_ = j.appender.append(ctx, j.log, newEntry(record{kind: kindRelease}))
 	}
 }
 
@@ -245,7 +245,7 @@ func (j *Journal) claim(ctx context.Context, l *topicLog) error {
 	if s.marked { // in the same send, or a crash in between would cost a whole lease
 		entries = append(entries, j.propose(l)...)
 	}
-	err := j.append(ctx, l, entries...)
+	err := j.appender.append(ctx, l, entries...)
 	if errors.Is(err, errFenced) && !s.released && s.sealed == 0 {
 		return &OwnedError{j.opts.Stream, s.lease}
 	}

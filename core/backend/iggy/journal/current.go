@@ -35,7 +35,7 @@ func (j *Journal) Awaitable() bool { return j.held.Awaitable() && j.Err() == nil
 // ends the journal then. An owner that cannot reach the server cannot learn of its successor,
 // so it has to assume one.
 func (j *Journal) expired() bool {
-	if !j.opts.Standby || !j.opened || j.held.Lasts() {
+	if !j.opts.Standby || j.held.Lasts() {
 		return false
 	}
 	j.queue.lose(errExpired)

@@ -32,7 +32,7 @@ func (j *Journal) cutDue() bool {
 	count, bytes := j.content.size()
 	s := j.log.state
 	limit := int64(1)
-	if j.slowWrite() > 0 {
+	if j.appender.pace.slowWrite(time.Now()) > 0 {
 		limit = slowPostponement
 	}
 	return s.lost > 0 || j.log.misread || j.log.obsolete ||
@@ -66,7 +66,7 @@ func (j *Journal) cut(ctx context.Context, serving bool) error {
 		switch {
 		case errors.Is(err, errShort):
 			j.short = true
-		case final(err):
+		case outcomeOf(err) == writeFenced:
 			j.queue.lose(err)
 		}
 		return err
@@ -86,7 +86,7 @@ func (j *Journal) cut(ctx context.Context, serving bool) error {
 			j.stream.discard(old)
 			j.short = true
 			return err
-		case final(err):
+		case outcomeOf(err) == writeFenced:
 			j.queue.lose(err)
 			return err
 		case err != nil && pause(ctx, attempt) != nil:
@@ -125,7 +125,7 @@ func (j *Journal) begin(ctx context.Context, between func(context.Context) error
 		err = between(ctx)
 	}
 	if err == nil {
-		err = j.append(ctx, next, newEntry(record{kind: kindBegin, number: next.number(), previous: j.log.number(), lease: j.lease(ctx)}))
+		err = j.appender.append(ctx, next, newEntry(record{kind: kindBegin, number: next.number(), previous: j.log.number(), lease: j.lease(ctx)}))
 	}
 	if err != nil {
 		j.stream.discard(next)
@@ -157,7 +157,7 @@ func (j *Journal) copy(ctx context.Context, to *topicLog, content *pairs.Map, be
 	for key, value := range changes {
 		content.Set(key, value)
 	}
-	return j.append(ctx, to, newEntry(record{kind: kindComplete, pairs: uint64(content.Len()), sum: sum(content)}))
+	return j.appender.append(ctx, to, newEntry(record{kind: kindComplete, pairs: uint64(content.Len()), sum: sum(content)}))
 }
 
 // appendChunks writes changes in messages of bounded size, and calls after once each is stored.
@@ -168,7 +168,7 @@ func (j *Journal) appendChunks(ctx context.Context, to *topicLog, changes iter.S
 		if len(chunk) == 0 {
 			return nil
 		}
-		if err := j.append(ctx, to, newEntry(record{kind: kindChanges, changes: appendChanges(make([]byte, 0, size), chunk)})); err != nil {
+		if err := j.appender.append(ctx, to, newEntry(record{kind: kindChanges, changes: appendChanges(make([]byte, 0, size), chunk)})); err != nil {
 			return err
 		}
 		chunk, size = chunk[:0], 0
@@ -198,7 +198,7 @@ func (j *Journal) heal(ctx context.Context, es []*entry) error {
 		l, err = j.reread(ctx, topicName(l.state.sealed), left)
 	}
 	switch {
-	case final(err):
+	case outcomeOf(err) == writeFenced:
 		j.queue.lose(err)
 		return err
 	case err != nil:
@@ -246,7 +246,7 @@ func (j *Journal) reread(ctx context.Context, topic string, es []*entry) (*topic
 func (j *Journal) reclaim(ctx context.Context, l *topicLog) error {
 	err := j.claim(ctx, l)
 	owned := new(OwnedError)
-	if final(err) || errors.As(err, &owned) {
+	if outcomeOf(err) == writeFenced || errors.As(err, &owned) {
 		j.queue.lose(err)
 	}
 	return err

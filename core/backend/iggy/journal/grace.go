@@ -7,18 +7,11 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"go.uber.org/zap"
-
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
-const (
-	// graceKey holds the owner's terms. They are in the content because release 0.3.0 ignores unknown
-	// keys, and would refuse a longer lease record.
-	graceKey = "grace"
-	// slowWriteStep is the precision of terms.SlowWrite, which would otherwise change with every write.
-	slowWriteStep = 100 * time.Millisecond
-)
+// graceKey holds the owner's terms. They are in the content because release 0.3.0 ignores unknown
+// keys, and would refuse a longer lease record.
+const graceKey = "grace"
 
 // terms is an owner's promise to act only within a grace after its last confirmed record. A standby
 // may claim the lease once the owner has been silent for that long.
@@ -51,35 +44,11 @@ func SlowWrite(view View) time.Duration {
 	return max(t.SlowWrite, 0)
 }
 
-// timed records the duration of a write, and logs when writes become slow or fast.
-func (j *Journal) timed(began time.Time) {
-	now := time.Now()
-	j.pace.Wrote(now, now.Sub(began))
-	took := j.pace.Recurring(now)
-	switch slow := took > j.opts.Patience/2; {
-	case slow && !j.slow:
-		j.opts.Log.Warn("Iggy's storage is slow, so produce requests, commits and a failover take longer; check the disk and the network of the Iggy server",
-			zap.Duration("write_time", took))
-		j.slow = true
-	case !slow && j.slow:
-		j.opts.Log.Info("Iggy's storage is fast again")
-		j.slow = false
-	}
-}
-
-// slowWrite returns the time that the next write is expected to take, or 0 unless that is slow.
-func (j *Journal) slowWrite() time.Duration {
-	if took := j.pace.Expected(time.Now(), lease.SlowMemory); took > j.opts.Patience/2 {
-		return (took + slowWriteStep - 1).Truncate(slowWriteStep)
-	}
-	return 0
-}
-
 // wantedTerms returns the terms that suit the recent writes.
 func (j *Journal) wantedTerms() terms {
-	t := terms{Owner: j.id, Grace: j.pace.Grace(time.Now(), j.opts.Grace, j.opts.LeaseTime)}
+	t := terms{Owner: j.id, Grace: j.appender.pace.Grace(time.Now(), j.opts.Grace, j.opts.LeaseTime)}
 	if j.opts.StoreSlowWrites {
-		t.SlowWrite = j.slowWrite()
+		t.SlowWrite = j.appender.pace.slowWrite(time.Now())
 	}
 	if t.Grace > 0 && j.stream.caps.Peers != nil && j.opts.Deployment == nil {
 		t.Connections = j.stream.caps.Peers.Locals()

@@ -100,18 +100,18 @@ const closeTimeout = 3 * time.Second
 // Journal is a log that this gateway owns. All methods are safe for concurrent
 // use.
 type Journal struct {
-	stream  *stream
-	opts    Options
-	id      uuid.UUID // of this owner
-	content *live
-	live    context.Context // canceled to abort the loop
-	drop    context.CancelFunc
-	done    chan struct{} // the loop has ended
-	queue   *commitQueue
+	stream   *stream
+	appender *appender
+	opts     Options
+	id       uuid.UUID // of this owner
+	content  *live
+	live     context.Context // canceled to abort the loop
+	drop     context.CancelFunc
+	done     chan struct{} // the loop has ended
+	queue    *commitQueue
 
 	// held is granted by each successful write.
-	held   *lease.Lease
-	opened bool // Open has acquired the lease
+	held *lease.Lease
 
 	// Only Open, and then the loop, use the fields below.
 
@@ -123,8 +123,6 @@ type Journal struct {
 	lessDurable map[uint64]bool // generations that are less durable than a new one
 	retryCut    time.Time
 	standby     lease.Standby
-	pace        lease.Pace
-	slow        bool // slow writes have been logged
 	short       bool // the server has lost the end of the log
 	inherited   byte // the highest version of an earlier owner's lease
 }
@@ -147,13 +145,14 @@ func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Jour
 		done: make(chan struct{}), queue: newCommitQueue(opts.Stream, opts.Log),
 		passed: map[uint64]bool{}, held: lease.New(cmp.Or(opts.LeaseTime, opts.TTL), cmp.Or(opts.Grace, opts.LeaseTime)),
 	}
+	j.appender = &appender{stream: j.stream, id: j.id, held: j.held, pace: &pace{limit: opts.Patience / 2, log: opts.Log}, expired: func() bool { return false }}
 	j.live, j.drop = context.WithCancel(context.WithoutCancel(ctx))
 	if err := j.acquire(ctx); err != nil {
 		j.releaseClaim()
 		j.drop()
 		return nil, fmt.Errorf("journal in stream %s: %w", opts.Stream, err)
 	}
-	j.opened = true
+	j.appender.expired = j.expired
 	go j.run()
 	if opts.Standby { // the loop may be waiting for the server when the lease expires
 		go tasks.Every(j.live, opts.LeaseTime/25, func() bool { return !notify.Closed(j.done) && !j.expired() })

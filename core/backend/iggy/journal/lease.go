@@ -163,7 +163,7 @@ func (noGate) Changed() <-chan struct{} { return nil }
 // grant appends entries to a log that standbys follow, which renews the lease.
 func (j *Journal) grant(ctx context.Context, l *topicLog, es ...*entry) error {
 	began := time.Now()
-	err := j.append(ctx, l, es...)
+	err := j.appender.append(ctx, l, es...)
 	if err == nil {
 		j.held.Grant(began)
 	}
@@ -182,7 +182,7 @@ func (j *Journal) keepLease(ctx context.Context) error {
 // keepLeaseUntilSeal is keepLease for the last writes of a cut, during which commits wait. It saves a slow
 // write if the lease outlasts two more, of a fifth of its time each. The second is the seal, which renews it.
 func (j *Journal) keepLeaseUntilSeal(ctx context.Context) error {
-	if j.slowWrite() > 0 && j.held.GrantedWithin(j.opts.LeaseTime*3/7) {
+	if j.appender.pace.slowWrite(time.Now()) > 0 && j.held.GrantedWithin(j.opts.LeaseTime*3/7) {
 		return nil
 	}
 	return j.keepLease(ctx)

@@ -54,7 +54,7 @@ func (j *Journal) step(ctx context.Context) bool {
 		j.tryCut(ctx)
 	case j.renewDue():
 		// If the server is down, nobody else can claim the lease either.
-		if j.renew(ctx) == nil && j.slowWrite() > 0 { // the next renewal may be due already
+		if j.renew(ctx) == nil && j.appender.pace.slowWrite(time.Now()) > 0 { // the next renewal may be due already
 			j.collect(ctx)
 		}
 	default:
@@ -129,7 +129,9 @@ func (j *Journal) store(ctx context.Context, group []*commit, own ...*entry) err
 }
 
 // watch has the queue reject commits unless the loop makes progress soon.
-func (j *Journal) watch() { j.queue.watch(j.opts.Patience + lease.Allowance(j.slowWrite())) }
+func (j *Journal) watch() {
+	j.queue.watch(j.opts.Patience + lease.Allowance(j.appender.pace.slowWrite(time.Now())))
+}
 
 // finish writes the queued commits and releases the lease.
 func (j *Journal) finish() {
@@ -137,6 +139,6 @@ func (j *Journal) finish() {
 		_ = j.store(j.live, group)
 	}
 	if !j.queue.isLost() && !j.short {
-		_ = j.append(j.live, j.log, newEntry(record{kind: kindRelease}))
+		_ = j.appender.append(j.live, j.log, newEntry(record{kind: kindRelease}))
 	}
 }

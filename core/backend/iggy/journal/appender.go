@@ -1,0 +1,187 @@
+package journal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
+)
+
+// errFenced means that the log has another owner.
+var errFenced = errors.New("another gateway has taken it over")
+
+// outcome is the result of a write.
+type outcome int
+
+const (
+	writeStored  outcome = iota // all entries are in the log, and valid
+	writeAbsent                 // none is in the log, or ever will be
+	writeShort                  // the server has lost the end of the log, which needs a repair
+	writeFenced                 // the log has another owner, is gone or is unreadable, so the journal is lost
+	writeUnknown                // the context or the lease ended first
+)
+
+// outcomeOf classifies the error of a write.
+func outcomeOf(err error) outcome {
+	switch {
+	case err == nil:
+		return writeStored
+	case errors.Is(err, errShort):
+		return writeShort
+	case errors.Is(err, errFenced), errors.Is(err, errGone), errors.Is(err, backend.ErrStorage):
+		return writeFenced
+	case errors.Is(err, backend.ErrOutcomeUnknown):
+		return writeUnknown
+	}
+	return writeAbsent
+}
+
+// appender makes one write to a log, and finds out its outcome. It never repairs a log.
+type appender struct {
+	stream  *stream
+	id      uuid.UUID    // the writer of the records
+	held    *lease.Lease // learns of signs that the server has restarted
+	pace    *pace        // learns how long writes take
+	expired func() bool  // reports whether the gateway must stop writing
+}
+
+// append writes entries to one of our logs and returns once their outcome is
+// known: those in the log are marked as stored, and the others never will be. If
+// ctx ends first, the outcome stays unknown. See outcomeOf for the errors.
+func (a *appender) append(ctx context.Context, l *topicLog, es ...*entry) error {
+	seen := l.state.last
+	var unread gaps.Misses // sends that are entirely unreadable
+	inDoubt := false       // a send may still be stored, whatever polls show
+	smooth := false        // the first send was acknowledged, so the time is not that of an outage
+	defer func(began time.Time) {
+		if smooth {
+			a.pace.timed(began)
+		}
+	}(time.Now())
+	for attempt := 0; ; attempt++ {
+		left := missing(es)
+		if len(left) == 0 {
+			return nil
+		}
+		if a.expired() {
+			return unknown(errExpired)
+		}
+		sent := len(left)
+		receipt, err := l.send(ctx, a.id, left)
+		smooth = attempt == 0 && err == nil
+		if err != nil {
+			a.held.Doubt()
+		}
+		if err == nil && receipt.HasOffset && receipt.BaseOffset == l.next {
+			// The entries directly follow what was read, so the log need not be polled.
+			if err := l.takeOwn(left); err != nil {
+				return err
+			}
+			if err := a.fenced(l, seen); err != nil || len(missing(es)) == 0 {
+				return err
+			}
+		}
+		if l.stale && err == nil && receipt.HasOffset {
+			if err := l.checkReceipt(receipt, sent); err != nil {
+				return err
+			}
+		} else if l.stale && (err == nil || driver.AsUnanswered(err) != nil) {
+			inDoubt = true
+			if err := pause(ctx, attempt); err != nil {
+				return unknown(err)
+			}
+			continue
+		}
+		if lost := driver.AsUnanswered(err); lost != nil {
+			if err := settle(ctx, lost); err != nil {
+				return err
+			}
+			if err := a.stream.awaitSaved(ctx, l, lost.FailedSend(left[sent-1].id, l.next+uint64(sent))); err != nil {
+				return unknown(err)
+			}
+		}
+		if !errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown) {
+			// Whatever the response was, the log decides what is stored.
+			if err := a.verify(ctx, l, es, err == nil, seen); err != nil {
+				return err
+			}
+			left = missing(es)
+		}
+		if err != nil || len(left) < sent {
+			unread = gaps.Misses{}
+		} else if unread.Add(time.Now(), unreadLimit) {
+			return fmt.Errorf("%w: stream %s, topic %s, before offset %d", errMisread, l.at.Stream, l.at.Name, l.next)
+		}
+		// Resend the rest of a partly stored group, whose sequence numbers are already
+		// assigned, and anything that was acknowledged but is unreadable.
+		if whole := len(left) == len(es); whole && !inDoubt && err != nil && !errors.Is(err, backend.ErrOutcomeUnknown) {
+			return unavailable(err)
+		}
+		if len(left) > 0 {
+			if err := pause(ctx, attempt); err != nil {
+				return unknown(err)
+			}
+		}
+	}
+}
+
+func unavailable(err error) error {
+	if errors.Is(err, backend.ErrUnavailable) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
+}
+
+// unknown does not wrap its cause, so callers see only an unknown outcome.
+func unknown(err error) error { return fmt.Errorf("%w: %v", backend.ErrOutcomeUnknown, err) }
+
+// settle waits until the server has certainly finished with a request.
+func settle(ctx context.Context, lost *driver.Unanswered) error {
+	if err := retries.Retry(ctx, func(error) bool { return true }, func() error { return lost.Settle(ctx) }); err != nil {
+		return unknown(err)
+	}
+	return nil
+}
+
+// verify retries catchUp until it succeeds. Another owner's record after seen
+// invalidates all of our later writes, including a claim.
+func (a *appender) verify(ctx context.Context, l *topicLog, es []*entry, sure bool, seen uint64) error {
+	for attempt := 0; ; attempt++ {
+		err := l.catchUp(ctx, es, sure)
+		if errors.Is(err, errStale) && a.stream.caps.Barrier != nil && a.stream.sync(ctx, l) == nil {
+			if err = l.catchUp(ctx, es, sure); errors.Is(err, errStale) {
+				return fmt.Errorf("%w: topic %s had reached %d", errShort, l.at.Name, max(l.next, l.minEnd))
+			}
+		}
+		switch {
+		case err == nil:
+			return a.fenced(l, seen)
+		case errors.Is(err, errShort), errors.Is(err, backend.ErrStorage):
+			return err
+		case notFound(err):
+			if err := a.stream.present(ctx, l); errors.Is(err, errGone) {
+				return err
+			}
+		case driver.IsUnreachable(err) && !errors.Is(err, errStale):
+			a.held.Doubt()
+		}
+		if err := pause(ctx, attempt); err != nil {
+			return unknown(err)
+		}
+	}
+}
+
+// fenced returns errFenced if another gateway owns the log and has written since seen.
+func (a *appender) fenced(l *topicLog, seen uint64) error {
+	if l.state.owns(a.id) || l.state.last == seen {
+		return nil
+	}
+	return fmt.Errorf("%w: process %d on host %s", errFenced, l.state.lease.PID, l.state.lease.Host)
+}
