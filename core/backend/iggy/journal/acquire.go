@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +73,7 @@ func (j *Journal) attempt(ctx context.Context) error {
 		j.opts.Log.Warn("the gateway's journal ends with records that the Iggy server cannot return; if they were acknowledged, the last changes to committed offsets, groups, configs, users or ACLs are lost",
 			zap.String("topic", l.at.Name), zap.Uint64("from", l.hole), zap.Uint64("records", l.next-l.hole))
 	}
-	for lost := l.state.lost; !l.state.owns(j.id); {
+	for lost := l.state.lost; !l.state.owns(j.holder.id); {
 		wait := j.await
 		if j.opts.Standby {
 			wait = j.standBy
@@ -86,9 +87,9 @@ func (j *Journal) attempt(ctx context.Context) error {
 		if err := j.admit(l.state, uuid.Nil); err != nil {
 			return err
 		}
-		j.log, j.inherited = l, max(j.inherited, l.state.version)
+		j.log, j.holder.inherited = l, max(j.holder.inherited, l.state.version)
 		claimed := time.Now()
-		if err := j.claim(ctx, l); err != nil {
+		if err := j.holder.claim(ctx, l); err != nil {
 			if j.opts.PeerAddress != "" && errors.As(err, new(*OwnedError)) { // a member's lease cannot wait for a replay
 				if j.noteOwner(l.state, claimed); l.skips == 0 {
 					continue
@@ -96,7 +97,7 @@ func (j *Journal) attempt(ctx context.Context) error {
 			}
 			return err
 		}
-		j.held.Grant(claimed)
+		j.holder.held.Grant(claimed)
 		j.opts.Follower.claimed(l.state.content, claimed)
 	}
 	j.log = l
@@ -104,19 +105,19 @@ func (j *Journal) attempt(ctx context.Context) error {
 		return err
 	}
 	if !l.state.marked {
-		if err := j.appender.append(ctx, l, newEntry(record{kind: kindMark})); err != nil {
+		if err := j.holder.append(ctx, l, newEntry(record{kind: kindMark})); err != nil {
 			return err
 		}
 	}
 	// The claim may be from an earlier attempt. While writes are slow, a recent one is left for the first
 	// commit to renew, because the members' leases are running out.
-	if j.opts.LeaseTime > 0 && (j.appender.pace.slowWrite(time.Now()) == 0 || !j.held.GrantedWithin(j.opts.LeaseTime/4)) {
-		if err := j.grant(ctx, l, append(j.propose(l), newEntry(record{kind: kindRenew, lease: j.lease(ctx)}))...); err != nil {
+	if j.opts.LeaseTime > 0 && (j.holder.pace.slowWrite(time.Now()) == 0 || !j.holder.held.GrantedWithin(j.opts.LeaseTime/4)) {
+		if err := j.holder.grant(ctx, l, append(j.holder.propose(l), j.holder.renewEntry(ctx))...); err != nil {
 			return err
 		}
-		j.useStoredGrace(l)
+		j.holder.useStoredGrace(l)
 	}
-	j.content, j.wrote = l.state.content, time.Now()
+	j.content, j.holder.wrote = l.state.content, time.Now()
 	return nil
 }
 
@@ -129,8 +130,8 @@ func (j *Journal) releaseClaim() {
 	ctx, cancel := context.WithTimeout(j.live, closeTimeout)
 	defer cancel()
 	// The claim may have been stored without a response.
-	if j.stream.sync(ctx, j.log) == nil && j.log.catchUp(ctx, nil, false) == nil && j.log.state.owns(j.id) {
-		_ = j.appender.append(ctx, j.log, newEntry(record{kind: kindRelease}))
+	if j.stream.sync(ctx, j.log) == nil && j.log.catchUp(ctx, nil, false) == nil && j.log.state.owns(j.holder.id) {
+		j.holder.release(ctx, j.log)
 	}
 }
 
@@ -230,28 +231,6 @@ func (j *Journal) await(ctx context.Context, l *topicLog) error {
 	return nil
 }
 
-// claim writes the lease. Among several candidates, the first in the log wins. An
-// owner that has written meanwhile stays the owner.
-func (j *Journal) claim(ctx context.Context, l *topicLog) error {
-	s := l.state
-	j.sends().HoldSends() // the claim names the connections so far, and renewals name the others
-	rec := record{kind: kindClaim, after: s.last, lease: j.lease(ctx)}
-	if s.last == none {
-		rec.kind, rec.number = kindBegin, l.number()
-		// Only the first generation is valid without content. Another is empty if the server has lost it.
-		rec.previous = rec.number - 1
-	}
-	entries := []*entry{newEntry(rec)}
-	if s.marked { // in the same send, or a crash in between would cost a whole lease
-		entries = append(entries, j.propose(l)...)
-	}
-	err := j.appender.append(ctx, l, entries...)
-	if errors.Is(err, errFenced) && !s.released && s.sealed == 0 {
-		return &OwnedError{j.opts.Stream, s.lease}
-	}
-	return err
-}
-
 // newest checks that no generation has replaced l, and schedules all others for
 // deletion.
 func (j *Journal) newest(ctx context.Context, l *topicLog) error {
@@ -275,3 +254,6 @@ func (j *Journal) newest(ctx context.Context, l *topicLog) error {
 	j.stream.garbage = slices.DeleteFunc(numbers, func(n uint64) bool { return n == own })
 	return nil
 }
+
+// expiry returns how long an owner has to be silent before another gateway may claim its lease.
+func (j *Journal) expiry(owner Lease) time.Duration { return cmp.Or(owner.duration, j.opts.TTL) }

@@ -17,25 +17,25 @@ var errExpired = errors.New("the lease expired before the gateway could renew it
 func (j *Journal) Current(ctx context.Context) error {
 	switch {
 	case j.opts.Standby && !j.expired():
-		unconfirmed := j.held.Await(ctx, j.done)
+		unconfirmed := j.holder.held.Await(ctx, j.done)
 		return cmp.Or(j.Err(), unconfirmed)
-	case j.held.Lasts():
+	case j.holder.held.Lasts():
 		return j.Err()
 	}
 	return j.submit(ctx, &commit{}, appendChanges(nil, nil))
 }
 
 // Confirmed reports whether Current would return nil at once.
-func (j *Journal) Confirmed() bool { return j.held.Confirmed() && j.Err() == nil }
+func (j *Journal) Confirmed() bool { return j.holder.held.Confirmed() && j.Err() == nil }
 
 // Awaitable reports whether Current would return nil or wait for a renewal.
-func (j *Journal) Awaitable() bool { return j.held.Awaitable() && j.Err() == nil }
+func (j *Journal) Awaitable() bool { return j.holder.held.Awaitable() && j.Err() == nil }
 
 // expired reports whether an open journal with Options.Standby has outlived its lease, and
 // ends the journal then. An owner that cannot reach the server cannot learn of its successor,
 // so it has to assume one.
 func (j *Journal) expired() bool {
-	if !j.opts.Standby || j.held.Lasts() {
+	if !j.opts.Standby || j.holder.held.Lasts() {
 		return false
 	}
 	j.queue.lose(errExpired)

@@ -32,7 +32,7 @@ func (j *Journal) cutDue() bool {
 	count, bytes := j.content.size()
 	s := j.log.state
 	limit := int64(1)
-	if j.appender.pace.slowWrite(time.Now()) > 0 {
+	if j.holder.pace.slowWrite(time.Now()) > 0 {
 		limit = slowPostponement
 	}
 	return s.lost > 0 || j.log.misread || j.log.obsolete ||
@@ -61,7 +61,7 @@ func (j *Journal) cut(ctx context.Context, serving bool) error {
 	if err != nil {
 		return err
 	}
-	if err := j.grant(ctx, j.log, newEntry(record{kind: kindSeal, number: next.state.number})); err != nil {
+	if err := j.holder.grant(ctx, j.log, newEntry(record{kind: kindSeal, number: next.state.number})); err != nil {
 		j.stream.discard(next)
 		switch {
 		case errors.Is(err, errShort):
@@ -80,7 +80,7 @@ func (j *Journal) cut(ctx context.Context, serving bool) error {
 		}
 	}
 	for attempt := 0; !j.log.state.marked; attempt++ {
-		err := j.grant(ctx, j.log, newEntry(record{kind: kindMark}))
+		err := j.holder.grant(ctx, j.log, newEntry(record{kind: kindMark}))
 		switch {
 		case errors.Is(err, errShort):
 			j.stream.discard(old)
@@ -94,7 +94,7 @@ func (j *Journal) cut(ctx context.Context, serving bool) error {
 		}
 	}
 	j.stream.discard(old)
-	j.wrote = time.Now()
+	j.holder.wrote = time.Now()
 	j.opts.Log.Info("journal compacted", zap.String("stream", j.opts.Stream), zap.String("topic", j.log.at.Name),
 		zap.Int64("records_before", old.state.records), zap.Int64("records", j.log.state.records))
 	return nil
@@ -125,7 +125,7 @@ func (j *Journal) begin(ctx context.Context, between func(context.Context) error
 		err = between(ctx)
 	}
 	if err == nil {
-		err = j.appender.append(ctx, next, newEntry(record{kind: kindBegin, number: next.number(), previous: j.log.number(), lease: j.lease(ctx)}))
+		err = j.holder.append(ctx, next, newEntry(record{kind: kindBegin, number: next.number(), previous: j.log.number(), lease: j.holder.describe(ctx)}))
 	}
 	if err != nil {
 		j.stream.discard(next)
@@ -157,7 +157,7 @@ func (j *Journal) copy(ctx context.Context, to *topicLog, content *pairs.Map, be
 	for key, value := range changes {
 		content.Set(key, value)
 	}
-	return j.appender.append(ctx, to, newEntry(record{kind: kindComplete, pairs: uint64(content.Len()), sum: sum(content)}))
+	return j.holder.append(ctx, to, newEntry(record{kind: kindComplete, pairs: uint64(content.Len()), sum: sum(content)}))
 }
 
 // appendChunks writes changes in messages of bounded size, and calls after once each is stored.
@@ -168,7 +168,7 @@ func (j *Journal) appendChunks(ctx context.Context, to *topicLog, changes iter.S
 		if len(chunk) == 0 {
 			return nil
 		}
-		if err := j.appender.append(ctx, to, newEntry(record{kind: kindChanges, changes: appendChanges(make([]byte, 0, size), chunk)})); err != nil {
+		if err := j.holder.append(ctx, to, newEntry(record{kind: kindChanges, changes: appendChanges(make([]byte, 0, size), chunk)})); err != nil {
 			return err
 		}
 		chunk, size = chunk[:0], 0
@@ -194,7 +194,7 @@ func (j *Journal) heal(ctx context.Context, es []*entry) error {
 		zap.String("stream", j.opts.Stream), zap.String("topic", j.log.at.Name), zap.Uint64("end", j.log.next))
 	left := missing(es)
 	l, err := j.reread(ctx, j.log.at.Name, left)
-	for err == nil && l.state.sealed != 0 && l.state.owns(j.id) {
+	for err == nil && l.state.sealed != 0 && l.state.owns(j.holder.id) {
 		l, err = j.reread(ctx, topicName(l.state.sealed), left)
 	}
 	switch {
@@ -212,7 +212,7 @@ func (j *Journal) heal(ctx context.Context, es []*entry) error {
 		e.payload = nil // it needs a new sequence number
 	}
 	l.state.content, l.state.owners = j.content, j.log.state.owners
-	if !l.state.owns(j.id) {
+	if !l.state.owns(j.holder.id) {
 		if err := j.reclaim(ctx, l); err != nil {
 			return err
 		}
@@ -244,7 +244,7 @@ func (j *Journal) reread(ctx context.Context, topic string, es []*entry) (*topic
 
 // reclaim claims the log again after the server has lost our claim.
 func (j *Journal) reclaim(ctx context.Context, l *topicLog) error {
-	err := j.claim(ctx, l)
+	err := j.holder.claim(ctx, l)
 	owned := new(OwnedError)
 	if outcomeOf(err) == writeFenced || errors.As(err, &owned) {
 		j.queue.lose(err)

@@ -45,28 +45,29 @@ func SlowWrite(view View) time.Duration {
 }
 
 // wantedTerms returns the terms that suit the recent writes.
-func (j *Journal) wantedTerms() terms {
-	t := terms{Owner: j.id, Grace: j.appender.pace.Grace(time.Now(), j.opts.Grace, j.opts.LeaseTime)}
-	if j.opts.StoreSlowWrites {
-		t.SlowWrite = j.appender.pace.slowWrite(time.Now())
+func (h *holder) wantedTerms() terms {
+	now := time.Now()
+	t := terms{Owner: h.id, Grace: h.pace.Grace(now, h.opts.Grace, h.opts.LeaseTime)}
+	if h.opts.StoreSlowWrites {
+		t.SlowWrite = h.pace.slowWrite(now)
 	}
-	if t.Grace > 0 && j.stream.caps.Peers != nil && j.opts.Deployment == nil {
-		t.Connections = j.stream.caps.Peers.Locals()
+	if t.Grace > 0 && h.stream.caps.Peers != nil && h.opts.Deployment == nil {
+		t.Connections = h.stream.caps.Peers.Locals()
 	}
 	return t
 }
 
 // propose returns a record with the wanted terms, unless a log has them and one of the connections that
 // it names is open. A shorter grace applies at once.
-func (j *Journal) propose(l *topicLog) []*entry {
-	wanted := j.wantedTerms()
+func (h *holder) propose(l *topicLog) []*entry {
+	wanted := h.wantedTerms()
 	if wanted.Grace > 0 {
-		j.held.Proposing(wanted.Grace)
-	} else if !j.opts.StoreSlowWrites || wanted.SlowWrite == 0 && SlowWrite(l.state.content) == 0 {
+		h.held.Proposing(wanted.Grace)
+	} else if !h.opts.StoreSlowWrites || wanted.SlowWrite == 0 && SlowWrite(l.state.content) == 0 {
 		return nil
 	}
 	t, ok := l.state.terms()
-	if ok && t.Owner == j.id && t.Grace == wanted.Grace && t.SlowWrite == wanted.SlowWrite &&
+	if ok && t.Owner == h.id && t.Grace == wanted.Grace && t.SlowWrite == wanted.SlowWrite &&
 		(len(wanted.Connections) == 0 || containsAny(wanted.Connections, t.Connections)) {
 		return nil
 	}
@@ -75,12 +76,12 @@ func (j *Journal) propose(l *topicLog) []*entry {
 }
 
 // useStoredGrace follows a successful write, after which a log's terms are those that standbys see.
-func (j *Journal) useStoredGrace(l *topicLog) {
-	if j.opts.Grace == 0 {
+func (h *holder) useStoredGrace(l *topicLog) {
+	if h.opts.Grace == 0 {
 		return
 	}
 	if t, ok := l.state.terms(); ok && t.Grace > 0 {
-		j.held.Stored(t.Grace)
+		h.held.Stored(t.Grace)
 	}
 }
 

@@ -1,7 +1,6 @@
 package journal
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,31 +99,23 @@ const closeTimeout = 3 * time.Second
 // Journal is a log that this gateway owns. All methods are safe for concurrent
 // use.
 type Journal struct {
-	stream   *stream
-	appender *appender
-	opts     Options
-	id       uuid.UUID // of this owner
-	content  *live
-	live     context.Context // canceled to abort the loop
-	drop     context.CancelFunc
-	done     chan struct{} // the loop has ended
-	queue    *commitQueue
-
-	// held is granted by each successful write.
-	held *lease.Lease
+	stream  *stream
+	holder  *holder
+	opts    Options
+	content *live
+	live    context.Context // canceled to abort the loop
+	drop    context.CancelFunc
+	done    chan struct{} // the loop has ended
+	queue   *commitQueue
 
 	// Only Open, and then the loop, use the fields below.
 
 	log         *topicLog
-	since       time.Time
-	own         addresses
-	wrote       time.Time // the last successful write
 	passed      map[uint64]bool
 	lessDurable map[uint64]bool // generations that are less durable than a new one
 	retryCut    time.Time
 	standby     lease.Standby
 	short       bool // the server has lost the end of the log
-	inherited   byte // the highest version of an earlier owner's lease
 }
 
 // Open acquires the journal and replays it. While the server is unreachable, or
@@ -141,18 +132,18 @@ func Open(ctx context.Context, c Client, opts Options) (*Journal, error) {
 func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Journal, error) {
 	opts = opts.withDefaults()
 	j := &Journal{
-		stream: newStream(server, opts), opts: opts, id: opts.ID, since: time.Now(),
+		stream: newStream(server, opts), opts: opts,
 		done: make(chan struct{}), queue: newCommitQueue(opts.Stream, opts.Log),
-		passed: map[uint64]bool{}, held: lease.New(cmp.Or(opts.LeaseTime, opts.TTL), cmp.Or(opts.Grace, opts.LeaseTime)),
+		passed: map[uint64]bool{},
 	}
-	j.appender = &appender{stream: j.stream, id: j.id, held: j.held, pace: &pace{limit: opts.Patience / 2, log: opts.Log}, expired: func() bool { return false }}
+	j.holder = newHolder(j.stream, opts)
 	j.live, j.drop = context.WithCancel(context.WithoutCancel(ctx))
 	if err := j.acquire(ctx); err != nil {
 		j.releaseClaim()
 		j.drop()
 		return nil, fmt.Errorf("journal in stream %s: %w", opts.Stream, err)
 	}
-	j.appender.expired = j.expired
+	j.holder.expired = j.expired
 	go j.run()
 	if opts.Standby { // the loop may be waiting for the server when the lease expires
 		go tasks.Every(j.live, opts.LeaseTime/25, func() bool { return !notify.Closed(j.done) && !j.expired() })
@@ -167,7 +158,7 @@ func (j *Journal) Get(key string) ([]byte, bool) { return j.content.Get(key) }
 func (j *Journal) Scan(prefix string) iter.Seq2[string, []byte] { return j.content.Scan(prefix) }
 
 // Holder returns the random ID under which this gateway holds the lease; see Follower.Holder.
-func (j *Journal) Holder() uuid.UUID { return j.id }
+func (j *Journal) Holder() uuid.UUID { return j.holder.id }
 
 // Watch passes the whole content to changed, and then every commit as it becomes visible, in
 // order and before its caller returns. That includes commits whose outcome was unknown, and those

@@ -191,7 +191,7 @@ func TestForeignMessages(t *testing.T) {
 		foreign := newEntry(record{})
 		foreign.payload = []byte("hello")
 		l := newTopicLog(clientdriver.Wrap(c), testStream, 1, nil)
-		_, sendErr := l.send(t.Context(), j.id, []*entry{foreign})
+		_, sendErr := l.send(t.Context(), j.Holder(), []*entry{foreign})
 		require.NoError(t, sendErr)
 		set(t, j, "b", "1")
 		require.NoError(t, j.Close())

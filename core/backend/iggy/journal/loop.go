@@ -3,6 +3,7 @@ package journal
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -14,8 +15,8 @@ func (j *Journal) run() {
 	defer close(j.done)
 	ticker := time.NewTicker(j.opts.Renew / 5)
 	defer ticker.Stop()
-	connected := j.sends().Changed()
-	if j.sends().SendsHeld() { // since the claim
+	connected := j.holder.sends.Changed()
+	if j.holder.sends.SendsHeld() { // since the claim
 		for j.step(j.live) {
 		}
 	}
@@ -29,7 +30,7 @@ func (j *Journal) run() {
 		case <-j.queue.wake:
 		case <-ticker.C:
 		case <-connected:
-			connected = j.sends().Changed()
+			connected = j.holder.sends.Changed()
 		}
 		for j.step(j.live) {
 		}
@@ -52,9 +53,9 @@ func (j *Journal) step(ctx context.Context) bool {
 		_ = j.write(ctx)
 	case j.cutDue():
 		j.tryCut(ctx)
-	case j.renewDue():
+	case j.holder.renewal().due(time.Now()):
 		// If the server is down, nobody else can claim the lease either.
-		if j.renew(ctx) == nil && j.appender.pace.slowWrite(time.Now()) > 0 { // the next renewal may be due already
+		if j.renew(ctx) == nil && j.holder.pace.slowWrite(time.Now()) > 0 { // the next renewal may be due already
 			j.collect(ctx)
 		}
 	default:
@@ -77,7 +78,7 @@ var errRepaired = errors.New("the journal was repaired during a cut")
 func (j *Journal) serve(ctx context.Context) (err error) {
 	j.watch() // the cut has made progress
 	old := j.log
-	if j.opts.LeaseTime > 0 && j.renewDue() {
+	if j.opts.LeaseTime > 0 && j.holder.renewal().due(time.Now()) {
 		err = j.renew(ctx)
 	} else {
 		err = j.store(ctx, j.queue.take())
@@ -130,7 +131,7 @@ func (j *Journal) store(ctx context.Context, group []*commit, own ...*entry) err
 
 // watch has the queue reject commits unless the loop makes progress soon.
 func (j *Journal) watch() {
-	j.queue.watch(j.opts.Patience + lease.Allowance(j.appender.pace.slowWrite(time.Now())))
+	j.queue.watch(j.opts.Patience + lease.Allowance(j.holder.pace.slowWrite(time.Now())))
 }
 
 // finish writes the queued commits and releases the lease.
@@ -139,6 +140,41 @@ func (j *Journal) finish() {
 		_ = j.store(j.live, group)
 	}
 	if !j.queue.isLost() && !j.short {
-		_ = j.appender.append(j.live, j.log, newEntry(record{kind: kindRelease}))
+		j.holder.release(j.live, j.log)
 	}
+}
+
+// renew takes the queued commits along, so that they do not wait for two slow writes.
+func (j *Journal) renew(ctx context.Context) error {
+	renewal := j.holder.renewEntry(ctx)
+	covered := j.holder.covered // a lease without addresses covers them too: it ends only by time
+	err := j.store(ctx, j.queue.take(), renewal)
+	if err == nil {
+		j.holder.sends.AllowSends(covered)
+	}
+	return err
+}
+
+// keepLease renews a timed lease, if that is due, between the steps of a cut. Standbys still follow
+// the old generation.
+func (j *Journal) keepLease(ctx context.Context) error {
+	if j.opts.LeaseTime == 0 || !j.holder.renewal().due(time.Now()) {
+		return nil
+	}
+	return j.holder.grant(ctx, j.log, j.holder.renewEntry(ctx))
+}
+
+// keepLeaseUntilSeal is keepLease for the last writes of a cut, during which commits wait. It saves a slow
+// write if the lease outlasts two more, of a fifth of its time each. The second is the seal, which renews it.
+func (j *Journal) keepLeaseUntilSeal(ctx context.Context) error {
+	if j.holder.pace.slowWrite(time.Now()) > 0 && j.holder.held.GrantedWithin(j.opts.LeaseTime*3/7) {
+		return nil
+	}
+	return j.keepLease(ctx)
+}
+
+// ours reports whether a replayed log belongs to us or to an earlier owner. In
+// the second case, the server has lost our claim.
+func (j *Journal) ours(s *state) bool {
+	return s.last == none || slices.Contains(j.log.state.owners, s.owner)
 }

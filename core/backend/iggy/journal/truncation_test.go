@@ -95,7 +95,7 @@ func TestRetriedClaimChecksForLostRecords(t *testing.T) {
 		c.die()
 		require.NoError(t, former.Close())
 		last := former.log.state
-		late := record{kind: kindRenew, owner: former.id, seq: last.seq + 2, acked: last.seq + 1, lease: last.lease}
+		late := record{kind: kindRenew, owner: former.Holder(), seq: last.seq + 2, acked: last.seq + 1, lease: last.lease}
 
 		o := options()
 		peerAt("b:1")(&o)

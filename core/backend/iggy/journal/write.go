@@ -10,20 +10,20 @@ import (
 // log, it first rewrites that from memory. Without entries, it only does that.
 func (j *Journal) write(ctx context.Context, es ...*entry) error {
 	began := time.Now()
-	es = append(j.propose(j.log), es...)
+	es = append(j.holder.propose(j.log), es...)
 	for attempt := 0; ; attempt++ {
 		err := errShort
 		if !j.short {
-			err = j.appender.append(ctx, j.log, missing(es)...)
+			err = j.holder.append(ctx, j.log, missing(es)...)
 		}
 		switch {
 		case errors.Is(err, errShort):
 			j.short = true
-			j.held.Doubt()
+			j.holder.held.Doubt()
 		case err == nil:
-			j.wrote = time.Now()
-			j.useStoredGrace(j.log)
-			j.held.Grant(began)
+			j.holder.wrote = time.Now()
+			j.holder.useStoredGrace(j.log)
+			j.holder.held.Grant(began)
 			return nil
 		case outcomeOf(err) == writeFenced:
 			j.queue.lose(err)
