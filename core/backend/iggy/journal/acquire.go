@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
@@ -31,16 +32,39 @@ const (
 // errMoved means that the generations changed while they were being read.
 var errMoved = errors.New("the journal's generations keep changing")
 
-// acquire makes this gateway the owner and loads the journal into memory.
-func (j *Journal) acquire(ctx context.Context) error {
+// acquirer finds the current generation, waits until its lease is free, and claims it. It is discarded
+// once the journal is open.
+type acquirer struct {
+	opts    Options
+	stream  *stream
+	holder  *holder
+	standby lease.Standby
+
+	passed      map[uint64]bool // generations that find has seen unmarked
+	lessDurable map[uint64]bool // generations that are less durable than a new one
+	claimed     *topicLog       // the last log that may have our claim
+}
+
+// acquire makes this gateway the owner of the journal, and returns the current generation.
+func acquire(ctx context.Context, s *stream, h *holder, opts Options) (*topicLog, error) {
+	a := &acquirer{opts: opts, stream: s, holder: h}
+	if err := a.run(ctx); err != nil {
+		a.releaseClaim(context.WithoutCancel(ctx))
+		return nil, err
+	}
+	return a.claimed, nil
+}
+
+// run repeats attempt until it succeeds, or its error is final.
+func (a *acquirer) run(ctx context.Context) error {
 	moves := 0
 	for attempt := 0; ; attempt++ {
-		err := j.attempt(ctx)
+		err := a.attempt(ctx)
 		owned := new(OwnedError)
 		switch {
 		case err == nil:
 			return nil
-		case j.opts.Standby && (errors.Is(err, errResync) || errors.As(err, &owned)):
+		case a.opts.Standby && (errors.Is(err, errResync) || errors.As(err, &owned)):
 			moves, attempt = 0, 0
 		case errors.As(err, &owned), errors.As(err, new(refusal)), errors.Is(err, backend.ErrStorage), driver.Code(err) == ierror.UnauthorizedCode:
 			return err
@@ -56,27 +80,39 @@ func (j *Journal) acquire(ctx context.Context) error {
 }
 
 // attempt is one try of acquire. Nothing is deleted before the lease is held.
-func (j *Journal) attempt(ctx context.Context) error {
-	if _, err := j.stream.server.EnsureStream(ctx, j.opts.Stream); err != nil {
+func (a *acquirer) attempt(ctx context.Context) error {
+	if _, err := a.stream.server.EnsureStream(ctx, a.opts.Stream); err != nil {
 		return err
 	}
-	l, err := j.find(ctx)
+	l, err := a.find(ctx)
 	if err != nil {
 		return err
 	}
-	if n := l.state.lost; n > 0 && !j.opts.AcceptLoss {
+	if n := l.state.lost; n > 0 && !a.opts.AcceptLoss {
 		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; restore Iggy's data from a backup, or start once with iggy.accept_truncation to continue without them", backend.ErrStorage, l.at.Name, n)
 	}
 	l.voidable = l.skipping
-	l.obsolete = l.voidable || j.lessDurable[l.number()]
+	l.obsolete = l.voidable || a.lessDurable[l.number()]
 	if l.skipping {
-		j.opts.Log.Warn("the gateway's journal ends with records that the Iggy server cannot return; if they were acknowledged, the last changes to committed offsets, groups, configs, users or ACLs are lost",
+		a.opts.Log.Warn("the gateway's journal ends with records that the Iggy server cannot return; if they were acknowledged, the last changes to committed offsets, groups, configs, users or ACLs are lost",
 			zap.String("topic", l.at.Name), zap.Uint64("from", l.hole), zap.Uint64("records", l.next-l.hole))
 	}
-	for lost := l.state.lost; !l.state.owns(j.holder.id); {
-		wait := j.await
-		if j.opts.Standby {
-			wait = j.standBy
+	if err := a.takeOver(ctx, l); err != nil {
+		return err
+	}
+	a.claimed = l
+	if err := a.newest(ctx, l); err != nil {
+		return err
+	}
+	return a.activate(ctx, l)
+}
+
+// takeOver waits for the lease of a log and claims it, unless an earlier attempt has done that.
+func (a *acquirer) takeOver(ctx context.Context, l *topicLog) error {
+	for lost := l.state.lost; !l.state.owns(a.holder.id); {
+		wait := a.await
+		if a.opts.Standby {
+			wait = a.standBy
 		}
 		if err := wait(ctx, l); err != nil {
 			return err
@@ -84,93 +120,94 @@ func (j *Journal) attempt(ctx context.Context) error {
 		if l.state.lost != lost {
 			return errMoved // a new replay shows whether the records are lost for good
 		}
-		if err := j.admit(l.state, uuid.Nil); err != nil {
+		if err := a.admit(l.state, uuid.Nil); err != nil {
 			return err
 		}
-		j.log, j.holder.inherited = l, max(j.holder.inherited, l.state.version)
-		claimed := time.Now()
-		if err := j.holder.claim(ctx, l); err != nil {
-			if j.opts.PeerAddress != "" && errors.As(err, new(*OwnedError)) { // a member's lease cannot wait for a replay
-				if j.noteOwner(l.state, claimed); l.skips == 0 {
+		a.claimed, a.holder.inherited = l, max(a.holder.inherited, l.state.version)
+		began := time.Now()
+		if err := a.holder.claim(ctx, l); err != nil {
+			if a.opts.PeerAddress != "" && errors.As(err, new(*OwnedError)) { // a member's lease cannot wait for a replay
+				if a.noteOwner(l.state, began); l.skips == 0 {
 					continue
 				}
 			}
 			return err
 		}
-		j.holder.held.Grant(claimed)
-		j.opts.Follower.claimed(l.state.content, claimed)
+		a.holder.held.Grant(began)
+		a.opts.Follower.claimed(l.state.content, began)
 	}
-	j.log = l
-	if err := j.newest(ctx, l); err != nil {
-		return err
-	}
+	return nil
+}
+
+// activate writes what a claimed log needs before its first commit: a mark that the former owner has left
+// out, and a renewal of a timed lease.
+func (a *acquirer) activate(ctx context.Context, l *topicLog) error {
 	if !l.state.marked {
-		if err := j.holder.append(ctx, l, newEntry(record{kind: kindMark})); err != nil {
+		if err := a.holder.append(ctx, l, newEntry(record{kind: kindMark})); err != nil {
 			return err
 		}
 	}
 	// The claim may be from an earlier attempt. While writes are slow, a recent one is left for the first
 	// commit to renew, because the members' leases are running out.
-	if j.opts.LeaseTime > 0 && (j.holder.pace.slowWrite(time.Now()) == 0 || !j.holder.held.GrantedWithin(j.opts.LeaseTime/4)) {
-		if err := j.holder.grant(ctx, l, append(j.holder.propose(l), j.holder.renewEntry(ctx))...); err != nil {
+	if a.opts.LeaseTime > 0 && (a.holder.pace.slowWrite(time.Now()) == 0 || !a.holder.held.GrantedWithin(a.opts.LeaseTime/4)) {
+		if err := a.holder.grant(ctx, l, append(a.holder.propose(l), a.holder.renewEntry(ctx))...); err != nil {
 			return err
 		}
-		j.holder.useStoredGrace(l)
+		a.holder.useStoredGrace(l)
 	}
-	j.content, j.holder.wrote = l.state.content, time.Now()
+	a.holder.wrote = time.Now()
 	return nil
 }
 
 // releaseClaim releases the lease if a failed acquire has claimed it. Otherwise the next
 // gateway would wait until it expires.
-func (j *Journal) releaseClaim() {
-	if j.log == nil {
+func (a *acquirer) releaseClaim(ctx context.Context) {
+	if a.claimed == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(j.live, closeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 	// The claim may have been stored without a response.
-	if j.stream.sync(ctx, j.log) == nil && j.log.catchUp(ctx, nil, false) == nil && j.log.state.owns(j.holder.id) {
-		j.holder.release(ctx, j.log)
+	if a.stream.sync(ctx, a.claimed) == nil && a.claimed.catchUp(ctx, nil, false) == nil && a.claimed.state.owns(a.holder.id) {
+		a.holder.release(ctx, a.claimed)
 	}
 }
 
 // find returns the log of the newest marked generation or, if that is sealed, of
 // its successor.
-func (j *Journal) find(ctx context.Context) (*topicLog, error) {
-	numbers, lessDurable, err := j.stream.list(ctx)
+func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
+	numbers, lessDurable, err := a.stream.list(ctx)
 	if err != nil {
 		return nil, err
 	}
-	j.lessDurable = lessDurable
-	clear(j.passed)
+	a.passed, a.lessDurable = map[uint64]bool{}, lessDurable
 	for _, n := range numbers {
-		l, err := j.replay(ctx, n)
+		l, err := a.replay(ctx, n)
 		if err != nil {
 			return nil, err
 		}
 		if l.state.marked {
-			return j.follow(ctx, l)
+			return a.follow(ctx, l)
 		}
-		j.passed[n] = true
+		a.passed[n] = true
 		if n == 1 && len(numbers) == 1 && l.state.last == none {
 			return l, nil // created, but still empty
 		}
 	}
 	if len(numbers) > 0 {
-		return nil, fmt.Errorf("%w: stream %s has the topics %s%v and none of them is complete", backend.ErrStorage, j.opts.Stream, topicPrefix, numbers)
+		return nil, fmt.Errorf("%w: stream %s has the topics %s%v and none of them is complete", backend.ErrStorage, a.opts.Stream, topicPrefix, numbers)
 	}
-	if err := j.stream.create(ctx, 1); err != nil && driver.Code(err) != ierror.TopicNameAlreadyExistsCode {
+	if err := a.stream.create(ctx, 1); err != nil && driver.Code(err) != ierror.TopicNameAlreadyExistsCode {
 		return nil, err
 	}
-	return j.replay(ctx, 1)
+	return a.replay(ctx, 1)
 }
 
 // follow moves on to the successor of a sealed generation. That is needed after
 // a crash between the seal and the mark.
-func (j *Journal) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
+func (a *acquirer) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
 	for l.state.sealed > l.state.number {
-		next, err := j.replay(ctx, l.state.sealed)
+		next, err := a.replay(ctx, l.state.sealed)
 		if err != nil {
 			return nil, err
 		}
@@ -182,13 +219,13 @@ func (j *Journal) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
 	return l, nil
 }
 
-func (j *Journal) replay(ctx context.Context, number uint64) (*topicLog, error) {
-	l := j.stream.open(number)
-	l.follower = j.opts.Follower
-	if err := j.stream.awaitSaved(ctx, l, driver.FailedSend{}); err != nil {
+func (a *acquirer) replay(ctx context.Context, number uint64) (*topicLog, error) {
+	l := a.stream.open(number)
+	l.follower = a.opts.Follower
+	if err := a.stream.awaitSaved(ctx, l, driver.FailedSend{}); err != nil {
 		return nil, err
 	}
-	if err := j.stream.sync(ctx, l); err != nil {
+	if err := a.stream.sync(ctx, l); err != nil {
 		return nil, err
 	}
 	return l, l.replay(ctx, nil)
@@ -196,22 +233,22 @@ func (j *Journal) replay(ctx context.Context, number uint64) (*topicLog, error) 
 
 // await returns when the lease is free: it was released, or its owner is
 // disconnected or has been silent for a TTL.
-func (j *Journal) await(ctx context.Context, l *topicLog) error {
+func (a *acquirer) await(ctx context.Context, l *topicLog) error {
 	s, start, gone, told := l.state, time.Now(), 0, false
-	for s.last != none && !s.released && time.Since(start) < j.expiry(s.lease) {
-		if departed(ctx, j.stream.caps.Peers, s.lease.addresses) {
+	for s.last != none && !s.released && time.Since(start) < a.expiry(s.lease) {
+		if departed(ctx, a.stream.caps.Peers, s.lease.addresses) {
 			gone++
 		} else {
 			gone = 0
 		}
 		if gone == goneLooks {
-			j.opts.Log.Info("the journal's previous owner has disconnected", zap.String("host", s.lease.Host), zap.Int("pid", s.lease.PID))
+			a.opts.Log.Info("the journal's previous owner has disconnected", zap.String("host", s.lease.Host), zap.Int("pid", s.lease.PID))
 			return nil
 		}
 		if !told && time.Since(start) >= tellAfter {
 			told = true
-			j.opts.Log.Info("waiting for the journal's previous owner to disconnect or time out", zap.String("host", s.lease.Host),
-				zap.Int("pid", s.lease.PID), zap.Duration("at_most", j.expiry(s.lease)))
+			a.opts.Log.Info("waiting for the journal's previous owner to disconnect or time out", zap.String("host", s.lease.Host),
+				zap.Int("pid", s.lease.PID), zap.Duration("at_most", a.expiry(s.lease)))
 		}
 		if err := backoff.Sleep(ctx, lookInterval); err != nil {
 			return err
@@ -223,9 +260,9 @@ func (j *Journal) await(ctx context.Context, l *topicLog) error {
 		switch {
 		case s.sealed != 0:
 			return errMoved
-		case s.last != before && !s.released && !departed(ctx, j.stream.caps.Peers, s.lease.addresses):
+		case s.last != before && !s.released && !departed(ctx, a.stream.caps.Peers, s.lease.addresses):
 			// A killed owner's in-flight write does not prove that it is alive.
-			return &OwnedError{j.opts.Stream, s.lease}
+			return &OwnedError{a.opts.Stream, s.lease}
 		}
 	}
 	return nil
@@ -233,17 +270,17 @@ func (j *Journal) await(ctx context.Context, l *topicLog) error {
 
 // newest checks that no generation has replaced l, and schedules all others for
 // deletion.
-func (j *Journal) newest(ctx context.Context, l *topicLog) error {
-	numbers, _, err := j.stream.list(ctx)
+func (a *acquirer) newest(ctx context.Context, l *topicLog) error {
+	numbers, _, err := a.stream.list(ctx)
 	if err != nil {
 		return err
 	}
 	own := l.number()
 	for _, n := range numbers {
-		if n <= own || j.passed[n] {
+		if n <= own || a.passed[n] {
 			continue // passed generations cannot be marked while we hold the lease
 		}
-		other, err := j.replay(ctx, n)
+		other, err := a.replay(ctx, n)
 		if err != nil {
 			return err
 		}
@@ -251,9 +288,9 @@ func (j *Journal) newest(ctx context.Context, l *topicLog) error {
 			return errMoved
 		}
 	}
-	j.stream.garbage = slices.DeleteFunc(numbers, func(n uint64) bool { return n == own })
+	a.stream.garbage = slices.DeleteFunc(numbers, func(n uint64) bool { return n == own })
 	return nil
 }
 
 // expiry returns how long an owner has to be silent before another gateway may claim its lease.
-func (j *Journal) expiry(owner Lease) time.Duration { return cmp.Or(owner.duration, j.opts.TTL) }
+func (a *acquirer) expiry(owner Lease) time.Duration { return cmp.Or(owner.duration, a.opts.TTL) }

@@ -14,11 +14,11 @@ type refusal struct{ error }
 
 func (r refusal) Unwrap() error { return r.error }
 
-func (j *Journal) admit(s *state, running uuid.UUID) error {
-	if j.opts.Gate == nil {
+func (a *acquirer) admit(s *state, running uuid.UUID) error {
+	if a.opts.Gate == nil {
 		return nil
 	}
-	if err := j.opts.Gate.Admit(s.content, running); err != nil {
+	if err := a.opts.Gate.Admit(s.content, running); err != nil {
 		return refusal{err}
 	}
 	return nil

@@ -108,14 +108,11 @@ type Journal struct {
 	done    chan struct{} // the loop has ended
 	queue   *commitQueue
 
-	// Only Open, and then the loop, use the fields below.
+	// Only the loop uses the fields below.
 
-	log         *topicLog
-	passed      map[uint64]bool
-	lessDurable map[uint64]bool // generations that are less durable than a new one
-	retryCut    time.Time
-	standby     lease.Standby
-	short       bool // the server has lost the end of the log
+	log      *topicLog
+	retryCut time.Time
+	short    bool // the server has lost the end of the log
 }
 
 // Open acquires the journal and replays it. While the server is unreachable, or
@@ -131,18 +128,17 @@ func Open(ctx context.Context, c Client, opts Options) (*Journal, error) {
 // call it, because drivers are internal.
 func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Journal, error) {
 	opts = opts.withDefaults()
-	j := &Journal{
-		stream: newStream(server, opts), opts: opts,
-		done: make(chan struct{}), queue: newCommitQueue(opts.Stream, opts.Log),
-		passed: map[uint64]bool{},
-	}
-	j.holder = newHolder(j.stream, opts)
-	j.live, j.drop = context.WithCancel(context.WithoutCancel(ctx))
-	if err := j.acquire(ctx); err != nil {
-		j.releaseClaim()
-		j.drop()
+	s := newStream(server, opts)
+	h := newHolder(s, opts)
+	log, err := acquire(ctx, s, h, opts)
+	if err != nil {
 		return nil, fmt.Errorf("journal in stream %s: %w", opts.Stream, err)
 	}
+	j := &Journal{
+		opts: opts, content: log.state.content, queue: newCommitQueue(opts.Stream, opts.Log), done: make(chan struct{}),
+		stream: s, holder: h, log: log,
+	}
+	j.live, j.drop = context.WithCancel(context.WithoutCancel(ctx))
 	j.holder.expired = j.expired
 	go j.run()
 	if opts.Standby { // the loop may be waiting for the server when the lease expires

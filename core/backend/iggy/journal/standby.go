@@ -98,25 +98,25 @@ func (f *Follower) Holder() (id uuid.UUID, peerAddress string, replaced <-chan s
 }
 
 // standBy follows the log until lease.Standby decides to claim it.
-func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
+func (a *acquirer) standBy(ctx context.Context, l *topicLog) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	s, skips, polled := l.state, l.skips, time.Now()
-	if err := j.admit(s, uuid.Nil); err != nil {
+	if err := a.admit(s, uuid.Nil); err != nil {
 		return err
 	}
 	checks := make(chan ownerCheck)
-	for action := j.standby.Replayed(polled, j.owner(s)); action != lease.Claim; {
-		j.noteOwner(s, polled)
+	for action := a.standby.Replayed(polled, a.owner(s)); action != lease.Claim; {
+		a.noteOwner(s, polled)
 		if action == lease.Check {
-			j.checkOwner(ctx, s, checks)
+			a.checkOwner(ctx, s, checks)
 		}
 		before, began := s.last, time.Now()
-		if err := j.awaitPoll(ctx, checks); err != nil {
+		if err := a.awaitPoll(ctx, checks); err != nil {
 			return err
 		}
-		err := j.poll(ctx, l)
-		action = j.standby.Polled(time.Now(), began, j.owner(s), pollResult(err))
+		err := a.poll(ctx, l)
+		action = a.standby.Polled(time.Now(), began, a.owner(s), pollResult(err))
 		switch {
 		case errors.Is(err, backend.ErrStorage):
 			return err
@@ -124,25 +124,25 @@ func (j *Journal) standBy(ctx context.Context, l *topicLog) error {
 			return errResync
 		case err == nil:
 			polled = time.Now()
-		case errors.Is(err, errStale) && time.Since(polled) > j.opts.LeaseTime, !driver.IsUnreachable(err):
+		case errors.Is(err, errStale) && time.Since(polled) > a.opts.LeaseTime, !driver.IsUnreachable(err):
 			return fmt.Errorf("%w: %v", errResync, err)
 		}
 		if s.last != before && !s.released {
-			if err := j.admit(s, s.owner); err != nil {
+			if err := a.admit(s, s.owner); err != nil {
 				return err
 			}
 		}
 	}
 	if s.last != none {
-		j.opts.Log.Info("taking over from the active gateway", zap.String("host", s.lease.Host), zap.Int("pid", s.lease.PID),
-			zap.Bool("lease_released", s.released), zap.Duration("silent_for", j.standby.Silence()))
+		a.opts.Log.Info("taking over from the active gateway", zap.String("host", s.lease.Host), zap.Int("pid", s.lease.PID),
+			zap.Bool("lease_released", s.released), zap.Duration("silent_for", a.standby.Silence()))
 	}
-	return j.stream.awaitSaved(ctx, l, driver.FailedSend{})
+	return a.stream.awaitSaved(ctx, l, driver.FailedSend{})
 }
 
 // owner describes the owner of a log to lease.Standby.
-func (j *Journal) owner(s *state) lease.Owner {
-	o := lease.Owner{Last: s.last, Stopped: s.last == none || s.released || j.opts.Predecessors.Has(s.owner), Duration: j.expiry(s.lease)}
+func (a *acquirer) owner(s *state) lease.Owner {
+	o := lease.Owner{Last: s.last, Stopped: s.last == none || s.released || a.opts.Predecessors.Has(s.owner), Duration: a.expiry(s.lease)}
 	if t, ok := s.terms(); ok {
 		o.Grace = t.Grace
 	}
@@ -166,17 +166,17 @@ type ownerCheck struct {
 }
 
 // checkOwner finds out in the background whether the owner seems dead.
-func (j *Journal) checkOwner(ctx context.Context, s *state, results chan<- ownerCheck) {
+func (a *acquirer) checkOwner(ctx context.Context, s *state, results chan<- ownerCheck) {
 	t, _ := s.terms()
 	result, address := ownerCheck{s.last, lease.Silent}, s.lease.PeerAddress
 	go func() {
 		checking, cancel := context.WithTimeout(ctx, t.Grace)
 		defer cancel()
-		if j.opts.Deployment == nil || address == "" {
-			if departed(checking, j.stream.caps.Peers, t.Connections) {
+		if a.opts.Deployment == nil || address == "" {
+			if departed(checking, a.stream.caps.Peers, t.Connections) {
 				result.found = lease.Disconnected
 			}
-		} else if j.opts.Deployment.Gone(checking, t.Owner, address) {
+		} else if a.opts.Deployment.Gone(checking, t.Owner, address) {
 			result.found = lease.Dead
 		}
 		select {
@@ -187,11 +187,11 @@ func (j *Journal) checkOwner(ctx context.Context, s *state, results chan<- owner
 }
 
 // awaitPoll waits until the next poll is due, and passes on the results of checks.
-func (j *Journal) awaitPoll(ctx context.Context, checks <-chan ownerCheck) error {
+func (a *acquirer) awaitPoll(ctx context.Context, checks <-chan ownerCheck) error {
 	for due := time.After(lease.PollInterval); ; {
 		select {
 		case c := <-checks:
-			if j.standby.Checked(c.last, c.found) {
+			if a.standby.Checked(c.last, c.found) {
 				return nil
 			}
 		case <-due:
@@ -205,29 +205,29 @@ func (j *Journal) awaitPoll(ctx context.Context, checks <-chan ownerCheck) error
 // poll reads the new records, and shows the content to Options.Deployment if it is certainly
 // current and complete. On a cluster that takes a barrier, which is worth it only while the owner
 // is silent.
-func (j *Journal) poll(ctx context.Context, l *topicLog) error {
+func (a *acquirer) poll(ctx context.Context, l *topicLog) error {
 	began := time.Now()
-	current := j.opts.Deployment != nil && (!l.stale || j.standby.Silence() > j.opts.Renew && j.stream.sync(ctx, l) == nil)
+	current := a.opts.Deployment != nil && (!l.stale || a.standby.Silence() > a.opts.Renew && a.stream.sync(ctx, l) == nil)
 	err := l.follow(ctx)
 	if current && err == nil && l.state.sealed == 0 && l.skips == 0 {
-		j.opts.Deployment.Observe(l.state.content, began)
+		a.opts.Deployment.Observe(l.state.content, began)
 	}
 	return err
 }
 
 // noteOwner records a successful poll, and logs a new owner.
-func (j *Journal) noteOwner(s *state, at time.Time) {
+func (a *acquirer) noteOwner(s *state, at time.Time) {
 	holder, owner := s.owner, s.lease
-	last := j.opts.Follower.last.Swap(&sighting{holder, owner, at, s.content})
+	last := a.opts.Follower.last.Swap(&sighting{holder, owner, at, s.content})
 	if last != nil && last.holder == holder {
 		return
 	}
-	j.opts.Follower.replaced.Notify()
-	if j.opts.PeerAddress != "" && owner.PeerAddress != "" {
-		j.opts.Log.Info("found the controller", zap.String("host", owner.Host), zap.Int("pid", owner.PID), zap.String("address", owner.PeerAddress))
+	a.opts.Follower.replaced.Notify()
+	if a.opts.PeerAddress != "" && owner.PeerAddress != "" {
+		a.opts.Log.Info("found the controller", zap.String("host", owner.Host), zap.Int("pid", owner.PID), zap.String("address", owner.PeerAddress))
 	} else if last == nil || last.owner.PeerAddress != "" || last.owner.Host != owner.Host || last.owner.PID != owner.PID {
-		j.opts.Log.Info("standing by: another gateway is active", zap.String("host", owner.Host), zap.Int("pid", owner.PID),
-			zap.Duration("lease_time", j.expiry(owner)))
+		a.opts.Log.Info("standing by: another gateway is active", zap.String("host", owner.Host), zap.Int("pid", owner.PID),
+			zap.Duration("lease_time", a.expiry(owner)))
 	}
 }
 
