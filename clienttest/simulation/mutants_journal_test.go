@@ -5,9 +5,9 @@ package simulation
 // journalMutants are in the internal stream and its leases.
 var journalMutants = []mutant{
 	{
-		"journal compaction drops aborted transactions", "core/backend/iggy/journal/generation.go",
-		"j.copy(ctx, next, j.content.snapshot(), between)",
-		`j.copy(ctx, next, func(m *pairs.Map) *pairs.Map { for key := range m.Clone().Scan("a/") { m.Set(key, nil) }; return m }(j.content.snapshot()), between)`,
+		"journal compaction drops aborted transactions", "core/backend/iggy/journal/compaction.go",
+		`more := yieldChunks(content.Scan(""), yield)`,
+		`for key := range content.Clone().Scan("a/") { content.Set(key, nil) }; more := yieldChunks(content.Scan(""), yield)`,
 		func(p plan) bool { return p.CompactJournal }, "aborted read: ",
 	},
 	{

@@ -17,6 +17,10 @@ import (
 // errFenced means that the log has another owner.
 var errFenced = errors.New("another gateway has taken it over")
 
+func fencedBy(owner Lease) error {
+	return fmt.Errorf("%w: process %d on host %s", errFenced, owner.PID, owner.Host)
+}
+
 // outcome is the result of a write.
 type outcome int
 
@@ -183,5 +187,5 @@ func (a *appender) fenced(l *topicLog, seen uint64) error {
 	if l.state.owns(a.id) || l.state.last == seen {
 		return nil
 	}
-	return fmt.Errorf("%w: process %d on host %s", errFenced, l.state.lease.PID, l.state.lease.Host)
+	return fencedBy(l.state.lease)
 }

@@ -6,7 +6,7 @@
 // Iggy has no conditional append and no log compaction, so the journal provides both itself. Any
 // gateway can append a record, and rules that every reader applies decide whether the record is
 // valid (state.go). To compact the log, the owner copies the map to a new topic. Each such topic is
-// called a generation, and the switch to a new one is called a cut.
+// called a generation.
 //
 // Package lease explains when a gateway may take the journal over. README.md has the record format.
 //
@@ -23,29 +23,36 @@
 //   - Each record also says up to which sequence number its writer's records were stored. If one of
 //     those is missing, the server has lost it, and Open fails unless Options.AcceptLoss is set. A
 //     loss at the very end of the log leaves no such evidence.
-//   - A generation is deleted only when another one has the whole map and is authoritative. A cut
-//     can therefore be interrupted at any point.
+//   - A generation is deleted only when another one has the whole map and is authoritative. A
+//     compaction can therefore be interrupted at any point.
+//   - One goroutine, the loop, writes. It has at most one unfinished write and one compaction, and
+//     none of its actions calls another.
 //
 // # Outline
 //
-//  1. [Open] replays the newest authoritative generation, waits until its owner has released the
-//     journal or may be replaced, and appends a claim (acquire.go). A standby keeps reading the log
-//     while it waits (standby.go).
-//  2. From then on, one goroutine does all writes (loop.go). [Journal.Commit] queues its changes
-//     for that goroutine, which combines the queued commits into one send. [Journal.Amend] computes
-//     its changes in that goroutine, so that no other commit can come between its reads and its
-//     write.
-//  3. Journal.append sends the records (write.go). If the response places them directly after the
+//  1. [Open] has an acquirer replay the newest authoritative generation, wait until its owner has
+//     released the journal or may be replaced, and append a claim (acquire.go). A standby keeps
+//     reading the log while it waits (standby.go). The holder writes the claim, and later the
+//     renewals (holder.go).
+//  2. [Journal.Commit] puts its changes into the commitQueue (queue.go). [Journal.Amend] queues a
+//     function instead, which the loop calls, so that no other commit can come between its reads and
+//     its write.
+//  3. The loop works in rounds (loop.go). It combines the queued commits into one write (write.go), and
+//     then does at most one chore: a repair, a compaction, a renewal, or the deletion of a generation.
+//     The pure function next chooses each action (next.go), and testdata/next shows its choices.
+//  4. The appender sends the records (appender.go). If the response places them directly after the
 //     known end of the log, they are applied at once. Otherwise the log is read to find out which
-//     of them are stored and valid, and the rest are resent. Finding another gateway's valid claim
-//     there fails the journal permanently; see [Journal.Lost].
-//  4. When the log is much larger than the map, Journal.cut writes the map and its checksum to a
-//     new generation (generation.go). It then appends a seal to the old generation, which names the
+//     of them are stored and valid (log.go), and the rest are resent. Finding another gateway's valid
+//     claim there fails the journal permanently; see [Journal.Lost].
+//  5. When the log is much larger than the map, a compaction writes the map and its checksum to a
+//     new generation (compaction.go). It then appends a seal to the old generation, which names the
 //     new one, and a mark to the new one, which confirms the seal. The seal is the commit point: it
-//     is an ordinary record, so a gateway that has been replaced cannot complete a cut.
+//     is an ordinary record, so a gateway that has been replaced cannot complete a compaction.
 //     Commits continue during the copy, and the new generation gets their changes before the checksum.
-//  5. If the server restarts and has lost the end of the log, the owner still has every commit in
-//     memory. Journal.heal repairs the loss with a cut.
+//  6. If the server restarts and has lost the end of the log, the log is short, but the owner still has
+//     every commit in memory. The write that finds this stays unfinished, and ends any compaction. The
+//     loop rereads the log (repair.go), replaces it in a compaction without commits, and then resends
+//     what is missing of the write.
 //
 // # Why not trust the response to a send?
 //

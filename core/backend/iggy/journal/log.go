@@ -74,6 +74,8 @@ type topicLog struct {
 	skips    int // number of skips
 	// misread is true if messages can only be polled from an earlier offset (misread.go).
 	misread bool
+	// short is true if the server has lost the end of the log, which takes no writes until a repair has reread it.
+	short bool
 	// obsolete is true if a new generation should replace this one before the next commit.
 	obsolete bool
 	// voidable is true if the claim follows skipped records. If they reappeared, they would void

@@ -2,28 +2,27 @@ package journal
 
 import (
 	"context"
-	"errors"
-	"slices"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
-// run is the journal's loop. It does all work sequentially.
-func (j *Journal) run() {
+// retryAfter is the delay before retrying a failed compaction or a failed deletion of a generation.
+const retryAfter = 10 * time.Second
+
+// run is the journal's loop. It waits for a reason to work, until the journal is closed or lost.
+func (j *Journal) run(ctx context.Context) {
 	defer close(j.done)
 	ticker := time.NewTicker(j.opts.Renew / 5)
 	defer ticker.Stop()
 	connected := j.holder.sends.Changed()
 	if j.holder.sends.SendsHeld() { // since the claim
-		for j.step(j.live) {
-		}
+		j.work(ctx)
 	}
 	for {
 		select {
 		case <-j.queue.closing:
-			j.finish()
+			j.finish(ctx)
 			return
 		case <-j.queue.lost:
 			return
@@ -32,101 +31,31 @@ func (j *Journal) run() {
 		case <-connected:
 			connected = j.holder.sends.Changed()
 		}
-		for j.step(j.live) {
+		j.work(ctx)
+	}
+}
+
+// work runs rounds until one has begun without commits.
+func (j *Journal) work(ctx context.Context) {
+	for {
+		idle := j.queue.empty()
+		j.watch()
+		j.round(ctx)
+		j.queue.unwatch()
+		if idle || j.Err() != nil {
+			return
 		}
 	}
 }
 
-// step does any due work and reports whether to run again immediately.
-func (j *Journal) step(ctx context.Context) bool {
-	j.watch()
-	defer j.queue.unwatch()
-	if j.log.obsolete && !j.short && j.Err() == nil && j.cutDue() {
-		j.tryCut(ctx)
+// finish writes the queued commits and releases the lease.
+func (j *Journal) finish(ctx context.Context) {
+	for !j.queue.empty() {
+		j.round(ctx)
 	}
-	group := j.queue.take()
-	_ = j.store(ctx, group)
-	switch {
-	case j.Err() != nil:
-		return false
-	case j.short:
-		_ = j.write(ctx)
-	case j.cutDue():
-		j.tryCut(ctx)
-	case j.holder.renewal().due(time.Now()):
-		// If the server is down, nobody else can claim the lease either.
-		if j.renew(ctx) == nil && j.holder.pace.slowWrite(time.Now()) > 0 { // the next renewal may be due already
-			j.collect(ctx)
-		}
-	default:
-		j.collect(ctx)
+	if !j.queue.isLost() && !j.log.short {
+		j.holder.release(ctx, j.log)
 	}
-	return len(group) > 0
-}
-
-// tryCut is cut, and delays the next one if it fails.
-func (j *Journal) tryCut(ctx context.Context) {
-	if err := j.cut(ctx, !j.log.obsolete && !j.log.misread); err != nil {
-		j.retryCut = time.Now().Add(retryAfter)
-	}
-}
-
-var errRepaired = errors.New("the journal was repaired during a cut")
-
-// serve is keepLease, and also writes the queued commits. It fails if that has needed a repair,
-// which is a cut of its own.
-func (j *Journal) serve(ctx context.Context) (err error) {
-	j.watch() // the cut has made progress
-	old := j.log
-	if j.opts.LeaseTime > 0 && j.holder.renewal().due(time.Now()) {
-		err = j.renew(ctx)
-	} else {
-		err = j.store(ctx, j.queue.take())
-	}
-	if err == nil && j.log != old {
-		return errRepaired
-	}
-	return err
-}
-
-var errVoidable = errors.New("the journal ends with unreadable records, and has not been rewritten yet")
-
-// store writes a group of commits and completes them. The journal's own entries share the send, and
-// the error is theirs.
-func (j *Journal) store(ctx context.Context, group []*commit, own ...*entry) error {
-	if j.log.voidable {
-		for _, c := range group {
-			c.answer(unavailable(errVoidable))
-		}
-		group = nil
-	}
-	group = decideAll(group)
-	es := make([]*entry, len(group), len(group)+len(own))
-	for i, c := range group {
-		es[i] = c.entry
-	}
-	if es = append(es, own...); len(es) == 0 {
-		return nil
-	}
-	err := j.write(ctx, es...)
-	expired := j.expired()
-	for _, c := range group {
-		switch {
-		case c.stored && expired:
-			c.answer(unknown(errExpired))
-		case c.stored:
-			c.answer(nil)
-		case errors.Is(err, backend.ErrOutcomeUnknown):
-			c.answer(err)
-		case errors.Is(err, backend.ErrStorage):
-			c.answer(unknown(err)) // it may be in the log, which cannot be read
-		case j.queue.isLost():
-			c.answer(j.Err())
-		default:
-			c.answer(unavailable(err))
-		}
-	}
-	return err
 }
 
 // watch has the queue reject commits unless the loop makes progress soon.
@@ -134,47 +63,92 @@ func (j *Journal) watch() {
 	j.queue.watch(j.opts.Patience + lease.Allowance(j.holder.pace.slowWrite(time.Now())))
 }
 
-// finish writes the queued commits and releases the lease.
-func (j *Journal) finish() {
-	for group := j.queue.take(); len(group) > 0; group = j.queue.take() {
-		_ = j.store(j.live, group)
-	}
-	if !j.queue.isLost() && !j.short {
-		j.holder.release(j.live, j.log)
+// round does what next chooses: one group of commits, and then at most one chore.
+func (j *Journal) round(ctx context.Context) {
+	var p progress
+	for {
+		now := time.Now()
+		if p.last, p.turn = next(j.situation(p, now), now); p.last == endRound {
+			return
+		}
+		err := j.do(ctx, p.last)
+		if p.failed = err != nil; p.failed && j.compaction != nil {
+			j.abandonCompaction(ctx, err)
+		}
 	}
 }
 
-// renew takes the queued commits along, so that they do not wait for two slow writes.
-func (j *Journal) renew(ctx context.Context) error {
-	renewal := j.holder.renewEntry(ctx)
-	covered := j.holder.covered // a lease without addresses covers them too: it ends only by time
-	err := j.store(ctx, j.queue.take(), renewal)
-	if err == nil {
-		j.holder.sends.AllowSends(covered)
+// situation gathers the input of next.
+func (j *Journal) situation(p progress, now time.Time) situation {
+	s := situation{
+		progress: p, stopping: j.Err() != nil, slow: j.holder.pace.slowWrite(now) > 0, unfinished: j.write != nil, renewal: j.holder.renewal(),
+		short: j.log.short, obsolete: j.log.obsolete, damaged: j.log.misread || j.log.state.lost > 0,
+		log: size{j.log.state.records, j.log.state.bytes}, floor: size{j.opts.FloorRecords, j.opts.FloorBytes}, compactAfter: j.compactAfter,
+		garbage: len(j.stream.garbage) > 0, collectAfter: j.stream.collectAfter,
 	}
-	return err
+	s.content.records, s.content.bytes = j.content.size()
+	if c := j.compaction; c != nil {
+		s.stage, s.serving = c.stage, c.serving
+	}
+	return s
 }
 
-// keepLease renews a timed lease, if that is due, between the steps of a cut. Standbys still follow
-// the old generation.
-func (j *Journal) keepLease(ctx context.Context) error {
-	if j.opts.LeaseTime == 0 || !j.holder.renewal().due(time.Now()) {
-		return nil
+// do carries out one action. It never starts another: what has to follow, next finds in the state.
+func (j *Journal) do(ctx context.Context, a action) error {
+	c := j.compaction
+	switch a {
+	case doCommit:
+		return j.commit(ctx)
+	case doRenew:
+		return j.renew(ctx)
+	case doRenewAlone:
+		return j.holder.grant(ctx, j.log, j.holder.renewEntry(ctx))
+	case doRepair:
+		return j.startRepair(ctx)
+	case doResend:
+		return j.send(ctx, j.write)
+	case doCompact:
+		j.compaction = &compaction{holder: j.holder, stream: j.stream, from: j.log, stage: copying, serving: !j.log.obsolete && !j.log.misread}
+	case doCopy:
+		if err := c.copy(ctx); err != nil {
+			return err
+		}
+		if c.serving && c.stage == copying {
+			j.watch() // commits are next, so they have not waited in vain
+		}
+	case doSeal:
+		if err := j.check(c.seal(ctx)); err != nil {
+			return err
+		}
+		j.log = c.to
+	case doCommitWithMark:
+		err := j.send(ctx, j.newWrite(j.dequeue(), newEntry(record{kind: kindMark})))
+		if j.log.short || j.queue.isLost() { // after any other error, doMark tries again
+			return err
+		}
+	case doMark:
+		if err := j.check(c.mark(ctx)); err != nil {
+			return err
+		}
+		j.compaction = nil
+	case doCollect:
+		j.stream.collect(ctx)
 	}
-	return j.holder.grant(ctx, j.log, j.holder.renewEntry(ctx))
+	return nil
 }
 
-// keepLeaseUntilSeal is keepLease for the last writes of a cut, during which commits wait. It saves a slow
-// write if the lease outlasts two more, of a fifth of its time each. The second is the seal, which renews it.
-func (j *Journal) keepLeaseUntilSeal(ctx context.Context) error {
-	if j.holder.pace.slowWrite(time.Now()) > 0 && j.holder.held.GrantedWithin(j.opts.LeaseTime*3/7) {
-		return nil
+// abandonCompaction ends a compaction after any of its actions has failed. Before the seal, the old
+// generation stays in use.
+func (j *Journal) abandonCompaction(ctx context.Context, err error) {
+	c := j.compaction
+	j.compaction = nil
+	c.abandon()
+	switch {
+	case c.repair:
+		j.repairFailed(ctx, err)
+	case j.write == nil:
+		j.compactAfter = time.Now().Add(retryAfter)
+	case c.stage != sealed:
+		j.write.postpones = true // the delay begins after the repair
 	}
-	return j.keepLease(ctx)
-}
-
-// ours reports whether a replayed log belongs to us or to an earlier owner. In
-// the second case, the server has lost our claim.
-func (j *Journal) ours(s *state) bool {
-	return s.last == none || slices.Contains(j.log.state.owners, s.owner)
 }

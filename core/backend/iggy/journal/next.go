@@ -52,12 +52,16 @@ const (
 // size is that of a log, or of a log with one record for each pair of the content.
 type size struct{ records, bytes int64 }
 
+// progress is the state of a round, which begins with the zero value.
+type progress struct {
+	turn   turn
+	last   action // the previous action
+	failed bool   // it returned an error
+}
+
 // situation is everything that next depends on, besides the time.
 type situation struct {
-	turn   turn
-	last   action // the round's previous action
-	failed bool   // it returned an error
-
+	progress
 	stopping   bool // the journal is closed or lost
 	slow       bool // writes are slow
 	unfinished bool // a write has found the log short, and has no outcome yet

@@ -92,7 +92,7 @@ func (s *scenario) round(t *testing.T, td *datadriven.TestData) string {
 	td.MaybeScanArgs(t, "chunks", &chunks)
 	td.MaybeScanArgs(t, "changes", &changes)
 	var out strings.Builder
-	for s.turn, s.last, s.failed = commitsTurn, endRound, false; ; {
+	for s.progress = (progress{}); ; {
 		if s.last, s.turn = next(s.situation, s.now); s.last == endRound {
 			require.Empty(t, fail+short, "the round has no such action")
 			return out.String()

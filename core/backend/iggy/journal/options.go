@@ -9,8 +9,70 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
+
+// Options configures a journal. Only Stream is required.
+type Options struct {
+	// Sends, if set, is told which connections an untimed lease names. The journal's own
+	// requests must not depend on it.
+	Sends driver.SendGate
+	// Stream holds only the journal's topics. It is created if missing.
+	Stream string
+	// Host and PID identify this gateway to one that is refused the lease. They
+	// default to those of the process.
+	Host string
+	PID  int
+	// Log gets one line per event that an operator can act on; nil drops them.
+	Log *zap.Logger
+	// Renew is the longest time without a write before the owner renews its lease
+	// (0 means 5s). TTL is how long another gateway waits for a write before taking
+	// over (0 means 15s), and must be well above Renew.
+	Renew, TTL time.Duration
+	// Patience is how long commits wait for a stalled log before they fail as
+	// unavailable (0 means 1s). Writes that take over half of it count as slow, and extend it.
+	Patience time.Duration
+	// FloorBytes and FloorRecords set when a log is compacted: when it exceeds a floor
+	// plus four times its content (0 means 8 MiB and 20,000 records).
+	FloorBytes, FloorRecords int64
+	// AcceptLoss opens a log even if the server has lost acknowledged records from
+	// it. Otherwise that is an error.
+	AcceptLoss bool
+	// Unsaved, if set, is true while the journal waits for a restart of the server
+	// because the server failed to write the log to its disk. That can happen in Open.
+	Unsaved *atomic.Bool
+	// Fsync creates the journal's topics so that records survive a power loss, on a
+	// server that sets durability per topic. Otherwise they survive kill -9 of that server.
+	Fsync bool
+	// LeaseTime, if set, makes the lease a timed one: every other gateway waits that long
+	// after the owner's last record, whatever the server says about the owner's connections.
+	// Renew then defaults to a fifth of it. TTL still applies to other owners' untimed leases.
+	LeaseTime time.Duration
+	// Standby makes Open follow the journal of a live owner until its lease ends, instead of
+	// failing with *OwnedError. The journal is lost when its own lease expires. LeaseTime
+	// defaults to TTL.
+	Standby bool
+	// Follower, if set, receives the progress of a standby.
+	Follower *Follower
+	// PeerAddress, if set, is where other active gateways reach this one. It is stored in the
+	// lease, which raises the journal's format to version 3 for good. It needs Standby.
+	PeerAddress string
+	// Gate, if set, can refuse the journal because of its content.
+	Gate Gate
+	// Grace, if set, is how long after a renewal Current succeeds without waiting for the next. A
+	// standby takes over after that time if the owner seems dead. Renew then defaults to a third
+	// of it. It grows while writes are slow. It needs Standby, and reserves the key "grace".
+	Grace time.Duration
+	// StoreSlowWrites makes SlowWrite work, and reserves the key "grace".
+	StoreSlowWrites bool
+	// ID is the Journal.Holder, which must never have been used before. The default is random.
+	ID uuid.UUID
+	// Predecessors are the IDs of journals that are closed. A standby does not wait for their leases.
+	Predecessors lease.Predecessors
+	// Deployment, if set, connects a standby with the other active gateways.
+	Deployment Deployment
+}
 
 func (o Options) withDefaults() Options {
 	if o.Host == "" {

@@ -118,6 +118,12 @@ func (q *commitQueue) abandon(c *commit, cause error) error {
 	return fmt.Errorf("%w: %w", backend.ErrUnavailable, cause)
 }
 
+func (q *commitQueue) empty() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.waiting) == 0
+}
+
 // take dequeues the commits for one send.
 func (q *commitQueue) take() []*commit {
 	q.mu.Lock()

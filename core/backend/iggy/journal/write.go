@@ -4,41 +4,121 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
 )
 
-// write appends to the current generation. If the server has lost the end of the
-// log, it first rewrites that from memory. Without entries, it only does that.
-func (j *Journal) write(ctx context.Context, es ...*entry) error {
-	began := time.Now()
-	es = append(j.holder.propose(j.log), es...)
-	for attempt := 0; ; attempt++ {
-		err := errShort
-		if !j.short {
-			err = j.holder.append(ctx, j.log, missing(es)...)
-		}
+var errVoidable = errors.New("the journal ends with unreadable records, and has not been rewritten yet")
+
+// write is a send to the current generation, from its first attempt until its commits have their results.
+// It outlives its action only if it finds the log short.
+type write struct {
+	commits []*commit
+	entries []*entry // new terms, the commits, and the journal's own records
+	began   time.Time
+
+	repairs   int  // attempts so far
+	postpones bool // it has made a compaction fail, so the next one is delayed from its end
+
+	renews  bool     // it has a renewal
+	covered []string // the connections that may carry sends once that is stored
+}
+
+// newWrite returns a write of commits and of the journal's own entries.
+func (j *Journal) newWrite(commits []*commit, own ...*entry) *write {
+	w := &write{commits: commits, began: time.Now(), entries: j.holder.propose(j.log)}
+	for _, c := range commits {
+		w.entries = append(w.entries, c.entry)
+	}
+	w.entries = append(w.entries, own...)
+	return w
+}
+
+// dequeue returns the next commits that have something to write. It completes the others.
+func (j *Journal) dequeue() []*commit {
+	group := j.queue.take()
+	if !j.log.voidable {
+		return decideAll(group)
+	}
+	for _, c := range group {
+		c.answer(unavailable(errVoidable))
+	}
+	return nil
+}
+
+// commit writes the next commits, if there are any.
+func (j *Journal) commit(ctx context.Context) error {
+	commits := j.dequeue()
+	if len(commits) == 0 {
+		return nil
+	}
+	return j.send(ctx, j.newWrite(commits))
+}
+
+// renew takes the queued commits along, so that they do not wait for two slow writes. A failure needs
+// no more than another attempt: if the server is down, nobody else can claim the lease either.
+func (j *Journal) renew(ctx context.Context) error {
+	renewal := j.holder.renewEntry(ctx)
+	w := j.newWrite(j.dequeue(), renewal)
+	w.renews, w.covered = true, j.holder.covered // a lease without addresses covers them too: it ends only by time
+	return j.send(ctx, w)
+}
+
+// send appends what is missing of a write, and ends it. If the log is short, it leaves the write in
+// j.write instead.
+func (j *Journal) send(ctx context.Context, w *write) error {
+	j.write = w
+	err := errShort
+	if !j.log.short {
+		err = j.check(j.holder.append(ctx, j.log, missing(w.entries)...))
+	}
+	switch outcomeOf(err) {
+	case writeShort:
+		return err
+	case writeStored:
+		j.holder.wrote = time.Now()
+		j.holder.useStoredGrace(j.log)
+		j.holder.held.Grant(w.began)
+	}
+	j.endWrite(err)
+	return err
+}
+
+// check acts on what the error of a write says about the current generation, and returns it.
+func (j *Journal) check(err error) error {
+	switch outcomeOf(err) {
+	case writeShort:
+		j.log.short = true
+	case writeFenced:
+		j.queue.lose(err)
+	}
+	return err
+}
+
+// endWrite gives the commits of j.write their results. Some may be stored in spite of an error.
+func (j *Journal) endWrite(err error) {
+	w, expired := j.write, j.expired()
+	j.write = nil
+	for _, c := range w.commits {
 		switch {
-		case errors.Is(err, errShort):
-			j.short = true
-			j.holder.held.Doubt()
-		case err == nil:
-			j.holder.wrote = time.Now()
-			j.holder.useStoredGrace(j.log)
-			j.holder.held.Grant(began)
-			return nil
-		case outcomeOf(err) == writeFenced:
-			j.queue.lose(err)
-			return err
+		case c.stored && expired:
+			c.answer(unknown(errExpired))
+		case c.stored:
+			c.answer(nil)
+		case outcomeOf(err) == writeUnknown:
+			c.answer(err)
+		case errors.Is(err, backend.ErrStorage):
+			c.answer(unknown(err)) // it may be in the log, which cannot be read
+		case j.queue.isLost():
+			c.answer(j.Err())
 		default:
-			return err
+			c.answer(unavailable(err))
 		}
-		// Which of es are in the log is known only after heal succeeds.
-		if err := j.heal(ctx, es); err != nil {
-			if j.queue.isLost() {
-				return err
-			}
-			if pause(ctx, attempt) != nil {
-				return unknown(err)
-			}
-		}
+	}
+	if w.postpones {
+		j.compactAfter = time.Now().Add(retryAfter)
+	}
+	if w.renews && err == nil {
+		j.holder.sends.AllowSends(w.covered)
 	}
 }

@@ -1,0 +1,86 @@
+package journal
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	"go.uber.org/zap"
+)
+
+// startRepair begins to repair a log whose end the server has lost, as after a kill with buffered writes.
+// It rereads the log to find which entries of the unfinished write are stored. A compaction then writes
+// a new generation from memory, which still has everything.
+func (j *Journal) startRepair(ctx context.Context) error {
+	if j.write == nil {
+		j.write = j.newWrite(nil)
+	}
+	j.holder.held.Doubt()
+	j.opts.Log.Warn("the Iggy server has lost the end of the journal; rewriting it from memory",
+		zap.String("stream", j.opts.Stream), zap.String("topic", j.log.at.Name), zap.Uint64("end", j.log.next))
+	j.write.repairs++
+	l, err := j.reopen(ctx, missing(j.write.entries))
+	if err != nil {
+		if outcomeOf(err) == writeFenced || errors.As(err, new(*OwnedError)) {
+			j.queue.lose(err)
+		}
+		j.repairFailed(ctx, err)
+		return err
+	}
+	j.log, j.compaction = l, &compaction{holder: j.holder, stream: j.stream, from: l, stage: copying, repair: true}
+	return nil
+}
+
+// repairFailed pauses before the next attempt. The write ends only if there can be none, because which
+// of its entries are in the log is known only after a repair.
+func (j *Journal) repairFailed(ctx context.Context, err error) {
+	j.log.short = true
+	if j.queue.isLost() {
+		j.endWrite(err)
+	} else if pause(ctx, j.write.repairs-1) != nil {
+		j.endWrite(unknown(err))
+	}
+}
+
+// reopen returns what the server has left of the current generation, with the content from memory. It
+// claims that log again if the server has lost our claim.
+func (j *Journal) reopen(ctx context.Context, es []*entry) (*topicLog, error) {
+	l, err := j.reread(ctx, j.log.number(), es)
+	for err == nil && l.state.sealed != 0 && l.state.owns(j.holder.id) {
+		l, err = j.reread(ctx, l.state.sealed, es)
+	}
+	switch {
+	case outcomeOf(err) == writeFenced:
+		return nil, err
+	case err != nil:
+		return nil, unavailable(err)
+	case l.state.sealed != 0, l.state.last != none && !slices.Contains(j.log.state.owners, l.state.owner):
+		return nil, fencedBy(l.state.lease) // neither we nor an earlier owner wrote last
+	}
+	for _, e := range missing(es) {
+		e.payload = nil // it needs a new sequence number
+	}
+	l.state.content, l.state.owners = j.content, j.log.state.owners
+	if l.state.owns(j.holder.id) {
+		return l, nil
+	}
+	return l, j.holder.claim(ctx, l)
+}
+
+// reread replays one of our generations. It applies the entries that it finds, and marks them as stored.
+func (j *Journal) reread(ctx context.Context, number uint64, es []*entry) (*topicLog, error) {
+	l := j.stream.open(number)
+	err := l.replay(ctx, func(id iggcon.MessageID, r *record) {
+		if i := slices.IndexFunc(es, func(e *entry) bool { return e.id == id && !e.stored }); i >= 0 {
+			j.content.apply(r.changes)
+			es[i].stored = true
+		}
+	})
+	if notFound(err) {
+		if gone := j.stream.present(ctx, l); errors.Is(gone, errGone) {
+			return nil, gone
+		}
+	}
+	return l, err
+}
