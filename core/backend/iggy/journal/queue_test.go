@@ -1,0 +1,47 @@
+package journal
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+func commitOf(size int) *commit { return &commit{size: size, done: make(chan struct{})} }
+
+func TestQueueLimitsItsBytes(t *testing.T) {
+	t.Parallel()
+	q := newCommitQueue(testStream, zap.NewNop())
+	first := commitOf(maxWaiting - 1)
+	require.NoError(t, q.enqueue(first))
+	require.NoError(t, q.enqueue(commitOf(1)))
+	require.ErrorIs(t, q.enqueue(commitOf(1)), errQueueFull)
+	require.ErrorIs(t, q.abandon(first, context.Canceled), backend.ErrUnavailable)
+	require.NoError(t, q.enqueue(commitOf(1)))
+	taken := q.take()
+	require.Len(t, taken, 2)
+	require.ErrorIs(t, q.abandon(taken[0], context.Canceled), backend.ErrOutcomeUnknown)
+}
+
+func TestQueueStallsWithoutProgress(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		q, waiting := newCommitQueue(testStream, zap.NewNop()), commitOf(1)
+		require.NoError(t, q.enqueue(waiting))
+		for range 3 {
+			q.watch(time.Second)
+			time.Sleep(time.Second - 1)
+		}
+		require.False(t, q.empty())
+		<-waiting.done
+		require.ErrorIs(t, waiting.err, errStalled)
+		require.ErrorIs(t, q.enqueue(commitOf(1)), errStalled)
+		q.unwatch()
+		require.NoError(t, q.enqueue(commitOf(1)))
+	})
+}
