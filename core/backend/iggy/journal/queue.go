@@ -3,6 +3,7 @@ package journal
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -197,8 +198,12 @@ func (q *commitQueue) lose(cause error) {
 	if q.isLost() {
 		return
 	}
-	q.ended = fmt.Errorf("%w: the journal in stream %s is lost: %w", backend.ErrUnavailable, q.stream, cause)
-	q.log.Error("the gateway has lost its journal and cannot store metadata any more", zap.String("stream", q.stream), zap.Error(cause))
+	what := "journal"
+	if errors.Is(cause, errExpired) || errors.Is(cause, errFenced) || errors.As(cause, new(*OwnedError)) {
+		what = "lease on the journal" // whose content is safe
+	}
+	q.ended = fmt.Errorf("%w: the gateway has lost its %s in stream %s: %w", backend.ErrUnavailable, what, q.stream, cause)
+	q.log.Error("the gateway has lost its "+what+" and cannot store metadata any more", zap.String("stream", q.stream), zap.Error(cause))
 	q.refuseWaiting(q.ended)
 	close(q.lost)
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	logs "go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -44,4 +46,18 @@ func TestQueueStallsWithoutProgress(t *testing.T) {
 		q.unwatch()
 		require.NoError(t, q.enqueue(commitOf(1)))
 	})
+}
+
+func TestLostLeaseIsNotReportedAsLostData(t *testing.T) {
+	t.Parallel()
+	for cause, want := range map[error]string{
+		errExpired: "lost its lease", fencedBy(Lease{}): "lost its lease", &OwnedError{}: "lost its lease",
+		errGone: "lost its journal", errMisread: "lost its journal",
+	} {
+		core, logged := logs.New(zapcore.InfoLevel)
+		q := newCommitQueue(testStream, zap.New(core))
+		q.lose(cause)
+		require.ErrorContains(t, q.err(), want)
+		require.Equal(t, 1, logged.FilterMessageSnippet(want).Len(), cause)
+	}
 }
