@@ -27,8 +27,9 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 		Short: "Serve a partition again that has lost records",
 		Long: "Serve a partition again that the gateway rejects because Iggy has lost records.\n" +
 			"New records get the offsets of the lost ones, so restore a backup instead if there\n" +
-			"is one. A later loss stops the partition again. Without --execute, the command only\n" +
-			"shows what is lost.",
+			"is one. A later loss stops the partition again. The command also gives up the first\n" +
+			"run of records that Iggy cannot read: consumers then skip their offsets. Without\n" +
+			"--execute, the command only shows what is lost.",
 		Example: "  kafka-gateway topics accept-loss orders --partition 3\n  kafka-gateway topics accept-loss orders --partition 3 --execute",
 		Args:    requireOneName("topic"),
 	}
@@ -60,9 +61,16 @@ func topicsAcceptLoss(o *options) *cobra.Command {
 // only returns the description, as an error message, and an unclean election also accepts the loss.
 // accept selects the unclean election.
 func resolveLoss(ctx context.Context, admin adminClient, topic string, partition int32, accept bool) (string, error) {
-	// A Kafka broker would really elect a leader, so send the request only for a failed partition.
-	if failed, err := storageFailed(ctx, admin, topic, partition); !failed {
+	// A Kafka broker would really elect a leader, unless the preferred one leads already. Otherwise,
+	// send the request only for a failed partition.
+	topics, err := admin.ListTopics(ctx, topic)
+	if err != nil {
 		return "", err
+	}
+	if p := topics[topic].Partitions[partition]; len(p.Replicas) == 0 || p.Leader != p.Replicas[0] {
+		if failed, err := storageFailed(ctx, admin, topic, partition); !failed {
+			return "", err
+		}
 	}
 	// lossErr is the error with which the gateway's response reports a loss. It is nil for an unclean
 	// election, which succeeds and has the description as its message.

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
@@ -103,4 +104,26 @@ func TestAcceptLoss(t *testing.T) {
 			require.ErrorContains(t, err, want, command)
 		}
 	})
+}
+
+func TestAcceptLossOfUnreadableRecords(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	addr := gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "shop"), gatewaytest.Config(func(c *app.Config) { c.Iggy.CacheBytes = 0 }))
+	run := func(input, command string) string {
+		out, err := executeWithInput(t, input, append(strings.Fields(command), "-b", addr)...)
+		require.NoError(t, err, command)
+		return strings.Join(strings.Fields(out), " ")
+	}
+	run("", "topics create orders -p 1 --set iggy.format=batch")
+	for _, values := range []string{"a\n", "damaged\n", "b\n"} {
+		run(values, "produce orders -p 0")
+	}
+	server.Corrupt("damaged")
+	require.Equal(t, "a", run("", "consume orders -p 0 --offset 0:1"))
+	require.Equal(t, "b", run("", "consume orders -p 0 --offset 2:3"))
+	const lost = "served again: the records at offsets 1 to 1 cannot be read, and consumers skip them"
+	require.Equal(t, "orders/0 would be "+lost, run("", "topics accept-loss orders -p 0"))
+	require.Equal(t, "orders/0 is "+lost, run("", "topics accept-loss orders -p 0 --execute"))
+	require.Equal(t, "a b", run("", "consume orders -p 0 --offset 0:end"))
 }

@@ -1,6 +1,9 @@
 package backend
 
-import "context"
+import (
+	"context"
+	"math"
+)
 
 // LossRecovery is the optional capability of a backend that stops serving a partition whose log
 // has lost acknowledged records, because their offsets would go to other records. Both methods
@@ -17,11 +20,18 @@ type LossRecovery interface {
 
 // Loss is the range of offsets whose records a log has lost. It is empty if From equals To.
 type Loss struct {
-	// From is the first lost offset. The log continues there.
+	// From is the first lost offset. The log continues there, unless the loss is Unreadable.
 	From int64
 	// To is the log end offset that the log is known to have reached. It may have been higher.
 	To int64
+	// Unreadable is true if the log has the records, but cannot read them. Its other records are
+	// served. Accepting the loss makes readers skip the offsets, which are never reused. To is then
+	// the offset after them, or UnknownEnd.
+	Unreadable bool
 }
+
+// UnknownEnd is Loss.To if the unreadable records may be the last ones.
+const UnknownEnd = math.MaxInt64
 
 // Empty reports whether nothing was lost.
 func (l Loss) Empty() bool { return l.To <= l.From }

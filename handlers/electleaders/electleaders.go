@@ -123,6 +123,12 @@ func (e elector) acceptLoss(ctx context.Context, call handler.Call, p backend.Pa
 }
 
 func describe(loss backend.Loss) string {
+	switch {
+	case loss.Unreadable && loss.To == backend.UnknownEnd:
+		return fmt.Sprintf("the records from offset %d on cannot be read; consumers skip them, and new records get higher offsets", loss.From)
+	case loss.Unreadable:
+		return fmt.Sprintf("the records at offsets %d to %d cannot be read, and consumers skip them", loss.From, loss.To-1)
+	}
 	return fmt.Sprintf("the records at offsets %d to %d are lost, and new records get offsets from %d on", loss.From, loss.To-1, loss.From)
 }
 

@@ -13,6 +13,7 @@ package listoffsets
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -243,6 +244,11 @@ func find(ctx context.Context, store Store, id backend.Partition, timestamp int6
 		bounds, err := store.Bounds(ctx, id)
 		if timestamp == latest {
 			return backend.Found{Offset: bounds.End, Timestamp: -1}, err
+		}
+		if errors.Is(err, backend.ErrUnreadable) { // that may hide only the end, and a read shows the start
+			if _, bounds, err = store.Available(ctx, id, 0, 0); errors.Is(err, backend.ErrOffsetOutOfRange) {
+				err = nil
+			}
 		}
 		return backend.Found{Offset: bounds.Start, Timestamp: -1}, err
 	case latestTiered, pendingUpload:

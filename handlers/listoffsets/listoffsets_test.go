@@ -203,6 +203,23 @@ type halfFailing struct {
 
 func (h halfFailing) Topic(context.Context, string) (backend.Topic, error) { return h.topic, nil }
 
+// unknownEnd cannot read its last records.
+type unknownEnd struct{ backend.Backend }
+
+func (unknownEnd) Bounds(context.Context, backend.Partition) (backend.Bounds, error) {
+	return backend.Bounds{}, errors.Join(backend.ErrUnavailable, backend.ErrUnreadable)
+}
+
+func TestEarliestOffsetNeedsNoEnd(t *testing.T) {
+	s := store(t)
+	a, err := s.Topic(t.Context(), "a")
+	require.NoError(t, err)
+	_, err = s.DeleteRecords(t.Context(), backend.Partition{Topic: a.ID}, 1)
+	require.NoError(t, err)
+	require.Equal(t, []string{"a0 0 -1 1 -1"}, answers(t, unknownEnd{s}, request(1, ask{"a", 0, -2})))
+	require.Equal(t, []string{"a0 6 -1 -1 -1"}, answers(t, unknownEnd{s}, request(1, ask{"a", 0, -1})))
+}
+
 func TestClientGoesAway(t *testing.T) {
 	handlertest.Gone(t, listoffsets.New(store(t)), request(7, ask{"a", 0, -1}))
 }

@@ -232,7 +232,7 @@ func TestShrunkLogInAClusterIsReported(t *testing.T) {
 			require.ErrorIs(t, err, backend.ErrStorage)
 			require.ErrorContains(t, err, "but had reached 3: records were lost")
 			require.Equal(t, 1, c.logs.FilterMessage("a partition is not served").Len())
-			require.EqualValues(t, 1, c.Store.logs.Truncated())
+			require.EqualValues(t, 1, c.Store.logs.Refused())
 		})
 	}
 }

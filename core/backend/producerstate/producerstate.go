@@ -34,6 +34,9 @@ type Producer struct {
 	ID    int64
 	Epoch int16
 	Seen  int64 // when it last stored a batch, ms since the epoch
+	// Stale is true if it may have stored later batches. Its retries are recognized, but its next
+	// batch may have any sequence.
+	Stale bool
 
 	count  int8
 	window [Window]Sent // the latest last
@@ -72,7 +75,7 @@ func (p *Producer) check(b *record.Batch, skipped int32, now, expiration int64) 
 	// Sequences wrap around: 0 follows 2^31−1.
 	startsAt := func(next int64) bool {
 		gap := (int64(b.BaseSequence) - next) & math.MaxInt32
-		return gap == 0 || gap == int64(skipped)
+		return p.Stale || gap == 0 || gap == int64(skipped)
 	}
 	switch {
 	case b.ProducerEpoch < p.Epoch:
@@ -105,7 +108,7 @@ func (p *Producer) add(b *record.Batch, now, expiration int64) bool {
 		p.Epoch, p.count = b.ProducerEpoch, 0
 	}
 	p.push(Sent{b.BaseSequence, b.LastSequence(), b.BaseOffset})
-	p.Seen = now
+	p.Seen, p.Stale = now, false
 	return true
 }
 
@@ -134,11 +137,11 @@ func (t *Table) expired(p *Producer, now, expiration int64) bool {
 	return now-p.Seen > expiration && !t.pinned(p.ID)
 }
 
-// Knows reports whether Check verifies a producer's sequence. An unknown or expired
-// producer may start at any sequence.
+// Knows reports whether Check verifies a producer's sequence. An unknown, stale or
+// expired producer may start at any sequence.
 func (t *Table) Knows(id, now, expiration int64) bool {
 	p := t.byID[id]
-	return p != nil && !t.expired(p, now, expiration)
+	return p != nil && !p.Stale && !t.expired(p, now, expiration)
 }
 
 // Len returns the number of producers.

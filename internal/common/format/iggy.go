@@ -31,5 +31,9 @@ var (
 // only with journal record version 4.
 var BatchEnd = Format{"batch checkpoint", 1, textPrefix}
 
-// LostMarkers is the format of what a partition knew of its transactions when it lost records.
-var LostMarkers = Format{"outcomes of transactions at a loss", 1, textPrefix}
+// The formats of what a partition knows about records that it no longer has. Releases up to 0.5.0
+// ignore them.
+var (
+	LostMarkers = Format{"outcomes of transactions at a loss", 1, textPrefix}
+	Holes       = Format{"unreadable messages", 1, textPrefix}
+)

@@ -42,17 +42,13 @@ func New(log *zap.Logger) *Recorder {
 func (r *Recorder) Count() int64 { return r.count.Load() }
 
 // Record counts a failed read, and logs it unless the partition was logged recently.
-func (r *Recorder) Record(t driver.Topic, id uint32, from iggcon.PollingStrategy) {
+func (r *Recorder) Record(t driver.Topic, id uint32) {
 	r.count.Add(1)
 	if !r.due(partition{t, id}) {
 		return
 	}
-	offset := zap.Skip()
-	if from.Kind == iggcon.POLLING_OFFSET {
-		offset = zap.Uint64("offset", from.Value)
-	}
 	r.log.Error("the Iggy server fails to read stored messages, so their readers wait; see the server's log, and \"Failed reads\" in docs/operations.md",
-		zap.String("stream", t.Stream), zap.String("topic", t.Name), zap.Uint32("partition", id), offset)
+		zap.String("stream", t.Stream), zap.String("topic", t.Name), zap.Uint32("partition", id))
 }
 
 func (r *Recorder) due(p partition) bool {
@@ -77,7 +73,7 @@ type watched struct {
 func (w watched) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := w.Driver.Poll(ctx, t, id, from, count)
 	if errors.Is(err, driver.ErrFailedRead) {
-		w.recorder.Record(t, id, from)
+		w.recorder.Record(t, id)
 	}
 	return polled, err
 }

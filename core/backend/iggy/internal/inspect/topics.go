@@ -19,12 +19,12 @@ import (
 )
 
 // survey holds the topics that CheckTopics names.
-type survey struct{ unmanaged, hidden, enveloped, native, misread []string }
+type survey struct{ unmanaged, hidden, enveloped, native, misread, lost, unreadable []string }
 
 // CheckTopics names the topics whose retention and compaction the gateway does not apply, and
 // those that look different to native clients: Iggy stores records that Kafka clients do not
 // see, or envelopes. It reads the journal, so it is for use outside the gateway that owns it.
-// It also checks the durability of the journal's own topic.
+// It also names damaged partitions, and checks the durability of the journal's own topic.
 func (i Inspector) CheckTopics(ctx context.Context) {
 	i.checkJournal(ctx)
 	found, err := i.surveyTopics(ctx)
@@ -33,6 +33,7 @@ func (i Inspector) CheckTopics(ctx context.Context) {
 	case err != nil:
 		i.note("the retention, compaction and envelopes of topics could not be checked; check again", zap.Error(err))
 	}
+	i.warnOfDamage(found)
 	i.noteUnmanaged(found.unmanaged)
 	if found.hidden != nil {
 		i.note("records that compaction, retention or DeleteRecords hide from Kafka clients are still on Iggy's disk and visible to native clients; docs/iggy.md says when they are deleted",
@@ -84,6 +85,7 @@ func (i Inspector) surveyTopics(ctx context.Context) (found survey, err error) {
 			}
 			// A topic without an entry has the zero id, under which nothing is stored.
 			id := entries[metastore.Slot{Stream: stream, Number: t.Id}].ID
+			found.addDamage(view, topic{name, at, id}, t.PartitionsCount)
 			if err := i.surveyTopic(ctx, view, &found, topic{name, at, id}); err != nil {
 				return survey{}, err
 			}

@@ -76,6 +76,7 @@ const (
 	suffixLineage = "l" // → the messages by which the log is recognized, and a loss that nobody has accepted
 	suffixMarker  = "m" // producer id → a transaction marker that waits for the topic to return
 	suffixLost    = "t" // → the outcomes of transactions whose markers an accepted loss may include
+	suffixHoles   = "d" // → the runs of messages that Iggy cannot read
 )
 
 // LostMarkersKey returns the key of a partition's list of txnindex.Loss.

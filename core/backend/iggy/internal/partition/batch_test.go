@@ -323,7 +323,7 @@ func TestTransactionsInBatches(t *testing.T) {
 	})
 }
 
-// Whenever the log end offset is unknown or too low, the partition is refused.
+// Whenever the log end offset is too low, the partition is refused.
 func TestBatchOffsetsAreNeverGuessed(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -338,10 +338,6 @@ func TestBatchOffsetsAreNeverGuessed(t *testing.T) {
 			f.again()
 			f.records.change(0, func(l *fakeLog) { l.last = -1 })
 		}, backend.Loss{From: 0, To: 8}},
-		"expired beyond the checkpoint": {func(f *txnFakes) {
-			f.kill()
-			f.records.change(0, func(l *fakeLog) { l.first = 4 })
-		}, backend.Loss{From: 4, To: 5}},
 		"truncated below the log start offset": {func(f *txnFakes) {
 			_, err := f.DeleteRecords(f.Context(), f.id(0), 8)
 			require.NoError(f, err)

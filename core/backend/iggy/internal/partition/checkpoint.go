@@ -19,14 +19,15 @@ import (
 const checkpointWorkers = 64
 
 // CheckpointEvery stores log end offsets at an interval, until ctx ends. It stores those of
-// one interval earlier. It also stores the transaction indexes, in another goroutine because
-// that may have to read logs.
+// one interval earlier. It also stores the transaction indexes and checks holes, in another goroutine
+// because that may have to read logs.
 func (l *Logs) CheckpointEvery(ctx context.Context, interval time.Duration) {
 	var indexes sync.WaitGroup
 	defer indexes.Wait()
 	indexes.Go(func() {
 		tasks.Every(ctx, interval, func() bool {
 			l.checkpointTransactions(ctx)
+			l.checkAllHoles(ctx)
 			return true
 		})
 	})
@@ -66,6 +67,7 @@ func (l *Logs) commitEnds(ctx context.Context, partitions iter.Seq[*Partition], 
 		} else if end > 0 {
 			changes = append(changes, p.bounds.UnsavedLineage()...)
 		}
+		changes = append(changes, p.hidden.UnsavedHoles()...)
 		changes = append(changes, p.bounds.UnsavedTail(end)...)
 		if h := p.bounds.History.Unsaved(p.bounds.Visible().Start); h != nil && p.bounds.OffsetUpTo(end) > h.Latest().Offset {
 			changes = append(changes, p.bounds.History.Change(h))

@@ -123,7 +123,11 @@ func (l cleanerLog) StoredStart(ctx context.Context) (int64, error) {
 	if err == nil {
 		err = l.p.format.Refresh(ctx)
 	}
-	return l.p.bounds.Snapshot().Head.Offset, err
+	s := l.p.bounds.Snapshot()
+	if h, ok := l.p.hidden.Holes.At(s.Start); ok && err == nil { // the start is only the last known one
+		err = l.p.log.HoleError(h)
+	}
+	return s.Head.Offset, err
 }
 
 // errNativeMessages keeps the messages that the cleaner does not see.
@@ -194,9 +198,9 @@ func (l *retentionLog) Bounds(ctx context.Context) (backend.Bounds, error) {
 
 func (l *retentionLog) Scan(ctx context.Context, from, to int64, visit func(retention.Message) bool) error {
 	span := extent(from, to)
-	return l.p.scanner.Scan(ctx, max(span.Start, l.p.bounds.Stored().Start), span.End, func(m *message.Message) bool {
+	return l.p.scanner.ScanAround(ctx, max(span.Start, l.p.bounds.Stored().Start), span.End, func(m *message.Message) bool {
 		return visit(retention.Message{Offset: int64(message.PositionOf(m)), Size: format.StoredSize(m)})
-	})
+	}, func(bounds.Hole) {})
 }
 
 func (l *retentionLog) FirstAppended(ctx context.Context, from, to int64) (ms int64, found bool, err error) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -35,6 +36,8 @@ type fakeLog struct {
 	last     int64 // −1: never any
 	messages map[int64]message.Message
 	torn     map[int64]bool // polls that include it fail
+	// damaged positions end a poll, as on Iggy 0.9. One that has no message yet fails.
+	damaged []int64
 	// before is what lies in front of a torn message and has its offset, too.
 	before map[int64][]message.Message
 	// misread: polls by offset find nothing.
@@ -152,6 +155,12 @@ func (f *fakeRecords) answer(ctx context.Context, partition uint32, from iggcon.
 	}
 	size := int64(0)
 	for n := uint32(0); n < count && at <= l.last; at++ {
+		if slices.Contains(l.damaged, at) {
+			if n == 0 {
+				return client.Polled{}, driver.FailedRead(driver.Topic{}, partition)
+			}
+			break
+		}
 		if l.torn[at] {
 			if from.Kind != iggcon.POLLING_TIMESTAMP {
 				return client.Polled{}, ierror.ErrInvalidOffset

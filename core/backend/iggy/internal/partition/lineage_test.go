@@ -45,7 +45,7 @@ func TestLostTailStaysLostWhenItIsOverwritten(t *testing.T) {
 	f.records.add(0, 1, natives("C", "D", "E")...)
 	require.Equal(t, want, f.pendingLoss())
 	f.again()
-	require.EqualValues(t, 1, f.Logs.Truncated(), "before any poll")
+	require.EqualValues(t, 1, f.Logs.Refused(), "before any poll")
 	accepted, err := f.Logs.AcceptLoss(t.Context(), f.id(0), "User:admin")
 	require.NoError(t, err)
 	require.Equal(t, want, accepted)

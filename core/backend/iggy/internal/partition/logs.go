@@ -3,7 +3,6 @@ package partition
 import (
 	"cmp"
 	"context"
-	"errors"
 	"iter"
 	"maps"
 	"slices"
@@ -277,16 +276,6 @@ func (l *Logs) Skipped() int64 { return l.env.skipped.Load() }
 // Resent returns the number of batches that were sent again because of a torn write.
 func (l *Logs) Resent() int64 { return l.env.resent.Load() }
 
-// Truncated returns the number of partitions that are not served because they lost records.
-func (l *Logs) Truncated() (n int64) {
-	for p := range l.all() {
-		if p.bounds.Lineage().Lost || p.bounds.Snapshot().Loss != nil {
-			n++
-		}
-	}
-	return n
-}
-
 // CompactionStateBytes returns the size of the lists of offsets that compaction hides.
 func (l *Logs) CompactionStateBytes() (n int64) {
 	for p := range l.all() {
@@ -319,33 +308,4 @@ func (t *Topic) NativeMessages() (n int64) {
 		n += p.bounds.NativeMessages()
 	}
 	return n
-}
-
-// PendingLoss implements backend.LossRecovery.
-func (l *Logs) PendingLoss(ctx context.Context, id backend.Partition) (backend.Loss, error) {
-	p, err := l.Get(ctx, id)
-	if err == nil {
-		_, err = p.Bounds(ctx)
-	}
-	if refused, ok := errors.AsType[recovery.LossError](err); ok {
-		return refused.Loss, nil
-	}
-	return backend.Loss{}, err
-}
-
-// AcceptLoss implements backend.LossRecovery. It polls the log, so records that have come back
-// since the loss was seen are kept.
-func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal string) (backend.Loss, error) {
-	ctx, accepted := recovery.WithConsent(ctx, id, principal)
-	p, err := l.Get(ctx, id) // the poll for a first fence may already use the consent
-	if err == nil {
-		_, err = p.log.Probe(ctx)
-	}
-	if err == nil {
-		err = p.format.Refresh(ctx) // only the offsets may show the loss
-	}
-	if err != nil {
-		return backend.Loss{}, err
-	}
-	return *accepted, nil
 }

@@ -34,7 +34,7 @@ func TestConsentCoversOneLoss(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, backend.Loss{From: 2, To: 4}, pending)
 			require.Equal(t, pending, accept())
-			require.Zero(t, f.Logs.Truncated())
+			require.Zero(t, f.Logs.Refused())
 			require.Equal(t, []string{"a", "b"}, f.values(0))
 		}
 		require.NotZero(t, f.logs.FilterField(zap.String("principal", "User:admin")).Len())

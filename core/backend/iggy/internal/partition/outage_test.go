@@ -35,7 +35,7 @@ func TestCleanerNoticesThatALogIsRestored(t *testing.T) {
 		extent, err := log.Extent(t.Context())
 		require.NoError(t, err)
 		require.EqualValues(t, 4, extent.End)
-		require.Zero(t, f.Truncated())
+		require.Zero(t, f.Logs.Refused())
 	})
 }
 

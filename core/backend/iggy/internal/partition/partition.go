@@ -39,6 +39,7 @@ type Partition struct {
 	stats   *topicStats
 
 	trimming part.Mutex // held while DeleteRecords moves the log start offset
+	checking part.Mutex // held while holes are checked or accepted
 	deferred deferredMarkers
 	mirror   mirrorState
 }
@@ -68,7 +69,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		RaiseEpoch: func(ctx context.Context) error { return env.raiseEpoch(ctx, id, 0) },
 	}
 	p.loss.LoadIncarnation()
-	p.deferred.writing, p.mirror.busy = part.NewMutex(), part.NewMutex()
+	p.checking, p.deferred.writing, p.mirror.busy = part.NewMutex(), part.NewMutex(), part.NewMutex()
 	p.deferred.unchecked.Store(1)
 	p.log = &stored.Log{Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock, Bounds: b, Loss: p.loss}
 	damage := &recovery.Damage{

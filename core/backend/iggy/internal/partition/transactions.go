@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 )
 
@@ -36,19 +38,19 @@ func appendMarkers(ctx context.Context, writerOf writer.Lookup, markers []backen
 }
 
 // followLog brings the index up to the known end of the log. It sends no request if the bounds
-// are known and the index is current.
-func (p *Partition) followLog(ctx context.Context) error {
+// are known and the index is current. After a stored.HoleError, the index has reached the hole.
+func (p *Partition) followLog(ctx context.Context) (err error) {
 	if s := p.bounds.Snapshot(); !s.Known() || !s.Numbered() {
-		if _, err := p.Bounds(ctx); err != nil {
+		if _, err = p.Bounds(ctx); err != nil && !stored.AtHole(err) {
 			return err
 		}
 	}
-	return p.txns.CatchUp(ctx, p.scanner, p.format)
+	return cmp.Or(p.txns.CatchUp(ctx, p.scanner, p.format), err)
 }
 
 // Stable implements backend.Transactions. Its bounds are those of the latest request.
 func (p *Partition) Stable(ctx context.Context) (backend.Stable, error) {
-	if err := p.followLog(ctx); err != nil {
+	if err := p.followLog(ctx); err != nil && !stored.AtHole(err) {
 		return backend.Stable{}, err
 	}
 	return p.txns.Stable(), nil
@@ -94,7 +96,7 @@ func (l *Logs) OpenTransactions(ctx context.Context) ([]backend.TransactionalPro
 			}
 			if err == nil {
 				open[i], _ = p.txns.Open()
-			} else if part.IsGone(err) || errors.Is(err, backend.ErrStorage) {
+			} else if part.IsGone(err) || stored.AtHole(err) || errors.Is(err, backend.ErrStorage) {
 				return nil
 			}
 			return err

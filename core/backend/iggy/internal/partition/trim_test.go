@@ -137,7 +137,7 @@ func TestDeletedRecordsAndTruncation(t *testing.T) {
 		f.wire.Writer = f.records
 		_, err := f.Bounds(t.Context(), f.id(0))
 		require.ErrorIs(t, err, backend.ErrStorage)
-		require.Equal(t, 1, int(f.Truncated()))
+		require.Equal(t, 1, int(f.Logs.Refused()))
 		_, err = f.DeleteRecords(t.Context(), f.id(0), 4)
 		require.ErrorIs(t, err, backend.ErrStorage)
 
@@ -145,7 +145,7 @@ func TestDeletedRecordsAndTruncation(t *testing.T) {
 		f.fakes.restart()
 		f.wire.Writer = f.records
 		require.Equal(t, backend.Bounds{Start: 5, End: 5}, f.bounds(0))
-		require.Zero(t, int(f.Truncated()))
+		require.Zero(t, int(f.Logs.Refused()))
 		require.Len(t, messages(f.logs, zapcore.WarnLevel), 1)
 		f.records.add(0, 1, natives("new")...)
 		f.part(0).expire()

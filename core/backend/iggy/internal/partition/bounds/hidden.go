@@ -27,6 +27,9 @@ type Hidden struct {
 	Gaps   gaps.Set                   // unreadable messages, and parts of batches that were sent again
 	Fences atomic.Pointer[fence.List] // late writes
 
+	// Holes has the messages that the server fails to read. Accepting one adds it to Gaps.
+	Holes Holes
+
 	// These records were deleted. Only Kafka clients do not see them.
 	Trimmed   atomic.Int64                  // the log start offset of DeleteRecords or retention, or 0
 	Compacted atomic.Pointer[cleaner.State] // what compaction has removed
@@ -45,6 +48,9 @@ func loadHidden(who *part.Identity, term *fence.Term) *Hidden {
 	ranges, err := h.storedDiscarded()
 	report(err, "ignoring the stored list of records that were sent again; consumers may see them twice")
 	h.Gaps.Discard(0, ranges...)
+
+	h.Holes.list, err = metastore.LoadHoles(who.Meta, who.ID)
+	report(err, "ignoring the stored list of messages that Iggy cannot read")
 
 	var list fence.List
 	b, ok := h.who.Meta.Get(h.who.Key(metastore.KeyFences))
@@ -79,6 +85,18 @@ func (h *Hidden) DiscardedChange() []journal.Change {
 	return []journal.Change{{Key: h.who.Key(metastore.KeyDiscarded), Value: gaps.Encode(h.Gaps.Discarded())}}
 }
 
+// DiscardedChangeWith returns the change that stores one more discarded range.
+func (h *Hidden) DiscardedChangeWith(r gaps.Range) journal.Change {
+	var all gaps.Set
+	all.Discard(0, append(h.Gaps.Discarded(), r)...)
+	return journal.Change{Key: h.who.Key(metastore.KeyDiscarded), Value: gaps.Encode(all.Discarded())}
+}
+
+// UnsavedHoles returns the change that stores the holes, unless the journal has them.
+func (h *Hidden) UnsavedHoles() []journal.Change {
+	return h.who.Unsaved(metastore.SetHoles(h.who.ID, h.Holes.All()))
+}
+
 func (h *Hidden) storedDiscarded() ([]gaps.Range, error) {
 	b, _ := h.who.Meta.Get(h.who.Key(metastore.KeyDiscarded))
 	return gaps.Decode(b)
@@ -100,6 +118,8 @@ func (h *Hidden) Truncate(at message.Mark, length message.Position) (changes []j
 		h.Fences.Store(&list)
 		changes = append(changes, journal.Change{Key: h.who.Key(metastore.KeyFences), Value: list.Encode()})
 	}
+	h.Holes.truncate(at.Position)
+	changes = append(changes, h.UnsavedHoles()...)
 	// Compacted offsets below the end are shown again too: the records that superseded them may be lost.
 	h.Compacted.Store(new(cleaner.State))
 	return append(changes, journal.Change{Key: h.who.Key(metastore.KeyCompacted)})

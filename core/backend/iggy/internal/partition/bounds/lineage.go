@@ -7,6 +7,7 @@ import (
 	"github.com/google/uuid"
 	"go.uber.org/zap"
 
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
@@ -77,12 +78,19 @@ func (l Lineage) Witness() Landmark {
 // Restored returns the lineage of a log whose lost records are back.
 func (l Lineage) Restored() Lineage { return Lineage{First: l.First, Last: l.Last} }
 
-func loadLineage(who *part.Identity) (l Lineage) {
-	if b, ok := who.Meta.Get(metastore.LineageKey(who.ID)); ok {
-		if err := json.Unmarshal(b, &l); err != nil || l.From < 0 {
-			who.Log.Error("ignoring what is stored to recognize the log of a partition; a purge may go unnoticed", zap.Error(err))
-			return Lineage{}
-		}
+// ReadLineage returns a partition's stored lineage, or the zero value.
+func ReadLineage(view journal.View, p backend.Partition) (l Lineage, _ error) {
+	key := metastore.LineageKey(p)
+	if b, ok := view.Get(key); ok && (json.Unmarshal(b, &l) != nil || l.From < 0) {
+		return Lineage{}, metastore.Corrupt(key)
+	}
+	return l, nil
+}
+
+func loadLineage(who *part.Identity) Lineage {
+	l, err := ReadLineage(who.Meta, who.ID)
+	if err != nil {
+		who.Log.Error("ignoring what is stored to recognize the log of a partition; a purge may go unnoticed", zap.Error(err))
 	}
 	return l
 }
@@ -175,9 +183,5 @@ func (b *Tracker) LineageChange(l Lineage) journal.Change {
 
 // UnsavedLineage returns the change that stores the current lineage, unless the journal has it.
 func (b *Tracker) UnsavedLineage() []journal.Change {
-	change := b.LineageChange(b.Lineage())
-	if stored, _ := b.who.Meta.Get(change.Key); string(stored) == string(change.Value) {
-		return nil
-	}
-	return []journal.Change{change}
+	return b.who.Unsaved(b.LineageChange(b.Lineage()))
 }

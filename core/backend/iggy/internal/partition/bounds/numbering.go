@@ -156,7 +156,8 @@ func (b *Tracker) ObserveTail(truncations int, tail message.Mark, native int64) 
 	switch {
 	case s.Truncations != truncations || tail.Position <= s.Tail.Position || tail.Position > s.End:
 	case tail.Offset < b.reachedOffset():
-		b.requireMessage(tail.Position)
+		s.floor, s.endAt = max(s.floor, tail.Position+1), time.Time{}
+		b.Checkpoint.Observe(tail.Position + 1)
 		return false
 	default:
 		s.Tail, b.native = tail, b.native+native
@@ -167,16 +168,11 @@ func (b *Tracker) ObserveTail(truncations int, tail message.Mark, native int64) 
 	return true
 }
 
-// RequireMessage records that a log has lost records unless it has a message at a position.
-func (b *Tracker) RequireMessage(truncations int, at message.Position) {
+// ObserveReadable records the last mark before a hole that hides the end of the log.
+func (b *Tracker) ObserveReadable(truncations int, last message.Mark) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.state.Truncations == truncations {
-		b.requireMessage(at)
+	if b.state.Truncations == truncations && last.Position > b.state.Tail.Position {
+		b.state.Tail = last
 	}
-}
-
-func (b *Tracker) requireMessage(at message.Position) {
-	b.state.floor, b.state.endAt = max(b.state.floor, at+1), time.Time{}
-	b.Checkpoint.Observe(at + 1)
 }

@@ -30,7 +30,7 @@ const maxFetchMessages = 10_000
 //
 // Every append is therefore conditional. A writer that knows all messages before a position also
 // knows the offset there, and only one message can get that position. The batches that count thus
-// have contiguous offsets. If another message takes the position, the whole send is displaced. Its
+// have ascending offsets. If another message takes the position, the whole send is displaced. Its
 // writer reads what came first, and plans again.
 //
 // The position alone would not suffice. A send that the gateway has given up can arrive late, and

@@ -1,10 +1,12 @@
 package format
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
 	"math/bits"
+	"slices"
 	"sync/atomic"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -20,8 +22,10 @@ import (
 // The batch format has no index. Each message that counts shows the marks before and after it, so
 // a search narrows the range between two known marks with polls of one message.
 //
-// Searches do not use stored.Scanner, which skips a message that the server cannot read. That
-// message may be a batch, and a search that passed it would give its offsets to other records.
+// A search goes around holes (see bounds.Holes), and ends before the one that has its target. The
+// messages of a hole may be batches, so the log end offset is unknown while one follows the last
+// batch. If they are given up, or have expired, the log continues above any offset that they can
+// have held. That gap is the only kind that the batch format has.
 
 const (
 	// interpolationSlack is how many more probes than a bisection a search may take. Interpolation
@@ -31,17 +35,16 @@ const (
 	maxProbeCount = 256
 	// refreshTries limits how often Refresh starts over because the log has changed.
 	refreshTries = 3
+	// maxBatchOffsets is the most offsets that a batch can have.
+	maxBatchOffsets = math.MaxInt32 + 1
 )
 
 var errUnsettled = fmt.Errorf("%w: the log end offset is not known yet", backend.ErrUnavailable)
 
-// pollFunc is stored.Log.Poll or stored.Log.Peek.
-type pollFunc func(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error)
-
 // search is one search for the first batch after which a key is above a target.
 type search struct {
 	*Batches
-	poll   pollFunc
+	poll   stored.PollFunc
 	keyOf  key
 	target int64
 	// aim returns the next position to probe, from low up to, but excluding, high.
@@ -54,6 +57,16 @@ type search struct {
 		at       message.Position
 		expected message.Mark
 	}
+	// passed has the holes in that range, and probed those that the last probe has gone around.
+	passed, probed []bounds.Hole
+}
+
+// firstPending returns the first of some holes that is not accepted.
+func firstPending(holes []bounds.Hole) (bounds.Hole, bool) {
+	if i := slices.IndexFunc(holes, func(h bounds.Hole) bool { return !h.Accepted }); i >= 0 {
+		return holes[i], true
+	}
+	return bounds.Hole{}, false
 }
 
 // between returns the mark before that batch. If there is none, it returns the mark after the last
@@ -81,10 +94,25 @@ func (s *search) between(ctx context.Context, low, high message.Mark) (message.M
 // probe returns the marks around the first batch that counts between two positions.
 func (s *search) probe(ctx context.Context, from, until message.Position) (before, after message.Mark, found bool, err error) {
 	var native int64
+	s.probed = nil
 	for count := message.Position(1); from < until; {
+		if h, ok := s.Bounds.Hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.Next > from }); ok && h.First <= from {
+			from, s.probed = h.Next, append(s.probed, h)
+			continue
+		} else if ok {
+			count = min(count, h.First-from)
+		}
 		polled, err := s.poll(ctx, iggcon.OffsetPollingStrategy(uint64(from)), uint32(min(count, until-from))) // #nosec G115 -- at most maxProbeCount
-		if driver.Withheld(err) && count > 1 {
+		if (driver.Withheld(err) || stored.Failed(err)) && count > 1 {
 			count = 1
+			continue
+		}
+		if stored.Failed(err) {
+			h, err := s.Stored.HoleAt(ctx, s.poll, from)
+			if err != nil {
+				return before, after, false, err
+			}
+			from, s.probed = h.Next, append(s.probed, h)
 			continue
 		}
 		later := stored.Between(polled.Messages, from, bounds.PastEnd)
@@ -112,7 +140,7 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 		count = s.nextCount(from, later)
 		polled.Release()
 	}
-	s.native += native
+	s.native, s.passed = s.native+native, append(s.passed, s.probed...)
 	return before, after, false, nil
 }
 
@@ -178,18 +206,22 @@ func (f *Batches) TimeFloor(ctx context.Context, ms int64) (message.Position, er
 }
 
 func (f *Batches) OffsetAt(ctx context.Context, at message.Position) (int64, error) {
-	found, err := f.markAt(ctx, at, f.Bounds.Snapshot().Tail)
+	s := f.Bounds.Snapshot()
+	found, err := f.markAt(ctx, at, s.Head, s.Tail)
 	return found.Offset, err
 }
 
-// markAt returns the mark at a position, from the first batch between there and the tail.
-func (f *Batches) markAt(ctx context.Context, at message.Position, tail message.Mark) (message.Mark, error) {
+// markAt returns the mark at a position, from the first batch between there and the tail. If a
+// pending hole comes first, it has to be from the last batch since an earlier mark.
+func (f *Batches) markAt(ctx context.Context, at message.Position, earlier, tail message.Mark) (message.Mark, error) {
 	if at == 0 {
 		return message.Mark{}, nil
 	}
 	s := search{Batches: f, poll: f.Stored.Poll}
 	mark, _, found, err := s.probe(ctx, at, tail.Position)
-	if !found {
+	if _, pending := firstPending(s.probed); pending && err == nil {
+		mark, err = f.searchBack(f.Stored.Poll).between(ctx, earlier, message.Mark{Position: at})
+	} else if !found {
 		mark = tail
 	}
 	mark.Position = at
@@ -198,7 +230,7 @@ func (f *Batches) markAt(ctx context.Context, at message.Position, tail message.
 
 // searchBack returns a search for the last batch. That is usually the last message, so it moves
 // away from the upper limit in growing steps before it bisects.
-func (f *Batches) searchBack(poll pollFunc) *search {
+func (f *Batches) searchBack(poll stored.PollFunc) *search {
 	step := message.Position(1)
 	return &search{Batches: f, poll: poll, keyOf: byOffset, target: math.MaxInt64, aim: func(low, high message.Mark) message.Position {
 		at := max(high.Position-step, low.Position+(high.Position-low.Position)/2)
@@ -210,7 +242,13 @@ func (f *Batches) searchBack(poll pollFunc) *search {
 func (f *Batches) Surviving(ctx context.Context, end message.Position) (message.Mark, error) {
 	// Not from the tail, because messages before it may have been replaced too.
 	s := f.Bounds.Snapshot()
-	last, err := f.searchBack(f.Stored.Peek).between(ctx, message.Mark{}, message.Mark{Position: end})
+	back := f.searchBack(f.Stored.Peek)
+	last, err := back.between(ctx, message.Mark{}, message.Mark{Position: end})
+	if len(back.passed) > 0 {
+		if last.Offset = f.offsetAbove(last, end); s.Tail.Position >= end {
+			last.Offset = min(last.Offset, s.Tail.Offset)
+		}
+	}
 	for _, known := range []message.Mark{s.Head, s.Tail} {
 		if last.Position == 0 && known.Position <= end && known.Offset > last.Offset { // all batches have expired
 			last.Offset, last.MaxTime = known.Offset, known.MaxTime
@@ -218,6 +256,15 @@ func (f *Batches) Surviving(ctx context.Context, end message.Position) (message.
 	}
 	last.Position = end
 	return last, err
+}
+
+// offsetAbove returns an offset that no batch between a mark and a position can have had. A mirror
+// needs no gap, because it gives the same records the same offsets again.
+func (f *Batches) offsetAbove(last message.Mark, end message.Position) int64 {
+	if f.Bounds.History.Importing() {
+		return last.Offset
+	}
+	return last.Offset + min(int64(end-last.Position), (math.MaxInt64-last.Offset)/maxBatchOffsets)*maxBatchOffsets
 }
 
 // refresher is the state of Refresh.
@@ -244,6 +291,9 @@ func (f *Batches) Refresh(ctx context.Context) error {
 			f.refreshing.followed.Store(true)
 			return f.refreshHead(ctx)
 		}
+		if stored.AtHole(err) { // the batches before it are served
+			return cmp.Or(f.refreshHead(ctx), err)
+		}
 		if err == nil {
 			_, err = f.Stored.Probe(ctx) // it reports a loss
 		}
@@ -255,7 +305,7 @@ func (f *Batches) Refresh(ctx context.Context) error {
 }
 
 // refreshTail finds the mark at the end of a snapshot. settled is false if the log has been truncated
-// since, or lacks the batch that would tell its end offset.
+// since, or has had a higher offset.
 func (f *Batches) refreshTail(ctx context.Context, s bounds.State) (settled bool, err error) {
 	end := s.Shown()
 	if s.Tail.Position >= end {
@@ -267,6 +317,15 @@ func (f *Batches) refreshTail(ctx context.Context, s bounds.State) (settled bool
 	if err != nil {
 		return false, err
 	}
+	known := tail // the last mark that is certain
+	if tail == low {
+		known = s.Tail
+	}
+	if hole, pending := firstPending(back.passed); pending {
+		f.Bounds.ObserveReadable(s.Truncations, known)
+		return false, f.Stored.HoleError(hole)
+	}
+	unseen := len(back.passed) > 0
 	if tail == low && !f.refreshing.followed.Load() {
 		now, err := f.Stored.Probe(ctx)
 		if err != nil {
@@ -274,10 +333,17 @@ func (f *Batches) refreshTail(ctx context.Context, s bounds.State) (settled bool
 		}
 		// Batches after the checkpoint may have expired. A first message that was expected at the
 		// checkpoint shows that the server has only skipped positions, as it does at a restart.
-		if now.Start > s.Tail.Position && (back.displaced.at != now.Start || back.displaced.expected != s.Tail) {
-			f.Bounds.RequireMessage(s.Truncations, end)
-			return false, nil
+		if now.Start > known.Position && (back.displaced.at != now.Start || back.displaced.expected != known) {
+			unseen = true
+			f.Bounds.Hidden.Holes.Put(bounds.Hole{First: known.Position, Next: now.Start, From: known.Offset, Accepted: true})
+			// Once a batch follows the gap, nothing else shows where it begins.
+			if err := f.Stored.Partition.Meta.Amend(ctx, f.Bounds.Hidden.UnsavedHoles); err != nil {
+				return false, part.NotSent(err)
+			}
 		}
+	}
+	if unseen {
+		tail.Offset = f.offsetAbove(known, end)
 	}
 	tail.Position = end
 	return f.Bounds.ObserveTail(s.Truncations, tail, back.native) && f.Bounds.TruncationCount() == s.Truncations, nil
@@ -288,7 +354,18 @@ func (f *Batches) refreshHead(ctx context.Context) error {
 	if s.Head.Position == s.Start {
 		return nil
 	}
-	head, err := f.markAt(ctx, s.Start, s.Tail)
+	earlier := s.Head
+	if earlier.Position > s.Start { // a replica may have deleted less
+		earlier = message.Mark{}
+	}
+	earlier.Position = s.Start
+	head, err := f.markAt(ctx, s.Start, earlier, s.Tail)
+	holes := &f.Bounds.Hidden.Holes
+	holes.Remove(func(h bounds.Hole) bool { return h.Next < s.Start })
+	// A consumer that waits at a hole must not be out of range, or it could reset to the end.
+	if h, ok := holes.First(func(h bounds.Hole) bool { return h.First <= s.Start }); ok && (h.Accepted || h.To > 0) {
+		head.Offset = h.From
+	}
 	if err == nil {
 		f.Bounds.ObserveHead(s.Truncations, head)
 	}

@@ -2,6 +2,7 @@
 package part
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
@@ -93,6 +95,14 @@ func (p *Identity) LogAppendTime() bool {
 }
 
 func (p *Identity) Key(prefix string) string { return metastore.PartitionKey(prefix, p.ID) }
+
+// Unsaved returns a change, unless the journal has its value.
+func (p *Identity) Unsaved(change journal.Change) []journal.Change {
+	if stored, _ := p.Meta.Get(change.Key); bytes.Equal(stored, change.Value) {
+		return nil
+	}
+	return []journal.Change{change}
+}
 
 // StoredNumber reads a number from the journal. It logs a corrupt one, and returns 0.
 func (p *Identity) StoredNumber(prefix, what string) int64 {

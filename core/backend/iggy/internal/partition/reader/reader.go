@@ -121,7 +121,7 @@ func (p *Reader) boundsFor(ctx context.Context, offset int64) (backend.Bounds, e
 	if err == nil {
 		err = p.Format.Refresh(ctx)
 	}
-	if err != nil {
+	if err != nil && (!stored.AtHole(err) || offset >= p.Bounds.Visible().End) { // a hole hides only the end
 		return backend.Bounds{}, cmp.Or(p.Partition.Refused(), err)
 	}
 	b, _, _, err = p.Bounds.Freshness(offset)
@@ -177,7 +177,9 @@ func (p *Reader) EpochAt(ctx context.Context, offset int64) (int32, error) {
 // EpochEnd implements backend.LeaderEpochs.
 func (p *Reader) EpochEnd(ctx context.Context, epoch int32) (backend.EpochEnd, error) {
 	b, err := p.CurrentBounds(ctx)
-	if err != nil {
+	if stored.AtHole(err) { // a consumer has to get past this check, and would take a low end for a truncation
+		b = backend.Bounds{Start: p.Bounds.Visible().Start, End: backend.UnknownEnd}
+	} else if err != nil {
 		return backend.EpochEnd{}, err
 	}
 	if current := p.Bounds.History.Current(); epoch >= current {

@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -24,12 +25,23 @@ var NotFound = backend.Found{Offset: -1, Timestamp: -1}
 
 // FindTime implements backend.Logs.
 func (p *Reader) FindTime(ctx context.Context, ms int64) (backend.Found, error) {
-	return p.lookUp(ctx, func(l *timeLookup) (backend.Found, error) { return l.atLeast(ctx, ms) })
+	return p.lookUp(ctx, func(l *timeLookup) (backend.Found, error) {
+		found, err := l.atLeast(ctx, ms)
+		if err == nil && found == NotFound {
+			err = l.unknownEnd
+		}
+		return found, err
+	})
 }
 
 // FindMaxTime implements backend.Logs.
 func (p *Reader) FindMaxTime(ctx context.Context) (backend.Found, error) {
-	return p.lookUp(ctx, func(l *timeLookup) (backend.Found, error) { return l.largest(ctx) })
+	return p.lookUp(ctx, func(l *timeLookup) (backend.Found, error) {
+		if l.unknownEnd != nil {
+			return NotFound, l.unknownEnd
+		}
+		return l.largest(ctx)
+	})
 }
 
 func (p *Reader) lookUp(ctx context.Context, find func(*timeLookup) (backend.Found, error)) (found backend.Found, err error) {
@@ -37,7 +49,9 @@ func (p *Reader) lookUp(ctx context.Context, find func(*timeLookup) (backend.Fou
 		// The stored skew does not cover native clients and earlier releases.
 		skew := max(p.Bounds.Skew.Get(), bounds.AssumedSkew+p.Clock.BehindMs())
 		l := &timeLookup{p: p, skew: skew, view: p.view()}
-		if l.Bounds, err = p.CurrentBounds(ctx); err != nil {
+		if l.Bounds, err = p.CurrentBounds(ctx); stored.AtHole(err) {
+			l.Bounds, l.unknownEnd = p.Bounds.Visible(), err
+		} else if err != nil {
 			return NotFound, err
 		}
 		l.Start = min(l.view.Compacted.NextVisible(l.Start), l.End) // Iggy may not store what is before
@@ -55,9 +69,11 @@ func (p *Reader) lookUp(ctx context.Context, find func(*timeLookup) (backend.Fou
 type timeLookup struct {
 	p *Reader
 	backend.Bounds
-	span bounds.Extent // the positions of those offsets
-	skew int64
-	view batchcache.View
+	// unknownEnd is the error of a hole that follows the bounds, or nil.
+	unknownEnd error
+	span       bounds.Extent // the positions of those offsets
+	skew       int64
+	view       batchcache.View
 	// least is the lowest timestamp that a scan has to visit.
 	least int64
 }

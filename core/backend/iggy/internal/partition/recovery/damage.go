@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -115,7 +114,7 @@ func (d *Damage) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) 
 	case err != nil:
 		return err
 	case !followed:
-		return stored.TornTail{Err: d.failedRead(r.First), Range: r}
+		return stored.TornTail{Err: d.failedRead(), Range: r}
 	}
 	d.Skip(r, cause)
 	return nil
@@ -131,7 +130,7 @@ func (d *Damage) ExplainOmission(ctx context.Context, at, until message.Position
 		return nil, false, err
 	}
 	if at < b.Start {
-		return nil, false, fmt.Errorf("%w: Iggy has deleted the messages before %d", backend.ErrOffsetOutOfRange, b.Start)
+		return nil, false, fmt.Errorf("%w: Iggy has deleted the records", backend.ErrOffsetOutOfRange)
 	}
 	if d.SparseOffsets {
 		skipped, err = d.skipUnassigned(ctx, at, b, later)
@@ -164,7 +163,7 @@ func (d *Damage) ExplainOmission(ctx context.Context, at, until message.Position
 			return nil, false, err
 		}
 		if present >= b.End {
-			return nil, false, stored.TornTail{Err: d.failedRead(at), Range: gaps.Range{First: at, Next: until}}
+			return nil, false, stored.TornTail{Err: d.failedRead(), Range: gaps.Range{First: at, Next: until}}
 		}
 	}
 	d.Skip(gaps.Range{First: at, Next: next}, errOmitted)
@@ -198,7 +197,7 @@ func (d *Damage) nextPresent(ctx context.Context, missing, next message.Position
 // gap in one step, however wide it is. Nothing was lost, so nothing is logged or counted.
 func (d *Damage) skipUnassigned(ctx context.Context, at message.Position, b bounds.Extent, later []message.Message) (skipped bool, err error) {
 	if len(later) == 0 {
-		return false, d.failedRead(at) // only a later message proves a gap
+		return false, d.failedRead() // only a later message proves a gap
 	}
 	// Search backwards in steps that double, then by halves.
 	low, first := b.Start, at
@@ -222,8 +221,8 @@ func (d *Damage) skipUnassigned(ctx context.Context, at message.Position, b boun
 }
 
 // failedRead reports that the server returns nothing from an offset to the end of the log.
-func (d *Damage) failedRead(at message.Position) error {
-	d.FailedReads.Record(d.Partition.At, d.Partition.Index, iggcon.OffsetPollingStrategy(uint64(at)))
+func (d *Damage) failedRead() error {
+	d.FailedReads.Record(d.Partition.At, d.Partition.Index)
 	return driver.FailedRead(d.Partition.At, d.Partition.Index)
 }
 

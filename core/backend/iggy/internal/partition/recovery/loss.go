@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
@@ -202,8 +203,38 @@ func (r *Loss) CheckLoss(ctx context.Context, at message.Mark, length message.Po
 	r.Bounds.Checkpoint.Rewind(end)
 	r.Bounds.Checkpoint.MarkSaved(end)
 	// Nothing that hides offsets may apply to the records that will get them.
-	changes := slices.Concat(r.Bounds.Hidden.Truncate(at, length), r.Txns.LossChanges(loss, true), r.Bounds.TailChanges(at))
+	changes := slices.Concat(r.Bounds.Hidden.Truncate(at, length), r.Txns.LossChanges(loss), r.Bounds.TailChanges(at))
 	return r.Partition.Meta.Commit(ctx, append(changes, r.Bounds.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Bounds.EndChange(end)))
+}
+
+// LossOf returns the loss of a hole.
+func LossOf(h bounds.Hole) backend.Loss {
+	return backend.Loss{From: h.From, To: h.To, Unreadable: true}
+}
+
+// AcceptHole gives up the records of a pending hole. Readers skip them even if they become readable.
+func (r *Loss) AcceptHole(ctx context.Context, h bounds.Hole, principal string) error {
+	hidden, skipped := r.Bounds.Hidden, gaps.Range{First: h.First, Next: h.Next}
+	return r.pauseAll(ctx, func() error {
+		if current, _ := hidden.Holes.At(h.First); current != h {
+			return fmt.Errorf("%w: the unreadable records are others by now", backend.ErrUnavailable)
+		}
+		h.Accepted = true
+		// Whatever lets readers pass the hole has to be stored first.
+		changes := append(r.Txns.LossChanges(LossOf(h)), metastore.SetHoles(r.Partition.ID, hidden.Holes.With(h)),
+			hidden.DiscardedChangeWith(skipped), r.Bounds.EndChange(max(r.Bounds.KnownEnd(), h.Next)))
+		if err := r.Partition.Meta.Commit(ctx, changes); err != nil {
+			return err
+		}
+		r.Txns.PassLoss()
+		r.Bounds.ConfirmEnd(h.Next)
+		hidden.Gaps.Discard(r.Bounds.Stored().Start, skipped)
+		hidden.Holes.Put(h)
+		r.Partition.Log.Warn("consumers skip records that Iggy cannot read, because an operator has accepted their loss",
+			zap.String("offsets", h.Offsets()), zap.String("principal", principal))
+		r.Bounds.Watchers.Wake()
+		return nil
+	})
 }
 
 // LossError is the backend.ErrStorage of a partition whose loss has not been accepted.

@@ -78,8 +78,8 @@ func (s *Sender) sendError(err error) error {
 }
 
 // reportVanished handles records that the server has acknowledged and does not have.
-func (s *Sender) reportVanished(end, expected message.Position) error {
-	s.Partition.Log.Error("records that the Iggy server has acknowledged are not in its log", zap.Int64("end", int64(end)), zap.Int64("expected", int64(expected)))
+func (s *Sender) reportVanished() error {
+	s.Partition.Log.Error("records that the Iggy server has acknowledged are not in its log", zap.Int64("end", s.Bounds.Visible().End))
 	s.Partition.Invalidate()
 	s.Bounds.ForgetStart() // the log may have been purged
 	s.state.Resync()

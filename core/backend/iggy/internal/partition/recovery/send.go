@@ -289,7 +289,7 @@ func (s *Sender) locate(ctx context.Context, r *Request, receipt driver.Receipt,
 		return err
 	})
 	if err == nil && (at.Base < 0 || at.End < expected) {
-		err = s.reportVanished(at.End, expected)
+		err = s.reportVanished()
 	}
 	return at, err
 }

@@ -180,7 +180,7 @@ func (v *verifiedSend) undo(ctx context.Context, found readBack, connection uint
 	case acknowledged && len(parts) > 0 && connection == v.torn, acknowledged && len(parts) == 0 && found.omitted:
 		return v.markMisindexed(v.from)
 	case acknowledged && len(parts) == 0:
-		return s.reportVanished(found.end, v.from+message.Position(count))
+		return s.reportVanished()
 	case len(parts) == 0:
 		return nil // the send was never executed
 	}

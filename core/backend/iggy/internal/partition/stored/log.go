@@ -194,8 +194,12 @@ func (l *Log) RefreshEnd(ctx context.Context) (message.Position, error) {
 func (l *Log) Probe(ctx context.Context) (bounds.Extent, error) {
 	floor, began := l.Bounds.MinEnd(), time.Now()
 	polled, err := l.Poll(ctx, iggcon.FirstPollingStrategy(), 1)
-	if driver.Unreadable(err) {
-		start, err := l.findUnreadableStart(ctx)
+	if Failed(err) {
+		findStart := l.startBeforeHole
+		if driver.Unreadable(err) {
+			findStart = l.findUnreadableStart
+		}
+		start, err := findStart(ctx)
 		if err != nil {
 			return bounds.Extent{}, err
 		}

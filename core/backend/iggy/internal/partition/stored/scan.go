@@ -1,6 +1,7 @@
 package stored
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,6 +95,9 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 				count = min(count, int(message.PositionOf(&salvaged)-at))
 			}
 			continue
+		case errors.Is(err, driver.ErrFailedRead):
+			hole, err := s.Stored.HoleAt(ctx, s.Stored.Poll, at)
+			return driver.Polled{}, at, cmp.Or(err, s.Stored.HoleError(hole))
 		case err != nil:
 			return driver.Polled{}, at, err
 		}
@@ -166,7 +170,7 @@ func (s *Scanner) FetchOrFail(ctx context.Context, at, until message.Position, c
 // fetchSome is fetch, but returns an error if it makes no progress.
 func (s *Scanner) fetchSome(ctx context.Context, at, until message.Position, count int) (response driver.Polled, next message.Position, err error) {
 	if response, next, err = s.Fetch(ctx, at, until, count); err == nil && next == at {
-		err = fmt.Errorf("%w: offset %d of partition %d of %s cannot be read yet", backend.ErrUnavailable, at, s.Partition.Index, s.Partition.At.Name)
+		err = fmt.Errorf("%w: some records of partition %d of %s cannot be read yet", backend.ErrUnavailable, s.Partition.Index, s.Partition.At.Name)
 	}
 	return response, next, err
 }
@@ -204,7 +208,9 @@ func (s *Scanner) ScanBackward(ctx context.Context, from, to message.Position, v
 func (s *Scanner) FirstMessage(ctx context.Context, at, end message.Position) (*message.Message, error) {
 	for at < end {
 		response, next, err := s.FetchOrFail(ctx, at, end, 1)
-		if err != nil {
+		if hole, ok := errors.AsType[HoleError](err); ok {
+			next = hole.Next
+		} else if err != nil {
 			return nil, err
 		}
 		if len(response.Messages) > 0 {

@@ -110,9 +110,15 @@ func (t *Index) unapplied() (from, to int64, truncations int) {
 	return t.covered, t.bounds.Visible().End, t.bounds.TruncationCount()
 }
 
+// Lags reports whether CatchUp has anything to read.
+func (t *Index) Lags() bool {
+	from, to, _ := t.unapplied()
+	return from < to
+}
+
 // CatchUp reads and applies what the index lacks. It keeps its progress after an error.
 func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Format) error {
-	if from, to, _ := t.unapplied(); from >= to {
+	if !t.Lags() {
 		return nil
 	}
 	if err := t.following.Lock(ctx); err != nil {

@@ -33,7 +33,7 @@ func (t *Index) loadLosses() {
 
 // LossChanges returns the changes that accept a loss. If the log is truncated, Truncate has to follow
 // their commit, and otherwise PassLoss.
-func (t *Index) LossChanges(lost backend.Loss, truncated bool) []journal.Change {
+func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.saved.exists {
@@ -43,14 +43,14 @@ func (t *Index) LossChanges(lost backend.Loss, truncated bool) []journal.Change 
 	if lost.From < t.compactedEnd {
 		covered = 0 // the index has forgotten some aborted transactions
 	}
-	losses := slices.DeleteFunc(t.storedLosses(), func(l txnindex.Loss) bool { return l.At < start || truncated && l.At > lost.From })
+	losses := slices.DeleteFunc(t.storedLosses(), func(l txnindex.Loss) bool { return l.At < start || !lost.Unreadable && l.At > lost.From })
 	// The markers of a former gateway may have gone beyond the end that the journal knows.
-	complete := t.covered >= lost.To && (t.written || !truncated)
+	complete := t.covered >= lost.To && (t.written || lost.Unreadable)
 	losses = append(losses, t.index.Loss(lost.From, covered, complete))
 	slices.SortStableFunc(losses, func(a, b txnindex.Loss) int { return cmp.Compare(a.At, b.At) })
 	value, _ := json.Marshal(losses) // all fields encode
 	changes := []journal.Change{{Key: metastore.LostMarkersKey(t.who.ID), Value: value}}
-	if truncated {
+	if !lost.Unreadable {
 		changes = append(changes, t.invalidation())
 	}
 	return changes

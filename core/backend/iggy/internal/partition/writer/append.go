@@ -41,6 +41,7 @@ type pending struct {
 	envelopes int         // among its messages
 	reserved  int64       // bytes of the queue's capacity
 	stamped   bool        // it has its log append time
+	created   int64       // its largest timestamp, as its producer set it
 	verdict   verdict
 	guard     backend.Guard
 	follows   bool            // see backend.Append
@@ -113,7 +114,7 @@ func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) err
 	if err := q.rejection(); err != nil {
 		return err
 	}
-	b.queue, b.batch, b.guard, b.follows = q, a.Batch, a.Guard, a.Follows
+	b.queue, b.batch, b.created, b.guard, b.follows = q, a.Batch, a.Batch.MaxTimestamp, a.Guard, a.Follows
 	cfg := &t.Info.Config
 	if cfg.Recompress && b.imported == nil {
 		if err := w.recompress(ctx, b, cfg); err != nil {

@@ -2,6 +2,7 @@ package writer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -62,6 +63,11 @@ func (s *appendState) sync(end message.Mark, truncations int) {
 		s.forgetProducers()
 		s.truncations = truncations
 	}
+	if s.tail.holeBefore > 0 {
+		if h, ok := s.bounds.Hidden.Holes.At(s.tail.hole.First); !ok || h.Accepted {
+			s.forgetProducers() // the tail has to be read again
+		}
+	}
 	s.foreign = s.foreign || end.Position > s.next.Position
 	if !s.synced || s.format.Conditional() && end.Offset != s.next.Offset {
 		s.synced, s.next = true, end
@@ -87,7 +93,7 @@ func (s *appendState) Reset() {
 }
 
 func (s *appendState) forgetProducers() {
-	s.table, s.recovered = producerstate.Table{Pinned: s.txns.InTransaction}, -1
+	s.table, s.recovered, s.tail = producerstate.Table{Pinned: s.txns.InTransaction}, -1, tailReader{}
 }
 
 // plan judges batches in order, each as if the earlier ones were stored.
@@ -147,6 +153,9 @@ func (s *appendState) judge(r *request, b *pending, now, expiration int64) (offs
 		offset, duplicate, drafted, err = r.draft.CheckSkipping(&b.batch, b.guard.Skipped, now, expiration)
 		if sequenced = drafted || s.table.Knows(id, now, expiration); b.follows && !sequenced {
 			err = backend.ErrOutOfOrderSequence // it would overtake the batch that failed before it
+		}
+		if !duplicate && (!sequenced || errors.Is(err, backend.ErrOutOfOrderSequence)) && s.mayBeInHole(b) {
+			err = s.scanner.Stored.HoleError(s.tail.hole)
 		}
 	}
 	fenced, err := s.txns.Admit(&b.batch, b.marker, b.guard, sequenced, duplicate, err, now)

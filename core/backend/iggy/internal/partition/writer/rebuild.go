@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
@@ -21,6 +22,9 @@ import (
 // starts reads them from the end of the log backwards, but only until it can judge the batches
 // at hand. A producer that was writing a moment ago is therefore served after one poll, however
 // long the log is. A later batch that needs more continues the read.
+//
+// The read goes around holes. A producer that it finds only before one is stale. A batch that may
+// be a retry of one in a pending hole has to wait, and its timestamp tells that it is none.
 
 const (
 	// RebuildBytes and rebuildMessages limit how much of a log's tail is read to recover
@@ -45,11 +49,28 @@ func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) 
 			return part.NotSent(err)
 		}
 		for _, b := range batches {
-			s.table.AddEarlier(&b.batch, b.storedAt)
+			s.addEarlier(b)
 		}
 	}
 	return nil
 }
+
+// addEarlier adds a batch that precedes all those in the table.
+func (s *appendState) addEarlier(b foundBatch) {
+	known := s.table.Get(b.batch.ProducerID) != nil
+	s.table.AddEarlier(&b.batch, b.storedAt)
+	if p := s.table.Get(b.batch.ProducerID); p != nil && !known {
+		p.Stale = b.stale
+	}
+}
+
+// mayBeInHole reports whether a pending hole in the tail may have a copy of a batch.
+func (s *appendState) mayBeInHole(b *pending) bool {
+	return s.tail.holeBefore > 0 && b.created <= s.tail.holeBefore+s.bounds.Skew.Get() && !s.isNew(b.batch.ProducerID)
+}
+
+// isNew reports whether the tail certainly has no batch of a producer.
+func (s *appendState) isNew(id int64) bool { return s.tail.inherited && s.issued.Issued(id) }
 
 // coverEnd adds the batches that the log has gained without the writer's knowledge. If there is
 // no producer state yet, they become the tail instead.
@@ -78,6 +99,10 @@ func (s *appendState) coverEnd(ctx context.Context) error {
 		}
 		found = append(found, batches...)
 	}
+	if t.holeBefore > 0 { // any producer in the table may be stale
+		s.forgetProducers()
+		return s.coverEnd(ctx)
+	}
 	for _, b := range slices.Backward(found) {
 		s.table.Add(&b.batch, b.storedAt, expiration.Milliseconds())
 	}
@@ -94,7 +119,7 @@ func (s *appendState) needsTail(batches []*pending) bool {
 	now, expiration := s.Now().UnixMilli(), s.ProducerExpiration.Milliseconds()
 	return slices.ContainsFunc(batches, func(b *pending) bool {
 		id := b.batch.ProducerID
-		if id < 0 || b.marker != nil || s.tail.inherited && s.issued.Issued(id) {
+		if id < 0 || b.marker != nil || s.isNew(id) {
 			return false
 		}
 		return s.table.NeedsEarlier(&b.batch, now, expiration)
@@ -106,6 +131,8 @@ type foundBatch struct {
 	batch    record.Batch // only the fields that the producer state needs
 	hasFirst bool         // it includes the batch's first record
 	storedAt int64        // ms since the epoch
+	position message.Position
+	stale    bool // its producer may have later batches that cannot be read
 }
 
 // extend adds the next part of the same batch. It returns false for another batch.
@@ -133,6 +160,10 @@ type tailReader struct {
 	count   int64
 	expired bool // it has reached a message from before oldest
 	done    bool
+	// hole is the last pending one. Its messages were appended by holeBefore, in ms by the server's
+	// clock, which is 0 if the reader has met none.
+	hole       bounds.Hole
+	holeBefore int64
 }
 
 // next reads a chunk and returns its batches, newest first. Chunks double up to the size of a
@@ -170,18 +201,32 @@ func (t *tailReader) over(factor int64) bool {
 
 // readChunk returns the batches in a range, oldest first.
 func (t *tailReader) readChunk(ctx context.Context, s *stored.Scanner, from, to message.Position) (batches []foundBatch, err error) {
-	err = s.Scan(ctx, from, to, func(m *message.Message) bool {
+	var hole bounds.Hole
+	err = s.ScanAround(ctx, from, to, func(m *message.Message) bool {
 		t.bytes += message.Size(m)
 		t.count++
 		if at := time.UnixMicro(int64(m.Header.Timestamp)).Add(-t.clock.Skew()); at.Before(t.oldest) {
 			t.expired = true
 		} else if b, hasFirst, ok := t.format.Producer(m); ok {
-			found := foundBatch{batch: b, hasFirst: hasFirst, storedAt: at.UnixMilli()}
+			found := foundBatch{batch: b, hasFirst: hasFirst, storedAt: at.UnixMilli(), position: message.PositionOf(m)}
 			if n := len(batches); n == 0 || !batches[n-1].extend(&found) {
 				batches = append(batches, found)
 			}
 		}
 		return true
+	}, func(h bounds.Hole) {
+		hole, t.count = h, t.count+int64(min(h.Next, to)-max(h.First, from))
 	})
+	for i := range batches {
+		_, batches[i].stale = s.Hidden.Holes.First(func(h bounds.Hole) bool { return h.First > batches[i].position })
+	}
+	if err != nil || hole.Next == 0 || t.holeBefore > 0 {
+		return batches, err
+	}
+	t.hole, t.holeBefore = hole, time.Now().Add(t.clock.Skew()).UnixMilli()
+	next, err := s.FirstMessage(ctx, hole.Next, s.Stored.Bounds.Stored().End)
+	if next != nil {
+		t.holeBefore = max(int64(next.Header.Timestamp/1000), 1)
+	}
 	return batches, err
 }

@@ -1,0 +1,38 @@
+package inspect
+
+import (
+	"fmt"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+)
+
+// addDamage adds the partitions of a topic in which a gateway has found records lost or unreadable.
+func (s *survey) addDamage(view journal.View, t topic, partitions uint32) {
+	for index := range int32(partitions) { // #nosec G115 -- Iggy allows 100,000
+		p := backend.Partition{Topic: t.id, Index: index}
+		// The gateway ignores corrupt values too.
+		if lineage, _ := bounds.ReadLineage(view, p); lineage.Lost {
+			s.lost = append(s.lost, fmt.Sprintf("%s/%d", t.name, index))
+		}
+		holes, _ := metastore.LoadHoles(view, p)
+		for _, h := range holes {
+			if !h.Accepted && h.To > 0 {
+				s.unreadable = append(s.unreadable, fmt.Sprintf("%s/%d: offsets %s", t.name, index, h.Offsets()))
+			}
+		}
+	}
+}
+
+func (i Inspector) warnOfDamage(found survey) {
+	if found.lost != nil {
+		i.warn("some partitions are not served, because Iggy has lost records of them; restore a backup, or run `kafka-gateway topics accept-loss`",
+			list("refused", found.lost))
+	}
+	if found.unreadable != nil {
+		i.warn("Iggy cannot read some records, so consumers wait before them, and their partitions may take no writes; repair the disk, or give the records up with `kafka-gateway topics accept-loss`",
+			list("unreadable", found.unreadable))
+	}
+}

@@ -1,0 +1,119 @@
+package stored
+
+import (
+	"context"
+	"errors"
+	"math"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// holeStepShare limits a step of the search for the end of a hole to that share of the hole so far.
+// Only a shorter run of intact messages between two damaged ones can be missed.
+const holeStepShare = 16
+
+// HoleError is the driver.ErrFailedRead of a caller that needs the messages of a pending hole.
+type HoleError struct {
+	error
+	bounds.Hole
+}
+
+func (e HoleError) Unwrap() error { return e.error }
+
+// AtHole reports whether an error is a HoleError. The rest of the log is readable then.
+func AtHole(err error) bool {
+	_, ok := errors.AsType[HoleError](err)
+	return ok
+}
+
+// HoleError returns the error for a hole.
+func (l *Log) HoleError(h bounds.Hole) error {
+	return HoleError{driver.FailedRead(l.Partition.At, l.Partition.Index), h}
+}
+
+// Failed reports whether a poll has met a message that the server cannot read.
+func Failed(err error) bool { return driver.Unreadable(err) || errors.Is(err, driver.ErrFailedRead) }
+
+// PollFunc is Log.Poll or Log.Peek.
+type PollFunc func(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error)
+
+// Fails reports whether the server fails to read the message at a position.
+func (poll PollFunc) Fails(ctx context.Context, at message.Position) (bool, error) {
+	polled, err := poll(ctx, iggcon.OffsetPollingStrategy(uint64(at)), 1) // #nosec G115 -- not negative
+	if polled.Release(); Failed(err) {
+		return true, nil
+	}
+	return false, err
+}
+
+// HoleAt returns the hole at a position whose poll has just failed. If the failure is not local to
+// some messages, or does not recur, it returns a driver.ErrFailedRead.
+func (l *Log) HoleAt(ctx context.Context, poll PollFunc, at message.Position) (bounds.Hole, error) {
+	if h, known := l.Bounds.Hidden.Holes.At(at); known {
+		return h, nil
+	}
+	polled, err := poll(ctx, iggcon.OffsetPollingStrategy(math.MaxUint64), 1) // an overloaded server fails this one too
+	if err != nil {
+		return bounds.Hole{}, err
+	}
+	end := max(message.Position(polled.Current), at) + 1 // #nosec G115 -- drivers check offsets
+	if h, ok := l.Bounds.Hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.First > at }); ok {
+		end = min(end, h.First)
+	}
+	// Move on in growing steps until a message is readable, then bisect.
+	failed, next := at-1, end
+	for failed+1 < next {
+		try := failed + (next-failed)/2
+		if next == end {
+			try = min(failed+1+(failed-at)/holeStepShare, end-1)
+		}
+		switch fails, err := poll.Fails(ctx, try); {
+		case err != nil:
+			return bounds.Hole{}, err
+		case !fails:
+			next = try
+		default:
+			failed = try
+			if h, known := l.Bounds.Hidden.Holes.At(try); known {
+				failed, next = h.Next-1, h.Next
+			}
+		}
+	}
+	if next == at {
+		return bounds.Hole{}, driver.FailedRead(l.Partition.At, l.Partition.Index)
+	}
+	h := bounds.Hole{First: at, Next: next}
+	l.Bounds.Hidden.Holes.Put(h)
+	return h, nil
+}
+
+// startBeforeHole returns the start of a log whose first message the server fails to read. Polls below
+// the start fail too, so the last known start has to do: a higher one would hide those records.
+func (l *Log) startBeforeHole(ctx context.Context) (message.Position, error) {
+	start := max(l.Bounds.Stored().Start, l.Bounds.Lineage().First.Position)
+	if err := l.PollEnd(ctx); err != nil {
+		return 0, err
+	}
+	_, err := l.HoleAt(ctx, l.Poll, start)
+	if err == nil && l.Bounds.Stored().End <= start { // a current offset of 0 does not prove a message
+		err = driver.FailedRead(l.Partition.At, l.Partition.Index)
+	}
+	return start, err
+}
+
+// ScanAround is Scan, but it calls passed for each pending hole, and continues behind it.
+func (s *Scanner) ScanAround(ctx context.Context, from, to message.Position, visit func(*message.Message) (more bool), passed func(bounds.Hole)) error {
+	for {
+		err := s.Scan(ctx, from, to, visit)
+		hole, ok := errors.AsType[HoleError](err)
+		if !ok {
+			return err
+		}
+		passed(hole.Hole)
+		from = hole.Next
+	}
+}
