@@ -42,7 +42,8 @@ type Extent struct {
 	End int64
 	// Stored is the first offset that the server has.
 	Stored int64
-	// MeanSize is the estimated stored size of a record in bytes. It is at least 1.
+	// MeanSize is the size of a recent record in bytes, and at least 1. It may be that of a transaction
+	// marker, so it only shapes reads. Log.Size decides what is due.
 	MeanSize int64
 	// PerMessage is the estimated number of records in a message, or 0 for one.
 	PerMessage int64
@@ -56,6 +57,9 @@ type Log interface {
 	// Scan visits the stored messages between two offsets in order, hidden ones
 	// included, until visit returns false. A record's key is valid during the call.
 	Scan(ctx context.Context, from, to int64, visit func(Record) bool) error
+	// Size returns the bytes of the stored messages between two offsets, hidden ones included. It may
+	// stop counting at enough. If it has to read messages, it does so within the throttle's rate.
+	Size(ctx context.Context, from, to, enough int64, throttle *compaction.Throttle) (int64, error)
 	// FirstAppended returns when the first message between two offsets was appended, in
 	// ms since the epoch.
 	FirstAppended(ctx context.Context, from, to int64) (ms int64, found bool, err error)
@@ -134,7 +138,7 @@ type Cleaner struct {
 // notes is what the cleaner remembers of a partition between rounds, to avoid I/O.
 type notes struct {
 	log     Log // it is another one if the partition has been with another gateway
-	oldest  oldestDirty
+	dirty   dirtyPart
 	retryAt time.Time // of a pass whose state was too large
 	reclaim reclaim
 }

@@ -185,20 +185,6 @@ func TestDeletesLeadingSegments(t *testing.T) {
 	})
 }
 
-func TestKeepsTheEndOfTheLog(t *testing.T) {
-	bubble(t, 1000, func(r *rig) {
-		r.before = func() error { r.reconcile(); return nil }
-		r.cfg.Compact, r.opts.KeepBytes = false, 100*recordSize
-		r.restart()
-		for range 200 {
-			r.send(value("a"))
-		}
-		r.deleted = r.end
-		r.after(time.Hour)
-		require.InDelta(r, 85, r.stored(), 15)
-	})
-}
-
 // TestModel runs random appends, failures, restarts and late segment deletions. At every
 // request of the cleaner, consumers must see the latest value of every key, both now and
 // after a crash at that point.

@@ -32,6 +32,9 @@ type fakeLog struct {
 	watermark int64
 	blocked   bool // by a native consumer's offset
 
+	// size is that of the next records, and guess what Extent takes for the size of all.
+	size, guess int64
+
 	segmentSize int64
 	state       *State
 	journal     []byte
@@ -42,7 +45,7 @@ type fakeLog struct {
 }
 
 func newFakeLog(segmentSize int64) *fakeLog {
-	return &fakeLog{segments: []int64{0}, segmentSize: segmentSize, before: func() error { return nil }}
+	return &fakeLog{segments: []int64{0}, size: recordSize, guess: recordSize, segmentSize: segmentSize, before: func() error { return nil }}
 }
 
 func value(key string) compaction.Record { return compaction.Record{Key: []byte(key)} }
@@ -58,8 +61,8 @@ func (l *fakeLog) send(records ...compaction.Record) {
 	}
 	for _, r := range records {
 		r.Offset = l.end
-		l.all = append(l.all, Record{Record: r, Appended: appended, Size: recordSize})
-		l.end, l.active = l.end+1, l.active+recordSize
+		l.all = append(l.all, Record{Record: r, Appended: appended, Size: l.size})
+		l.end, l.active = l.end+1, l.active+l.size
 	}
 	if l.active += 30; l.segmentSize > 0 && l.active >= l.segmentSize {
 		l.segments, l.active = append(l.segments, l.end), 0
@@ -100,7 +103,7 @@ func (l *fakeLog) request() error {
 }
 
 func (l *fakeLog) Extent(context.Context) (Extent, error) {
-	return Extent{Start: l.start(), End: l.end, Stored: l.stored(), MeanSize: recordSize}, nil
+	return Extent{Start: l.start(), End: l.end, Stored: l.stored(), MeanSize: l.guess}, nil
 }
 
 func (l *fakeLog) Scan(_ context.Context, from, to int64, visit func(Record) bool) error {
@@ -114,6 +117,15 @@ func (l *fakeLog) Scan(_ context.Context, from, to int64, visit func(Record) boo
 		}
 	}
 	return nil
+}
+
+func (l *fakeLog) Size(_ context.Context, from, to, enough int64, _ *compaction.Throttle) (size int64, _ error) {
+	for _, r := range l.all {
+		if max(from, l.stored()) <= r.Offset && r.Offset < to && size < enough {
+			size += r.Size
+		}
+	}
+	return size, l.request()
 }
 
 func (l *fakeLog) FirstAppended(ctx context.Context, from, to int64) (ms int64, found bool, err error) {

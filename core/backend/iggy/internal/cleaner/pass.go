@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"go.uber.org/zap"
 
@@ -25,13 +24,6 @@ func MaxHidden(meanSize int64) int64 { return skipBytes / max(meanSize, 1) }
 
 var errStateTooLarge = errors.New("the list of hidden offsets exceeds its memory limit")
 
-// oldestDirty caches when the first record that is not compacted was appended.
-type oldestDirty struct {
-	known    bool
-	from     int64
-	appended int64 // ms since the epoch
-}
-
 // compact runs a pass if one is due.
 func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State, extent Extent, stateLimit int64) error {
 	now := c.opts.Now()
@@ -40,7 +32,7 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 	}
 	done := old.progress()
 	from := max(done.clean, extent.Start)
-	end, err := dirtyEnd(ctx, p, &n.oldest, extent, done, now.UnixMilli())
+	end, err := n.dirty.end(ctx, p, extent, done, now.UnixMilli(), compaction.NewThrottle(c.opts.Rate))
 	if err != nil {
 		return err
 	}
@@ -77,49 +69,10 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 	if err := p.Log.SaveState(ctx, old, next); err != nil {
 		return err
 	}
+	n.dirty = dirtyPart{from: run.keys.End(), keptSize: run.keptBytes / max(run.kept, 1)}
 	c.opts.Log.Debug("compacted", zap.String("topic", p.Topic), zap.Int32("partition", p.ID.Index),
 		zap.Int64("to", run.keys.End()), zap.Int64("of", end), zap.Int64("kept", run.kept), zap.Int64("state_bytes", stateSize(next)))
 	return nil
-}
-
-// dirtyEnd returns the offset up to which the log should be compacted now. That is the
-// first dirty offset if no pass is due.
-//
-// Iggy's segments are not visible to the gateway. The dirty records count as Kafka's
-// active segment until segment.ms or segment.bytes would have closed it.
-func dirtyEnd(ctx context.Context, p Partition, oldest *oldestDirty, extent Extent, done header, now int64) (int64, error) {
-	cfg, from := p.Settings().Config, max(done.clean, extent.Start)
-	if from >= extent.End {
-		return from, nil
-	}
-	if !oldest.known || oldest.from != from {
-		appended, found, err := p.Log.FirstAppended(ctx, from, extent.End)
-		if *oldest = (oldestDirty{known: found && err == nil, from: from, appended: appended}); !oldest.known {
-			return from, err
-		}
-	}
-	if now-oldest.appended < compaction.SegmentMs(&cfg) && extent.End-from < cfg.SegmentBytes/extent.MeanSize {
-		return from, nil
-	}
-	// Sizes are in records, which gives the same ratio as bytes at the mean size.
-	due := func(end int64) bool {
-		return end > from && compaction.Plan(cfg, now, from, slices.Values([]compaction.Segment{
-			{Next: from, Size: min(done.kept, from-extent.Start)},
-			{Next: end, Size: end - from, Created: oldest.appended, MaxTime: oldest.appended},
-		})).Due
-	}
-	end := extent.End
-	if cfg.MinCompactionLagMs > 0 && due(end) {
-		young, err := p.Log.AppendedSince(ctx, now-cfg.MinCompactionLagMs+1)
-		if err != nil {
-			return from, err
-		}
-		end = min(end, young)
-	}
-	if !due(end) {
-		return from, nil
-	}
-	return end, nil
 }
 
 // pass is one compaction of a partition.
@@ -133,9 +86,9 @@ type pass struct {
 	keys       *compaction.Pass
 	throttle   *compaction.Throttle
 
-	hidden        *builder
-	kept          int64
-	newTombstones bool
+	hidden          *builder
+	kept, keptBytes int64
+	newTombstones   bool
 }
 
 // index reads the keys of the dirty records, as far as they fit in memory.
@@ -155,7 +108,7 @@ func (p *pass) sweep(ctx context.Context) error {
 		}
 		err := scan(ctx, p.log, p.throttle, first, next, func(r Record) bool {
 			if !old.Hides(r.Offset) {
-				p.judge(r.Record)
+				p.judge(r)
 			}
 			return p.hidden.size() <= p.stateLimit
 		})
@@ -170,12 +123,12 @@ func (p *pass) sweep(ctx context.Context) error {
 	return nil
 }
 
-func (p *pass) judge(r compaction.Record) {
-	verdict := p.keys.Judge(r)
+func (p *pass) judge(r Record) {
+	verdict := p.keys.Judge(r.Record)
 	if verdict == compaction.Remove || verdict == compaction.Tombstone && r.Offset < p.expired {
 		p.hidden.hide(r.Offset, r.Offset+1)
 		return
 	}
-	p.kept++
+	p.kept, p.keptBytes = p.kept+1, p.keptBytes+r.Size
 	p.newTombstones = p.newTombstones || verdict == compaction.Tombstone && r.Offset >= p.from
 }

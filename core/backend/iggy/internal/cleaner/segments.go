@@ -36,6 +36,7 @@ type reclaim struct {
 	segments int    // that end at or before next
 	bytes    int64  // read since the last of them
 	appended int64  // time of the last message read
+	shortAt  int64  // the end of the log when too little of it followed next
 	// retryAt delays the next request while the first segment is the same.
 	retryAt time.Time
 }
@@ -63,6 +64,9 @@ func (c *Cleaner) deleteSegments(ctx context.Context, p Partition, r *reclaim) e
 		if err := r.scan(ctx, p.Log, throttle, extent, segmentSize, c.opts.KeepBytes); err != nil || r.segments < emptySegmentsNeeded {
 			return err
 		}
+		if long, err := r.followedBy(ctx, p.Log, throttle, extent, c.opts.KeepBytes); !long {
+			return err
+		}
 		if deleted, err := c.deleteFirst(ctx, p, r, extent.Start); err != nil || !deleted {
 			return err
 		}
@@ -74,11 +78,14 @@ func (c *Cleaner) deleteSegments(ctx context.Context, p Partition, r *reclaim) e
 func (r *reclaim) scan(ctx context.Context, log Log, throttle *compaction.Throttle, extent Extent, segmentSize, keepBytes int64) error {
 	hidden := r.state.Cursor(r.next)
 	visible := func(offset int64) bool { return offset >= extent.Start && !hidden.Hides(offset) }
-	end := extent.End - keepBytes/extent.MeanSize
-	if r.segments >= emptySegmentsNeeded || r.blocked && visible(r.next) || r.next >= end || end-r.stored < segmentSize/extent.MeanSize {
+	if r.segments >= emptySegmentsNeeded || r.blocked && visible(r.next) || r.next >= extent.End || max(extent.Start, r.state.End()) <= r.stored {
 		return nil
 	}
-	return scan(ctx, log, throttle, r.next, end, func(m Record) bool {
+	// Nothing is read of a log that is too short to lose a segment.
+	if long, err := r.followedBy(ctx, log, throttle, extent, keepBytes+max(0, segmentSize-r.bytes)); !long {
+		return err
+	}
+	return scan(ctx, log, throttle, r.next, extent.End, func(m Record) bool {
 		if r.bytes >= segmentSize && m.Appended != r.appended {
 			r.segments, r.bytes = r.segments+1, 0
 		}
@@ -89,6 +96,18 @@ func (r *reclaim) scan(ctx context.Context, log Log, throttle *compaction.Thrott
 		r.next, r.bytes, r.appended = m.Offset+1, r.bytes+m.Size, m.Appended
 		return true
 	})
+}
+
+// followedBy reports whether the log has that many bytes from next on.
+func (r *reclaim) followedBy(ctx context.Context, log Log, throttle *compaction.Throttle, extent Extent, bytes int64) (bool, error) {
+	if r.shortAt == extent.End {
+		return false, nil
+	}
+	size, err := log.Size(ctx, r.next, extent.End, bytes, throttle)
+	if err == nil && size < bytes {
+		r.shortAt = extent.End
+	}
+	return err == nil && size >= bytes, err
 }
 
 // deleteFirst deletes the first segment and reports whether it is gone.

@@ -2,6 +2,7 @@ package bounds
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -58,8 +59,9 @@ func (s Span) joinError(later Span) float64 {
 }
 
 // Profile is how the bytes that gateways have written are spread over a log's offsets. A mean size
-// cannot warn a reader of small messages that large ones follow. A wrong profile costs only speed
-// or memory. It is safe for concurrent use.
+// cannot warn a reader of small messages that large ones follow, nor tell the cleaner how much has
+// been written. Every byte is counted, and only its position within a span is not known. It is safe
+// for concurrent use.
 type Profile struct {
 	mu    sync.Mutex
 	spans []Span // ascending
@@ -70,11 +72,29 @@ func (p *Profile) Add(sent Span, start message.Position) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// A span that reaches into the send is from before a truncation.
-	spans := slices.DeleteFunc(p.spans, func(s Span) bool { return s.Next <= start || s.Next > sent.First })
-	if last := len(spans) - 1; last >= 0 && spans[last].Bytes < spanBytes {
-		spans, sent = spans[:last], spans[last].join(sent)
+	p.spans = slices.DeleteFunc(p.spans, func(s Span) bool { return s.Next <= start || s.Next > sent.First })
+	p.insert(len(p.spans), sent)
+}
+
+// Fill records messages that have been read, unless the profile covers any of them by now.
+func (p *Profile) Fill(read Span) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i, _ := slices.BinarySearchFunc(p.spans, read.First+1, func(s Span, at message.Position) int { return cmp.Compare(s.Next, at) })
+	if i == len(p.spans) || p.spans[i].First >= read.Next {
+		p.insert(i, read)
 	}
-	if p.spans = append(spans, sent); sent.Bytes < spanBytes {
+}
+
+// insert puts a span before the one at an index. mu is held.
+func (p *Profile) insert(i int, s Span) {
+	if i > 0 && p.spans[i-1].Bytes < spanBytes {
+		i--
+		p.spans[i] = p.spans[i].join(s)
+	} else {
+		p.spans = slices.Insert(p.spans, i, s)
+	}
+	if p.spans[i].Bytes < spanBytes && len(p.spans) <= maxSpans+1 {
 		return
 	}
 	best, least := 0, math.Inf(1)
@@ -98,6 +118,21 @@ func (p *Profile) Fit(at message.Position, count, room int64) (fit int64, known 
 		covered += s.overlap(at, count)
 	}
 	return count, covered >= count
+}
+
+// Bytes returns the size of the messages from a position on, as far as the profile covers them
+// without a gap, and that gap. The gap is empty if it covers all up to until.
+func (p *Profile) Bytes(from, until message.Position) (size int64, gap Extent) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, s := range p.spans {
+		if s.First > from {
+			return size, Extent{Start: from, End: min(s.First, until)}
+		}
+		size += int64(math.Round(float64(s.overlap(from, int64(until-from))) * s.meanSize()))
+		from = min(max(from, s.Next), until)
+	}
+	return size, Extent{Start: from, End: until}
 }
 
 // Encode returns the spans that are complete, or nil if there are none.

@@ -76,3 +76,30 @@ func FuzzProfile(f *testing.F) {
 		require.True(t, 1 <= n && n <= 1000, n)
 	})
 }
+
+func TestProfileCountsBytes(t *testing.T) {
+	var p Profile
+	large := write(&p, 0, 100_000, 50)
+	end := write(&p, large, 20, 900_000)
+	p.Add(Span{end, end + 1, 80}, 0) // a marker
+	size, gap := p.Bytes(0, end+1)
+	require.InDelta(t, 100_000*50+20*900_000+80, size, maxSpans)
+	require.Equal(t, gap.Start, gap.End)
+	size, _ = p.Bytes(large, end+1)
+	require.InDelta(t, 20*900_000, size, spanBytes)
+}
+
+func TestProfileIsFilledByReads(t *testing.T) {
+	var p Profile
+	p.Add(Span{0, 10, spanBytes}, 0)
+	p.Add(Span{20, 30, 100}, 0)
+	size, gap := p.Bytes(0, 40)
+	require.EqualValues(t, spanBytes, size)
+	require.Equal(t, Extent{10, 20}, gap)
+
+	p.Fill(Span{10, 21, 1000}) // overlaps
+	p.Fill(Span{10, 20, 7})
+	size, gap = p.Bytes(0, 40)
+	require.EqualValues(t, spanBytes+107, size)
+	require.Equal(t, Extent{30, 40}, gap)
+}
