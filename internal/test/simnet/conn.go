@@ -6,12 +6,16 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 )
 
 // BufferSize is how many unread bytes make a writer wait.
 const BufferSize = 4 << 20
+
+// packetSize is how many bytes arrive at once on a narrow link.
+const packetSize = 64 << 10
 
 // stream is one direction of a connection.
 type stream struct {
@@ -21,6 +25,8 @@ type stream struct {
 	size               int
 	readable, writable chan struct{}
 	broken             bool
+	// busyUntil is when a narrow link has carried the last segment.
+	busyUntil time.Time
 }
 
 // segment is the bytes of one write. Without bytes, it is the end of the stream.
@@ -36,10 +42,21 @@ func newStream(sender *Process, l *link) *stream {
 }
 
 func (s *stream) send(data []byte) {
-	due := time.Now().Add(s.sender.network.transit(s.link))
-	s.segments = append(s.segments, segment{data, due, s.sender.paused.count > 0})
-	if s.size += len(data); len(s.segments) == 1 {
+	if len(s.segments) == 0 {
 		signal(s.readable)
+	}
+	s.size += len(data)
+	due, paused := time.Now().Add(s.sender.network.transit(s.link)), s.sender.paused.count > 0
+	if s.link.rate == 0 || data == nil {
+		s.segments = append(s.segments, segment{data, due, paused})
+		return
+	}
+	if s.busyUntil.Before(due) {
+		s.busyUntil = due
+	}
+	for packet := range slices.Chunk(data, packetSize) {
+		s.busyUntil = s.busyUntil.Add(time.Duration(len(packet)) * time.Second / time.Duration(s.link.rate))
+		s.segments = append(s.segments, segment{packet, s.busyUntil, paused})
 	}
 }
 

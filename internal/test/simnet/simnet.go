@@ -35,6 +35,7 @@ type link struct {
 	loopback bool
 	cut      outage
 	delay    time.Duration
+	rate     int // bytes per second for each connection, or 0
 	uses     int
 }
 
@@ -70,6 +71,12 @@ func (n *Network) Cut(from, to netip.Addr) (heal func()) {
 // Slow adds a delay to everything from one address to another, until heal is called.
 func (n *Network) Slow(from, to netip.Addr, delay time.Duration) (heal func()) {
 	return n.fault(func() { n.link(from, to).delay += delay }, func() { n.link(from, to).delay -= delay })
+}
+
+// Narrow limits each connection from one address to another to a rate in bytes per second, until
+// heal is called. A writer notices only once it has filled the buffer, as it would behind a proxy.
+func (n *Network) Narrow(from, to netip.Addr, rate int) (heal func()) {
+	return n.fault(func() { n.link(from, to).rate = rate }, func() { n.link(from, to).rate = 0 })
 }
 
 // Reset breaks all connections between two addresses, and discards what is unread.

@@ -32,7 +32,9 @@ type Config struct {
 	// Connections are the connections to the server, by what they carry.
 	Connections Connections `koanf:"connections"`
 	// RequestTimeout is how long the Iggy server may take to respond to one request
-	// before the connection is closed (default 5s). The timeout grows by 40ms for each
+	// before the connection is closed (default 5s). It starts again whenever 128 KiB of the
+	// request or its response have moved. While the server responds on other connections, it
+	// grows by 4s per MiB sent, which buffers may still hold. It also grows by 40ms for each
 	// partition that the request, or a concurrent request, creates or deletes.
 	RequestTimeout time.Duration `koanf:"request_timeout"`
 	// ConnectTimeout is the timeout for connecting and authenticating to the Iggy

@@ -57,6 +57,8 @@ type Conn struct {
 	responses chan Response
 	// ahead is a ping whose response precedes the awaited one.
 	ahead atomic.Pointer[sentPing]
+	// progress is that of the awaited exchange, or nil if it has made none.
+	progress atomic.Pointer[progress]
 
 	closing sync.Once
 	cause   error         // valid once closed is closed
@@ -138,6 +140,7 @@ func (c *Conn) exchange(e *exchange) (Response, error) {
 	if c.isClosed() {
 		return Response{}, notSentError{c.cause}
 	}
+	c.progress.Store(nil)
 	c.awaited.Store(e)
 	if started, err := c.write(e); err != nil {
 		c.close(fmt.Errorf("writing to the Iggy server: %w", err))
@@ -173,20 +176,20 @@ func (c *Conn) pingAhead() (answered <-chan struct{}) {
 
 // write returns false only if no byte can have reached the server.
 func (c *Conn) write(e *exchange) (started bool, err error) {
-	if len(e.payload) == 0 {
+	if len(e.payload) == 0 && len(e.frame) < progressStep {
 		n, err := c.socket.Write(e.frame)
 		return n > 0, err
 	}
 	parts := append(net.Buffers{e.frame}, e.payload...)
 	if _, plain := c.socket.(*net.TCPConn); plain {
-		n, err := parts.WriteTo(c.socket)
+		n, err := c.writeInSteps(c.socket, parts)
 		return n > 0, err
 	}
 	// Each small part would cost a TLS record and a system call.
 	if c.joined == nil {
 		c.joined = bufio.NewWriterSize(c.socket, tlsRecord)
 	}
-	_, _ = parts.WriteTo(c.joined) // Flush returns the error
+	_, _ = c.writeInSteps(c.joined, parts) // Flush returns the error
 	return true, c.joined.Flush()
 }
 
@@ -227,7 +230,7 @@ func (c *Conn) read() error {
 
 // deliver reads the body of the awaited response, and hands the response over.
 func (c *Conn) deliver(in *bufio.Reader, e *exchange, raw []byte, header Header) error {
-	body, err := readBody(in, e.buf, header.BodySize)
+	body, err := readBody(in, e.buf, header.BodySize, func() { c.advance(0) })
 	if err != nil {
 		return readError(err)
 	}
@@ -256,16 +259,20 @@ func readError(err error) error {
 const firstAllocation = 4 << 20
 
 // readBody reads size bytes, into buf if that is large enough. Beyond firstAllocation,
-// it allocates memory only as the bytes arrive.
-func readBody(r io.Reader, buf []byte, size int64) ([]byte, error) {
+// it allocates memory only as the bytes arrive. It calls arrived after each progressStep or more.
+func readBody(r io.Reader, buf []byte, size int64, arrived func()) ([]byte, error) {
 	body := slices.Grow(buf[:0], int(min(size, firstAllocation)))
 	for int64(len(body)) < size {
 		if len(body) == cap(body) {
 			body = slices.Grow(body, int(min(int64(len(body)), size-int64(len(body)))))
 		}
-		n, err := io.ReadFull(r, body[len(body):min(int64(cap(body)), size)])
+		free := body[len(body):min(int64(cap(body)), size)]
+		n, err := io.ReadAtLeast(r, free, min(len(free), progressStep))
 		if err != nil {
 			return nil, err
+		}
+		if n >= progressStep {
+			arrived()
 		}
 		body = body[:len(body)+n]
 	}

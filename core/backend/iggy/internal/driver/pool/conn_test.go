@@ -19,12 +19,12 @@ func TestReadBody(t *testing.T) {
 	}
 	for _, size := range []int{0, 1, 100, firstAllocation, firstAllocation + 1, len(large)} {
 		for _, head := range []int{0, min(size, 1), min(size, 1000)} {
-			got, err := readBody(io.MultiReader(bytes.NewReader(large[:head]), bytes.NewReader(large[head:])), make([]byte, 100), int64(size))
+			got, err := readBody(io.MultiReader(bytes.NewReader(large[:head]), bytes.NewReader(large[head:])), make([]byte, 100), int64(size), func() {})
 			require.NoError(t, err)
 			require.True(t, bytes.Equal(large[:size], got))
 		}
 	}
-	_, err := readBody(strings.NewReader("abc"), nil, 1<<40)
+	_, err := readBody(strings.NewReader("abc"), nil, 1<<40, func() {})
 	require.Error(t, err)
 }
 

@@ -81,19 +81,22 @@ func (t *timeouts) left(start time.Duration, silent bool) time.Duration {
 	return from + t.request - now
 }
 
-// watchdog closes a connection whose request has timed out.
+// watchdog closes a connection whose request has made no progress for the request timeout.
 type watchdog struct {
-	timeouts *timeouts
-	silent   *atomic.Bool
-	conn     *Conn
-	timer    *time.Timer
-	start    atomic.Int64 // of the request in flight, or idle
+	pool  *Pool
+	conn  *Conn
+	timer *time.Timer
+	start atomic.Int64 // of the request in flight, or idle
 }
 
-const idle = -1
+const (
+	idle = -1
+	// checksPerTimeout leaves a ping from the first check the time to return before the last.
+	checksPerTimeout = 3
+)
 
-func newWatchdog(t *timeouts, silent *atomic.Bool, c *Conn) *watchdog {
-	w := &watchdog{timeouts: t, silent: silent, conn: c}
+func newWatchdog(p *Pool, c *Conn) *watchdog {
+	w := &watchdog{pool: p, conn: c}
 	w.start.Store(idle)
 	w.timer = time.AfterFunc(time.Hour, w.check)
 	w.timer.Stop()
@@ -102,7 +105,7 @@ func newWatchdog(t *timeouts, silent *atomic.Bool, c *Conn) *watchdog {
 
 func (w *watchdog) arm(start time.Duration) {
 	w.start.Store(int64(start))
-	w.timer.Reset(w.timeouts.request)
+	w.timer.Reset(w.pool.timeouts.request / checksPerTimeout)
 }
 
 func (w *watchdog) disarm() {
@@ -115,8 +118,9 @@ func (w *watchdog) check() {
 	if start == idle {
 		return
 	}
-	if left := w.timeouts.left(time.Duration(start), w.silent.Load()); left > 0 {
-		w.timer.Reset(min(left, w.timeouts.request)) // a slow request can end early
+	p := w.pool
+	if left := p.timeouts.left(p.lastProgress(w.conn, time.Duration(start)), p.state.silent.Load()); left > 0 {
+		w.timer.Reset(min(left, p.timeouts.request/checksPerTimeout)) // a slow request can end early
 		return
 	}
 	w.conn.close(transport.ErrTimeout)

@@ -148,7 +148,7 @@ func (w *worker) backOff(ctx context.Context, failure error) {
 // only pings.
 func (w *worker) serve(ctx context.Context, c *Conn, allowed <-chan struct{}) {
 	p := w.pool
-	timer := newWatchdog(p.timeouts, &p.state.silent, c)
+	timer := newWatchdog(p, c)
 	pings := newPings(p.opts.OnlyPingsCount)
 	defer pings.Stop()
 	var shared, pinned chan *call
