@@ -55,6 +55,7 @@ func (l *loaded) check(choices map[string][]string, r *config.Report) {
 	keys := l.keyTree().Keys()
 	choiceErrs := normalizeChoices(keys, choices) // the errors for invalid choices, by key name
 	normalizeAddresses(keys, r)
+	l.Groups = l.Groups.WithDefaults() // for the keys whose zero means the default
 	l.validateSections(r)
 	// Skip keys that a section has rejected: its message is more specific than those below.
 	keys = slices.DeleteFunc(keys, func(k config.Key) bool { return r.Rejected(k.Name) || l.ofUnselectedBackend(k.Name) })

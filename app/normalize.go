@@ -30,6 +30,9 @@ var spellings = map[string][]string{
 	"iggy.fetch_compression":      {"producer", "none", "gzip", "snappy", "lz4", "zstd"},
 	"iggy.protocol":               {"auto"},
 	"iggy.durability":             {"write", "fsync"},
+	"iggy.format":                 {"record", "batch"},
+	"iggy.accept_changes":         {"iggy.stream", "iggy.sole_writer", "groups.coordinator", "authorization.authorizer"},
+	"groups.consumer_assignor":    {"uniform", "range"},
 	"tls.client_auth":             {"none", "requested", "required"},
 	"tls.min_version":             {"TLSv1.2", "TLSv1.3"},
 	"sasl.oauthbearer.algorithms": {"RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"},
@@ -53,6 +56,9 @@ func normalizeChoices(keys []config.Key, ofModules map[string][]string) map[stri
 			continue
 		}
 		values := slices.Clone(k.Strings())
+		if k.Joined {
+			values = strings.Split(k.String(), ",")
+		}
 		for i, value := range values {
 			if standard, err := parse.Enum(value, all...); err == nil {
 				values[i] = standard

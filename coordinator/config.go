@@ -33,10 +33,10 @@ type Config struct {
 	NewMemberJoinTimeout time.Duration `koanf:"new_member_join_timeout"`
 	// ConsumerSessionTimeout is how long a member of a consumer (KIP-848), share or
 	// streams group stays in its group without a heartbeat (default 45s; 0: the default).
-	ConsumerSessionTimeout time.Duration `koanf:"consumer_session_timeout"`
+	ConsumerSessionTimeout time.Duration `koanf:"consumer_session_timeout,zero"`
 	// ConsumerHeartbeatInterval is how often members of consumer, share and streams
 	// groups send heartbeats (default 5s; 0: the default).
-	ConsumerHeartbeatInterval time.Duration `koanf:"consumer_heartbeat_interval"`
+	ConsumerHeartbeatInterval time.Duration `koanf:"consumer_heartbeat_interval,zero"`
 	// ConsumerAssignor is the assignor of a consumer group whose members request none:
 	// uniform, range or a plugin's (default uniform).
 	ConsumerAssignor string `koanf:"consumer_assignor"`

@@ -50,7 +50,7 @@ type Config struct {
 	// MaxQuotas is the maximum number of entities that can have stored quotas: users,
 	// client IDs, pairs of both, IP addresses and their defaults (default 10000; 0:
 	// unlimited).
-	MaxQuotas int `koanf:"max_quotas"`
+	MaxQuotas int `koanf:"max_quotas,zero"`
 }
 
 // DefaultConfig returns the defaults.

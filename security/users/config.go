@@ -11,7 +11,7 @@ type Config struct {
 	// MaxCredentials is the maximum number of SCRAM credentials that clients may store
 	// (default 100000; 0: unlimited). A user has at most one per mechanism. Each takes
 	// about 0.5 KiB plus the user name.
-	MaxCredentials int `koanf:"max_credentials"`
+	MaxCredentials int `koanf:"max_credentials,zero"`
 }
 
 // DefaultConfig returns the defaults.

@@ -24,7 +24,7 @@ type Compaction struct {
 	Memory int64 `koanf:"memory"`
 	// Rate is the maximum number of bytes per second that compaction reads from Iggy
 	// (default 64MiB; 0: unlimited).
-	Rate int64 `koanf:"rate_bytes"`
+	Rate int64 `koanf:"rate_bytes,zero"`
 }
 
 func defaultCompaction() Compaction {
