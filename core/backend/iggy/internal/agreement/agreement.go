@@ -18,6 +18,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // Stream is the key that must agree even with a gateway that has stopped: with another value, the
@@ -38,11 +39,18 @@ func (d Difference) String() string {
 	return fmt.Sprintf("%s is %.200q here and %.200q there", d.Key, d.Here, d.There)
 }
 
+// implied has how the releases behave that do not know a key.
+var implied = Settings{"iggy.format": topicconfig.FormatRecord}
+
 // Compare returns the differences, sorted by key. It leaves out the keys that only one side has,
-// such as those of a later release.
+// such as those of a later release, unless their absence implies a value.
 func (s Settings) Compare(other Settings) (differences []Difference) {
 	for _, key := range slices.Sorted(maps.Keys(s)) {
-		if there, ok := other[key]; ok && there != s[key] {
+		there, ok := other[key]
+		if !ok {
+			there, ok = implied[key]
+		}
+		if ok && there != s[key] {
 			differences = append(differences, Difference{key, s[key], there})
 		}
 	}
@@ -76,6 +84,7 @@ type Gate struct {
 
 	mu       sync.Mutex
 	compared uuid.UUID // the running holder that has passed
+	warned   uuid.UUID // the running holder without settings that has been compared
 }
 
 // Admit implements journal.Gate. Its error is a Conflict.
@@ -87,7 +96,14 @@ func (g *Gate) Admit(view journal.View, running uuid.UUID) error {
 	}
 	holder, ok := readRecord(view, metastore.KeySettings)
 	if !ok {
-		return g.checkTopics(view, running != uuid.Nil)
+		if err := g.checkTopics(view, running != uuid.Nil); err != nil || running == uuid.Nil {
+			return err
+		}
+		if g.warned != running { // its settings may still arrive, so it has not passed
+			g.warned = running
+			g.warn(g.Settings.Compare(nil))
+		}
+		return nil
 	}
 	live := running == holder.Owner
 	differences := g.Settings.Compare(holder.Settings)
@@ -101,11 +117,15 @@ func (g *Gate) Admit(view journal.View, running uuid.UUID) error {
 	}
 	g.compared = running
 	g.Admitted.Store(true)
+	g.warn(differences)
+	return nil
+}
+
+func (g *Gate) warn(differences []Difference) {
 	if differences != nil {
 		g.Log.Warn("settings differ from those of the controller or active gateway; give all gateways the same, unless a rolling restart is changing them",
 			zap.String("differences", Join(differences)))
 	}
-	return nil
 }
 
 // Refuses reports whether a difference in a key stops the gateway. live is true if the other one runs.
