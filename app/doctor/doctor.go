@@ -119,11 +119,12 @@ const requestTimeout = 5 * time.Second
 // Examine runs all checks that apply to the setup.
 func Examine(ctx context.Context, s Setup) Report {
 	r := s.configuration()
+	closed, isClosed := s.withoutListener(ctx)
 	switch checked := s.listenerFor(); { // the listener that best matches the TLS and SASL flags
 	case len(s.Bootstrap) > 0:
 		r = append(r, s.clients(ctx)...)
-	case s.following(ctx): // this gateway is a standby, which accepts no Kafka connections
-		r = append(r, standingBy)
+	case isClosed:
+		r = append(r, closed)
 	case len(s.Listeners) > 0 && !s.Connection.Given() && !checked.fits(s.Connection):
 		// The listener requires TLS or SASL, but the user has given no connection flags.
 		r = append(r, s.checkPortOnly(ctx, checked))

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"io"
 	"net/http"
+	"strings"
 )
 
 // This file has the checks for standby gateways. With the Iggy backend, one gateway is active and
@@ -25,21 +26,35 @@ func (s Setup) probe(ctx context.Context, path string) (*http.Response, error) {
 	return client.Do(request)
 }
 
-// following reports whether the gateway on this machine is currently a standby. A standby has no
-// Kafka listener, so following asks its admin listener. s.Standby only means that failover is enabled.
-func (s Setup) following(ctx context.Context) bool {
-	if !s.Standby || s.Admin == "" {
-		return false
+// readiness returns the lines of /readyz of the gateway on this machine, or "" if it does not respond.
+func (s Setup) readiness(ctx context.Context) string {
+	if s.Admin == "" {
+		return ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	response, err := s.probe(ctx, "/readyz?standby=ok")
 	if err != nil {
-		return false
+		return ""
 	}
 	defer response.Body.Close()
-	body, _ := io.ReadAll(io.LimitReader(response.Body, 64))
-	return string(body) == "standby\n"
+	body, _ := io.ReadAll(io.LimitReader(response.Body, 4096))
+	return string(body)
+}
+
+// withoutListener returns a finding if the gateway on this machine runs, but has no Kafka listener.
+// On Iggy, that is so while it stands by, and while it waits for the server.
+func (s Setup) withoutListener(ctx context.Context) (_ Finding, ok bool) {
+	if len(s.Bootstrap) > 0 || !s.Standby && s.Storage != "iggy" {
+		return Finding{}, false
+	}
+	lines := s.readiness(ctx)
+	if lines == "standby\n" {
+		return standingBy, true
+	}
+	reasons, unready := strings.CutPrefix(lines, "not ready\nlistener: ")
+	return found("reachable", Fail, "the gateway is running, but refuses Kafka connections: "+strings.ReplaceAll(strings.TrimSpace(reasons), "\n", "; "),
+		"see the iggy check and the gateway's log; a gateway that waits for Iggy continues by itself"), unready
 }
 
 // standingBy is reported instead of the client checks if this gateway is a standby.
@@ -53,7 +68,7 @@ func (s Setup) standbys() (findings []Finding) {
 		findings = append(findings, found("standby", Warn, "consumer groups have to rejoin after every takeover", "set groups.coordinator to durable"))
 	}
 	if s.Standby && s.Admin == "" {
-		findings = append(findings, found("standby", Note, "without an admin listener, a standby looks like a gateway that is down", "set admin.listen"))
+		findings = append(findings, found("standby", Note, "without an admin listener, a standby or a gateway that waits for Iggy looks like a gateway that is down", "set admin.listen"))
 	}
 	return findings
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // errLeaseLost is what Options.OnLost receives.
-var errLeaseLost = errors.New("iggy.internal_stream: the stream is lost: another gateway has taken it over, or its topics are missing or unreadable; if two gateways run, stop one or give each its own stream")
+var errLeaseLost = errors.New("iggy.internal_stream: the lease is lost: it has expired, another gateway has taken the stream over, or its topics are missing or unreadable; if two gateways run, stop one or give each its own stream")
 
 // lone is the life of a store that is the only active gateway. It holds the journal, and leads all
 // partitions for as long.

@@ -239,7 +239,7 @@ func (s *Store) watchLease(ctx context.Context) {
 	}
 	cause := s.mode.failure()
 	if errors.Is(cause, errLeaseLost) { // any other has been logged
-		s.log.Error("the internal stream is lost, as the previous line explains; the gateway serves no more requests",
+		s.log.Error("the gateway has lost its lease on the internal stream, as the previous line explains, and serves no more requests",
 			zap.String("stream", s.cfg.InternalStream))
 	}
 	s.opts.OnLost(cause)
