@@ -27,6 +27,7 @@ var extras = []extra{
 	{"lookups", always, clients((*history.Workload).StartLookups)},
 	{"ACLs", always, clients((*history.Workload).StartACLs)},
 	{"native client", onIggy, startNativeClient},
+	{"changelog", always, startChangelog},
 }
 
 func clients(start func(*history.Workload, testing.TB)) func(*run) {

@@ -27,6 +27,7 @@ import (
 var (
 	first   = flag.Uint64("first", 1, "the first seed")
 	seeds   = flag.Uint64("seeds", 3, "the number of seeds; the first three have one mode each, and the second the batch format")
+	enough  = flag.Int64("enough", 0, "start no further seed once so many faults have struck (default: no limit)")
 	workers = flag.Int("workers", runtime.GOMAXPROCS(0), "how many seeds run at once")
 	saveIn  = flag.String("save", "", "the directory for the logs and histories of failed seeds (default: a temporary one)")
 	debug   = flag.Bool("debug", false, "also log the clients, and the gateways at debug level")
@@ -75,7 +76,7 @@ func runSeeds(t *testing.T, seed func(*testing.T)) {
 	}
 	var running errgroup.Group
 	running.SetLimit(*workers)
-	for seed := *first; seed < *first+*seeds; seed++ {
+	for seed := *first; seed < *first+*seeds && (*enough == 0 || totals.faults.Load() < *enough); seed++ {
 		running.Go(func() error { return runChild(t, seed) })
 	}
 	require.NoError(t, running.Wait())
@@ -114,7 +115,7 @@ func runChild(t *testing.T, seed uint64) error {
 func runProcess(t *testing.T, binary, test string, seed uint64, format iggytest.Format, dir string) (log []byte, _ *os.ProcessState, _ error) {
 	command := exec.CommandContext(t.Context(), binary, "-test.run=^"+test+"$", "-test.timeout=15m", "-child",
 		fmt.Sprint("-first=", seed), "-format="+string(format), fmt.Sprint("-debug=", *debug), "-faults="+*faultPattern, "-save="+dir)
-	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=all")
+	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GODEBUG=gcshrinkstackoff=1", "GOTRACEBACK=all")
 	log, err := command.CombinedOutput()
 	return log, command.ProcessState, err
 }

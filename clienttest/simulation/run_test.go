@@ -51,6 +51,12 @@ type run struct {
 	compactions int
 	// background is the work of clients and probes that a round has started.
 	background sync.WaitGroup
+	// duringFaults is such work that every round starts.
+	duringFaults []func()
+	// rounds counts those that have begun. checks has what is due after each, once all has recovered.
+	rounds    int
+	checks    [rounds + 1][]func()
+	specimens int
 	// pair is true if the round has two faults, and hit has the processes that they have hit.
 	pair bool
 	hit  []any
@@ -105,7 +111,11 @@ func simulate(t *testing.T, seed uint64, dir string) {
 		verify = r.workload.StartQueue(t).Verify
 	}
 	for range rounds {
+		r.rounds++
 		r.round()
+		for _, check := range r.checks[r.rounds] {
+			check()
+		}
 	}
 	if r.idle != nil {
 		r.idle.finish(t)
@@ -149,14 +159,17 @@ func (r *run) round() {
 		r.awaitCompaction(random)
 	}
 
-	effects := []effect{r.inject(random, controller)}
+	effects := []effect{r.inject(random, controller, true)}
 	promised := effects[0].resumes
 	defer func() { r.heal(effects) }() // also after a failure, so that everything can stop
 	began := time.Now()
 	r.background.Go(r.workload.StartProducers)
+	for _, work := range r.duringFaults {
+		r.background.Go(work)
+	}
 	if r.pair {
 		time.Sleep(upTo(lease * 3 / 2))
-		effects, promised = append(effects, r.inject(random, controller)), twoFaults
+		effects, promised = append(effects, r.inject(random, controller, false)), twoFaults
 		promised.extra = max(effects[0].resumes.extra, effects[1].resumes.extra)
 		if random.IntN(2) == 0 {
 			slices.Reverse(effects)
@@ -197,9 +210,11 @@ func (r *run) heal(effects []effect) {
 
 // inject draws a fault that the deployment can have, and its target: half the time, the gateway
 // that was the controller when the round began.
-func (r *run) inject(random *rand.Rand, controller *sim.Gateway) effect {
+func (r *run) inject(random *rand.Rand, controller *sim.Gateway, first bool) effect {
 	kinds := faults
-	if batchFormat(r.plan) && random.IntN(3) == 0 {
+	if first && onIggy(r.plan) && random.IntN(4) == 0 {
+		kinds = storageFaults
+	} else if batchFormat(r.plan) && random.IntN(3) == 0 {
 		kinds = displacements
 	}
 	f := pick(random, slices.DeleteFunc(slices.Clone(kinds), func(f fault) bool { return !f.applies(r.plan) })...)
@@ -249,15 +264,15 @@ func (r *run) restartExited() (restarted bool) {
 	return restarted
 }
 
-// leaseLost matches the only errors that the faults may cause, because none of them loses data. A
+// leaseLost matches the only errors that the faults may cause outside specimens. A
 // single gateway then exits, and so does one that was shutting down.
-var leaseLost = regexp.MustCompile(`has lost its (journal|lease)|internal stream is lost|exited.*(the gateway failed|the shutdown failed.*the lease expired)`)
+var leaseLost = regexp.MustCompile(`has lost its (journal|lease)|exited.*(the gateway failed|the shutdown failed.*the lease expired)`)
 
 // checkErrors fails the test if a gateway has logged any other error, or has exited with one.
 func (r *run) checkErrors() {
 	for _, g := range r.Gateways {
 		for line := range strings.Lines(g.Warnings()) {
-			expected := leaseLost.MatchString(line) || nativeLoss.MatchString(line) || r.reportsUnsyncedLoss(line)
+			expected := leaseLost.MatchString(line) || nativeLoss.MatchString(line) || r.reportsUnsyncedLoss(line) || reportsSpecimen(line)
 			require.False(r.t, strings.Contains(line, "\tERROR\t") && !expected, line)
 		}
 	}

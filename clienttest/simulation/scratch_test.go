@@ -38,20 +38,20 @@ func (s *scratchTopic) recreate(t *testing.T) {
 	s.incarnation++
 	value, oldID, oldEpoch := fmt.Sprint(s.incarnation), s.id, s.epoch
 	var first *kgo.Record
-	err := s.retry(t, "delete", func(ctx context.Context, client *kgo.Client) error {
+	err := retry(t, s.deployment, "delete", func(ctx context.Context, client *kgo.Client) error {
 		if s.incarnation == 1 {
 			return nil
 		}
 		return deleteByID(ctx, client, oldID)
 	})
-	err = errors.Join(err, s.retry(t, "create", s.create))
-	err = errors.Join(err, s.retry(t, "commit", func(ctx context.Context, client *kgo.Client) error {
+	err = errors.Join(err, retry(t, s.deployment, "create", s.create))
+	err = errors.Join(err, retry(t, s.deployment, "commit", func(ctx context.Context, client *kgo.Client) error {
 		if err := write(ctx, client, value); err != nil {
 			return err
 		}
 		return client.EndTransaction(ctx, kgo.TryCommit)
 	}, kgo.TransactionalID(scratchName)))
-	err = errors.Join(err, s.retry(t, "read", func(ctx context.Context, client *kgo.Client) error {
+	err = errors.Join(err, retry(t, s.deployment, "read", func(ctx context.Context, client *kgo.Client) error {
 		fetches := client.PollRecords(ctx, 1)
 		if fetches.NumRecords() == 0 {
 			return errors.Join(errors.New("no record"), fetches.Err())
@@ -59,10 +59,10 @@ func (s *scratchTopic) recreate(t *testing.T) {
 		first = fetches.Records()[0]
 		return nil
 	}, kgo.ConsumeTopics(scratchName), kgo.FetchIsolationLevel(kgo.ReadCommitted())))
-	err = errors.Join(err, s.retry(t, "leave a transaction open", func(ctx context.Context, client *kgo.Client) error {
+	err = errors.Join(err, retry(t, s.deployment, "leave a transaction open", func(ctx context.Context, client *kgo.Client) error {
 		return write(ctx, client, "open")
 	}, kgo.TransactionalID(scratchName)))
-	if t.Context().Err() == nil && assert.NoError(t, err) {
+	if t.Context().Err() == nil && assert.NoError(t, err, "the recreated topic") {
 		assert.NotEqual(t, oldID, s.id, "the ID of the recreated topic")
 		assert.GreaterOrEqual(t, s.epoch, oldEpoch, "the leader epoch of the recreated topic")
 		assert.Equal(t, value, string(first.Value), "the first record of the recreated topic")
@@ -104,9 +104,9 @@ func write(ctx context.Context, client *kgo.Client, value string) error {
 }
 
 // retry gives each attempt a new client, which it closes if the attempt hangs.
-func (s *scratchTopic) retry(t *testing.T, name string, step func(context.Context, *kgo.Client) error, options ...kgo.Opt) (err error) {
+func retry(t *testing.T, d *sim.Deployment, name string, step func(context.Context, *kgo.Client) error, options ...kgo.Opt) (err error) {
 	for deadline := time.Now().Add(3 * time.Minute); time.Now().Before(deadline) && t.Context().Err() == nil; time.Sleep(clientPause) {
-		client, result := s.deployment.Client(options...), make(chan error, 1)
+		client, result := d.Client(options...), make(chan error, 1)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		go func() { defer cancel(); result <- step(ctx, client) }()
 		<-ctx.Done()
@@ -115,5 +115,5 @@ func (s *scratchTopic) retry(t *testing.T, name string, step func(context.Contex
 			return nil
 		}
 	}
-	return fmt.Errorf("recreated topic: %s: %w", name, err)
+	return fmt.Errorf("%s: %w", name, err)
 }
