@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/app/internal/terminal"
 	"github.com/iggykafka/gateway/core/topicname"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
 )
 
 // This file has what the "migrate" subcommands share. A migration copies topics from a source cluster
@@ -82,6 +83,12 @@ func (o *migrateOptions) addSelection(c *cobra.Command, byDefault string) {
 func (o *migrateOptions) addOffsets(c *cobra.Command) {
 	c.Flags().Var(command.Enum((*string)(&o.Offsets), string(migrate.Same), string(migrate.Translated)), "offsets",
 		"the `mode`: same keeps each record's offset, translated lets the target assign them (default: that of earlier runs, or translated)")
+}
+
+// addAccept adds the flag that names the problems with which a topic may be finished.
+func (o *migrateOptions) addAccept(c *cobra.Command) {
+	c.Flags().StringSliceVar(&o.Accept, "accept", nil,
+		"`problems` that do not keep a topic from being finished: stale (it keeps deleted keys), retention (the target will delete records that the source has)")
 }
 
 // addCreation adds the flags that say what is created on the target.
@@ -194,6 +201,8 @@ func (o *migrateOptions) do(c *cobra.Command, activity string, work migrateActio
 		return UsageError{fmt.Errorf("%s needs --to", nameOf(c))}
 	case o.Timeout <= 0:
 		return UsageError{errors.New("--timeout must be above 0")}
+	case slices.ContainsFunc(o.Accept, func(name string) bool { return !slices.Contains(assess.Acceptable, name) }):
+		return UsageError{fmt.Errorf("--accept takes %s; for any other problem, repair it or use promote", strings.Join(assess.Acceptable, " and "))}
 	case o.ReplicationFactor < -1:
 		return UsageError{errors.New("--replication-factor must be above 0")}
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
+	"github.com/iggykafka/gateway/internal/feature/migrate/cutover"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/parse"
 	"github.com/iggykafka/gateway/internal/util/tasks"
@@ -81,14 +82,21 @@ func migrateFinish(o *migrateOptions) *cobra.Command {
 		Long: "Stop a run that is still going, and copy what is left. Then promote the mirrors or, with\n" +
 			"translated offsets, give each topic the source's retention, compaction, timestamp and size\n" +
 			"configs. Stop the clients first: a topic that still receives records is not finished, and\n" +
-			"neither is a mirror with an active group on the source. The state stays on the target.",
+			"neither is a mirror with an active group on the source, or any topic that \"migrate status\"\n" +
+			"does not call safe. The state stays on the target.",
 		RunE: func(c *cobra.Command, _ []string) error {
+			if run.MaxQuiet <= 0 {
+				return UsageError{errors.New("--max-quiet must be above 0")}
+			}
 			return o.do(c, "finishing", copying(run, (*migrate.Migration).Finish))
 		},
 	}
 	o.addRunFlags(c, &run, "those of the runs")
 	addObserve(c, &run.Observe)
 	c.Flags().BoolVar(&run.Wait, "wait", false, "keep copying until the source's producers and groups have stopped, and then promote (needs --offsets same)")
+	c.Flags().DurationVar(&run.MaxQuiet, "max-quiet", cutover.DefaultMaxQuiet,
+		"with --wait, a topic must be quiet for four times the longest recent gap between its records, but at most this long")
+	o.addAccept(c)
 	return c
 }
 

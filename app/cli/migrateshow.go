@@ -118,6 +118,7 @@ func migrateStatus(o *migrateOptions) *cobra.Command {
 	// those that earlier executions of "migrate run" selected.
 	o.addSelection(c, "those of the runs")
 	addObserve(c, &observeFor)
+	o.addAccept(c)
 	c.Flags().Var(command.Enum(&step, migrate.StepConsumers, migrate.StepFinish, migrate.StepProducers), "ready-for",
 		"exit with 1 unless this `step` is safe: consumers (switch the groups), finish, or producers (start them on the target)")
 	c.Flags().BoolVar(&check, "check", false, "exit with 1 unless everything is safe to switch")

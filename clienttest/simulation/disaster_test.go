@@ -98,8 +98,8 @@ func disaster(t *testing.T, seed uint64, replica sim.Spec) {
 	healed := time.Now()
 	r.Await("the replica to catch up", func() bool {
 		workload.AwaitProgress(t) // which ends the slow copier's transaction
-		lag := r.current.Load().Lag.Load()
-		return lag.Ready() == nil && lag.Commits.After(healed)
+		run := r.current.Load()
+		return run.Ready() == nil && run.Verdict.Load().Commits.After(healed)
 	})
 
 	// Until the disaster, note what the source has at each time.

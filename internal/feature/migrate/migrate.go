@@ -1,186 +1,127 @@
 // Package migrate copies topics, records, committed offsets, ACLs and quotas from one Kafka
 // cluster to another. It is an ordinary client of both, and never writes to the source.
 //
-// With the same offsets, the target's topics are mirrors, and batches are imported as they are. The
-// target refuses an import that does not begin at its log end offset, so that is all the progress.
+// This package has the operations. The packages below it divide the work, and each states its invariants:
 //
-// With translated offsets, each batch is copied in three steps: announce it in the state topic, send
-// it, and store the offset that the target gave it. Package state has the invariants that make this
-// exact across kills, late writes and concurrent runs. Whenever the outcome of a send is in doubt,
-// readTail compares the end of the target's log with the announced batches.
+//   - [observe] reads both sides. Each fact is present, absent or unknown.
+//   - [assess] turns the facts and the state into one verdict, in a pure function.
+//   - [act] copies, each partition by itself, and changes topics and access through package provision.
+//   - [cutover] has the steps that cannot be undone.
+//   - [monitor], [plan], [verify] and [Migration.Status] present the verdict.
+//   - [pair] holds the clients of package cluster and the stored state of package state.
+//
+// Nothing but the verdict calls anything safe or healthy.
 package migrate
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
-	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+	"github.com/iggykafka/gateway/internal/feature/migrate/act"
+	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
+	"github.com/iggykafka/gateway/internal/feature/migrate/cutover"
+	"github.com/iggykafka/gateway/internal/feature/migrate/monitor"
+	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/feature/migrate/plan"
+	"github.com/iggykafka/gateway/internal/feature/migrate/verify"
 )
 
-// DefaultStateTopic is the topic on the target that holds the progress and the offset map.
-const DefaultStateTopic = "__kafka_gateway_migration"
+// The types and values that the operations take and return.
+type (
+	Options       = pair.Options
+	Selection     = pair.Selection
+	Offsets       = pair.Offsets
+	Finding       = assess.Finding
+	Progress      = monitor.Progress
+	Summary       = act.Summary
+	Plan          = plan.Plan
+	PlannedGroup  = plan.PlannedGroup
+	Verification  = verify.Verification
+	VerifiedTopic = verify.VerifiedTopic
+	Promotion     = cutover.Promotion
+	PromotedTopic = cutover.PromotedTopic
+)
 
-// Options apply to all operations.
-type Options struct {
-	// StateTopic defaults to DefaultStateTopic.
-	StateTopic string
-	// Offsets is the mode. If it is empty, a new migration is Translated, and any other keeps its mode.
-	Offsets Offsets
-	// Selection chooses the topics and groups. If it is empty, Plan and Run take all, and the
-	// other operations take those of earlier runs.
-	Selection Selection
-	// SkipACLs and SkipQuotas leave those out.
-	SkipACLs, SkipQuotas bool
-	// TargetUser is the migration's user on the target: empty without authentication, and * if only the target knows it.
-	TargetUser string
-	// ReplicationFactor is that of new topics. Zero is the target's default.
-	ReplicationFactor int16
-	// Timeout is how long temporary errors are retried. Zero is no limit.
-	Timeout time.Duration
-	// Waiting, unless nil, gets temporary errors that last. It may be called concurrently.
-	Waiting func(error)
-}
+// The modes, the steps of a cut-over, and the default state topic.
+const (
+	Same, Translated                         = pair.Same, pair.Translated
+	StepConsumers, StepFinish, StepProducers = assess.StepConsumers, assess.StepFinish, assess.StepProducers
+	DefaultStateTopic                        = pair.DefaultStateTopic
+)
+
+// The errors with which an operation says that it could not start, or that its result has problems.
+var (
+	ErrNotStarted  = pair.ErrNotStarted
+	ErrIncomplete  = act.ErrIncomplete
+	ErrDifferent   = verify.ErrDifferent
+	ErrNotPromoted = cutover.ErrNotPromoted
+)
+
+// HasErrors reports whether any finding is an error.
+func HasErrors(all []Finding) bool { return assess.HasErrors(all) }
 
 // Migration is a source and a target. It runs one operation.
-type Migration struct {
-	options        Options
-	source, target *cluster.Cluster
-	log            *state.Log // nil until the state topic exists
-	clones         []*cluster.Cluster
-}
+type Migration struct{ pair *pair.Pair }
 
 // New returns a Migration that connects as the clients do. Translate and Promote need no source.
-func New(source, target *kgo.Client, o Options) (m *Migration, err error) {
-	o.StateTopic, o.ReplicationFactor = cmp.Or(o.StateTopic, DefaultStateTopic), cmp.Or(o.ReplicationFactor, -1)
-	m = &Migration{options: o}
-	if m.target, err = cluster.New(target, cluster.Options{Name: "target", Timeout: o.Timeout, Waiting: o.Waiting}, cluster.ImportOptions()...); err != nil {
+func New(source, target *kgo.Client, o Options) (*Migration, error) {
+	p, err := pair.New(source, target, o)
+	if err != nil {
 		return nil, err
 	}
-	if source != nil {
-		if m.source, err = cluster.New(source, cluster.Options{Name: "source", Timeout: o.Timeout, Waiting: o.Waiting}); err != nil {
-			m.target.Close()
-			return nil, err
-		}
-	}
-	return m, nil
+	return &Migration{p}, nil
 }
 
 // Close closes the connections.
-func (m *Migration) Close() {
-	for _, c := range append(m.clones, m.source, m.target) {
-		if c != nil {
-			c.Close()
-		}
-	}
+func (m *Migration) Close() { m.pair.Close() }
+
+// RunOptions apply to Run and Finish. [act.Options] and [cutover.Options] describe them.
+type RunOptions struct {
+	Follow   bool
+	Rate     int64
+	Interval time.Duration
+	Progress *Progress
+	Found    func(Finding)
+
+	Observe  time.Duration
+	Wait     bool
+	MaxQuiet time.Duration
 }
 
-// clone returns a client for another goroutine, which Close closes.
-func (m *Migration) clone(c *cluster.Cluster) (*cluster.Cluster, error) {
-	clone, err := c.Clone()
-	if err == nil {
-		m.clones = append(m.clones, clone)
-	}
-	return clone, err
+func (o RunOptions) run() act.Options {
+	return act.Options{Follow: o.Follow, Rate: o.Rate, Interval: o.Interval, Progress: o.Progress, Found: o.Found}
 }
 
-// readState brings the state up to date, if the target has the state topic.
-func (m *Migration) readState(ctx context.Context, target cluster.Metadata) error {
-	if m.log != nil {
-		return m.log.Refresh(ctx)
-	}
-	topic, exists := target.Topics[m.options.StateTopic]
-	if !exists {
-		return nil
-	}
-	client, err := m.clone(m.target)
-	if err == nil {
-		m.log, err = state.Open(ctx, client, topic)
-	}
-	return err
+// Plan calls [plan.Make].
+func (m *Migration) Plan(ctx context.Context, scanAll bool) (*Plan, error) {
+	return plan.Make(ctx, m.pair, scanAll)
 }
 
-// state returns the state, which is empty before the first run.
-func (m *Migration) state() *state.State {
-	if m.log == nil {
-		return &state.State{}
-	}
-	return &m.log.State
+// Run calls [act.Copy].
+func (m *Migration) Run(ctx context.Context, o RunOptions) (*Summary, error) {
+	return act.Copy(ctx, m.pair, o.run())
 }
 
-// open reads the state, and checks that the two sides belong together.
-func (m *Migration) open(ctx context.Context) (source, target cluster.Metadata, err error) {
-	if target, err = m.target.Metadata(ctx); err != nil {
-		return source, target, err
-	}
-	if source, err = m.source.Metadata(ctx); err != nil {
-		return source, target, err
-	}
-	if sameCluster(source, target) {
-		return source, target, fmt.Errorf("the source and the target are the same cluster, %s", source.ID)
-	}
-	if err := m.readState(ctx, target); err != nil {
-		return source, target, err
-	}
-	if s := m.state(); s.Started() && s.Claim.Source != source.ID {
-		return source, target, fmt.Errorf("the state topic %s belongs to a migration from cluster %s, but the source is cluster %s; "+
-			"choose another --state-topic for another source", m.options.StateTopic, s.Claim.Source, source.ID)
-	}
-	if given := m.options.Offsets; given != "" && given != m.offsets() {
-		return source, target, fmt.Errorf("the migration in the state topic %s was started with --offsets %s, which cannot be changed; "+
-			"to start over, delete that topic and the copies on the target", m.options.StateTopic, m.offsets())
-	}
-	return source, target, nil
+// Verify calls [verify.Verify].
+func (m *Migration) Verify(ctx context.Context, compared *atomic.Int64) (*Verification, error) {
+	return verify.Verify(ctx, m.pair, compared)
 }
 
-// openTarget reads the state of a migration that has been started.
-func (m *Migration) openTarget(ctx context.Context) (target cluster.Metadata, err error) {
-	if target, err = m.target.Metadata(ctx); err != nil {
-		return target, err
-	}
-	if err := m.readState(ctx, target); err != nil {
-		return target, err
-	}
-	return target, m.requireStarted()
+// Finish calls [cutover.Finish].
+func (m *Migration) Finish(ctx context.Context, o RunOptions) (*Summary, error) {
+	return cutover.Finish(ctx, m.pair, cutover.Options{Options: o.run(), Observe: o.Observe, Wait: o.Wait, MaxQuiet: o.MaxQuiet})
 }
 
-// copyOf returns the state of a target topic, or nil if it is not a copy.
-func (m *Migration) copyOf(target cluster.Topic) *state.Topic {
-	if known := m.state().Topics[target.Name]; known != nil && known.Target == target.ID {
-		return known
-	}
-	return nil
+// Promote calls [cutover.Promote].
+func (m *Migration) Promote(ctx context.Context) (*Promotion, error) {
+	return cutover.Promote(ctx, m.pair)
 }
 
-// sameCluster also compares topic IDs, because a new cluster may have been given the old one's ID.
-func sameCluster(a, b cluster.Metadata) bool {
-	if a.ID != b.ID {
-		return false
-	}
-	for name, t := range a.Topics {
-		if other, exists := b.Topics[name]; exists && !t.Internal {
-			return t.ID == other.ID
-		}
-	}
-	return len(a.Topics) == 0 && len(b.Topics) == 0
-}
-
-// ErrNotStarted is returned by operations that need an earlier run.
-var ErrNotStarted = errors.New("no migration has been started")
-
-func (m *Migration) requireStarted() error {
-	if m.state().Started() {
-		return nil
-	}
-	return fmt.Errorf("%w: the target has no state in the topic %s", ErrNotStarted, m.options.StateTopic)
-}
-
-// fatal reports whether an error ends the operation, rather than the work on one object.
-func fatal(ctx context.Context, err error) bool {
-	return err != nil && (ctx.Err() != nil || errors.As(err, new(*cluster.TimeoutError)))
+// HasReplica reports whether the target is known to have a migration with the same offsets. It needs only the target.
+func (m *Migration) HasReplica(ctx context.Context) bool {
+	_, err := m.pair.OpenTarget(ctx)
+	return err == nil && m.pair.Same()
 }

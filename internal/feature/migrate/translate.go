@@ -17,27 +17,27 @@ type Translation struct {
 
 // Translate sets the target offsets. It needs only the target, and fails unless all can be translated.
 func (m *Migration) Translate(ctx context.Context, offsets []Translation) error {
-	target, err := m.openTarget(ctx)
+	target, err := m.pair.OpenTarget(ctx)
 	if err != nil {
 		return err
 	}
 	for i, o := range offsets {
 		name := cluster.Partition{Topic: o.Topic, Index: o.Partition}
-		p := m.state().Partition(name)
+		p := m.pair.State().Partition(name)
 		if p == nil {
 			return fmt.Errorf("%s is not part of the migration", name)
 		}
-		if m.copyOf(target.Topics[o.Topic]) == nil {
+		if m.pair.CopyOf(target.Topics[o.Topic]) == nil {
 			return fmt.Errorf("the copy of %s was deleted", o.Topic)
 		}
 		if p.Stopped != "" {
 			return fmt.Errorf("the offsets of %s cannot be trusted: %s", name, p.Stopped)
 		}
-		if offsets[i].Target = o.Source; m.same() || o.Source < 0 { // a negative one is the latest or the earliest
+		if offsets[i].Target = o.Source; m.pair.Same() || o.Source < 0 { // a negative one is the latest or the earliest
 			continue
 		}
 		var reached bool
-		if offsets[i].Target, reached, err = m.log.Translate(ctx, name, o.Source); err != nil {
+		if offsets[i].Target, reached, err = m.pair.Log.Translate(ctx, name, o.Source); err != nil {
 			return err
 		}
 		if !reached {

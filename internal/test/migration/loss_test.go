@@ -2,12 +2,10 @@ package migration
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -125,22 +123,33 @@ func TestTruncatedSourceHasGrownAgain(t *testing.T) {
 	}
 }
 
+// missedTombstone returns a pair whose source has deleted "key 0" and removed its tombstone since the
+// last run. No run has seen the short delete.retention.ms that allowed this.
+func missedTombstone(t *testing.T, offsets migrate.Offsets, target *migratetest.Side) *pair {
+	var compacted atomic.Bool
+	p := newPair(t, start(t, plugin.New("compact", plugin.Filter{Topics: []string{"orders"}, Fetch: func(_ context.Context, _ handler.Call, r *plugin.Record) error {
+		if compacted.Load() && string(r.Key) == "key 0" {
+			return hide(r)
+		}
+		return nil
+	}})), target)
+	p.options.Offsets = offsets
+	p.source.Create(t, "orders", 1, "cleanup.policy=compact", "delete.retention.ms=86400000")
+	p.source.Produce(t, migratetest.Numbered("orders", 0, 0, 3)...)
+	require.Empty(t, p.run().Findings)
+	p.source.Produce(t, &kgo.Record{Topic: "orders", Key: []byte("key 0")}, migratetest.Numbered("orders", 0, 3, 1)[0])
+	compacted.Store(true)
+	return p
+}
+
 func TestTombstoneIsGoneBeforeItIsCopied(t *testing.T) {
 	t.Parallel()
-	for retention, want := range map[string]string{"1": "stale", "86400000": "copied"} {
-		t.Run(want, func(t *testing.T) {
-			p := newPair(t, start(t, whileOn(always(), "", hide)), start(t))
-			p.source.Create(t, "orders", 1, "cleanup.policy=compact", "delete.retention.ms="+retention)
-			p.source.Produce(t, migratetest.Numbered("orders", 0, 0, 3)...)
-			require.Empty(t, p.run().Findings)
-			time.Sleep(2 * time.Millisecond)
-			p.source.Produce(t, &kgo.Record{Topic: "orders", Key: []byte("key 0")}, migratetest.Numbered("orders", 0, 3, 1)[0])
-			require.Equal(t, want == "stale", strings.Contains(text(p.run().Findings), "may keep keys"))
-			require.Equal(t, want, p.status().Topics[0].State)
-			_, err := p.verify()
-			require.Equal(t, want == "stale", errors.Is(err, migrate.ErrDifferent), err)
-		})
-	}
+	p := missedTombstone(t, migrate.Translated, start(t))
+	require.Contains(t, p.fail(), "may keep keys")
+	require.Equal(t, "stale", p.status().Topics[0].State)
+	verified, err := p.verify()
+	require.ErrorIs(t, err, migrate.ErrDifferent)
+	require.Contains(t, verified.Topics[0].Examples[0], "keeps 1 keys that the source has deleted")
 }
 
 func TestTargetLosesRecordsBeforeFinish(t *testing.T) {

@@ -81,7 +81,7 @@ func TestReplicaFollowsEverything(t *testing.T) {
 	})
 	setConfig(t, p.source, "retention.ms", "123456789") // the run stores the source's last state after it has set this
 	migratetest.Await(t, "the config", func() bool { return p.target.Configs(t, "orders")["retention.ms"] == "123456789" })
-	for before := p.progress.Lag.Load(); p.progress.Lag.Load() == before; {
+	for before := p.progress.Verdict.Load(); p.progress.Verdict.Load() == before; {
 		time.Sleep(time.Millisecond)
 	}
 	migratetest.RequireMirror(t, p.source, p.target, "orders", "billing")
@@ -123,8 +123,8 @@ func TestCommitWaitsForEveryMirror(t *testing.T) {
 	p.source.Trim(t, "orders", 0, 8)
 	wait, stop := p.follow()
 	for range 3 {
-		before := p.progress.Lag.Load()
-		migratetest.Await(t, "a refresh", func() bool { return p.progress.Lag.Load() != before })
+		before := p.progress.Verdict.Load()
+		migratetest.Await(t, "a refresh", func() bool { return p.progress.Verdict.Load() != before })
 	}
 	require.EqualValues(t, 4, p.target.Committed(t, "billing", "orders", 0).At)
 	require.Len(t, p.target.Read(t, "orders")[0], 6, "the application would need its input again")

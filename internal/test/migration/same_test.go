@@ -225,13 +225,8 @@ func TestMirrorOfATruncatedSource(t *testing.T) {
 
 func TestStaleMirror(t *testing.T) {
 	t.Parallel()
-	p := newPair(t, start(t, whileOn(always(), "", hide)), startTarget(t)).same()
-	p.source.Create(t, "orders", 1, "cleanup.policy=compact", "delete.retention.ms=1")
-	p.source.Produce(t, migratetest.Numbered("orders", 0, 0, 3)...)
-	require.Empty(t, p.run().Findings)
-	time.Sleep(2 * time.Millisecond)
-	p.source.Produce(t, &kgo.Record{Topic: "orders", Key: []byte("key 0")}, migratetest.Numbered("orders", 0, 3, 1)[0])
-	p.run()
+	p := missedTombstone(t, migrate.Same, startTarget(t))
+	require.Contains(t, p.fail(), "error: orders/0: the source has removed tombstones")
 	require.Equal(t, "stale", p.status().Topics[0].State)
 	require.True(t, p.mustPromote().Topics[0].Stale)
 }
@@ -310,7 +305,7 @@ func TestFinishWaitsForTheSourcesClients(t *testing.T) {
 	waiting, finished := make(chan string, 100), make(chan error)
 	go func() {
 		_, err := with(p, p.target.Client, func(m *migrate.Migration) (*migrate.Summary, error) {
-			return m.Finish(t.Context(), migrate.RunOptions{Wait: true, Found: func(f migrate.Finding) { waiting <- f.Message }})
+			return m.Finish(t.Context(), migrate.RunOptions{Wait: true, MaxQuiet: time.Millisecond, Found: func(f migrate.Finding) { waiting <- f.Message }})
 		})
 		finished <- err
 	}()

@@ -34,6 +34,9 @@ type Chunk struct {
 	Next int64
 	// End is the offset up to which the partition could be read.
 	End int64
+	// Compacted says that Next has passed an offset whose record was removed. Markers and aborted
+	// records do not count.
+	Compacted bool
 
 	fetch    func(context.Context, int64) Fetched // the partition from another offset
 	batches  []byte
@@ -122,6 +125,7 @@ func (c *Chunk) EachToEnd(ctx context.Context, visit func(*Record) bool) error {
 		case more.Err != nil:
 			return more.Err
 		default:
+			more.Chunk.Compacted = c.Compacted
 			*c = *more.Chunk
 		}
 	}
@@ -135,7 +139,8 @@ func (c *Chunk) readBatch(ctx context.Context, raw []byte, visit func(*Record) b
 	if !b.ValidCRC() {
 		return record.ErrCorrupt
 	}
-	if !c.hidden(b) && b.Count > 0 && b.LastOffset() >= c.Next {
+	hidden := c.hidden(b)
+	if !hidden && b.Count > 0 && b.LastOffset() >= c.Next {
 		out := Record{Codec: b.Codec(), Timestamp: b.MaxTimestamp}
 		if err := b.Read(ctx, maxDecoded, func(r *record.Record) error {
 			out.Offset, out.Key, out.Value, out.Headers = b.BaseOffset+int64(r.OffsetDelta), r.Key, r.Value, r.Headers
@@ -147,8 +152,19 @@ func (c *Chunk) readBatch(ctx context.Context, raw []byte, visit func(*Record) b
 			return err
 		}
 	}
-	c.Next = max(c.Next, b.LastOffset()+1)
+	if hidden {
+		c.skipTo(b.BaseOffset)
+		c.Next = max(c.Next, b.LastOffset()+1)
+	}
+	c.skipTo(b.LastOffset() + 1)
 	return nil
+}
+
+// skipTo passes offsets that have no record.
+func (c *Chunk) skipTo(offset int64) {
+	if offset > c.Next {
+		c.Next, c.Compacted = offset, true
+	}
 }
 
 // hidden follows the transactions, and reports whether a batch is a marker or aborted.
@@ -172,8 +188,7 @@ func (c *Chunk) offer(r *Record, visit func(*Record) bool) error {
 	if r.Offset == math.MaxInt64 { // no offset could follow
 		return record.ErrInvalid
 	}
-	if !visit(r) {
-		c.Next = r.Offset
+	if c.skipTo(r.Offset); !visit(r) {
 		return errDeclined
 	}
 	c.Next = r.Offset + 1

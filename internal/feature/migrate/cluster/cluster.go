@@ -1,7 +1,11 @@
 // Package cluster is the migration's client for one side. It sends Fetch and Produce requests
 // itself, because a migration chooses its own batch boundaries and sequence numbers.
 //
-// Methods make one attempt unless they say otherwise. [Cluster.Retry] repeats them.
+// These invariants hold:
+//
+//  1. Methods make one attempt unless they say otherwise. [Cluster.Retry] repeats them.
+//  2. An error about one topic, partition or broker fails only the results that depend on it.
+//  3. A response that omits something is an error, and never an empty result.
 package cluster
 
 import (
@@ -9,10 +13,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net"
+	"maps"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -20,8 +22,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 // Partition names a partition. It is the same on both sides.
@@ -62,6 +62,13 @@ type Metadata struct {
 	ID      string
 	Brokers []int32
 	Topics  map[string]Topic
+	// Unknown says why the cluster does not tell whether it has some topics.
+	Unknown map[string]error
+}
+
+// MayHave reports whether a topic exists or is unknown.
+func (m Metadata) MayHave(topic string) bool {
+	return m.Topics[topic].Name != "" || m.Unknown[topic] != nil
 }
 
 // Options say how a Cluster treats errors that may pass.
@@ -80,7 +87,9 @@ type Cluster struct {
 	Client *kgo.Client
 	Admin  *kadm.Client
 
-	topics map[string]Topic
+	topics  map[string]Topic
+	brokers *brokers      // shared with the clones
+	limit   time.Duration // of Within; 0: none
 	// halvings is how often the size of fetches is halved, to fit a quota.
 	halvings int
 	// served is when a fetch of this Cluster or a clone last returned records, in Unix nanoseconds.
@@ -92,11 +101,12 @@ const maxResponse = 256 << 20
 
 // New returns a Cluster with its own connections and the settings of a client.
 func New(like *kgo.Client, o Options, opts ...kgo.Opt) (*Cluster, error) {
-	client, err := kgo.NewClient(slices.Concat(like.Opts(), opts, []kgo.Opt{kgo.BrokerMaxReadBytes(maxResponse)})...)
+	// Retry decides how long to go on. The client's own retries only replace a connection or a coordinator.
+	client, err := kgo.NewClient(slices.Concat(like.Opts(), opts, []kgo.Opt{kgo.BrokerMaxReadBytes(maxResponse), kgo.RequestRetries(2)})...)
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{Options: o, Client: client, Admin: kadm.NewClient(client), topics: map[string]Topic{}, served: new(atomic.Int64)}
+	c := &Cluster{Options: o, Client: client, Admin: kadm.NewClient(client), topics: map[string]Topic{}, brokers: newBrokers(), served: new(atomic.Int64)}
 	c.served.Store(time.Now().UnixNano())
 	return c, nil
 }
@@ -105,7 +115,7 @@ func New(like *kgo.Client, o Options, opts ...kgo.Opt) (*Cluster, error) {
 func (c *Cluster) Clone() (*Cluster, error) {
 	clone, err := New(c.Client, c.Options)
 	if err == nil {
-		clone.served = c.served
+		clone.served, clone.brokers = c.served, c.brokers
 	}
 	return clone, err
 }
@@ -113,115 +123,7 @@ func (c *Cluster) Clone() (*Cluster, error) {
 // Close closes the connections.
 func (c *Cluster) Close() { c.Client.Close() }
 
-// ErrAgain marks an error as temporary.
-var ErrAgain = errors.New("no progress")
-
-// Temporary reports whether the same request may succeed later.
-func Temporary(err error) bool {
-	var (
-		shards *kadm.ShardErrors
-		code   *kerr.Error
-	)
-	switch {
-	case err == nil || errors.Is(err, context.Canceled) || errors.As(err, new(*TimeoutError)):
-		return false
-	case errors.Is(err, ErrAgain):
-		return true
-	case errors.As(err, &shards):
-		return !slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return !Temporary(e.Err) })
-	case errors.As(err, &code):
-		return code.Retriable && code != kerr.CorruptMessage
-	}
-	return kgo.IsRetryableBrokerErr(err) || errors.As(err, new(net.Error)) || errors.As(err, new(*kgo.ErrFirstReadEOF)) ||
-		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || strings.Contains(err.Error(), "unknown broker")
-}
-
-// TimeoutError is a temporary error that lasted for longer than Options.Timeout.
-type TimeoutError struct {
-	After time.Duration
-	Last  error
-}
-
-func (e *TimeoutError) Error() string {
-	return fmt.Sprintf("gave up after %v (--timeout): %v", e.After, e.Last)
-}
-
-// Outage times a series of temporary errors. The zero value has seen none.
-type Outage struct {
-	since, reported time.Time
-	last            error
-}
-
-// Lasting returns the last error of an outage that has lasted for some seconds, or nil.
-func (o Outage) Lasting() error {
-	if time.Since(o.since) < reportEvery {
-		return nil
-	}
-	return o.last
-}
-
-const (
-	reportEvery = 5 * time.Second
-	// quotaWindow is well above the time for which brokers count a fetch against a quota by default.
-	quotaWindow = 30 * time.Second
-)
-
-// Tolerate returns nil if err is temporary and the outage is within the timeout.
-func (c *Cluster) Tolerate(o *Outage, err error) error {
-	if !Temporary(err) {
-		return fmt.Errorf("%s: %w", c.Name, err)
-	}
-	now := time.Now()
-	if o.since.IsZero() {
-		o.since, o.reported = now, now
-	}
-	o.last = fmt.Errorf("%s: %w", c.Name, err)
-	// Clones share a quota, so throttling is no outage while any of them gets records.
-	if used := time.Unix(0, c.served.Load()).Add(quotaWindow); errors.Is(err, ErrThrottled) && used.After(o.since) {
-		o.since = used
-	}
-	if c.Timeout > 0 && now.Sub(o.since) > c.Timeout {
-		return fmt.Errorf("%s: %w", c.Name, &TimeoutError{c.Timeout, err})
-	}
-	if c.Waiting != nil && now.Sub(o.reported) > reportEvery {
-		o.reported = now
-		c.Waiting(o.last)
-	}
-	return nil
-}
-
-var retries = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
-
-// Retry calls try until it succeeds, fails permanently or has failed for the timeout.
-// Its error names the side.
-func (c *Cluster) Retry(ctx context.Context, try func() error) error {
-	var outage Outage
-	for range retries.Attempts(ctx) {
-		err := try()
-		if err == nil {
-			return nil
-		}
-		if err := c.Tolerate(&outage, err); err != nil {
-			return err
-		}
-	}
-	return ctx.Err()
-}
-
-// RetryTopic is Retry for a request about a topic. It ends if the topic has been deleted.
-func (c *Cluster) RetryTopic(ctx context.Context, name string, try func() error) error {
-	return c.Retry(ctx, func() error {
-		err := try()
-		if errors.Is(err, kerr.UnknownTopicOrPartition) {
-			if m, failed := c.metadata(ctx, nil); failed == nil && m.Topics[name].Name == "" {
-				return fmt.Errorf("the topic %s was deleted", name)
-			}
-		}
-		return err
-	})
-}
-
-// Metadata returns all topics. It retries.
+// Metadata returns the topics that the client may describe. It retries.
 func (c *Cluster) Metadata(ctx context.Context) (m Metadata, err error) {
 	err = c.Retry(ctx, func() (err error) {
 		m, err = c.metadata(ctx, nil)
@@ -230,17 +132,36 @@ func (c *Cluster) Metadata(ctx context.Context) (m Metadata, err error) {
 	return m, err
 }
 
+// Resolve asks by name for the topics that m omits, because a list also omits those that the client
+// may not describe. Afterwards, such a topic is proven absent unless m may have it. It retries.
+func (c *Cluster) Resolve(ctx context.Context, m Metadata, names []string) error {
+	if names = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), m.MayHave); len(names) == 0 {
+		return nil
+	}
+	return c.Retry(ctx, func() error {
+		named, err := c.metadata(ctx, names)
+		if err == nil {
+			maps.Copy(m.Topics, named.Topics)
+			maps.Copy(m.Unknown, named.Unknown)
+		}
+		return err
+	})
+}
+
 // metadata describes the named topics, or all for nil. It omits those that do not exist.
 func (c *Cluster) metadata(ctx context.Context, names []string) (Metadata, error) {
 	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range names {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	if names != nil {
+		req.Topics = []kmsg.MetadataRequestTopic{}
 	}
-	resp, err := req.RequestWith(ctx, c.Client)
+	m := Metadata{Topics: map[string]Topic{}, Unknown: map[string]error{}}
+	for _, name := range names {
+		req.Topics, m.Unknown[name] = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name}), c.named(errOmitted)
+	}
+	resp, err := req.RequestWith(ctx, c.AnyBroker())
 	if err != nil {
 		return Metadata{}, err
 	}
-	m := Metadata{Topics: map[string]Topic{}}
 	if resp.ClusterID != nil {
 		m.ID = *resp.ClusterID
 	}
@@ -250,13 +171,17 @@ func (c *Cluster) metadata(ctx context.Context, names []string) (Metadata, error
 	if len(m.Brokers) == 0 {
 		return m, kerr.LeaderNotAvailable
 	}
+	c.brokers.setKnown(m.Brokers)
 	for _, t := range resp.Topics {
-		err := kerr.ErrorForCode(t.ErrorCode)
-		if t.Topic == nil || errors.Is(err, kerr.UnknownTopicOrPartition) {
+		if t.Topic == nil {
 			continue
 		}
-		if err != nil {
-			return m, fmt.Errorf("%s: %w", *t.Topic, err)
+		delete(m.Unknown, *t.Topic)
+		if err := kerr.ErrorForCode(t.ErrorCode); errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) {
+			continue
+		} else if err != nil {
+			m.Unknown[*t.Topic] = c.named(Needing(err, "DESCRIBE on the topic"))
+			continue
 		}
 		topic := Topic{Name: *t.Topic, ID: t.TopicID, Internal: t.IsInternal, Leaders: make([]int32, len(t.Partitions)), Epochs: make([]int32, len(t.Partitions))}
 		for _, p := range t.Partitions {
@@ -287,22 +212,22 @@ func (c *Cluster) route(ctx context.Context, refs []Ref, fail func(int, error)) 
 			unknown = append(unknown, r.Topic)
 		}
 	}
-	var lookup error
+	var (
+		found  Metadata
+		lookup error
+	)
 	if unknown = slices.Compact(slices.Sorted(slices.Values(unknown))); len(unknown) > 0 {
 		for _, name := range unknown {
 			delete(c.topics, name)
 		}
-		_, lookup = c.metadata(ctx, unknown)
+		found, lookup = c.metadata(ctx, unknown)
 	}
 	byLeader := map[int32][]int{}
 	for i, r := range refs {
-		switch leader, err := c.leader(r); {
-		case err == nil:
+		if leader, err := c.leader(r); err == nil {
 			byLeader[leader] = append(byLeader[leader], i)
-		case lookup != nil:
-			fail(i, lookup)
-		default:
-			fail(i, err)
+		} else {
+			fail(i, cmp.Or(lookup, found.Unknown[r.Topic], err))
 		}
 	}
 	return byLeader
@@ -333,94 +258,4 @@ func (p positions) add(t Topic, index int32, i int) {
 	p[responseKey{name: t.Name, index: index}], p[responseKey{id: t.ID, index: index}] = i, i
 }
 
-var errOmitted = fmt.Errorf("the response omits the partition: %w", ErrAgain)
-
-// Bounds are a partition's log start offset, last stable offset and log end offset.
-type Bounds struct{ Start, Stable, End int64 }
-
-// Bounds returns the bounds of partitions. It omits those whose topic is deleted, and retries.
-func (c *Cluster) Bounds(ctx context.Context, partitions []Partition) (map[Partition]Bounds, error) {
-	var lists [3]map[Partition]int64
-	for i, q := range []struct {
-		timestamp int64
-		isolation int8
-	}{{-2, 0}, {-1, 0}, {-1, 1}} { // the end first, so that new records do not look like an open transaction
-		if err := c.Retry(ctx, func() (err error) {
-			lists[i], err = c.listOffsets(ctx, partitions, q.timestamp, q.isolation)
-			return err
-		}); err != nil {
-			return nil, err
-		}
-	}
-	bounds := make(map[Partition]Bounds, len(partitions))
-	for p, stable := range lists[2] {
-		bounds[p] = Bounds{lists[0][p], stable, max(stable, lists[1][p])}
-	}
-	return bounds, nil
-}
-
-func (c *Cluster) listOffsets(ctx context.Context, partitions []Partition, timestamp int64, isolation int8) (map[Partition]int64, error) {
-	offsets := make(map[Partition]int64, len(partitions))
-	if len(partitions) == 0 {
-		return offsets, nil
-	}
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.IsolationLevel = isolation
-	for _, p := range partitions {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
-			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.Topic})
-		}
-		entry, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
-		entry.Partition, entry.Timestamp = p.Index, timestamp
-		t.Partitions = append(t.Partitions, entry)
-	}
-	var failed error
-	for _, shard := range c.Client.RequestSharded(ctx, req) {
-		if shard.Err != nil {
-			failed = shard.Err
-			continue
-		}
-		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
-			for _, p := range t.Partitions {
-				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-					failed = fmt.Errorf("%s: %w", Partition{t.Topic, p.Partition}, err)
-				} else {
-					offsets[Partition{t.Topic, p.Partition}] = p.Offset
-				}
-			}
-		}
-	}
-	if failed == nil {
-		return offsets, nil
-	}
-	m, err := c.metadata(ctx, nil)
-	if err != nil {
-		return nil, err
-	}
-	for _, p := range partitions {
-		if _, listed := offsets[p]; !listed && int(p.Index) < len(m.Topics[p.Topic].Leaders) {
-			return nil, failed
-		}
-	}
-	return offsets, nil
-}
-
-// Refusal returns the error of a response, with the broker's message if there is one.
-func Refusal(code int16, message *string) error {
-	err := kerr.TypedErrorForCode(code)
-	if err == nil {
-		return nil
-	}
-	if message == nil || *message == "" {
-		return err
-	}
-	return refusal{err, *message}
-}
-
-type refusal struct {
-	code    *kerr.Error
-	message string
-}
-
-func (r refusal) Error() string { return r.code.Message + ": " + r.message }
-func (r refusal) Unwrap() error { return r.code }
+var errOmitted = fmt.Errorf("the response omits it: %w", ErrAgain)

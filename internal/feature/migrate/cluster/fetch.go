@@ -23,6 +23,8 @@ const (
 type Read struct {
 	Ref
 	Offset int64
+	// Epoch, unless nil, makes the read fail if the partition's leader epoch is another.
+	Epoch *int32
 }
 
 // Fetched is the outcome of a Read.
@@ -36,6 +38,10 @@ var ErrThrottled = fmt.Errorf("a quota throttles the migration; raise its consum
 
 const maxHalvings = 10
 
+// remoteReadMillis is the wait time of a fetch. Without a minimum size, no broker waits for new
+// records. But Kafka 3.6 and 3.7 interrupt a read from tiered storage after that time.
+const remoteReadMillis = 10_000
+
 // Fetch reads about limit bytes in all, without waiting for new records. Earlier reads go first,
 // so later ones may get an empty chunk although their partitions have records.
 func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, limit int) []Fetched {
@@ -46,7 +52,7 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 	byLeader := c.route(ctx, refs, func(i int, err error) { results[i].Err = err })
 	for leader, indexes := range byLeader {
 		req, at := kmsg.NewPtrFetchRequest(), positions{}
-		req.IsolationLevel, req.SessionEpoch = int8(isolation), -1
+		req.IsolationLevel, req.SessionEpoch, req.MaxWaitMillis = int8(isolation), -1, remoteReadMillis
 		req.MaxBytes = int32(max(limit>>c.halvings/len(byLeader), 1)) // #nosec G115 -- callers ask for a few MiB
 		for _, i := range indexes {
 			topic := c.topics[refs[i].Topic]
@@ -55,13 +61,16 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 			}
 			p, t := kmsg.NewFetchRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
 			p.Partition, p.FetchOffset, p.PartitionMaxBytes = refs[i].Index, reads[i].Offset, req.MaxBytes
+			if reads[i].Epoch != nil {
+				p.CurrentLeaderEpoch = *reads[i].Epoch
+			}
 			if len(indexes) > 1 {
 				p.PartitionMaxBytes /= 2 // one produce request can then carry several partitions
 			}
 			t.Partitions = append(t.Partitions, p)
 			at.add(topic, refs[i].Index, i)
 		}
-		resp, err := req.RequestWith(ctx, c.Client.Broker(int(leader)))
+		resp, err := req.RequestWith(ctx, c.broker(leader))
 		if err == nil {
 			err = c.pace(resp)
 		}
@@ -76,7 +85,7 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 				if i, ok := at[responseKey{t.Topic, t.TopicID, p.Partition}]; ok {
 					results[i] = Fetched{newChunk(&p, reads[i].Offset, isolation), kerr.ErrorForCode(p.ErrorCode)}
 					results[i].Chunk.fetch = func(ctx context.Context, offset int64) Fetched {
-						return c.fetchWithinQuota(ctx, Read{refs[i], offset}, isolation)
+						return c.fetchWithinQuota(ctx, Read{refs[i], offset, reads[i].Epoch}, isolation)
 					}
 					if len(p.RecordBatches) > 0 {
 						c.served.Store(time.Now().UnixNano())
@@ -164,12 +173,9 @@ var ErrStalled = fmt.Errorf("a fetch returns nothing, although the log goes on: 
 func (c *Cluster) fetchOrSkip(ctx context.Context, read Read, isolation Isolation, limit int) (*Chunk, error) {
 	got := c.Fetch(ctx, []Read{read}, isolation, limit)[0]
 	if errors.Is(got.Err, kerr.OffsetOutOfRange) {
-		starts, err := c.listOffsets(ctx, []Partition{read.Partition}, -2, 0)
-		if err != nil {
-			return nil, err
-		}
-		if start := starts[read.Partition]; start > read.Offset {
-			return &Chunk{Next: start}, nil
+		start := c.ListOffsets(ctx, []Lookup{{read.Partition, earliest}}, Uncommitted)[0]
+		if start.Err != nil || start.Offset > read.Offset {
+			return &Chunk{Next: start.Offset}, start.Err
 		}
 	}
 	return got.Chunk, got.Err

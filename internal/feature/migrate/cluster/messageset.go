@@ -45,7 +45,7 @@ func (c *Chunk) readMessageSet(_ context.Context, raw []byte, visit func(*Record
 			return err
 		}
 	}
-	c.Next = max(c.Next, next)
+	c.skipTo(next)
 	return nil
 }
 

@@ -51,7 +51,7 @@ func (c *Cluster) Import(ctx context.Context, imports []Import) []Imported {
 				SourceEpoch: in.SourceEpoch, Batches: in.Batches,
 			})
 		}
-		resp, err := req.RequestWith(ctx, c.Client.Broker(int(leader)))
+		resp, err := req.RequestWith(ctx, c.broker(leader))
 		if err == nil && len(resp.Partitions) != len(indexes) {
 			err = errOmitted
 		}

@@ -42,7 +42,7 @@ func (c *Cluster) Produce(ctx context.Context, writes []Write) []Written {
 			t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: refs[i].Index, Records: writes[i].Batch})
 			at.add(topic, refs[i].Index, i)
 		}
-		resp, err := req.RequestWith(ctx, c.Client.Broker(int(leader)))
+		resp, err := req.RequestWith(ctx, c.broker(leader))
 		if err != nil {
 			for _, i := range indexes {
 				results[i].Err = err

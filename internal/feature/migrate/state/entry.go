@@ -20,7 +20,7 @@ type Entry interface {
 func newEntry(kind byte) Entry {
 	for _, e := range []Entry{
 		&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &CaughtUp{}, &Stale{}, &Problem{},
-		&Claim{Same: true}, &Trimmed{}, &Promoted{}, &Seen{}, &Complete{}, &Source{}, &snapshot{}, &Groups{}, &Forget{},
+		&Claim{Same: true}, &Trimmed{}, &Reached{}, &Seen{}, &Complete{}, &Source{}, &snapshot{}, &Groups{}, &Forget{},
 	} {
 		if e.kind() == kind {
 			return e
@@ -191,7 +191,8 @@ func (e *Stop) fields(c *codec) {
 	c.string(&e.Reason)
 }
 
-// CaughtUp says that the copy has passed everything that a compacted partition held at a time.
+// CaughtUp says that the copy of a compacted partition had missed no tombstone at a time. With the
+// time 0, it says that this is unknown until the keys of both sides are compared. Either replaces a Stale.
 type CaughtUp struct {
 	Partition cluster.Partition
 	Time      int64 // in Unix milliseconds
@@ -203,13 +204,14 @@ func (e *CaughtUp) fields(c *codec) {
 	c.int(&e.Time)
 }
 
-// Stale says that the source may have removed a tombstone before it was copied.
+// Stale says that the keys of a compacted partition differ, because the source removed a tombstone
+// before it was copied. Release 0.5.0 and earlier also stored it on a suspicion.
 type Stale struct{ Partition cluster.Partition }
 
 func (*Stale) kind() byte        { return 11 }
 func (e *Stale) fields(c *codec) { c.partition(&e.Partition) }
 
-// Problem is what keeps a run from copying something. It is for status: no run depends on it.
+// Problem is what keeps a run from copying something. It is for status and promote: no run depends on it.
 type Problem struct {
 	// Subject is a topic, a partition, a group or a kind of object.
 	Subject string

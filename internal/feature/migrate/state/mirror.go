@@ -40,20 +40,22 @@ func (e *Trimmed) apply(s *State, _ position) error {
 	return s.update(e.Partition, func(p *Partition) { p.SourceStart, p.Deleted = e.Start, e.Deleted })
 }
 
-// Promoted has the offset at which a partition's copied records end. A Finish of its topic follows.
-type Promoted struct {
+// Reached says that a mirror's copied records have reached an offset. Before a Complete, it is the
+// offset that the time is about, and a mirror that ends below it has lost records. Before a Finish,
+// it is where the copied records end for good.
+type Reached struct {
 	Partition cluster.Partition
 	End       int64
 }
 
-func (*Promoted) kind() byte { return 15 }
-func (e *Promoted) fields(c *codec) {
+func (*Reached) kind() byte { return 15 }
+func (e *Reached) fields(c *codec) {
 	c.partition(&e.Partition)
 	c.int(&e.End)
 }
 
-func (e *Promoted) apply(s *State, _ position) error {
-	return s.update(e.Partition, func(p *Partition) { p.Reach(0, e.End) })
+func (e *Reached) apply(s *State, _ position) error {
+	return s.update(e.Partition, func(p *Partition) { p.Reached = e.End })
 }
 
 // Seen is a group's last offset on the source, which was not copied because the group had switched.
@@ -124,6 +126,19 @@ func (e *Forget) fields(c *codec) {
 
 func (e *Forget) apply(s *State, _ position) error {
 	return s.update(e.Partition, func(p *Partition) { delete(p.commits, e.Group) })
+}
+
+// GroupNames returns the groups that the migration has given an offset, or has tried to.
+func (s *State) GroupNames() map[string]bool {
+	names := map[string]bool{}
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			for group := range p.commits {
+				names[group] = true
+			}
+		}
+	}
+	return names
 }
 
 // Remembered returns the groups that have commits in unfinished topics, each with the entries that forget those.

@@ -20,7 +20,7 @@ var mirrorHistory = [][]Entry{
 	{&Adopt{"orders", cluster.TopicID{1}, cluster.TopicID{2}}, &Begin{Partition: orders, Time: 1000}, &Trimmed{orders, 100, 4}},
 	{&Complete{"orders", 2000}, &lastKnown, &Stale{orders}, &Problem{"ACLs", "refused", false}},
 	{&Commit{orders, "billing", 105, true}, &Commit{orders, "billing", 107, false}, &Seen{orders, "audit", 101}},
-	{&Promoted{orders, 110}, &Finish{"orders", true, true}},
+	{&Reached{orders, 110}, &Finish{"orders", true, true}},
 }
 
 // The fixture is mirrorHistory and a snapshot of it. It must never change.

@@ -50,11 +50,14 @@ func (s *State) entries() []Entry {
 }
 
 func (p *Partition) entries(name cluster.Partition) []Entry {
-	all := []Entry{&Begin{Partition: name, Time: p.CaughtUp}, &Trimmed{name, p.SourceStart, p.Deleted}, &Promoted{name, p.End}, &Stop{name, p.Stopped}}
+	all := []Entry{&Begin{Partition: name, Time: p.CaughtUp}, &Trimmed{name, p.SourceStart, p.Deleted}, &Reached{name, p.Reached}, &Stop{name, p.Stopped}}
 	if p.Stale {
 		all = append(all, &Stale{name})
 	}
 	for group, c := range p.commits {
+		if c.highest > c.done {
+			all = append(all, &Commit{name, group, c.highest, true})
+		}
 		if c.done >= 0 {
 			all = append(all, &Commit{name, group, c.done, true})
 		}

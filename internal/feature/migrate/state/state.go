@@ -107,6 +107,8 @@ type Partition struct {
 	Released bool
 	// SourceStart is that of the last Trimmed, and TargetStart a mirror's log start offset.
 	SourceStart, TargetStart int64
+	// Reached is the offset of the last such entry.
+	Reached int64
 
 	lastDeleted Run
 	offsets     offsetMap
@@ -115,7 +117,8 @@ type Partition struct {
 
 // commits are the offsets that the migration has given a group in a partition.
 type commits struct {
-	done    int64 // -1: none
+	done    int64 // the last; -1: none
+	highest int64 // of those that were done
 	unknown []int64
 	seen    int64 // of a Seen; -1: none
 }
@@ -125,7 +128,7 @@ func (p *Partition) commitsOf(group string) *commits {
 		p.commits = map[string]*commits{}
 	}
 	if p.commits[group] == nil {
-		p.commits[group] = &commits{done: -1, seen: -1}
+		p.commits[group] = &commits{done: -1, highest: -1, seen: -1}
 	}
 	return p.commits[group]
 }
@@ -143,11 +146,16 @@ func (p *Partition) Wrote(group string, offset int64) bool {
 	return c != nil && (c.done == offset || slices.Contains(c.unknown, offset))
 }
 
-// Committed reports whether the migration is known to have given a group an offset.
-func (p *Partition) Committed(group string) bool {
-	c := p.commits[group]
-	return c != nil && c.done >= 0
+// Given returns the last and the highest offset that the migration is known to have given a group, or -1.
+func (p *Partition) Given(group string) (last, highest int64) {
+	if c := p.commits[group]; c != nil {
+		return c.done, c.highest
+	}
+	return -1, -1
 }
+
+// KeysUnknown reports whether the copy may have missed a tombstone, which only its keys can tell.
+func (p *Partition) KeysUnknown() bool { return p.CaughtUp == 0 && !p.Stale }
 
 // First returns the target offset of the first copied record. There must be one.
 func (p *Partition) First() int64 { return p.offsets.sections[0].target }
@@ -243,7 +251,9 @@ func (e *Finish) apply(s *State, _ position) error {
 	return s.updateTopic(e.Topic, func(t *Topic) {
 		t.Finished, t.Applied = e.Finished, e.Applied
 		for _, p := range t.Partitions {
-			p.Released = p.Released || e.Finished
+			if p.Released = p.Released || e.Finished; e.Finished && s.Claim.Same {
+				p.Reach(0, p.Reached)
+			}
 		}
 	})
 }
@@ -253,7 +263,7 @@ func (e *Stop) apply(s *State, _ position) error {
 }
 
 func (e *CaughtUp) apply(s *State, _ position) error {
-	return s.update(e.Partition, func(p *Partition) { p.CaughtUp = e.Time })
+	return s.update(e.Partition, func(p *Partition) { p.CaughtUp, p.Stale = e.Time, false })
 }
 
 func (e *Stale) apply(s *State, _ position) error {
@@ -309,6 +319,6 @@ func (e *Commit) apply(s *State, _ position) error {
 		if s.Claim.Same && 0 <= c.done && c.done < e.Offset { // a power failure can bring it back
 			c.remember(c.done)
 		}
-		c.done = e.Offset
+		c.done, c.highest = e.Offset, max(c.highest, e.Offset)
 	})
 }

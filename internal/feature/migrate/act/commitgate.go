@@ -1,0 +1,86 @@
+package act
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
+	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
+)
+
+// commitGate holds commits back until every mirror has reached the end that its source had when they
+// were read. Otherwise the loss of the source could keep an application's input offset and lose its
+// output. The ends include open transactions, whose offsets can be committed before their last marker is written.
+type commitGate struct {
+	// held are the commits that wait for mark, which is nil if there are none.
+	held commits
+	mark *observe.Mark
+	// passed are the latest commits that may be copied.
+	passed commits
+}
+
+// commits are the offsets that were read from the source at once.
+type commits struct {
+	offsets map[observe.GroupPartition]kadm.Offset
+	// asOf is the time of the last read that has missed no group, up to this one.
+	asOf time.Time
+}
+
+// admit takes the commits that were just read, unless earlier ones still wait. Those are not
+// replaced, because the mirrors of a busy source would never reach the latest mark.
+func (c *commitGate) admit(ctx context.Context, observer *observe.Observer, s *observe.Snapshot) (err error) {
+	if c.mark != nil && assess.Outdated(s, c.mark) {
+		c.mark = nil
+	}
+	if c.pass(s); c.mark != nil {
+		return nil
+	}
+	c.held = commits{map[observe.GroupPartition]kadm.Offset{}, c.passed.asOf}
+	if s.AllGroupsKnown() {
+		c.held.asOf = s.Listing.Since
+	}
+	for _, g := range s.Groups {
+		for _, o := range g.Offsets {
+			c.held.offsets[observe.GroupPartition{Group: g.Name, Partition: o.Partition}] = o.Source
+		}
+	}
+	if maps.Equal(c.held.offsets, c.passed.offsets) {
+		c.passed.asOf = c.held.asOf
+		return nil
+	}
+	if c.mark, err = observer.Mark(ctx, s); err == nil {
+		c.pass(s)
+	}
+	return err
+}
+
+// pass lets the held commits pass if they wait for nothing.
+func (c *commitGate) pass(s *observe.Snapshot) {
+	if c.mark != nil && len(assess.Holders(s, c.mark)) == 0 {
+		c.passed, c.mark = c.held, nil
+	}
+}
+
+// due returns the offsets of a group that have passed, and that the target lacks. None is beyond
+// the source's present offset, which is lower if the group was reset since, or its topic recreated.
+func (c *commitGate) due(s *observe.Snapshot, g *observe.Group) (due []observe.Offset) {
+	for i, o := range g.Offsets {
+		passed, ok := c.passed.offsets[observe.GroupPartition{Group: g.Name, Partition: o.Partition}]
+		if passed.At > o.Source.At {
+			passed = o.Source
+		}
+		if !ok || o.Target.At == passed.At {
+			g.Offsets[i].AsOf = c.passed.asOf
+		}
+		if p := s.Partition(o.Partition); !ok || p.Copy() == nil || !p.Target.Present() || o.Promoted || passed.At > p.Copy().End || p.Fault.Presence != observe.Absent {
+			continue
+		}
+		if o.Source, o.Translated, o.AsOf = passed, passed.At, c.passed.asOf; !o.Copied() {
+			due = append(due, o)
+		}
+	}
+	return due
+}

@@ -1,0 +1,189 @@
+package act
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
+	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+)
+
+// groupSync commits the source's offsets on the target.
+//
+// Each commit is announced in the state topic. An offset on the target that was never announced
+// is thus the group's own, and from then on the group is left alone.
+type groupSync struct {
+	pair     *pair.Pair
+	target   *cluster.Cluster // which gives up on a failing group
+	observer *observe.Observer
+	findings *assess.Findings
+	// ahead holds source offsets that the copy had not reached. A consumer at the end of a live
+	// topic is always ahead, so it gets such an earlier offset once that is reached.
+	ahead map[observe.GroupPartition]aheadOffset
+	// readAt is the time of the last read that has missed no group.
+	readAt time.Time
+	// gate takes the place of those for mirrors.
+	gate commitGate
+}
+
+// aheadOffset is a source offset that was read at a time.
+type aheadOffset struct {
+	kadm.Offset
+	readAt time.Time
+}
+
+// sync adds the groups to a snapshot, commits what is due, and notes that in the snapshot.
+func (y *groupSync) sync(ctx context.Context, s *observe.Snapshot) (err error) {
+	if err := y.observer.Groups(ctx, s); err != nil {
+		return err
+	}
+	if s.Same {
+		if err := y.gate.admit(ctx, y.observer, s); err != nil {
+			return err
+		}
+	}
+	var (
+		announced, done []state.Entry
+		groups          = slices.DeleteFunc(slices.Clone(s.Groups), func(g *observe.Group) bool { return !g.Known() || g.Active() })
+		due             = map[*observe.Group][]observe.Offset{}
+		ahead           = map[observe.GroupPartition]aheadOffset{}
+	)
+	for _, g := range groups {
+		if s.Same {
+			due[g] = y.gate.due(s, g)
+		} else if due[g], err = y.due(ctx, g, ahead); err != nil {
+			return err
+		}
+		announced = append(announced, commitEntries(g, due[g], false)...)
+	}
+	if y.ahead = ahead; s.AllGroupsKnown() {
+		y.readAt = s.Listing.Since
+	}
+	if err := y.pair.Log.Append(ctx, announced...); err != nil {
+		return err
+	}
+	for _, g := range groups {
+		switch err := y.commit(ctx, s, g, due[g]); {
+		case err == nil:
+			noteCommitted(g, due[g])
+			done = append(done, commitEntries(g, due[g], true)...)
+		case cluster.Fatal(ctx, err):
+			return err
+		case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.NonEmptyGroup):
+			g.OnTarget = true
+		case cluster.Temporary(err):
+			y.observer.GroupFailed(g, fmt.Errorf("its offsets cannot be committed: %w", err))
+		default:
+			y.findings.Update("commit", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: fmt.Sprintf("its offsets cannot be committed: %v", err)})
+		}
+	}
+	return y.pair.Log.Append(ctx, done...)
+}
+
+// noteCommitted updates a group's offsets on the target.
+func noteCommitted(g *observe.Group, committed []observe.Offset) {
+	for i := range g.Offsets { // both are in the same order
+		if o := &g.Offsets[i]; len(committed) > 0 && committed[0].Partition == o.Partition {
+			o.Target.At, o.Target.Metadata, o.AsOf = committed[0].Translated, committed[0].Source.Metadata, committed[0].AsOf
+			o.Given, o.Regressed, committed = true, false, committed[1:]
+		}
+	}
+	if g.Share != nil {
+		g.Share.Missing = nil
+	}
+}
+
+// due returns the offsets of a group that must be committed, and notes those that are ahead.
+func (y *groupSync) due(ctx context.Context, g *observe.Group, ahead map[observe.GroupPartition]aheadOffset) (due []observe.Offset, err error) {
+	for i, o := range g.Offsets {
+		if key := (observe.GroupPartition{Group: g.Name, Partition: o.Partition}); o.Translated < 0 {
+			earlier, noted := y.ahead[key]
+			if !noted { // the last sync has left it up to date
+				g.Offsets[i].AsOf = y.readAt
+			}
+			if ahead[key] = (aheadOffset{o.Source, g.Since}); !noted || earlier.At > o.Source.At || !o.Begun {
+				continue
+			}
+			translated, reached, err := y.pair.Log.Translate(ctx, o.Partition, earlier.At)
+			if err != nil {
+				return nil, err
+			}
+			if !reached {
+				ahead[key] = earlier
+				continue
+			}
+			if o.Source, o.Translated, o.AsOf = earlier.Offset, translated, earlier.readAt; o.Copied() {
+				g.Offsets[i].AsOf = o.AsOf
+			}
+		}
+		if !o.Copied() {
+			due = append(due, o)
+		}
+	}
+	return due, nil
+}
+
+func commitEntries(g *observe.Group, offsets []observe.Offset, done bool) (entries []state.Entry) {
+	for _, o := range offsets {
+		entries = append(entries, &state.Commit{Partition: o.Partition, Group: g.Name, Offset: o.Translated, Done: done})
+	}
+	return entries
+}
+
+// commit commits as an admin tool does, which the target refuses while the group has members.
+func (y *groupSync) commit(ctx context.Context, s *observe.Snapshot, g *observe.Group, due []observe.Offset) error {
+	if len(due) == 0 && g.Share == nil {
+		return nil
+	}
+	offsets, mirrors := kadm.Offsets{}, map[string]cluster.Mirror{}
+	for _, o := range due {
+		t := s.Topic(o.Partition.Topic)
+		mirrors[t.Name] = cluster.Mirror{ID: t.Target.Value.ID, Source: t.Mirror}
+		// The source's leader epoch means nothing on the target.
+		offsets.Add(kadm.Offset{Topic: o.Partition.Topic, Partition: o.Partition.Index, At: o.Translated, LeaderEpoch: -1, Metadata: o.Source.Metadata})
+	}
+	return y.target.Retry(ctx, func() error {
+		if g.Share != nil {
+			return copyShareGroup(ctx, y.target, g, offsets, mirrors)
+		}
+		if s.Same {
+			return y.target.CommitToMirrors(ctx, g.Name, offsets, mirrors)
+		}
+		committed, err := y.target.Admin.CommitOffsets(ctx, g.Name, offsets)
+		return cmp.Or(err, committed.Error())
+	})
+}
+
+// copyShareGroup sets a share group's configs and start offsets. The target refuses the offsets while it has members.
+func copyShareGroup(ctx context.Context, target *cluster.Cluster, g *observe.Group, offsets kadm.Offsets, mirrors map[string]cluster.Mirror) error {
+	if len(g.Share.Missing) > 0 {
+		resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: g.Name}
+		for name, value := range g.Share.Missing.Pointers() {
+			resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value})
+		}
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		req.Resources = append(req.Resources, resource)
+		resp, err := req.RequestWith(ctx, target.Client)
+		if err == nil && len(resp.Resources) > 0 {
+			err = cluster.Refusal(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+		}
+		if err != nil {
+			return cluster.Needing(err, "ALTER_CONFIGS on the group")
+		}
+	}
+	if len(offsets) == 0 {
+		return nil
+	}
+	return target.SetStartOffsets(ctx, g.Name, offsets, mirrors)
+}

@@ -1,0 +1,330 @@
+// Package act copies records and commits, and keeps the target's topics, ACLs and quotas up to date.
+//
+// With the same offsets, the target's topics are mirrors, and batches are imported as they are. The
+// target refuses an import that does not begin at its log end offset, so that is all the progress.
+//
+// With translated offsets, each batch is copied in three steps: announce it in the state topic, send
+// it, and store the offset that the target gave it. Package state has the invariants that make this
+// exact across kills, late writes and concurrent runs. Whenever the outcome of a send is in doubt,
+// observe.ReadTail compares the end of the target's log with the announced batches.
+//
+// These invariants hold:
+//
+//  1. Each partition progresses by itself. A run retries one partition or group only briefly, and
+//     returns to it in the next round. It waits only for a whole side, for the state topic, and for
+//     changes of topics, ACLs and quotas.
+//  2. A fetch carries the leader epoch in which its partition was last checked for truncation, so
+//     no record is copied on top of records that the source has lost. A start, a new epoch and a
+//     failed fetch each need a new check.
+//  3. A mirror gets a commit only once all mirrors have what the source held when it was read. A
+//     topic that is failing or unknown therefore holds back all commits.
+//  4. A copy passes compacted offsets only if they cannot have held a tombstone that it has missed,
+//     or after it has stored that its keys must be compared.
+//  5. A run judges nothing. It adds what it knows to a snapshot, and publishes the verdict on that.
+package act
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"os"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/feature/migrate/monitor"
+	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
+	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/feature/migrate/provision"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+// Options apply to a run.
+type Options struct {
+	// Follow keeps the run going until its context ends.
+	Follow bool
+	// Finishing says that the run is that of finish.
+	Finishing bool
+	// Rate limits the bytes per second; with translated offsets, before compression. Zero is no limit.
+	Rate int64
+	// Interval is the time between checks for new topics, partitions and committed offsets (default 2s).
+	Interval time.Duration
+	// Progress, unless nil, is kept up to date.
+	Progress *monitor.Progress
+	// Found, unless nil, gets each finding when it is made.
+	Found func(assess.Finding)
+}
+
+const (
+	// workers is the number of partitions that can be fetched and produced at the same moment.
+	workers = 4
+	// objectRetries is how long a run retries one partition or group before it turns to the others.
+	objectRetries = 50 * time.Millisecond
+)
+
+// Run alternates between copying records with all workers, and everything else with none. So the
+// state is shared only in the way that state.Log allows.
+type Run struct {
+	Options
+	Observer *observe.Observer
+	Target   provision.Target
+	Profile  *provision.Profile
+	// Findings are about the run's own actions. Each review drops the errors that have gone.
+	Findings assess.Findings
+	// Wait, unless nil, says how long topics must have been quiet before they can be finished.
+	Wait *assess.Wait
+	// Snapshot and Verdict are those of the last review.
+	Snapshot *observe.Snapshot
+	Verdict  *assess.Verdict
+
+	pair     *pair.Pair
+	scope    pair.Scope
+	began    time.Time
+	preparer *preparer
+	groups   *groupSync
+	keys     keyComparer
+	workers  []*worker
+
+	jobs    []*job         // of the last review
+	missing cluster.Outage // of topics that the target does not show yet
+	// caughtUp says that the run has at some time copied all that it can of what the source held when CatchUp began.
+	caughtUp                 bool
+	acls, quotas             int // that the run has added or changed
+	aclsCopied, quotasCopied bool
+	settingsAt               time.Time // when ACLs and quotas were last compared
+}
+
+// New returns a run that has not started.
+func New(p *pair.Pair, o Options) *Run {
+	if o.Progress == nil {
+		o.Progress = &monitor.Progress{}
+	}
+	if o.Interval <= 0 {
+		o.Interval = 2 * time.Second
+	}
+	r := &Run{Options: o, Observer: observe.New(p, objectRetries), Target: provision.Target{Pair: p}, pair: p, began: time.Now()}
+	if r.Findings.Added = o.Found; !o.Finishing {
+		r.Observer.ConfigsEvery = settingsEvery * o.Interval
+	}
+	return r
+}
+
+// Start takes over from any other run. The selection is stored as the default of later commands.
+func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Selection) error {
+	source, target, err := r.pair.Open(ctx)
+	if err != nil {
+		return err
+	}
+	if r.Profile, err = r.Target.Profile(ctx, target, &r.Findings); err != nil {
+		return err
+	}
+	if err := r.addWorkers(ctx); err != nil {
+		return err
+	}
+	if err := r.Target.CreateState(ctx); err != nil {
+		return err
+	}
+	producer, err := r.pair.Target.NewProducer(ctx)
+	if err != nil {
+		return err
+	}
+	r.scope, r.preparer = scope, &preparer{
+		pair: r.pair, observer: r.Observer, target: r.Target, profile: r.Profile, findings: &r.Findings, producer: producer,
+		configured: map[string]cluster.Configs{}, created: map[string]bool{}, failed: map[string]bool{}, jobs: map[*state.Partition]*job{},
+	}
+	r.groups = &groupSync{pair: r.pair, target: r.pair.Target.Within(objectRetries), observer: r.Observer, findings: &r.Findings}
+	for _, w := range r.workers {
+		w.log = r.pair.Log
+	}
+	claim := state.Claim{Source: source.ID, Selection: selection, Finishing: r.Finishing, Same: r.workers[0].same}
+	claim.Host, _ = os.Hostname()
+	return r.pair.Log.Claim(ctx, claim)
+}
+
+func (r *Run) addWorkers(ctx context.Context) error {
+	batchBytes, err := r.Target.BatchLimit(ctx, MaxBatchBytes, &r.Findings)
+	if err != nil {
+		return err
+	}
+	batcher := newBatcher(batchBytes, r.Profile.RequestLimit, r.Rate)
+	var limiter *rate.Limiter
+	if r.Rate > 0 {
+		limiter = rate.NewLimiter(rate.Limit(r.Rate), batcher.roundBytes)
+	}
+	for range workers {
+		source, target, err := r.clients()
+		if err != nil {
+			return err
+		}
+		r.workers = append(r.workers, &worker{
+			source: source, target: target, brief: observe.Comparer{Source: source.Within(objectRetries), Target: target.Within(objectRetries)},
+			batcher: batcher, limiter: limiter, progress: r.Progress, follow: r.Follow, same: r.pair.Same(),
+		})
+	}
+	source, target, err := r.clients()
+	if err == nil {
+		r.keys.Comparer = observe.Comparer{Source: source.Within(keyRetries), Target: target.Within(keyRetries)}
+	}
+	return err
+}
+
+// clients returns clients of both sides for another goroutine.
+func (r *Run) clients() (source, target *cluster.Cluster, err error) {
+	if source, err = r.pair.Clone(r.pair.Source); err == nil {
+		target, err = r.pair.Clone(r.pair.Target)
+	}
+	return source, target, err
+}
+
+// CatchUp copies until it has reached what the source held at the last review, or else at the first,
+// as far as that is possible. With Follow, it goes on until ctx ends.
+func (r *Run) CatchUp(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer r.keys.wait()
+	defer cancel()
+	for _, j := range r.jobs {
+		j.end = r.Snapshot.Partition(j.source.Partition).Source.Value.End
+	}
+	for r.caughtUp = false; ; {
+		began := time.Now()
+		if err := r.Review(ctx, nil); err != nil || r.caughtUp && !r.Follow {
+			return err
+		}
+		for _, j := range r.jobs {
+			if r.Follow && r.pair.Same() && j.state.Stopped == "" { // nobody restarts a replica when the cause has gone
+				j.stopped = nil
+			}
+		}
+		// Spend most of the time on records, however many topics and groups there are.
+		if err := r.copyRecords(ctx, time.Now().Add(max(r.Interval, min(5*time.Since(began), settingsEvery*r.Interval)))); err != nil {
+			return err
+		}
+	}
+}
+
+// Review does everything but copy records, and publishes the verdict. With an earlier snapshot, that
+// shows the clients that have used the source since.
+func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
+	var s *observe.Snapshot
+	if err := r.Findings.Recheck(func() (err error) {
+		if s, r.jobs, err = r.preparer.prepare(ctx, r.scope); err != nil {
+			return err
+		}
+		return r.refresh(ctx, s)
+	}); err != nil {
+		return err
+	}
+	v := r.assess(s, earlier)
+	for _, f := range v.News(r.Verdict) {
+		if r.Found != nil {
+			r.Found(f)
+		}
+	}
+	r.Snapshot, r.Verdict = s, v
+	r.Progress.Verdict.Store(v)
+	return r.store(ctx, s, v)
+}
+
+func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
+	patience := cmp.Or(r.pair.Options.Timeout, math.MaxInt64)
+	if r.Follow {
+		patience = assess.MaxLag
+	}
+	return assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Previous: r.Verdict, Options: r.pair.Options, Run: &assess.Run{
+		Following: r.Follow, Finishing: r.Finishing, Findings: r.Findings.Sorted(), Patience: patience, Gate: r.groups.gate.mark, Wait: r.Wait,
+	}})
+}
+
+// refresh copies what is not records, and finds each error that still exists.
+func (r *Run) refresh(ctx context.Context, s *observe.Snapshot) error {
+	settingsDue := r.settingsDue()
+	if settingsDue {
+		r.aclsCopied, r.quotasCopied = false, false
+	}
+	if err := r.compareKeys(ctx, r.jobs); err != nil {
+		return err
+	}
+	r.reportJobs(s)
+	r.raiseEpochs(ctx, s) // before the commits that tell a group to switch
+	if err := r.groups.sync(ctx, s); err != nil {
+		return err
+	}
+	if s.Same {
+		if err := r.maintainMirrors(ctx, s); err != nil {
+			return err
+		}
+	}
+	if r.Finishing {
+		if err := r.Observer.Usage(ctx, s); err != nil {
+			return err
+		}
+	}
+	waiting, err := r.waiting(s)
+	if err != nil {
+		return err
+	}
+	copying := slices.ContainsFunc(r.jobs, func(j *job) bool { return !j.done() })
+	caughtUp := r.caughtUp || !copying && !waiting
+	if err = r.copyAccess(ctx, s, caughtUp); err == nil && s.Same && (settingsDue || caughtUp != r.caughtUp) {
+		r.settingsAt, err = time.Now(), r.storeSource(ctx, s)
+	}
+	if r.caughtUp = caughtUp; err != nil || !waiting || copying || r.Follow {
+		return err
+	}
+	return backoff.Sleep(ctx, idlePause)
+}
+
+// waiting reports whether the run has yet to catch up for another reason than records that it can copy now.
+func (r *Run) waiting(s *observe.Snapshot) (bool, error) {
+	if r.preparer.waiting(s) {
+		return true, r.pair.Target.Tolerate(&r.missing, cluster.ErrNoTopic)
+	}
+	r.missing = cluster.Outage{}
+	return !r.caughtUp && (r.assess(s, nil).Waiting() || slices.ContainsFunc(r.jobs, func(j *job) bool {
+		return j.stopped == nil && j.state.Next < j.end && !j.heldUp(s.Began) || !r.Follow && j.keysDue(false)
+	})), nil
+}
+
+// reportJobs adds what the jobs know to the snapshot, and corrects the estimate of what remains.
+func (r *Run) reportJobs(s *observe.Snapshot) {
+	var remaining int64
+	for _, j := range r.jobs {
+		p, end := s.Partition(j.source.Partition), j.goal
+		if r.Follow {
+			end = p.Source.Value.Stable
+		}
+		p.Fault, p.HeldUp = j.fault(s.Began), j.stopped == nil && j.heldUp(s.Began) && (r.Follow || j.state.Next < j.end)
+		if j.stopped == nil {
+			remaining += max(0, end-j.state.Next)
+		}
+	}
+	r.Progress.Remaining.Store(remaining)
+}
+
+func (r *Run) copyRecords(ctx context.Context, deadline time.Time) error {
+	// Partitions with a backlog are dealt out first, so that the workers get equal shares of them.
+	var shares [workers][]*job
+	dealt := 0
+	for _, behind := range []bool{true, false} {
+		for _, j := range r.jobs {
+			if j.stopped == nil && behind == (j.state.Next < r.Snapshot.Partition(j.source.Partition).Source.Value.Stable) {
+				shares[dealt%workers] = append(shares[dealt%workers], j)
+				dealt++
+			}
+		}
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	for i, w := range r.workers {
+		slices.SortFunc(shares[i], func(a, b *job) int { return a.source.Compare(b.source.Partition) })
+		group.Go(func() error { return w.copy(ctx, shares[i], deadline) })
+	}
+	if r.Follow { // even without jobs
+		group.Go(func() error { return backoff.Sleep(ctx, time.Until(deadline)) })
+	}
+	return group.Wait()
+}

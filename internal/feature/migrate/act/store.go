@@ -1,0 +1,123 @@
+package act
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+)
+
+// This file stores what status and promote cannot find out by themselves.
+
+// store stores the parts of a verdict that have changed, or whose times are out of date.
+func (r *Run) store(ctx context.Context, s *observe.Snapshot, v *assess.Verdict) error {
+	entries, leftAlone := r.problemEntries(s, v), leftAloneIn(s)
+	for i, t := range s.Topics {
+		if !s.Same || t.State == nil || t.Promoted() || !assess.Copyable(t) {
+			continue
+		}
+		if complete := v.Topics[i].Complete; complete.Sub(time.UnixMilli(t.State.Complete)) >= 2*r.Interval {
+			for index, end := range v.Topics[i].Ends {
+				if p := t.Partitions[index]; p.Copy() != nil && p.Copy().Reached != end {
+					entries = append(entries, &state.Reached{Partition: p.Name, End: end})
+				}
+			}
+			entries = append(entries, &state.Complete{Topic: t.Name, Time: complete.UnixMilli()})
+		}
+		stored := t.State.Groups
+		now := state.Groups{Topic: t.Name, Time: max(stored.Time, v.Commits.UnixMilli()), LeftAlone: leftAlone[t.Name]}
+		if now.Time-stored.Time >= 2*r.Interval.Milliseconds() || !slices.Equal(now.LeftAlone, stored.LeftAlone) {
+			entries = append(entries, &now)
+		}
+	}
+	return r.pair.Log.Append(ctx, entries...)
+}
+
+// leftAloneIn returns the groups that are active on the target, by topic. One that is unknown stays as it was.
+func leftAloneIn(s *observe.Snapshot) map[string][]string {
+	groups := map[string][]string{}
+	for _, g := range slices.DeleteFunc(slices.Clone(s.Groups), func(g *observe.Group) bool { return g.Known() && !g.Active() }) {
+		for _, t := range s.Topics {
+			if g.Known() && g.Reads(t.Name) || !g.Known() && t.State != nil && slices.Contains(t.State.Groups.LeftAlone, g.Name) {
+				groups[t.Name] = append(groups[t.Name], g.Name)
+			}
+		}
+	}
+	return groups
+}
+
+// problemEntries returns the run's errors and unknown facts, and withdraws those in its scope that have gone.
+// It leaves out the problems that anyone can observe, so that they end with their cause.
+func (r *Run) problemEntries(s *observe.Snapshot, v *assess.Verdict) (entries []state.Entry) {
+	stored, current := s.State.Problems, map[string]state.Problem{}
+	for subject := range stored {
+		if r.covers(subject) {
+			current[subject] = state.Problem{Subject: subject}
+		}
+	}
+	if r.Finishing && !r.pair.Options.SkipQuotas { // until finish has got that far
+		current[assess.QuotaSubject] = state.Problem{Subject: assess.QuotaSubject, Message: "finish has not set them; run it again", Temporary: true}
+	}
+	for _, p := range v.Problems {
+		if p.Kind == assess.Stopped || p.Kind == assess.Unknown && (p.Severity == assess.Error || p.Severity != "" && p.Temporary) {
+			current[p.Subject] = state.Problem{Subject: p.Subject, Message: p.Message, Temporary: p.Temporary}
+		}
+	}
+	for _, f := range r.Findings.Sorted() { // the order keeps the choice among several errors stable
+		if f.Severity == assess.Error {
+			current[f.Subject] = state.Problem{Subject: f.Subject, Message: f.Message}
+		}
+	}
+	for subject, p := range current {
+		if p != stored[subject] {
+			entries = append(entries, &p)
+		}
+	}
+	return entries
+}
+
+// covers reports whether the subject of a finding is within the run's scope.
+func (r *Run) covers(subject string) bool {
+	if group, ok := strings.CutPrefix(subject, observe.GroupPrefix); ok {
+		return r.scope.Group(group)
+	}
+	topic, _, _ := strings.Cut(subject, "/")
+	return slices.Contains([]string{assess.ACLSubject, assess.QuotaSubject, assess.GroupsSubject, assess.TopicsSubject}, subject) || r.scope.Topic(cluster.Topic{Name: topic})
+}
+
+// storeSource stores what promote must know of the source. It keeps what is unknown now.
+func (r *Run) storeSource(ctx context.Context, s *observe.Snapshot) error {
+	quotas, err := r.Observer.Quotas(ctx)
+	if err != nil {
+		return err
+	}
+	acls, err := r.Observer.ACLs(ctx, r.scope)
+	if err != nil {
+		return err
+	}
+	now := s.State.Source
+	if quotas.Known() {
+		now.Quotas = state.QuotasOf(quotas.Value.Missing)
+	}
+	if acls.Known() {
+		now.DeletedACLs = acls.Value.ExtraNames()
+	}
+	now.DeletedTopics = nil
+	for _, name := range slices.Sorted(maps.Keys(s.State.Topics)) {
+		current, exists := s.Source.Topics[name]
+		if exists && current.ID != s.State.Topics[name].Source || slices.Contains(s.Vanished, name) || !exists && slices.Contains(s.State.Source.DeletedTopics, name) {
+			now.DeletedTopics = append(now.DeletedTopics, name)
+		}
+	}
+	if reflect.DeepEqual(now, s.State.Source) {
+		return nil
+	}
+	return r.pair.Log.Append(ctx, &now)
+}

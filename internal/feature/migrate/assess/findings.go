@@ -1,0 +1,102 @@
+package assess
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Severity says whether a finding keeps something from being copied.
+type Severity string
+
+// The severities.
+const (
+	Warning Severity = "warning"
+	Error   Severity = "error"
+)
+
+// Finding is something that does not fit, or behaves differently on the target.
+type Finding struct {
+	Severity Severity `json:"severity"`
+	// Subject is a topic, a partition, a group or a kind of object.
+	Subject string `json:"subject"`
+	Message string `json:"message"`
+}
+
+// Findings is a set of findings. The zero value is empty.
+type Findings struct {
+	set map[findingKey]Finding
+	// unconfirmed are the errors that have not recurred since the last call of Recheck.
+	unconfirmed map[findingKey]Finding
+	// Added, unless nil, is called for each new finding.
+	Added func(Finding)
+}
+
+type findingKey struct {
+	severity      Severity
+	subject, kind string
+}
+
+// Add adds a finding with a formatted message.
+func (f *Findings) Add(severity Severity, subject, format string, args ...any) {
+	f.Put(Finding{severity, subject, fmt.Sprintf(format, args...)})
+}
+
+// Put adds findings.
+func (f *Findings) Put(findings ...Finding) {
+	for _, finding := range findings {
+		f.Update(finding.Message, finding)
+	}
+}
+
+// Update replaces the subject's finding of a kind. It is for messages that change while a run goes on.
+func (f *Findings) Update(kind string, finding Finding) {
+	if f.set == nil {
+		f.set = map[findingKey]Finding{}
+	}
+	key := findingKey{finding.Severity, finding.Subject, kind}
+	_, known := f.set[key]
+	delete(f.unconfirmed, key)
+	if f.set[key] = finding; !known && f.Added != nil {
+		f.Added(finding)
+	}
+}
+
+// Recheck calls check, and then drops the errors that it has not found again, unless it fails.
+func (f *Findings) Recheck(check func() error) error {
+	f.unconfirmed = maps.Clone(f.set)
+	if err := check(); err != nil {
+		return err
+	}
+	for key := range f.unconfirmed {
+		if key.severity == Error {
+			delete(f.set, key)
+		}
+	}
+	return nil
+}
+
+// Failed reports whether a subject has an error that is not left over from before Recheck.
+func (f *Findings) Failed(subject string) bool {
+	for key := range f.set {
+		if _, old := f.unconfirmed[key]; key.severity == Error && key.subject == subject && !old {
+			return true
+		}
+	}
+	return false
+}
+
+// HasErrors reports whether any finding is an error.
+func HasErrors(all []Finding) bool {
+	return slices.ContainsFunc(all, func(f Finding) bool { return f.Severity == Error })
+}
+
+// Sorted returns the errors first.
+func (f *Findings) Sorted() []Finding {
+	all := slices.AppendSeq([]Finding{}, maps.Values(f.set))
+	slices.SortFunc(all, func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Message, b.Message))
+	})
+	return all
+}

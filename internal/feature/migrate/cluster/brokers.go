@@ -1,0 +1,89 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// brokers remembers which brokers let requests time out. Each further request to such a broker would
+// delay the partitions of all others, so it fails at once until a probe gets a response.
+type brokers struct {
+	mu      sync.Mutex
+	known   []int32
+	silent  map[int32]error
+	probing map[int32]bool
+}
+
+// slowFailure is the duration from which a failed request counts as timed out.
+const slowFailure = 2 * time.Second
+
+func newBrokers() *brokers { return &brokers{silent: map[int32]error{}, probing: map[int32]bool{}} }
+
+func (b *brokers) setKnown(ids []int32) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.known = ids
+}
+
+// note stores the outcome of a request.
+func (b *brokers) note(id int32, sent time.Time, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.probing, id)
+	if delete(b.silent, id); Temporary(err) && time.Since(sent) >= slowFailure && len(b.known) > 1 {
+		b.silent[id] = err
+	}
+}
+
+// silence returns the error of a silent broker, and whether the caller must probe it.
+func (b *brokers) silence(id int32) (probe bool, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if probe = b.silent[id] != nil && !b.probing[id]; probe {
+		b.probing[id] = true
+	}
+	return probe, b.silent[id]
+}
+
+// AnyBroker returns the receiver of a request that every broker can serve. It avoids silent ones.
+func (c *Cluster) AnyBroker() kmsg.Requestor {
+	b := c.brokers
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	silent := func(id int32) bool { return b.silent[id] != nil }
+	if others := slices.DeleteFunc(slices.Clone(b.known), silent); 0 < len(others) && len(others) < len(b.known) {
+		b.known = append(slices.Clone(b.known[1:]), b.known[0]) // the next request tries another
+		return c.broker(others[0])
+	}
+	return c.Client
+}
+
+// broker sends requests to one broker.
+type broker struct {
+	cluster *Cluster
+	id      int32
+}
+
+func (c *Cluster) broker(id int32) broker { return broker{c, id} }
+
+func (b broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	probe, err := b.cluster.brokers.silence(b.id)
+	if probe { // it ends with the client
+		go func() { _, _ = b.send(b.cluster.Client.Context(), kmsg.NewPtrApiVersionsRequest()) }()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return b.send(ctx, req)
+}
+
+func (b broker) send(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	sent := time.Now()
+	resp, err := b.cluster.Client.Broker(int(b.id)).Request(ctx, req)
+	b.cluster.brokers.note(b.id, sent, err)
+	return resp, err
+}

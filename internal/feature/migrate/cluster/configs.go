@@ -1,0 +1,115 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Configs are the values of configs, by name.
+type Configs map[string]string
+
+// Pointers returns the configs as kadm takes them.
+func (c Configs) Pointers() map[string]*string {
+	pointers := make(map[string]*string, len(c))
+	for name, value := range c {
+		pointers[name] = &value
+	}
+	return pointers
+}
+
+// Int returns the value of a numeric config, or -1 if there is none.
+func (c Configs) Int(name string) int64 {
+	n, err := strconv.ParseInt(c[name], 10, 64)
+	if err != nil {
+		return -1
+	}
+	return n
+}
+
+// Compacts reports whether a topic's cleanup.policy includes compaction.
+func (c Configs) Compacts() bool { return strings.Contains(c["cleanup.policy"], "compact") }
+
+// Deletes reports whether a topic's cleanup.policy includes retention.
+func (c Configs) Deletes() bool { return strings.Contains(c["cleanup.policy"], "delete") }
+
+// Retention returns a topic's retention.ms or retention.bytes, or -1 if that does not apply.
+func (c Configs) Retention(name string) int64 {
+	if !c.Deletes() {
+		return -1
+	}
+	return c.Int(name)
+}
+
+// Description is the configs of a topic or group, or why they cannot be read.
+type Description struct {
+	// Configs are the effective values. Overrides are those that are set on the object itself.
+	Configs, Overrides Configs
+	Err                error
+}
+
+// NamesPerRequest bounds the size of responses about topics or groups.
+const NamesPerRequest = 200
+
+// Describe returns the named configs of many topics or groups, or all their configs. It retries
+// requests that fail as a whole.
+func (c *Cluster) Describe(ctx context.Context, kind kmsg.ConfigResourceType, names []string, configs ...string) (map[string]Description, error) {
+	all := map[string]Description{}
+	for chunk := range slices.Chunk(names, NamesPerRequest) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range chunk {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name, ConfigNames: configs})
+		}
+		var resp *kmsg.DescribeConfigsResponse
+		err := c.Retry(ctx, func() (err error) {
+			resp, err = req.RequestWith(ctx, c.AnyBroker())
+			return err
+		})
+		if Fatal(ctx, err) {
+			return nil, err
+		}
+		if err == nil {
+			for _, r := range resp.Resources {
+				all[r.ResourceName] = c.description(r)
+			}
+			err = c.named(errOmitted)
+		}
+		for _, name := range chunk {
+			if _, described := all[name]; !described {
+				all[name] = Description{Err: err}
+			}
+		}
+	}
+	return all, nil
+}
+
+func (c *Cluster) description(r kmsg.DescribeConfigsResponseResource) Description {
+	if err := Refusal(r.ErrorCode, r.ErrorMessage); err != nil {
+		return Description{Err: c.named(Needing(err, "DESCRIBE_CONFIGS"))}
+	}
+	d := Description{Configs: Configs{}, Overrides: Configs{}}
+	for _, config := range r.Configs {
+		if config.Value == nil {
+			continue
+		}
+		if d.Configs[config.Name] = *config.Value; config.Source == kmsg.ConfigSourceDynamicTopicConfig || config.Source == kmsg.ConfigSourceGroupConfig {
+			d.Overrides[config.Name] = *config.Value
+		}
+	}
+	return d
+}
+
+// DescribeTopic returns one topic's configs. It retries.
+func (c *Cluster) DescribeTopic(ctx context.Context, name string) (d Description, err error) {
+	err = c.RetryTopic(ctx, name, func() error {
+		all, err := c.Describe(ctx, kmsg.ConfigResourceTypeTopic, []string{name})
+		if d = all[name]; err != nil {
+			return err
+		}
+		return d.Err
+	})
+	return d, err
+}

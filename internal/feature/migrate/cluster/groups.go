@@ -1,0 +1,121 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// ListGroups returns the groups that some brokers coordinate. With an error, it returns those of
+// the brokers that have responded. It retries.
+func (c *Cluster) ListGroups(ctx context.Context, m Metadata) (listed kadm.ListedGroups, err error) {
+	first := true
+	err = c.Retry(ctx, func() (failed error) {
+		if !first { // a broker may have left
+			now, err := c.metadata(ctx, []string{})
+			if err != nil {
+				return err
+			}
+			m = now
+		}
+		first, listed = false, kadm.ListedGroups{}
+		for _, id := range m.Brokers {
+			resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.broker(id))
+			if err == nil {
+				err = kerr.ErrorForCode(resp.ErrorCode)
+				for _, g := range resp.Groups {
+					listed[g.Group] = kadm.ListedGroup{Coordinator: id, Group: g.Group, ProtocolType: g.ProtocolType, State: g.GroupState, GroupType: g.GroupType}
+				}
+			}
+			if err != nil {
+				failed = fmt.Errorf("broker %d: %w", id, err)
+			}
+		}
+		return cmp.Or(failed, c.addStates(ctx, listed))
+	})
+	return listed, err
+}
+
+// addStates completes the list of a broker before Kafka 2.6. A group that may not be described keeps an empty state.
+func (c *Cluster) addStates(ctx context.Context, listed kadm.ListedGroups) error {
+	names := slices.DeleteFunc(listed.Groups(), func(name string) bool { return listed[name].State != "" })
+	for chunk := range slices.Chunk(names, NamesPerRequest) {
+		described, err := c.Admin.DescribeGroups(ctx, chunk...)
+		if err = cmp.Or(err, described.Error()); Temporary(err) {
+			return err
+		}
+		for name, d := range described {
+			g := listed[name]
+			g.State = d.State
+			listed[name] = g
+		}
+	}
+	return nil
+}
+
+// IsShare reports whether a group is a share group.
+func IsShare(g kadm.ListedGroup) bool {
+	return strings.EqualFold(g.GroupType, "share") || g.ProtocolType == "share"
+}
+
+// GroupOffsets are a group's offsets, or why they cannot be read.
+type GroupOffsets struct {
+	kadm.OffsetResponses
+	Err error
+}
+
+// FetchOffsets returns the committed offsets of groups, and the start offsets of those that are
+// listed as share groups. Only the latter can be negative. Its own error is [Fatal]. It retries.
+func (c *Cluster) FetchOffsets(ctx context.Context, names []string, listed kadm.ListedGroups) (map[string]GroupOffsets, error) {
+	all := make(map[string]GroupOffsets, len(names))
+	for chunk := range slices.Chunk(names, NamesPerRequest) {
+		left := slices.Clone(chunk)
+		if err := c.Retry(ctx, func() (again error) {
+			var fetched kadm.FetchOffsetsResponses
+			if consumers := slices.DeleteFunc(slices.Clone(left), func(name string) bool { return IsShare(listed[name]) }); len(consumers) > 0 {
+				fetched = c.Admin.FetchManyOffsets(ctx, consumers...)
+			}
+			left = slices.DeleteFunc(left, func(name string) bool {
+				got, responded := fetched[name]
+				switch {
+				case IsShare(listed[name]):
+					got.Fetched, got.Err = c.StartOffsets(ctx, name)
+				case !responded:
+					got.Err = errOmitted
+				default:
+					got.Fetched.DeleteFunc(func(o kadm.OffsetResponse) bool { return o.At < 0 && o.Err == nil })
+				}
+				err := cmp.Or(got.Err, got.Fetched.Error())
+				if err == nil || errors.Is(err, kerr.GroupIDNotFound) {
+					all[name] = GroupOffsets{OffsetResponses: got.Fetched}
+				} else if all[name] = (GroupOffsets{Err: c.named(Needing(err, "DESCRIBE on the group"))}); Temporary(err) {
+					again = err
+				}
+				return !Temporary(all[name].Err)
+			})
+			return again
+		}); Fatal(ctx, err) {
+			return nil, err
+		}
+	}
+	return all, ctx.Err()
+}
+
+// StartOffsets returns a share group's start offsets in the form of committed offsets.
+func (c *Cluster) StartOffsets(ctx context.Context, name string) (kadm.OffsetResponses, error) {
+	described, err := c.Admin.DescribeShareGroupOffsets(ctx, name)
+	offsets := kadm.OffsetResponses{}
+	for _, partitions := range described[name].Offsets {
+		for _, o := range partitions {
+			offsets.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset, LeaderEpoch: -1}, Err: o.Err})
+		}
+	}
+	return offsets, cmp.Or(err, described[name].Err)
+}

@@ -1,0 +1,157 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Bounds are a partition's log start offset, last stable offset and log end offset.
+type Bounds struct {
+	Start, Stable, End int64
+	// Epoch is the leader epoch in which the log had these bounds. It is -1 before Kafka 2.1.
+	Epoch int32
+}
+
+// Bounds returns the bounds of all partitions, or an error. It omits those whose topic is deleted, and retries.
+func (c *Cluster) Bounds(ctx context.Context, partitions []Partition) (map[Partition]Bounds, error) {
+	bounds, failed, err := c.EachBounds(ctx, partitions)
+	for _, p := range partitions {
+		if err == nil && failed[p] != nil && !errors.Is(failed[p], ErrNoTopic) {
+			err = fmt.Errorf("%s: %w", p, failed[p])
+		}
+	}
+	return bounds, err
+}
+
+// EachBounds returns either the bounds or an error for each partition. Its own error is [Fatal]. It retries.
+func (c *Cluster) EachBounds(ctx context.Context, partitions []Partition) (bounds map[Partition]Bounds, failed map[Partition]error, err error) {
+	bounds, failed = make(map[Partition]Bounds, len(partitions)), map[Partition]error{}
+	left := slices.Clone(partitions)
+	err = c.Retry(ctx, func() (again error) {
+		list := func(timestamp int64, isolation Isolation) []Listed {
+			lookups := make([]Lookup, len(left))
+			for i, p := range left {
+				lookups[i] = Lookup{p, timestamp}
+			}
+			return c.ListOffsets(ctx, lookups, isolation)
+		}
+		// The end comes before the stable offset, so that new records do not look like an open transaction.
+		starts, ends, stables := list(earliest, Uncommitted), list(latest, Uncommitted), list(latest, Committed)
+		var temporary []Partition
+		for i, p := range left {
+			err := cmp.Or(starts[i].Err, ends[i].Err, stables[i].Err)
+			if err == nil && ends[i].Epoch != stables[i].Epoch {
+				err = kerr.FencedLeaderEpoch
+			}
+			if delete(failed, p); err == nil {
+				bounds[p] = Bounds{starts[i].Offset, stables[i].Offset, max(stables[i].Offset, ends[i].Offset), ends[i].Epoch}
+			} else if failed[p] = c.named(err); Temporary(err) && !errors.Is(err, ErrNoTopic) {
+				temporary, again = append(temporary, p), fmt.Errorf("%s: %w", p, err)
+			}
+		}
+		left = temporary
+		return again
+	})
+	if Fatal(ctx, err) {
+		return nil, nil, err
+	}
+	return bounds, failed, ctx.Err()
+}
+
+// The special timestamps of a Lookup.
+const (
+	latest   = -1
+	earliest = -2
+	// MaxTimestamp finds the record with the largest timestamp. It finds nothing before Kafka 3.0.
+	MaxTimestamp = -3
+
+	maxTimestampSince = 7 // the version of ListOffsets
+)
+
+// Lookup asks for a partition's first record whose timestamp is at least the given one.
+type Lookup struct {
+	Partition
+	Timestamp int64
+}
+
+// Listed is the outcome of a Lookup. Offset is -1 if there is no such record.
+type Listed struct {
+	Offset, Timestamp int64
+	Epoch             int32
+	Err               error
+}
+
+// ListOffsets makes at most one lookup in each partition.
+func (c *Cluster) ListOffsets(ctx context.Context, lookups []Lookup, isolation Isolation) []Listed {
+	results, refs := make([]Listed, len(lookups)), make([]Ref, len(lookups))
+	for i, l := range lookups {
+		refs[i].Partition, results[i].Err = l.Partition, errOmitted
+	}
+	for leader, indexes := range c.route(ctx, refs, func(i int, err error) { results[i].Err = err }) {
+		req, at := kmsg.NewPtrListOffsetsRequest(), map[Partition]int{}
+		req.IsolationLevel = int8(isolation)
+		for _, i := range indexes {
+			l := lookups[i]
+			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != l.Topic {
+				req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: l.Topic})
+			}
+			p, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
+			p.Partition, p.Timestamp = l.Index, l.Timestamp
+			t.Partitions, at[l.Partition] = append(t.Partitions, p), i
+		}
+		resp, err := req.RequestWith(ctx, c.broker(leader))
+		if err != nil {
+			for _, i := range indexes {
+				results[i].Err = err
+			}
+			continue
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if i, ok := at[Partition{t.Topic, p.Partition}]; ok {
+					if lookups[i].Timestamp == MaxTimestamp && resp.Version < maxTimestampSince {
+						p.Offset = -1
+					}
+					results[i] = Listed{p.Offset, p.Timestamp, p.LeaderEpoch, kerr.ErrorForCode(p.ErrorCode)}
+				}
+			}
+		}
+	}
+	for i, r := range results {
+		if r.Err != nil {
+			delete(c.topics, refs[i].Topic)
+		}
+	}
+	return results
+}
+
+// EpochEnd returns the offset at which a partition's records of a leader epoch and of earlier ones
+// end, or -1 if the leader does not know that. It retries.
+func (c *Cluster) EpochEnd(ctx context.Context, ref Ref, epoch int32) (end int64, err error) {
+	req, p := kmsg.NewPtrOffsetForLeaderEpochRequest(), kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
+	p.Partition, p.LeaderEpoch = ref.Index, epoch
+	req.ReplicaID = -1
+	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: ref.Topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
+	err = c.Retry(ctx, func() (err error) {
+		delete(c.topics, ref.Topic) // the epoch has changed, so the leader may have too
+		for leader := range c.route(ctx, []Ref{ref}, func(_ int, failed error) { err = failed }) {
+			resp, err := req.RequestWith(ctx, c.broker(leader))
+			if err != nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+				return cmp.Or(err, errOmitted)
+			}
+			end = resp.Topics[0].Partitions[0].EndOffset
+			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		}
+		return err
+	})
+	if Unsupported(err) {
+		return -1, nil
+	}
+	return end, err
+}

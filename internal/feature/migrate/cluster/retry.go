@@ -1,0 +1,118 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+// Outage times a series of temporary errors. The zero value has seen none.
+type Outage struct {
+	since, reported time.Time
+	last            error
+}
+
+// Since returns when the outage began.
+func (o Outage) Since() time.Time { return o.since }
+
+// Lasting returns the last error of an outage that has lasted for some seconds, or nil.
+func (o Outage) Lasting() error {
+	if time.Since(o.since) < reportEvery {
+		return nil
+	}
+	return o.last
+}
+
+const (
+	reportEvery = 5 * time.Second
+	// quotaWindow is well above the time for which brokers count a fetch against a quota by default.
+	quotaWindow = 30 * time.Second
+)
+
+// Tolerate returns nil if err is temporary and the outage is within the timeout.
+func (c *Cluster) Tolerate(o *Outage, err error) error {
+	if !Temporary(err) {
+		return c.named(err)
+	}
+	now := time.Now()
+	if o.since.IsZero() {
+		o.since, o.reported = now, now
+	}
+	o.last = c.named(err)
+	// Clones share a quota, so throttling is no outage while any of them gets records.
+	if used := time.Unix(0, c.served.Load()).Add(quotaWindow); errors.Is(err, ErrThrottled) && used.After(o.since) {
+		o.since = used
+	}
+	if c.Timeout > 0 && now.Sub(o.since) > c.Timeout {
+		return c.named(&TimeoutError{c.Timeout, err})
+	}
+	if c.Waiting != nil && now.Sub(o.reported) > reportEvery {
+		o.reported = now
+		c.Waiting(o.last)
+	}
+	return nil
+}
+
+var retries = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
+
+// Within returns a view of c whose retries end after a limit, so that one failing partition or group
+// does not hold up the others. The error is then still temporary. The limit never interrupts a
+// request, and does not apply while the whole cluster is unreachable.
+func (c *Cluster) Within(limit time.Duration) *Cluster {
+	view := *c
+	if view.limit = limit; c.Timeout > 0 {
+		view.limit = min(limit, c.Timeout/2)
+	}
+	return &view
+}
+
+// Retry calls try until it succeeds, fails permanently, or has failed for the timeout or the limit
+// of [Cluster.Within]. Its error names the side.
+func (c *Cluster) Retry(ctx context.Context, try func() error) error {
+	var (
+		outage  Outage
+		failing time.Time // since when only this request has failed
+	)
+	for range retries.Attempts(ctx) {
+		err := try()
+		if err == nil {
+			return nil
+		}
+		if err := c.Tolerate(&outage, err); err != nil {
+			return err
+		}
+		switch {
+		case c.limit == 0 || errors.Is(err, ErrThrottled):
+		case !c.reachable(ctx):
+			failing = time.Time{}
+		case failing.IsZero():
+			failing = time.Now()
+		case time.Since(failing) > c.limit:
+			return c.named(err)
+		}
+	}
+	return ctx.Err()
+}
+
+func (c *Cluster) reachable(ctx context.Context) bool {
+	_, err := c.metadata(ctx, []string{})
+	return err == nil
+}
+
+// RetryTopic is Retry for a request about a topic. It ends if the topic has been deleted.
+func (c *Cluster) RetryTopic(ctx context.Context, name string, try func() error) error {
+	return c.Retry(ctx, func() error {
+		err := try()
+		if errors.Is(err, kerr.UnknownTopicOrPartition) {
+			if m, failed := c.metadata(ctx, []string{name}); failed == nil && !m.MayHave(name) {
+				return fmt.Errorf("the topic %s was deleted", name)
+			}
+		}
+		return err
+	})
+}

@@ -1,0 +1,135 @@
+package observe
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+)
+
+// StartOver is the remedy for a copy that is wrong.
+const StartOver = "delete the topic on the target to copy it again"
+
+// Copy is a partition that is being copied.
+type Copy struct {
+	Source, Target cluster.Ref
+	State          *state.Partition
+	Mirror         bool
+	// Compacts says that the source may compact it.
+	Compacts bool
+}
+
+// Comparer compares copies with their sources. One goroutine at a time may use its clients.
+type Comparer struct{ Source, Target *cluster.Cluster }
+
+// Truncated returns a fault if a log of the source ends before its copy does.
+func Truncated(end int64, p *state.Partition) error {
+	if end >= p.Next {
+		return nil
+	}
+	return fmt.Errorf("the source has lost records: its log ends at offset %d, but %d were copied; %s", end, p.Next, StartOver)
+}
+
+func replaced(offset int64) error {
+	return fmt.Errorf("the source has lost records: offset %d has changed since it was copied; %s", offset, StartOver)
+}
+
+// Epochs finds a truncation as a Kafka follower does. The offsets below read were read in an earlier
+// leader epoch, so that epoch must not end before them.
+func (c Comparer) Epochs(ctx context.Context, source cluster.Ref, epoch int32, read int64, now cluster.Bounds) (fault, err error) {
+	if epoch < 0 || epoch == now.Epoch || read <= now.Start {
+		return nil, nil
+	}
+	// A leader responds with its log start offset if it has no record of the epoch left, which proves nothing.
+	end, err := c.Source.EpochEnd(ctx, source, epoch)
+	if err != nil || end <= now.Start || end >= read {
+		return nil, err
+	}
+	return replaced(end), nil
+}
+
+// Match is the outcome of [Comparer.Ends].
+type Match struct {
+	Fault error
+	// Unsure says that compaction has removed the records that would tell.
+	Unsure bool
+}
+
+// fingerprint identifies a record of the source.
+type fingerprint struct {
+	offset int64
+	hash   state.Hash
+}
+
+// lastRecords is the number of a mirror's records that Ends compares. It is more than one, because a
+// source that loses only a commit marker can abort records that are not the last.
+const lastRecords = 16
+
+// Ends finds a source that was truncated, even if it has grown again, without knowing in which leader
+// epoch it was read. From the last copied records up to the copy's position, the source must have
+// these records and no others.
+func (c Comparer) Ends(ctx context.Context, p Copy, source cluster.Bounds) (Match, error) {
+	m, err := c.stableEnds(ctx, p, source)
+	if m.Fault == nil && err == nil && source.Stable < p.State.Next {
+		err = fmt.Errorf("the source has a transaction open at offset %d, which was copied: %w", source.Stable, cluster.ErrAgain)
+	}
+	return m, err
+}
+
+// stableEnds is Ends up to the source's last stable offset.
+func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds) (m Match, err error) {
+	if m.Fault = Truncated(source.End, p.State); m.Fault != nil || p.State.Records == 0 {
+		return m, nil
+	}
+	copied := []fingerprint{{p.State.LastOffset, p.State.Last}}
+	if p.Mirror {
+		if copied, err = c.lastOfMirror(ctx, p, source.Start); err != nil {
+			return m, err
+		}
+	}
+	from, last := max(source.Start, p.State.End-p.State.Records), int64(-1)
+	if len(copied) > 0 {
+		from, last = copied[0].offset, copied[len(copied)-1].offset
+	}
+	end := min(p.State.Next, source.Stable)
+	copied = slices.DeleteFunc(copied, func(f fingerprint) bool { return f.offset >= end })
+	if err := c.Source.Scan(ctx, cluster.Read{Ref: p.Source, Offset: from}, end, cluster.Committed, func(r *cluster.Record) bool {
+		switch i := slices.IndexFunc(copied, func(f fingerprint) bool { return f.offset == r.Offset }); {
+		case i >= 0 && copied[i].hash == state.Fingerprint(r):
+			copied = slices.Delete(copied, i, i+1)
+		case i < 0 && p.Mirror && p.Compacts: // the mirror may have removed it first
+			m.Unsure = r.Offset > last
+		default:
+			m.Fault = replaced(r.Offset)
+		}
+		return m.Fault == nil && !m.Unsure
+	}); err != nil || m.Fault != nil || len(copied) == 0 {
+		return m, err
+	}
+	// The source lacks the records that are left in copied.
+	bounds, err := c.Source.Bounds(ctx, []cluster.Partition{p.Source.Partition})
+	switch now, exists := bounds[p.Source.Partition]; {
+	case err != nil || !exists || copied[len(copied)-1].offset < now.Start:
+	case p.Compacts:
+		m.Unsure = m.Unsure || copied[len(copied)-1].offset == last
+	default:
+		m.Fault = replaced(copied[len(copied)-1].offset)
+	}
+	return m, err
+}
+
+// lastOfMirror returns the last records of a mirror from an offset on. They are on the target, and not in the state.
+func (c Comparer) lastOfMirror(ctx context.Context, p Copy, first int64) (last []fingerprint, err error) {
+	first = max(first, p.State.End-p.State.Records)
+	for end, window := p.State.End, int64(lastRecords); err == nil && len(last) == 0 && end > first; window *= lastRecords {
+		start := max(end-window, first)
+		err = c.Target.Scan(ctx, cluster.Read{Ref: p.Target, Offset: start}, end, cluster.Uncommitted, func(r *cluster.Record) bool {
+			last = append(last[max(0, len(last)+1-lastRecords):], fingerprint{r.Offset, state.Fingerprint(r)})
+			return true
+		})
+		end = start
+	}
+	return last, err
+}
