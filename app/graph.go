@@ -69,6 +69,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			l.embeddedOptions,
 			l.iggyOptions,
 		),
+		l.watchExpiries(),
 		// l.secrets is set if the secrets shared between gateways must outlive this fx application.
 		scaleout.Options(c.ScaleOut, cmp.Or(l.secrets, new(scaleout.Secrets))),
 	)

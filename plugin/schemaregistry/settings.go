@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/iggykafka/gateway/internal/common/expiry"
 	"github.com/iggykafka/gateway/internal/feature/schemas"
 )
 
@@ -85,6 +86,11 @@ func (s Settings) Diagnose(ctx context.Context) (warnings []string, err error) {
 		}
 	}
 	return warnings, nil
+}
+
+// Service tells the gateway which certificates and token to watch for their expiry.
+func (s Settings) Service() expiry.Service {
+	return expiry.Service{Key: "plugins.schemaregistry", Addresses: strings.Split(s.URL, ","), CA: s.CA, Certificate: s.Certificate, TokenFile: s.TokenFile}
 }
 
 func (s Settings) client() schemas.Settings {

@@ -68,3 +68,9 @@ func createToken(address string, v Version, name string, timeout time.Duration) 
 	}
 	return string(reply.Body[1:]), nil
 }
+
+// CreateToken creates a personal access token that expires after a lifetime.
+func (n *Native) CreateToken(name string, lifetime time.Duration) (string, error) {
+	reply, err := n.call(wiretest.CreateToken, binary.LittleEndian.AppendUint64(wiretest.String8(nil, name), uint64(lifetime.Microseconds())))
+	return string(reply[min(1, len(reply)):]), err // after its length
+}

@@ -27,6 +27,7 @@ func (s *Server) handlers08() map[uint32]handler {
 		wiretest.UpdateUser:         {false, s.accounts.updateUser},
 		wiretest.UpdatePermissions:  {false, s.accounts.updatePermissions},
 		wiretest.ChangePassword:     {false, s.accounts.changePassword},
+		wiretest.GetTokens:          {false, s.accounts.getTokens},
 		wiretest.CreateToken:        {false, s.accounts.createToken},
 		wiretest.GetStats:           {false, s.getStats},
 		wiretest.GetClusterMetadata: {false, s.cluster.getClusterMetadata},

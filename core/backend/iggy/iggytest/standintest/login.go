@@ -122,6 +122,17 @@ func (a *accounts) createToken(c *conn, body *reader) (uint32, []byte) {
 	return 0, w
 }
 
+func (a *accounts) getTokens(c *conn, _ *reader) (uint32, []byte) {
+	var w writer
+	for _, t := range a.tokens {
+		if t.user == c.user {
+			w.string8(t.name)
+			w.u64(uint64(max(0, t.expires.UnixMicro())))
+		}
+	}
+	return 0, w
+}
+
 func (a *accounts) deleteToken(c *conn, body *reader) (uint32, []byte) {
 	name := body.name()
 	for secret, t := range a.tokens {

@@ -21,6 +21,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/prometheus/client_golang/prometheus"
@@ -56,6 +57,9 @@ type Driver interface {
 	// Stats returns the server's statistics, including its version. It needs the
 	// permission read_servers (code 41 otherwise).
 	Stats(ctx context.Context) (*iggcon.Stats, error)
+	// Tokens returns the expiry times of the own user's personal access tokens, by name.
+	// It leaves out those that never expire.
+	Tokens(ctx context.Context) (map[string]time.Time, error)
 }
 
 // Storage is the part of a Driver that stores data.

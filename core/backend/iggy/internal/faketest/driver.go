@@ -3,6 +3,7 @@ package faketest
 import (
 	"context"
 	"errors"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
@@ -46,6 +47,11 @@ func (wrapped) DeleteStream(context.Context, string) error { return errors.ErrUn
 
 // StreamNames fails too.
 func (wrapped) StreamNames(context.Context) ([]string, error) { return nil, errors.ErrUnsupported }
+
+// Tokens fails too.
+func (wrapped) Tokens(context.Context) (map[string]time.Time, error) {
+	return nil, errors.ErrUnsupported
+}
 
 func (w wrapped) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (uint64, error) {
 	used, err := w.client.SendBy(ctx, connection, client.Topic{Stream: t.Stream, Name: t.Name}, partition, clientdriver.Messages(runs))

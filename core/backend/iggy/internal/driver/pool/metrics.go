@@ -34,7 +34,8 @@ const (
 	// NameDeleteStream gets its series with the first request, because only a self-test sends it.
 	NameDeleteStream Name = "delete_stream"
 
-	// Only commands send these.
+	// Only commands and checks send these.
+	NameGetTokens  Name = "get_tokens"
 	NameGetStreams Name = "get_streams"
 	NameGetGroups  Name = "get_consumer_groups"
 	NameGetOffset  Name = "get_consumer_offset"

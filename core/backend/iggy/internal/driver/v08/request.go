@@ -26,6 +26,7 @@ const (
 	codeGetUser          = 31
 	codeGetUsers         = 32
 	codeLogin            = 38
+	codeGetTokens        = 41
 	codeLoginWithToken   = 44
 	codePoll             = 100
 	codeSend             = 101

@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -37,6 +38,11 @@ func (d *Driver) UserNames(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	return lists.Map(users, func(u iggcon.UserInfo) string { return u.Username }), nil
+}
+
+// Tokens implements driver.Driver.
+func (d *Driver) Tokens(ctx context.Context) (map[string]time.Time, error) {
+	return call(ctx, d, read(pool.NameGetTokens, newRequest(codeGetTokens)), codec.DecodeTokens, nil)
 }
 
 // CheckPassword implements driver.Users.

@@ -29,6 +29,11 @@ func (d *Driver) UserNames(ctx context.Context) ([]string, error) {
 	return query(ctx, d, pool.NameGetUsers, codec.GetUsers(), d.dialect.DecodeUserNames)
 }
 
+// Tokens implements driver.Driver.
+func (d *Driver) Tokens(ctx context.Context) (map[string]time.Time, error) {
+	return query(ctx, d, pool.NameGetTokens, codec.GetTokens(), codec.DecodeTokens)
+}
+
 // CheckPassword implements driver.Users. Server 0.9 does not tell an inactive user from
 // a wrong password.
 func (d *Driver) CheckPassword(ctx context.Context, name, password string) error {

@@ -57,6 +57,7 @@ const (
 	codeGetClients         = 22
 	codeGetUser            = 31
 	codeGetUsers           = 32
+	codeGetTokens          = 41
 	codePoll               = 100
 	codeGetRoute           = 105
 	codeFetch              = 109

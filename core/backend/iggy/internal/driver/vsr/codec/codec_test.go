@@ -167,7 +167,7 @@ func errorOf[T any](decode func([]byte) (T, error)) func([]byte) error {
 func FuzzDecoders(f *testing.F) {
 	decoders := []func([]byte) error{
 		errorOf(DecodeSession), errorOf(DecodeMe), errorOf(DecodeClients), errorOf(DecodeStats), errorOf(DecodeStream),
-		errorOf(DecodeRoute), errorOf(DecodeWaited), errorOf(PolledIncarnation),
+		errorOf(DecodeRoute), errorOf(DecodeWaited), errorOf(PolledIncarnation), errorOf(DecodeTokens),
 		func(b []byte) error { _, _, err := DecodeSent(b); return err },
 		func(b []byte) error { _, _, err := Result(b); return err },
 	}

@@ -1,0 +1,44 @@
+package iggy
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/internal/common/expiry"
+	"github.com/iggykafka/gateway/internal/util/lists"
+)
+
+// ExpiryChecks returns the checks of the servers' certificates and of the gateway's token. Like a
+// store, they read their files only once.
+func ExpiryChecks(cfg Config) (checks []expiry.Check) {
+	if cfg.TLS.Enabled {
+		addresses := lists.Map(cfg.Addresses(), func(address string) string { return "tls://" + address })
+		checks = append(checks, expiry.Service{Key: "iggy.tls", Addresses: addresses, ServerName: cfg.TLS.ServerName, CA: cfg.TLS.CAFile}.Check())
+	}
+	if token, _ := cfg.token(); token != "" { // Validate reports the error
+		cfg.Token, cfg.TokenFile = token, ""
+		checks = append(checks, expiry.Check{Key: "iggy.token", Read: cfg.tokenExpiries})
+	}
+	return checks
+}
+
+// tokenExpiries logs in, which proves that the token is still valid. Iggy does not say which of a
+// user's tokens a session has used, so the result has all that it can be.
+func (c Config) tokenExpiries(ctx context.Context) (expiry.Times, error) {
+	server, err := connectOnce(ctx, c, zap.NewNop())
+	if err != nil {
+		return nil, err
+	}
+	defer server.Close()
+	tokens, err := server.Tokens(ctx)
+	found := expiry.Times{}
+	for name, at := range tokens {
+		if at.After(time.Now()) {
+			found[fmt.Sprintf("the Iggy user's token %q", name)] = at
+		}
+	}
+	return found, err
+}
