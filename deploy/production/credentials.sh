@@ -5,8 +5,9 @@
 #
 # The arguments are the name that all gateways share, the Iggy server's name, and each gateway's
 # own name. Each host gets a directory with its files. Existing files are kept, so run it again to
-# add a gateway, or after you delete a host's tls.crt to renew it. It needs kafka-gateway and openssl.
-set -eu
+# add a gateway, or after you delete a host's tls.crt or ca.crt to renew it. A renewed CA keeps its
+# key, so the hosts' certificates stay valid. It needs kafka-gateway and openssl.
+set -euf
 [ $# -ge 3 ] || { echo "usage: $0 SHARED_NAME IGGY_HOST GATEWAY_HOST..." >&2; exit 2; }
 for program in kafka-gateway openssl; do
 	command -v $program >/dev/null || { echo "$0: $program is not on PATH" >&2; exit 1; }
@@ -15,20 +16,40 @@ shared=$1 iggy=$2
 shift 2
 umask 077
 
-# request OPTION... creates a key, and a certificate or a request for one.
-request() { openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "$@"; }
-
-# certificate HOST NAMES issues a server certificate that is valid for a year.
-certificate() {
-	mkdir -p "$1"
-	[ ! -s "$1/tls.crt" ] || return 0
-	printf 'subjectAltName=%s\nextendedKeyUsage=serverAuth\n' "$2" >tls.ext
-	request -keyout "$1/tls.key" -out tls.csr -subj "/CN=$1"
-	openssl x509 -req -in tls.csr -CA ca.crt -CAkey ca.key -CAcreateserial -days 365 -extfile tls.ext -out "$1/tls.crt"
+# sign KEY NAME EXTENSIONS OPTION... prints a certificate for a key, which it creates if it is missing.
+# EXTENSIONS are separated by spaces.
+sign() {
+	[ -s "$1" ] || openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$1"
+	openssl req -new -key "$1" -subj "/CN=$2" -out tls.csr
+	printf '%s\n' subjectKeyIdentifier=hash $3 >tls.ext
+	shift 3
+	openssl x509 -req -in tls.csr -extfile tls.ext "$@"
 	rm tls.ext tls.csr
 }
 
-[ -s ca.crt ] || request -x509 -days 3650 -keyout ca.key -out ca.crt -subj "/CN=Kafka gateway CA"
+# certificate HOST NAMES issues a server certificate that is valid for a year. The CA's follows it in
+# the file, so that the gateway watches the expiry of both.
+certificate() {
+	mkdir -p "$1"
+	if [ -s "$1/tls.crt" ]; then
+		openssl x509 -in "$1/tls.crt" >tls.new
+	else
+		[ -s ca.key ] || { echo "$0: ca.key is needed to issue $1/tls.crt" >&2; exit 1; }
+		rm -f "$1/tls.key"
+		sign "$1/tls.key" "$1" "subjectAltName=$2 authorityKeyIdentifier=keyid keyUsage=critical,digitalSignature extendedKeyUsage=serverAuth" \
+			-CA ca.crt -CAkey ca.key -CAcreateserial -days 365 >tls.new
+	fi
+	cat ca.crt >>tls.new
+	mv tls.new "$1/tls.crt"
+}
+
+# Strict clients, such as Python from 3.13 on, reject a CA without these extensions.
+if [ ! -s ca.crt ]; then
+	for host in "$iggy" "$@"; do
+		[ -s ca.key ] || [ ! -s "$host/tls.crt" ] || { echo "$0: ca.key is needed to renew the CA of $host/tls.crt" >&2; exit 1; }
+	done
+	sign ca.key "Kafka gateway CA" "basicConstraints=critical,CA:TRUE keyUsage=critical,keyCertSign,cRLSign" -signkey ca.key -days 3650 >ca.crt
+fi
 for secret in admin.password replicator.password gateways.secret; do
 	[ -s $secret ] || openssl rand -base64 32 >$secret
 done

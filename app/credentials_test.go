@@ -1,0 +1,67 @@
+package app
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// shell returns a function that runs a script in a directory of its own, in which kafka-gateway does nothing.
+func shell(t *testing.T) func(script string) (string, error) {
+	if _, err := exec.LookPath("openssl"); err != nil {
+		t.Skip("no openssl on PATH")
+	}
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "kafka-gateway"), []byte("#!/bin/sh\necho user\n"), 0o700)) // #nosec G306 -- a program
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "credentials.sh"), []byte(deployFile(t, "production/credentials.sh")), 0o600))
+	return func(script string) (string, error) {
+		command := exec.CommandContext(t.Context(), "sh", "-ec", script) // #nosec G204 -- the test's own commands
+		command.Dir, command.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}
+		output, err := command.CombinedOutput()
+		return string(output), err
+	}
+}
+
+const (
+	createCredentials = "sh credentials.sh kafka.test iggy.test one.test\n"
+	// verifyStrictly checks a server's certificate as Python does from 3.13 on.
+	verifyStrictly = "openssl verify -x509_strict -purpose sslserver -CAfile "
+)
+
+func TestCredentialsPassStrictClientsAndCanBeRenewed(t *testing.T) {
+	t.Parallel()
+	run := shell(t)
+	for _, step := range []string{
+		createCredentials + verifyStrictly + "ca.crt iggy.test/tls.crt one.test/tls.crt; cp ca.crt old-ca.crt; cp one.test/tls.crt old.crt",
+		createCredentials + "cmp old.crt one.test/tls.crt",
+		// Old and new certificates work with the old and the new CA.
+		"rm ca.crt one.test/tls.crt;" + createCredentials + "if cmp ca.crt old-ca.crt || cmp old.crt one.test/tls.crt; then exit 1; fi",
+		verifyStrictly + "ca.crt old.crt one.test/tls.crt;" + verifyStrictly + "old-ca.crt one.test/tls.crt",
+		// A file ends with the current CA, whose expiry the gateway then watches.
+		"(openssl x509 -in iggy.test/tls.crt; cat ca.crt) | cmp - iggy.test/tls.crt",
+		// A CA of an earlier release is repaired.
+		`openssl req -x509 -key ca.key -out ca.crt -subj "/CN=Kafka gateway CA"; if ` + verifyStrictly + "ca.crt old.crt; then exit 1; fi",
+		"rm ca.crt;" + createCredentials + verifyStrictly + "ca.crt old.crt",
+	} {
+		output, err := run(step)
+		require.NoError(t, err, "%s\n%s", step, output)
+	}
+	for _, renewed := range []string{"ca.key one.test/tls.crt", "ca.crt"} {
+		output, err := run("rm " + renewed + ";" + createCredentials)
+		require.Error(t, err)
+		require.Contains(t, output, "ca.key is needed")
+	}
+}
+
+func TestSecurityGuideCertificatePassesStrictClients(t *testing.T) {
+	t.Parallel()
+	step := regexp.MustCompile(`(?s)### 1\. Create a certificate.*?###`).FindString(deployFile(t, "../docs/security.md"))
+	commands := regexp.MustCompile(`(?m)^    .*\n`).FindAllString(step, -1)
+	output, err := shell(t)(strings.Join(commands, "") + verifyStrictly + "ca.crt tls.crt")
+	require.NoError(t, err, output)
+}
