@@ -1,7 +1,8 @@
 #!/bin/sh
 # Installs the programs that `make test-clients` needs and that are not on PATH yet, with
 # apt-get (Debian 12 or later; through sudo unless run as root). On another system, install
-# the programs listed below with its package manager. helm comes from conda-forge, if micromamba is on PATH.
+# the programs listed below with its package manager. helm, etcd and
+# Kubernetes's API server come from conda-forge, if micromamba is on PATH.
 #
 # The client libraries need no root: on their first run the tests download the pinned
 # versions with Maven, pip and npm into .cache.
@@ -28,13 +29,19 @@ has promtool || if grep -qs '^12' /etc/debian_version; then need prometheus; els
 sudo=
 [ "$(id -u)" = 0 ] || sudo=sudo
 
-# deploy/helm, in `make test-system`. Debian has no helm, and the chart's tests are skipped without it.
-if ! has helm && has micromamba; then
+# conda PROGRAM PACKAGE installs a program that needs no library of its package, if it can.
+conda() {
+	! has "$1" && has micromamba || return 0
 	prefix=$(mktemp -d)
-	micromamba create --quiet --yes --prefix "$prefix/env" --channel conda-forge kubernetes-helm &&
-		$sudo install "$prefix/env/bin/helm" /usr/local/bin/helm || true
+	micromamba create --quiet --yes --prefix "$prefix/env" --channel conda-forge "$2" &&
+		$sudo install "$prefix/env/bin/$1" /usr/local/bin || true
 	rm -rf "$prefix"
-fi
+}
+
+# deploy/helm, in `make test-system`. The chart's tests are skipped without these.
+conda helm kubernetes-helm
+conda kube-apiserver kubernetes-server
+conda etcd etcd
 has helm || echo "helm is not installed, so the tests of the chart will be skipped" >&2
 
 [ -n "$packages" ] || exit 0

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: kafka-gateway
-description: Iggy Kafka Gateways, several active ones or one with standbys, in front of an Apache Iggy server or cluster
+description: The Iggy Kafka Gateway, in front of an Apache Iggy server or cluster, or with its embedded store
 type: application
 version: 0.5.0
 appVersion: 0.5.0

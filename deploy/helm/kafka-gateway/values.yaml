@@ -2,8 +2,19 @@
 image: ""
 imagePullSecrets: []
 
-# One gateway is active and the others are standbys, unless scaleOut is enabled.
-replicas: 2
+# The number of pods: by default 2, or 1 with the embedded store. One gateway is active and the
+# others are standbys, unless scaleOut is enabled.
+replicas: null
+
+# Runs one gateway that stores its data on a volume claim, instead of in Iggy.
+embedded:
+  enabled: false
+  # The size of the claim, as in 100Gi. Required if enabled. The claim outlives the release.
+  size: ""
+  # Default: the cluster's default class. It should be block storage, not NFS.
+  storageClassName: ""
+  # A claim to use instead of a new one, for example one that is restored from a snapshot.
+  existingClaim: ""
 
 # Makes all gateways active, as a StatefulSet. Needs Kubernetes 1.28 or later. A pod's node_id is its
 # index, and clients reach it at POD.RELEASE.NAMESPACE.svc. Any advertise key that you set in
@@ -16,7 +27,7 @@ scaleOut:
   secondSecret: ""
 
 iggy:
-  # The Iggy server as host:port, or a list of the nodes of a cluster. Required.
+  # The Iggy server as host:port, or a list of the nodes of a cluster. Required, unless embedded is enabled.
   address: ""
   # Set one of these: a Secret with a personal access token in the key "token" (see
   # docs/deployment.md), or a Secret with the keys "username" and "password".
@@ -29,7 +40,11 @@ iggy:
 # and not in env.
 config: {}
 
-# More environment variables, volumes and mounts, for example for TLS certificates.
+# Secrets to mount, for the keys of config that name files: certificates, users, passwords and tokens.
+# Each key of a Secret becomes the file /run/secrets/SECRET/KEY.
+secrets: []
+
+# More environment variables, volumes and mounts.
 env: []
 volumes: []
 volumeMounts: []
@@ -37,6 +52,27 @@ volumeMounts: []
 resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 2304Mi} # three times the sum of memory_budget and groups.memory_budget
+
+# As in a pod's specification.
+nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+podAnnotations: {}
+
+# A Service for clients outside the cluster; with scaleOut, one for each pod. Its port is the one
+# that the listener advertises, which for NodePort is also the port on the nodes.
+externalService:
+  # The name of a listener in config.listeners. Setting it creates the Service.
+  listener: ""
+  # LoadBalancer (default), NodePort or ClusterIP.
+  type: ""
+  # $(POD_NAME) and $(POD_INDEX) are replaced, for example in a DNS name.
+  annotations: {}
+  # As in a Service's specification. The policy Local keeps the clients' addresses, for ACLs and limits.
+  externalTrafficPolicy: ""
+  loadBalancerClass: ""
+  loadBalancerSourceRanges: []
 
 # The admin port has no authentication by default. A NetworkPolicy closes it to all but these peers,
 # for example: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]

@@ -12,21 +12,57 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- if (.Values.scaleOut).enabled }}true{{ end }}
 {{- end }}
 
+{{/* Not empty if the gateway has the embedded store, and no Iggy server. */}}
+{{- define "gateway.embedded" -}}
+{{- if (.Values.embedded).enabled }}
+  {{- if or (include "gateway.scaleOut" .) (.Values.iggy | default dict | values | compact) }}
+    {{- fail "embedded.enabled excludes scaleOut and the iggy values" }}
+  {{- else if and .Values.embedded.existingClaim (or .Values.embedded.size .Values.embedded.storageClassName) }}
+    {{- fail "embedded.existingClaim excludes embedded.size and embedded.storageClassName" }}
+  {{- end -}}
+true
+{{- else if .Values.embedded | default dict | values | compact }}
+  {{- fail "set embedded.enabled, or remove the other embedded values" }}
+{{- end }}
+{{- end }}
+
+{{- define "gateway.replicas" -}}
+{{- $embedded := include "gateway.embedded" . }}
+{{- if kindIs "invalid" .Values.replicas }}
+  {{- ternary 2 1 (empty $embedded) }}
+{{- else if and $embedded (gt (int .Values.replicas) 1) }}
+  {{- fail "only one pod can use the embedded store; remove replicas, and install a replica as a release of its own" }}
+{{- else }}
+  {{- int .Values.replicas }}
+{{- end }}
+{{- end }}
+
 {{- define "gateway.defaults" -}}
 listen: 0.0.0.0:9092
 advertise: {{ include "gateway.host" . }}
 shutdown_drain: 25s
 admin:
   listen: 0.0.0.0:9644
-storage:
-  backend: iggy
-iggy:
-  address: {{ join "," .Values.iggy.address | required "set iggy.address to the Iggy server's host:port" | quote }}
-  standby: true
 groups:
   coordinator: durable
 log:
   format: json
+{{- end }}
+
+{{- define "gateway.iggyDefaults" -}}
+storage:
+  backend: iggy
+iggy:
+  address: {{ join "," .Values.iggy.address | required "set iggy.address to the Iggy server's host:port, or set embedded.enabled" | quote }}
+  standby: true
+{{- end }}
+
+{{- define "gateway.embeddedDefaults" -}}
+storage:
+  backend: embedded
+  # A subdirectory, because the root of a volume is open to the pod's group, and may hold lost+found.
+  dir: /var/lib/kafka-gateway/data
+  sync: true
 {{- end }}
 
 {{- define "gateway.scaleOutDefaults" -}}
@@ -44,7 +80,9 @@ scale_out:
 
 {{/* The gateway's configuration. A key such as "admin.listen" is merged into its section. */}}
 {{- define "gateway.config" -}}
-{{- $config := include "gateway.defaults" . | fromYaml }}
+{{- $embedded := include "gateway.embedded" . }}
+{{- $store := ternary "gateway.iggyDefaults" "gateway.embeddedDefaults" (empty $embedded) }}
+{{- $config := include $store . | fromYaml | mergeOverwrite (include "gateway.defaults" . | fromYaml) }}
 {{- if include "gateway.scaleOut" . }}
   {{- $config = include "gateway.scaleOutDefaults" . | fromYaml | mergeOverwrite $config }}
 {{- end }}
@@ -56,6 +94,9 @@ scale_out:
 {{- end }}
 {{- if and ($config.scale_out).enabled (not (include "gateway.scaleOut" .)) }}
   {{- fail "set scaleOut.enabled instead of config.scale_out.enabled" }}
+{{- end }}
+{{- if and $embedded (or (ne $config.storage.backend "embedded") (not (hasPrefix "/var/lib/kafka-gateway/" (clean $config.storage.dir)))) }}
+  {{- fail "remove config.storage.backend and config.storage.dir: the embedded store must be on the claim" }}
 {{- end }}
 {{- toYaml $config }}
 {{- end }}
@@ -75,7 +116,7 @@ scale_out:
 {{- end -}}
 - --node_id=$(POD_INDEX)
 {{- range $key, $address := $addresses }}
-  {{- if not (or (toString $address | contains "$(") (and $address (eq (int $.Values.replicas) 1))) }}
+  {{- if not (or (toString $address | contains "$(") (and $address (eq (include "gateway.replicas" $) "1"))) }}
     {{- fail (printf "with scaleOut, config.%s must differ between pods; put $(POD_NAME) or $(POD_INDEX) in it" $key) }}
   {{- end }}
 - {{ printf "--%s=%s" $key $address | quote }}

@@ -1,15 +1,16 @@
 {{- $scaleOut := include "gateway.scaleOut" . -}}
+{{- $embedded := include "gateway.embedded" . -}}
 {{- $scheme := ternary "HTTP" "HTTPS" (empty (include "gateway.config" . | fromYaml).admin.certificate) -}}
 apiVersion: apps/v1
-kind: {{ if $scaleOut }}StatefulSet{{ else }}Deployment{{ end }}
+kind: {{ if or $scaleOut $embedded }}StatefulSet{{ else }}Deployment{{ end }}
 metadata:
   name: {{ .Release.Name }}
   labels: {{- include "gateway.labels" . | nindent 4 }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ include "gateway.replicas" . }}
   # A new gateway gets time to read the journal, or to take partitions, before an old one stops.
   minReadySeconds: 10
-  {{- if $scaleOut }}
+  {{- if or $scaleOut $embedded }}
   serviceName: {{ .Release.Name }}
   # No pod waits for another to start. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
@@ -24,7 +25,15 @@ spec:
       labels: {{- include "gateway.labels" . | nindent 8 }}
       annotations:
         checksum/config: {{ include "gateway.config" . | sha256sum }}
+        {{- range $name, $value := omit (.Values.podAnnotations | default dict) "checksum/config" }}
+        {{ quote $name }}: {{ toJson $value }}
+        {{- end }}
     spec:
+      {{- range $field := list "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
+      {{- with get $.Values $field }}
+      {{ $field }}: {{ toJson . }}
+      {{- end }}
+      {{- end }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: {{ include "gateway.gracePeriod" . }}
@@ -34,6 +43,10 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
+        {{- if $embedded }}
+        # Otherwise every start would visit all files of the store, and open them to the group.
+        fsGroupChangePolicy: OnRootMismatch
+        {{- end }}
         seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
@@ -56,7 +69,7 @@ spec:
             - name: POD_IP
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
             {{- end }}
-            {{- with .Values.iggy }}
+            {{- with and (not $embedded) .Values.iggy }}
             {{- if eq (empty .credentialsSecret) (empty .tokenSecret) }}
             {{- fail "set either iggy.credentialsSecret to a Secret with a username and a password, or iggy.tokenSecret to a Secret with a token" }}
             {{- else if .tokenSecret }}
@@ -101,6 +114,12 @@ spec:
             - {name: scale-out-second, mountPath: /run/kafka-gateway-second, readOnly: true}
             {{- end }}
             {{- end }}
+            {{- if $embedded }}
+            - {name: data, mountPath: /var/lib/kafka-gateway}
+            {{- end }}
+            {{- range $index, $name := .Values.secrets }}
+            - {name: secret-{{ $index }}, mountPath: "/run/secrets/{{ $name }}", readOnly: true}
+            {{- end }}
             {{- range .Values.volumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -117,6 +136,14 @@ spec:
         - name: scale-out-second
           secret: {secretName: {{ quote . }}, items: [{key: secret, path: secret}], defaultMode: 288}
         {{- end }}
+        {{- end }}
+        {{- if $embedded }}
+        - name: data
+          persistentVolumeClaim: {claimName: {{ .Values.embedded.existingClaim | default .Release.Name | quote }}}
+        {{- end }}
+        {{- range $index, $name := .Values.secrets }}
+        - name: secret-{{ $index }}
+          secret: {secretName: {{ quote $name }}, defaultMode: 288}
         {{- end }}
         {{- range .Values.volumes }}
         - {{ toJson . }}

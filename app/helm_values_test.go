@@ -1,0 +1,138 @@
+package app
+
+import (
+	"bytes"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.yaml.in/yaml/v3"
+)
+
+const (
+	helmEmbedded  = "embedded: {enabled: true, size: 10Gi}\n"
+	helmPlacement = `nodeSelector: {pool: kafka}
+tolerations: [{key: kafka, operator: Exists}]
+priorityClassName: high
+affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: zone, labelSelector: {matchLabels: {app: primary}}}]}}
+`
+	helmNodePorts = helmScaleOut + `config: {listeners.external: {listen: ':9094', advertise: 'example.com:3009$(POD_INDEX)'}}
+externalService: {listener: external, type: NodePort, annotations: {name: $(POD_NAME).example.com}}
+`
+)
+
+// renderedField returns a field of an object, which is named as in Service/kafka, as YAML.
+func renderedField(t *testing.T, rendered []byte, object, field string) string {
+	for documents := yaml.NewDecoder(bytes.NewReader(rendered)); ; {
+		var found map[string]any
+		require.NoError(t, documents.Decode(&found), "no %s", object)
+		if path.Join(found["kind"].(string), found["metadata"].(map[string]any)["name"].(string)) != object {
+			continue
+		}
+		var value any = found
+		for name := range strings.SplitSeq(field, ".") {
+			value = value.(map[string]any)[name]
+		}
+		text, err := yaml.Marshal(value)
+		require.NoError(t, err)
+		return string(text)
+	}
+}
+
+func mustRender(t *testing.T, values string) []byte {
+	output, err := helmTemplate(t, values)
+	require.NoError(t, err, "%s", output)
+	return output
+}
+
+// helmGuideValues returns the values for outside clients that the manual shows.
+func helmGuideValues(t *testing.T) string {
+	return regexp.MustCompile("(?s)```yaml\n(secrets: .*?)```").FindStringSubmatch(deployFile(t, "../docs/deployment.md"))[1]
+}
+
+func TestHelmEmbeddedStore(t *testing.T) {
+	t.Parallel()
+	objects := renderObjects(t, helmEmbedded)
+	l := loadDeployed(t, objects["ConfigMap"].Data["config.yaml"], nil)
+	require.Equal(t, "embedded", l.Storage.Backend)
+	require.True(t, l.Storage.Sync)
+	require.Empty(t, l.otherBackendSettings())
+	container := objects["StatefulSet"].Spec.Template.Spec.Containers[0]
+	require.Empty(t, container.Env)
+	require.Equal(t, []string{"data", path.Dir(l.Storage.Dir)}, []string{container.VolumeMounts[1].Name, container.VolumeMounts[1].MountPath})
+
+	restored := mustRender(t, "embedded: {enabled: true, existingClaim: restored}")
+	require.NotContains(t, string(restored), "kind: PersistentVolumeClaim")
+	require.Contains(t, renderedField(t, restored, "StatefulSet/kafka", "spec.template.spec.volumes"), "claimName: restored")
+	require.YAMLEq(t, "1", renderedField(t, restored, "StatefulSet/kafka", "spec.replicas"))
+	require.YAMLEq(t, "0", renderedField(t, mustRender(t, helmEmbedded+"replicas: 0"), "StatefulSet/kafka", "spec.replicas"))
+	require.YAMLEq(t, "2", renderedField(t, mustRender(t, helmIggy), "Deployment/kafka", "spec.replicas"))
+}
+
+func TestHelmPlacement(t *testing.T) {
+	t.Parallel()
+	for values, workload := range map[string]string{helmIggy: "Deployment/kafka", helmScaleOut: "StatefulSet/kafka", helmEmbedded: "StatefulSet/kafka"} {
+		rendered := mustRender(t, values+helmPlacement+"podAnnotations: {team: data, scrape: 'true'}")
+		for line := range strings.Lines(helmPlacement) {
+			name, want, _ := strings.Cut(line, ": ")
+			require.YAMLEq(t, want, renderedField(t, rendered, workload, "spec.template.spec."+name))
+		}
+		require.Regexp(t, `^checksum/config: \w+\nscrape: "true"\nteam: data\n$`, renderedField(t, rendered, workload, "spec.template.metadata.annotations"))
+	}
+}
+
+func TestHelmSecretsAndOutsideClients(t *testing.T) {
+	t.Parallel()
+	values := helmEmbedded + helmGuideValues(t)
+	objects := renderObjects(t, values)
+	l := loadDeployed(t, objects["ConfigMap"].Data["config.yaml"], nil)
+	mounts := objects["StatefulSet"].Spec.Template.Spec.Containers[0].VolumeMounts
+	require.Equal(t, []string{path.Dir(l.TLS.Key), path.Dir(l.SASL.Users.UsersFile)}, []string{mounts[2].MountPath, mounts[3].MountPath})
+	require.YAMLEq(t, `{type: LoadBalancer, externalTrafficPolicy: Local, ports: [{name: kafka, port: 9093, targetPort: 9093}],
+		selector: {app.kubernetes.io/name: kafka-gateway, app.kubernetes.io/instance: kafka}}`,
+		renderedField(t, mustRender(t, values), "Service/kafka-external", "spec"))
+}
+
+func TestHelmGivesEachActiveGatewayAnExternalService(t *testing.T) {
+	t.Parallel()
+	rendered := mustRender(t, helmNodePorts)
+	for _, index := range []string{"0", "1"} {
+		field := func(name string) string { return renderedField(t, rendered, "Service/kafka-"+index+"-external", name) }
+		require.YAMLEq(t, "[{name: kafka, port: 3009"+index+", nodePort: 3009"+index+", targetPort: 9094}]", field("spec.ports"))
+		require.Contains(t, field("spec.selector"), "statefulset.kubernetes.io/pod-name: kafka-"+index)
+		require.YAMLEq(t, "true", field("spec.publishNotReadyAddresses"))
+		require.YAMLEq(t, "name: kafka-"+index+".example.com", field("metadata.annotations"))
+	}
+}
+
+func TestHelmRefusesValuesThatItWouldIgnore(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		helmIggy + "replicaCount: 3":                             "replicaCount",
+		helmIggy + "monitoring: {enable: true}":                  "enable",
+		helmIggy + "embedded: {size: 1Gi}":                       "set embedded.enabled",
+		helmIggy + "externalService: {type: NodePort}":           "set externalService.listener",
+		helmIggy + "externalService: {listener: typo}":           "needs config.listeners.typo.advertise",
+		helmIggy + helmEmbedded:                                  "embedded.enabled excludes",
+		helmEmbedded + "scaleOut: {enabled: true}":               "embedded.enabled excludes",
+		helmEmbedded + "replicas: 2":                             "only one pod",
+		helmEmbedded + "config: {storage.backend: memory}":       "must be on the claim",
+		helmEmbedded + "config: {storage: {dir: /tmp/data}}":     "must be on the claim",
+		"embedded: {enabled: true}":                              "set embedded.size",
+		"embedded: {enabled: true, existingClaim: a, size: 1Gi}": "embedded.existingClaim excludes",
+	} {
+		output, err := helmTemplate(t, values)
+		require.Error(t, err, values)
+		require.Contains(t, string(output), want)
+	}
+}
+
+// An upgrade with --reuse-values lacks the values that an earlier chart did not have.
+func TestHelmWithTheValuesOfAnEarlierChart(t *testing.T) {
+	t.Parallel()
+	without := "embedded: null\nexternalService: null\nsecrets: null\nnodeSelector: null\ntolerations: null\naffinity: null\n" +
+		"priorityClassName: null\npodAnnotations: null\nreplicas: 2\n"
+	require.Equal(t, string(mustRender(t, helmIggy)), string(mustRender(t, helmIggy+without)))
+}
