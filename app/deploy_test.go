@@ -2,7 +2,9 @@ package app
 
 import (
 	"os"
+	"os/exec"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -36,6 +38,27 @@ func TestDebianConfiguration(t *testing.T) {
 	require.Equal(t, "/var/lib/"+state[1]+"/data", l.Storage.Dir, "the unit can write only to its state directory")
 }
 
+// The test runs itself with a unit's environment, and panics there.
+func TestUnitsRestartAfterAPanic(t *testing.T) {
+	if os.Getenv("KAFKA_TEST_PANIC") != "" {
+		panic("planned")
+	}
+	for _, name := range []string{"kafka-gateway.service", "kafka-gateway-replica.service"} {
+		setting := func(key string) (words []string) {
+			for _, line := range regexp.MustCompile("(?m)^"+key+"=(.*)").FindAllStringSubmatch(deployFile(t, "debian/"+name), -1) {
+				words = append(words, strings.Fields(line[1])...)
+			}
+			return words
+		}
+		command := exec.CommandContext(t.Context(), "sh", "-c", `ulimit -c 0; exec "$0" -test.run="^$1$"`, os.Args[0], t.Name()) // #nosec G204 G702 -- this test
+		command.Env = append(setting("Environment"), "KAFKA_TEST_PANIC=1")
+		output, _ := command.CombinedOutput()
+		require.Contains(t, string(output), "panic: planned")
+		require.NotContains(t, setting("RestartPreventExitStatus"), strconv.Itoa(command.ProcessState.ExitCode()), name)
+		require.Equal(t, []string{"on-failure", "0"}, append(setting("Restart"), setting("StartLimitIntervalSec")...), name)
+	}
+}
+
 func TestImageConfiguration(t *testing.T) {
 	l := loadDeployed(t, deployFile(t, "container.yaml"), nil)
 	require.Contains(t, deployFile(t, "Dockerfile"), "\nVOLUME "+strings.TrimSuffix(l.Storage.Dir, "/data")+"\n")
@@ -66,9 +89,13 @@ func TestComposeConfiguration(t *testing.T) {
 
 func TestHelmConfiguration(t *testing.T) {
 	const templates = "helm/kafka-gateway/templates/"
-	_, defaults, found := strings.Cut(deployFile(t, templates+"_helpers.tpl"), `{{- define "gateway.defaults" -}}`)
-	require.True(t, found)
-	defaults, _, _ = strings.Cut(defaults, "{{- end }}")
+	var defaults string
+	for _, name := range []string{"defaults", "iggyDefaults"} {
+		_, part, found := strings.Cut(deployFile(t, templates+"_helpers.tpl"), `{{- define "gateway.`+name+`" -}}`)
+		require.True(t, found)
+		part, _, _ = strings.Cut(part, "{{- end }}")
+		defaults += part
+	}
 	defaults = regexp.MustCompile(`\{\{.*\}\}`).ReplaceAllString(defaults, "example.com:9092") // all of them are addresses
 	deployment := deployFile(t, templates+"workload.yaml")
 	var environ []string
