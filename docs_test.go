@@ -31,20 +31,24 @@ var (
 
 func TestLinksLeadSomewhere(t *testing.T) {
 	for _, page := range files(t, ".md") {
-		for _, link := range linkTarget.FindAllStringSubmatch(code.ReplaceAllString(read(t, page), ""), -1) {
-			target := link[1]
-			if strings.Contains(target, "://") {
-				continue
-			}
-			if target = path.Join(path.Dir(page), target); link[1] == "" {
-				target = page
-			}
-			anchor, hasAnchor := strings.CutPrefix(link[2], "#")
-			if _, err := os.Stat(target); err != nil {
-				t.Errorf("%s has a broken link: %v", page, err)
-			} else if hasAnchor && !slices.Contains(anchors(read(t, target)), anchor) {
-				t.Errorf("%s has a broken link: %s has no heading #%s", page, target, anchor)
-			}
+		checkLinks(t, page)
+	}
+}
+
+func checkLinks(t *testing.T, page string) {
+	for _, link := range linkTarget.FindAllStringSubmatch(code.ReplaceAllString(read(t, page), ""), -1) {
+		target := link[1]
+		if strings.Contains(target, "://") {
+			continue
+		}
+		if target = path.Join(path.Dir(page), target); link[1] == "" {
+			target = page
+		}
+		anchor, hasAnchor := strings.CutPrefix(link[2], "#")
+		if _, err := os.Stat(target); err != nil {
+			t.Errorf("%s has a broken link: %v", page, err)
+		} else if hasAnchor && !slices.Contains(anchors(read(t, target)), anchor) {
+			t.Errorf("%s has a broken link: %s has no heading #%s", page, target, anchor)
 		}
 	}
 }

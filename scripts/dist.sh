@@ -4,6 +4,7 @@
 #
 #   VERSION    the version to build; default: what `git describe` prints, or the latest release and the commit
 #   PLATFORMS  default: linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+#   DIST       the directory for the files; default: dist
 set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
@@ -18,8 +19,21 @@ fi
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-rm -rf dist
-mkdir dist
+dist=${DIST:-dist}
+mkdir -p "$dist"
+rm -f "$dist"/kafka-gateway_* "$dist/SHA256SUMS"
+
+# Every package has the manual, the pages that it links to, and the files that its steps use.
+manual=$work/manual
+mkdir "$manual"
+{
+	find . \( -name '.?*' -o -name testdata -o -name node_modules -o -path ./dist -o -path ./docs \) -prune -o -name '*.md' -print
+	printf './%s\n' LICENSE config.example.yaml docs deploy scripts/repair-iggy-0.9.sh
+} | tar -cf - -T - | tar -C "$manual" -xf -
+chmod -R u+w,go=u-w "$manual"
+# The source code is not in the packages, so a link to it becomes plain text. Code is left as it is.
+find "$manual" -name '*.md' -exec perl -MFile::Basename -0777 -pi -e '
+	s{```.*?```|`[^`]*`|\[((?:`[^`]*`|[^][`])*)\]\(([^)#:]+)(?:#[^)]*)?\)}{defined $2 && !-e dirname($ARGV) . "/$2" ? $1 : $&}gse' {} +
 
 # debian BINARY ARCH builds a Debian package.
 debian() {
@@ -27,14 +41,18 @@ debian() {
 	install -D -m 755 "$1" "$root/usr/bin/kafka-gateway"
 	install -D -m 644 -t "$root/usr/lib/systemd/system" deploy/debian/*.service
 	install -D -m 640 deploy/debian/config.yaml "$root/etc/kafka-gateway/config.yaml"
-	install -D -m 644 -t "$root/usr/share/doc/kafka-gateway" README.md LICENSE config.example.yaml
+	# Minimal systems do not unpack /usr/share/doc, so the files that are run or copied are elsewhere.
+	mkdir -p "$root/usr/share/doc" "$root/usr/share/kafka-gateway"
+	cp -R "$manual" "$root/usr/share/doc/kafka-gateway"
+	mv "$root"/usr/share/doc/kafka-gateway/{deploy,scripts} "$root/usr/share/kafka-gateway"
+	ln -s ../../kafka-gateway/{deploy,scripts} "$root/usr/share/doc/kafka-gateway"
 	install -D -m 755 -t "$root/DEBIAN" deploy/debian/{postinst,prerm,postrm}
 	echo /etc/kafka-gateway/config.yaml >"$root/DEBIAN/conffiles"
 	# Debian sorts 1.2.3~rc.1 before 1.2.3, and 1.2.3+4.gabcdef (four commits later) after it.
 	local debian_version
 	debian_version=$(sed -E 's/-([0-9]+-g[0-9a-f]+)/+\1/; s/^([0-9.]+)-/\1~/; s/-/./g' <<<"$version")
 	sed "s/@VERSION@/$debian_version/; s/@ARCH@/$2/" deploy/debian/control >"$root/DEBIAN/control"
-	dpkg-deb --root-owner-group -Zgzip --build "$root" "dist/kafka-gateway_${version}_$2.deb" >/dev/null
+	dpkg-deb --root-owner-group -Zgzip --build "$root" "$dist/kafka-gateway_${version}_$2.deb" >/dev/null
 }
 
 for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}; do
@@ -43,8 +61,8 @@ for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64};
 	CGO_ENABLED=0 GOOS=$os GOARCH=$arch "${GO:-go}" build -trimpath \
 		-ldflags "-s -w -X github.com/iggykafka/gateway/app.version=v$version" \
 		-o "$work/$name/kafka-gateway" ./app/kafka-gateway
-	cp -R README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE config.example.yaml docs "$work/$name"
-	tar -C "$work" -czf "dist/$name.tar.gz" "$name"
+	cp -R "$manual/." "$work/$name"
+	tar -C "$work" -czf "$dist/$name.tar.gz" "$name"
 	if [ "$os" != linux ]; then
 		continue
 	elif command -v dpkg-deb >/dev/null; then
@@ -54,6 +72,6 @@ for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64};
 	fi
 done
 
-cd dist
+cd "$dist"
 if command -v sha256sum >/dev/null; then sha256sum kafka-gateway_*; else shasum -a 256 kafka-gateway_*; fi >SHA256SUMS
 ls

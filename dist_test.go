@@ -1,0 +1,60 @@
+package gateway_test
+
+import (
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// fakeCompiler writes an empty file in place of the binary.
+const fakeCompiler = `#!/bin/sh
+while [ "$1" != -o ]; do shift; done
+mkdir -p "$(dirname "$2")" && : >"$2"
+`
+
+func TestPackagesHaveWhatTheirPagesLinkTo(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	run := func(t *testing.T, args ...string) {
+		command := exec.CommandContext(t.Context(), args[0], args[1:]...) // #nosec G204 -- the test's own commands
+		command.Env = append(os.Environ(), "GO="+dir+"/go", "DIST="+dir, "VERSION=1.2.3", "PLATFORMS=linux/amd64")
+		output, err := command.CombinedOutput()
+		require.NoError(t, err, "%s", output)
+	}
+	require.NoError(t, os.WriteFile(dir+"/go", []byte(fakeCompiler), 0o700)) // #nosec G306 -- a program
+	run(t, "scripts/dist.sh")
+
+	t.Run("archive", func(t *testing.T) {
+		run(t, "tar", "-C", dir, "-xzf", dir+"/kafka-gateway_1.2.3_linux_amd64.tar.gz")
+		checkManual(t, dir+"/kafka-gateway_1.2.3_linux_amd64")
+	})
+	t.Run("Debian", func(t *testing.T) {
+		if _, err := exec.LookPath("dpkg-deb"); err != nil {
+			t.Skip("no dpkg-deb on PATH")
+		}
+		run(t, "dpkg-deb", "--extract", dir+"/kafka-gateway_1.2.3_amd64.deb", dir+"/root")
+		checkManual(t, dir+"/root/usr/share/doc/kafka-gateway")
+		require.FileExists(t, dir+"/root/usr/share/kafka-gateway/deploy/production/primary.yaml")
+	})
+}
+
+func checkManual(t *testing.T, root string) {
+	require.NoError(t, filepath.WalkDir(root, func(page string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(page, ".md") {
+			checkLinks(t, page)
+		}
+		return err
+	}))
+	require.Equal(t, read(t, "docs/deployment.md"), read(t, root+"/docs/deployment.md"), "a page without links to code is unchanged")
+	require.Contains(t, read(t, root+"/docs/architecture.md"), "modules. plugins.go lists them")
+	require.Contains(t, read(t, root+"/docs/production.md"), "](../deploy/production/primary.yaml)")
+	require.FileExists(t, root+"/handlers/produce/README.md")
+	script, err := os.Stat(root + "/deploy/production/credentials.sh")
+	require.NoError(t, err)
+	require.EqualValues(t, 0o755, script.Mode().Perm())
+}
