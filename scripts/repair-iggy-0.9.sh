@@ -3,17 +3,34 @@
 #
 # Removes partly written batches from the data of iggy-server 0.9.0-edge.5. That server keeps
 # them after a full disk or a crash, and then cannot read what it appends. Such a batch was
-# never acknowledged. Run this while the server is stopped, before it has written again.
+# never acknowledged. It also adds the index that a segment lacks if the server was killed while
+# it created them, and without which the server does not start. Run this while the server is
+# stopped, before it has written again.
 set -eu
 
 # number prints the u64 at a position of a file.
 number() { od -An -tu8 -j "$2" -N8 "$1" | tr -d ' '; }
 
-for partition in "${1:?usage: $0 DATA_DIRECTORY}"/streams/*/topics/*/partitions/*/; do
+data=${1:?usage: $0 DATA_DIRECTORY}
+if [ ! -d "$data/streams" ]; then
+	echo "$data is not a data directory of Iggy: it has no directory streams" >&2
+	exit 1
+fi
+
+for partition in "$data"/streams/*/topics/*/partitions/*/; do
 	log=
-	for file in "$partition"*.log; do [ ! -f "$file" ] || log=$file; done
+	for file in "$partition"*.log; do
+		[ -f "$file" ] || continue
+		log=$file index=${file%log}index
+		if [ ! -e "$index" ]; then
+			echo "$index: creating it"
+			: >"$index"
+			# The server may run as another user than this script.
+			chown --reference="$log" "$index"
+			chmod --reference="$log" "$index"
+		fi
+	done
 	[ -n "$log" ] || continue
-	index=${log%log}index
 
 	# An index entry has 24 bytes, and ends with the position of a batch.
 	entries=$(($(stat -c %s "$index") / 24))
