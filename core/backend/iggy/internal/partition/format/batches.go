@@ -41,8 +41,8 @@ const maxFetchMessages = 10_000
 type Batches struct {
 	Deps
 	marks marks
-	// offsetSize has the bits of a float64, or 0 if nothing has been written or read.
-	offsetSize atomic.Uint64
+	// recent is nil if nothing has been written or read.
+	recent atomic.Pointer[volume]
 
 	refreshing refresher
 }
@@ -152,15 +152,23 @@ func undecodable(b *record.Batch, err error) error {
 }
 
 func (f *Batches) OffsetSize() float64 {
-	if bits := f.offsetSize.Load(); bits != 0 {
-		return math.Float64frombits(bits)
+	if v := f.recent.Load(); v != nil {
+		return v.bytes / v.offsets
 	}
 	return f.Bounds.Sizes.Mean()
 }
 
-// sample replaces OffsetSize.
+// volume is the sums of recent batches. One marker hardly changes their ratio.
+type volume struct{ bytes, offsets float64 }
+
+// sample adds batches to OffsetSize. A gap counts for no more offsets than it has bytes.
 func (f *Batches) sample(bytes, offsets int64) {
-	f.offsetSize.Store(math.Float64bits(max(float64(bytes)/float64(offsets), 1)))
+	const kept = 0.75 // of the earlier sums
+	v := volume{float64(bytes), float64(min(offsets, bytes))}
+	if earlier := f.recent.Load(); earlier != nil {
+		v = volume{v.bytes + kept*earlier.bytes, v.offsets + kept*earlier.offsets}
+	}
+	f.recent.Store(&v)
 }
 
 func (*Batches) SkipGaps(offset int64) (readable, until int64) { return offset, math.MaxInt64 }
