@@ -3,6 +3,7 @@
 package bounds
 
 import (
+	"context"
 	"math"
 	"sync"
 	"time"
@@ -78,6 +79,7 @@ type State struct {
 	Start, End     message.Position
 	StartAt, endAt time.Time
 	startTTL       time.Duration
+	firstSize      int64 // of the message at Start
 	// Head and Tail are the marks at Start and at Shown, if Numbered is true. Otherwise they are the
 	// last ones that were known.
 	Head, Tail message.Mark
@@ -236,7 +238,7 @@ func (b *Tracker) ObserveStart(start message.Position, firstSize int64, polledAt
 	b.mu.Lock()
 	bounds := Extent{Start: min(start, b.state.End), End: b.state.End}
 	moved := bounds.Start != b.state.Start
-	b.state.Start, b.state.StartAt = bounds.Start, polledAt
+	b.state.Start, b.state.StartAt, b.state.firstSize = bounds.Start, polledAt, firstSize
 	b.state.startTTL = startTTL + time.Duration(firstSize)*time.Second/startRate
 	b.mu.Unlock()
 	if moved {
@@ -351,12 +353,21 @@ func (b *Tracker) Freshness(offset int64) (visible backend.Bounds, startOK, endO
 	return visible, startOK, endOK || s.Sending != nil && offset <= visible.End, nil
 }
 
-// markStartIfOld makes the next reader poll a start that has not been polled for long.
-func (b *Tracker) markStartIfOld(now time.Time) {
+// startIsOld reports whether statistics have stood in for a poll of the start for long enough. That
+// takes longer if its message is large, so that the traffic does not depend on the size.
+func (s *State) startIsOld(now time.Time) bool {
+	return now.Sub(s.StartAt) >= sweepAge*time.Duration(1+s.firstSize/sweepBytes)
+}
+
+// markIfOld makes the next reader poll a bound that has not been polled for long.
+func (b *Tracker) markIfOld(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if now.Sub(b.state.StartAt) >= sweepAge*b.state.startTTL {
-		b.state.startMarkedAt = now
+	switch s := &b.state; {
+	case s.startIsOld(now):
+		s.startMarkedAt = now
+	case now.Sub(s.endAt) >= sweepAge:
+		s.endMarkedAt = now
 	}
 }
 
@@ -373,11 +384,12 @@ func (b *Tracker) noteArrival(end message.Position) (native bool) {
 	return native
 }
 
-// noteChange marks the bounds if messages were removed between two reports. It reports whether
+// noteChange marks the bounds if messages were removed or replaced between two reports. It reports whether
 // a native client has written for a watcher.
 func (b *Tracker) noteChange(previous, r report) (native bool) {
 	b.mu.Lock()
-	if r.removed != previous.removed && r.removed != b.state.Start {
+	replaced := r.end == previous.end && r.removed == previous.removed && r.bytes != previous.bytes
+	if replaced || r.removed != previous.removed && r.removed != b.state.Start {
 		now := time.Now()
 		b.state.startMarkedAt, b.state.endMarkedAt = now, now
 	}
@@ -414,4 +426,25 @@ func (b *Tracker) reconcile(r report, now time.Time) (settled bool) {
 func (b *Tracker) EndConfirmedAt(s State) time.Time {
 	at, _ := b.stats.confirmedAt(s.endAt, s.endMarkedAt)
 	return at
+}
+
+// StartConfirmedAt is that for the start.
+func (b *Tracker) StartConfirmedAt(s State) time.Time {
+	at, _ := b.stats.confirmedAt(s.StartAt, s.startMarkedAt)
+	return at
+}
+
+// ConfirmStart describes the topic, if that can confirm the known start for less than its poll costs.
+// After an error, the caller polls.
+func (b *Tracker) ConfirmStart(ctx context.Context) {
+	s, t, began := b.Snapshot(), b.stats, time.Now()
+	if s.StartAt.Before(s.startMarkedAt) || s.startIsOld(began) || s.Loss != nil || s.firstSize <= int64(requestCost+len(t.partitions()))*descriptionBytes {
+		return
+	}
+	backend.Waiting(ctx)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if partitions := t.partitions(); len(partitions) > 0 && began.Sub(b.StartConfirmedAt(s)) >= s.startTTL {
+		_, _ = t.describe(ctx, partitions)
+	}
 }

@@ -24,8 +24,12 @@ const (
 	// A sweep of a topic marks one partition, and one more for each sweepShare, up to maxSwept.
 	sweepShare = 200
 	maxSwept   = 10
-	// sweepAge is the age, in multiples of its TTL, from which a sweep marks a log start offset.
-	sweepAge = 10
+	// A sweep marks a bound from the age of sweepAge. The start gets that again for each sweepBytes
+	// of the first message.
+	sweepAge   = 10 * startTTL
+	sweepBytes = 1 << 10
+	// descriptionBytes is about the size of a partition's description.
+	descriptionBytes = 40
 	// MinMisses is the least number of polls for bounds that a description replaces.
 	MinMisses = 8
 )
@@ -71,6 +75,7 @@ type report struct {
 	// removed is the number of offsets below the end that have no message. It is the log start
 	// offset if the log has no gaps, and it changes whenever that offset does.
 	removed message.Position
+	bytes   uint64
 	// unexplained is true if the partition is missing, or shorter than it is known to be.
 	unexplained bool
 }
@@ -103,7 +108,7 @@ func (t *Stats) sweep(now time.Time) {
 	partitions := t.partitions()
 	for range min(1+len(partitions)/sweepShare, maxSwept, len(partitions)) {
 		t.sweptTo = (t.sweptTo + 1) % len(partitions)
-		partitions[t.sweptTo].markStartIfOld(now)
+		partitions[t.sweptTo].markIfOld(now)
 	}
 }
 
@@ -229,7 +234,7 @@ func reportOf(d *iggcon.PartitionContract, known message.Position) report {
 	if d.CurrentOffset == 0 && d.MessagesCount == 0 {
 		end = min(known, 1) // the log has had no message, or one
 	}
-	return report{end: end, removed: end - message.Position(d.MessagesCount)}
+	return report{end: end, removed: end - message.Position(d.MessagesCount), bytes: d.SizeBytes}
 }
 
 func (t *Stats) reconcile(partitions []*Tracker) {

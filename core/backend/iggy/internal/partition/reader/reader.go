@@ -108,6 +108,9 @@ func (p *Reader) boundsFor(ctx context.Context, offset int64) (backend.Bounds, e
 		return backend.Bounds{}, err
 	}
 	defer p.probing.Unlock()
+	if !startOK {
+		p.Bounds.ConfirmStart(ctx)
+	}
 	// A description or another caller may have refreshed them meanwhile.
 	b, startOK, endOK, err = p.Bounds.Freshness(offset)
 	switch {

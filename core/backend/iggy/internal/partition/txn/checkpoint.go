@@ -164,7 +164,7 @@ func (t *Index) shrinkIndex() {
 func (t *Index) NeedsRefresh() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.active || len(t.index.Stable(backend.Bounds{}).Aborted) > 0 && time.Since(t.bounds.Snapshot().StartAt) > trimAge
+	return t.active || len(t.index.Stable(backend.Bounds{}).Aborted) > 0 && time.Since(t.bounds.StartConfirmedAt(t.bounds.Snapshot())) > trimAge
 }
 
 // DeactivateIfQuiet ends the activity of a partition that has had no transaction for a while.
