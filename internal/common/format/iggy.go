@@ -34,6 +34,7 @@ var BatchEnd = Format{"batch checkpoint", 1, textPrefix}
 // The formats of what a partition knows about records that it no longer has. Releases up to 0.5.0
 // ignore them.
 var (
-	LostMarkers = Format{"outcomes of transactions at a loss", 1, textPrefix}
-	Holes       = Format{"unreadable messages", 1, textPrefix}
+	LostMarkers   = Format{"outcomes of transactions at a loss", 1, textPrefix}
+	Holes         = Format{"unreadable messages", 1, textPrefix}
+	SavedProducer = Format{"saved producer", 1, textPrefix}
 )

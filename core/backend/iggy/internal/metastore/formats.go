@@ -35,7 +35,7 @@ var formats = map[string]format.Format{
 // suffixFormats has those whose keys continue a partition's key of KeyIncarnation.
 var suffixFormats = map[string]format.Format{
 	suffixLineage: format.Lineage, suffixMarker: format.DeferredMarker, suffixBatchEnd: format.BatchEnd, suffixLost: format.LostMarkers,
-	suffixHoles: format.Holes,
+	suffixHoles: format.Holes, suffixProducer: format.SavedProducer,
 }
 
 // CheckFormat returns an error that names the value if a newer version has written it.

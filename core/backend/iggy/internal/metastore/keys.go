@@ -73,10 +73,11 @@ func PartitionKey(prefix string, p backend.Partition) string {
 // These follow a partition's key of KeyIncarnation. Release 0.4.0 does not know them, but it removes
 // such keys with their topic, and takes them only from the partition's leader.
 const (
-	suffixLineage = "l" // → the messages by which the log is recognized, and a loss that nobody has accepted
-	suffixMarker  = "m" // producer id → a transaction marker that waits for the topic to return
-	suffixLost    = "t" // → the outcomes of transactions whose markers an accepted loss may include
-	suffixHoles   = "d" // → the runs of messages that Iggy cannot read
+	suffixLineage  = "l" // → the messages by which the log is recognized, and a loss that nobody has accepted
+	suffixMarker   = "m" // producer id → a transaction marker that waits for the topic to return
+	suffixLost     = "t" // → the outcomes of transactions whose markers an accepted loss may include
+	suffixHoles    = "d" // → the runs of messages that Iggy cannot read
+	suffixProducer = "p" // producer id → its last batches, which retention may have deleted
 )
 
 // LostMarkersKey returns the key of a partition's list of txnindex.Loss.

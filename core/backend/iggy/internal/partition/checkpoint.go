@@ -9,25 +9,40 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// checkpointWorkers is the number of partitions whose checkpoints can share a journal write.
-const checkpointWorkers = 64
+const (
+	// checkpointWorkers is the number of partitions whose checkpoints can share a journal write.
+	checkpointWorkers = 64
+	// Producers are saved this often in an interval, because retention does not wait for one.
+	producerSaves = 5
+	// maxProducerChanges limits one save. Beyond producerJournalBytes, the journal gets no more of
+	// them, so that they never take the place of committed offsets.
+	maxProducerChanges   = 10_000
+	producerJournalBytes = metastore.DefaultMaxBytes / 4
+)
 
 // CheckpointEvery stores log end offsets at an interval, until ctx ends. It stores those of
-// one interval earlier. It also stores the transaction indexes and checks holes, in another goroutine
-// because that may have to read logs.
+// one interval earlier. In other goroutines, it stores the transaction indexes and checks holes, which
+// may have to read logs, and saves producers.
 func (l *Logs) CheckpointEvery(ctx context.Context, interval time.Duration) {
-	var indexes sync.WaitGroup
-	defer indexes.Wait()
-	indexes.Go(func() {
+	var others sync.WaitGroup
+	defer others.Wait()
+	others.Go(func() {
 		tasks.Every(ctx, interval, func() bool {
 			l.checkpointTransactions(ctx)
 			l.checkAllHoles(ctx)
+			return true
+		})
+	})
+	others.Go(func() {
+		tasks.Every(ctx, interval/producerSaves, func() bool {
+			l.saveProducers(ctx, l.all(), false)
 			return true
 		})
 	})
@@ -46,6 +61,35 @@ func (l *Logs) saveAll(ctx context.Context, partitions iter.Seq[*Partition]) {
 	}
 	l.saveEnds(ctx, partitions, (*bounds.Checkpoint).Seen)
 	l.eachTransactional(partitions, func(p *Partition) { p.txns.Save(ctx) })
+	l.saveProducers(ctx, partitions, true)
+}
+
+// saveProducers saves the producers that are due. After an error, the next call tries again.
+func (l *Logs) saveProducers(ctx context.Context, partitions iter.Seq[*Partition], leaving bool) {
+	_ = l.env.checkpointing.Exclusively(ctx, func() error {
+		var all []journal.Change
+		var confirmations []func()
+		limit := maxProducerChanges
+		if l.env.Meta.Size() > producerJournalBytes {
+			limit = 0
+		}
+		for p := range partitions {
+			if changes, confirm := p.ProducerChanges(leaving, limit-len(all)); changes != nil {
+				all, confirmations = append(all, changes...), append(confirmations, confirm)
+			}
+		}
+		return l.commitAndConfirm(ctx, all, confirmations)
+	})
+}
+
+func (l *Logs) commitAndConfirm(ctx context.Context, changes []journal.Change, confirmations []func()) error {
+	err := l.env.Meta.CommitAll(ctx, changes)
+	if err == nil {
+		for _, confirm := range confirmations {
+			confirm()
+		}
+	}
+	return err
 }
 
 // saveEnds stores the ends and the epoch histories that the journal lacks. After an error,
@@ -74,12 +118,7 @@ func (l *Logs) commitEnds(ctx context.Context, partitions iter.Seq[*Partition], 
 			confirmations = append(confirmations, func() { p.bounds.History.MarkSaved(h) })
 		}
 	}
-	err := l.env.Meta.CommitAll(ctx, changes)
-	if err == nil {
-		for _, confirm := range confirmations {
-			confirm()
-		}
-	}
+	err := l.commitAndConfirm(ctx, changes, confirmations)
 	for p := range partitions {
 		p.bounds.NextInterval()
 	}

@@ -203,7 +203,8 @@ func (r *Loss) CheckLoss(ctx context.Context, at message.Mark, length message.Po
 	r.Bounds.Checkpoint.Rewind(end)
 	r.Bounds.Checkpoint.MarkSaved(end)
 	// Nothing that hides offsets may apply to the records that will get them.
-	changes := slices.Concat(r.Bounds.Hidden.Truncate(at, length), r.Txns.LossChanges(loss), r.Bounds.TailChanges(at))
+	changes := slices.Concat(r.Bounds.Hidden.Truncate(at, length), r.Txns.LossChanges(loss), r.Bounds.TailChanges(at),
+		metastore.Deletions(r.Partition.Meta, metastore.ProducerPrefix(r.Partition.ID)))
 	return r.Partition.Meta.Commit(ctx, append(changes, r.Bounds.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Bounds.EndChange(end)))
 }
 

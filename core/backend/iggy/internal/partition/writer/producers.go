@@ -49,6 +49,7 @@ type appendState struct {
 	table     producerstate.Table
 	recovered message.Position // -1 if table covers nothing
 	tail      tailReader
+	unsaved   unsavedProducers
 	expiredAt time.Time
 	// truncations is the number of accepted truncations that table reflects.
 	truncations int
@@ -93,7 +94,8 @@ func (s *appendState) Reset() {
 }
 
 func (s *appendState) forgetProducers() {
-	s.table, s.recovered, s.tail = producerstate.Table{Pinned: s.txns.InTransaction}, -1, tailReader{}
+	s.table = producerstate.Table{Pinned: s.txns.InTransaction, Changed: s.noteUnsaved, Forgot: s.unsaved.forget}
+	s.recovered, s.tail = -1, tailReader{}
 }
 
 // plan judges batches in order, each as if the earlier ones were stored.

@@ -50,7 +50,14 @@ func (s *appendState) recoverProducers(ctx context.Context, needed func() bool) 
 		}
 		for _, b := range batches {
 			s.addEarlier(b)
+			s.noteUnsaved(b.batch.ProducerID) // the last gateway may have been killed
 		}
+	}
+	if s.tail.done && !s.tail.savedAdded && needed() {
+		if err := s.addSaved(ctx); err != nil {
+			return part.NotSent(err)
+		}
+		s.tail.savedAdded = true
 	}
 	return nil
 }
@@ -160,6 +167,8 @@ type tailReader struct {
 	count   int64
 	expired bool // it has reached a message from before oldest
 	done    bool
+	// savedAdded is true once the table has the producers of the journal too.
+	savedAdded bool
 	// hole is the last pending one. Its messages were appended by holeBefore, in ms by the server's
 	// clock, which is 0 if the reader has met none.
 	hole       bounds.Hole
