@@ -2,8 +2,12 @@
 //
 // Each directory in testdata is a recording of one release: its configuration
 // keys, commands, routes and metrics, the data that it stored, what it
-// returned for that data, and the calls between its gateways. The tests run the current gateway as a process and
-// compare it with every recording. A recording never changes.
+// returned for that data, and the calls between its gateways. The tests run the
+// current gateway as a process and compare it with every recording. A recording
+// never changes.
+//
+// With the build tag clients, the tests also take releases from the Git history.
+// They run their examples against the working tree, and their gateways on later data.
 //
 // To record the working tree, or with -gateway and -source another release:
 //
