@@ -29,7 +29,6 @@ func testRollingUpgrade(t *testing.T, server iggytest.Server, old processtest.Pr
 	d := newDeployment(t, server, endlessLease)
 	for _, n := range d.nodes {
 		n.program = old
-		n.flags = slices.DeleteFunc(n.flags, func(flag string) bool { return slices.Contains(iggytest.BatchFormat.Flags(), flag) }) // the release lacks it
 	}
 	d.start(d.nodes[:3]...)
 	s := &scene{pair: pair{t: t}, several: d, server: server}
