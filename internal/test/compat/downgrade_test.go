@@ -43,7 +43,7 @@ func TestRelease030IgnoresGraces(t *testing.T) {
 
 func TestRelease040RefusesAMirrorUntilItIsPromoted(t *testing.T) {
 	t.Parallel()
-	const fixture = "testdata/mirrors/mirror"
+	const fixture = "testdata/ee15767d/mirror"
 	old, dir := program{path: releasetest.Build(t, releasetest.V040)}, openEmbedded(t, fixture)
 	out, err := exec.CommandContext(t.Context(), old.path, "--listen=127.0.0.1:0", "--admin.listen=", "--storage.dir="+dir).CombinedOutput()
 	require.Error(t, err)
@@ -55,7 +55,7 @@ func TestRelease040RefusesAMirrorUntilItIsPromoted(t *testing.T) {
 // Chosen leaders, lineages and size profiles have keys that release 0.4.0 has to ignore.
 func TestRelease040IgnoresLaterKeys(t *testing.T) {
 	t.Parallel()
-	const fixture = "testdata/choice/iggy-0.9-scale-out"
+	const fixture = "testdata/ee15767d/iggy-0.9-scale-out"
 	old, expected := program{path: releasetest.Build(t, releasetest.V040)}, withoutMarkers(readFile(t, fixture, expectedFile))
 	observed, export := inspect(t, old, fixture, iggyFlags(openFake(t, fixture)))
 	require.Equal(t, expected, withoutMarkers(observed))

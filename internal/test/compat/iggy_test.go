@@ -90,8 +90,13 @@ func recordIggyStandby(t *testing.T, p program, fixture string) {
 	recordServer(t, p, fixture, server)
 }
 
-// recordServer stops a real server and records its data.
+// recordServer stops a real server, and records its data and what a release returns for it.
 func recordServer(t *testing.T, p program, fixture string, server *iggytest.Process) {
+	recordExpected(t, p, fixture, iggyFlags(saveServer(t, fixture, server)))
+}
+
+// saveServer stops a real server and records its data. It returns a server with a copy.
+func saveServer(t *testing.T, fixture string, server *iggytest.Process) iggytest.Server {
 	server.Stop()
 	// This directory has the server's configuration, with the paths of this run.
 	require.NoError(t, os.RemoveAll(filepath.Join(server.Data(), "runtime")))
@@ -105,7 +110,7 @@ func recordServer(t *testing.T, p program, fixture string, server *iggytest.Proc
 	dump, err := json.MarshalIndent(topics, "", " ")
 	require.NoError(t, err)
 	writeFile(t, filepath.Join(fixture, dumpFile), string(dump)+"\n")
-	recordExpected(t, p, fixture, iggyFlags(restored))
+	return restored
 }
 
 // populateNative creates a topic as a native Iggy client, and commits an offset for it.

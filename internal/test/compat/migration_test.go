@@ -15,11 +15,14 @@ import (
 var migrationSides = [2]string{"source", "target"}
 
 func serveMigration(t *testing.T, p program, dir string, targetFlags ...string) (source, target *server) {
-	serve := func(side string, flags ...string) *server {
-		return p.serve(t, append(flags, "--storage.dir="+filepath.Join(dir, side), "--groups.coordinator=durable",
-			"--groups.offsets_retention="+century, "--transactions.id_expiration="+century, "--producer.id_expiration="+century)...)
-	}
-	return serve(migrationSides[0]), serve(migrationSides[1], targetFlags...)
+	storage := func(side int) []string { return embeddedFlags(filepath.Join(dir, migrationSides[side])) }
+	return serveSide(t, p, storage(0)...), serveSide(t, p, append(storage(1), targetFlags...)...)
+}
+
+// serveSide starts the source or the target of a migration, and lets nothing expire there.
+func serveSide(t *testing.T, p program, flags ...string) *server {
+	return p.serve(t, append(flags, "--groups.coordinator=durable",
+		"--groups.offsets_retention="+century, "--transactions.id_expiration="+century, "--producer.id_expiration="+century)...)
 }
 
 // recordMigration records an unfinished migration. The source's log starts at offset 2, so the sides' offsets differ.

@@ -70,9 +70,28 @@ func TestNewerSettingsAndPins(t *testing.T) {
 	})
 }
 
+// Release 0.5.0 added the keys of the next three tests.
 func TestNewerChosenLeader(t *testing.T) {
 	t.Parallel()
-	refusesNewerValues(t, "testdata/choice/iggy-0.9-scale-out", []newerCase{{"chosen leader", "z/", newerByte(format.Choice, 0), `key "z/`}})
+	refusesNewerValues(t, "testdata/ee15767d/iggy-0.9-scale-out", []newerCase{{"chosen leader", "z/", newerByte(format.Choice, 0), `key "z/`}})
+}
+
+func TestNewerDeferredMarker(t *testing.T) {
+	t.Parallel()
+	const fixture = "testdata/ee15767d/iggy-0.9-deferred"
+	refusesNewerValues(t, fixture, []newerCase{
+		{"deferred marker", partitionKey(t, fixture, "deferred") + "m", newerText(format.DeferredMarker), `key "u/`},
+	})
+}
+
+func TestNewerBatchTopicAndLineage(t *testing.T) {
+	t.Parallel()
+	const fixture = "testdata/ee15767d/iggy-0.9-batch"
+	refusesNewerValues(t, fixture, []newerCase{
+		{"topic format", "F/", newerText(format.TopicFormat), `key "F/`},
+		{"lineage", partitionKey(t, fixture, "records") + "l", newerText(format.Lineage), `key "u/`},
+		{"batch checkpoint", partitionKey(t, fixture, "records") + "o", newerText(format.BatchEnd), `key "u/`},
+	})
 }
 
 func refusesNewerValues(t *testing.T, fixture string, cases []newerCase) {

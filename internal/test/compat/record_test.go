@@ -34,12 +34,16 @@ func TestRecord(t *testing.T) {
 		"iggy-0.9":           recordIggy,
 		"iggy-0.9-standby":   recordIggyStandby,
 		"iggy-0.9-batch":     recordIggyBatch,
+		"iggy-0.8-deferred":  recordDeferredMarkers,
+		"iggy-0.9-deferred":  recordDeferredMarkers,
 		"iggy-0.8-scale-out": recordIggyScaleOut,
 		"iggy-0.9-scale-out": recordIggyScaleOut,
 		"migration":          recordMigration,
 		"migration-problem":  recordMigrationProblem,
 		"mirror":             recordMirror,
 		"peers":              recordCalls,
+		"replica-embedded":   recordEmbeddedReplica,
+		"replica-0.9":        recordIggyReplica,
 		"surface":            recordSurface,
 	} {
 		t.Run(name, func(t *testing.T) {

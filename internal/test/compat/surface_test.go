@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net/http"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -165,6 +166,21 @@ func (o *tour) replica() {
 	c.produce("orders", 0, recordtest.Values("one", "two"))
 	o.noteJSON("migrate run", o.run(o.program, "migrate run", "--offsets", "same", "--from", source, "--to", target, "--json"))
 	o.noteJSON("migrate promote", o.run(o.program, "migrate promote", "--to", target, "--json"))
+	o.follow(source)
+}
+
+// follow leaves a migration running, for its metrics.
+func (o *tour) follow(source string) {
+	connect(o.t, source).commit("billing", kadm.Offset{Topic: "orders", At: 1, LeaderEpoch: -1})
+	target, admin := o.program.serve(o.t, "--storage.backend=memory", "--groups.coordinator=durable").address(), porttest.Address(o.t)
+	cmd := o.program.command(o.t, []string{"migrate", "run", "--offsets", "same", "--follow", "--from", source, "--to", target, "--admin-listen", admin})
+	require.NoError(o.t, cmd.Start())
+	o.t.Cleanup((&server{cmd: cmd}).kill)
+	require.Eventually(o.t, func() bool {
+		response, err := http.Get("http://" + admin + "/readyz")
+		return err == nil && response.Body.Close() == nil && response.StatusCode == http.StatusOK
+	}, timeout, 50*time.Millisecond)
+	o.admins = append(o.admins, admin)
 }
 
 // configCommands changes and shows broker and group configs, and moves a partition. Releases before 0.5.0 cannot.
