@@ -20,8 +20,8 @@ type StoredTopic struct {
 }
 
 // Load adds a topic, and its stream if that is missing. Unlike requests, it keeps
-// the topic's ID and creation time and the messages' timestamps. Load the topics
-// of a stream in the order of their IDs.
+// the topic's ID and creation time and the messages' IDs and timestamps. Load the
+// topics of a stream in the order of their IDs.
 func (d *disk) Load(stored StoredTopic) error {
 	if d.options.Build.is09() {
 		return errors.New("standintest: only server 0.8 loads a dump")
@@ -38,7 +38,9 @@ func (d *disk) Load(stored StoredTopic) error {
 			if size, status := checkMessage(m); status != 0 || size != uint64(len(m)) || offsetIn(m) != uint64(offset) {
 				return fmt.Errorf("standintest: %s/%s, partition %d: invalid message at offset %d", stored.Stream, stored.Name, i, offset)
 			}
-			t.partitions[i].take([][]byte{bytes.Clone(m)}, binary.LittleEndian.Uint64(m[timestampAt:]), d.options.SegmentSize)
+			kept := bytes.Clone(m)
+			t.partitions[i].take([][]byte{kept}, binary.LittleEndian.Uint64(m[timestampAt:]), d.options.SegmentSize)
+			copy(kept[idAt:offsetAt], m[idAt:]) // server 0.9 stores the ID 0, which a send to 0.8 replaces
 		}
 	}
 

@@ -15,7 +15,7 @@ func TestLoad(t *testing.T) {
 	server, err := standintest.New(standintest.Options{Username: "user", Password: "password"})
 	require.NoError(t, err)
 	defer server.Close()
-	message := wiretest.Message{ID: [16]byte{1}, Timestamp: 7, Origin: 5, Payload: []byte("payload"), Headers: []byte{}}
+	message := wiretest.Message{Timestamp: 7, Origin: 5, Payload: []byte("payload"), Headers: []byte{}} // keeps even the ID 0
 	topic := func(name string, id uint32, raw []byte) standintest.StoredTopic {
 		return standintest.StoredTopic{Stream: "stream", Name: name, ID: id, Partitions: [][][]byte{{raw}}}
 	}
