@@ -25,8 +25,9 @@ type commitGate struct {
 // commits are the offsets that were read from the source at once.
 type commits struct {
 	offsets map[observe.GroupPartition]kadm.Offset
-	// asOf is the time of the last read that has missed no group, up to this one.
-	asOf time.Time
+	// whole says that the read has missed nothing, and asOf is the time of the last such read up to this one.
+	whole bool
+	asOf  time.Time
 }
 
 // admit takes the commits that were just read, unless earlier ones still wait. Those are not
@@ -38,8 +39,8 @@ func (c *commitGate) admit(ctx context.Context, observer *observe.Observer, s *o
 	if c.pass(s); c.mark != nil {
 		return nil
 	}
-	c.held = commits{map[observe.GroupPartition]kadm.Offset{}, c.passed.asOf}
-	if s.AllGroupsKnown() {
+	c.held = commits{map[observe.GroupPartition]kadm.Offset{}, s.AllGroupsKnown(), c.passed.asOf}
+	if c.held.whole {
 		c.held.asOf = s.Listing.Since
 	}
 	for _, g := range s.Groups {
@@ -48,7 +49,7 @@ func (c *commitGate) admit(ctx context.Context, observer *observe.Observer, s *o
 		}
 	}
 	if maps.Equal(c.held.offsets, c.passed.offsets) {
-		c.passed.asOf = c.held.asOf
+		c.passed = c.held
 		return nil
 	}
 	if c.mark, err = observer.Mark(ctx, s); err == nil {
@@ -72,7 +73,7 @@ func (c *commitGate) due(s *observe.Snapshot, g *observe.Group) (due []observe.O
 		if passed.At > o.Source.At {
 			passed = o.Source
 		}
-		if !ok || o.Target.At == passed.At {
+		if !ok && c.passed.whole || ok && o.Target.At == passed.At {
 			g.Offsets[i].AsOf = c.passed.asOf
 		}
 		if p := s.Partition(o.Partition); !ok || p.Copy() == nil || !p.Target.Present() || o.Promoted || passed.At > p.Copy().End || p.Fault.Presence != observe.Absent {

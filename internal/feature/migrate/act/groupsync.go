@@ -31,7 +31,7 @@ type groupSync struct {
 	// ahead holds source offsets that the copy had not reached. A consumer at the end of a live
 	// topic is always ahead, so it gets such an earlier offset once that is reached.
 	ahead map[observe.GroupPartition]aheadOffset
-	// readAt is the time of the last read that has missed no group.
+	// readAt is the time of the last read, or zero if that sync has missed a group.
 	readAt time.Time
 	// gate takes the place of those for mirrors.
 	gate commitGate
@@ -67,9 +67,7 @@ func (y *groupSync) sync(ctx context.Context, s *observe.Snapshot) (err error) {
 		}
 		announced = append(announced, commitEntries(g, due[g], false)...)
 	}
-	if y.ahead = ahead; s.AllGroupsKnown() {
-		y.readAt = s.Listing.Since
-	}
+	failed := false
 	if err := y.pair.Log.Append(ctx, announced...); err != nil {
 		return err
 	}
@@ -85,8 +83,12 @@ func (y *groupSync) sync(ctx context.Context, s *observe.Snapshot) (err error) {
 		case cluster.Temporary(err):
 			y.observer.GroupFailed(g, fmt.Errorf("its offsets cannot be committed: %w", err))
 		default:
+			failed = true
 			y.findings.Update("commit", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: fmt.Sprintf("its offsets cannot be committed: %v", err)})
 		}
+	}
+	if y.ahead, y.readAt = ahead, s.Listing.Since; failed || !s.AllGroupsKnown() {
+		y.readAt = time.Time{}
 	}
 	return y.pair.Log.Append(ctx, done...)
 }

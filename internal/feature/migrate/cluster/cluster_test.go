@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"io"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -25,4 +26,20 @@ func TestThrottlingTimesOutOnlyWithoutAnyRecords(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.ErrorContains(t, c.Tolerate(&outage, ErrThrottled), "consumer_byte_rate")
 	})
+}
+
+func TestBrokerIsSilentOnlyAfterATimeout(t *testing.T) {
+	b, longAgo := newBrokers(), time.Now().Add(-time.Hour)
+	b.setKnown([]int32{1, 2, 3, 4})
+	b.note(1, longAgo, io.EOF)
+	b.note(2, longAgo, nil) // a slow link
+	b.note(3, time.Now().Add(time.Hour), io.EOF)
+	require.Equal(t, map[int32]error{1: io.EOF}, b.silent)
+	for _, first := range []bool{true, false} {
+		probe, err := b.silence(1)
+		require.Equal(t, first, probe, "one probe at a time")
+		require.Equal(t, io.EOF, err)
+	}
+	b.note(1, longAgo, nil)
+	require.Empty(t, b.silent)
 }

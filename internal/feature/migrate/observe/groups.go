@@ -57,11 +57,14 @@ func (r *groupReader) read(ctx context.Context, s *Snapshot) error {
 			listing.ConnectWorkers = name
 		}
 	}
-	s.Listing = r.listingOf(r.source, listing)
 	from, err := r.source.offsets(ctx, names, r.source.listed)
+	if err == nil && len(names) > 0 {
+		err = r.checkTopics(ctx, s)
+	}
 	if err != nil {
 		return err
 	}
+	s.Listing = r.listingOf(r.source, listing)
 	names = slices.DeleteFunc(names, func(name string) bool {
 		offsets := from[name]
 		if offsets.Err != nil || len(offsets.OffsetResponses) == 0 && cluster.IsShare(r.source.listed[name]) {
@@ -97,6 +100,18 @@ func (r *groupReader) read(ctx context.Context, s *Snapshot) error {
 		s.Groups = append(s.Groups, g)
 	}
 	return r.translate(ctx, s)
+}
+
+// checkTopics makes the source's list incomplete if a topic has disappeared since the snapshot. The
+// source omits the offsets for a topic that it does not describe.
+func (r *groupReader) checkTopics(ctx context.Context, s *Snapshot) error {
+	now, err := r.pair.Source.Metadata(ctx)
+	for _, t := range s.Topics {
+		if _, listed := now.Topics[t.Name]; t.Source.Present() && !listed {
+			r.source.incomplete = cmp.Or(r.source.incomplete, fmt.Errorf("%s: %w", t.Name, cluster.ErrNoTopic))
+		}
+	}
+	return err
 }
 
 func (r *groupReader) listingOf(l *lister, listing Listing) Fact[Listing] {
