@@ -6,7 +6,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -15,7 +15,7 @@ type remedies struct {
 	barrier      driver.Barrier
 	incarnations driver.Incarnations
 	failedWrites driver.FailedWrites
-	salvager     recovery.Salvager
+	salvager     stored.Salvager
 	arrivals     driver.Arrivals
 	cache        driver.Cache
 }
@@ -24,7 +24,7 @@ func remediesOf(caps *driver.Capabilities) remedies {
 	none := noRemedy{staleReads: caps.StaleReads}
 	return remedies{
 		barrier: orElse[driver.Barrier](caps.Barrier, none), incarnations: orElse[driver.Incarnations](caps.Incarnations, none),
-		failedWrites: orElse[driver.FailedWrites](caps.FailedWrites, none), salvager: orElse[recovery.Salvager](caps.TornWrites, none),
+		failedWrites: orElse[driver.FailedWrites](caps.FailedWrites, none), salvager: orElse[stored.Salvager](caps.TornWrites, none),
 		arrivals: orElse[driver.Arrivals](caps.Arrivals, none), cache: orElse[driver.Cache](caps.Cache, none),
 	}
 }

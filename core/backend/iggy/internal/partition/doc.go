@@ -5,12 +5,12 @@
 // [Logs] is the set of all partitions. newPartition builds a [Partition] from these packages, each
 // of which depends only on those above it:
 //
-//	part      the partition's identity, locks and errors
-//	bounds    the log start and end offsets, hidden offsets and leader epochs
-//	stored    polls and scans
+//	part      what does not depend on the log: settings, identity and errors
+//	bounds    what is known about the log without a poll
+//	stored    polls and scans, also around unreadable messages
 //	format    how records lie in messages
 //	txn       transactions
-//	recovery  the faults of servers, and sends of unknown outcome
+//	recovery  sends, and what the log holds after a fault
 //	writer    queues, duplicate detection and the normal append
 //	reader    reads and offset queries
 //

@@ -34,7 +34,7 @@ type Partition struct {
 	scanner *stored.Scanner
 	format  format.Format
 	fencer  *fencer
-	gate    *part.Gate
+	gate    *recovery.Gate
 	cache   *batchcache.Partition
 	stats   *topicStats
 
@@ -57,7 +57,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	b.Sizes.Profile.Load(profile)
 	p := &Partition{
 		Identity: who, env: env, bounds: b, hidden: b.Hidden, txns: txn.Load(who, b, env.txns),
-		gate: &part.Gate{Attempt: part.NewMutex()}, cache: env.Cache.NewPartition(), stats: stats, trimming: part.NewMutex(),
+		gate: &recovery.Gate{Attempt: part.NewMutex()}, cache: env.Cache.NewPartition(), stats: stats, trimming: part.NewMutex(),
 	}
 	p.loss = &recovery.Loss{
 		Partition: who, Bounds: b, Txns: p.txns, Incarnations: remedy.incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
@@ -72,7 +72,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.checking, p.deferred.writing, p.mirror.busy = part.NewMutex(), part.NewMutex(), part.NewMutex()
 	p.deferred.unchecked.Store(1)
 	p.log = &stored.Log{Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock, Bounds: b, Loss: p.loss}
-	damage := &recovery.Damage{
+	damage := &stored.Damage{
 		Partition: who, Bounds: b, Hidden: b.Hidden, Stored: p.log, Salvager: remedy.salvager, SparseOffsets: caps.SparseOffsets,
 		FailedReads: env.FailedReads, Skipped: &env.skipped,
 	}
@@ -92,7 +92,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.Writer = writer.New(writer.Deps{
 		Shared: env.writers, Format: p.format, Caps: *caps, Txns: p.txns, Envelopes: &stats.envelopes, Tasks: env.Tasks, ProducerIDs: env.ProducerIDs,
 		Deps: recovery.Deps{
-			Partition: who, Server: env.Server, Bounds: b, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Damage: damage, Suspension: suspension,
+			Partition: who, Server: env.Server, Bounds: b, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Suspension: suspension,
 			Gate: p.gate, Cache: p.cache, Fence: p.fencer.fence, Stamps: t.term.Stamps(), Exclusive: env.cfg.SoleWriter && !t.term.Fences(), Resent: &env.resent,
 		},
 	})

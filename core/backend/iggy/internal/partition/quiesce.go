@@ -8,7 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 )
 
 // quiesceGrace is how long Quiesce waits beyond the request timeout.
@@ -24,7 +24,7 @@ func (l *Logs) Quiesce(ctx context.Context, topic uuid.UUID) (release func(), er
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.env.cfg.RequestTimeout+quiesceGrace)
 	defer cancel()
-	var locked, blocked []*part.Gate
+	var locked, blocked []*recovery.Gate
 	release = func() {
 		for _, g := range locked {
 			g.Attempt.Unlock()

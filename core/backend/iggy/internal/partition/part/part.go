@@ -1,4 +1,6 @@
-// Package part has what all components of a partition share: settings, identity, locks and errors.
+// Package part is what all components of a partition share, and what does not depend on its log: the
+// settings, its identity, a lock and the translation of errors. Nothing here knows an offset or
+// sends a request. What is known about the log belongs in package bounds.
 package part
 
 import (
@@ -8,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -195,41 +196,4 @@ func (m Mutex) Await(ctx context.Context) error {
 		m.Unlock()
 	}
 	return err
-}
-
-// Gate keeps a partition's sends apart from the deletion of its topic. Requests name
-// the topic, so a late send would reach a new topic of the same name.
-type Gate struct {
-	// Attempt is held by the writer during an attempt, and by Quiesce until release.
-	Attempt Mutex
-
-	mu       sync.Mutex
-	inFlight bool // the server may still execute a send
-	deleters int  // calls of Quiesce that did not get Attempt, and block sends instead
-}
-
-// BeginSend returns false if the topic is being deleted.
-func (g *Gate) BeginSend() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.deleters > 0 {
-		return false
-	}
-	g.inFlight = true
-	return true
-}
-
-// EndSend records that the server has finished with the send.
-func (g *Gate) EndSend() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.inFlight = false
-}
-
-// AddDeleters changes their number, and reports whether no send is in flight.
-func (g *Gate) AddDeleters(n int) (idle bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.deleters += n
-	return !g.inFlight
 }

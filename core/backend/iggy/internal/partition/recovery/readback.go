@@ -142,7 +142,7 @@ func (s *Sender) attributeTorn(ctx context.Context, r *readBack, messages []mess
 				continue
 			}
 		}
-		m, ok, err := s.Damage.salvage(ctx, t.First)
+		m, ok, err := s.Scanner.Damage.Salvage(ctx, t.First)
 		if err != nil {
 			return err
 		}

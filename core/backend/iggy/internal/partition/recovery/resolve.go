@@ -145,7 +145,7 @@ func (s *Sender) resolve(ctx context.Context, unanswered *driver.Unanswered, ste
 	for range part.Backoff.Attempts(ctx) {
 		if err = ctx.Err(); unanswered != nil && err == nil {
 			if err = unanswered.Settle(ctx); err == nil {
-				s.Gate.EndSend()
+				s.Gate.endSend()
 				err = s.checkSaved(ctx, s.failed)
 			}
 			if errors.Is(err, diskguard.ErrUnsaved) {

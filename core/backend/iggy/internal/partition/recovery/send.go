@@ -1,5 +1,8 @@
-// Package recovery deals with the faults of Iggy servers: lost records ([Loss]), unreadable
-// messages ([Damage]), failed writes ([Suspension]) and sends of unknown outcome ([Sender]).
+// Package recovery decides what a partition's log holds after a fault, and stores that decision: after
+// a send of unknown outcome ([Sender]), a write that the server has failed to save ([Suspension]), and
+// a loss of records ([Loss]). Any send can need that, so the normal one is here too.
+//
+// It reads the log through package stored, which also has the faults that concern only readers.
 package recovery
 
 import (
@@ -100,9 +103,8 @@ type Deps struct {
 	Hidden     *bounds.Hidden
 	Stored     *stored.Log
 	Scanner    *stored.Scanner
-	Damage     *Damage
 	Suspension *Suspension
-	Gate       *part.Gate
+	Gate       *Gate
 	Cache      *batchcache.Partition
 	// Fence makes sure that the partition has a fence of this term, or adds another one.
 	Fence func(ctx context.Context, another bool) error
@@ -238,11 +240,11 @@ func (s *Sender) store(ctx context.Context, r *Request, transmit func() (driver.
 // An unanswered send stays in flight until resolve has settled it, and the log end offset
 // stays frozen until checkSaved.
 func (s *Sender) send(r *Request, base message.Position, transmit func() (driver.Receipt, error)) (receipt driver.Receipt, err error) {
-	if !s.Gate.BeginSend() {
+	if !s.Gate.beginSend() {
 		return receipt, fmt.Errorf("%w: topic %s is being deleted", backend.ErrUnavailable, s.Partition.At.Name)
 	}
 	if err := s.Partition.NotServed(); err != nil { // the preparation took longer than the deletion or the release waited
-		s.Gate.EndSend()
+		s.Gate.endSend()
 		return receipt, err
 	}
 	s.Bounds.FreezeEnd(s.servesUnsaved)
@@ -258,7 +260,7 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 		s.failed = unanswered.FailedSend(last.ID(len(last.Entries)-1), uint64(r.endFrom(base)))
 	} else {
 		s.Bounds.FreezeEnd(false)
-		s.Gate.EndSend()
+		s.Gate.endSend()
 	}
 	return receipt, err
 }

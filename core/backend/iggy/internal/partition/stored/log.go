@@ -1,4 +1,9 @@
-// Package stored polls a partition's log in Iggy.
+// Package stored reads a partition's messages from Iggy. Every poll is here: [Log] sends one and
+// reports its response to package bounds, [Scanner] reads a range, and [Damage] and [Log.HoleAt] get
+// past the messages that the server does not return.
+//
+// It writes nothing, to Iggy or to the journal. Whatever has to do so because of a fault belongs in
+// package recovery.
 package stored
 
 import (

@@ -33,13 +33,6 @@ func (t TornTail) Unwrap() error { return t.Err }
 
 func (t TornTail) Error() string { return t.Err.Error() }
 
-// Damage deals with offsets that the server cannot read or omits. See recovery.Damage.
-type Damage interface {
-	Skip(r gaps.Range, cause error)
-	IsolateUnreadable(ctx context.Context, r gaps.Range, budget *int) (salvaged message.Message, ok bool, err error)
-	ExplainOmission(ctx context.Context, at, until message.Position, later []message.Message) (messages []message.Message, skipped bool, err error)
-}
-
 // Scanner reads ranges of a log from Iggy.
 //
 // Invariant: it returns each message of the log once and in order, and never one that is in a
@@ -49,7 +42,7 @@ type Scanner struct {
 	Hidden        *bounds.Hidden
 	Sizes         *bounds.Sizes
 	Stored        *Log
-	Damage        Damage
+	Damage        *Damage
 	MaxReplyBytes int64
 
 	limiter limiter
@@ -82,7 +75,7 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 			count = int(max(1, n/4))
 			continue
 		case driver.Unreadable(err):
-			salvaged, ok, err := s.Damage.IsolateUnreadable(ctx, gaps.Range{First: at, Next: at + message.Position(n)}, &budget)
+			salvaged, ok, err := s.Damage.isolateUnreadable(ctx, gaps.Range{First: at, Next: at + message.Position(n)}, &budget)
 			var tail TornTail
 			switch {
 			case errors.As(err, &tail) && tail.Range.First > at:
@@ -102,7 +95,7 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 			return driver.Polled{}, at, err
 		}
 		if later := Between(polled.Messages, at, bounds.PastEnd); len(later) == 0 || message.PositionOf(&later[0]) > at {
-			messages, skipped, err := s.Damage.ExplainOmission(ctx, at, until, later)
+			messages, skipped, err := s.Damage.explainOmission(ctx, at, until, later)
 			if skipped {
 				continue
 			}

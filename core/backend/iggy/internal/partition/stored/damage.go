@@ -1,4 +1,4 @@
-package recovery
+package stored
 
 import (
 	"context"
@@ -15,7 +15,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -30,12 +29,12 @@ type Salvager interface {
 // Damage deals with offsets that the server cannot read, or omits from its responses.
 //
 // Invariant: it declares an offset missing only if a later message is readable. Anything else
-// may still appear, so readers wait before it: that is a stored.TornTail.
+// may still appear, so readers wait before it: that is a TornTail.
 type Damage struct {
 	Partition     *part.Identity
 	Bounds        *bounds.Tracker
 	Hidden        *bounds.Hidden
-	Stored        *stored.Log
+	Stored        *Log
 	Salvager      Salvager
 	SparseOffsets bool // the server's capability
 	// FailedReads gets the failed reads that the server does not report as such.
@@ -53,10 +52,10 @@ func (d *Damage) Skip(r gaps.Range, cause error) {
 		zap.Int64("first", int64(r.First)), zap.Int64("last", int64(r.Next-1)), zap.Error(cause))
 }
 
-// IsolateUnreadable bisects a range that cannot be polled, down to its first unreadable
+// isolateUnreadable bisects a range that cannot be polled, down to its first unreadable
 // offset. It salvages that message, or else skips it if a later one is readable. If neither
 // half fails, the error was temporary.
-func (d *Damage) IsolateUnreadable(ctx context.Context, r gaps.Range, budget *int) (salvaged message.Message, ok bool, err error) {
+func (d *Damage) isolateUnreadable(ctx context.Context, r gaps.Range, budget *int) (salvaged message.Message, ok bool, err error) {
 	// try returns the server's error as unreadable, and any other as err.
 	try := func(first, next message.Position) (unreadable, err error) {
 		*budget--
@@ -90,7 +89,7 @@ func (d *Damage) IsolateUnreadable(ctx context.Context, r gaps.Range, budget *in
 		return salvaged, false, err
 	}
 	*budget -= 2
-	if salvaged, ok, err = d.salvage(ctx, r.First); ok {
+	if salvaged, ok, err = d.Salvage(ctx, r.First); ok {
 		d.Partition.Log.Warn("recovered a message that polls by offset reject", zap.Int64("offset", int64(r.First)))
 		d.Hidden.Gaps.KeepSalvaged(salvaged)
 	} else if err == nil {
@@ -99,7 +98,7 @@ func (d *Damage) IsolateUnreadable(ctx context.Context, r gaps.Range, budget *in
 	return salvaged, ok, err
 }
 
-// skipIfFollowed skips an unreadable offset, or returns a stored.TornTail.
+// skipIfFollowed skips an unreadable offset, or returns a TornTail.
 func (d *Damage) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) error {
 	if err := d.Stored.PollEnd(ctx); err != nil {
 		return err
@@ -114,17 +113,17 @@ func (d *Damage) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) 
 	case err != nil:
 		return err
 	case !followed:
-		return stored.TornTail{Err: d.failedRead(), Range: r}
+		return TornTail{Err: d.failedRead(), Range: r}
 	}
 	d.Skip(r, cause)
 	return nil
 }
 
-// ExplainOmission handles a response that lacks the requested offset, although the log ends
+// explainOmission handles a response that lacks the requested offset, although the log ends
 // after it. later are the messages that it has instead. Retention may have moved the start,
 // the log may have a gap, or the server may omit the message. An omitted offset is skipped
 // only if that lasts, and if a later message is present. Until then there are no messages.
-func (d *Damage) ExplainOmission(ctx context.Context, at, until message.Position, later []message.Message) (messages []message.Message, skipped bool, err error) {
+func (d *Damage) explainOmission(ctx context.Context, at, until message.Position, later []message.Message) (messages []message.Message, skipped bool, err error) {
 	b, err := d.Stored.Probe(ctx)
 	if err != nil {
 		return nil, false, err
@@ -137,13 +136,13 @@ func (d *Damage) ExplainOmission(ctx context.Context, at, until message.Position
 		return nil, skipped, err
 	}
 	// One message of a failed write makes the server return nothing for the whole range.
-	later = stored.Between(later, at, until)
+	later = Between(later, at, until)
 	for count := int64(2); count > 0 && len(later) == 0; count-- {
 		polled, err := d.Stored.PollAt(ctx, at, count)
 		if err != nil && !driver.Unreadable(err) {
 			return nil, false, err
 		}
-		if later = stored.Between(polled.Messages, at, until); len(later) > 0 && message.PositionOf(&later[0]) == at {
+		if later = Between(polled.Messages, at, until); len(later) > 0 && message.PositionOf(&later[0]) == at {
 			return later, false, nil
 		}
 	}
@@ -163,7 +162,7 @@ func (d *Damage) ExplainOmission(ctx context.Context, at, until message.Position
 			return nil, false, err
 		}
 		if present >= b.End {
-			return nil, false, stored.TornTail{Err: d.failedRead(), Range: gaps.Range{First: at, Next: until}}
+			return nil, false, TornTail{Err: d.failedRead(), Range: gaps.Range{First: at, Next: until}}
 		}
 	}
 	d.Skip(gaps.Range{First: at, Next: next}, errOmitted)
@@ -226,9 +225,9 @@ func (d *Damage) failedRead() error {
 	return driver.FailedRead(d.Partition.At, d.Partition.Index)
 }
 
-// salvage returns the message at an offset that polls reject, if the driver can find it.
+// Salvage returns the message at an offset that polls reject, if the driver can find it.
 // An error says nothing about the message.
-func (d *Damage) salvage(ctx context.Context, offset message.Position) (m message.Message, ok bool, err error) {
+func (d *Damage) Salvage(ctx context.Context, offset message.Position) (m message.Message, ok bool, err error) {
 	m, ok, err = d.Salvager.Salvage(ctx, d.Partition.At, d.Partition.Index, uint64(offset), uint64(d.Bounds.Stored().Start))
 	return m, ok, d.Stored.PollError(err)
 }
