@@ -57,7 +57,7 @@ func (l *Logs) Checkpoint(ctx context.Context) { l.saveAll(ctx, l.all()) }
 
 func (l *Logs) saveAll(ctx context.Context, partitions iter.Seq[*Partition]) {
 	for p := range partitions {
-		p.bounds.MarkLast()
+		p.bounds.Checkpoint.MarkLast()
 	}
 	l.saveEnds(ctx, partitions, (*bounds.Checkpoint).Seen)
 	l.eachTransactional(partitions, func(p *Partition) { p.txns.Save(ctx) })
@@ -102,25 +102,26 @@ func (l *Logs) commitEnds(ctx context.Context, partitions iter.Seq[*Partition], 
 	var changes []journal.Change
 	var confirmations []func()
 	for p := range partitions {
-		end := endOf(&p.bounds.Checkpoint)
-		if end > p.bounds.Checkpoint.Saved() {
-			changes = append(changes, p.bounds.EndChange(end))
-			changes = append(changes, p.bounds.UnsavedProfile()...)
+		c := p.bounds.Checkpoint
+		end := endOf(c)
+		if end > c.Saved() {
+			changes = append(changes, c.EndChange(end))
+			changes = append(changes, c.UnsavedProfile()...)
 			changes = append(changes, p.loss.UnsavedIdentity()...)
-			confirmations = append(confirmations, func() { p.bounds.Checkpoint.MarkSaved(end) })
+			confirmations = append(confirmations, func() { c.MarkSaved(end) })
 		} else if end > 0 {
-			changes = append(changes, p.bounds.UnsavedLineage()...)
+			changes = append(changes, c.UnsavedLineage()...)
 		}
 		changes = append(changes, p.hidden.UnsavedHoles()...)
-		changes = append(changes, p.bounds.UnsavedTail(end)...)
-		if h := p.bounds.History.Unsaved(p.bounds.Visible().Start); h != nil && p.bounds.OffsetUpTo(end) > h.Latest().Offset {
+		changes = append(changes, c.UnsavedTail(end)...)
+		if h := p.bounds.History.Unsaved(p.bounds.Visible().Start); h != nil && c.OffsetUpTo(end) > h.Latest().Offset {
 			changes = append(changes, p.bounds.History.Change(h))
 			confirmations = append(confirmations, func() { p.bounds.History.MarkSaved(h) })
 		}
 	}
 	err := l.commitAndConfirm(ctx, changes, confirmations)
 	for p := range partitions {
-		p.bounds.NextInterval()
+		p.bounds.Checkpoint.NextInterval()
 	}
 	return err
 }

@@ -25,15 +25,15 @@ func TestEnds(t *testing.T) {
 		require.NoError(t, err)
 		return p
 	}
-	require.Zero(t, at(0).bounds.KnownEnd())
+	require.Zero(t, at(0).bounds.Losses.KnownEnd())
 	at(0).bounds.Checkpoint.Observe(5)
 	at(0).bounds.Checkpoint.Observe(4)
-	require.EqualValues(t, 5, at(0).bounds.KnownEnd())
+	require.EqualValues(t, 5, at(0).bounds.Losses.KnownEnd())
 	require.Eventually(t, func() bool { return f.journal.Keys(metastore.KeyEnd) == 1 }, time.Minute, time.Millisecond)
 	at(1).bounds.Checkpoint.Observe(7)
 	f.restart()
-	require.EqualValues(t, 5, at(0).bounds.KnownEnd())
-	require.EqualValues(t, 7, at(1).bounds.KnownEnd(), "the end of the store writes the last ones")
+	require.EqualValues(t, 5, at(0).bounds.Losses.KnownEnd())
+	require.EqualValues(t, 7, at(1).bounds.Losses.KnownEnd(), "the end of the store writes the last ones")
 	require.NoError(t, at(0).loss.CheckLoss(t.Context(), recordMark(5), 5))
 	err := at(0).loss.CheckLoss(t.Context(), recordMark(3), 3)
 	require.ErrorIs(t, err, backend.ErrStorage)
@@ -46,7 +46,7 @@ func TestEnds(t *testing.T) {
 	require.NoError(t, at(0).loss.CheckLoss(t.Context(), recordMark(3), 3))
 	require.NoError(t, at(0).loss.CheckLoss(t.Context(), recordMark(3), 3))
 	require.Len(t, messages(f.logs, zapcore.WarnLevel), 1, "said once")
-	require.EqualValues(t, 3, at(0).bounds.KnownEnd())
+	require.EqualValues(t, 3, at(0).bounds.Losses.KnownEnd())
 	f.cfg.AcceptTruncation = false
 	f.restart()
 	require.NoError(t, at(0).loss.CheckLoss(t.Context(), recordMark(3), 3), "the lower end has taken its place")

@@ -135,7 +135,7 @@ var errNativeMessages = errors.New("no segment is deleted, because native Iggy c
 
 func (l cleanerLog) DeleteSegment(ctx context.Context) error {
 	p := l.p
-	if p.bounds.NativeMessages() > 0 {
+	if p.bounds.Marks.NativeMessages() > 0 {
 		return errNativeMessages
 	}
 	if err := p.Meta.Current(ctx); err != nil {

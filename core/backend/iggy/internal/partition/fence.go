@@ -32,7 +32,8 @@ const fenceWorkers = 8
 // choice of a fence until the journal has it.
 type fencer struct {
 	who        *part.Identity
-	bounds     *bounds.Tracker
+	bounds     bounds.View
+	holds      bounds.Holds
 	hidden     *bounds.Hidden
 	log        *stored.Log
 	loss       *recovery.Loss
@@ -78,7 +79,7 @@ func (f *fencer) commit(ctx context.Context) error {
 	f.hidden.Fences.Store(&list)
 	f.pending = nil
 	f.ready.Store(true)
-	f.bounds.SetFencing(false)
+	f.holds.SetFencing(false)
 	return nil
 }
 
@@ -103,7 +104,7 @@ func (f *fencer) planFence(ctx context.Context) error {
 	if list.Latest().Epoch >= epoch {
 		epoch = f.term.Next()
 	}
-	at := f.bounds.SetFencing(true)
+	at := f.holds.SetFencing(true)
 	f.pending = list.Add(fence.Fence{Epoch: epoch, Position: at.End}, at.Start)
 	return nil
 }

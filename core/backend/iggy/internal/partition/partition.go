@@ -7,7 +7,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/batchcache"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
@@ -53,14 +52,13 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Log: env.Log.WithLazy(zap.String("stream", at.Stream), zap.String("topic", at.Name), zap.Uint32("partition", index)),
 	}
 	b := bounds.New(who, stats.kind.Numbering, stats.Stats, t.term, func() int32 { return t.epochs.Of(id.Topic) })
-	profile, _ := env.Meta.Get(who.Key(metastore.KeyProfile))
-	b.Sizes.Profile.Load(profile)
 	p := &Partition{
-		Identity: who, env: env, bounds: b, hidden: b.Hidden, txns: txn.Load(who, b, env.txns),
+		Identity: who, env: env, bounds: b, hidden: b.Hidden, txns: txn.Load(who, b.Losses, b.Hidden, b.Watchers, env.txns),
 		gate: &recovery.Gate{Attempt: part.NewMutex()}, cache: env.Cache.NewPartition(), stats: stats, trimming: part.NewMutex(),
 	}
 	p.loss = &recovery.Loss{
-		Partition: who, Bounds: b, Txns: p.txns, Incarnations: remedy.incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
+		Partition: who, Bounds: b.Losses, Checkpoint: b.Checkpoint, Hidden: b.Hidden, Watchers: b.Watchers,
+		Txns: p.txns, Incarnations: remedy.incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
 		Checkpoints: env.checkpointing, ForgetRecords: func() { p.ForgetRecords() },
 		Confirm: func(ctx context.Context) error {
 			who.Invalidate()
@@ -71,28 +69,36 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.loss.LoadIncarnation()
 	p.checking, p.deferred.writing, p.mirror.busy = part.NewMutex(), part.NewMutex(), part.NewMutex()
 	p.deferred.unchecked.Store(1)
-	p.log = &stored.Log{Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock, Bounds: b, Loss: p.loss}
+	p.log = &stored.Log{
+		Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock,
+		Bounds: b.Polls, Hidden: b.Hidden, Sizes: b.Sizes, Loss: p.loss,
+	}
 	damage := &stored.Damage{
-		Partition: who, Bounds: b, Hidden: b.Hidden, Stored: p.log, Salvager: remedy.salvager, SparseOffsets: caps.SparseOffsets,
+		Partition: who, Bounds: b.View, Hidden: b.Hidden, Stored: p.log, Salvager: remedy.salvager, SparseOffsets: caps.SparseOffsets,
 		FailedReads: env.FailedReads, Skipped: &env.skipped,
 	}
-	p.scanner = &stored.Scanner{Partition: who, Hidden: b.Hidden, Sizes: &b.Sizes, Stored: p.log, Damage: damage, MaxReplyBytes: env.cfg.MaxReplyBytes}
-	p.format = stats.kind.New(format.Deps{Shared: env.formats, Bounds: b, Stored: p.log, Scanner: p.scanner, Layout: caps.Layout, Stamps: t.term.Stamps()})
+	p.scanner = &stored.Scanner{Partition: who, Hidden: b.Hidden, Sizes: b.Sizes, Stored: p.log, Damage: damage, MaxReplyBytes: env.cfg.MaxReplyBytes}
+	p.format = stats.kind.New(format.Deps{
+		Shared: env.formats, Bounds: b.Marks, Hidden: b.Hidden, History: b.History, Sizes: b.Sizes,
+		Stored: p.log, Scanner: p.scanner, Layout: caps.Layout, Stamps: t.term.Stamps(),
+	})
 	p.loss.Offsets = p.format
-	suspension := &recovery.Suspension{Partition: who, Bounds: b, FailedWrites: remedy.failedWrites, Guard: env.Guard, Tasks: env.Tasks}
+	suspension := &recovery.Suspension{Partition: who, Holds: b.Holds, FailedWrites: remedy.failedWrites, Guard: env.Guard, Tasks: env.Tasks}
 	p.fencer = &fencer{
-		who: who, bounds: b, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,
+		who: who, bounds: b.View, holds: b.Holds, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,
 		term: t.term, barrier: remedy.barrier, acquired: t.acquired, busy: part.NewMutex(),
 	}
 	p.fencer.ready.Store(!t.term.Fences())
 	p.Reader = reader.New(reader.Deps{
-		Partition: who, Format: p.format, Shared: env.readers, Bounds: b, Hidden: b.Hidden, Sizes: &b.Sizes, Stats: stats.Stats,
+		Partition: who, Format: p.format, Shared: env.readers,
+		Bounds: b.Reads, Hidden: b.Hidden, History: b.History, Skew: b.Skew, Sizes: b.Sizes, Watchers: b.Watchers, Stats: stats.Stats,
 		Stored: p.log, Scanner: p.scanner, Txns: p.txns, Cache: p.cache, Tasks: env.Tasks, PollBytes: caps.PollBytes,
 	})
 	p.Writer = writer.New(writer.Deps{
 		Shared: env.writers, Format: p.format, Caps: *caps, Txns: p.txns, Envelopes: &stats.envelopes, Tasks: env.Tasks, ProducerIDs: env.ProducerIDs,
+		History: b.History, Skew: b.Skew, Sizes: b.Sizes, Watchers: b.Watchers,
 		Deps: recovery.Deps{
-			Partition: who, Server: env.Server, Bounds: b, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Suspension: suspension,
+			Partition: who, Server: env.Server, Bounds: b.Sends, Holds: b.Holds, Hidden: b.Hidden, Stored: p.log, Scanner: p.scanner, Suspension: suspension,
 			Gate: p.gate, Cache: p.cache, Fence: p.fencer.fence, Stamps: t.term.Stamps(), Exclusive: env.cfg.SoleWriter && !t.term.Fences(), Resent: &env.resent,
 		},
 	})

@@ -66,7 +66,7 @@ func (p *Partition) trimAndUnlock(ctx context.Context, before int64, truncations
 func (p *Partition) trim(ctx context.Context, before int64, truncations int) error {
 	key := p.Key(metastore.KeyStart)
 	// With the lineage, the start cannot pass to a log that replaces this one.
-	if err := p.Meta.Commit(ctx, append([]journal.Change{metastore.SetNumber(key, before)}, p.bounds.UnsavedLineage()...)); err != nil {
+	if err := p.Meta.Commit(ctx, append([]journal.Change{metastore.SetNumber(key, before)}, p.bounds.Checkpoint.UnsavedLineage()...)); err != nil {
 		return err
 	}
 	outdated := p.loss.BetweenTruncations(func() error {
@@ -88,11 +88,11 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 	err := p.Meta.Amend(ctx, func() []journal.Change {
 		switch trimmed := p.hidden.Trimmed.Load(); {
 		case errors.Is(outdated, backend.ErrUnknownTopic) && !p.Meta.HasTopic(p.ID.Topic): // otherwise the topic may return
-			return []journal.Change{{Key: key}, p.bounds.LineageChange(bounds.Lineage{})}
+			return []journal.Change{{Key: key}, p.bounds.Checkpoint.LineageChange(bounds.Lineage{})}
 		case trimmed > 0:
-			return append(p.bounds.UnsavedLineage(), metastore.SetNumber(key, trimmed))
+			return append(p.bounds.Checkpoint.UnsavedLineage(), metastore.SetNumber(key, trimmed))
 		}
-		return append(p.bounds.UnsavedLineage(), journal.Change{Key: key})
+		return append(p.bounds.Checkpoint.UnsavedLineage(), journal.Change{Key: key})
 	})
 	return errors.Join(outdated, err)
 }

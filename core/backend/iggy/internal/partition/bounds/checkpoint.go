@@ -1,6 +1,7 @@
 package bounds
 
 import (
+	"encoding/json"
 	"sync/atomic"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
@@ -8,11 +9,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// Checkpoint is the progress of a log's end position into the journal. Iggy can forget that
-// position. A partition whose segments have all expired may restart at 0, and a server that
+// Checkpoint is the progress of a log's end and lineage into the journal. Iggy can forget the
+// end. A partition whose segments have all expired may restart at 0, and a server that
 // acknowledges before it saves loses the last messages when it is killed. Either way,
 // offsets would be assigned again to other records.
 type Checkpoint struct {
+	*shared
 	seen, previous, saved atomic.Int64
 }
 
@@ -47,14 +49,65 @@ func raise(v *atomic.Int64, n int64) {
 }
 
 // NextInterval ends an interval between checkpoints.
-func (b *Tracker) NextInterval() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.Checkpoint.previous.Store(b.Checkpoint.seen.Load())
-	b.previousTail = b.tailCheckpoint()
+func (c *Checkpoint) NextInterval() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.previous.Store(c.seen.Load())
+	c.previousTail = c.tailCheckpoint()
+}
+
+// MarkLast adds the latest message to the lineage.
+func (c *Checkpoint) MarkLast() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.latest.Known() {
+		c.lineage.Last = c.latest
+	}
+}
+
+// OffsetUpTo returns an offset that the log has reached at the position of a Checkpoint.
+func (c *Checkpoint) OffsetUpTo(end message.Position) int64 {
+	return c.numbering.mark(end, message.Mark{Offset: c.tailUpTo(end).Offset}).Offset
 }
 
 // EndChange returns the change that stores the position of the log's end.
-func (b *Tracker) EndChange(end message.Position) journal.Change {
-	return metastore.SetNumber(b.who.Key(metastore.KeyEnd), int64(end))
+func (c *Checkpoint) EndChange(end message.Position) journal.Change {
+	return metastore.SetNumber(c.who.Key(metastore.KeyEnd), int64(end))
+}
+
+// TailChanges returns the changes that store where a truncated log continues.
+func (c *Checkpoint) TailChanges(at message.Mark) []journal.Change {
+	return c.numbering.save(c.who.ID, metastore.BatchEnd{Position: at.Position, Offset: at.Offset, MaxTime: at.MaxTime})
+}
+
+// LineageChange returns the change that stores a lineage.
+func (c *Checkpoint) LineageChange(l Lineage) journal.Change {
+	change := journal.Change{Key: metastore.LineageKey(c.who.ID)}
+	if l != (Lineage{}) {
+		change.Value, _ = json.Marshal(l) // all fields encode
+	}
+	return change
+}
+
+// UnsavedLineage returns the change that stores the current lineage, unless the journal has it.
+func (c *Checkpoint) UnsavedLineage() []journal.Change {
+	return c.who.Unsaved(c.LineageChange(View{c.shared}.Lineage()))
+}
+
+// UnsavedTail returns the change that stores the offset at the position of a Checkpoint, unless the
+// journal has it.
+func (c *Checkpoint) UnsavedTail(end message.Position) []journal.Change {
+	latest := c.tailUpTo(end)
+	if latest.Position == 0 {
+		return nil
+	}
+	if saved, _ := metastore.LoadBatchEnd(c.who.Meta, c.who.ID); latest.Position <= saved.Position {
+		return nil
+	}
+	return c.numbering.save(c.who.ID, latest)
+}
+
+// UnsavedProfile returns the change that stores the partition's profile, if the journal lacks it.
+func (c *Checkpoint) UnsavedProfile() []journal.Change {
+	return c.who.Unsaved(journal.Change{Key: c.who.Key(metastore.KeyProfile), Value: c.sizes.Profile.Encode()})
 }

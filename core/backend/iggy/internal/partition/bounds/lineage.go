@@ -2,7 +2,6 @@ package bounds
 
 import (
 	"encoding/json"
-	"time"
 
 	"github.com/google/uuid"
 	"go.uber.org/zap"
@@ -95,93 +94,10 @@ func loadLineage(who *part.Identity) Lineage {
 	return l
 }
 
-// Lineage returns the current one.
-func (b *Tracker) Lineage() Lineage {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.lineage
-}
-
-// ObserveMessages notes the first and the last of some messages that the log has. leading is true if
-// the log begins with them. Messages beyond the known end do not count, as they may be unsaved.
-func (b *Tracker) ObserveMessages(truncations int, first, last Landmark, leading bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.state.Truncations != truncations || b.lineage.Lost {
-		return
-	}
-	if first.Position < b.state.End && (leading || !b.lineage.First.Known() && !b.state.StartAt.IsZero() && first.Position == b.state.Start) {
-		b.lineage.First = first
-	}
-	if last.Position < b.state.End && last.Position >= max(b.latest.Position, b.lineage.Last.Position) {
-		b.latest = last
-	}
-}
-
-// ForgetStart makes the next reader poll the first message, and so compare it.
-func (b *Tracker) ForgetStart() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.state.StartAt = time.Time{}
-}
-
-// MarkLast adds the latest message to the lineage.
-func (b *Tracker) MarkLast() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.latest.Known() {
-		b.lineage.Last = b.latest
-	}
-}
-
-// MarkLost records a loss from an offset on, and returns where all that is lost so far begins.
-// noticed is for Lineage.Noticed.
-func (b *Tracker) MarkLost(from message.Position, noticed uint64) message.Position {
-	b.MarkLast()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	l := &b.lineage
-	if !l.Lost {
-		l.Lost, l.From, l.Noticed = true, from, noticed
-	}
-	l.From = min(l.From, from)
-	return l.From
-}
-
-// MarkPartlyRestored limits a loss to the offsets from end on, unless the lineage has changed since before.
-func (b *Tracker) MarkPartlyRestored(before Lineage, end message.Position) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.lineage == before {
-		b.lineage.From = end
-	}
-}
-
-// MarkRestored ends a loss whose records are back.
-func (b *Tracker) MarkRestored() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.lineage, b.state.Loss = b.lineage.Restored(), nil
-}
-
 // Truncated returns the lineage of a log that continues at an offset.
 func (l Lineage) Truncated(end message.Position) Lineage {
 	if l.First.Position >= end {
 		return Lineage{}
 	}
 	return Lineage{First: l.First}
-}
-
-// LineageChange returns the change that stores a lineage.
-func (b *Tracker) LineageChange(l Lineage) journal.Change {
-	change := journal.Change{Key: metastore.LineageKey(b.who.ID)}
-	if l != (Lineage{}) {
-		change.Value, _ = json.Marshal(l) // all fields encode
-	}
-	return change
-}
-
-// UnsavedLineage returns the change that stores the current lineage, unless the journal has it.
-func (b *Tracker) UnsavedLineage() []journal.Change {
-	return b.who.Unsaved(b.LineageChange(b.Lineage()))
 }

@@ -1,15 +1,12 @@
 package bounds
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
 	"sync"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -149,15 +146,6 @@ func (p *Profile) Encode() []byte {
 		return nil
 	}
 	return slices.Insert(b, 0, profileVersion)
-}
-
-// UnsavedProfile returns the change that stores the partition's profile, if the journal lacks it.
-func (b *Tracker) UnsavedProfile() []journal.Change {
-	change := journal.Change{Key: b.who.Key(metastore.KeyProfile), Value: b.Sizes.Profile.Encode()}
-	if stored, _ := b.who.Meta.Get(change.Key); bytes.Equal(stored, change.Value) {
-		return nil
-	}
-	return []journal.Change{change}
 }
 
 // Load restores a profile that is not in use yet. It ignores another version, and stops at the first

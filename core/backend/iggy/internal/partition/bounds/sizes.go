@@ -22,6 +22,7 @@ const (
 // count and not by bytes, so the count is derived from it.
 type Sizes struct {
 	Profile Profile
+	of      *shared
 
 	mu    sync.Mutex
 	bytes float64 // 0 if unknown
@@ -97,8 +98,8 @@ func (s *Sizes) swapSeeded(seeded bool) (old bool) {
 	return old
 }
 
-// seed adds the server's statistics of the partition.
-func (s *Sizes) seed(d *iggcon.PartitionContract) {
+// addStatistics adds the server's statistics of the partition.
+func (s *Sizes) addStatistics(d *iggcon.PartitionContract) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.described = true; d.MessagesCount > 0 {
@@ -117,25 +118,26 @@ func (s *Sizes) MayBeLarge(next message.Position) bool {
 	return s.described && next > s.smallEnd
 }
 
-// SeedSizes asks the server for the mean size before the first poll for many messages,
+// Seed asks the server for the mean size before the first poll for many messages,
 // because the server would read too many of them too. One response serves all partitions
 // of the topic. After an error, the first message has to do until the next call.
-func (b *Tracker) SeedSizes(ctx context.Context) {
-	if b.Sizes.swapSeeded(true) || b.who.Deleted() {
+func (s *Sizes) Seed(ctx context.Context) {
+	b := s.of
+	if s.swapSeeded(true) || b.who.Deleted() {
 		return
 	}
 	backend.Waiting(ctx)
 	details, err := b.stats.Server.Topic(ctx, b.who.At)
 	if err != nil {
-		b.Sizes.swapSeeded(false)
+		s.swapSeeded(false)
 		return
 	}
 	partitions := b.stats.partitions()
 	for _, d := range details.Partitions {
 		// The zeros of another partition mean nothing: the server may not have loaded it yet.
 		i, ok := search(partitions, int64(d.Id))
-		if ok && (partitions[i] == b || d.MessagesCount > 0 && d.SizeBytes > 0 && !partitions[i].Sizes.swapSeeded(true)) {
-			partitions[i].Sizes.seed(&d)
+		if ok && (partitions[i].shared == b || d.MessagesCount > 0 && d.SizeBytes > 0 && !partitions[i].Sizes.swapSeeded(true)) {
+			partitions[i].Sizes.addStatistics(&d)
 		}
 	}
 }

@@ -155,7 +155,7 @@ func (f *Batches) OffsetSize() float64 {
 	if v := f.recent.Load(); v != nil {
 		return v.bytes / v.offsets
 	}
-	return f.Bounds.Sizes.Mean()
+	return f.Sizes.Mean()
 }
 
 // volume is the sums of recent batches. One marker hardly changes their ratio.
@@ -204,7 +204,7 @@ func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (dr
 	}
 	_, limit := f.marks.around(s, byOffset, until-1)
 	for from.Position < limit.Position {
-		count := min(math.Ceil(bytes/f.Bounds.Sizes.Mean()), maxFetchMessages)
+		count := min(math.Ceil(bytes/f.Sizes.Mean()), maxFetchMessages)
 		response, next, err := f.Scanner.Fetch(ctx, from.Position, limit.Position, max(int(count), 1))
 		if err != nil || next == from.Position {
 			return driver.Polled{}, at, err

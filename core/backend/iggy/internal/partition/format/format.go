@@ -130,7 +130,10 @@ type Shared struct {
 // Deps are the dependencies of a Format.
 type Deps struct {
 	*Shared
-	Bounds  *bounds.Tracker
+	Bounds  bounds.Marks
+	Hidden  *bounds.Hidden
+	History *bounds.History
+	Sizes   *bounds.Sizes
 	Stored  *stored.Log
 	Scanner *stored.Scanner
 	Layout  driver.Layout

@@ -49,7 +49,7 @@ func (f *Records) Build(ctx context.Context, messages []message.Message, want Wa
 		batches = append(batches, piece.batches...)
 		all.Records, all.Bytes = all.Records+piece.done.Records, all.Bytes+piece.done.Bytes
 	}
-	f.Bounds.Sizes.SampleBatched(all)
+	f.Sizes.SampleBatched(all)
 	return batches, nil
 }
 

@@ -85,10 +85,10 @@ func (*Records) Times(_ context.Context, m *message.Message, v batchcache.View, 
 	return err != nil || visit(offsetOf(m), ms), nil // consumers skip an unreadable message too
 }
 
-func (f *Records) OffsetSize() float64 { return f.Bounds.Sizes.Mean() }
+func (f *Records) OffsetSize() float64 { return f.Sizes.Mean() }
 
 func (f *Records) SkipGaps(offset int64) (readable, until int64) {
-	first, next := f.Bounds.Hidden.Gaps.After(message.Position(offset))
+	first, next := f.Hidden.Gaps.After(message.Position(offset))
 	return int64(first), int64(next)
 }
 

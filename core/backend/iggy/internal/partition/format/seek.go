@@ -96,7 +96,7 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 	var native int64
 	s.probed = nil
 	for count := message.Position(1); from < until; {
-		if h, ok := s.Bounds.Hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.Next > from }); ok && h.First <= from {
+		if h, ok := s.Hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.Next > from }); ok && h.First <= from {
 			from, s.probed = h.Next, append(s.probed, h)
 			continue
 		} else if ok {
@@ -119,7 +119,7 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 		if err != nil || len(later) == 0 {
 			return before, after, false, s.explainAbsence(ctx, err)
 		}
-		fences := s.Bounds.Hidden.FenceList()
+		fences := s.Hidden.FenceList()
 		for i := range stored.Between(later, from, until) {
 			m := &later[i]
 			switch b, expected, ok := message.UnwrapBatch(m); {
@@ -149,7 +149,7 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 func (s *search) nextCount(from message.Position, crossed []message.Message) message.Position {
 	n := int64(len(crossed))
 	count := max(1, min(2*n, maxProbeCount, n*bounds.SafePollBytes/bounds.ResponseSize(crossed)))
-	count, _ = s.Bounds.Sizes.Profile.Fit(from, count, bounds.SafePollBytes)
+	count, _ = s.Sizes.Profile.Fit(from, count, bounds.SafePollBytes)
 	return message.Position(count)
 }
 
@@ -261,7 +261,7 @@ func (f *Batches) Surviving(ctx context.Context, end message.Position) (message.
 // offsetAbove returns an offset that no batch between a mark and a position can have had. A mirror
 // needs no gap, because it gives the same records the same offsets again.
 func (f *Batches) offsetAbove(last message.Mark, end message.Position) int64 {
-	if f.Bounds.History.Importing() {
+	if f.History.Importing() {
 		return last.Offset
 	}
 	return last.Offset + min(int64(end-last.Position), (math.MaxInt64-last.Offset)/maxBatchOffsets)*maxBatchOffsets
@@ -335,9 +335,9 @@ func (f *Batches) refreshTail(ctx context.Context, s bounds.State) (settled bool
 		// checkpoint shows that the server has only skipped positions, as it does at a restart.
 		if now.Start > known.Position && (back.displaced.at != now.Start || back.displaced.expected != known) {
 			unseen = true
-			f.Bounds.Hidden.Holes.Put(bounds.Hole{First: known.Position, Next: now.Start, From: known.Offset, Accepted: true})
+			f.Hidden.Holes.Put(bounds.Hole{First: known.Position, Next: now.Start, From: known.Offset, Accepted: true})
 			// Once a batch follows the gap, nothing else shows where it begins.
-			if err := f.Stored.Partition.Meta.Amend(ctx, f.Bounds.Hidden.UnsavedHoles); err != nil {
+			if err := f.Stored.Partition.Meta.Amend(ctx, f.Hidden.UnsavedHoles); err != nil {
 				return false, part.NotSent(err)
 			}
 		}
@@ -360,7 +360,7 @@ func (f *Batches) refreshHead(ctx context.Context) error {
 	}
 	earlier.Position = s.Start
 	head, err := f.markAt(ctx, s.Start, earlier, s.Tail)
-	holes := &f.Bounds.Hidden.Holes
+	holes := &f.Hidden.Holes
 	holes.Remove(func(h bounds.Hole) bool { return h.Next < s.Start })
 	// A consumer that waits at a hole must not be out of range, or it could reset to the end.
 	if h, ok := holes.First(func(h bounds.Hole) bool { return h.First <= s.Start }); ok && (h.Accepted || h.To > 0) {

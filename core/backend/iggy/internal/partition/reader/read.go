@@ -36,7 +36,7 @@ func (p *Reader) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bo
 	if err != nil || req.Offset == b.End || req.MaxBytes <= 0 && !req.AtLeastOne {
 		return nil, b, err
 	}
-	r := &read{p: p, req: req, end: b.End, out: req.Buf[:0], at: req.Offset, history: p.Bounds.History.Get(), view: p.view()}
+	r := &read{p: p, req: req, end: b.End, out: req.Buf[:0], at: req.Offset, history: p.History.Get(), view: p.view()}
 	err = r.run(ctx)
 	if err := p.Partition.NotServed(); err != nil { // the messages may be those of a new topic of the same name
 		return nil, backend.Bounds{}, err
@@ -69,7 +69,7 @@ func (p *Reader) Read(ctx context.Context, req backend.Read) ([]byte, backend.Bo
 // Lend is a rangelog.Reader for batches that are cached as Read would return them. It sends no request.
 func (p *Reader) Lend(offset int64, maxBytes int) (_ rangelog.Batches, ok bool) {
 	b, startOK, endOK, err := p.Bounds.Freshness(offset)
-	r := &read{p: p, req: backend.Read{Offset: offset, MaxBytes: maxBytes}, end: b.End, history: p.Bounds.History.Get(), view: p.view()}
+	r := &read{p: p, req: backend.Read{Offset: offset, MaxBytes: maxBytes}, end: b.End, history: p.History.Get(), view: p.view()}
 	if err != nil || !startOK || !endOK || offset < max(b.Start, r.view.Compacted.End()) {
 		return rangelog.Batches{}, false
 	}
@@ -214,7 +214,7 @@ func (r *read) load(ctx context.Context, until int64) (more bool, err error) {
 	if r.exhausted() {
 		return false, nil
 	}
-	p.Bounds.SeedSizes(ctx)
+	p.Sizes.Seed(ctx)
 	count := p.CountFor(r.room(), until-r.at)
 	if count == 0 && len(r.out) > 0 {
 		return false, nil

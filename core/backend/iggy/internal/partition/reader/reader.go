@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
+	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -37,7 +38,10 @@ type Deps struct {
 	Partition *part.Identity
 	Format    format.Format
 	*Shared
-	Bounds    *bounds.Tracker
+	Bounds    bounds.Reads
+	History   *bounds.History
+	Skew      *bounds.Skew
+	Watchers  *watch.List
 	Hidden    *bounds.Hidden
 	Sizes     *bounds.Sizes
 	Stats     *bounds.Stats
@@ -70,7 +74,7 @@ func (p *Reader) ForgetRecords() {
 	p.Cache.Clear()
 	p.tailed.Store(0)
 	p.Hidden.Gaps.Reset()
-	p.Bounds.Watchers.Wake()
+	p.Watchers.Wake()
 }
 
 // Available implements backend.Logs.
@@ -171,10 +175,10 @@ func (p *Reader) EpochAt(ctx context.Context, offset int64) (int32, error) {
 	if err != nil {
 		return -1, err
 	}
-	if offset == b.End && !p.Bounds.History.Importing() {
-		return p.Bounds.History.Current(), nil
+	if offset == b.End && !p.History.Importing() {
+		return p.History.Current(), nil
 	}
-	return p.Bounds.History.Get().At(offset), nil
+	return p.History.Get().At(offset), nil
 }
 
 // EpochEnd implements backend.LeaderEpochs.
@@ -185,8 +189,8 @@ func (p *Reader) EpochEnd(ctx context.Context, epoch int32) (backend.EpochEnd, e
 	} else if err != nil {
 		return backend.EpochEnd{}, err
 	}
-	if current := p.Bounds.History.Current(); epoch >= current {
+	if current := p.History.Current(); epoch >= current {
 		return backend.EpochEnd{Epoch: current, Offset: b.End}, nil
 	}
-	return p.Bounds.History.Get().End(epoch, b), nil
+	return p.History.Get().End(epoch, b), nil
 }

@@ -47,7 +47,7 @@ func (p *Reader) FindMaxTime(ctx context.Context) (backend.Found, error) {
 func (p *Reader) lookUp(ctx context.Context, find func(*timeLookup) (backend.Found, error)) (found backend.Found, err error) {
 	for range lookupTries {
 		// The stored skew does not cover native clients and earlier releases.
-		skew := max(p.Bounds.Skew.Get(), bounds.AssumedSkew+p.Clock.BehindMs())
+		skew := max(p.Skew.Get(), bounds.AssumedSkew+p.Clock.BehindMs())
 		l := &timeLookup{p: p, skew: skew, view: p.view()}
 		if l.Bounds, err = p.CurrentBounds(ctx); stored.AtHole(err) {
 			l.Bounds, l.unknownEnd = p.Bounds.Visible(), err

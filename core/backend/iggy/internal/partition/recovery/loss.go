@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
@@ -34,7 +35,10 @@ import (
 // recreating, truncating, that of txn.Index, that of Checkpoints.
 type Loss struct {
 	Partition        *part.Identity
-	Bounds           *bounds.Tracker
+	Bounds           bounds.Losses
+	Checkpoint       *bounds.Checkpoint
+	Hidden           *bounds.Hidden
+	Watchers         *watch.List
 	Txns             *txn.Index
 	Offsets          format.Locator
 	Incarnations     driver.Incarnations
@@ -116,7 +120,7 @@ func (r *Loss) checkCurrent(before bounds.PollStart) error {
 
 // truncate accepts a loss, or refuses the partition.
 func (r *Loss) truncate(ctx context.Context, before bounds.PollStart, s stored.Shortfall) error {
-	r.Bounds.Checkpoint.Observe(before.Floor)
+	r.Checkpoint.Observe(before.Floor)
 	if s.From < r.Bounds.KnownEnd() {
 		if s.PartlyRestored {
 			r.Bounds.MarkPartlyRestored(before.Lineage, s.From)
@@ -153,14 +157,14 @@ func (r *Loss) forget() {
 // saveLoss stores a loss that the journal lacks; truncating is held. After an error, the next poll
 // or checkpoint tries again.
 func (r *Loss) saveLoss(ctx context.Context) {
-	if r.Bounds.UnsavedLineage() == nil {
+	if r.Checkpoint.UnsavedLineage() == nil {
 		return
 	}
 	ctx, cancel := r.Partition.Meta.WithTimeout(ctx)
 	defer cancel()
 	_ = r.Checkpoints.Exclusively(ctx, func() error {
 		end := r.Bounds.KnownEnd()
-		return r.Partition.Meta.Commit(ctx, append(slices.Concat(r.Bounds.UnsavedLineage(), r.Bounds.UnsavedTail(end)), r.Bounds.EndChange(end)))
+		return r.Partition.Meta.Commit(ctx, append(slices.Concat(r.Checkpoint.UnsavedLineage(), r.Checkpoint.UnsavedTail(end)), r.Checkpoint.EndChange(end)))
 	})
 }
 
@@ -169,7 +173,7 @@ func (r *Loss) saveLoss(ctx context.Context) {
 func (r *Loss) HandleRestoration(ctx context.Context, before bounds.PollStart) error {
 	return r.pauseAll(ctx, func() error {
 		if known := r.Bounds.Lineage(); known == before.Lineage {
-			if err := r.Partition.Meta.CommitInTime(ctx, r.Bounds.LineageChange(known.Restored())); err != nil {
+			if err := r.Partition.Meta.CommitInTime(ctx, r.Checkpoint.LineageChange(known.Restored())); err != nil {
 				return part.NotSent(err)
 			}
 			r.Bounds.MarkRestored()
@@ -200,12 +204,12 @@ func (r *Loss) CheckLoss(ctx context.Context, at message.Mark, length message.Po
 	default:
 		return r.refusal(loss, length > end)
 	}
-	r.Bounds.Checkpoint.Rewind(end)
-	r.Bounds.Checkpoint.MarkSaved(end)
+	r.Checkpoint.Rewind(end)
+	r.Checkpoint.MarkSaved(end)
 	// Nothing that hides offsets may apply to the records that will get them.
-	changes := slices.Concat(r.Bounds.Hidden.Truncate(at, length), r.Txns.LossChanges(loss), r.Bounds.TailChanges(at),
+	changes := slices.Concat(r.Hidden.Truncate(at, length), r.Txns.LossChanges(loss), r.Checkpoint.TailChanges(at),
 		metastore.Deletions(r.Partition.Meta, metastore.ProducerPrefix(r.Partition.ID)))
-	return r.Partition.Meta.Commit(ctx, append(changes, r.Bounds.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Bounds.EndChange(end)))
+	return r.Partition.Meta.Commit(ctx, append(changes, r.Checkpoint.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Checkpoint.EndChange(end)))
 }
 
 // LossOf returns the loss of a hole.
@@ -215,7 +219,7 @@ func LossOf(h bounds.Hole) backend.Loss {
 
 // AcceptHole gives up the records of a pending hole. Readers skip them even if they become readable.
 func (r *Loss) AcceptHole(ctx context.Context, h bounds.Hole, principal string) error {
-	hidden, skipped := r.Bounds.Hidden, gaps.Range{First: h.First, Next: h.Next}
+	hidden, skipped := r.Hidden, gaps.Range{First: h.First, Next: h.Next}
 	return r.pauseAll(ctx, func() error {
 		if current, _ := hidden.Holes.At(h.First); current != h {
 			return fmt.Errorf("%w: the unreadable records are others by now", backend.ErrUnavailable)
@@ -223,7 +227,7 @@ func (r *Loss) AcceptHole(ctx context.Context, h bounds.Hole, principal string) 
 		h.Accepted = true
 		// Whatever lets readers pass the hole has to be stored first.
 		changes := append(r.Txns.LossChanges(LossOf(h)), metastore.SetHoles(r.Partition.ID, hidden.Holes.With(h)),
-			hidden.DiscardedChangeWith(skipped), r.Bounds.EndChange(max(r.Bounds.KnownEnd(), h.Next)))
+			hidden.DiscardedChangeWith(skipped), r.Checkpoint.EndChange(max(r.Bounds.KnownEnd(), h.Next)))
 		if err := r.Partition.Meta.Commit(ctx, changes); err != nil {
 			return err
 		}
@@ -233,7 +237,7 @@ func (r *Loss) AcceptHole(ctx context.Context, h bounds.Hole, principal string) 
 		hidden.Holes.Put(h)
 		r.Partition.Log.Warn("consumers skip records that Iggy cannot read, because an operator has accepted their loss",
 			zap.String("offsets", h.Offsets()), zap.String("principal", principal))
-		r.Bounds.Watchers.Wake()
+		r.Watchers.Wake()
 		return nil
 	})
 }
@@ -349,7 +353,7 @@ func (r *Loss) incarnationChange(incarnation uint64) journal.Change {
 // UnsavedIdentity returns the changes that let later leaders recognize the log, unless the journal
 // has them. It is called within BetweenTruncations or Checkpoints.Exclusively.
 func (r *Loss) UnsavedIdentity() []journal.Change {
-	changes := r.Bounds.UnsavedLineage()
+	changes := r.Checkpoint.UnsavedLineage()
 	if current := r.Incarnations.Incarnation(r.Partition.At, r.Partition.Index); current != 0 && r.storedIncarnation() == 0 {
 		changes = append(changes, r.incarnationChange(current))
 	}

@@ -75,7 +75,7 @@ func (s *Sender) searchFirst(ctx context.Context, r *readBack, id message.ID) (f
 	if r.end, err = s.Stored.RefreshEnd(ctx); err != nil {
 		return false, err
 	}
-	for from, count := r.base, s.Bounds.Sizes.ChunkSize(); from < r.end; {
+	for from, count := r.base, s.Scanner.Sizes.ChunkSize(); from < r.end; {
 		n := min(count, int64(r.end-from))
 		polled, err := s.Stored.PollAt(ctx, from, n)
 		switch {
@@ -83,7 +83,7 @@ func (s *Sender) searchFirst(ctx context.Context, r *readBack, id message.ID) (f
 			count = n / 2
 		case driver.Withheld(err):
 			r.torn = append(r.torn, tornRange{Range: gaps.Range{First: from, Next: from + 1}})
-			from, count = from+1, s.Bounds.Sizes.ChunkSize()
+			from, count = from+1, s.Scanner.Sizes.ChunkSize()
 		case err != nil:
 			return false, err
 		default:

@@ -90,8 +90,8 @@ func (s *Sender) reportVanished() error {
 // findUnanswered finds out from the log whether an unanswered send was stored. If only a part
 // was, it discards that part. Unless all was, it returns ErrResend.
 func (s *Sender) findUnanswered(ctx context.Context, r *Request, unanswered *driver.Unanswered) (at Placement, err error) {
-	s.Bounds.Hold()
-	defer s.Bounds.Unhold()
+	s.Holds.Hold()
+	defer s.Holds.Unhold()
 	var count int
 	err = s.resolve(ctx, unanswered, func() (err error) {
 		if at.End, err = s.Stored.RefreshEnd(ctx); err != nil {
@@ -189,7 +189,7 @@ func (s *Sender) checkSaved(ctx context.Context, known driver.FailedSend) error 
 	case err != nil && driver.Code(err) == 0:
 		return err
 	case !unsaved: // the caller's next poll reports an error of the server
-		s.Bounds.FreezeEnd(false)
+		s.Holds.FreezeEnd(false)
 		return nil
 	}
 	s.state.Reset()

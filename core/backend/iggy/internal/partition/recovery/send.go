@@ -99,7 +99,8 @@ func (r *Request) find(ctx context.Context, scan scanFunc, end message.Position)
 type Deps struct {
 	Partition  *part.Identity
 	Server     driver.Storage
-	Bounds     *bounds.Tracker
+	Bounds     bounds.Sends
+	Holds      bounds.Holds
 	Hidden     *bounds.Hidden
 	Stored     *stored.Log
 	Scanner    *stored.Scanner
@@ -195,7 +196,7 @@ func (s *Sender) Store(ctx context.Context, r *Request) (Placement, error) {
 	}
 	if at.Base != r.Base {
 		s.Bounds.ConfirmEnd(at.End)
-		s.Bounds.Checkpoint.Observe(at.End)
+		s.Bounds.ObserveStored(at.End)
 		return at, ErrDisplaced
 	}
 	return Placement{r.Base, r.End}, nil // nobody has read what follows yet
@@ -225,7 +226,7 @@ func (s *Sender) fence(ctx context.Context) error {
 
 // store is Method.Store for a request that needs no verification.
 func (s *Sender) store(ctx context.Context, r *Request, transmit func() (driver.Receipt, error)) (Placement, error) {
-	before := s.Bounds.BeginPoll()
+	before := s.Bounds.BeforeSend()
 	receipt, err := s.send(r, r.Base, transmit)
 	if err != nil {
 		return s.afterError(ctx, r, err)
@@ -247,7 +248,7 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 		s.Gate.endSend()
 		return receipt, err
 	}
-	s.Bounds.FreezeEnd(s.servesUnsaved)
+	s.Holds.FreezeEnd(s.servesUnsaved)
 	if s.Stamps {
 		for _, run := range r.Runs {
 			run.Stamp(s.Hidden.FenceList().Writer())
@@ -259,7 +260,7 @@ func (s *Sender) send(r *Request, base message.Position, transmit func() (driver
 		s.fenceDue = s.Stamps
 		s.failed = unanswered.FailedSend(last.ID(len(last.Entries)-1), uint64(r.endFrom(base)))
 	} else {
-		s.Bounds.FreezeEnd(false)
+		s.Holds.FreezeEnd(false)
 		s.Gate.endSend()
 	}
 	return receipt, err

@@ -24,7 +24,7 @@ import (
 // the server has dropped them, which takes a restart of the server.
 type Suspension struct {
 	Partition    *part.Identity
-	Bounds       *bounds.Tracker
+	Holds        bounds.Holds
 	FailedWrites driver.FailedWrites
 	Guard        *diskguard.Guard
 	Tasks        *tasks.Group
@@ -58,7 +58,7 @@ func (s *Suspension) recordFailedSend(ctx context.Context, known driver.FailedSe
 func (s *Suspension) suspend(from message.Position, known driver.FailedSend) {
 	s.Partition.Log.Error("the Iggy server failed to write a partition to its disk; the partition rejects writes until you free disk space and restart the Iggy server",
 		zap.Int64("offset", int64(from)))
-	s.Bounds.FreezeEndAt(from)
+	s.Holds.FreezeEndAt(from)
 	s.Guard.Suspend(s.Partition.ID)
 	if s.Partition.Deleted() || s.Partition.Refused() != nil { // close may have run before Suspend
 		s.Guard.Resume(s.Partition.ID)
@@ -81,7 +81,7 @@ func (s *Suspension) tryResume(ctx context.Context, known driver.FailedSend) boo
 	if s.Partition.Meta.Set(ctx, s.Partition.Key(metastore.KeyFailedSend), nil) != nil {
 		return false
 	}
-	s.Bounds.FreezeEnd(false)
+	s.Holds.FreezeEnd(false)
 	s.Guard.Resume(s.Partition.ID)
 	s.Partition.Log.Info("the partition accepts writes again")
 	return true

@@ -32,7 +32,7 @@ type Salvager interface {
 // may still appear, so readers wait before it: that is a TornTail.
 type Damage struct {
 	Partition     *part.Identity
-	Bounds        *bounds.Tracker
+	Bounds        bounds.View
 	Hidden        *bounds.Hidden
 	Stored        *Log
 	Salvager      Salvager

@@ -53,7 +53,7 @@ func (poll PollFunc) Fails(ctx context.Context, at message.Position) (bool, erro
 // HoleAt returns the hole at a position whose poll has just failed. If the failure is not local to
 // some messages, or does not recur, it returns a driver.ErrFailedRead.
 func (l *Log) HoleAt(ctx context.Context, poll PollFunc, at message.Position) (bounds.Hole, error) {
-	if h, known := l.Bounds.Hidden.Holes.At(at); known {
+	if h, known := l.Hidden.Holes.At(at); known {
 		return h, nil
 	}
 	polled, err := poll(ctx, iggcon.OffsetPollingStrategy(math.MaxUint64), 1) // an overloaded server fails this one too
@@ -61,7 +61,7 @@ func (l *Log) HoleAt(ctx context.Context, poll PollFunc, at message.Position) (b
 		return bounds.Hole{}, err
 	}
 	end := max(message.Position(polled.Current), at) + 1 // #nosec G115 -- drivers check offsets
-	if h, ok := l.Bounds.Hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.First > at }); ok {
+	if h, ok := l.Hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.First > at }); ok {
 		end = min(end, h.First)
 	}
 	// Move on in growing steps until a message is readable, then bisect.
@@ -78,7 +78,7 @@ func (l *Log) HoleAt(ctx context.Context, poll PollFunc, at message.Position) (b
 			next = try
 		default:
 			failed = try
-			if h, known := l.Bounds.Hidden.Holes.At(try); known {
+			if h, known := l.Hidden.Holes.At(try); known {
 				failed, next = h.Next-1, h.Next
 			}
 		}
@@ -87,7 +87,7 @@ func (l *Log) HoleAt(ctx context.Context, poll PollFunc, at message.Position) (b
 		return bounds.Hole{}, driver.FailedRead(l.Partition.At, l.Partition.Index)
 	}
 	h := bounds.Hole{First: at, Next: next}
-	l.Bounds.Hidden.Holes.Put(h)
+	l.Hidden.Holes.Put(h)
 	return h, nil
 }
 

@@ -47,14 +47,14 @@ func (l *limiter) limit(ctx context.Context, log *Log, at message.Position, coun
 	if ceiling := l.ceiling.Load(); ceiling > 0 {
 		count = min(count, ceiling)
 	}
-	sizes := &log.Bounds.Sizes
+	sizes := log.Sizes
 	room := max(bounds.SafePollBytes, 2*count*sizes.MeanSize())
 	count, known := sizes.Profile.Fit(at, count, room)
 	if known {
 		return count
 	}
 	if next := at + message.Position(count); count > smallCount {
-		log.Bounds.SeedSizes(ctx)
+		sizes.Seed(ctx)
 		if sizes.MayBeLarge(next) && !l.prepare(ctx, log, next) {
 			return smallCount
 		}
@@ -88,7 +88,7 @@ func (l *limiter) prepare(ctx context.Context, log *Log, next message.Position) 
 func (l *limiter) survey(ctx context.Context, log *Log, low, end message.Position) error {
 	high := max(low, end-2)
 	size, err := sizeAt(ctx, log, high)
-	if err != nil || size < largeFactor*log.Bounds.Sizes.MeanSize() {
+	if err != nil || size < largeFactor*log.Sizes.MeanSize() {
 		return err
 	}
 	for int64(high-low) > max(1, bounds.SafePollBytes/size) {

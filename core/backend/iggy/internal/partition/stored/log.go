@@ -49,7 +49,9 @@ type Log struct {
 	Barrier    driver.Barrier
 	StaleReads bool
 	Clock      *clock.Clock
-	Bounds     *bounds.Tracker
+	Bounds     bounds.Polls
+	Hidden     *bounds.Hidden
+	Sizes      *bounds.Sizes
 	Loss       Loss
 
 	denied atomic.Bool // it has been logged that the server rejects polls
@@ -219,7 +221,7 @@ func (l *Log) Probe(ctx context.Context) (bounds.Extent, error) {
 		return l.Bounds.ObserveStart(end, 0, began), nil
 	}
 	first := &polled.Messages[0]
-	l.Bounds.Sizes.SampleFirst(first)
+	l.Sizes.SampleFirst(first)
 	return l.Bounds.ObserveStart(message.PositionOf(first), message.Size(first), began), nil
 }
 
@@ -251,7 +253,7 @@ func (l *Log) findUnreadableStart(ctx context.Context) (message.Position, error)
 	low, high := s.Start, s.End // high is not known to fail
 	if s.StartAt.IsZero() {
 		low = 0
-	} else if next, _ := l.Bounds.Hidden.Gaps.After(low); next < high {
+	} else if next, _ := l.Hidden.Gaps.After(low); next < high {
 		// The start has usually not moved.
 		if ok, err := l.Readable(ctx, next); err != nil || ok {
 			return low, err

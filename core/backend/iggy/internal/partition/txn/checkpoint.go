@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
+	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
 // A partition's transaction index is stored in the journal at an interval. After a start, an
@@ -44,8 +45,8 @@ type progress struct {
 }
 
 // Load restores the index from its checkpoint.
-func Load(who *part.Identity, b *bounds.Tracker, settings *Settings) *Index {
-	t := &Index{who: who, Settings: settings, bounds: b, following: part.NewMutex()}
+func Load(who *part.Identity, b Bounds, hidden *bounds.Hidden, watchers *watch.List, settings *Settings) *Index {
+	t := &Index{who: who, Settings: settings, bounds: b, hidden: hidden, watchers: watchers, following: part.NewMutex()}
 	c, aborted, exists, err := t.who.Meta.Transactions(t.who.ID)
 	if !exists {
 		return t
@@ -53,9 +54,9 @@ func Load(who *part.Identity, b *bounds.Tracker, settings *Settings) *Index {
 	if err == nil {
 		t.index, err = txnindex.Restore(c.Producers, aborted)
 	}
-	t.usedAt, t.saved.exists, t.compactedEnd = t.Now(), true, b.Hidden.Compacted.Load().End()
+	t.usedAt, t.saved.exists, t.compactedEnd = t.Now(), true, t.hidden.Compacted.Load().End()
 	// The index has forgotten the aborted records that a corrupt compaction state used to hide.
-	if _, compacted := t.who.Meta.Get(t.who.Key(metastore.KeyCompacted)); err != nil || compacted && t.bounds.Hidden.Compacted.Load() == nil {
+	if _, compacted := t.who.Meta.Get(t.who.Key(metastore.KeyCompacted)); err != nil || compacted && t.hidden.Compacted.Load() == nil {
 		t.who.Log.Error("ignoring the stored transactions of a partition; its whole log is read to find them", zap.Error(err))
 		t.startOver()
 		return t
@@ -153,7 +154,7 @@ func (t *Index) saveLocked(ctx context.Context) error {
 // shrinkIndex forgets the aborted transactions that clients no longer see; mu is held.
 func (t *Index) shrinkIndex() {
 	t.index.Trim(t.bounds.Visible().Start)
-	if state := t.bounds.Hidden.Compacted.Load(); state != t.compacted {
+	if state := t.hidden.Compacted.Load(); state != t.compacted {
 		t.compacted, t.compactedEnd = state, max(t.compactedEnd, state.End())
 		hidden := state.Cursor(0)
 		t.index.Hide(hidden.Hides)

@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/backend/internal/txnindex"
+	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
@@ -43,13 +44,27 @@ type Settings struct {
 	Aborted    atomic.Int64
 }
 
+// Bounds is what an Index needs of bounds.Losses.
+type Bounds interface {
+	Snapshot() bounds.State
+	Visible() backend.Bounds
+	VisibleAt(bounds.State) backend.Bounds
+	Stored() bounds.Extent
+	TruncationCount() int
+	StartConfirmedAt(bounds.State) time.Time
+	RequireOffset(end int64)
+	Truncate(at message.Mark)
+}
+
 // Index is the transactional state of a partition.
 //
 // Invariant: the index has applied exactly the log before covered.
 type Index struct {
 	who *part.Identity
 	*Settings
-	bounds    *bounds.Tracker
+	bounds    Bounds
+	hidden    *bounds.Hidden
+	watchers  *watch.List
 	following part.Mutex   // held while the log is read into the index
 	saving    iolock.Mutex // held while a checkpoint is stored
 
@@ -143,7 +158,7 @@ func (t *Index) CatchUp(ctx context.Context, log *stored.Scanner, f format.Forma
 		}
 		return valid
 	}
-	defer t.bounds.Watchers.Wake()
+	defer t.watchers.Wake()
 	span, err := format.Span(ctx, f, from, to)
 	if err != nil {
 		return err
@@ -235,7 +250,7 @@ func (t *Index) EndRequest() {
 	t.sending = false
 	t.mu.Unlock()
 	if wake {
-		t.bounds.Watchers.Wake()
+		t.watchers.Wake()
 	}
 }
 

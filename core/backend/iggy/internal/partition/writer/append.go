@@ -123,7 +123,7 @@ func (w *Writer) enqueue(ctx context.Context, b *pending, a *backend.Append) err
 	}
 	all := b.batch.Bytes
 	kept := all
-	if w.Bounds.Watchers.Len() == 0 && !w.Cache.Wants(len(kept)) {
+	if w.Watchers.Len() == 0 && !w.Cache.Wants(len(kept)) {
 		kept = kept[:record.HeaderSize]
 	}
 	b.batch.Bytes, b.buffer = w.buffers.Clone(kept)

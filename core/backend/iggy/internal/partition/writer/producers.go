@@ -31,7 +31,9 @@ var errNoOffsets = fmt.Errorf("%w: the partition has no offsets left, because a 
 // not read yet. A batch is judged only when that suffices for its verdict.
 type appendState struct {
 	*Shared
-	bounds        *bounds.Tracker
+	bounds        bounds.View
+	history       *bounds.History
+	skew          *bounds.Skew
 	txns          *txn.Index
 	scanner       *stored.Scanner
 	format        format.Format
@@ -65,7 +67,7 @@ func (s *appendState) sync(end message.Mark, truncations int) {
 		s.truncations = truncations
 	}
 	if s.tail.holeBefore > 0 {
-		if h, ok := s.bounds.Hidden.Holes.At(s.tail.hole.First); !ok || h.Accepted {
+		if h, ok := s.scanner.Hidden.Holes.At(s.tail.hole.First); !ok || h.Accepted {
 			s.forgetProducers() // the tail has to be read again
 		}
 	}
@@ -111,7 +113,7 @@ func (s *appendState) plan(batches []*pending) *request {
 		s.expiredAt = now
 		s.table.Expire(ms, expiration)
 	}
-	history := s.bounds.History.Get()
+	history := s.history.Get()
 	for i, b := range batches {
 		b.verdict = verdict{position: i}
 		if offset, duplicate, drafted, err := s.judge(r, b, ms, expiration); duplicate || err != nil {

@@ -73,7 +73,7 @@ func (s *appendState) addEarlier(b foundBatch) {
 
 // mayBeInHole reports whether a pending hole in the tail may have a copy of a batch.
 func (s *appendState) mayBeInHole(b *pending) bool {
-	return s.tail.holeBefore > 0 && b.created <= s.tail.holeBefore+s.bounds.Skew.Get() && !s.isNew(b.batch.ProducerID)
+	return s.tail.holeBefore > 0 && b.created <= s.tail.holeBefore+s.skew.Get() && !s.isNew(b.batch.ProducerID)
 }
 
 // isNew reports whether the tail certainly has no batch of a producer.

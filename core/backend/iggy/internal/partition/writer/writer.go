@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/core/backend/watch"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
@@ -54,6 +55,10 @@ func NewShared(cfg part.Config, now func() time.Time) *Shared {
 type Deps struct {
 	recovery.Deps
 	*Shared
+	History     *bounds.History
+	Skew        *bounds.Skew
+	Sizes       *bounds.Sizes
+	Watchers    *watch.List
 	Format      format.Format
 	Caps        driver.Capabilities
 	Txns        *txn.Index
@@ -91,7 +96,7 @@ type Writer struct {
 // New returns a writer with an empty queue.
 func New(d Deps) *Writer {
 	w := &Writer{Deps: d, state: &appendState{
-		Shared: d.Shared, bounds: d.Bounds, txns: d.Txns, scanner: d.Scanner, format: d.Format,
+		Shared: d.Shared, bounds: d.Bounds.View, history: d.History, skew: d.Skew, txns: d.Txns, scanner: d.Scanner, format: d.Format,
 		issued: d.ProducerIDs, inherited: d.ProducerIDs.Unused(),
 	}}
 	w.queue = newQueue(d.SendBytes, d.queued, func() bool { return d.Tasks.Go(w.run) })
@@ -257,14 +262,14 @@ func (w *Writer) beforeSend(ctx context.Context, r *request) error {
 	if err := w.Txns.BeginRequest(ctx, r.first.Offset, slices.ContainsFunc(r.batches, (*pending).transactional)); err != nil {
 		return err
 	}
-	if err := w.Bounds.History.Save(ctx, w.Bounds.Visible().Start); err != nil {
+	if err := w.History.Save(ctx, w.Bounds.Visible().Start); err != nil {
 		return err
 	}
 	appendTime, skew := w.Now().UnixMilli()-w.Clock.BehindMs(), int64(0)
 	for _, b := range r.batches {
 		skew = max(skew, b.batch.MaxTimestamp-appendTime)
 	}
-	if err := w.Bounds.Skew.Raise(ctx, skew); err != nil {
+	if err := w.Skew.Raise(ctx, skew); err != nil {
 		return err
 	}
 	// Iggy accepts records from anyone. After a pause of this process, the producers may
@@ -284,7 +289,7 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	r.draft.Commit(first.Offset)
 	w.state.foreign = at.End > next.Position
 	w.state.advance(moved(next, at.End-next.Position))
-	w.Bounds.Checkpoint.Observe(at.End)
+	w.Bounds.ObserveStored(at.End)
 	w.Appends.Add(int64(at.Base), w.Now().UnixMilli())
 	start := int64(-1)
 	if w.Stored.StoredStart(ctx) >= 0 {
@@ -294,11 +299,11 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	for _, run := range r.Runs {
 		sent.Bytes += int64(len(run.Bytes))
 	}
-	w.Bounds.Sizes.Profile.Add(sent, w.Bounds.Stored().Start)
+	w.Sizes.Profile.Add(sent, w.Bounds.Stored().Start)
 	batches, buffers := make([]record.Batch, len(r.batches)), make([]*batchcache.Buffer, len(r.batches))
 	for i, b := range r.batches {
 		b.batch.SetBaseOffset(b.batch.BaseOffset + int64(shift))
-		b.batch.SetLeaderEpoch(w.Bounds.History.Get().At(b.batch.LastOffset()))
+		b.batch.SetLeaderEpoch(w.History.Get().At(b.batch.LastOffset()))
 		batches[i], buffers[i] = b.batch, b.buffer
 	}
 	w.Txns.ApplyRequest(batches)
@@ -306,7 +311,7 @@ func (w *Writer) complete(ctx context.Context, r *request, at recovery.Placement
 	w.Format.Appended(w.state.truncations, first, next, sent.Bytes)
 	w.Publish(batches, buffers...)
 	earliest, latest := r.Landmarks(at.Base)
-	w.Bounds.ObserveMessages(w.state.truncations, earliest, latest, false)
+	w.Bounds.ObserveMessages(w.state.truncations, earliest, latest)
 	for i, b := range r.batches {
 		result := backend.Appended{BaseOffset: batches[i].BaseOffset, LogStart: start, AppendTime: -1}
 		if batches[i].LogAppendTime() {
@@ -336,7 +341,7 @@ func moved(m message.Mark, n message.Position) message.Mark {
 func (w *Writer) Publish(batches []record.Batch, buffers ...*batchcache.Buffer) {
 	w.Cache.AddBatches(batches, buffers)
 	if !w.Bounds.EndSend() {
-		w.Bounds.Watchers.Wake()
+		w.Watchers.Wake()
 	}
 }
 

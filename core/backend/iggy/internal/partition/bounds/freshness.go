@@ -1,0 +1,119 @@
+package bounds
+
+import (
+	"context"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+// Reads tells readers whether the known bounds are recent enough.
+type Reads struct{ View }
+
+// Freshness returns the visible bounds, and which of them are recent enough for a reader
+// at the offset. The end matters only to a reader that has reached it.
+func (b Reads) Freshness(offset int64) (visible backend.Bounds, startOK, endOK bool, loss error) {
+	s, now := b.Snapshot(), time.Now()
+	visible = b.VisibleAt(s)
+	if s.Loss != nil && now.Sub(s.lossAt) < LossTTL {
+		return visible, false, false, s.Loss
+	}
+	current := b.stats.current.Load()
+	startAt, unmarked := b.stats.confirmedAt(s.StartAt, s.startMarkedAt)
+	startOK = s.Loss == nil && !startAt.IsZero() && s.Head.Position == s.Start && (unmarked && current || now.Sub(startAt) < s.startTTL)
+	endAt, unmarked := b.stats.confirmedAt(s.endAt, s.endMarkedAt)
+	if b.stats.StaleReads {
+		endAt = s.endAt // the statistics may be from a node that lags behind
+	}
+	recent := offset == visible.End && current || b.stats.SoleWriter || now.Sub(endAt) < endTTL
+	numbered := s.Tail.Position >= s.Shown()
+	// Clients may have seen a higher end than the checkpoint has, so it does not do even for those that lag.
+	endOK = unmarked && (offset < visible.End && (numbered || s.Tail.Position != s.loadedTail) || recent && numbered)
+	// A send in flight is about to show the end, and wakes the watchers then.
+	return visible, startOK, endOK || s.Sending != nil && offset <= visible.End, nil
+}
+
+// ConfirmStart describes the topic, if that can confirm the known start for less than its poll costs.
+// After an error, the caller polls.
+func (b Reads) ConfirmStart(ctx context.Context) {
+	s, t, began := b.Snapshot(), b.stats, time.Now()
+	if s.StartAt.Before(s.startMarkedAt) || s.startIsOld(began) || s.Loss != nil || s.firstSize <= int64(requestCost+len(t.partitions()))*descriptionBytes {
+		return
+	}
+	backend.Waiting(ctx)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if partitions := t.partitions(); len(partitions) > 0 && began.Sub(b.StartConfirmedAt(s)) >= s.startTTL {
+		_, _ = t.describe(ctx, partitions)
+	}
+}
+
+// startIsOld reports whether statistics have stood in for a poll of the start for long enough. That
+// takes longer if its message is large, so that the traffic does not depend on the size.
+func (s *State) startIsOld(now time.Time) bool {
+	return now.Sub(s.StartAt) >= sweepAge*time.Duration(1+s.firstSize/sweepBytes)
+}
+
+// markIfOld makes the next reader poll a bound that has not been polled for long.
+func (b *shared) markIfOld(now time.Time) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch s := &b.state; {
+	case s.startIsOld(now):
+		s.startMarkedAt = now
+	case now.Sub(s.endAt) >= sweepAge:
+		s.endMarkedAt = now
+	}
+}
+
+// noteArrival marks the end if an announced one is news, and reports that.
+func (b *shared) noteArrival(end message.Position) (native bool) {
+	b.mu.Lock()
+	if native = end > b.state.End && b.state.Sending == nil; native {
+		b.state.endMarkedAt = time.Now()
+	}
+	b.mu.Unlock()
+	if native {
+		b.watchers.Wake()
+	}
+	return native
+}
+
+// noteChange marks the bounds if messages were removed or replaced between two reports. It reports whether
+// a native client has written for a watcher.
+func (b *shared) noteChange(previous, r report) (native bool) {
+	b.mu.Lock()
+	replaced := r.end == previous.end && r.removed == previous.removed && r.bytes != previous.bytes
+	if replaced || r.removed != previous.removed && r.removed != b.state.Start {
+		now := time.Now()
+		b.state.startMarkedAt, b.state.endMarkedAt = now, now
+	}
+	native = r.end > max(previous.end, b.state.End) && b.state.Sending == nil
+	b.mu.Unlock()
+	return native && b.watchers.Len() > 0
+}
+
+// reconcile marks the end if a report contradicts it, and wakes the watchers while a poll is
+// due. One poll may not be enough, because it can reach a node that lags behind. reconcile
+// returns true if nothing is left to do.
+func (b *shared) reconcile(r report, now time.Time) (settled bool) {
+	b.mu.Lock()
+	if r.end > b.state.End || r.unexplained {
+		b.state.endMarkedAt = now
+	}
+	// Only the first message tells whether native messages continue the log, or have refilled it.
+	if r.unexplained || r.end > b.state.End && b.state.Sending == nil && now.Sub(b.state.StartAt) >= b.state.startTTL {
+		b.state.startMarkedAt = now
+	}
+	known := !b.state.endAt.IsZero()
+	endDue := r.end > b.state.End || r.unexplained || known && b.state.endAt.Before(b.state.endMarkedAt)
+	startDue := !b.state.StartAt.IsZero() && b.state.StartAt.Before(b.state.startMarkedAt)
+	// The writer wakes the watchers itself when its send is complete.
+	wake := endDue && b.state.Sending == nil || startDue && now.Sub(b.state.StartAt) >= b.state.startTTL
+	b.mu.Unlock()
+	if wake {
+		b.watchers.Wake()
+	}
+	return !endDue && !startDue || !known && b.watchers.Len() == 0
+}
