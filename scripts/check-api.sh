@@ -40,6 +40,15 @@ if [ $# -eq 2 ]; then
 	exit
 fi
 
+# apidiff follows an alias only in the package that declares it, and elsewhere compares
+# names. These rules drop a change that only replaces a deprecated alias with its type.
+find . -name deprecated.go -not -path './.*' | while read -r file; do
+	package=$module$(dirname "${file#.}")
+	sed -n 's/^type \([[:alnum:]]*\) = \([[:alnum:]]*\)$/\1 \2/p' "$file" | while read -r old new; do
+		printf 's#%s\\.%s\\([^[:alnum:]_]\\)#%s.%s\\1#g\n' "${package%/}" "$old" "${package%/}" "$new"
+	done
+done >"$tmp/aliases.sed"
+
 "$tmp/apidiff" -m -w "$tmp/current" "$module"
 status=0
 for baseline in "$releases"/*/api.gz; do
@@ -51,6 +60,7 @@ for baseline in "$releases"/*/api.gz; do
 		cat "$tmp/log" >&2
 		exit 1
 	fi
+	changes=$(sed -f "$tmp/aliases.sed" -e 't renamed' -e b -e ':renamed' -e '/: changed from \(.*\) to \1$/d' <<<"$changes")
 	if [ -n "$changes" ]; then
 		printf 'The Go API is incompatible with release %s:\n%s\n' "$release" "$changes" >&2
 		status=1
