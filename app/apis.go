@@ -54,7 +54,7 @@ func showAPIs(w io.Writer, l loaded, modules []fx.Option) error {
 
 // produceOverlap describes how many Produce requests a connection can have in flight, and why.
 func produceOverlap(table *dispatch.Table) string {
-	// serialBy names the middleware that limits a connection to one request at a time, if any does.
+	// serialBy names the middleware or replacement that limits a connection to one request at a time, if any does.
 	switch overlaps, serialBy := table.Overlap(kmsg.Produce.Int16()); {
 	case overlaps:
 		return fmt.Sprintf("up to %d at once", handler.MaxOverlap)
