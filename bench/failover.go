@@ -168,7 +168,7 @@ func offer(ctx context.Context, t *target, topic string, partitions []int32, ack
 	for _, p := range partitions {
 		request.Partitions = append(request.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch})
 	}
-	response, err := c.Conn.Call(&kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{request}})
+	response, err := c.Conn.Call(&kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{request}})
 	if err != nil {
 		return
 	}

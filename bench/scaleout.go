@@ -15,7 +15,7 @@ import (
 const scaleOutCommand = "scaleout"
 
 // The values of its -only.
-const capacityPart, outagePart, failoverPart, limitsPart = "capacity", "outage", "failover", "limits"
+const capacityPart, outagePart, failoverPart, slowPart, limitsPart = "capacity", "outage", "failover", "slow", "limits"
 
 // The gateways and partitions of capacity and outage.
 const activeGateways, sharedPartitions = 3, 12
@@ -33,12 +33,14 @@ type scaleOut struct {
 
 func runScaleOut(ctx context.Context, args []string, out io.Writer) error {
 	var s scaleOut
-	parts := map[string]func(context.Context, string, sink) error{capacityPart: s.capacity, outagePart: s.outage, failoverPart: s.failover, limitsPart: s.limits}
-	only := []string{capacityPart, outagePart, failoverPart, limitsPart}
+	parts := map[string]func(context.Context, string, sink) error{
+		capacityPart: s.capacity, outagePart: s.outage, failoverPart: s.failover, slowPart: s.slowFailover, limitsPart: s.limits,
+	}
+	only := []string{capacityPart, outagePart, failoverPart, slowPart, limitsPart}
 	flags := flag.NewFlagSet("bench "+scaleOutCommand, flag.ContinueOnError)
 	iggy := flags.String("iggy", "", "iggy-server binary, 0.8 or 0.9, for capacity, outage and failover")
 	flags.StringVar(&s.gateway, "gateway", "", "kafka-gateway binary")
-	flags.Func("only", "comma-separated measurements: capacity, outage, failover, limits (default all)", oneOrMore(&only, parts))
+	flags.Func("only", "comma-separated measurements: capacity, outage, failover, slow, limits (default all)", oneOrMore(&only, parts))
 	flags.IntVar(&s.rounds, "rounds", 3, "number of rounds of capacity, and of SIGTERM in outage")
 	flags.Float64Var(&s.link, "link", 25, "MB/s that each gateway's client link carries in each direction, for capacity")
 	flags.DurationVar(&s.duration, "duration", 5*time.Second, "duration of each phase of capacity and limits")
@@ -54,8 +56,8 @@ func runScaleOut(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	case s.gateway == "" || flags.NArg() > 0:
 		return errors.New("scaleout requires -gateway, and takes no addresses")
-	case *iggy == "" && !slices.Equal(only, []string{limitsPart}):
-		return errors.New("capacity and outage require -iggy")
+	case *iggy == "" && slices.ContainsFunc(only, func(part string) bool { return part != slowPart && part != limitsPart }):
+		return errors.New("capacity, outage and failover require -iggy")
 	case s.rounds < 1 || s.link <= 0 || s.duration <= 0 || s.partitions < 1 || s.gateways < activeGateways:
 		return errors.New("-rounds, -link, -duration and -partitions must be positive, and -gateways must be at least 3")
 	}
