@@ -34,6 +34,8 @@ var (
 	child   = flag.Bool("child", false, "run the first seed in this process, and log to standard output")
 )
 
+var storageOdds = flag.Int("storage", 4, "one round in so many begins with a fault of stored records")
+
 // forcedFormat is the flag -format. If it is empty, each seed draws its own.
 var forcedFormat = iggytest.ForcedFormat()
 
@@ -114,7 +116,7 @@ func runChild(t *testing.T, seed uint64) error {
 // runProcess runs one seed of a test with a binary of this package. The state is nil if it could not start.
 func runProcess(t *testing.T, binary, test string, seed uint64, format iggytest.Format, dir string) (log []byte, _ *os.ProcessState, _ error) {
 	command := exec.CommandContext(t.Context(), binary, "-test.run=^"+test+"$", "-test.timeout=15m", "-child",
-		fmt.Sprint("-first=", seed), "-format="+string(format), fmt.Sprint("-debug=", *debug), "-faults="+*faultPattern, "-save="+dir)
+		fmt.Sprint("-first=", seed), "-format="+string(format), fmt.Sprint("-debug=", *debug), fmt.Sprint("-storage=", *storageOdds), "-faults="+*faultPattern, "-save="+dir)
 	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GODEBUG=gcshrinkstackoff=1", "GOTRACEBACK=all")
 	log, err := command.CombinedOutput()
 	return log, command.ProcessState, err

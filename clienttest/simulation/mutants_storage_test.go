@@ -5,9 +5,24 @@ package simulation
 // storageMutants depend on the size of records, or on what happens to stored ones.
 var storageMutants = []mutant{
 	{
-		"compaction takes the size of records from the last write", "core/backend/iggy/internal/cleaner/due.go",
-		"err != nil || d.bytes < cfg.SegmentBytes", "err != nil || extent.End-from < cfg.SegmentBytes/extent.MeanSize",
-		func(p plan) bool { return batchFormat(p) && p.has("changelog") && !uncached(p) }, "compaction makes no progress",
+		"a damaged batch ends a search", "core/backend/iggy/internal/partition/format/seek.go",
+		"if stored.Failed(err) {", "if false {",
+		batchFormat, "unreadable: ",
+	},
+	{
+		"an accepted loss forgets how a transaction ended", "core/backend/iggy/internal/partition/txn/loss.go",
+		"t.losses[0].At <= offset", "t.losses[0].At < 0",
+		both(storesBatches, singleServer), "aborted read: ",
+	},
+	{
+		"expired batches give their offsets away", "core/backend/iggy/internal/partition/format/seek.go",
+		"if unseen {", "if unseen && false {",
+		batchFormat, "conflict: |unwritable: ",
+	},
+	{
+		"compaction takes records to be the size of their marker", "core/backend/iggy/internal/cleaner/due.go",
+		"err != nil || d.bytes < cfg.SegmentBytes", "err != nil || extent.End-from < cfg.SegmentBytes/200",
+		both(onIggy, with("changelog")), "compaction makes no progress",
 	},
 	{
 		"a request times out while it moves", "core/backend/iggy/internal/driver/pool/progress.go",

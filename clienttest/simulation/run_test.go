@@ -212,7 +212,7 @@ func (r *run) heal(effects []effect) {
 // that was the controller when the round began.
 func (r *run) inject(random *rand.Rand, controller *sim.Gateway, first bool) effect {
 	kinds := faults
-	if first && onIggy(r.plan) && random.IntN(4) == 0 {
+	if first && onIggy(r.plan) && random.IntN(*storageOdds) == 0 {
 		kinds = storageFaults
 	} else if batchFormat(r.plan) && random.IntN(3) == 0 {
 		kinds = displacements

@@ -23,9 +23,7 @@ import (
 
 const (
 	specimenPrefix = "specimen-"
-	// specimenTimeout is how long a request may keep failing while no other fault is in effect.
-	specimenTimeout = 30 * time.Second
-	maxRecordSize   = 8 << 20
+	maxRecordSize  = 8 << 20
 )
 
 // specimen is a topic with one partition that a storage fault uses up, and its only producer. The
@@ -34,6 +32,8 @@ const (
 type specimen struct {
 	*run
 	name string
+	// timeout is how long a request may keep failing.
+	timeout time.Duration
 
 	transactionalID *string
 	producer        int64
@@ -53,7 +53,7 @@ func (w written) end() int64 { return w.offset + int64(len(w.values)) }
 // newSpecimen takes topic configs as pairs of a name and a value.
 func (r *run) newSpecimen(configs ...string) *specimen {
 	r.specimens++
-	s := &specimen{run: r, name: fmt.Sprint(specimenPrefix, r.specimens)}
+	s := &specimen{run: r, name: fmt.Sprint(specimenPrefix, r.specimens), timeout: 30*time.Second + r.plan.Lease}
 	create := kmsg.CreateTopicsRequestTopic{Topic: s.name, NumPartitions: 1, ReplicationFactor: -1}
 	for pair := range slices.Chunk(append(configs, "max.message.bytes", fmt.Sprint(maxRecordSize)), 2) {
 		create.Configs = append(create.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: pair[0], Value: &pair[1]})
@@ -73,7 +73,7 @@ func (s *specimen) delete() {
 // insist offers a request to each gateway in turn, until one gives a final response or the time is up.
 // final lists the retriable errors that count as such a response.
 func insist[Response kmsg.Response](s *specimen, request kmsg.Request, code func(Response) int16, final ...error) (response Response, err error) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), specimenTimeout+s.plan.Lease)
+	ctx, cancel := context.WithTimeout(s.t.Context(), s.timeout)
 	defer cancel()
 	var last error // that says more than where to ask
 	for ; ctx.Err() == nil; time.Sleep(clientPause / 2) {
@@ -134,11 +134,11 @@ func (s *specimen) write(values ...string) written {
 	return w
 }
 
-func (s *specimen) produce(batch []byte) (offset int64, _ error) {
+func (s *specimen) produce(batch []byte, final ...error) (offset int64, _ error) {
 	request := &kmsg.ProduceRequest{Version: 9, TransactionID: s.transactionalID, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: s.name, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
 	}}
-	response, err := insist(s, request, func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+	response, err := insist(s, request, func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }, final...)
 	if err != nil {
 		return -1, err
 	}
@@ -146,7 +146,7 @@ func (s *specimen) produce(batch []byte) (offset int64, _ error) {
 }
 
 // fetch reads committed records with one successful request, and returns the reader's next position.
-func (s *specimen) fetch(offset int64, maxBytes int32, final ...error) (fetched kgo.FetchPartition, next int64, _ error) {
+func (s *specimen) fetch(offset int64, maxBytes int32) (fetched kgo.FetchPartition, next int64, _ error) {
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.FetchOffset, partition.PartitionMaxBytes = offset, maxBytes
 	request := kmsg.NewPtrFetchRequest()
@@ -157,7 +157,7 @@ func (s *specimen) fetch(offset int64, maxBytes int32, final ...error) (fetched 
 			return r.ErrorCode
 		}
 		return r.Topics[0].Partitions[0].ErrorCode
-	}, final...)
+	})
 	if err != nil {
 		return fetched, offset, err
 	}
@@ -168,7 +168,7 @@ func (s *specimen) fetch(offset int64, maxBytes int32, final ...error) (fetched 
 
 // read returns the committed records between two offsets. It takes up to maxBytes at a time.
 func (s *specimen) read(from, to int64, maxBytes int32) (values []string, offsets []int64) {
-	for deadline := time.Now().Add(specimenTimeout + s.plan.Lease); from < to; {
+	for deadline := time.Now().Add(s.timeout); from < to; {
 		fetched, next, err := s.fetch(from, maxBytes)
 		require.NoError(s.t, err, "unreadable: offset %d of %s", from, s.name)
 		require.True(s.t, time.Now().Before(deadline), "unreadable: a reader of %s stays at offset %d", s.name, from)

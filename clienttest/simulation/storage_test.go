@@ -15,6 +15,9 @@ import (
 // may come in between, or the whole next round.
 var storageFaults = []fault{
 	{"large record on a narrow link", onIggy, narrowLink},
+	{"message damaged", storesBatches, damageMessage},
+	{"end of a log lost", both(storesBatches, singleServer), loseEnd},
+	{"segments expire", storesBatches, expireSegments},
 }
 
 // afterRecovery checks and deletes a specimen at the end of this round, or of the next if late is true.

@@ -227,11 +227,7 @@ func (l *logs) deleteSegments(_ *conn, body *reader) (uint32, []byte) {
 		return 0, nil // the server reads "up to offset 0" as "nothing"
 	}
 	for ; count > 0 && len(p.segments) > 1; count-- {
-		for _, m := range p.messages[:p.segments[0].entries] {
-			p.drop(m)
-		}
-		p.messages, p.segments = p.messages[p.segments[0].entries:], p.segments[1:]
-		p.first = p.segments[0].start
+		p.deleteSegment()
 	}
 	return 0, nil
 }

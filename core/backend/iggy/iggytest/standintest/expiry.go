@@ -1,0 +1,30 @@
+package standintest
+
+import "time"
+
+// DeleteExpired is one round of the cleaner of server 0.9 or 0.10. It deletes the sealed segments
+// whose last message is older than their topic's expiry, and returns how many.
+func (d *disk) DeleteExpired() (deleted int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	now := uint64(time.Now().Add(d.skew).UnixMicro())
+	for _, st := range d.streams.all() {
+		for _, t := range st.topics.all() {
+			for _, p := range t.partitions {
+				for ; len(p.segments) > 1 && p.segments[0].entries > 0 && now-min(now, p.time(p.segments[0].entries-1)) > t.expiry; deleted++ {
+					p.deleteSegment()
+				}
+			}
+		}
+	}
+	return deleted
+}
+
+// deleteSegment deletes the first segment, which is sealed.
+func (p *partition) deleteSegment() {
+	for _, m := range p.messages[:p.segments[0].entries] {
+		p.drop(m)
+	}
+	p.messages, p.segments = p.messages[p.segments[0].entries:], p.segments[1:]
+	p.first = p.segments[0].start
+}
