@@ -186,6 +186,8 @@ func TestMigrateCommandLine(t *testing.T) {
 		"translate" + sides:                       "needs offsets",
 		"run --to-user alice" + sides:             "SASL needs --to-user and --to-password-file, or --to-token-file",
 		"run --from-key k.pem" + sides:            "--from-key needs --from-cert",
+		"finish --accept stopped" + sides:         "--accept takes stale and retention",
+		"finish --max-quiet 0" + sides:            "--max-quiet must be above 0",
 		"run --rate fast" + sides:                 "--rate",
 		"run --state-topic a/b" + sides:           "--state-topic",
 	} {

@@ -3,12 +3,14 @@ package migration
 import (
 	"context"
 	"crypto/rand"
-	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/feature/migrate/migratetest"
@@ -47,6 +49,31 @@ func TestPromotionKeepsWhatTheSourceKeeps(t *testing.T) {
 	require.Regexp(t, `^205\d{4}$`, p.target.Configs(t, "orders")["retention.bytes"])
 }
 
+func TestPromoteDoesNotWaitForAnOfflinePartition(t *testing.T) {
+	t.Parallel()
+	var offline atomic.Bool
+	p := ordersBetween(t, start(t), startTarget(t,
+		editing("bounds", func(_ *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {
+			if offline.Load() && resp.Topics[0].Topic == "orders" {
+				resp.Topics[0].Partitions[0].ErrorCode = kerr.LeaderNotAvailable.Code
+			}
+		}),
+		editing("epochs", func(_ *kmsg.OffsetForLeaderEpochRequest, resp *kmsg.OffsetForLeaderEpochResponse) {
+			if offline.Load() {
+				resp.Topics[0].Partitions[0].ErrorCode = kerr.LeaderNotAvailable.Code
+			}
+		}))).same()
+	p.run()
+	offline.Store(true)
+	p.options.Timeout = time.Hour
+	promotion := p.mustPromote()
+	require.Contains(t, text(promotion.Findings), "warning: orders/0: its offsets cannot be listed")
+	require.Zero(t, promotion.Topics[0].Complete)
+	require.False(t, p.isMirror("orders"))
+	offline.Store(false)
+	require.Equal(t, "finished", p.status().Topics[0].State)
+}
+
 // Both topics have been quiet since finish began. The records of one were ten minutes apart.
 func TestFinishWaitsLongerForASlowProducer(t *testing.T) {
 	t.Parallel()
@@ -83,5 +110,5 @@ func TestFinishWaitsLongerForASlowProducer(t *testing.T) {
 	cancel()
 	summary := <-finished
 	require.Equal(t, []string{"busy"}, summary.Finished)
-	require.True(t, strings.Contains(text(summary.Findings), "finish has ended any run"), summary.Findings)
+	require.Contains(t, text(summary.Findings), "finish has ended any run")
 }

@@ -80,9 +80,10 @@ func (a *assessor) commitsAsOf() time.Time {
 			limit(previous)
 		}
 		for _, o := range g.Offsets {
-			switch switched := g.Active() && o.Translated >= 0 && o.Target.At >= o.Translated; {
+			switched, last := g.Active() && o.Translated >= 0 && o.Target.At >= o.Translated, a.previous[o.Partition.Topic]
+			switch {
 			case o.Promoted, o.InSync(), switched, a.Topic(o.Partition.Topic).Recreated():
-			case o.Regressed && !g.Active():
+			case o.Regressed && !g.Active(), last != nil && last.Has(Recreated): // the previous time did not cover that topic
 				return time.Time{}
 			case o.AsOf.After(previous):
 				limit(o.AsOf)

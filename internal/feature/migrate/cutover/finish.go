@@ -228,7 +228,10 @@ func (f *finisher) promoteMirror(ctx context.Context, t *observe.Topic) error {
 	if err := f.pair.Log.Append(ctx, seen...); err != nil {
 		return err
 	}
-	return promote(ctx, f.pair, t)
+	if err := promote(ctx, f.pair, t); err != nil {
+		return err
+	}
+	return noteEnds(ctx, f.pair, f.pair.Target, t)
 }
 
 // advise says what the applications of a migration with translated offsets still need.

@@ -111,7 +111,7 @@ func (r *promoter) promoteAll(ctx context.Context, verdict *assess.Verdict) erro
 	if err != nil {
 		return err
 	}
-	// The promotion of a topic waits for its partitions, so those with an unknown one come last.
+	// The promotion of a topic can wait for its partitions, so those with an unknown one come last.
 	for _, last := range []bool{false, true} {
 		for i, t := range r.snapshot.Topics {
 			if last == slices.ContainsFunc(t.Partitions, func(p *observe.Partition) bool { return !p.Target.Known() }) {
@@ -143,6 +143,13 @@ func (r *promoter) promoteTopic(ctx context.Context, t *observe.Topic, v assess.
 	default:
 		if err = r.prepare(ctx, t, v); err == nil {
 			err = promote(ctx, r.pair, t)
+		}
+	}
+	if err == nil {
+		// Any later command can find the ends too.
+		if err = noteEnds(ctx, r.pair, r.pair.Target.Within(disasterRetries), t); cluster.Temporary(err) {
+			r.findings.Add(assess.Warning, t.Name, "it is promoted, but it is unknown where its copied records end; repeat promote later: %v", err)
+			err = nil
 		}
 	}
 	if act.Ends(ctx, err) {
@@ -178,11 +185,15 @@ func (r *promoter) prepare(ctx context.Context, t *observe.Topic, v assess.Topic
 
 // promote makes a mirror an ordinary topic. When it returns, no run can change the topic any more.
 func promote(ctx context.Context, p *pair.Pair, t *observe.Topic) error {
-	err := provision.Target{Pair: p}.AlterTopic(ctx, t.Name, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: mirror.SourceConfig}})
-	if err != nil || t.State == nil || t.State.Finished {
-		return err
+	return provision.Target{Pair: p}.AlterTopic(ctx, t.Name, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: mirror.SourceConfig}})
+}
+
+// noteEnds stores where the copied records of a promoted topic end.
+func noteEnds(ctx context.Context, p *pair.Pair, target *cluster.Cluster, t *observe.Topic) error {
+	if t.State == nil || t.State.Finished {
+		return nil
 	}
-	ends, err := p.Target.ImportedEnds(ctx, t.Target.Value)
+	ends, err := target.ImportedEnds(ctx, t.Target.Value)
 	if err != nil {
 		return err
 	}
