@@ -133,8 +133,8 @@ func (r *recovery) recoverTransactions() (changed bool, _ error) {
 			return
 		}
 		for id := range index.Settle(txnindex.Loss{At: first}) {
-			p.log.Warn("a transaction is open where a partition has lost records; it is aborted and its producer is fenced, unless the coordinator can prove a commit",
-				zap.String("topic", p.topic.name), zap.Int32("partition", p.index), zap.Int64("producer_id", id), zap.Int64("offset", first))
+			p.logger().Warn("a transaction is open where a partition has lost records; it is aborted and its producer is fenced, unless the coordinator can prove a commit",
+				zap.Int64("producer_id", id), zap.Int64("offset", first))
 		}
 	}
 	if replayAll {
