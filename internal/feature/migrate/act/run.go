@@ -190,6 +190,7 @@ func (r *Run) CatchUp(ctx context.Context) error {
 	for _, j := range r.jobs {
 		j.end = r.Snapshot.Partition(j.source.Partition).Source.Value.End
 	}
+	var lastTook time.Duration
 	for r.caughtUp = false; ; {
 		began := time.Now()
 		if err := r.Review(ctx, nil); err != nil || r.caughtUp && !r.Follow {
@@ -200,8 +201,11 @@ func (r *Run) CatchUp(ctx context.Context) error {
 				j.stopped = nil
 			}
 		}
-		// Spend most of the time on records, however many topics and groups there are.
-		if err := r.copyRecords(ctx, time.Now().Add(max(r.Interval, min(5*time.Since(began), settingsEvery*r.Interval)))); err != nil {
+		// Spend most of the time on records, however many topics and groups there are. One long review was an outage.
+		took := time.Since(began)
+		phase := max(r.Interval, min(5*min(took, lastTook), 15*r.Interval))
+		lastTook = took
+		if err := r.copyRecords(ctx, time.Now().Add(phase)); err != nil {
 			return err
 		}
 	}
