@@ -21,7 +21,7 @@ var (
 
 	// The reasons why a lease ends.
 	errExpired     = errors.New("it expired before the controller renewed it")
-	errJournalLost = errors.New("the controller has lost the journal")
+	errJournalLost = errors.New("the controller has lost its lease on the journal")
 	errClosed      = errors.New("the gateway is stopping")
 )
 
