@@ -117,7 +117,7 @@ func runChild(t *testing.T, seed uint64) error {
 func runProcess(t *testing.T, binary, test string, seed uint64, format iggytest.Format, dir string) (log []byte, _ *os.ProcessState, _ error) {
 	command := exec.CommandContext(t.Context(), binary, "-test.run=^"+test+"$", "-test.timeout=15m", "-child",
 		fmt.Sprint("-first=", seed), "-format="+string(format), fmt.Sprint("-debug=", *debug), fmt.Sprint("-storage=", *storageOdds), "-faults="+*faultPattern, "-save="+dir)
-	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GODEBUG=gcshrinkstackoff=1", "GOTRACEBACK=all")
+	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=all")
 	log, err := command.CombinedOutput()
 	return log, command.ProcessState, err
 }
