@@ -66,7 +66,7 @@ export IGGY_SERVER IGGY_SERVER_0_9 IGGY_SERVER_0_10
 # The root package has the smoke test, and the checks of the layout and the manual.
 test: ## the packages that do not link the whole gateway, shortened; a smoke test; two simulator seeds; needs only Go
 	$(TEST) -short . $(call select,unit)
-	$(TEST) -run '^Test(Seeds|Disaster|MutantsApply)$$' ./clienttest/simulation -seeds 2
+	$(TEST) -run '^Test(Seeds|Disaster|Replica|MutantsApply)$$' ./clienttest/simulation -seeds 2
 
 test-system: .cache/examples/go.work ## the packages that link the whole gateway, the shortened tests in full, and the examples; needs only Go
 	$(TEST) $(call select,system)

@@ -30,6 +30,7 @@ var mutants = slices.Concat(
 	generalMutants,
 	journalMutants,
 	partitionMutants,
+	replicaMutants,
 	storageMutants,
 )
 

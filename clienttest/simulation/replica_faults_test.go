@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -17,7 +18,7 @@ var faultPattern = flag.String("faults", "", "a regular expression for the names
 
 // replicaOutage is a fault that has struck, and what it may keep from being copied until it heals.
 type replicaOutage struct {
-	// subject tells apart faults of one kind. Two outages never have the same.
+	// subject is what the fault has hit.
 	subject string
 	heal    func()
 	until   time.Time
@@ -50,6 +51,7 @@ var replicaFaults = []struct {
 	{"an ACL denies a topic", (*replicaScene).denyTopic},
 	{"an ACL denies a group", (*replicaScene).denyGroup},
 	{"a topic is recreated", (*replicaScene).recreateTopic},
+	{"a topic gets a partition", (*replicaScene).growTopic},
 	{"tombstones expire while the run is down", (*replicaScene).expireTombstones},
 }
 
@@ -265,4 +267,18 @@ func (s *replicaScene) recreateTopic() *replicaOutage {
 		o.heal = func() {}
 	}
 	return o
+}
+
+// growTopic is no failure, but it makes what a run knows of a topic incomplete.
+func (s *replicaScene) growTopic() *replicaOutage {
+	t, places := pick(s.random, replicaTopics...), s.source.history.places()
+	if !s.source.up() || t.name == compactedTopic || !slices.Contains(places, place{t.name, 0}) || slices.Contains(places, place{t.name, t.partitions}) {
+		return nil
+	}
+	resp := ask[*kmsg.CreatePartitionsResponse](s.source, 1, &kmsg.CreatePartitionsRequest{
+		Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: t.name, Count: t.partitions + 1}}, TimeoutMillis: 60_000,
+	})
+	require.Zero(s.t, resp.Topics[0].ErrorCode)
+	s.applications.write(place{t.name, t.partitions})
+	return &replicaOutage{subject: "the partitions of " + t.name, heal: func() {}, until: time.Now(), blocks: noPlace, sparesCommits: true}
 }

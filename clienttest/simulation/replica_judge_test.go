@@ -114,7 +114,7 @@ func (j *replicaJudge) status(p *migrateProcess, report migrateReport) {
 		}
 	}
 	for _, g := range report.Groups {
-		if g.Safe && p.err == nil {
+		if g.Safe {
 			j.require("status calls "+g.Name+" safe", claim{asOf: p.began, group: g.Name, commits: true})
 		}
 	}

@@ -189,14 +189,13 @@ func (s sideHistory) observe(ctx context.Context, b backend.Backend) error {
 	return nil
 }
 
-// readLogState decides by the markers themselves which records are committed.
+// readLogState relies on each transaction having one batch in a partition. Its marker may be lost.
 func readLogState(ctx context.Context, b backend.Backend, p backend.Partition) (s logState, err error) {
 	s = logState{id: p.Topic, commits: map[string]int64{}, epochs: map[int64]int32{}}
 	transactions, _ := backend.As[backend.Transactions](b)
 	if s.Stable, err = transactions.Stable(ctx, p); err != nil {
 		return s, err
 	}
-	open, aborted := map[int64][]int64{}, map[int64]bool{} // offsets by producer, and offsets
 	for offset := s.Start; offset < s.End; {
 		batches, _, err := b.Read(ctx, backend.Read{Partition: p, Offset: offset, MaxBytes: 1 << 20, AtLeastOne: true})
 		if err != nil || len(batches) == 0 {
@@ -208,28 +207,20 @@ func readLogState(ctx context.Context, b backend.Backend, p backend.Partition) (
 				return s, err
 			}
 			offset, s.epochs[batch.LastOffset()] = batch.LastOffset()+1, batch.LeaderEpoch
-			if marker, ok := batch.Marker(); ok {
-				for _, at := range open[batch.ProducerID] {
-					aborted[at] = !marker.Commit
-				}
-				delete(open, batch.ProducerID)
-			}
-			if batch.Control() {
+			aborted := func(a backend.AbortedTransaction) bool { return a.FirstOffset == batch.BaseOffset }
+			if batch.Control() || batch.Transactional() && slices.ContainsFunc(s.Aborted, aborted) {
 				continue
 			}
 			if err := batch.Read(ctx, math.MaxInt32, func(r *record.Record) error {
-				at := batch.BaseOffset + int64(r.OffsetDelta)
-				if batch.Transactional() {
-					open[batch.ProducerID] = append(open[batch.ProducerID], at)
+				if at := batch.BaseOffset + int64(r.OffsetDelta); s.Start <= at && at < s.LastStable {
+					s.records = append(s.records, storedRecord{at, batch.MaxTimestamp, string(r.Key), string(r.Value)})
 				}
-				s.records = append(s.records, storedRecord{at, batch.MaxTimestamp, string(r.Key), string(r.Value)})
 				return nil
 			}); err != nil {
 				return s, err
 			}
 		}
 	}
-	s.records = slices.DeleteFunc(s.records, func(r storedRecord) bool { return r.offset < s.Start || r.offset >= s.LastStable || aborted[r.offset] })
 	return s, nil
 }
 
@@ -270,7 +261,7 @@ func (o replicaOracle) surplus(p place, asOf time.Time) string {
 	source, replica := o.source.of(p), o.replica.of(p)
 	for _, r := range replica.relevant(p) {
 		switch {
-		case !source.exists(asOf), replica.since[r].After(asOf), source.had(r, asOf), source.trimmed[r]:
+		case !source.exists(asOf), replica.since[r].After(asOf), source.had(r, asOf), source.trimmed[r], r.offset < source.now.Start:
 		case p.topic == compactedTopic && (r.value == "" || source.hadSuccessor(r, asOf) || replica.hadSuccessor(r, asOf)):
 		default:
 			return fmt.Sprintf("the replica has the record %v of %v, which the source has not had since %s", r, p, clockTime(source.until[r]))

@@ -29,9 +29,6 @@ const (
 // TestReplica follows a source through rounds of faults, and then promotes the replica or finishes the
 // migration. In every second, the oracle judges what migrate says.
 func TestReplica(t *testing.T) {
-	if *faultPattern == "" {
-		t.Skip("choose the faults with -faults")
-	}
 	runSeeds(t, func(t *testing.T) {
 		s := newReplicaScene(t, *first)
 		fleet := s.startFleet()
@@ -197,7 +194,8 @@ func (s *replicaScene) status() migrateReport {
 }
 
 // recover returns once the replica is healthy. The operator does only what the manual says: delete the
-// copy of a topic that status calls broken. The run is not restarted.
+// copy of a topic that status calls broken, and reset a commit that is beyond the end of the source's log.
+// The run is not restarted.
 func (s *replicaScene) recover() {
 	healed := time.Now()
 	for repaired := healed; !s.judge.healthy(s.signals, healed); s.tick() {
@@ -205,7 +203,7 @@ func (s *replicaScene) recover() {
 			s.status()
 			s.t.Fatalf("stuck: the replica is not healthy %v after the faults: %s %v", recoveryTime, s.signals.reason, s.signals.metrics)
 		}
-		if len(s.judge.damaged) > 0 && time.Since(repaired) > 5*time.Second {
+		if time.Since(repaired) > 5*time.Second {
 			s.repair()
 			repaired = time.Now()
 		}
@@ -216,6 +214,16 @@ func (s *replicaScene) recover() {
 }
 
 func (s *replicaScene) repair() {
+	for _, p := range s.source.history.places() {
+		for _, group := range replicaGroups {
+			if log := s.source.history.of(p).now; log.commits[group] > log.End {
+				s.applications.commit(group, p, log.End)
+			}
+		}
+	}
+	if len(s.judge.damaged) == 0 {
+		return
+	}
 	for _, t := range s.status().Topics {
 		if !slices.Contains([]string{"stopped", "blocked", "stale"}, t.State) || !slices.Contains(s.replica.history.places(), place{t.Name, 0}) {
 			continue

@@ -168,7 +168,7 @@ func (a *sourceApplications) trim(p place, before int64) {
 }
 
 // beginTransaction writes to a partition of each of two topics. Faults can make a transaction fail, and
-// the oracle goes by the markers, so errors are left to the next transaction or the timeout.
+// the oracle reads its outcome, so errors are left to the next transaction or the timeout.
 func (a *sourceApplications) beginTransaction() {
 	producer, err := a.source.newProducer(new("payments"))
 	if err != nil {

@@ -1,0 +1,33 @@
+//go:build synctests
+
+package simulation
+
+// replicaMutants are for TestReplica, whose seeds are all suitable.
+var replicaMutants = []mutant{
+	{
+		"replica: a new leader epoch is not checked if the log is long enough", "internal/feature/migrate/act/confirm.go",
+		"var found observe.Match",
+		"var found observe.Match; if j.epoch >= 0 && from.End >= j.state.Next { j.confirmed, j.epoch, j.stable = true, from.Epoch, from.Stable; return nil, nil }",
+		always, "false signal: .* the record",
+	},
+	{
+		"replica: a hidden topic counts as deleted", "internal/feature/migrate/observe/observer.go",
+		"Resolve(ctx, s.Source, expected)", "Resolve(ctx, s.Source, expected[:0])",
+		always, "false signal: ",
+	},
+	{
+		"replica: an offline partition stops all others", "internal/feature/migrate/cluster/retry.go",
+		"case c.limit == 0 || ", "case c.limit >= 0 || ",
+		always, "stuck: nothing has prevented the copy .* the record",
+	},
+	{
+		"replica: a commit that a power failure brings back counts as the group's own", "internal/feature/migrate/observe/groups.go",
+		"o.At > highest", "highest >= -1",
+		always, "stuck: .*(lacks the commit|active on the target)|false signal: .* the commit",
+	},
+	{
+		"replica: producer IDs count from 0", "internal/common/producerid/producerid.go",
+		"return 1<<62 + rand.Int64N(1<<61)", "return rand.Int64N(1)",
+		always, "lost: .* after the promotion|a producer fails after the promotion",
+	},
+}
