@@ -25,7 +25,6 @@ import (
 // is thus the group's own, and from then on the group is left alone.
 type groupSync struct {
 	pair     *pair.Pair
-	target   *cluster.Cluster // which gives up on a failing group
 	observer *observe.Observer
 	findings *assess.Findings
 	// ahead holds source offsets that the copy had not reached. A consumer at the end of a live
@@ -81,10 +80,10 @@ func (y *groupSync) sync(ctx context.Context, s *observe.Snapshot) (err error) {
 		case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.NonEmptyGroup):
 			g.OnTarget = true
 		case cluster.Temporary(err):
-			y.observer.GroupFailed(g, fmt.Errorf("its offsets cannot be committed: %w", err))
+			y.observer.GroupFailed(g, fmt.Errorf("its offsets cannot be committed: target: %w", err))
 		default:
 			failed = true
-			y.findings.Update("commit", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: fmt.Sprintf("its offsets cannot be committed: %v", err)})
+			y.findings.Update("commit", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: fmt.Sprintf("its offsets cannot be committed: target: %v", err)})
 		}
 	}
 	if y.ahead, y.readAt = ahead, s.Listing.Since; failed || !s.AllGroupsKnown() {
@@ -144,6 +143,7 @@ func commitEntries(g *observe.Group, offsets []observe.Offset, done bool) (entri
 }
 
 // commit commits as an admin tool does, which the target refuses while the group has members.
+// Only the next sync tries again, because a target that was down may have lost the announcement.
 func (y *groupSync) commit(ctx context.Context, s *observe.Snapshot, g *observe.Group, due []observe.Offset) error {
 	if len(due) == 0 && g.Share == nil {
 		return nil
@@ -155,16 +155,15 @@ func (y *groupSync) commit(ctx context.Context, s *observe.Snapshot, g *observe.
 		// The source's leader epoch means nothing on the target.
 		offsets.Add(kadm.Offset{Topic: o.Partition.Topic, Partition: o.Partition.Index, At: o.Translated, LeaderEpoch: -1, Metadata: o.Source.Metadata})
 	}
-	return y.target.Retry(ctx, func() error {
-		if g.Share != nil {
-			return copyShareGroup(ctx, y.target, g, offsets, mirrors)
-		}
-		if s.Same {
-			return y.target.CommitToMirrors(ctx, g.Name, offsets, mirrors)
-		}
-		committed, err := y.target.Admin.CommitOffsets(ctx, g.Name, offsets)
+	switch target := y.pair.Target; {
+	case g.Share != nil:
+		return copyShareGroup(ctx, target, g, offsets, mirrors)
+	case s.Same:
+		return target.CommitToMirrors(ctx, g.Name, offsets, mirrors)
+	default:
+		committed, err := target.Admin.CommitOffsets(ctx, g.Name, offsets)
 		return cmp.Or(err, committed.Error())
-	})
+	}
 }
 
 // copyShareGroup sets a share group's configs and start offsets. The target refuses the offsets while it has members.

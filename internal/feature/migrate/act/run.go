@@ -137,7 +137,7 @@ func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Select
 		pair: r.pair, observer: r.Observer, target: r.Target, profile: r.Profile, findings: &r.Findings, producer: producer,
 		configured: map[string]cluster.Configs{}, created: map[string]bool{}, failed: map[string]bool{}, jobs: map[*state.Partition]*job{},
 	}
-	r.groups = &groupSync{pair: r.pair, target: r.pair.Target.Within(objectRetries), observer: r.Observer, findings: &r.Findings}
+	r.groups = &groupSync{pair: r.pair, observer: r.Observer, findings: &r.Findings}
 	for _, w := range r.workers {
 		w.log = r.pair.Log
 	}

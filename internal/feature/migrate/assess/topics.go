@@ -139,14 +139,14 @@ func (a *assessor) identity(t *observe.Topic, v *Topic) {
 	case !t.Source.Known():
 		v.Problems = append(v.Problems, a.unknown(t.Name, "the source does not say whether it has this topic", t.Source.Certainty))
 		a.hidden, v.hidden = append(a.hidden, t.Name), true
-	case !t.Target.Known():
-		v.Problems = append(v.Problems, a.unknown(t.Name, "its copy cannot be described", t.Target.Certainty))
-	case !t.MirrorOf.Known():
-		v.Problems = append(v.Problems, a.unknown(t.Name, "its configs on the target cannot be read", t.MirrorOf.Certainty))
 	case t.Recreated() && t.Promoted():
 		v.add(Diverged, Error, v, "%s", obstacle)
 	case t.Recreated():
 		v.add(Recreated, Error, v, "%s", obstacle)
+	case !t.Target.Known():
+		v.Problems = append(v.Problems, a.unknown(t.Name, "its copy cannot be described", t.Target.Certainty))
+	case !t.MirrorOf.Known():
+		v.Problems = append(v.Problems, a.unknown(t.Name, "its configs on the target cannot be read", t.MirrorOf.Certainty))
 	case obstacle != "":
 		v.add(Blocked, Error, v, "%s", obstacle)
 	case !t.Configs.Known() && !t.Finished():

@@ -130,6 +130,11 @@ func (c *Cluster) CommitToMirrors(ctx context.Context, group string, offsets kad
 		return err
 	}
 	for _, t := range resp.Topics {
+		for name, m := range mirrors { // later versions have only the ID
+			if t.Topic == "" && m.ID == t.TopicID {
+				t.Topic = name
+			}
+		}
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 				return fmt.Errorf("%s: %w", Partition{t.Topic, p.Partition}, err)
