@@ -175,14 +175,15 @@ func loseEnd(t target) effect {
 		tx, outcome := &all[i], t.random.IntN(5)
 		tx.aborts = outcome < 3
 		tx.commits = outcome == 3 || outcome == 4 && i < len(all)-1
-		for j := range 1 + t.random.IntN(3) {
+		for j := range 2 + t.random.IntN(2) { // to Iggy's polls, a log that has lost its only message looks expired
 			tx.values = append(tx.values, fmt.Sprintf("%d/%d", i, j))
 		}
 		require.NoError(s.t, s.transact(tx))
 	}
 	end, late := all[len(all)-1].end, t.random.IntN(4) == 0
 	left := end - pick(t.random, 1, 1+t.random.Int64N(end))
-	if late || t.run.pair { // the next leader has to notice the loss too
+	checkpointed := late || t.run.pair
+	if checkpointed { // the next leader has to notice the loss too
 		time.Sleep(checkpointAge)
 	}
 	t.run.log.Infof("the offsets from %d on are lost, of the transactions %+v", left, all)
@@ -200,10 +201,10 @@ func loseEnd(t target) effect {
 			require.NoError(s.t, s.transact(&next), "unwritable: %s", s.name)
 		}
 		values, _ := s.read(s.start(), next.end, 1<<20)
-		for i, tx := range all {
+		for _, tx := range all {
 			for _, value := range tx.values {
-				// The coordinator knows only the outcome of the last transaction.
-				kept := tx.commits && (tx.end <= left || tx.end == left+1 && i == len(all)-1)
+				// Without a checkpoint, the outcome of a lost marker is unknown once the partition has moved.
+				kept := tx.commits && (tx.end <= left || tx.end == left+1 && (checkpointed || !active(s.plan)))
 				require.False(s.t, !tx.commits && slices.Contains(values, value), "aborted read: %s has %q after an accepted loss", s.name, values)
 				require.False(s.t, kept && !slices.Contains(values, value), "lost: %s has only %q after an accepted loss", s.name, values)
 			}
