@@ -77,6 +77,19 @@ func TestLostMarkerKeepsItsOutcome(t *testing.T) {
 	}
 }
 
+// The partition gets another leader while it is refused.
+func TestOutcomeIsSavedAfterItsLossIsNoticed(t *testing.T) {
+	eachFormat(t, func(t *testing.T, f *txnFakes) {
+		f.transact(7, 0, "committed")
+		f.mark(7, true)
+		f.loseLast(1)
+		require.NotZero(t, f.pendingLoss())
+		f.again()
+		f.acceptLoss()
+		f.requireCommitted("committed")
+	})
+}
+
 func TestOngoingTransactionOutlastsALoss(t *testing.T) {
 	eachFormat(t, func(t *testing.T, f *txnFakes) {
 		f.transact(7, 0, "before")

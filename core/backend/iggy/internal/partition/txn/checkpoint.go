@@ -42,6 +42,8 @@ type progress struct {
 	unknown bool
 	// invalid is true if the index has started over, and the checkpoint may not say so yet.
 	invalid bool
+	// truncating is true if a loss may have been accepted in the journal, but not in the index.
+	truncating bool
 }
 
 // Load restores the index from its checkpoint.
@@ -115,7 +117,7 @@ func (t *Index) saveLocked(ctx context.Context) error {
 		return backend.ErrUnknownTopic
 	}
 	t.mu.Lock()
-	if loss := t.bounds.Snapshot().Loss; loss != nil { // the journal may have the start of a truncation
+	if loss := t.bounds.Snapshot().Loss; loss != nil && t.saved.truncating { // the journal may have the start of a truncation
 		t.mu.Unlock()
 		return loss
 	}

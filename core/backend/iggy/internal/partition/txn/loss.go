@@ -51,7 +51,7 @@ func (t *Index) LossChanges(lost backend.Loss) []journal.Change {
 	value, _ := json.Marshal(losses) // all fields encode
 	changes := []journal.Change{{Key: metastore.LostMarkersKey(t.who.ID), Value: value}}
 	if !lost.Unreadable {
-		changes = append(changes, t.invalidation())
+		changes, t.saved.truncating = append(changes, t.invalidation()), true
 	}
 	return changes
 }
