@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -65,22 +67,21 @@ func NewTable(handlers, replacements []handler.Handler, middleware ...Middleware
 // plugins add, and they go around all other middleware.
 func newTable(handlers []handler.Handler, replacements *replacement.Set, middleware []Middleware, links []chain.Link[handler.Handler]) (*Table, error) {
 	var probs problems
-	served := probs.collect("handler", handlers)
-	replacementsByKey := probs.collect("replacement", probs.built(replacements.Build(handlers...)))
-	for key, h := range replacementsByKey {
-		old, ok := served[key]
-		if !ok {
-			probs.add(key, replacesNothing, h.spec.Origin)
-		} else if h.spec.Origin == old.spec.Origin && typeOf(h) != typeOf(old) {
-			// Spec.Origin is the handler's name in error messages. The same name with a different
-			// type means that the replacement wraps the original handler and returns that
-			// handler's Spec. Rename it, so that messages can tell the two apart.
-			h.spec.Origin = typeOf(h) + " around " + h.spec.Origin
+	var given, replacing []entry
+	for _, h := range handlers {
+		if h == nil {
+			probs.add(noKey, "a handler is nil")
+			continue
 		}
-		inherit(&h.spec, old.spec) // fills in what the replacement leaves unset
-		h.replaced = old.Handler
-		served[key] = h
+		given = append(given, entry{Handler: h, spec: h.Spec()})
 	}
+	served := probs.collect("handler", given)
+	for _, r := range replacements.Build(handlers...) {
+		if e, ok := probs.replace(served, r); ok {
+			replacing = append(replacing, e)
+		}
+	}
+	maps.Copy(served, probs.collect("replacement", replacing))
 	if err := probs.err(); err != nil {
 		return nil, err
 	}
@@ -108,9 +109,6 @@ func (t *Table) APIs() []handler.Range { return t.apis }
 // Specs returns the Spec of every API, sorted by API key. The slice is shared:
 // read only.
 func (t *Table) Specs() []handler.Spec { return t.specs }
-
-// typeOf names the type of an entry's handler, with its package.
-func typeOf(e entry) string { return fmt.Sprintf("%T", e.Handler) }
 
 // flexibleFrom returns the first flexible version (KIP-482) in r, or r.Max+1 if there is none. A
 // request that is flexible at one version is flexible at all later ones.
@@ -158,35 +156,50 @@ func (probs problems) err() error {
 // noKey stands for the API key in a problem that concerns no particular API. It sorts first.
 const noKey int16 = -1 << 15
 
-const replacesNothing = "the replacement %s replaces nothing: no handler serves this API key"
-
-// built returns the replacements' handlers, without those that handler.Replace could not build.
-func (probs *problems) built(replacements []replacement.Replacement) (handlers []handler.Handler) {
-	for _, r := range replacements {
-		_, unbuilt := r.Handler.(handler.Unbuilt)
-		switch {
-		case unbuilt:
-			probs.add(r.Handler.Spec().Key, replacesNothing, r.Handler.Spec().Origin)
-		case r.From != nil && (r.Handler == nil || r.Handler.Spec().Key != r.From.Spec().Key):
-			probs.add(r.From.Spec().Key, "the replacement %s must return a handler for this API", r.From.Spec().Origin)
-		default:
-			handlers = append(handlers, r.Handler)
-		}
+// replace returns the entry of a replacement for one of the served handlers.
+func (probs *problems) replace(served map[int16]entry, r replacement.Replacement) (_ entry, ok bool) {
+	switch {
+	case r.From != nil && (r.Handler == nil || r.Handler.Spec().Key != r.From.Spec().Key):
+		probs.add(r.From.Spec().Key, "the replacement %s must return a handler for this API", r.From.Spec().Origin)
+		return entry{}, false
+	case r.Handler == nil:
+		probs.add(noKey, "a replacement is nil")
+		return entry{}, false
 	}
-	return handlers
+	e := entry{Handler: r.Handler, spec: r.Handler.Spec()}
+	old, ok := served[e.spec.Key]
+	if !ok {
+		probs.add(e.spec.Key, "the replacement %s replaces nothing: no handler serves this API key", e.spec.Origin)
+		_, unbuilt := r.Handler.(handler.Unbuilt)
+		return e, !unbuilt // only a real handler can be checked for more problems
+	}
+	// A wrapper returns the Spec of the handler inside it, and so would have that handler's name.
+	if name := wrapperName(r, old.Handler); name != "" && e.spec.Origin == old.spec.Origin {
+		e.spec.Origin = name + " around " + e.spec.Origin
+	}
+	inherit(&e.spec, old.spec) // fills in what the replacement leaves unset
+	e.replaced = old.Handler
+	return e, true
 }
 
-// collect validates handlers and returns them by API key. kind is what error messages call them:
+// wrapperName names a replacement by its type. If it has the original's type, as after
+// handler.Overlapping, the name is that of the function that built it, or empty if there is none.
+func wrapperName(r replacement.Replacement, original handler.Handler) string {
+	switch t := reflect.TypeOf(r.Handler); {
+	case t != reflect.TypeOf(original):
+		return t.String()
+	case r.From != nil:
+		return r.From.Spec().Origin
+	}
+	return ""
+}
+
+// collect validates entries and returns them by API key. kind is what error messages call them:
 // "handler" or "replacement".
-func (probs *problems) collect(kind string, handlers []handler.Handler) map[int16]entry {
-	byKey := make(map[int16]entry, len(handlers))
-	origins := make(map[int16][]string, len(handlers))
-	for _, h := range handlers {
-		if h == nil {
-			probs.add(noKey, "a %s is nil", kind)
-			continue
-		}
-		e := entry{Handler: h, spec: h.Spec()}
+func (probs *problems) collect(kind string, entries []entry) map[int16]entry {
+	byKey := make(map[int16]entry, len(entries))
+	origins := make(map[int16][]string, len(entries))
+	for _, e := range entries {
 		probs.check(e)
 		byKey[e.spec.Key] = e
 		origins[e.spec.Key] = append(origins[e.spec.Key], e.spec.Origin)

@@ -64,6 +64,17 @@ func TestReplacementThatWraps(t *testing.T) {
 	require.Equal(t, inner.Spec().Origin, table.Specs()[0].Origin)
 }
 
+// handler.Overlapping hides the wrapper's type, so the function that built it stands for it.
+func TestOverlappingReplacementIsNamed(t *testing.T) {
+	t.Parallel()
+	original := handler.Overlapping(dispatchtest.Produce())
+	table, err := NewTable([]handler.Handler{original}, []handler.Handler{handler.Replace(kmsg.Produce, func(h handler.Handler) handler.Handler {
+		return handler.Overlapping(struct{ handler.Handler }{h})
+	}).Handler})
+	require.NoError(t, err)
+	require.Regexp(t, `TestOverlappingReplacementIsNamed\S+ around \S+dispatchtest`, table.Specs()[0].Origin)
+}
+
 func TestReplaceHandsOverTheOriginal(t *testing.T) {
 	t.Parallel()
 	type wrapper struct{ handler.Handler }
@@ -88,7 +99,9 @@ func TestReplaceHandsOverTheOriginal(t *testing.T) {
 
 func TestReplaceMistakes(t *testing.T) {
 	t.Parallel()
+	type wrapper struct{ handler.Handler }
 	same := func(h handler.Handler) handler.Handler { return h }
+	wrap := func(h handler.Handler) handler.Handler { return wrapper{h} }
 	for name, c := range map[string]struct {
 		replacements []handler.Replacement
 		want         string
@@ -100,6 +113,8 @@ func TestReplaceMistakes(t *testing.T) {
 		"another API": {[]handler.Replacement{handler.Replace(kmsg.Heartbeat, func(handler.Handler) handler.Handler { return dispatchtest.Produce() })},
 			`key 12 \(Heartbeat\): .* must return a handler for this API`},
 		"two": {[]handler.Replacement{handler.Replace(kmsg.Heartbeat, same), {Handler: dispatchtest.Heartbeat(nil)}}, "more than one replacement"},
+		"two wrappers": {[]handler.Replacement{handler.Replace(kmsg.Heartbeat, same), handler.Replace(kmsg.Heartbeat, wrap)},
+			`more than one replacement: dispatch.wrapper around .* and \S+TestReplaceMistakes\S+ around `},
 	} {
 		var replacements []handler.Handler
 		for _, r := range c.replacements {
