@@ -49,14 +49,14 @@ type importer struct {
 	audit  audit // may be nil
 }
 
-func (im importer) handler() handler.Handler {
+func (im *importer) handler() handler.Handler {
 	// HiddenIf(true) keeps the API out of ApiVersions.
 	return handler.New(0, 0, guard.SchemaOf(new(mirror.ImportRequest)), handler.CloseConnection, im.importRecords,
 		handler.HiddenIf(true), handler.ChargesQuota(security.ProducedBytes),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter), topicadmin.TopicCheck(kmsg.ACLOperationWrite)))
 }
 
-func (im importer) importRecords(ctx context.Context, call handler.Call, req *mirror.ImportRequest) (*mirror.ImportResponse, error) {
+func (im *importer) importRecords(ctx context.Context, call handler.Call, req *mirror.ImportRequest) (*mirror.ImportResponse, error) {
 	if err := call.Reserve(ctx, cost(req)); err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func cost(req *mirror.ImportRequest) int64 {
 
 // admit authorizes and validates one partition's import, and converts it for the backend. The
 // checks that need the partition's log are left to the backend.
-func (im importer) admit(ctx context.Context, call handler.Call, p *mirror.Import) (backend.Import, error) {
+func (im *importer) admit(ctx context.Context, call handler.Call, p *mirror.Import) (backend.Import, error) {
 	in := backend.Import{
 		Partition: backend.Partition{Topic: p.TopicID, Index: p.Partition}, Source: p.Source, ExpectedEnd: p.ExpectedEnd, LogStart: p.LogStart,
 	}
@@ -146,7 +146,7 @@ func (im importer) admit(ctx context.Context, call handler.Call, p *mirror.Impor
 }
 
 // checkGuards refuses a topic whose imports would bypass a plugin.
-func (im importer) checkGuards(topic string) error {
+func (im *importer) checkGuards(topic string) error {
 	plugins := im.guards.Covering(topic)
 	if len(plugins) == 0 {
 		return nil
@@ -160,7 +160,7 @@ func (im importer) checkGuards(topic string) error {
 // this cluster never sees the epoch go back. The gateway derives new epochs from its clock
 // (leaderepoch.Next), and never lowers them. So it refuses a source epoch that is over an hour
 // ahead of that clock: the later epochs of all topics would have to be higher still.
-func (im importer) raiseEpoch(ctx context.Context, in backend.Import, sourceEpoch int32) error {
+func (im *importer) raiseEpoch(ctx context.Context, in backend.Import, sourceEpoch int32) error {
 	store, ok := backend.As[mirror.Store](im.topics)
 	switch {
 	case !ok || sourceEpoch <= 0:

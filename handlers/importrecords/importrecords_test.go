@@ -24,13 +24,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestConform(t *testing.T) { handlertest.Conform(t, importer{}.handler()) }
-func TestReadme(t *testing.T)  { handlertest.Readme(t, importer{}.handler(), "README.md") }
-func Fuzz(f *testing.F)        { handlertest.Fuzz(f, importer{}.handler()) }
+func TestConform(t *testing.T) { handlertest.Conform(t, new(importer).handler()) }
+func TestReadme(t *testing.T)  { handlertest.Readme(t, new(importer).handler(), "README.md") }
+func Fuzz(f *testing.F)        { handlertest.Fuzz(f, new(importer).handler()) }
 
 // fixture is an importer over a store with the mirror "t".
 type fixture struct {
-	importer
+	*importer
 	store *embedded.Store
 	p     backend.Partition
 }
@@ -41,7 +41,7 @@ func open(t testing.TB) fixture {
 		mirror.SourceConfig: "s", "max.decompressed.message.bytes": "1000",
 	}})
 	require.NoError(t, err)
-	return fixture{importer{topics: s, mirrors: s, readers: &readers{store: s}}, s, backend.Partition{Topic: topic.ID}}
+	return fixture{&importer{topics: s, mirrors: s, readers: &readers{store: s}}, s, backend.Partition{Topic: topic.ID}}
 }
 
 func (f fixture) send(t testing.TB, end, logStart int64, batches []byte) mirror.ImportResult {

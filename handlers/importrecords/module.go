@@ -15,14 +15,13 @@ import (
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/feature/importguard"
+	"github.com/iggykafka/gateway/internal/util/optional"
 )
 
 type params struct {
 	fx.In
 	Lifecycle fx.Lifecycle
 	Backend   backend.Backend
-	Guards    importguard.In
-	Log       *zap.Logger                 `optional:"true"`
 	Groups    coordinator.Coordinator     `optional:"true"`
 	Shares    coordinator.SharePartitions `optional:"true"`
 	Peers     *peer.Node                  `optional:"true"`
@@ -34,29 +33,28 @@ type params struct {
 var Module = fx.Module("importrecords", fx.Provide(provide, func(b backend.Backend) mirror.Served {
 	_, ok := backend.As[backend.Mirrors](b)
 	return mirror.Served(ok)
-}))
+}), fx.Invoke(findGuards))
+
+// findGuards completes the handler with the code that an import would bypass. provide cannot do
+// that, because finding it takes all handlers, including this one.
+func findGuards(im *importer, in importguard.In, log optional.Dep[*zap.Logger]) {
+	im.guards = importguard.Find(in)
+	// A filter concerns only some topics, and the refusal of an import names it.
+	for _, guard := range im.guards {
+		if im.mirrors != nil && guard.Covers == nil {
+			capability.LogTurnedOff(log.Value, guard.Name, capability.Imports)
+		}
+	}
+}
 
 // provide builds the handler, which imports records into mirror topics: read-only copies of the
 // topics of another cluster.
-func provide(p params) handler.Out {
-	// readers finds the records that this cluster's active groups have yet to process. guards lists
-	// the plugins that check or change produced records. An import would bypass those plugins, so
-	// it is refused for the topics that they cover.
-	im := importer{
-		topics:  p.Backend,
-		readers: &readers{store: p.Backend, groups: p.Groups, shares: p.Shares},
-		guards:  importguard.Find(p.Guards),
-	}
+func provide(p params) (handler.Out, *importer) {
+	im := &importer{topics: p.Backend, readers: &readers{store: p.Backend, groups: p.Groups, shares: p.Shares}}
 	// im.mirrors stays nil if the backend does not support mirror topics, and im.audit if the audit
 	// log cannot record imports.
 	im.mirrors, _ = backend.As[backend.Mirrors](p.Backend)
 	im.audit, _ = p.Audit.(audit)
-	// A filter concerns only some topics, and the refusal of an import names it.
-	for _, guard := range im.guards {
-		if im.mirrors != nil && guard.Covers == nil {
-			capability.LogTurnedOff(p.Log, guard.Name, capability.Imports)
-		}
-	}
 	// roles.Of returns nil unless several gateways are active. One of them, the controller, then
 	// hosts all groups, and serve makes im.readers query it. In both cases, im.readers.started is
 	// set to the time from which members can join their groups. For a while after that time, a
@@ -66,5 +64,5 @@ func provide(p params) handler.Out {
 	} else {
 		p.Lifecycle.Append(fx.StartHook(func() { im.readers.started = time.Now() }))
 	}
-	return handler.Out{Handler: im.handler()}
+	return handler.Out{Handler: im.handler()}, im
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/feature/importguard"
 )
 
 type params struct {
@@ -16,7 +17,8 @@ type params struct {
 	Producer     settings.Producer `optional:"true"`
 }
 
-// Module adds the handler to the gateway.
-var Module = fx.Module("produce", fx.Provide(func(p params) handler.Out {
+// Module adds the handler to the gateway. If another module serves Produce instead, imports are
+// refused, because they would bypass its checks.
+var Module = fx.Module("produce", fx.Supply(importguard.BuiltinProduce{Present: true}), fx.Provide(func(p params) handler.Out {
 	return handler.Out{Handler: NewHandler(Params{Store: p.Backend, Transactions: p.Transactions, ProducerExpiration: p.Producer.IDExpiration})}
 }))

@@ -8,11 +8,15 @@ import (
 	"github.com/iggykafka/gateway/internal/util/chain"
 )
 
+// BuiltinProduce marks a gateway that has the Produce handler's own module.
+type BuiltinProduce struct{ Present bool }
+
 // In collects what [Find] needs.
 type In struct {
 	fx.In
-	Config       Config `optional:"true"`
-	Plugins      chain.In[handler.Handler]
-	Middleware   []dispatch.Middleware `group:"gateway.middleware"`
-	Replacements []handler.Handler     `group:"gateway.replacements"`
+	Config     Config `optional:"true"`
+	Plugins    chain.In[handler.Handler]
+	Middleware []dispatch.Middleware `group:"gateway.middleware"`
+	Given      handler.In
+	Builtin    BuiltinProduce `optional:"true"`
 }

@@ -21,11 +21,14 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
+	produceapi "github.com/iggykafka/gateway/handlers/produce"
 	"github.com/iggykafka/gateway/internal/common/capability"
 	"github.com/iggykafka/gateway/internal/feature/share"
 	"github.com/iggykafka/gateway/internal/test/replacetest"
@@ -147,6 +150,29 @@ func TestDelegatingReplacementsChangeNoResponse(t *testing.T) {
 	}
 	require.Contains(t, responded[kmsg.ListGroups.Int16()], `"jobs"`, "a share group that has only start offsets")
 	t.Logf("compared %d responses", len(requests))
+}
+
+// Leaving Produce out and adding a handler for it replaces it too. Only leaving it out does not.
+func TestOwnProduceHandlerTurnsOffImports(t *testing.T) {
+	t.Parallel()
+	own := fx.Provide(func(b backend.Backend) handler.Out {
+		return handler.Out{Handler: produceapi.NewHandler(produceapi.Params{Store: b})}
+	})
+	for name, c := range map[string]struct {
+		options []fx.Option
+		off     bool
+	}{
+		"no handler":         {nil, false},
+		"own handler":        {[]fx.Option{own}, true},
+		"exempt own handler": {[]fx.Option{own, gatewaytest.Config(replacetest.AllowImports)}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			core, lines := observer.New(zap.InfoLevel)
+			gatewaytest.Start(t, append(c.options, gatewaytest.Plugins(gateway.Plugins(gateway.Without(kmsg.Produce))),
+				fx.Decorate(func() *zap.Logger { return zap.New(core) }))...)
+			require.Equal(t, c.off, lines.FilterField(zap.Strings("capabilities", []string{capability.Imports})).Len() == 1)
+		})
+	}
 }
 
 // The guards count what Replace builds as a replacement, and the log names what is turned off.
