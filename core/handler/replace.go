@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Replace returns a replacement for the handler of an API. The gateway calls build once, at
-// startup, with the handler that it would otherwise use, and uses the result instead:
+// Replace returns a replacement for the handler of an API. At startup, the gateway calls build
+// with the handler that it would otherwise use, and uses the result instead:
 //
 //	handler.Replace(kmsg.ListGroups, func(original handler.Handler) handler.Handler {
 //		return wrapper{original}
@@ -17,6 +17,9 @@ import (
 // The original has all the dependencies that its module gives it, which a handler from its
 // package's constructor may lack. The result counts as a replacement in every respect, and must
 // serve the same API.
+//
+// Like a constructor, build also runs when a command only inspects the gateway. It runs again, with
+// a new original, when a gateway that has lost its lease starts over as a standby.
 func Replace(key kmsg.Key, build func(original Handler) Handler) Replacement {
 	return Replacement{Handler: Unbuilt{key, build}}
 }
