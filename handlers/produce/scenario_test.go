@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
+	"github.com/iggykafka/gateway/coordinator/transaction/host"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
@@ -71,7 +73,18 @@ func startCoordinator(t *testing.T, s backend.Backend) transaction.Coordinator {
 	require.True(t, ok)
 	cfg := transaction.DefaultConfig()
 	cfg.MaxPartitions = 2
-	return transactionstest.Start(t, cfg, store)
+	return transactionstest.Start(t, cfg, &countingStore{Store: store})
+}
+
+// countingStore assigns producer IDs from 0, so that a scenario can name them. The embedded store's
+// are random.
+type countingStore struct {
+	host.Store
+	assigned atomic.Int64
+}
+
+func (s *countingStore) NewProducerID(context.Context) (int64, error) {
+	return s.assigned.Add(1) - 1, nil
 }
 
 func createTopic(t *testing.T, s backend.Backend, d *datadriven.TestData) string {
