@@ -237,8 +237,11 @@ iggy:
     admin: 2
 
   # How long the Iggy server may take to respond to one request before the
-  # connection is closed (default 5s). The timeout grows by 40ms for each
-  # partition that the request, or a concurrent request, creates or deletes.
+  # connection is closed (default 5s). It starts again whenever 128 KiB of the
+  # request or its response have moved. While the server responds on other
+  # connections, it grows by 4s per MiB sent, which buffers may still hold. It
+  # also grows by 40ms for each partition that the request, or a concurrent
+  # request, creates or deletes.
   request_timeout: 5s
 
   # The timeout for connecting and authenticating to the Iggy server (default
