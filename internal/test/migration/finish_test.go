@@ -112,3 +112,14 @@ func TestFinishWaitsLongerForASlowProducer(t *testing.T) {
 	require.Equal(t, []string{"busy"}, summary.Finished)
 	require.Contains(t, text(summary.Findings), "finish has ended any run")
 }
+
+func TestFinishOfOneStageSaysThatTheOthersAreNotCopied(t *testing.T) {
+	t.Parallel()
+	p := ordersBetween(t, start(t), startTarget(t)).same()
+	p.source.Create(t, "later", 1)
+	p.run()
+	p.options.Selection.Topics = []string{"orders"}
+	require.Contains(t, text(p.mustFinish().Findings), "finish has ended any run")
+	p.options.Selection.Topics = []string{"later"}
+	require.Empty(t, p.mustFinish().Findings)
+}

@@ -9,8 +9,8 @@
 //     change is refused.
 //  3. Neither lets the target's retention delete records that the source keeps. Finish refuses,
 //     and Promote raises the limit.
-//  4. Both begin with a claim that ends any run, and both can be repeated. A Finish that fails after
-//     its claim says that nothing is being copied.
+//  4. Both begin with a claim that ends any run, and both can be repeated. A Finish that leaves a
+//     topic unfinished after its claim says that nothing is being copied.
 package cutover
 
 import (
@@ -24,6 +24,7 @@ import (
 
 	"github.com/iggykafka/gateway/internal/feature/migrate/act"
 	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
@@ -77,9 +78,9 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 	if err := f.Start(ctx, scope, p.State().Claim.Selection); err != nil && p.State().Generation() == generation {
 		return nil, err
 	} else if err != nil {
-		return f.result(err)
+		return f.result(source, err)
 	}
-	return f.result(f.finish(ctx))
+	return f.result(source, f.finish(ctx))
 }
 
 func (f *finisher) measureGaps(ctx context.Context, scope pair.Scope) error {
@@ -244,19 +245,17 @@ func (f *finisher) advise() {
 	}
 }
 
-// result returns the summary. After a failure that leaves a topic unfinished, it says that nothing copies that.
-func (f *finisher) result(err error) (*act.Summary, error) {
+// result returns the summary. If a topic is left unfinished, selected or not, it says that nothing copies that.
+func (f *finisher) result(source cluster.Metadata, err error) (*act.Summary, error) {
 	for _, name := range slices.Sorted(maps.Keys(f.refusals)) {
 		if err == nil { // or else it has not come to an end
 			f.Findings.Add(assess.Error, name, "%v", f.refusals[name])
 		}
 	}
-	summary, failure := f.Result(err)
-	left := slices.ContainsFunc(slices.Collect(maps.Values(f.pair.State().Topics)), func(t *state.Topic) bool { return !t.Applied })
-	if failure != nil && (left || len(f.refusals) > 0) && !errors.Is(err, state.ErrSuperseded) {
-		f.Findings.Add(assess.Warning, "run", "finish has ended any run that was going, so nothing is being copied; repeat finish, or start run --follow again")
-		summary, failure = f.Result(err)
+	if (len(f.refusals) > 0 || f.pair.Unfinished(source)) && !errors.Is(err, state.ErrSuperseded) {
+		f.Findings.Add(assess.Warning, "run", "finish has ended any run that was going, so the unfinished topics are not being copied; finish them, or start run --follow again")
 	}
+	summary, failure := f.Result(err)
 	summary.Finished = append(summary.Finished, f.finished...)
 	return summary, failure
 }
