@@ -126,6 +126,16 @@ func guardedOrders(t *testing.T) *pair {
 	return p
 }
 
+func TestStatusNamesTheGroupOfAHiddenTopic(t *testing.T) {
+	p := guardedOrders(t)
+	p.run()
+	deny(t, p.source, func(b *kadm.ACLBuilder) *kadm.ACLBuilder { return b.Topics("orders") }, kadm.OpAll)
+	groups := p.status().Groups
+	require.Len(t, groups, 1)
+	require.False(t, groups[0].Safe)
+	require.Equal(t, "the source hides any offsets that it has for orders", groups[0].Detail)
+}
+
 func TestTopicThatMayNotBeDescribedIsUnknown(t *testing.T) {
 	p := guardedOrders(t)
 	p.source.Create(t, "old", 1)

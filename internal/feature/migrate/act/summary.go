@@ -74,6 +74,7 @@ func (r *Run) count(s *Summary) {
 	for _, g := range r.Snapshot.Groups {
 		switch why := g.Unreached(); {
 		case g.Active():
+		case len(g.Offsets) == 0 && g.Share == nil: // the source hides its offsets
 		case g.Copied():
 			s.Groups++
 		case why != "":

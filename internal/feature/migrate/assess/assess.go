@@ -82,6 +82,8 @@ type assessor struct {
 	problems []Problem
 	// hidden are the topics that the source does not describe.
 	hidden []string
+	// recreated are the topics whose copy is that of a deleted topic.
+	recreated []*observe.Topic
 	// readersOf has the groups with offsets for each topic, and onSource those that are active on the source.
 	readersOf map[string][]*observe.Group
 	onSource  map[string]bool

@@ -149,6 +149,11 @@ func (a *assessor) loss(g *observe.Group) string {
 		}
 		topics = append(topics, o.Partition.Topic)
 	}
+	for _, t := range a.recreated { // the source has deleted the group's offsets with the topic, and the target has not
+		if t.HasCommitsOf(g.Name) {
+			topics = append(topics, t.Name)
+		}
+	}
 	for _, name := range topics {
 		if t := a.topics[name]; t != nil && t.Has(Recreated, Stopped, Stale, Unknown) {
 			return fmt.Sprintf("the topic %s is %s", name, t.State)

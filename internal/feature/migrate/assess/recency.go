@@ -131,13 +131,15 @@ func (a *assessor) heldCommits() {
 		return
 	}
 	holders := Holders(a.Snapshot, a.run.Gate)
-	failing := slices.ContainsFunc(holders, func(holder string) bool {
-		name, _, _ := strings.Cut(holder, "/")
-		return a.topics[name] != nil && slices.ContainsFunc(a.topics[name].Problems, func(p Problem) bool {
-			return p.Severity != "" && slices.Contains(faulty, p.Kind)
+	if a.Began.Sub(a.run.Gate.At) <= MaxLag {
+		holders = slices.DeleteFunc(holders, func(holder string) bool {
+			name, _, _ := strings.Cut(holder, "/")
+			return a.topics[name] == nil || !slices.ContainsFunc(a.topics[name].Problems, func(p Problem) bool {
+				return p.Severity != "" && slices.Contains(faulty, p.Kind) && p.Kind != Stale // a stale topic is still copied
+			})
 		})
-	})
-	if failing || len(holders) > 0 && a.Began.Sub(a.run.Gate.At) > MaxLag {
+	}
+	if len(holders) > 0 {
 		a.problems = append(a.problems, problem(Held, Warning, GroupsSubject, "their commits are held back until the copy of %s has caught up", strings.Join(holders, ", ")))
 	}
 }

@@ -80,9 +80,8 @@ var faulty = []Kind{Recreated, Blocked, Stopped, Stale, Unknown}
 
 const (
 	stoppedPrefix = "stopped: "
-	// StaleKeys describes a stale partition.
-	StaleKeys   = "the source has removed tombstones or records before they were copied, so the target may keep keys that the source has deleted; " + observe.StartOver
-	keysUnknown = "the source has compacted offsets before they were copied, and a run has yet to compare the keys of both sides"
+	staleKeys     = "the source has removed tombstones before they were copied, or has lost copied records, so the target may keep keys or values that the source no longer has"
+	keysUnknown   = "the source has compacted offsets before they were copied, and a run has yet to compare the keys of both sides"
 )
 
 // Obstacle says why a topic cannot be copied until an operator acts, or is empty.
@@ -143,6 +142,7 @@ func (a *assessor) identity(t *observe.Topic, v *Topic) {
 		v.add(Diverged, Error, v, "%s", obstacle)
 	case t.Recreated():
 		v.add(Recreated, Error, v, "%s", obstacle)
+		a.recreated = append(a.recreated, t)
 	case !t.Target.Known():
 		v.Problems = append(v.Problems, a.unknown(t.Name, "its copy cannot be described", t.Target.Certainty))
 	case !t.MirrorOf.Known():
@@ -168,13 +168,11 @@ func (a *assessor) contents(name cluster.Partition, p *state.Partition, v *Topic
 	if v.Deleted += p.Deleted; p.Deleted > 0 {
 		v.add(Notice, Warning, name, "the source deleted %d offsets before they were copied", p.Deleted)
 	}
-	severity := Error
-	if v.Finished { // it was accepted, and no run can repair it
-		severity = Warning
-	}
 	switch {
+	case p.Stale && v.Finished: // no run can repair it, and it may have records that exist nowhere else
+		v.add(Stale, Warning, name, "%s; correct those keys on the target, and use --accept stale", staleKeys)
 	case p.Stale:
-		v.add(Stale, severity, name, StaleKeys)
+		v.add(Stale, Error, name, "%s; %s", staleKeys, observe.StartOver)
 	case p.KeysUnknown() && (v.Finished || a.TargetOnly):
 		v.add(Stale, Warning, name, "the source compacted offsets before they were copied, so the target may keep keys that the source has deleted")
 	case p.KeysUnknown():

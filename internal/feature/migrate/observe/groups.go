@@ -65,7 +65,11 @@ func (r *groupReader) read(ctx context.Context, s *Snapshot) error {
 		return err
 	}
 	s.Listing = r.listingOf(r.source, listing)
+	hidden := slices.DeleteFunc(slices.Clone(s.Topics), func(t *Topic) bool { return t.Source.Known() })
 	names = slices.DeleteFunc(names, func(name string) bool {
+		if slices.ContainsFunc(hidden, func(t *Topic) bool { return t.HasCommitsOf(name) }) {
+			return false // the source omits those offsets, and the group may have no others
+		}
 		offsets := from[name]
 		if offsets.Err != nil || len(offsets.OffsetResponses) == 0 && cluster.IsShare(r.source.listed[name]) {
 			return false // the configs of such a share group decide where it starts

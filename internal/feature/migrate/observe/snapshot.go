@@ -98,6 +98,19 @@ func (t *Topic) Recreated() bool {
 	return t.State != nil && t.Source.Present() && t.State.Source != t.Source.Value.ID
 }
 
+// HasCommitsOf reports whether a run has copied any of a group's commits to the topic's copy.
+func (t *Topic) HasCommitsOf(group string) bool {
+	if t.State == nil {
+		return false
+	}
+	for _, p := range t.State.Partitions {
+		if last, _ := p.Given(group); last >= 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // MayCompact reports whether the source topic is compacted, or its configs are unknown.
 func (t *Topic) MayCompact() bool { return !t.Configs.Known() || t.Configs.Value.Configs.Compacts() }
 
