@@ -46,7 +46,7 @@ func TestMigrate(t *testing.T) {
 		{line: "status --observe 0 --check", out: "It is safe to switch all clients."},
 		{line: "verify", out: "orders  6      0          0        0      0\n\nNo differences."},
 		{line: "status --observe 0 --ready-for finish", out: `Run "migrate finish" before`},
-		{line: "status --observe 0 --ready-for producers", err: `the topic orders is in the state "copied"`},
+		{line: "status --observe 0 --ready-for producers", out: "the next step is not safe yet", err: `the topic orders is in the state "copied"`},
 		{line: "verify --exclude-topics typo", out: `the exclusion "typo" matches no topic`},
 		{line: "plan --state-topic __other", out: "orders  blocked", err: "a run would not copy everything"},
 		{line: "verify --topics typo", err: `"typo" matches no topic`},

@@ -110,7 +110,7 @@ func migrateStatus(o *migrateOptions) *cobra.Command {
 				} else if check && !status.Safe {
 					err = errors.New("it is not safe to switch all clients")
 				}
-				return migrateState{status}, err
+				return migrateState{Status: status, refused: err != nil}, err
 			})
 		},
 	}
@@ -131,7 +131,10 @@ func addObserve(c *cobra.Command, observeFor *time.Duration) {
 }
 
 // migrateState is the output of "migrate status".
-type migrateState struct{ *migrate.Status }
+type migrateState struct {
+	*migrate.Status
+	refused bool // the command fails, for example because the step of --ready-for is not safe
+}
 
 func (s migrateState) table(t *table) {
 	yesNo := map[bool]string{true: "yes", false: "no"}
@@ -150,6 +153,8 @@ func (s migrateState) table(t *table) {
 	switch t.gap(); {
 	case !s.Safe:
 		t.row("Switch only the clients whose topics or groups are safe.")
+	case s.refused:
+		t.row("The copy is complete, but the next step is not safe yet.")
 	case s.Unselected > 0:
 		t.row(fmt.Sprintf("It is safe to switch the clients of these topics. Not selected: %s of the source.", counted(s.Unselected, "topic")))
 	case len(s.Findings) > 0:
