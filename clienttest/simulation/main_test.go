@@ -114,9 +114,10 @@ func runChild(t *testing.T, seed uint64) error {
 }
 
 // runProcess runs one seed of a test with a binary of this package. The state is nil if it could not start.
-func runProcess(t *testing.T, binary, test string, seed uint64, format iggytest.Format, dir string) (log []byte, _ *os.ProcessState, _ error) {
+func runProcess(t *testing.T, binary, test string, seed uint64, format iggytest.Format, dir string, flags ...string) (log []byte, _ *os.ProcessState, _ error) {
 	command := exec.CommandContext(t.Context(), binary, "-test.run=^"+test+"$", "-test.timeout=15m", "-child",
 		fmt.Sprint("-first=", seed), "-format="+string(format), fmt.Sprint("-debug=", *debug), fmt.Sprint("-storage=", *storageOdds), "-faults="+*faultPattern, "-save="+dir)
+	command.Args = append(command.Args, flags...)
 	command.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GOTRACEBACK=all")
 	log, err := command.CombinedOutput()
 	return log, command.ProcessState, err

@@ -2,6 +2,12 @@
 
 package simulation
 
+const frozenCommits = "replica: a commit that a power failure brings back counts as the group's own"
+
+// mutantFlags narrows the faults for a mutant that the usual mix rarely finds. This one needs a power failure
+// that takes more commits than the state remembers, and most other faults sync them.
+var mutantFlags = map[string][]string{frozenCommits: {"-faults=replica loses power"}}
+
 // replicaMutants are for TestReplica, whose seeds are all suitable.
 var replicaMutants = []mutant{
 	{
@@ -21,7 +27,7 @@ var replicaMutants = []mutant{
 		always, "stuck: nothing has prevented the copy .* the record",
 	},
 	{
-		"replica: a commit that a power failure brings back counts as the group's own", "internal/feature/migrate/observe/groups.go",
+		frozenCommits, "internal/feature/migrate/observe/groups.go",
 		"o.At > highest", "highest >= -1",
 		always, "stuck: .*(lacks the commit|active on the target)|false signal: .* the commit",
 	},

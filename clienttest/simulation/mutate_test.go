@@ -83,7 +83,7 @@ func TestMutantsAreFound(t *testing.T) {
 			t.Parallel()
 			binary, finding := m.build(t), regexp.MustCompile("("+m.finding+").{0,120}")
 			for i, seed := range m.seeds() {
-				log, _, err := runProcess(t, binary, m.test(), seed, "", t.TempDir())
+				log, _, err := runProcess(t, binary, m.test(), seed, "", t.TempDir(), mutantFlags[m.name]...)
 				if err == nil {
 					continue
 				}

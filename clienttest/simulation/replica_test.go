@@ -85,6 +85,9 @@ func newReplicaScene(t *testing.T, seed uint64) *replicaScene {
 	if seed%8 != 0 {
 		s.replica.Config.Storage.Backend = "embedded"
 	}
+	if seed%4 == 1 { // each compaction syncs the commits, so that a power failure takes only the last few
+		s.replica.Config.Storage.Compaction.Interval = time.Hour
+	}
 	s.log.Infof("seed %d: the replica's backend is %s", seed, s.replica.Config.Storage.Backend)
 	s.applications, s.judge = &sourceApplications{replicaScene: s}, newReplicaJudge(t, s.source.history, s.replica.history)
 	s.monitor = &http.Client{Transport: &http.Transport{DialContext: s.Clients.DialContext, DisableCompression: true}}
