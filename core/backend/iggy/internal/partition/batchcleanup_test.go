@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -101,4 +102,34 @@ func TestRetentionAndDeleteRecordsInBatches(t *testing.T) {
 		require.Equal(t, backend.Bounds{Start: 8, End: 8}, f.bounds(0), "the checkpoint has the offset")
 		require.EqualValues(t, 8, f.append(0, recordtest.Values("z")).BaseOffset)
 	})
+}
+
+// Compaction does not hide the offsets of a gap, because they have no records.
+func TestGapInACompactedLogTakesOneRead(t *testing.T) {
+	batchTest(t, func(t *testing.T, f *txnFakes) {
+		put := func(key, value string) int64 {
+			appended := f.append(0, recordtest.New(recordtest.Record{Key: []byte(key), Value: []byte(value)}))
+			require.NoError(t, appended.Err)
+			return appended.BaseOffset
+		}
+		put("a", "kept")
+		put("b", "damaged")
+		f.kill()
+		f.damage(1)
+		f.requireReadable(1, false)
+		f.acceptLoss()
+		for range 2 {
+			put("c", "old")
+			last := put("c", "new")
+			compactHourly(t, f, 1)
+			f.records.polls()
+			batches, _, err := f.Read(t.Context(), backend.Read{Partition: f.id(0), Offset: 1, MaxBytes: manyBytes})
+			require.NoError(t, err)
+			require.Less(t, len(f.records.polls()), 10)
+			first, _, err := record.Parse(batches)
+			require.NoError(t, err)
+			require.Equal(t, last, first.BaseOffset)
+			f.requireLog(fmt.Sprintf("0=kept %d=new", last))
+		}
+	}, withFences, configured("cleanup.policy", "compact", "segment.ms", "1000"))
 }

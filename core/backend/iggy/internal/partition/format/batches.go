@@ -217,7 +217,7 @@ func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (dr
 		from.Position = next
 		f.marks.addRead(s.Truncations, from) // so that no reader crosses these messages again
 	}
-	return driver.Polled{}, min(until, limit.Offset), nil
+	return driver.Polled{}, limit.Offset, nil
 }
 
 // keepBefore drops the batches from an offset on, and notes where the next reader will continue:
@@ -227,18 +227,18 @@ func (f *Batches) keepBefore(truncations int, response driver.Polled, until int6
 	var bytes int64
 	for i := range response.Messages {
 		b, before, _ := message.CountedBatch(&response.Messages[i])
+		if i == 0 {
+			first = before
+		}
 		if b.BaseOffset >= until {
 			response.Messages = response.Messages[:i]
 			break
-		}
-		if i == 0 {
-			first = before
 		}
 		last, end, bytes = before, before.After(&b), bytes+message.Size(&response.Messages[i])
 	}
 	if len(response.Messages) == 0 { // the batches before until are unreadable for good
 		response.Release()
-		return driver.Polled{}, until, nil
+		return driver.Polled{}, first.Offset, nil
 	}
 	f.marks.addRead(truncations, last)
 	f.marks.addRead(truncations, end)

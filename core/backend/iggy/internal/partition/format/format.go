@@ -105,7 +105,7 @@ type Loader interface {
 	// Located reports whether Fetch needs no search for an offset.
 	Located(offset int64) bool
 	// Fetch is stored.Scanner.Fetch for about count offsets. The first message may begin before at,
-	// and the last may end after until.
+	// and the last may end after until. So may a gap, if the response has no message.
 	Fetch(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error)
 	// Build returns the batches of fetched messages, without the records that compaction hides. They
 	// do not alias the messages.

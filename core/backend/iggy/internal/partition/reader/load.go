@@ -93,7 +93,7 @@ type polled struct {
 	generation int   // of the cache
 }
 
-// poll is the first step of a load. It may pass over gaps as far as until.
+// poll is the first step of a load. It may pass over the gaps that begin before until.
 func (p *Reader) poll(ctx context.Context, l *load, until int64) (response polled, err error) {
 	defer close(l.polled)
 	response.generation = p.Cache.Generation()

@@ -234,7 +234,7 @@ func (r *read) load(ctx context.Context, until int64) (more bool, err error) {
 	}
 	if len(response.Messages) == 0 { // everything before next is a gap
 		if more = response.next > r.at && len(r.out) == 0; more {
-			r.at = response.next
+			r.at = min(response.next, r.end)
 		}
 		return more, nil
 	}
