@@ -1,6 +1,7 @@
 package iggy
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -48,9 +49,53 @@ func TestDamageStaysLocal(t *testing.T) {
 				require.Len(t, b.readValues(p), 5, name)
 				require.Zero(t, b.store.logs.Damaged(), name)
 				require.Empty(t, b.advice("unreadable"), name)
+
+				b.reopen()
+				require.Len(t, b.readValues(p), 5, name)
+				require.Zero(t, b.store.failedReads.Count(), "%s: an accepted loss raises no alert", name)
 			}
 		}
 	})
+}
+
+func TestLossOfTheOnlyMessageIsNoticed(t *testing.T) {
+	t.Parallel()
+	for _, version := range []iggytest.Version{iggytest.V09, iggytest.V010} {
+		for _, format := range []string{"record", "batch"} {
+			for _, by := range []string{"a read", "a write", "the next gateway"} {
+				t.Run(fmt.Sprintf("%s, %s, by %s", version, format, by), func(t *testing.T) {
+					t.Parallel()
+					server := iggytest.StandIn(t, iggytest.At(version))
+					b := newBox(t, server, func(c *Config) { c.CacheBytes = 0 })
+					p := b.create("orders", topicconfig.Format, format)
+					b.insistOn(p, recordtest.Values("lost"))
+					if by == "the next gateway" {
+						b.close()
+					}
+					server.Kill()
+					require.NoError(t, server.Lose(b.cfg.Stream, "orders", 0, 1))
+					server.Start()
+					if by == "the next gateway" {
+						b.open()
+					}
+					require.Eventually(t, func() bool {
+						if by == "a write" {
+							return errors.Is(b.append(p, "refused").Err, backend.ErrStorage)
+						}
+						_, _, err := b.read(p, 0, 1)
+						return errors.Is(err, backend.ErrStorage)
+					}, soon, 20*time.Millisecond)
+
+					loss, err := b.store.AcceptLoss(t.Context(), p, "operator")
+					require.NoError(t, err)
+					require.Equal(t, backend.Loss{To: 1}, loss)
+					got := b.consume(p, b.insistOn(p, recordtest.Values("new")), 1<<20)
+					require.Len(t, got, 1)
+					require.Equal(t, "new", string(got[0].Value))
+				})
+			}
+		}
+	}
 }
 
 func TestDoctorNamesPartitionsThatHaveLostRecords(t *testing.T) {

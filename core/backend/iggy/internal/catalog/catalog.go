@@ -94,6 +94,9 @@ type Listing struct {
 	replicas    int16
 }
 
+// CreatedAt returns the server's time in µs at which the topic was created.
+func (l Listing) CreatedAt() uint64 { return l.created }
+
 // Catalog is the set of topics. It implements backend.Topics, and is safe for concurrent use.
 type Catalog struct {
 	*Reader

@@ -62,7 +62,14 @@ func (r *Recorder) due(p partition) bool {
 	return true
 }
 
-// Watch returns a driver that records each driver.ErrFailedRead of d.
+type expectedKey struct{}
+
+// Expected returns a context for a poll whose failure is no news, and makes no reader wait.
+func Expected(ctx context.Context) context.Context {
+	return context.WithValue(ctx, expectedKey{}, true)
+}
+
+// Watch returns a driver that records each driver.ErrFailedRead of d, unless it is Expected.
 func (r *Recorder) Watch(d driver.Driver) driver.Driver { return watched{d, r} }
 
 type watched struct {
@@ -72,7 +79,7 @@ type watched struct {
 
 func (w watched) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := w.Driver.Poll(ctx, t, id, from, count)
-	if errors.Is(err, driver.ErrFailedRead) {
+	if errors.Is(err, driver.ErrFailedRead) && ctx.Value(expectedKey{}) == nil {
 		w.recorder.Record(t, id)
 	}
 	return polled, err

@@ -3,11 +3,13 @@ package partition
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -55,4 +57,34 @@ func TestConsentEndsWithAFailedCall(t *testing.T) {
 	require.Error(t, err)
 	_, err = f.part(0).log.Probe(t.Context())
 	require.ErrorIs(t, err, backend.ErrStorage)
+}
+
+// A log whose only message has expired looks the same as one that has lost it.
+func TestOnlyMessageIsLostUnlessRetentionExplainsIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		configs []string
+		age     time.Duration
+		want    error
+	}{
+		"no limits":    {[]string{"retention.ms", "-1"}, 2 * time.Hour, backend.ErrStorage},
+		"young":        {[]string{"retention.ms", "3600000"}, time.Minute, backend.ErrStorage},
+		"old":          {[]string{"retention.ms", "3600000"}, time.Hour, nil},
+		"a size limit": {[]string{"retention.bytes", "1000"}, time.Minute, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			batchTest(t, func(t *testing.T, f *txnFakes) {
+				require.Equal(t, storedAt(0), f.append(0, recordtest.Values("a")))
+				_, err := f.part(0).log.Probe(t.Context())
+				require.NoError(t, err)
+				time.Sleep(c.age)
+				f.records.change(0, func(l *fakeLog) { l.first = 1 })
+				_, err = f.part(0).log.Probe(t.Context())
+				require.ErrorIs(t, err, c.want)
+			}, configured(c.configs...), func(f *fakes) {
+				f.cfg.Clock = clock.New(time.Now, func(context.Context) (clock.Write, error) {
+					return clock.Write{Sent: time.Now(), Appended: time.Now()}, nil
+				})
+			})
+		})
+	}
 }

@@ -8,6 +8,7 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/failedreads"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
@@ -37,6 +38,23 @@ func (l *Log) HoleError(h bounds.Hole) error {
 
 // Failed reports whether a poll has met a message that the server cannot read.
 func Failed(err error) bool { return driver.Unreadable(err) || errors.Is(err, driver.ErrFailedRead) }
+
+// send sends a poll. The start of the log is polled even if it is in an accepted hole, to notice when
+// it moves. Nobody needs to hear of that failure again.
+func (l *Log) send(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	if from.Kind == iggcon.POLLING_FIRST || from.Kind == iggcon.POLLING_OFFSET {
+		at := message.Position(min(from.Value, bounds.PastEnd))
+		if h, _ := l.Hidden.Holes.At(max(at, l.knownStart())); h.Accepted {
+			ctx = failedreads.Expected(ctx)
+		}
+	}
+	return l.Server.Poll(ctx, l.Partition.At, l.Partition.Index, from, count)
+}
+
+// knownStart returns the last start that this gateway or the journal knows.
+func (l *Log) knownStart() message.Position {
+	return max(l.Bounds.Stored().Start, l.Bounds.Lineage().First.Position)
+}
 
 // PollFunc is Log.Poll or Log.Peek.
 type PollFunc func(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error)
@@ -94,7 +112,7 @@ func (l *Log) HoleAt(ctx context.Context, poll PollFunc, at message.Position) (b
 // startBeforeHole returns the start of a log whose first message the server fails to read. Polls below
 // the start fail too, so the last known start has to do: a higher one would hide those records.
 func (l *Log) startBeforeHole(ctx context.Context) (message.Position, error) {
-	start := max(l.Bounds.Stored().Start, l.Bounds.Lineage().First.Position)
+	start := l.knownStart()
 	if err := l.PollEnd(ctx); err != nil {
 		return 0, err
 	}

@@ -1,8 +1,10 @@
 package stored
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
@@ -50,6 +52,25 @@ func (l *Log) observeShort(ctx context.Context, before bounds.PollStart, end mes
 		return err
 	}
 	return l.Loss.HandleTruncation(ctx, before, s)
+}
+
+// expiryMargin allows for an error in the estimate of the server's time.
+const expiryMargin = time.Minute
+
+// keepsFirst reports whether retention cannot have deleted the message at position 0. Nothing else tells
+// a log that has lost its only message from one whose only message has expired: both look like a new log.
+func (l *Log) keepsFirst(ctx context.Context, first bounds.Landmark) bool {
+	t := l.Partition.Topic()
+	switch {
+	case t == nil, t.Retention.MaxSize != driver.Unlimited:
+		return false
+	case l.Hidden.Trimmed.Load() > 0, l.Bounds.Stored().Start > 0: // the limits may have been lower
+		return false
+	case t.Retention == driver.KeepAll:
+		return true
+	}
+	now := l.Clock.Before(ctx, time.Now().Add(expiryMargin))
+	return now > 0 && now-min(now, cmp.Or(first.Appended, t.CreatedAt())) < uint64(t.Retention.Expiry)
 }
 
 // assess finds out where the loss of a log begins that now ends at an offset.
@@ -102,7 +123,7 @@ func (l *Log) restored(ctx context.Context, known bounds.Lineage, end message.Po
 
 // Peek is Poll for the handling of a loss. The response does not affect the bounds.
 func (l *Log) Peek(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	polled, err := l.Server.Poll(ctx, l.Partition.At, l.Partition.Index, from, count)
+	polled, err := l.send(ctx, from, count)
 	return polled, l.PollError(err)
 }
 

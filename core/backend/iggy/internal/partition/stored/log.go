@@ -79,7 +79,7 @@ func (l *Log) Poll(ctx context.Context, from iggcon.PollingStrategy, count uint3
 }
 
 func (l *Log) pollSince(ctx context.Context, before bounds.PollStart, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	polled, err := l.Server.Poll(ctx, l.Partition.At, l.Partition.Index, from, count)
+	polled, err := l.send(ctx, from, count)
 	if recreated, ok := errors.AsType[*driver.Recreated](err); ok {
 		if err := l.Loss.HandleRecreation(ctx, before, recreated); err != nil {
 			return polled, err
@@ -123,13 +123,17 @@ func (l *Log) PollError(err error) error {
 // from a log with one message.
 func (l *Log) observe(ctx context.Context, polled driver.Polled, before bounds.PollStart, fromStart bool) error {
 	end, certain := endOf(polled, before.Floor)
+	empty := polled.Current == 0 && len(polled.Messages) == 0
+	if empty && before.Floor == 1 && (before.Lineage.Lost || fromStart && l.keepsFirst(ctx, before.Lineage.First)) {
+		end = 0
+	}
 	if end >= before.Floor {
 		return l.observeFullLength(ctx, polled, before, end, certain, fromStart)
 	}
 	if l.StaleReads && !before.Synced {
 		return fmt.Errorf("%w with partition %d of %s", errBehind, l.Partition.Index, l.Partition.At.Name)
 	}
-	if empty := polled.Current == 0 && len(polled.Messages) == 0; empty && fromStart {
+	if empty && fromStart {
 		end = 0
 	} else if empty {
 		// The log has lost all messages, or all but one. This poll tells which.

@@ -246,7 +246,7 @@ func (w *Writer) discardPartial(ctx context.Context, batches []*pending) (discar
 // currentEnd returns an end of the log that is recent enough for a send.
 func (w *Writer) currentEnd(ctx context.Context) (_ message.Mark, err error) {
 	switch s := w.Bounds.Snapshot(); {
-	case !w.state.synced || !s.Known():
+	case !w.state.synced || !s.Known(), !w.SoleWriter && s.End == 1: // a poll for the end does not show the loss of the only message
 		_, err = w.Stored.Probe(ctx)
 	case !w.SoleWriter && time.Since(w.Bounds.EndConfirmedAt(s)) > endRefreshAge:
 		_, err = w.Stored.RefreshEnd(ctx)
