@@ -254,6 +254,27 @@ func TestCommitMarkersMakeNothingStale(t *testing.T) {
 	require.Equal(t, "copied", p.status().Topics[0].State)
 }
 
+// A source that loses a commit marker aborts a record that was copied, and that need not be the last.
+// It looks like compaction, but compaction leaves a later record of the same key.
+func TestCompactedSourceLacksARecordBeforeTheLast(t *testing.T) {
+	t.Parallel()
+	for missing, safe := range map[string]bool{"value 0": true, "value 1": false} {
+		var gone atomic.Bool
+		p := newPair(t, start(t, plugin.New("lose", plugin.Filter{Topics: []string{"orders"}, Fetch: func(_ context.Context, _ handler.Call, r *plugin.Record) error {
+			if gone.Load() && string(r.Value) == missing {
+				return hide(r)
+			}
+			return nil
+		}})), startTarget(t)).same()
+		p.source.Create(t, "orders", 1, "cleanup.policy=compact")
+		p.source.Produce(t, migratetest.Numbered("orders", 0, 0, 3)...)
+		p.source.Produce(t, &kgo.Record{Topic: "orders", Key: []byte("key 0"), Value: []byte("later")})
+		p.run()
+		gone.Store(true)
+		require.Equal(t, safe, p.status().Safe, missing)
+	}
+}
+
 func TestStaleTopicHealsWhenItsKeysAreWrittenAgain(t *testing.T) {
 	t.Parallel()
 	var compacted atomic.Bool

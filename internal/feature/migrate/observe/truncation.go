@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -61,6 +62,7 @@ type Match struct {
 type fingerprint struct {
 	offset int64
 	hash   state.Hash
+	key    []byte // nil unless the record is from a mirror
 }
 
 // lastRecords is the number of a mirror's records that Ends compares. It is more than one, because a
@@ -83,7 +85,7 @@ func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds)
 	if m.Fault = Truncated(source.End, p.State); m.Fault != nil || p.State.Records == 0 {
 		return m, nil
 	}
-	copied := []fingerprint{{p.State.LastOffset, p.State.Last}}
+	copied := []fingerprint{{offset: p.State.LastOffset, hash: p.State.Last}}
 	if p.Mirror {
 		if copied, err = c.lastOfMirror(ctx, p, source.Start); err != nil {
 			return m, err
@@ -104,6 +106,9 @@ func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds)
 		default:
 			m.Fault = replaced(r.Offset)
 		}
+		if p.Compacts { // compaction explains a missing record only if a later one has its key
+			copied = slices.DeleteFunc(copied, func(f fingerprint) bool { return f.offset < r.Offset && f.key != nil && bytes.Equal(f.key, r.Key) })
+		}
 		return m.Fault == nil && !m.Unsure
 	}); err != nil || m.Fault != nil || len(copied) == 0 {
 		return m, err
@@ -113,7 +118,7 @@ func (c Comparer) stableEnds(ctx context.Context, p Copy, source cluster.Bounds)
 	switch now, exists := bounds[p.Source.Partition]; {
 	case err != nil || !exists || copied[len(copied)-1].offset < now.Start:
 	case p.Compacts:
-		m.Unsure = m.Unsure || copied[len(copied)-1].offset == last
+		m.Unsure = true
 	default:
 		m.Fault = replaced(copied[len(copied)-1].offset)
 	}
@@ -126,7 +131,7 @@ func (c Comparer) lastOfMirror(ctx context.Context, p Copy, first int64) (last [
 	for end, window := p.State.End, int64(lastRecords); err == nil && len(last) == 0 && end > first; window *= lastRecords {
 		start := max(end-window, first)
 		err = c.Target.Scan(ctx, cluster.Read{Ref: p.Target, Offset: start}, end, cluster.Uncommitted, func(r *cluster.Record) bool {
-			last = append(last[max(0, len(last)+1-lastRecords):], fingerprint{r.Offset, state.Fingerprint(r)})
+			last = append(last[max(0, len(last)+1-lastRecords):], fingerprint{r.Offset, state.Fingerprint(r), bytes.Clone(r.Key)})
 			return true
 		})
 		end = start
