@@ -41,6 +41,7 @@ type State struct {
 	claimed      position // where Claim is; generation 0 before the first run
 	lastSnapshot struct{ offset, size int64 }
 	growth       int64 // bytes since the last snapshot
+	hasGap       bool  // records were missed, and no snapshot has replaced them
 }
 
 // position is a place in the state topic, with the generation that is in effect there.
@@ -179,7 +180,11 @@ func (s *State) fold(offset int64, value []byte, missed bool) error {
 	if isSnapshot && missed {
 		at.generation = max(at.generation, generation)
 	}
-	if generation > at.generation+1 || generation > at.generation && len(entries) > 0 && !beginsWith[*Claim](entries) {
+	// If nothing was missed, a record without its claim is void. It comes from a run that wrote once
+	// more after the target had lost its tail, and that stopped when it saw the offset.
+	s.hasGap = s.hasGap || missed
+	unclaimed := generation > at.generation+1 || generation > at.generation && len(entries) > 0 && !beginsWith[*Claim](entries)
+	if unclaimed && (s.hasGap || !s.Started()) {
 		return fmt.Errorf("the beginning of run %d %w", generation, errMissing)
 	}
 	if s.growth += int64(len(value)); !at.admits(generation, entries) {

@@ -55,6 +55,24 @@ func fixture(t testing.TB, version string) (values [][]byte) {
 	return values
 }
 
+// A target that is restored from a backup can lose a run's claim, and then store its next record.
+func TestRecordWithoutItsClaim(t *testing.T) {
+	values := fixture(t, "v1")
+	firstClaim, secondClaim, ofSecondRun := values[0], values[4], values[8]
+	var s State
+	for offset, value := range [][]byte{firstClaim, values[1], ofSecondRun, secondClaim} {
+		require.NoError(t, s.fold(int64(offset), value, false))
+	}
+	require.Equal(t, "b", s.Claim.Host)
+	require.False(t, s.Partition(orders).Stale, "the record is void")
+
+	// After a gap, the claim and other entries may be among the records that were missed.
+	s = State{}
+	require.NoError(t, s.fold(0, firstClaim, false))
+	require.NoError(t, s.fold(2, values[1], true))
+	require.ErrorIs(t, s.fold(3, ofSecondRun, false), errMissing)
+}
+
 // The fixture holds the values of a state topic, one in each line. It must never change.
 func TestVersion1(t *testing.T) {
 	var s State
