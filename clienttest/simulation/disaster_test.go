@@ -119,12 +119,15 @@ func disaster(t *testing.T, seed uint64, replica sim.Spec) {
 
 	promotion := r.promote()
 	<-ended
-	// The run also names the transactions that happened to be open at its last poll of the source.
-	findings := slices.DeleteFunc(r.last.Findings, func(f migrate.Finding) bool { return strings.HasPrefix(f.Message, "a transaction is open") })
-	require.Len(t, findings, 1)
-	require.Contains(t, findings[0].Message, "it ends, because finish or promote was started")
 	ends, err := r.admin(r.replicas...).ListEndOffsets(t.Context())
 	require.NoError(t, err)
+	// The run also names the transactions that happened to be open at its last poll of the source,
+	// and the commits that were ahead of the copy then.
+	findings := slices.DeleteFunc(r.last.Findings, func(f migrate.Finding) bool {
+		return strings.HasPrefix(f.Message, "a transaction is open") || strings.Contains(f.Message, "has not reached its offset")
+	})
+	require.Len(t, findings, 1)
+	require.Contains(t, findings[0].Message, "it ends, because finish or promote was started")
 	require.Len(t, promotion.Topics, 4)
 	for _, promoted := range promotion.Topics {
 		require.WithinDuration(t, lostAt, promoted.Complete, 30*time.Second, promoted.Name)
