@@ -104,6 +104,28 @@ func TestSourceRestartsWhileTheRunListsGroups(t *testing.T) {
 	}
 }
 
+// The commits are read after the topics, so they can be those of a topic that the snapshot lacks.
+func TestTopicIsCreatedWhileGroupsAreListed(t *testing.T) {
+	t.Parallel()
+	d := newDelay()
+	source := start(t, plugin.New("delay", plugin.Around(holdBack[*kmsg.ListGroupsRequest, *kmsg.ListGroupsResponse](d))),
+		gatewaytest.Config(func(c *app.Config) { c.Groups.Coordinator = "durable" }))
+	p := ordersBetween(t, source, startTarget(t)).same()
+	p.run()
+	require.True(t, p.status().Safe)
+	d.armed.Store(true)
+	safe := make(chan bool)
+	go func() {
+		defer close(safe)
+		safe <- p.status().Safe
+	}()
+	<-d.arrived
+	p.source.Create(t, "prices", 1)
+	p.source.Commit(t, "reports", "prices", 0, 0)
+	close(d.released)
+	require.False(t, <-safe)
+}
+
 // deny returns a function that lifts the denial.
 func deny(t *testing.T, side *migratetest.Side, resource func(*kadm.ACLBuilder) *kadm.ACLBuilder, op kadm.ACLOperation) (lift func()) {
 	acls := resource(kadm.NewACLs().Deny("User:*").DenyHosts("*").Operations(op)).ResourcePatternType(kadm.ACLPatternLiteral)

@@ -25,7 +25,8 @@ type commitGate struct {
 // commits are the offsets that were read from the source at once.
 type commits struct {
 	offsets map[observe.GroupPartition]kadm.Offset
-	// whole says that the read has missed nothing, and asOf is the time of the last such read up to this one.
+	// whole says that the read has missed nothing, and asOf is when the snapshot of the last such
+	// read began, up to this one. A read covers only the topics of its snapshot.
 	whole bool
 	asOf  time.Time
 }
@@ -41,7 +42,7 @@ func (c *commitGate) admit(ctx context.Context, observer *observe.Observer, s *o
 	}
 	c.held = commits{map[observe.GroupPartition]kadm.Offset{}, s.AllGroupsKnown(), c.passed.asOf}
 	if c.held.whole {
-		c.held.asOf = s.Listing.Since
+		c.held.asOf = s.Began
 	}
 	for _, g := range s.Groups {
 		for _, o := range g.Offsets {

@@ -86,7 +86,7 @@ func (y *groupSync) sync(ctx context.Context, s *observe.Snapshot) (err error) {
 			y.findings.Update("commit", assess.Finding{Severity: assess.Error, Subject: g.Subject(), Message: fmt.Sprintf("its offsets cannot be committed: target: %v", err)})
 		}
 	}
-	if y.ahead, y.readAt = ahead, s.Listing.Since; failed || !s.AllGroupsKnown() {
+	if y.ahead, y.readAt = ahead, s.Began; failed || !s.AllGroupsKnown() {
 		y.readAt = time.Time{}
 	}
 	return y.pair.Log.Append(ctx, done...)

@@ -72,6 +72,7 @@ func (a *assessor) commitsAsOf() time.Time {
 			asOf = to
 		}
 	}
+	limit(a.Began) // the groups are read later, but only for the topics that existed then
 	if !a.AllGroupsKnown() {
 		limit(previous)
 	}

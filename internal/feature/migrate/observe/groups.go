@@ -59,7 +59,7 @@ func (r *groupReader) read(ctx context.Context, s *Snapshot) error {
 	}
 	from, err := r.source.offsets(ctx, names, r.source.listed)
 	if err == nil && len(names) > 0 {
-		err = r.checkTopics(ctx, s)
+		err = r.checkTopics(ctx, s, from)
 	}
 	if err != nil {
 		return err
@@ -107,12 +107,21 @@ func (r *groupReader) read(ctx context.Context, s *Snapshot) error {
 }
 
 // checkTopics makes the source's list incomplete if a topic has disappeared since the snapshot. The
-// source omits the offsets for a topic that it does not describe.
-func (r *groupReader) checkTopics(ctx context.Context, s *Snapshot) error {
+// source omits the offsets for a topic that it does not describe. The list is also incomplete if a
+// group has offsets for a selected topic that was created since, because the snapshot cannot take them.
+func (r *groupReader) checkTopics(ctx context.Context, s *Snapshot, groups map[string]cluster.GroupOffsets) error {
 	now, err := r.pair.Source.Metadata(ctx)
 	for _, t := range s.Topics {
 		if _, listed := now.Topics[t.Name]; t.Source.Present() && !listed {
 			r.source.incomplete = cmp.Or(r.source.incomplete, fmt.Errorf("%s: %w", t.Name, cluster.ErrNoTopic))
+		}
+	}
+	for _, g := range groups {
+		for name := range g.OffsetResponses {
+			t, listed := now.Topics[name]
+			if before, known := s.Source.Topics[name]; listed && (!known || before.ID != t.ID) && s.Scope.Topic(t) {
+				r.source.incomplete = cmp.Or(r.source.incomplete, fmt.Errorf("the topic %s was created during the listing: %w", name, cluster.ErrAgain))
+			}
 		}
 	}
 	return err
