@@ -261,7 +261,9 @@ func (s *replicaScene) recreateTopic() *replicaOutage {
 		return nil
 	}
 	s.source.deleteTopic(t.name)
-	s.judge.damaged[t.name] = s.judge.damaged[t.name]
+	if _, noted := s.judge.damaged[t.name]; !noted {
+		s.judge.damaged[t.name] = false // a recreated topic holds back no commits
+	}
 	if s.random.IntN(2) == 0 {
 		o.heal()
 		o.heal = func() {}
