@@ -137,8 +137,9 @@ func TestTransactionInDoubt(t *testing.T) {
 					f.again()
 				}
 				require.NotZero(t, f.logs.FilterField(zap.String("outcome", "unknown")).FilterField(zap.Int64("producer_id", 7)).Len())
-				c.marker.Partition, c.marker.ProducerID = f.id(0), 7
-				require.NoError(t, f.WriteMarkers(t.Context(), []backend.Marker{c.marker})[0])
+				marker := c.marker // the formats run in parallel
+				marker.Partition, marker.ProducerID = f.id(0), 7
+				require.NoError(t, f.WriteMarkers(t.Context(), []backend.Marker{marker})[0])
 				require.EqualValues(t, 2, f.stable().LastStable)
 				f.requireCommitted(c.want...)
 				require.ErrorIs(t, guard(backend.TransactionalWrite{}), backend.ErrInvalidProducerEpoch, "the producer is fenced")
