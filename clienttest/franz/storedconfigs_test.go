@@ -3,6 +3,7 @@ package franz
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -62,9 +63,17 @@ func TestStoredConfigsTakeEffectAndSurviveARestart(t *testing.T) {
 			require.EqualValues(t, 1000, subscription.PushIntervalMillis)
 
 			setConfig(t, client, kmsg.ConfigResourceTypeClientMetrics, "mine", "interval.ms", "2000")
-			pushed, err := (&kmsg.PushTelemetryRequest{ClientInstanceID: subscription.ClientInstanceID, SubscriptionID: subscription.SubscriptionID}).RequestWith(t.Context(), client)
-			require.NoError(t, err)
-			require.Equal(t, kerr.UnknownSubscriptionID.Code, pushed.ErrorCode)
+			push := func() int16 {
+				pushed, err := (&kmsg.PushTelemetryRequest{ClientInstanceID: subscription.ClientInstanceID, SubscriptionID: subscription.SubscriptionID}).RequestWith(t.Context(), client)
+				require.NoError(t, err)
+				return pushed.ErrorCode
+			}
+			code := push()
+			// With several gateways, the push can reach one before the controller's change does.
+			for deadline := time.Now().Add(time.Minute); len(s.Others()) > 0 && code != kerr.UnknownSubscriptionID.Code && time.Now().Before(deadline); code = push() {
+				time.Sleep(10 * time.Millisecond)
+			}
+			require.Equal(t, kerr.UnknownSubscriptionID.Code, code)
 			setConfig(t, client, kmsg.ConfigResourceTypeClientMetrics, "mine", "interval.ms", "1000")
 
 			listed, err := (&kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{16, 32}}).RequestWith(t.Context(), client)
