@@ -235,12 +235,12 @@ func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 }
 
 func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
-	patience := cmp.Or(r.pair.Options.Timeout, math.MaxInt64)
+	timeout := cmp.Or(r.pair.Options.Timeout, math.MaxInt64)
 	if r.Follow {
-		patience = assess.MaxLag
+		timeout = assess.MaxLag
 	}
 	return assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Previous: r.Verdict, Options: r.pair.Options, Run: &assess.Run{
-		Following: r.Follow, Finishing: r.Finishing, Findings: r.Findings.Sorted(), Patience: patience, Gate: r.groups.gate.mark, Wait: r.Wait,
+		Following: r.Follow, Finishing: r.Finishing, Findings: r.Findings.Sorted(), UnknownTimeout: timeout, Gate: r.groups.gate.mark, Wait: r.Wait,
 	}})
 }
 

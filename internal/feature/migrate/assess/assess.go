@@ -47,8 +47,8 @@ type Run struct {
 	Following, Finishing bool
 	// Findings are about the run's own actions.
 	Findings []Finding
-	// Patience is how long a fact may be unknown for a temporary reason before that is an error.
-	Patience time.Duration
+	// UnknownTimeout is how long a fact may be unknown for a temporary reason before that is an error.
+	UnknownTimeout time.Duration
 	// Gate, unless nil, is the mark that commits wait for.
 	Gate *observe.Mark
 	// Wait, unless nil, says how long topics must have been quiet.

@@ -110,7 +110,7 @@ func (a *assessor) unknown(subject, text string, c observe.Certainty) Problem {
 		return p
 	}
 	switch age := a.Began.Sub(c.Since); {
-	case age >= a.run.Patience:
+	case age >= a.run.UnknownTimeout:
 	case age >= grace:
 		p.Severity = Warning
 	default:

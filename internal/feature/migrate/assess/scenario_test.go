@@ -245,9 +245,9 @@ func (w *world) assess(d *datadriven.TestData) string {
 	}
 	switch d.Cmd {
 	case "follow":
-		in.Previous, in.Run = w.previous, &assess.Run{Following: true, Patience: assess.MaxLag, Gate: w.gate}
+		in.Previous, in.Run = w.previous, &assess.Run{Following: true, UnknownTimeout: assess.MaxLag, Gate: w.gate}
 	case "finish":
-		in.Previous, in.Earlier, in.Run = w.previous, w.earlier, &assess.Run{Finishing: true, Patience: assess.MaxLag, Wait: w.wait(d)}
+		in.Previous, in.Earlier, in.Run = w.previous, w.earlier, &assess.Run{Finishing: true, UnknownTimeout: assess.MaxLag, Wait: w.wait(d)}
 	case "promote":
 		in.TargetOnly = true
 	}
