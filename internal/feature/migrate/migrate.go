@@ -32,6 +32,7 @@ import (
 // The types and values that the operations take and return.
 type (
 	Options       = pair.Options
+	Replica       = pair.Replica
 	Selection     = pair.Selection
 	Offsets       = pair.Offsets
 	Finding       = assess.Finding

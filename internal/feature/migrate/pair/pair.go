@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
@@ -45,6 +46,20 @@ type Options struct {
 	Timeout time.Duration
 	// Waiting, unless nil, gets temporary errors that last. It may be called concurrently.
 	Waiting func(error)
+	// Replica, unless nil, says that the run is inside its target. It then follows removals too, and
+	// copies users, topic defaults and group configs. Any other run only adds.
+	Replica *Replica
+}
+
+// Replica is what a run knows of the gateway that it runs in.
+type Replica struct {
+	// Users is the gateway's store, or nil. No Kafka API takes a credential without its salted password.
+	Users security.ScramCredentials
+	// SuperUsers and AllowIfNoACL are those of the section "authorization".
+	SuperUsers   []string
+	AllowIfNoACL bool
+	// Audit, unless nil, records a change of Users.
+	Audit func(security.Change)
 }
 
 // Pair is a source and a target.
