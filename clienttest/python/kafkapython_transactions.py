@@ -1,9 +1,13 @@
 """The transactional producer of kafka-python."""
 
+import os
+
 from kafka import KafkaConsumer, KafkaProducer, TopicPartition
 from kafka.structs import OffsetAndMetadata
 
 import harness
+
+SEVERAL_BROKERS = int(os.environ.get("KAFKA_GATEWAY_TEST_GATEWAYS") or 1) > 1
 
 
 class Client:
@@ -16,7 +20,10 @@ class Client:
 
     def send(self, topic, values):
         self.producer.begin_transaction()
-        for future in [self.producer.send(topic, value.encode(), partition=i % 3) for i, value in enumerate(values)]:
+        futures = (self.producer.send(topic, value.encode(), partition=i % 3) for i, value in enumerate(values))
+        # If one broker refuses a batch while another has one in flight, this library's sender thread
+        # fails in abort_undrained_batches forever. With several, each record therefore waits for the last.
+        for future in futures if SEVERAL_BROKERS else list(futures):
             future.get()
 
     def end(self, commit):
