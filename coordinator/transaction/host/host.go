@@ -61,7 +61,7 @@ type Host struct {
 	table   *table
 	pending pendingOffsets
 	loaded  atomic.Bool
-	// mayHaveOrphans is set from TakeOver until all partitions have been searched for orphans:
+	// mayHaveOrphans is set from the start until all partitions have been searched for orphans:
 	// transactions that are open in a partition but unknown to the coordinator.
 	mayHaveOrphans atomic.Bool
 	// countsFromZero is set while the store assigns producer IDs that other clusters assign too.
@@ -110,10 +110,8 @@ func (h *Host) Start(ctx context.Context) error {
 	if errors.Is(err, format.ErrNewer) {
 		return err
 	}
-	h.tasks.Go(func(context.Context) {
-		h.retryRecovery(err)
-		h.repair() // repairs the effects of lost writes until the host stops
-	})
+	h.mayHaveOrphans.Store(err != nil)
+	h.tasks.Go(func(context.Context) { h.recoverAndRepair(err) })
 	return nil
 }
 
@@ -131,12 +129,16 @@ func (h *Host) TakeOver(ctx context.Context) error {
 	}
 	h.mayHaveOrphans.Store(true)
 	h.loaded.Store(err == nil)
-	h.tasks.Go(func(context.Context) {
-		h.retryRecovery(h.attemptRecovery())
-		h.mayHaveOrphans.Store(h.ctx.Err() != nil) // the search is complete, unless the host has stopped
-		h.repair()
-	})
+	h.tasks.Go(func(context.Context) { h.recoverAndRepair(h.attemptRecovery()) })
 	return nil
+}
+
+// recoverAndRepair repeats a recovery that has failed with err, and then repairs the effects of
+// lost writes until the host stops.
+func (h *Host) recoverAndRepair(err error) {
+	h.retryRecovery(err)
+	h.mayHaveOrphans.Store(h.ctx.Err() != nil) // the search is complete, unless the host has stopped
+	h.repair()
 }
 
 func (h *Host) attemptRecovery() error {

@@ -1,6 +1,7 @@
 package host_test
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -56,17 +57,21 @@ func TestStateBehindAPartitionIsRemoved(t *testing.T) {
 	})
 }
 
-func TestOrphanDoesNotJoinTheNextTransactionAfterATakeOver(t *testing.T) {
-	run(t, func(f *fixture) {
-		require.NoError(f, f.host.Stop(f.Context()))
-		f.store.Append(p0, f.producer) // the state that had the partition was lost
-		f.store.Fail("open")           // another partition has no leader
-		f.host = host.New(f.cfg, f.store, zap.NewNop())
-		require.NoError(f, f.host.TakeOver(f.Context()))
-		defer func() { require.NoError(f, f.host.Stop(f.Context())) }()
-		f.ok(f.write(p0))
-		f.ok(f.write(p0, p1))
-		f.ok(f.end(true, false))
-		require.Equal(f, []string{"rArrC", "rC"}, []string{f.log(p0), f.log(p1)})
-	})
+func TestOrphanDoesNotJoinTheNextTransaction(t *testing.T) {
+	for name, start := range map[string]func(*host.Host, context.Context) error{"start": (*host.Host).Start, "takeover": (*host.Host).TakeOver} {
+		t.Run(name, func(t *testing.T) {
+			run(t, func(f *fixture) {
+				require.NoError(f, f.host.Stop(f.Context()))
+				f.store.Append(p0, f.producer) // the state that had the partition was lost
+				f.store.Fail("open")           // another partition cannot be read
+				f.host = host.New(f.cfg, f.store, zap.NewNop())
+				require.NoError(f, start(f.host, f.Context()))
+				defer func() { require.NoError(f, f.host.Stop(f.Context())) }()
+				f.ok(f.write(p0))
+				f.ok(f.write(p0, p1))
+				f.ok(f.end(true, false))
+				require.Equal(f, []string{"rArrC", "rC"}, []string{f.log(p0), f.log(p1)})
+			})
+		})
+	}
 }
