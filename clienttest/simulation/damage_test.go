@@ -175,7 +175,7 @@ func loseEnd(t target) effect {
 		tx, outcome := &all[i], t.random.IntN(5)
 		tx.aborts = outcome < 3
 		tx.commits = outcome == 3 || outcome == 4 && i < len(all)-1
-		for j := range 2 + t.random.IntN(2) { // to Iggy's polls, a log that has lost its only message looks expired
+		for j := range 1 + t.random.IntN(3) {
 			tx.values = append(tx.values, fmt.Sprintf("%d/%d", i, j))
 		}
 		require.NoError(s.t, s.transact(tx))

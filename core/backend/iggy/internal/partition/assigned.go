@@ -77,7 +77,9 @@ func (e *assignedEpoch) Raise(ctx context.Context, _ *metastore.Store, _ time.Ti
 // two are per partition, and any producer may have written through another gateway.
 func NewAssigned(cfg Config, deps Deps, more AssignedDeps) *Assigned {
 	deps.ProducerIDs = writer.SharedProducerIDs{}
-	return &Assigned{Logs: New(cfg, deps), deps: more, acquired: make(chan struct{}, 1), held: map[uuid.UUID]map[int32]*holding{}, unfenced: map[uuid.UUID]bool{}}
+	logs := New(cfg, deps)
+	logs.coordinatedElsewhere = true
+	return &Assigned{Logs: logs, deps: more, acquired: make(chan struct{}, 1), held: map[uuid.UUID]map[int32]*holding{}, unfenced: map[uuid.UUID]bool{}}
 }
 
 // Set replaces some topics, and the assignments of those. A partition that is in neither any more

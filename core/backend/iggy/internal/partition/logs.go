@@ -112,6 +112,8 @@ type Topic struct {
 type Logs struct {
 	env    *shared
 	topics atomic.Pointer[map[uuid.UUID]*Topic]
+	// coordinatedElsewhere is true if the transaction coordinator can outlive this gateway.
+	coordinatedElsewhere bool
 }
 
 // New returns Logs without topics. The catalog adds them with Update.

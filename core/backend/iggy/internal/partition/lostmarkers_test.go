@@ -90,6 +90,22 @@ func TestOutcomeIsSavedAfterItsLossIsNoticed(t *testing.T) {
 	})
 }
 
+// No periodic checkpoint has the marker when the gateway is killed, and the coordinator keeps running.
+func TestAcknowledgedAbortOutlastsItsLeaderAndItsMarker(t *testing.T) {
+	eachFormat(t, func(t *testing.T, f *txnFakes) {
+		f.coordinatedElsewhere = true
+		f.transact(7, 0, "aborted")
+		f.checkpoint()
+		f.mark(7, false)
+		f.kill()
+		f.loseLast(1)
+		f.acceptLoss()
+		f.transact(7, 1, "committed")
+		f.mark(7, true)
+		f.requireCommitted("committed")
+	})
+}
+
 func TestOngoingTransactionOutlastsALoss(t *testing.T) {
 	eachFormat(t, func(t *testing.T, f *txnFakes) {
 		f.transact(7, 0, "before")

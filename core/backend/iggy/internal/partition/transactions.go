@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -23,7 +25,37 @@ func (l *Logs) WriteMarkers(ctx context.Context, markers []backend.Marker) []err
 			errs[i] = l.deferMarker(ctx, markers[i], err)
 		}
 	}
+	if l.coordinatedElsewhere {
+		l.saveAborts(ctx, markers, errs)
+	}
 	return errs
+}
+
+// saveAborts waits until the journal knows of the written abort markers that keep their producer's
+// epoch, and sets the error of those that it may not know. If Iggy lost such a marker and this gateway
+// crashed, nothing else would tell the next leader that the transaction has ended, and its
+// producer's next commit would include it. A coordinator that restarts finds such a transaction
+// itself, but one on another gateway keeps running.
+func (l *Logs) saveAborts(ctx context.Context, markers []backend.Marker, errs []error) {
+	var saves sync.WaitGroup // the journal combines their commits
+	for i, m := range markers {
+		if errs[i] != nil || m.Commit || m.EpochPerTransaction {
+			continue
+		}
+		saves.Go(func() {
+			p, err := l.Get(ctx, m.Partition)
+			if err == nil {
+				err = p.followLog(ctx)
+			}
+			if err == nil {
+				err = p.txns.SaveAborted(ctx)
+			}
+			if err != nil && !errors.Is(err, backend.ErrUnknownTopic) { // deferMarker has stored the marker, or the topic is gone
+				errs[i] = fmt.Errorf("%w: the abort marker is written, but its checkpoint is not: %v", backend.ErrUnavailable, err)
+			}
+		})
+	}
+	saves.Wait()
 }
 
 func appendMarkers(ctx context.Context, writerOf writer.Lookup, markers []backend.Marker, at time.Time) []error {

@@ -112,6 +112,20 @@ func (t *Index) Save(ctx context.Context) {
 	_ = t.saveLocked(ctx)
 }
 
+// SaveAborted stores the index, unless its checkpoint has every aborted transaction already.
+func (t *Index) SaveAborted(ctx context.Context) error {
+	t.saving.Lock()
+	defer t.saving.Unlock()
+	t.mu.Lock()
+	aborted := t.index.Stable(backend.Bounds{}).Aborted
+	saved := len(aborted) == 0 || aborted[len(aborted)-1].MarkerOffset < t.saved.covered
+	t.mu.Unlock()
+	if saved {
+		return nil
+	}
+	return t.saveLocked(ctx)
+}
+
 func (t *Index) saveLocked(ctx context.Context) error {
 	if t.who.Deleted() {
 		return backend.ErrUnknownTopic

@@ -30,7 +30,7 @@ import (
 //
 // Only an active partition does any of this. A partition becomes active, in the journal,
 // before a transactional send, and stays so while transactions continue. A transaction
-// itself therefore writes nothing to the journal. See checkpoint.go.
+// that commits therefore writes nothing to the journal. See checkpoint.go.
 
 // Settings are what the indexes of all partitions have in common.
 type Settings struct {
