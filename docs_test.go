@@ -260,7 +260,7 @@ func checkManagementExamples(t *testing.T, binary string) {
 	for _, command := range commands {
 		args := strings.Fields(strings.ReplaceAll(command, "127.0.0.1:9092", addr))[1:]
 		run := exec.CommandContext(t.Context(), binary, args...)
-		run.Env = append(os.Environ(), cli.BootstrapVar+"="+addr)
+		run.Env = append(processtest.Environ(t), cli.BootstrapVar+"="+addr)
 		out, err := run.CombinedOutput()
 		require.NoError(t, err, "%s: %s", command, out)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/doctor"
+	"github.com/iggykafka/gateway/app/internal/profile"
 	"github.com/iggykafka/gateway/app/internal/terminal"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/iggy"
@@ -36,8 +37,10 @@ func doctorCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 		json       bool
 		selfTest   bool
 		production bool
+		c          *cobra.Command
 	)
-	c := flags.command(&cobra.Command{
+	profiles := profile.Selector{Environ: flags.program.environ}
+	c = flags.command(&cobra.Command{
 		Use: "doctor", Short: "Check a setup and suggest fixes",
 		Long: `Check the configured setup, or the cluster at --bootstrap as a client sees it, and report
 problems and how to fix them. The exit code is 1 if a check fails.
@@ -45,6 +48,7 @@ problems and how to fix them. The exit code is 1 if a check fails.
 Without --bootstrap, doctor connects to bootstrap.servers of --command-config, or else to
 the listener that matches the TLS and authentication flags. If an authorizer is enabled,
 authenticate as a user who may DESCRIBE the cluster, so that doctor can check disk usage.
+With a configuration, doctor uses a profile only if --profile names it.
 
 With --production, doctor also goes through the checklist of docs/production.md, and every
 warning fails it. Items that it cannot check are marked "not checked".
@@ -56,15 +60,26 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 		if selfTest {
 			return p.selfTest(p.interruptible(ctx), l, json)
 		}
-		// fromProperties is the bootstrap.servers setting in the --command-config file, or nil.
-		fromProperties, err := connection.Brokers()
+		// l.origin lists the configuration keys that are set. If none is, there is no local gateway
+		// to check. The current profile may be for any other cluster, so it applies only then.
+		configured, remote := len(l.origin) > 0 || production, len(bootstrap) > 0
+		if !configured && flags.file == "" || c.Flags().Changed("profile") {
+			note, err := profiles.Apply(c.Flags())
+			if err != nil {
+				return err
+			}
+			fmt.Fprint(p.err, note)
+		}
+		// addresses are those of the flag, the profile or the --command-config file, or nil.
+		addresses, err := connection.Brokers()
 		if err != nil {
 			return err
 		}
-		// l.origin lists the configuration keys that are set. If none is, there is no local gateway
-		// to check, so treat the addresses from the file as if they came from --bootstrap.
-		if len(bootstrap) == 0 && len(l.origin) == 0 && !production {
-			bootstrap = fromProperties
+		if len(bootstrap) > 0 {
+			addresses = bootstrap
+		}
+		if bootstrap = nil; remote || !configured {
+			bootstrap = addresses
 		}
 		// Collect the settings that must be equal on all gateways that use the same Iggy streams,
 		// so that inspectIggy can compare them with those stored in Iggy.
@@ -74,9 +89,8 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 		_ = inspect(p.modules, func(plugins wiring.Plugins) { l.shared.Values["plugins"] = sortedList(plugins.Names) })
 		setup := l.setup(bootstrap)
 		if setup.Connection = connection; setup.Local {
-			// Connect to the local gateway at the file's addresses, or at its listener if there are
-			// none.
-			setup.Bootstrap = fromProperties
+			// Connect to the local gateway at those addresses, or at its listener if there are none.
+			setup.Bootstrap = addresses
 		}
 		return p.examine(p.interruptible(ctx), l, setup, production, json)
 	})
@@ -88,6 +102,8 @@ gateway assumes. It writes to a scratch stream and removes it. No gateway needs 
 	c.MarkFlagsMutuallyExclusive("production", "bootstrap")
 	c.MarkFlagsMutuallyExclusive("production", "self-test")
 	connection.AddFlags(c.Flags())
+	profiles.AddFlag(c, c.Flags())
+	c.MarkFlagsMutuallyExclusive("self-test", "profile")
 	return c
 }
 

@@ -170,6 +170,7 @@ func TestVariablesOfOthers(t *testing.T) {
 		"KAFKA_GATEWAY_PORT=tcp://10.0.0.1:9092", "KAFKA_GATEWAY_PORT_9092_TCP=tcp://10.0.0.1:9092",
 		"KAFKA_GATEWAY_PORT_9092_TCP_ADDR=10.0.0.1", "KAFKA_GATEWAY_CONFIG=", "KAFKA_GATEWAY_TEST_CACHE=x",
 		"KAFKA_GATEWAY_BOOTSTRAP=10.0.0.1:9092", // of topics, groups and offsets list
+		"KAFKA_GATEWAY_PROFILE=prod", "KAFKA_GATEWAY_FROM_PROFILE=old", "KAFKA_GATEWAY_TO_PROFILE=new",
 	}, nil)
 	require.NoError(t, err)
 }

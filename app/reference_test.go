@@ -47,7 +47,7 @@ func keyTable(keys []config.Key) string {
 
 func TestGeneratedReferenceOfCommands(t *testing.T) {
 	rows := [][]string{{"Command", "Purpose", "Flags"}}
-	shared := []string{"config", "bootstrap", "json", "timeout", "tls", "ca", "cert", "key", "user", "password-file", "mechanism", "token-file", "command-config"}
+	shared := []string{"config", "bootstrap", "profile", "json", "timeout", "tls", "ca", "cert", "key", "user", "password-file", "mechanism", "token-file", "command-config"}
 	var visit func(*cobra.Command)
 	visit = func(c *cobra.Command) {
 		if c.HasSubCommands() && c.Name() != "completion" {

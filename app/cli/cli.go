@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/app/internal/profile"
 	"github.com/iggykafka/gateway/app/internal/terminal"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/escape"
@@ -32,7 +33,7 @@ import (
 )
 
 // BootstrapVar is the environment variable with the bootstrap addresses. Flags override it.
-const BootstrapVar = "KAFKA_GATEWAY_BOOTSTRAP"
+const BootstrapVar = profile.AddressVar
 
 // DefaultBootstrap is the address of a gateway with the default configuration.
 const DefaultBootstrap = "127.0.0.1:9092"
@@ -72,36 +73,36 @@ func Commands() []string {
 }
 
 func commands(o *options) []*cobra.Command {
-	return []*cobra.Command{clusterCommands(o), topics(o), groups(o), offsets(o), transactions(o), produce(o), consume(o), acls(o), users(o), quotas(o), migration()}
+	return []*cobra.Command{clusterCommands(o), topics(o), groups(o), offsets(o), transactions(o), produce(o), consume(o), acls(o), users(o), quotas(o), migration(), profiles(o)}
 }
 
 // AddCommands adds this package's commands to the root of a tree. It also makes
 // --bootstrap-server and --brokers aliases of --bootstrap in the whole tree.
 func AddCommands(root *cobra.Command, environ []string) {
-	o := &options{program: root.Name(), fromEnv: bootstrapOf(environ)}
+	o := &options{program: root.Name(), environ: environ, fromEnv: bootstrapOf(environ)}
 	for _, c := range commands(o) {
 		root.AddCommand(c)
 		for _, leaf := range append(slices.Clip(c.Commands()), c) {
 			o.existenceFlags.addTo(leaf)
 			o.addCompletion(leaf)
 		}
-		if c.Name() == "migrate" { // migrate has its own connection flags, for two clusters
-			continue
-		}
-		if !c.HasSubCommands() {
-			o.addFlags(c.PersistentFlags(), "timeout for connecting and for each request")
-			continue
-		}
 		if singular := strings.TrimSuffix(c.Name(), "s"); singular != c.Name() {
 			c.Aliases = append(c.Aliases, singular) // as in Redpanda's rpk, "topic" means "topics"
 		}
-		flags := c.PersistentFlags()
-		if c.Name() == "offsets" {
+		switch {
+		case c.Name() == "profiles": // it connects to no cluster
+		case c.Name() == "migrate": // it has its own connection flags, for two clusters
+			o.addProfiles(c, c.PersistentFlags(), "from", "to")
+		case c.Name() == "offsets":
 			// Only the first subcommand, "offsets list", gets the flags. Package app adds "export"
 			// and "import", which open the store directly and are not Kafka clients.
-			flags = c.Commands()[0].Flags()
+			list := c.Commands()[0]
+			o.addFlags(list, list.Flags(), "timeout for the whole command")
+		case c.HasSubCommands():
+			o.addFlags(c, c.PersistentFlags(), "timeout for the whole command")
+		default:
+			o.addFlags(c, c.PersistentFlags(), "timeout for connecting and for each request")
 		}
-		o.addFlags(flags, "timeout for the whole command")
 	}
 	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "bootstrap-server" || name == "brokers" {
@@ -111,13 +112,14 @@ func AddCommands(root *cobra.Command, environ []string) {
 	})
 }
 
-// addFlags adds the flags that every client command has.
-func (o *options) addFlags(flags *pflag.FlagSet, timeoutUsage string) {
+// addFlags adds the flags that every client command has to flags, which belong to c.
+func (o *options) addFlags(c *cobra.Command, flags *pflag.FlagSet, timeoutUsage string) {
 	flags.StringSliceVarP(&o.bootstrap, "bootstrap", "b", nil,
-		"broker addresses (alias: --bootstrap-server; default: bootstrap.servers in --command-config, "+BootstrapVar+", or "+DefaultBootstrap+")")
+		"broker addresses (alias: --bootstrap-server; default: bootstrap.servers in --command-config, "+BootstrapVar+", the profile's, or "+DefaultBootstrap+")")
 	flags.BoolVar(&o.json, "json", false, "print JSON")
 	flags.DurationVar(&o.timeout, "timeout", 30*time.Second, timeoutUsage)
 	o.connection.AddFlags(flags)
+	o.addProfiles(c, flags, "")
 }
 
 // bootstrapOf returns the addresses in the BootstrapVar environment variable, or nil.
@@ -130,8 +132,8 @@ func bootstrapOf(environ []string) []string {
 	return nil
 }
 
-// addresses returns the bootstrap addresses from the first source that has any: --bootstrap, the
-// --command-config file p, the environment, or the default.
+// addresses returns the bootstrap addresses from the first source that has any: --bootstrap, which
+// a profile may have set, the --command-config file p, the environment, or the default.
 func (o *options) addresses(p clientProperties) []string {
 	switch fromFile := p.brokers(); {
 	case o.bootstrap != nil:
@@ -153,6 +155,7 @@ type options struct {
 	existenceFlags existenceFlags // --if-exists and --if-not-exists
 	regex          bool           // --regex: the arguments are patterns
 	bootstrap      []string       // nil unless the flag is given
+	environ        []string       // the environment, which locates and selects profiles
 	fromEnv        []string       // the bootstrap addresses from the environment
 	runningCommand *cobra.Command // the command being run; nil during shell completion
 	connection     Connection

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/iggykafka/gateway/app/internal/profile"
 )
 
 // completionTimeout limits how long a shell waits for names from the cluster.
@@ -43,12 +45,15 @@ func (o *options) addCompletion(c *cobra.Command) {
 	c.ValidArgsFunction = cobra.NoFileCompletions
 	if words := strings.Fields(c.Use); len(words) > 1 && c.Name() != "create" {
 		placeholder, several := strings.CutSuffix(strings.Trim(words[1], "[]"), "...")
+		if placeholder == "PROFILE" {
+			c.ValidArgsFunction = profile.Selector{Environ: o.environ}.Complete
+		}
 		if list := listers[placeholder]; list != nil {
 			c.ValidArgsFunction = func(c *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
 				if len(args) > 0 && !several {
 					return nil, cobra.ShellCompDirectiveNoFileComp
 				}
-				return o.complete(c.Context(), list, prefix, args), cobra.ShellCompDirectiveNoFileComp
+				return o.complete(c, list, prefix, args), cobra.ShellCompDirectiveNoFileComp
 			}
 		}
 	}
@@ -56,15 +61,18 @@ func (o *options) addCompletion(c *cobra.Command) {
 		flag := strings.ReplaceAll(strings.ToLower(placeholder), "_", "-")
 		// The only error is that the command has no such flag.
 		_ = c.RegisterFlagCompletionFunc(flag, func(c *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-			return o.complete(c.Context(), list, prefix, nil), cobra.ShellCompDirectiveNoFileComp
+			return o.complete(c, list, prefix, nil), cobra.ShellCompDirectiveNoFileComp
 		})
 	}
 }
 
 // complete returns the names that begin with prefix, except those already given as arguments. It
 // reports no errors, which would garble the line that the user is typing.
-func (o *options) complete(ctx context.Context, list lister, prefix string, given []string) []string {
-	ctx, cancel := context.WithTimeout(ctx, min(o.timeout, completionTimeout))
+func (o *options) complete(c *cobra.Command, list lister, prefix string, given []string) []string {
+	if _, err := (profile.Selector{Environ: o.environ}).Apply(c.Flags()); err != nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), min(o.timeout, completionTimeout))
 	defer cancel()
 	listed := make(chan []string, 1)
 	go func() { // a credentials file may be a pipe, and reading it ignores the context

@@ -22,11 +22,14 @@ func Offers(mechanisms []string) string { return mechanismAdvice(mechanisms) }
 // Rights describes the permissions that each command needs.
 func Rights() map[string]string { return requiredPermissions }
 
-// Leaves are the names of the commands without subcommands.
+// Leaves are the names of the commands that connect to a cluster.
 func Leaves() (leaves []string) {
 	root := &cobra.Command{Use: "kafka-gateway"}
 	AddCommands(root, nil)
 	for _, family := range root.Commands() {
+		if family.Name() == "profiles" {
+			continue
+		}
 		if !family.HasSubCommands() {
 			leaves = append(leaves, nameOf(family))
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 // The tests run the program as a separate process, as users do. That process is this test binary,
@@ -65,7 +66,7 @@ func launch(t *testing.T, as string, args ...string) *process {
 func prepare(t *testing.T, as string, args ...string) *process {
 	t.Helper()
 	p := &process{Cmd: exec.Command(os.Args[0], append([]string{"--admin.listen="}, args...)...), ended: make(chan struct{})}
-	p.Env = append(os.Environ(), role+"="+as)
+	p.Env = append(processtest.Environ(t), role+"="+as)
 	p.Stderr = &p.err
 	out, err := p.StdoutPipe()
 	require.NoError(t, err)

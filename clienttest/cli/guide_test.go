@@ -134,7 +134,7 @@ func (g *guide) do(command, steps string) {
 	}
 	shell := exec.CommandContext(g.t.Context(), "sh", "-c", command)
 	shell.Dir = g.folder
-	shell.Env = append(os.Environ(), "PATH="+g.path+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	shell.Env = append(processtest.Environ(g.t), "PATH="+g.path+string(filepath.ListSeparator)+os.Getenv("PATH"))
 	out, err := shell.CombinedOutput()
 	require.NoError(g.t, err, "%s: %s", command, out)
 	if strings.Contains(command, "doctor") {

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -46,11 +48,21 @@ func ServeIfChild(main func()) {
 	os.Exit(0)
 }
 
+// Environ returns the environment for a gateway's process: that of the test, with an empty
+// configuration directory and no variable that selects a profile. Otherwise a command would act on
+// the cluster in the developer's own profile.
+func Environ(t testing.TB) []string {
+	environ := slices.DeleteFunc(os.Environ(), profileVariable.MatchString)
+	return append(environ, "XDG_CONFIG_HOME="+t.TempDir())
+}
+
+var profileVariable = regexp.MustCompile(`^KAFKA_GATEWAY_(\w+_)?PROFILE=`)
+
 // Command returns a command that runs the program. Its standard input stays open and empty.
 func (p Program) Command(t testing.TB, args ...string) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command(string(p), args...)
-	cmd.Env = os.Environ()
+	cmd.Env = Environ(t)
 	if p == Self() {
 		cmd.Env = append(cmd.Env, childVariable+"=1")
 	}

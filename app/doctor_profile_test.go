@@ -1,0 +1,30 @@
+package app
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/internal/test/porttest"
+)
+
+// The current profile may be for another cluster than the configured gateway.
+func TestDoctorUsesProfiles(t *testing.T) {
+	t.Parallel()
+	environ, saved, other := []string{"HOME=" + t.TempDir()}, porttest.Address(t), porttest.Address(t)
+	run := func(line string) outcome { return executeWith(environ, strings.Fields(line)...) }
+	require.Equal(t, exitOK, run("profiles create prod -b "+saved).code)
+	require.Equal(t, exitOK, run("profiles use prod").code)
+	configured := " --admin.listen= --listen " + other
+	for line, used := range map[string]bool{
+		"doctor":                             true,
+		"doctor --profile prod" + configured: true,
+		"doctor -b " + other:                 false,
+		"doctor" + configured:                false,
+	} {
+		got := run(line)
+		require.Equal(t, used, strings.Contains(got.out, saved), "%s: %s", line, got.out)
+		require.Equal(t, used, strings.Contains(got.err, "using profile prod"), line)
+	}
+}
