@@ -26,8 +26,9 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 	root := flags.command(&cobra.Command{
 		Use: p.name,
 		Long: "kafka-gateway serves Kafka clients from Apache Iggy or an embedded store.\n" +
-			"Usage: kafka-gateway [COMMAND] [--config FILE] [--KEY VALUE]... | --version",
-		Annotations: map[string]string{command.Footer: `"kafka-gateway help COMMAND" shows its flags, and "help keys" the configuration.`},
+			"Usage: kafka-gateway [COMMAND] [--config FILE] [--KEY VALUE]... | --version\n" +
+			`"kafka-gateway help COMMAND" shows its flags, and "help keys" the configuration.`,
+		Annotations: map[string]string{}, // no footer, so that the help fits on one screen
 	}, serve)
 	root.SetIn(p.in)
 	root.SetOut(p.out)

@@ -24,7 +24,7 @@ func profiles(o *options) *cobra.Command {
 		"A command uses the profile in --profile, or else in KAFKA_GATEWAY_PROFILE, or else the\n" +
 		"current one. Flags override its values. A command with --bootstrap or --command-config\n" +
 		"uses a profile only with --profile, so that no password goes to another host."
-	c.Example = "  kafka-gateway profiles create prod -b kafka:9093 --ca ca.crt --user me --password-file pw\n" +
+	c.Example = "  kafka-gateway profiles create prod -b kafka:9093 --tls --user admin --password-file pw\n" +
 		"  kafka-gateway topics list --profile prod\n" +
 		"  kafka-gateway profiles use prod"
 	c.PersistentFlags().BoolVar(&o.json, "json", false, "print JSON")
