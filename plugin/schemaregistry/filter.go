@@ -55,8 +55,8 @@ func (v *validator) validate(ctx context.Context, call handler.Call, r *plugin.R
 }
 
 func invalid(err error) error {
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, schemas.ErrInvalidSchema) {
+		return err
 	}
 	return fmt.Errorf("invalid value: %w", err)
 }

@@ -130,6 +130,22 @@ func TestValuesAreValidated(t *testing.T) {
 	}
 }
 
+func TestJavaPatterns(t *testing.T) {
+	t.Parallel()
+	server := schemastest.Connect(t)
+	g := start(t, server.URL)
+	produce := func(topic, class, value string) kmsg.ProduceResponseTopicPartition {
+		prefix := server.Register(t, topic+"-value", sr.Schema{Type: sr.TypeJSON, Schema: `{"pattern":"^\\p{` + class + `}+$"}`})
+		return g.produce(t, server.Prefix+topic, nil, append(prefix, value...))
+	}
+	require.Zero(t, produce("good", "Alnum", `"abc1"`).ErrorCode)
+	require.Contains(t, *produce("bad", "Alnum", `"a-b"`).ErrorMessage, `invalid value: JSON Schema, schema `)
+
+	unsupported := *produce("unsupported", "InGreek", `"α"`).ErrorMessage
+	require.Regexp(t, `the schema is invalid or unsupported: .*/pattern.*InGreek`, unsupported)
+	require.NotContains(t, unsupported, "invalid value")
+}
+
 func TestSchemaGUIDInAHeader(t *testing.T) {
 	t.Parallel()
 	g, record := start(t, schemastest.Registry(t).URL()), schemastest.Records(t)["protobuf-header"]

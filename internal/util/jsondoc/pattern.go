@@ -1,7 +1,9 @@
 package jsondoc
 
 import (
+	"encoding/json"
 	"errors"
+	"fmt"
 	"regexp"
 
 	"github.com/dlclark/regexp2/v2"
@@ -14,31 +16,57 @@ const (
 	maxBacktrackSlots = 4 << 20
 )
 
-// escapes matches an escaped backslash, or a \u escape that is not half of a surrogate pair.
-var escapes = regexp.MustCompile(`\\\\|\\u(?:[0-9a-cA-CefEF][[:xdigit:]]|[dD][0-7])[[:xdigit:]]{2}`)
+// escapes matches an escaped backslash, or a character as one \u escape or as a surrogate pair.
+var escapes = regexp.MustCompile(`\\\\|\\u(?:[0-9a-cA-CefEF][[:xdigit:]]|[dD][0-7]|[dD][89abAB][[:xdigit:]]{2}\\u[dD][c-fC-F])[[:xdigit:]]{2}`)
 
-// dialects are tried in order. The first is what JSON Schema specifies. The second accepts what
-// is common in schemas that were written for Java, such as \_ together with \p{L}.
-var dialects = []regexp2.RegexOptions{regexp2.ECMAScript | regexp2.Unicode, regexp2.RE2, regexp2.ECMAScript}
+// withGoEscapes rewrites \u escapes, which Go's syntax lacks.
+func withGoEscapes(pattern string) string {
+	return escapes.ReplaceAllStringFunc(pattern, func(escape string) string {
+		var char string
+		if escape == `\\` || json.Unmarshal([]byte(`"`+escape+`"`), &char) != nil {
+			return escape
+		}
+		return fmt.Sprintf(`\x{%x}`, []rune(char)[0])
+	})
+}
+
+// literalInLegacy matches the escapes that ECMAScript without Unicode would read as plain letters.
+var literalInLegacy = regexp.MustCompile(`(?:^|[^\\])(?:\\\\)*\\(?:[pPQ]|x\{)`)
+
+// reading is a way to compile a pattern for the backtracking engine.
+type reading struct {
+	text    string
+	dialect regexp2.RegexOptions
+}
 
 // compilePattern prefers Go's engine, which takes linear time.
 func (b *budget) compilePattern(pattern string) (jsonschema.Regexp, error) {
-	linear, err := regexp.Compile(escapes.ReplaceAllStringFunc(pattern, func(escape string) string {
-		if escape == `\\` {
-			return escape
-		}
-		return `\x{` + escape[2:] + `}`
-	}))
+	java, onlyJava, err := fromJava(pattern)
+	if err != nil {
+		return nil, err
+	}
+	// The readings are tried in order. The first is what JSON Schema specifies. The second accepts
+	// what is common in schemas that were written for Java, such as \_ together with \p{L}.
+	forGo := withGoEscapes(pattern)
+	readings := []reading{{pattern, regexp2.ECMAScript | regexp2.Unicode}, {forGo, regexp2.RE2}, {pattern, regexp2.ECMAScript}}
+	switch {
+	case onlyJava:
+		forGo = withGoEscapes(java)
+		readings = []reading{{forGo, regexp2.RE2}}
+	case literalInLegacy.MatchString(pattern):
+		readings[2] = reading{withGoEscapes(java), regexp2.RE2}
+	}
+	linear, err := regexp.Compile(forGo)
 	if err == nil {
 		return linearPattern{linear, pattern}, nil
 	}
 	if len(pattern) > maxPatternBytes {
 		return nil, errors.New("the pattern is too long")
 	}
-	for _, dialect := range dialects {
+	for _, r := range readings {
 		var re *regexp2.Regexp
-		if re, err = regexp2.Compile(pattern, dialect, regexp2.OptionMaxBacktrackingStackSize(maxBacktrackSlots)); err == nil {
-			return backtrackingPattern{re, b}, nil
+		if re, err = regexp2.Compile(r.text, r.dialect, regexp2.OptionMaxBacktrackingStackSize(maxBacktrackSlots)); err == nil {
+			return backtrackingPattern{re, pattern, b}, nil
 		}
 	}
 	return nil, err
@@ -53,8 +81,11 @@ func (p linearPattern) String() string { return p.source }
 
 type backtrackingPattern struct {
 	*regexp2.Regexp
+	source string
 	budget *budget
 }
+
+func (p backtrackingPattern) String() string { return p.source }
 
 // MatchString ends the validation if it cannot decide. To report a mismatch would let the
 // document pass "not" and "patternProperties".

@@ -1,0 +1,199 @@
+package jsondoc
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// This file translates the syntax that only Java's patterns have. Confluent's registry and
+// serializers use Java's engine, so schemas have it. Go and ECMAScript would read most of it as
+// literal text, and then reject every value.
+
+// javaToken matches a quotation, an escape, a POSIX class, the start of a class, an intersection,
+// flags that include U, or one character.
+var javaToken = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\[pPNb]\{[^{}]*\}|\\.|\[:\^?[a-z]+:\]|\[\^?\]?|&&|\(\?[a-z]*U|.`)
+
+// posixClasses have only ASCII characters. ECMAScript has the first four too, three of them for all of
+// Unicode.
+var posixClasses = strings.Fields("ASCII Alpha Lower Upper Alnum Blank Cntrl Digit Graph Print Punct Space XDigit")
+
+// asciiClasses has those that regexp2 extends to Unicode if they are written as [:name:].
+var asciiClasses = map[string]string{"Digit": `0-9`, "Space": ` \t-\r`}
+
+// Unicode derives these properties from others, and only those others are in Go's tables.
+const (
+	lowercase  = `\p{Ll}\p{Other_Lowercase}`
+	uppercase  = `\p{Lu}\p{Other_Uppercase}`
+	alphabetic = lowercase + uppercase + `\p{L}\p{Nl}\p{Other_Alphabetic}`
+)
+
+// javaClasses has the contents of the classes that the engines do not know by a similar name. The
+// keys are in lower case, without separators.
+var javaClasses = map[string]string{
+	`\h`: `\t\p{Zs}\x{180e}-\x{180e}`, `\v`: `\n-\r\x{85}\x{2028}-\x{2029}`,
+	"all": `\x00-\x{10ffff}`, "l1": `\x00-\xff`, "ld": `\p{L}\p{Nd}`,
+
+	"isalphabetic": alphabetic, "isalpha": alphabetic, "isalnum": alphabetic + `\p{Nd}`, "iswhitespace": `\p{White_Space}`,
+	"islowercase": lowercase, "isuppercase": uppercase, "isblank": `\t\p{Zs}`, "iscontrol": `\p{Cc}`, "istitlecase": `\p{Lt}`,
+	"islower": lowercase, "isupper": uppercase, "isspace": `\p{White_Space}`,
+	"ispunct": `\p{P}`, "iscntrl": `\p{Cc}`, "isdigit": `\p{Nd}`, "isassigned": `\P{Cn}`, "isascii": `[:ascii:]`,
+	"ishexdigit": `\p{Nd}\p{Hex_Digit}`, "isxdigit": `\p{Nd}\p{Hex_Digit}`,
+
+	"javalowercase": lowercase, "javauppercase": uppercase, "javatitlecase": `\p{Lt}`,
+	"javaletter": `\p{L}`, "javadigit": `\p{Nd}`, "javaletterordigit": `\p{L}\p{Nd}`, "javaalphabetic": alphabetic,
+	"javaspacechar": `\p{Z}`, "javaisocontrol": `\p{Cc}`,
+	"javawhitespace": `\t-\r\x1c- \x{1680}\x{2000}-\x{2006}\x{2008}-\x{200a}\x{2028}\x{2029}\x{205f}\x{3000}-\x{3000}`,
+
+	"inbasiclatin": `\x00-\x7f`, "inlatin1supplement": `\x80-\xff`, // Go has no table of blocks
+}
+
+var (
+	separators = strings.NewReplacer("_", "", "-", "", " ", "")
+	// propertyPrefix matches what may precede the name of a script, category or binary property.
+	propertyPrefix = regexp.MustCompile(`^(?:Is|(?i:sc|script|gc|general_category)=)`)
+	ecmaPrefixes   = []string{"", "sc=", "Script=", "gc=", "General_Category="}
+)
+
+const maxClassDepth = 20
+
+// javaPattern is the state of a translation.
+type javaPattern struct {
+	tokens   []string // those that are left
+	onlyJava bool     // the pattern has syntax that neither Go nor ECMAScript has
+	notJava  bool     // Java would refuse the pattern
+	err      error
+}
+
+// fromJava translates a pattern for Go's engine or regexp2's RE2 dialect. It returns the pattern
+// itself if Java would refuse it. onlyJava reports syntax that neither Go nor ECMAScript has.
+func fromJava(pattern string) (translated string, onlyJava bool, err error) {
+	if len(pattern) > maxPatternBytes {
+		return pattern, false, nil
+	}
+	p := javaPattern{tokens: javaToken.FindAllString(pattern, -1)}
+	var out strings.Builder
+	for len(p.tokens) > 0 {
+		switch token := p.next(); {
+		case opensClass(token):
+			out.WriteString(p.class(token, 0))
+		case token == `\R`:
+			p.onlyJava = true
+			out.WriteString(`(?:\r\n|[` + javaClasses[`\v`] + `])`)
+		case token == `\X`, strings.HasPrefix(token, `\b{g`), strings.HasPrefix(token, "(?"):
+			p.refuse(token)
+		default:
+			if contents, negation := p.namedClass(token); contents != "" {
+				token = "[" + negation + contents + "]"
+			}
+			out.WriteString(token)
+		}
+	}
+	if p.notJava {
+		return pattern, false, nil
+	}
+	return out.String(), p.onlyJava, p.err
+}
+
+func (p *javaPattern) next() (token string) {
+	token, p.tokens = p.tokens[0], p.tokens[1:]
+	return token
+}
+
+func (p *javaPattern) refuse(token string) {
+	p.onlyJava, p.err = true, fmt.Errorf("the gateway does not support Java's %.50s", token)
+}
+
+func opensClass(token string) bool { return token[0] == '[' && !strings.HasPrefix(token, "[:") }
+
+// namedClass returns the contents of the class that an escape names, and "^" if it is negated. The
+// contents are empty for any other token. A name that the engines lack fails when it is compiled.
+func (p *javaPattern) namedClass(token string) (contents, negation string) {
+	lower := strings.ToLower(token)
+	if len(token) > 1 && token[1] != lower[1] {
+		negation = "^"
+	}
+	if contents := javaClasses[lower]; contents != "" {
+		p.onlyJava = p.onlyJava || token != `\v` // elsewhere, \v is the vertical tab
+		return contents, negation
+	}
+	if strings.HasPrefix(token, `\N{`) {
+		p.refuse(token)
+	}
+	if !strings.HasPrefix(lower, `\p{`) {
+		return "", ""
+	}
+	name := token[3 : len(token)-1]
+	if i := slices.Index(posixClasses, name); i >= 0 {
+		p.onlyJava = p.onlyJava || i >= 4
+		return cmp.Or(asciiClasses[name], "[:"+strings.ToLower(name)+":]"), negation
+	}
+	if contents := javaClasses[separators.Replace(strings.ToLower(name))]; contents != "" {
+		p.onlyJava = true
+		return contents, negation
+	}
+	prefix := propertyPrefix.FindString(name)
+	p.onlyJava = p.onlyJava || !slices.Contains(ecmaPrefixes, prefix)
+	name = name[len(prefix):]
+	for script := range unicode.Scripts {
+		if strings.EqualFold(script, name) {
+			name = script
+		}
+	}
+	return `\p{` + name + `}`, negation
+}
+
+// class translates the class that the token open begins. The engines have neither nested classes
+// nor intersections, so these become lookaheads before one character.
+func (p *javaPattern) class(open string, depth int) string {
+	var (
+		operands string          // a lookahead for each finished operand of &&
+		union    []string        // the classes of the current operand
+		simple   strings.Builder // the contents of the class that is being added to union
+	)
+	if strings.HasSuffix(open, "]") {
+		simple.WriteString(`\]`)
+	}
+	add := func(classes ...string) {
+		if simple.Len() > 0 {
+			union = append(union, "["+simple.String()+"]")
+			simple.Reset()
+		}
+		union = append(union, classes...)
+	}
+	endOperand := func() {
+		if add(); len(union) > 0 {
+			operands, union = operands+"(?="+strings.Join(union, "|")+")", nil
+		}
+	}
+	for len(p.tokens) > 0 && depth < maxClassDepth {
+		switch token := p.next(); {
+		case token == "]" && operands == "" && union == nil:
+			return strings.TrimSuffix(open, "]") + simple.String() + "]"
+		case token == "]":
+			if endOperand(); strings.Contains(open, "^") {
+				operands = "(?!" + operands + ")"
+			}
+			return "(?:" + operands + "(?s:.))"
+		case token == "&&": // before a plain character, it can also be a repeated & in ECMAScript
+			p.onlyJava = p.onlyJava || len(p.tokens) > 0 && strings.HasPrefix(strings.ToLower(p.tokens[0]), `\p`)
+			endOperand()
+		case opensClass(token):
+			p.onlyJava = true
+			add(p.class(token, depth+1))
+		case token == "^":
+			simple.WriteString(`\^`)
+		default:
+			if contents, negation := p.namedClass(token); negation != "" && contents != "" {
+				add("[^" + contents + "]")
+			} else {
+				simple.WriteString(cmp.Or(contents, token))
+			}
+		}
+	}
+	p.tokens, p.notJava = nil, true
+	return ""
+}
