@@ -197,6 +197,8 @@ type Call struct {
 type Peer struct {
 	// Port is the client's TCP port.
 	Port int
+	// Loopback says that the client, and any proxy in between, has a loopback address.
+	Loopback bool
 	// SoftwareName and SoftwareVersion are set by the ApiVersions handler (KIP-511).
 	SoftwareName, SoftwareVersion string
 

@@ -88,7 +88,8 @@ func (c *conn) begin() {
 func (c *conn) setCallerAddress() {
 	c.caller.Host = kafkaHost(c.socket.RemoteAddr())
 	if tcp, ok := c.socket.RemoteAddr().(*net.TCPAddr); ok {
-		c.caller.Peer = &handler.Peer{Port: tcp.Port}
+		direct, _ := c.socket.Conn.RemoteAddr().(*net.TCPAddr)
+		c.caller.Peer = &handler.Peer{Port: tcp.Port, Loopback: tcp.IP.IsLoopback() && direct != nil && direct.IP.IsLoopback()}
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/common/budget"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -26,12 +27,17 @@ import (
 var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeUserSCRAMCredentialsResponse, code int16) { r.ErrorCode = code })
 
 // New returns the handler. If users is nil, the API is not advertised and returns no credentials.
-func New(users security.ScramCredentials) handler.Handler {
-	return handler.New(0, 0, guard.SchemaOf(new(kmsg.DescribeUserSCRAMCredentialsRequest)), badRequest, describer{users}.describe,
-		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)), handler.HiddenIf(users == nil))
+func New(users security.ScramCredentials) handler.Handler { return describer{users: users}.handler() }
+
+func (d describer) handler() handler.Handler {
+	return handler.New(0, 0, guard.SchemaOf(new(kmsg.DescribeUserSCRAMCredentialsRequest)), badRequest, d.describe,
+		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)), handler.HiddenIf(d.users == nil))
 }
 
-type describer struct{ users security.ScramCredentials }
+type describer struct {
+	users    security.ScramCredentials
+	exporter exporter
+}
 
 type (
 	request  = kmsg.DescribeUserSCRAMCredentialsRequest
@@ -54,13 +60,21 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *request
 		return d.deniedResponse(resp, req), nil
 	}
 	users, err := d.requestedUsers(ctx, req)
+	var export mirror.Export
+	if err == nil && mirror.AsksForExport(req) {
+		export, err = d.exporter.export(ctx, call, d.users)
+	}
 	if err != nil {
 		resp.ErrorCode = kerr.UnknownServerError.Code
 		return resp, nil
 	}
+	var exported int64 // bytes
+	if mirror.AsksForExport(req) {
+		exported = export.AddTo(resp)
+	}
 	// Reserve fails if the response exceeds max_frame_size, and otherwise charges its encoded size
 	// and its Go values to the memory budget.
-	if err := budget.Reserve(ctx, call, "DescribeUserScramCredentials", responseSize(users), int64(len(users))*userMemory); err != nil {
+	if err := budget.Reserve(ctx, call, "DescribeUserScramCredentials", responseSize(users)+exported, int64(len(users))*userMemory+exported); err != nil {
 		return nil, err
 	}
 	resp.ErrorMessage, resp.Results = emptyMessage, users

@@ -5,10 +5,18 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
-	"github.com/iggykafka/gateway/internal/util/optional"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 )
 
+type params struct {
+	fx.In
+	Users  security.ScramCredentials `optional:"true"`
+	Policy mirror.CredentialPolicy   `optional:"true"`
+	Audit  security.Audit            `optional:"true"`
+}
+
 // Module adds the handler to the gateway.
-var Module = fx.Module("describeuserscramcredentials", fx.Provide(func(users optional.Dep[security.ScramCredentials]) handler.Out {
-	return handler.Out{Handler: New(users.Value)}
+var Module = fx.Module("describeuserscramcredentials", fx.Provide(func(p params) handler.Out {
+	audit, _ := p.Audit.(exportAudit)
+	return handler.Out{Handler: describer{p.Users, exporter{p.Policy, audit}}.handler()}
 }))

@@ -137,6 +137,21 @@ func (a *Audit) Imported(who security.Requester, topic, source string) {
 		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))
 }
 
+// Exported records that a client was given the SCRAM credentials of all users, or why it was not. Only
+// the lines about refusals are rate limited.
+func (a *Audit) Exported(who security.Requester, users int, refusal string) {
+	message, fields := "credentials were exported", []zap.Field{zap.Int("users", users)}
+	if refusal != "" {
+		limited, ok := a.denied.allow(who.Host)
+		if !ok {
+			return
+		}
+		message, fields = "an export of credentials was refused", append(limited, clientText("reason", refusal))
+	}
+	a.log.Info(message, append(fields, clientText("principal", who.Principal.String()),
+		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))...)
+}
+
 // reasonField returns the log field "reason", or no field if reason is nil.
 func reasonField(reason error) zap.Field {
 	if reason == nil {

@@ -22,6 +22,10 @@ type Config struct {
 	// the authorizer, such as User:admin (default "": none). An unauthenticated client
 	// is User:ANONYMOUS.
 	SuperUsers []string `koanf:"super_users"`
+	// CredentialReaders lists the principals that may read the SCRAM credentials of all
+	// users, over TLS or the loopback interface (default "": none). Name a replica's
+	// principal, such as User:replicator, so that the replica copies the users.
+	CredentialReaders []string `koanf:"credential_readers"`
 	// AllowIfNoACL allows every operation on resources that have no ACLs, like Kafka's
 	// allow.everyone.if.no.acl.found (default false).
 	AllowIfNoACL bool `koanf:"allow_if_no_acl"`
@@ -45,6 +49,13 @@ func DefaultConfig() Config {
 func (c Config) Validate() error {
 	_, err := c.superUsers()
 	errs := []error{err}
+	for _, text := range c.CredentialReaders {
+		if p, err := security.ParsePrincipal(text); err != nil {
+			errs = append(errs, fmt.Errorf("authorization.credential_readers: %w", err))
+		} else if p == security.Anonymous || p.Name == "*" {
+			errs = append(errs, fmt.Errorf("authorization.credential_readers: %s is not allowed; name each authenticated principal", p))
+		}
+	}
 	if c.CacheTime < minCacheTime || c.CacheTime > maxCacheTime {
 		errs = append(errs, fmt.Errorf("authorization.cache_time: %s is out of range; set %s to %s", c.CacheTime, minCacheTime, maxCacheTime))
 	}

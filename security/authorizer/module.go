@@ -4,6 +4,7 @@ import (
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/mirror"
 	"github.com/iggykafka/gateway/internal/util/choice"
 )
 
@@ -17,7 +18,7 @@ type Out struct {
 // both are nil if authorization is disabled, and the ACLs are nil if the
 // authorizer does not implement them. Module requires a [Config]. An unknown or
 // ambiguous authorizer name fails the startup.
-var Module = fx.Module("authorizer", fx.Provide(provide, validValues))
+var Module = fx.Module("authorizer", fx.Provide(provide, validValues, credentialPolicy))
 
 type params struct {
 	fx.In
@@ -34,6 +35,15 @@ type results struct {
 // validValues lists the values that authorization.authorizer accepts. key.Tell packages them for
 // the validation of the configuration.
 func validValues(p params) choice.Out { return key.Tell(p.Candidates) }
+
+// credentialPolicy says who may read the users' credentials. Without an authorizer, anyone can alter
+// any user, so a replica must not take one for a super user.
+func credentialPolicy(c Config, selected security.Authorizer) mirror.CredentialPolicy {
+	if selected == nil {
+		c.SuperUsers = nil
+	}
+	return mirror.CredentialPolicy{Readers: c.CredentialReaders, SuperUsers: c.SuperUsers}
+}
 
 // provide creates the selected authorizer, and wraps it so that super users are allowed everything.
 func provide(p params) (results, error) {

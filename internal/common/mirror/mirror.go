@@ -66,12 +66,17 @@ func Mark(tags *kmsg.Tags, source string) {
 
 // Marked returns the source that [Mark] has set, or "".
 func Marked(tags *kmsg.Tags) (source string) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == sourceTag {
-			source = string(value)
+	value, _ := tagged(tags, sourceTag)
+	return string(value)
+}
+
+func tagged(tags *kmsg.Tags, wanted uint32) (value []byte, exists bool) {
+	tags.Each(func(tag uint32, v []byte) {
+		if tag == wanted {
+			value, exists = v, true
 		}
 	})
-	return source
+	return value, exists
 }
 
 // KeepSource returns the change that makes a topic's other changes conditional on the topic being
