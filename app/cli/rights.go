@@ -43,6 +43,8 @@ var requiredPermissions = map[string]string{
 	"users create":      "ALTER on the cluster",
 	"users update":      "ALTER on the cluster",
 	"users delete":      "ALTER on the cluster",
+	"migrate adopt":     "DESCRIBE on the cluster, and READ and WRITE on the state topic",
+	"migrate discard":   "DESCRIBE_CONFIGS and DELETE on the topics, and READ on the state topic",
 	"migrate plan":      migrateReads,
 	"migrate run":       migrateWrites,
 	"migrate finish":    migrateWrites,

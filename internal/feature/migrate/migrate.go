@@ -67,7 +67,7 @@ func HasErrors(all []Finding) bool { return assess.HasErrors(all) }
 // Migration is a source and a target. It runs one operation.
 type Migration struct{ pair *pair.Pair }
 
-// New returns a Migration that connects as the clients do. Translate and Promote need no source.
+// New returns a Migration that connects as the clients do. Translate, Promote, Adopt and Discard need no source.
 func New(source, target *kgo.Client, o Options) (*Migration, error) {
 	p, err := pair.New(source, target, o)
 	if err != nil {
@@ -119,6 +119,16 @@ func (m *Migration) Finish(ctx context.Context, o RunOptions) (*Summary, error) 
 // Promote calls [cutover.Promote].
 func (m *Migration) Promote(ctx context.Context) (*Promotion, error) {
 	return cutover.Promote(ctx, m.pair)
+}
+
+// Adopt calls [cutover.Adopt].
+func (m *Migration) Adopt(ctx context.Context, users []string) ([]string, error) {
+	return cutover.Adopt(ctx, m.pair, users)
+}
+
+// Discard calls [cutover.Discard].
+func (m *Migration) Discard(ctx context.Context, topics []string) ([]string, error) {
+	return cutover.Discard(ctx, m.pair, topics)
 }
 
 // HasReplica reports whether the target is known to have a migration with the same offsets. It needs only the target.

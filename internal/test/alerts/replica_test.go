@@ -39,7 +39,7 @@ func TestAlertsOfAReplicasVerdict(t *testing.T) {
 			alert    string
 		}{
 			{&onTopic, assess.Stale, "ReplicaStale"}, {&onTopic, assess.Unknown, "ReplicaUnknown"}, {&general, assess.Vanished, "ReplicaTopicVanished"},
-			{&onGroup, assess.Unknown, "ReplicaUnknown"}, {&onGroup, assess.Skipped, "ReplicaSkipsGroups"},
+			{&onGroup, assess.Unknown, "ReplicaUnknown"}, {&onGroup, assess.Skipped, "ReplicaSkipsGroups"}, {&general, assess.Differs, "ReplicaDiffers"},
 		} {
 			*c.problems = []assess.Problem{{Kind: c.kind, Severity: assess.Warning}}
 			s.expect(11*time.Minute, c.alert)

@@ -2,6 +2,7 @@ package act
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -20,10 +21,19 @@ func (r *Run) settingsDue() bool {
 	return r.pair.Same() && time.Since(r.settingsAt) >= settingsEvery*r.Interval
 }
 
+// reconciles reports whether the run reports differences through its settingsSync.
+func (r *Run) reconciles() bool { return r.Follow && r.pair.Same() }
+
+// targetIsIndependent reports whether every mirror has been promoted. A source that has come back is then out of date.
+func (r *Run) targetIsIndependent(s *observe.Snapshot) bool {
+	promoted := slices.ContainsFunc(slices.Collect(maps.Values(s.State.Topics)), func(t *state.Topic) bool { return t.Applied })
+	return s.Same && !r.Finishing && promoted && !r.pair.Unfinished(s.Target)
+}
+
 // copyAccess copies the quotas and then the ACLs, which can take permissions from the run. It repeats what has failed.
 func (r *Run) copyAccess(ctx context.Context, s *observe.Snapshot, caughtUp bool) error {
-	if s.Same && !r.Finishing && len(s.State.Topics) > 0 && !r.pair.Unfinished(s.Target) {
-		return nil // the target is on its own, and a source that has come back is out of date
+	if r.pair.Options.Replica != nil || r.targetIsIndependent(s) {
+		return nil
 	}
 	if caughtUp && !r.Finishing && !r.quotasCopied {
 		if err := r.addQuotas(ctx, s); err != nil {
@@ -38,7 +48,9 @@ func (r *Run) copyAccess(ctx context.Context, s *observe.Snapshot, caughtUp bool
 	if err != nil {
 		return err
 	}
-	assess.ReportACLs(acls, s.Same, &r.Findings)
+	if !acls.Known() || !r.reconciles() {
+		assess.ReportACLs(acls, s.Same, &r.Findings)
+	}
 	added, err := r.Target.AddACLs(ctx, acls.Value.Missing, &r.Findings)
 	r.acls, r.aclsCopied = r.acls+added, !r.Findings.Failed(assess.ACLSubject)
 	return err
@@ -51,7 +63,9 @@ func (r *Run) addQuotas(ctx context.Context, s *observe.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	assess.ReportQuotas(quotas, &r.Findings)
+	if !quotas.Known() || !r.reconciles() {
+		assess.ReportQuotas(quotas, &r.Findings)
+	}
 	missing := quotas.Value.Missing
 	if r.pair.Unfinished(s.Source) {
 		missing = slices.DeleteFunc(missing, func(q kadm.AlterClientQuotaEntry) bool { return r.Target.LimitsCopy(q.Entity) })
@@ -64,13 +78,28 @@ func (r *Run) addQuotas(ctx context.Context, s *observe.Snapshot) error {
 	return err
 }
 
+// compareSettings makes the changes of a replica inside its target, and stores what remains different.
+func (r *Run) compareSettings(ctx context.Context, s *observe.Snapshot) (err error) {
+	var settings observe.Settings
+	if r.reconciles() && !r.targetIsIndependent(s) {
+		settings, err = r.settings.sync(ctx, s)
+	} else {
+		r.settings.differences, r.settings.failures = nil, nil
+		settings, err = r.Observer.Settings(ctx, r.scope, false)
+	}
+	if err != nil {
+		return err
+	}
+	return r.storeSource(ctx, s, settings.ACLs, settings.Quotas)
+}
+
 // SetLastQuotas sets the quotas that finish leaves to the end, and stores the outcome.
 func (r *Run) SetLastQuotas(ctx context.Context) error {
 	if err := r.addQuotas(ctx, r.Snapshot); err != nil {
 		return err
 	}
 	if r.pair.Same() { // so that promote does not set them again
-		if err := r.storeSource(ctx, r.Snapshot); err != nil {
+		if err := r.compareSettings(ctx, r.Snapshot); err != nil {
 			return err
 		}
 	}

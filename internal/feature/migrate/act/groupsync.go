@@ -173,13 +173,7 @@ func copyShareGroup(ctx context.Context, target *cluster.Cluster, g *observe.Gro
 		for name, value := range g.Share.Missing.Pointers() {
 			resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value})
 		}
-		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-		req.Resources = append(req.Resources, resource)
-		resp, err := req.RequestWith(ctx, target.Client)
-		if err == nil && len(resp.Resources) > 0 {
-			err = cluster.Refusal(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
-		}
-		if err != nil {
+		if err := target.AlterConfigs(ctx, resource); err != nil {
 			return cluster.Needing(err, "ALTER_CONFIGS on the group")
 		}
 	}

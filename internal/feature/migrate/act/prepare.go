@@ -146,6 +146,7 @@ func (p *preparer) begin(ctx context.Context, s *observe.Snapshot) error {
 	var (
 		entries []state.Entry
 		adopted []*observe.Topic
+		source  = s.State.Source
 	)
 	for _, t := range s.Topics {
 		if !p.workable(t) || !t.Target.Present() || t.Promoted() || t.State == nil && p.configured[t.Name] == nil {
@@ -153,6 +154,10 @@ func (p *preparer) begin(ctx context.Context, s *observe.Snapshot) error {
 		}
 		if t.State == nil || p.created[t.Name] && t.Target.Value.ID == (cluster.TopicID{}) {
 			t.State, adopted = nil, append(adopted, t)
+			if i := slices.Index(source.DeletedTopics, t.Name); i >= 0 { // or else discard would take the new copy for the old one
+				source.DeletedTopics = slices.Delete(slices.Clone(source.DeletedTopics), i, i+1)
+				entries = append(entries, new(source))
+			}
 			entries = append(entries, &state.Adopt{Topic: t.Name, Source: t.Source.Value.ID, Target: t.Target.Value.ID})
 		}
 		delete(p.created, t.Name)

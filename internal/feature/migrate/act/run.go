@@ -1,4 +1,4 @@
-// Package act copies records and commits, and keeps the target's topics, ACLs and quotas up to date.
+// Package act copies records and commits, and keeps the target's topics and settings up to date.
 //
 // With the same offsets, the target's topics are mirrors, and batches are imported as they are. The
 // target refuses an import that does not begin at its log end offset, so that is all the progress.
@@ -87,6 +87,7 @@ type Run struct {
 	began    time.Time
 	preparer *preparer
 	groups   *groupSync
+	settings settingsSync
 	keys     keyComparer
 	workers  []*worker
 
@@ -137,6 +138,7 @@ func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Select
 		pair: r.pair, observer: r.Observer, target: r.Target, profile: r.Profile, findings: &r.Findings, producer: producer,
 		configured: map[string]cluster.Configs{}, created: map[string]bool{}, failed: map[string]bool{}, jobs: map[*state.Partition]*job{},
 	}
+	r.settings = settingsSync{preparer: r.preparer, refused: map[observe.Config]error{}}
 	r.groups = &groupSync{pair: r.pair, observer: r.Observer, findings: &r.Findings}
 	for _, w := range r.workers {
 		w.log = r.pair.Log
@@ -241,6 +243,7 @@ func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {
 	}
 	return assess.Assess(assess.Input{Snapshot: s, Earlier: earlier, Previous: r.Verdict, Options: r.pair.Options, Run: &assess.Run{
 		Following: r.Follow, Finishing: r.Finishing, Findings: r.Findings.Sorted(), UnknownTimeout: timeout, Gate: r.groups.gate.mark, Wait: r.Wait,
+		Differences: r.settings.differences,
 	}})
 }
 
@@ -275,8 +278,9 @@ func (r *Run) refresh(ctx context.Context, s *observe.Snapshot) error {
 	copying := slices.ContainsFunc(r.jobs, func(j *job) bool { return !j.done() })
 	caughtUp := r.caughtUp || !copying && !waiting
 	if err = r.copyAccess(ctx, s, caughtUp); err == nil && s.Same && (settingsDue || caughtUp != r.caughtUp) {
-		r.settingsAt, err = time.Now(), r.storeSource(ctx, s)
+		r.settingsAt, err = time.Now(), r.compareSettings(ctx, s)
 	}
+	r.Findings.Put(r.settings.failures...)
 	if r.caughtUp = caughtUp; err != nil || !waiting || copying || r.Follow {
 		return err
 	}

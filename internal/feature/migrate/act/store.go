@@ -89,21 +89,16 @@ func (r *Run) covers(subject string) bool {
 		return r.scope.Group(group)
 	}
 	topic, _, _ := strings.Cut(subject, "/")
-	return slices.Contains([]string{assess.ACLSubject, assess.QuotaSubject, assess.GroupsSubject, assess.TopicsSubject}, subject) || r.scope.Topic(cluster.Topic{Name: topic})
+	kinds := []string{assess.ACLSubject, assess.QuotaSubject, assess.UserSubject, assess.ConfigSubject, assess.GroupsSubject, assess.TopicsSubject}
+	return slices.Contains(kinds, subject) || r.scope.Topic(cluster.Topic{Name: topic})
 }
 
 // storeSource stores what promote must know of the source. It keeps what is unknown now.
-func (r *Run) storeSource(ctx context.Context, s *observe.Snapshot) error {
-	quotas, err := r.Observer.Quotas(ctx)
-	if err != nil {
-		return err
-	}
-	acls, err := r.Observer.ACLs(ctx, r.scope)
-	if err != nil {
-		return err
-	}
+func (r *Run) storeSource(ctx context.Context, s *observe.Snapshot, acls observe.Fact[observe.ACLDifference], quotas observe.Fact[observe.QuotaDifference]) error {
 	now := s.State.Source
-	if quotas.Known() {
+	if r.pair.Options.Replica != nil { // it sets every quota that it may
+		now.Quotas = nil
+	} else if quotas.Known() {
 		now.Quotas = state.QuotasOf(quotas.Value.Missing)
 	}
 	if acls.Known() {

@@ -47,6 +47,8 @@ type Run struct {
 	Following, Finishing bool
 	// Findings are about the run's own actions.
 	Findings []Finding
+	// Differences are those that [Reconcile] has found last.
+	Differences []Problem
 	// UnknownTimeout is how long a fact may be unknown for a temporary reason before that is an error.
 	UnknownTimeout time.Duration
 	// Gate, unless nil, is the mark that commits wait for.
@@ -128,6 +130,7 @@ func (a *assessor) withSource(v *Verdict) {
 	a.listing()
 	a.heldCommits()
 	a.access()
+	a.problems = append(a.problems, a.run.Differences...)
 }
 
 // collect gathers the problems and the findings.
@@ -145,8 +148,8 @@ func (a *assessor) collect(v *Verdict) {
 	v.general = slices.DeleteFunc(slices.Concat(FindingsOf(a.problems), a.run.Findings), func(f Finding) bool { return f.Severity != Error })
 }
 
-// Counts are the numbers of errors, and of topics and groups with problems.
-type Counts struct{ Errors, StaleTopics, VanishedTopics, UnknownTopics, UnknownGroups, SkippedGroups int }
+// Counts are the numbers of errors, of differences, and of topics and groups with problems.
+type Counts struct{ Errors, Differences, StaleTopics, VanishedTopics, UnknownTopics, UnknownGroups, SkippedGroups int }
 
 // Count returns the counts at a time. Nothing is known of any topic once the verdict is older than MaxLag.
 func (v *Verdict) Count(now time.Time) Counts {
@@ -155,6 +158,7 @@ func (v *Verdict) Count(now time.Time) Counts {
 	}
 	n := Counts{
 		Errors:         count(v.Findings, func(f Finding) bool { return f.Severity == Error }),
+		Differences:    count(v.Problems, func(p Problem) bool { return p.Kind == Vanished || p.Kind == Differs }),
 		VanishedTopics: count(v.Problems, func(p Problem) bool { return p.Kind == Vanished }),
 	}
 	for _, t := range v.Topics {

@@ -15,6 +15,8 @@ const (
 	GroupsSubject = "groups"
 	ACLSubject    = "ACLs"
 	QuotaSubject  = "quotas"
+	UserSubject   = "SCRAM users"
+	ConfigSubject = "dynamic configs"
 )
 
 // selection adds the topics that have vanished, and the patterns that match none.
@@ -35,8 +37,10 @@ func (a *assessor) selection() {
 		a.notice(Warning, TopicsSubject, "the exclusion %q matches no topic", pattern)
 	}
 	fate := "unless it was finished, its copy has no retention or compaction"
-	if a.Same {
-		fate = "its copy stays a mirror until you delete it, or run promote"
+	if a.Options.Replica != nil {
+		fate = "its copy stays a mirror, whose retention goes on, until you run migrate discard or promote"
+	} else if a.Same {
+		fate = "its copy stays a mirror until you run migrate discard or promote"
 	}
 	for _, name := range a.Vanished {
 		a.problems = append(a.problems, problem(Vanished, Warning, name, "the source no longer has this topic; %s", fate))
@@ -63,11 +67,14 @@ func (a *assessor) access() {
 	}
 }
 
-const extraACL = "the target keeps one that the source does not have: "
+const (
+	extraItem  = "the target keeps one that the source does not have: "
+	unenforced = "%d are not copied, because the target has no authorizer: every client may do everything there"
+)
 
 func (a *assessor) extraACLs(names []string) {
 	for _, name := range names {
-		a.notice(Warning, ACLSubject, extraACL+"%s", name)
+		a.notice(Warning, ACLSubject, extraItem+"%s", name)
 	}
 }
 
@@ -77,10 +84,10 @@ func ReportACLs(acls observe.Fact[observe.ACLDifference], same bool, f *Findings
 	case !acls.Known():
 		f.Add(Error, ACLSubject, "they cannot be copied: %v; --skip-acls leaves them out", acls.Reason)
 	case d.Unenforced > 0:
-		f.Add(Warning, ACLSubject, "%d are not copied, because the target has no authorizer: every client may do everything there", d.Unenforced)
+		f.Add(Warning, ACLSubject, unenforced, d.Unenforced)
 	case same:
 		for _, name := range d.ExtraNames() {
-			f.Add(Warning, ACLSubject, extraACL+"%s", name)
+			f.Add(Warning, ACLSubject, extraItem+"%s", name)
 		}
 	case len(d.Extra) > 0:
 		f.Add(Warning, ACLSubject, "the target keeps %d that the source does not have", len(d.Extra))
@@ -91,8 +98,18 @@ func ReportACLs(acls observe.Fact[observe.ACLDifference], same bool, f *Findings
 func ReportQuotas(quotas observe.Fact[observe.QuotaDifference], f *Findings) {
 	if !quotas.Known() {
 		f.Add(Error, QuotaSubject, "they cannot be copied: %v; --skip-quotas leaves them out", quotas.Reason)
-	} else if n := len(quotas.Value.Extra); n > 0 {
+	} else if n := quotas.Value.Extra; n > 0 {
 		f.Add(Warning, QuotaSubject, "the target keeps %d that the source does not have", n)
+	}
+}
+
+// ReportUnreadable is ReportACLs and ReportQuotas for a run that reports its differences through [Reconcile].
+func ReportUnreadable(acls observe.Fact[observe.ACLDifference], quotas observe.Fact[observe.QuotaDifference], f *Findings) {
+	if !acls.Known() {
+		ReportACLs(acls, true, f)
+	}
+	if !quotas.Known() {
+		ReportQuotas(quotas, f)
 	}
 }
 

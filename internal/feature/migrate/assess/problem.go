@@ -37,6 +37,7 @@ var byPriority = []Kind{Diverged, Recreated, Blocked, Stopped, Stale, Unknown, R
 // The other kinds.
 const (
 	Vanished Kind = "vanished" // the source has deleted a topic, whose copy stays
+	Differs  Kind = "differs"  // an ACL, a quota, a user or a config differs
 	Skipped  Kind = "skipped"  // a group's commits are not copied
 	Held     Kind = "held"     // all commits wait for a topic
 	Lost     Kind = "lost"     // the target has lost what was copied
@@ -62,7 +63,7 @@ type Problem struct {
 
 // identity is the same for a problem whose message only changes in details.
 func (p Problem) identity() Problem {
-	if p.Kind != Notice {
+	if p.Kind != Notice && p.Kind != Differs {
 		p.Message = ""
 	}
 	return p

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -54,12 +55,41 @@ func (c *Cluster) AnyBroker() kmsg.Requestor {
 	b := c.brokers
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	silent := func(id int32) bool { return b.silent[id] != nil }
-	if others := slices.DeleteFunc(slices.Clone(b.known), silent); 0 < len(others) && len(others) < len(b.known) {
-		b.known = append(slices.Clone(b.known[1:]), b.known[0]) // the next request tries another
-		return c.broker(others[0])
+	others := slices.DeleteFunc(slices.Clone(b.known), func(id int32) bool { return b.silent[id] != nil })
+	if c.id == "" && (len(others) == 0 || len(others) == len(b.known)) {
+		return c.Client
 	}
-	return c.Client
+	chosen := c.broker(append(others, b.known...)[0])
+	b.known = append(slices.Clone(b.known[1:]), b.known[0]) // the next request tries another
+	if c.id != "" {
+		return identified{chosen}
+	}
+	return chosen
+}
+
+// Identified returns a view of c in which a response from AnyBroker counts only if that broker then
+// names a cluster ID. An address may have passed to another cluster. Metadata must have succeeded before.
+func (c *Cluster) Identified(id string) *Cluster {
+	view := *c
+	view.id = id
+	return &view
+}
+
+type identified struct{ broker }
+
+func (b identified) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	resp, err := b.broker.Request(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	m, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, b.broker)
+	if err != nil {
+		return nil, err
+	}
+	if m.ClusterID == nil || *m.ClusterID != b.cluster.id {
+		return nil, fmt.Errorf("broker %d is not in the cluster %s", b.id, b.cluster.id)
+	}
+	return resp, nil
 }
 
 // broker sends requests to one broker.

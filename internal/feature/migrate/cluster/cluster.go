@@ -90,6 +90,7 @@ type Cluster struct {
 	topics  map[string]Topic
 	brokers *brokers      // shared with the clones
 	limit   time.Duration // of Within; 0: none
+	id      string        // of Identified, or empty
 	// halvings is how often the size of fetches is halved, to fit a quota.
 	halvings int
 	// served is when a fetch of this Cluster or a clone last returned records, in Unix nanoseconds.

@@ -113,3 +113,13 @@ func (c *Cluster) DescribeTopic(ctx context.Context, name string) (d Description
 	})
 	return d, err
 }
+
+// AlterConfigs changes the configs of a group, or those of the cluster.
+func (c *Cluster) AlterConfigs(ctx context.Context, resource kmsg.IncrementalAlterConfigsRequestResource) error {
+	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil || len(resp.Resources) == 0 {
+		return err
+	}
+	return Refusal(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+}

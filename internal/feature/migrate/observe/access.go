@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -30,8 +31,17 @@ func (a ACL) String() string {
 	return fmt.Sprintf("%v %s from %s to %v %v %v %s", a.Permission, a.Principal, a.Host, a.Operation, a.Pattern, a.Resource, a.Name)
 }
 
+// Key implements Item.
+func (a ACL) Key() string {
+	return fmt.Sprintf("%s%d %d %q %q %q %d %d", ACLKeys, a.Resource, a.Pattern, a.Name, a.Principal, a.Host, a.Operation, a.Permission)
+}
+
+// Denies reports whether it is a DENY ACL.
+func (a ACL) Denies() bool { return a.Permission == kmsg.ACLPermissionTypeDeny }
+
 // ACLDifference is how the selected ACLs of the two sides differ.
 type ACLDifference struct {
+	Comparison[ACL]
 	// Missing are those that the target lacks. Extra are those that only the target has.
 	Missing, Extra []ACL
 	// Unenforced counts the source's if the target has no authorizer.
@@ -72,27 +82,27 @@ func (o *Observer) compareACLs(ctx context.Context, scope pair.Scope) (d ACLDiff
 		return a.Pattern == kmsg.ACLResourcePatternTypeLiteral && a.Name != "*" &&
 			(a.Resource == kmsg.ACLResourceTypeTopic && !scope.Names(a.Name) || a.Resource == kmsg.ACLResourceTypeGroup && !scope.Group(a.Name))
 	}
-	wanted, err := describeACLs(ctx, o.pair.Source)
-	if errors.Is(err, kerr.SecurityDisabled) {
+	wanted, err := describeACLs(ctx, o.proving(o.pair.Source))
+	listed := !errors.Is(err, kerr.SecurityDisabled)
+	if !listed && o.pair.Options.Replica == nil {
 		return d, nil
 	}
-	if wanted = slices.DeleteFunc(wanted, excluded); err != nil || len(wanted) == 0 && !o.pair.Same() {
+	if wanted = slices.DeleteFunc(wanted, excluded); listed && err != nil || len(wanted) == 0 && !o.pair.Same() {
 		return d, err
 	}
 	present, err := describeACLs(ctx, o.pair.Target)
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return ACLDifference{Unenforced: len(wanted)}, nil
 	}
-	present = slices.DeleteFunc(present, excluded)
-	return ACLDifference{Missing: without(wanted, present), Extra: without(present, wanted)}, err
-}
-
-func without(all, others []ACL) []ACL {
-	set := map[ACL]bool{}
-	for _, a := range others {
-		set[a] = true
+	d.Comparison = Compare(wanted, slices.DeleteFunc(present, excluded), listed, Identical)
+	for _, s := range d.Settings {
+		if s.Target == nil {
+			d.Missing = append(d.Missing, *s.Source)
+		} else if s.Source == nil && listed {
+			d.Extra = append(d.Extra, *s.Target)
+		}
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(a ACL) bool { return set[a] })
+	return d, err
 }
 
 func describeACLs(ctx context.Context, c *cluster.Cluster) (all []ACL, err error) {
@@ -117,10 +127,40 @@ func describeACLs(ctx context.Context, c *cluster.Cluster) (all []ACL, err error
 	return all, err
 }
 
-// QuotaDifference is how the quotas of the two sides differ. Each entry has one value, so that a refusal concerns one.
+// Quota is one value of a quota entity, whose parts are in order.
+type Quota struct {
+	Entity kadm.ClientQuotaEntity
+	Name   string
+	Value  float64
+}
+
+// Key implements Item.
+func (q Quota) Key() string {
+	key := QuotaKeys + q.Name
+	for _, part := range q.Entity {
+		if key += " " + part.Type; part.Name != nil {
+			key += "=" + strconv.Quote(*part.Name)
+		}
+	}
+	return key
+}
+
+func (q Quota) String() string {
+	return fmt.Sprintf("%s=%s of %v", q.Name, strconv.FormatFloat(q.Value, 'f', -1, 64), q.Entity)
+}
+
+// Change returns the change that sets or removes the quota.
+func (q Quota) Change(remove bool) kadm.AlterClientQuotaEntry {
+	return kadm.AlterClientQuotaEntry{Entity: q.Entity, Ops: []kadm.AlterClientQuotaOp{{Key: q.Name, Value: q.Value, Remove: remove}}}
+}
+
+// QuotaDifference is how the quotas of the two sides differ.
 type QuotaDifference struct {
-	// Missing sets those that the target lacks, or has with another value. Extra removes those that only the target has.
-	Missing, Extra []kadm.AlterClientQuotaEntry
+	Comparison[Quota]
+	// Missing sets those that the target lacks, or has with another value. Each entry has one value, so that a refusal concerns one.
+	Missing []kadm.AlterClientQuotaEntry
+	// Extra counts those that only the target has.
+	Extra int
 }
 
 // Quotas compares the quotas, unless the options leave them out.
@@ -133,51 +173,44 @@ func (o *Observer) Quotas(ctx context.Context) (Fact[QuotaDifference], error) {
 }
 
 func (o *Observer) compareQuotas(ctx context.Context) (d QuotaDifference, _ error) {
-	wanted, err := DescribeQuotas(ctx, o.pair.Source)
-	if cluster.Unsupported(err) {
-		return d, nil
-	}
-	if err != nil {
+	wanted, err := DescribeQuotas(ctx, o.proving(o.pair.Source))
+	listed := !cluster.Unsupported(err)
+	if listed && err != nil {
 		return d, err
 	}
 	present, err := DescribeQuotas(ctx, o.pair.Target)
 	if err != nil && (len(wanted) > 0 || cluster.Fatal(ctx, err)) {
 		return d, err
 	}
-	type key struct{ entity, name string }
-	only := map[key]float64{} // on the target
-	for _, q := range present {
-		for _, v := range q.Values {
-			only[key{q.Entity.String(), v.Key}] = v.Value
-		}
-	}
-	for _, q := range wanted {
-		for _, v := range q.Values {
-			k := key{q.Entity.String(), v.Key}
-			if value, exists := only[k]; !exists || value != v.Value {
-				d.Missing = append(d.Missing, kadm.AlterClientQuotaEntry{Entity: q.Entity, Ops: []kadm.AlterClientQuotaOp{{Key: v.Key, Value: v.Value}}})
-			}
-			delete(only, k)
-		}
-	}
-	for _, q := range present {
-		for _, v := range q.Values {
-			if _, extra := only[key{q.Entity.String(), v.Key}]; extra {
-				d.Extra = append(d.Extra, kadm.AlterClientQuotaEntry{Entity: q.Entity, Ops: []kadm.AlterClientQuotaOp{{Key: v.Key, Remove: true}}})
-			}
+	d.Comparison = Compare(wanted, present, listed && err == nil, func(a, b Quota) bool { return a.Value == b.Value })
+	for _, s := range d.Settings {
+		if s.Source != nil && !s.Equal {
+			d.Missing = append(d.Missing, s.Source.Change(false))
+		} else if s.Source == nil && listed {
+			d.Extra++
 		}
 	}
 	return d, nil
 }
 
-// DescribeQuotas returns all quotas of a cluster, with the parts of each entity in order. It retries.
-func DescribeQuotas(ctx context.Context, c *cluster.Cluster) (all kadm.DescribedClientQuotas, err error) {
-	err = c.Retry(ctx, func() (err error) {
-		all, err = c.Admin.DescribeClientQuotas(ctx, false, nil)
-		return err
+// DescribeQuotas returns all quotas of a cluster. It retries.
+func DescribeQuotas(ctx context.Context, c *cluster.Cluster) (all []Quota, err error) {
+	err = c.Retry(ctx, func() error {
+		resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, c.AnyBroker())
+		if err != nil {
+			return err
+		}
+		for _, e := range resp.Entries {
+			var entity kadm.ClientQuotaEntity
+			for _, part := range e.Entity {
+				entity = append(entity, kadm.ClientQuotaEntityComponent{Type: part.Type, Name: part.Name})
+			}
+			slices.SortFunc(entity, func(a, b kadm.ClientQuotaEntityComponent) int { return strings.Compare(a.Type, b.Type) })
+			for _, v := range e.Values {
+				all = append(all, Quota{entity, v.Key, v.Value})
+			}
+		}
+		return cluster.Refusal(resp.ErrorCode, resp.ErrorMessage)
 	})
-	for _, q := range all {
-		slices.SortFunc(q.Entity, func(a, b kadm.ClientQuotaEntityComponent) int { return strings.Compare(a.Type, b.Type) })
-	}
 	return all, err
 }

@@ -267,7 +267,10 @@ func (r *groupReader) shareGroup(ctx context.Context, name string) (*ShareGroup,
 	}
 	wanted, err := overrides(r.source)
 	g := &ShareGroup{Missing: wanted, FromEarliest: wanted["share.auto.offset.reset"] == "earliest"}
-	if len(wanted) == 0 {
+	if r.pair.Options.Replica != nil { // it copies the configs of all groups, and must know that it has
+		g.Missing = nil
+	}
+	if len(g.Missing) == 0 {
 		return g, err
 	}
 	present, err := overrides(r.target)

@@ -20,9 +20,8 @@ import (
 // AddACLs gives the target the ACLs that it lacks, and counts them.
 func (t Target) AddACLs(ctx context.Context, missing []observe.ACL, f *assess.Findings) (added int, _ error) {
 	// Denials first, so that neither an interruption nor a refusal leaves more allowed than on the source.
-	denies := func(a observe.ACL) bool { return a.Permission == kmsg.ACLPermissionTypeDeny }
-	denials := slices.DeleteFunc(slices.Clone(missing), func(a observe.ACL) bool { return !denies(a) })
-	for _, acls := range [][]observe.ACL{denials, slices.DeleteFunc(missing, denies)} {
+	denials := slices.DeleteFunc(slices.Clone(missing), func(a observe.ACL) bool { return !a.Denies() })
+	for _, acls := range [][]observe.ACL{denials, slices.DeleteFunc(missing, observe.ACL.Denies)} {
 		for chunk := range slices.Chunk(acls, aclsPerRequest) {
 			created, err := t.createACLs(ctx, chunk, f)
 			if added += created; cluster.Fatal(ctx, err) {
@@ -71,27 +70,19 @@ func (t Target) createACLs(ctx context.Context, acls []observe.ACL, f *assess.Fi
 	return created, err
 }
 
-// LimitsCopy reports whether an entity's quotas may apply to the migration on the target.
+// LimitsCopy reports whether an entity's quotas may apply to the migration on the target. None applies inside it.
 func (t Target) LimitsCopy(entity kadm.ClientQuotaEntity) bool {
 	clientID, _ := t.Pair.Target.Client.OptValue(kgo.ClientID).(string)
 	own := map[string]string{"user": cmp.Or(t.Pair.Options.TargetUser, "ANONYMOUS"), "client-id": clientID, "ip": "*"}
-	return !slices.ContainsFunc(entity, func(c kadm.ClientQuotaEntityComponent) bool {
+	return t.Pair.Options.Replica == nil && !slices.ContainsFunc(entity, func(c kadm.ClientQuotaEntityComponent) bool {
 		return c.Name != nil && !pair.Match(own[c.Type], *c.Name)
 	})
 }
 
 // AlterQuotas sets or validates quotas, and counts those that the target accepts.
-func (t Target) AlterQuotas(ctx context.Context,
-	alter func(context.Context, []kadm.AlterClientQuotaEntry) (kadm.AlteredClientQuotas, error), quotas []kadm.AlterClientQuotaEntry, f *assess.Findings,
-) (accepted int, err error) {
+func (t Target) AlterQuotas(ctx context.Context, alter quotaAlterer, quotas []kadm.AlterClientQuotaEntry, f *assess.Findings) (accepted int, err error) {
 	for _, q := range quotas {
-		switch err := t.Pair.Target.Retry(ctx, func() error {
-			altered, err := alter(ctx, []kadm.AlterClientQuotaEntry{q})
-			if err != nil || len(altered) == 0 {
-				return err
-			}
-			return cluster.Explained(altered[0].Err, altered[0].ErrMessage)
-		}); {
+		switch err := t.alterQuota(ctx, alter, q); {
 		case cluster.Fatal(ctx, err):
 			return accepted, err
 		case err != nil:
@@ -114,13 +105,11 @@ func (t Target) BatchLimit(ctx context.Context, largest int, f *assess.Findings)
 			return 0, err
 		}
 		for _, q := range quotas {
-			for _, v := range q.Values {
-				if v.Key == "consumer_byte_rate" {
-					limit = min(limit, seconds*v.Value)
-				}
-				if v.Key == "producer_byte_rate" && c == t.Pair.Target && t.LimitsCopy(q.Entity) {
-					f.Add(assess.Warning, assess.QuotaSubject, "the target's %s of %v may throttle the copy", v.Key, q.Entity)
-				}
+			if q.Name == "consumer_byte_rate" {
+				limit = min(limit, seconds*q.Value)
+			}
+			if q.Name == "producer_byte_rate" && c == t.Pair.Target && t.LimitsCopy(q.Entity) {
+				f.Add(assess.Warning, assess.QuotaSubject, "the target's %s of %v may throttle the copy", q.Name, q.Entity)
 			}
 		}
 	}

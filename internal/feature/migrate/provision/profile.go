@@ -83,6 +83,14 @@ func (p *Profile) readStorage(ctx context.Context, broker int32) error {
 	return err
 }
 
+// ReadDefaults reads the Defaults again. Its error is fatal.
+func (p *Profile) ReadDefaults(ctx context.Context) error {
+	if err := p.target.Retry(ctx, func() error { return p.readDefaults(ctx, 0) }); cluster.Fatal(ctx, err) {
+		return err
+	}
+	return nil
+}
+
 func (p *Profile) readDefaults(ctx context.Context, _ int32) error {
 	created, err := p.Validate(ctx, p.probe, 1, nil)
 	for name, c := range created.Configs {

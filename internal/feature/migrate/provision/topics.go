@@ -1,4 +1,4 @@
-// Package provision gives the target topics, configs, ACLs and quotas like the source's.
+// Package provision gives the target topics, configs, ACLs, quotas and users like the source's.
 //
 // These invariants hold:
 //
@@ -6,7 +6,7 @@
 //  2. A change of a mirror names its source, so that the target refuses it after a promotion.
 //  3. A topic accepts what its source accepts. It gets the source's overrides, and the source's
 //     defaults where the target's differ, even those that the source has no config for.
-//  4. ACLs and quotas are only added, and the target never allows what both it and the source denied.
+//  4. Only [Target.Apply] removes anything, and the target never allows what both it and the source denied.
 package provision
 
 import (

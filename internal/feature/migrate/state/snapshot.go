@@ -3,7 +3,9 @@ package state
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -46,7 +48,7 @@ func (s *State) entries() []Entry {
 	for _, p := range s.Problems {
 		all = append(all, &p)
 	}
-	return all
+	return append(all, Own(slices.Collect(maps.Keys(s.Owned)), true)...)
 }
 
 func (p *Partition) entries(name cluster.Partition) []Entry {

@@ -37,6 +37,8 @@ type State struct {
 	Problems map[string]Problem
 	// Source is the last such entry.
 	Source Source
+	// Owned has the keys of the ACLs, quotas, users and configs that a replica may change and remove.
+	Owned map[string]bool
 
 	claimed      position // where Claim is; generation 0 before the first run
 	lastSnapshot struct{ offset, size int64 }
@@ -276,6 +278,9 @@ func (e *Stale) apply(s *State, _ position) error {
 }
 
 func (e *Problem) apply(s *State, _ position) error {
+	if s.own(e) {
+		return nil
+	}
 	if s.Problems == nil {
 		s.Problems = map[string]Problem{}
 	}

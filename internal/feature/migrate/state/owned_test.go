@@ -1,0 +1,30 @@
+package state
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestOwnershipNeedsNoNewVersion(t *testing.T) {
+	var whole, restored State
+	for i, value := range fixture(t, "v3") {
+		require.NoError(t, whole.fold(int64(i), value, false))
+	}
+	problems := len(whole.Problems)
+	value, _ := encode(1, append(Own([]string{"user alice", "user bob"}, true), Own([]string{"user bob"}, false)...), maxRecord)
+	require.EqualValues(t, 2, value[0])
+	_, entries, err := decode(value)
+	require.NoError(t, err)
+	for _, e := range entries {
+		require.Empty(t, e.(*Problem).Message, "release 0.5.0 would report it")
+	}
+	require.NoError(t, whole.fold(8, value, false))
+	require.Equal(t, map[string]bool{"user alice": true}, whole.Owned)
+	require.Len(t, whole.Problems, problems)
+
+	value, _ = encode(1, whole.entries(), math.MaxInt)
+	require.NoError(t, restored.fold(9, value, true))
+	require.Equal(t, whole.Owned, restored.Owned)
+}
