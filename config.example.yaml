@@ -809,6 +809,11 @@ authorization:
   # is User:ANONYMOUS.
   super_users: []
 
+  # Lists the principals that may read the SCRAM credentials of all users, over
+  # TLS or the loopback interface (default "": none). Name a replica's
+  # principal, such as User:replicator, so that the replica copies the users.
+  credential_readers: []
+
   # Allows every operation on resources that have no ACLs, like Kafka's
   # allow.everyone.if.no.acl.found (default false).
   allow_if_no_acl: false
