@@ -897,6 +897,65 @@ mirror:
   # for the topics that any other such plugin covers.
   exempt_plugins: []
 
+replica:
+  # Lists the brokers of the Kafka cluster or gateway that this gateway copies,
+  # until "migrate promote" (default "": it is no replica, and the other replica
+  # keys have no effect).
+  source: []
+
+  # Encrypts the connections to the source (default false). replica.ca and
+  # replica.certificate imply it.
+  tls: false
+
+  # The PEM file with the CA certificates to trust for the source (default "":
+  # the system's).
+  ca: ""
+
+  # The PEM file with a client certificate for the source (default "": none).
+  certificate: ""
+
+  # The PEM file with that certificate's private key (default "": it is in
+  # replica.certificate).
+  key: ""
+
+  # The SASL user on the source (default "": none).
+  user: ""
+
+  # The file with that user's password (default "": none).
+  password_file: ""
+
+  # PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512 (default "": the last).
+  mechanism: ""
+
+  # The file with an OAUTHBEARER token for the source (default "": none).
+  token_file: ""
+
+  # Lists the topics to copy, as patterns in which * stands for any characters
+  # (default "": all).
+  topics: []
+
+  # Lists patterns of topics to leave out (default "": none).
+  exclude_topics: []
+
+  # Lists patterns of the groups whose commits are copied (default "": all).
+  groups: []
+
+  # Lists patterns of groups to leave out (default "": none).
+  exclude_groups: []
+
+  # Leaves the source's ACLs out (default false).
+  skip_acls: false
+
+  # Leaves the source's quotas out (default false).
+  skip_quotas: false
+
+  # The maximum number of bytes copied per second (default 0: unlimited).
+  rate_bytes: 0
+
+  # The topic that holds the progress (default __kafka_gateway_migration). The
+  # migrate commands need another name as --state-topic.
+  state_topic: __kafka_gateway_migration
+
 plugins:
   jsonschema:
     rules:

@@ -76,6 +76,7 @@ func (l loaded) checkEncryption(s doctor.Setup) (i checklistItem) {
 		i.require(listener.Encrypted(), fmt.Sprintf("%s (%s) does not use TLS", listener.Listen, listener.Key), "set its protocol to SASL_SSL")
 	}
 	i.require(s.Storage != string(chosen.Iggy) || l.Iggy.TLS.Enabled, "the connection to Iggy does not use TLS", "set iggy.tls.enabled")
+	i.require(!l.Replica.enabled() || l.Replica.encrypted(), "the connection to replica.source does not use TLS", "set replica.ca or replica.tls")
 	return i
 }
 
@@ -163,6 +164,9 @@ func (l loaded) checkDurability() (i checklistItem) {
 }
 
 func (l loaded) checkRedundancy() (i checklistItem) {
+	if l.Replica.enabled() {
+		return checklistItem{unchecked: "whether the source runs on another machine"}
+	}
 	if l.Storage.Backend != string(chosen.Iggy) {
 		return checklistItem{unchecked: "whether a replica follows this gateway"}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/telemetry"
 	"github.com/iggykafka/gateway/core/tracing"
 	"github.com/iggykafka/gateway/internal/feature/importguard"
+	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/security/audit"
 	"github.com/iggykafka/gateway/security/authorizer"
@@ -71,6 +72,8 @@ type Config struct {
 	Audit audit.Config `koanf:"audit"`
 	// Mirror configures imports into mirror topics.
 	Mirror importguard.Config `koanf:"mirror"`
+	// Replica makes the gateway a replica of another cluster.
+	Replica Replica `koanf:"replica"`
 }
 
 // Storage is the section "storage".
@@ -153,5 +156,6 @@ func DefaultConfig() Config {
 		Quotas:        quotas.DefaultConfig(),
 		TLS:           ssl.DefaultConfig(),
 		Audit:         audit.DefaultConfig(),
+		Replica:       Replica{StateTopic: pair.DefaultStateTopic},
 	}
 }

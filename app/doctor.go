@@ -186,6 +186,7 @@ func (l loaded) setup(bootstrap []string) doctor.Setup {
 		OtherFiles:     files.segments + files.reserved,
 		Memory:         l.Server.MemoryBudget + l.Groups.MemoryBudget,
 		Forgets:        l.Groups.Coordinator == "memory",
+		Replica:        l.Replica.enabled(),
 		Admin:          l.Admin.Listen,
 		AdminTLS:       l.Admin.Certificate != "",
 		BasicAuth:      l.Admin.BasicAuth,
@@ -248,6 +249,13 @@ func (l loaded) files() (all []doctor.File) {
 	add("admin.schema_registry.token_file", registry.TokenFile, true)
 	add("admin.schema_registry.certificate", registry.Certificate, registry.Key == "")
 	add("admin.schema_registry.key", registry.Key, true)
+	if r := l.Replica; r.enabled() {
+		add("replica.ca", r.CA, false)
+		add("replica.certificate", r.Certificate, r.Key == "")
+		add("replica.key", r.Key, true)
+		add("replica.password_file", r.PasswordFile, true)
+		add("replica.token_file", r.TokenFile, true)
+	}
 	add("scale_out.secret_file", l.ScaleOut.SecretFile, true)
 	add("scale_out.second_secret_file", l.ScaleOut.SecondSecretFile, true)
 	add("sasl.users_file", l.SASL.Users.UsersFile, true)

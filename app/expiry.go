@@ -46,6 +46,9 @@ func (l loaded) expiryChecks() (checks []expiry.Check) {
 			checks = append(checks, s.Check())
 		}
 	}
+	if l.Replica.enabled() {
+		checks = append(checks, l.Replica.expiryCheck())
+	}
 	return checks
 }
 

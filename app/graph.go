@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/feature/replica"
 	"github.com/iggykafka/gateway/internal/feature/scaleout"
 	"github.com/iggykafka/gateway/internal/util/wiring"
 )
@@ -70,6 +71,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			l.iggyOptions,
 		),
 		l.watchExpiries(),
+		replica.Options(c.Replica.settings(), c.ScaleOut.Enabled),
 		// l.secrets is set if the secrets shared between gateways must outlive this fx application.
 		scaleout.Options(c.ScaleOut, cmp.Or(l.secrets, new(scaleout.Secrets))),
 	)

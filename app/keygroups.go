@@ -28,6 +28,7 @@ var advancedKeys = []string{
 	"sasl.max_token_size", "sasl.max_logins*", "sasl.*failure_delay", "sasl.max_credentials", "sasl.iggy.*",
 	"sasl.oauthbearer.allow_*", "sasl.oauthbearer.jwks_refresh", "sasl.oauthbearer.clock_skew", "sasl.oauthbearer.scope_claim",
 	"authorization.max_acls", "authorization.*_time", "quotas.window*", "quotas.max_*", "audit.rate*",
+	"replica.*groups", "replica.skip_*", "replica.state_topic",
 }
 
 // keyGroups divides the configuration keys into the three sections of "help keys".

@@ -34,6 +34,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/common/topology"
 	"github.com/iggykafka/gateway/internal/feature/schemas"
@@ -103,7 +104,8 @@ type Console struct {
 	Sources
 	views    *views
 	mux      *http.ServeMux
-	registry *schemas.Registry // nil: records are not decoded
+	registry *schemas.Registry      // nil: records are not decoded
+	replicas replicastatus.Reporter // may be nil
 	// These are nil if this gateway is the only active one.
 	gateways backend.Gateways
 	leaders  *browse.Leaders
@@ -139,6 +141,7 @@ func New(s Sources) (*Console, error) {
 	handle("acls", "acls", slots, c.sensitive("ACLs", requires(kmsg.DescribeACLs, describe, cluster, c.acls)))
 	handle("users", "users", slots, c.sensitive("Users", requires(kmsg.DescribeUserSCRAMCredentials, describe, cluster, c.users)))
 	handle("quotas", "quotas", slots, c.sensitive("Quotas", requires(kmsg.DescribeClientQuotas, describeConfigs, cluster, c.quotas)))
+	handle("replica", "replica", slots, ofGateway(c.replica))
 	handle("apis", "apis", nil, ofGateway(c.apis))
 	c.mux.Handle("GET "+Root+"assets/{name}", http.HandlerFunc(asset))
 	c.mux.Handle("GET "+Root, c.page("", nil, func(context.Context, *http.Request) (any, error) {

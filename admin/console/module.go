@@ -25,6 +25,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/common/peer"
 	"github.com/iggykafka/gateway/internal/common/release"
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/common/roles"
 	"github.com/iggykafka/gateway/internal/common/router"
 	"github.com/iggykafka/gateway/internal/feature/offsetsview"
@@ -60,7 +61,7 @@ var Module = fx.Module("console", fx.Provide(
 		if err != nil {
 			return admin.Out{}, err
 		}
-		pages.registry = registry
+		pages.registry, pages.replicas = registry, opt.Replica
 		if r, fetch := roles.Of(b), pages.Sensitive.Fetch; r != nil && opt.Peers != nil && fetch != nil {
 			pages.leaders = browse.NewLeaders(r, opt.Peers, fetch, viewer.Policy{Authorizer: s.Authorizer, Audit: s.Audit})
 		}
@@ -77,6 +78,7 @@ type optional struct {
 	Transactions transaction.Coordinator     `optional:"true"`
 	Shares       coordinator.SharePartitions `optional:"true"`
 	Peers        *peer.Node                  `optional:"true"`
+	Replica      replicastatus.Reporter      `optional:"true"`
 	Log          *zap.Logger                 `optional:"true"`
 }
 

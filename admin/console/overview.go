@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/livegroups"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
 )
 
 const (
@@ -34,9 +35,10 @@ type overviewPage struct {
 	Version    string
 	Go         string
 	Dir        backend.LogDir
-	Nodes      backend.StorageNodes // of a storage cluster
-	Gateways   *gatewayTable        // nil if this is the only active one
-	Elsewhere  *onController        // nil if the groups are here
+	Nodes      backend.StorageNodes  // of a storage cluster
+	Gateways   *gatewayTable         // nil if this is the only active one
+	Elsewhere  *onController         // nil if the groups are here
+	Replica    *replicastatus.Status // nil unless the gateway is one
 	led        map[int32]int
 	Topics     int
 	Partitions int64
@@ -119,6 +121,7 @@ func (c *Console) overview(ctx context.Context, r *http.Request) (any, error) {
 			p.Away = f.Title + ": " + err.Error()
 		}
 	}
+	p.Replica = c.replicaStatus(ctx)
 	if c.gateways != nil && p.Cluster {
 		p.Gateways = newGatewayTable(r, c.gateways.Membership(), p.led)
 	}

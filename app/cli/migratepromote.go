@@ -21,7 +21,8 @@ func migratePromote(o *migrateOptions) *cobra.Command {
 		Use: "promote", Short: "Open the mirrors to producers when the source is lost", Args: none,
 		Long: "Make the mirrors ordinary topics, whatever they still lack, and stop any run. This needs\n" +
 			"only --to, and can be repeated but not undone. While the source works, use\n" +
-			"\"migrate finish\".",
+			"\"migrate finish\". A gateway with replica.source follows nothing afterwards, even after\n" +
+			"a restart, unless --topics or --exclude-topics leaves some mirrors.",
 		Example: "  kafka-gateway migrate promote --to replica:9092",
 		RunE: func(c *cobra.Command, _ []string) error {
 			// o.do connects, shows the given text as the activity, runs the function and prints its result.

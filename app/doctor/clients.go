@@ -53,7 +53,7 @@ func (s Setup) clients(ctx context.Context) []Finding {
 		checks.Go(func() { advertised[i] = s.advertised(ctx, *meta.ClusterID, broker) })
 	}
 	checks.Wait()
-	findings = slices.Concat(findings, advertised, sharedAddresses(meta.Brokers), leaders(meta))
+	findings = slices.Concat(findings, advertised, sharedAddresses(meta.Brokers), leaders(meta), s.replica(ctx, client))
 	admin := kadm.NewClient(client)
 	usesIggy := s.Local && s.Storage == "iggy"
 	if s.wouldBeDenied() {

@@ -47,6 +47,8 @@ type Setup struct {
 	// Standby is set if another gateway can take over from this one (iggy.standby or
 	// scale_out.enabled).
 	Standby bool
+	// Replica is set if the gateway has a replica.source.
+	Replica bool
 	// MaxConnections is the configured connection limit. Memory is the sum of all memory budgets, in
 	// bytes.
 	MaxConnections int
@@ -127,7 +129,7 @@ func Examine(ctx context.Context, s Setup) Report {
 		r = append(r, closed)
 	case len(s.Listeners) > 0 && !s.Connection.Given() && !checked.fits(s.Connection):
 		// The listener requires TLS or SASL, but the user has given no connection flags.
-		r = append(r, s.checkPortOnly(ctx, checked))
+		r = append(append(r, s.checkPortOnly(ctx, checked)), s.localReplica(ctx)...)
 	default:
 		s.Bootstrap = []string{checked.dialAddress()}
 		r = append(append(r, s.clients(ctx)...), s.uncheckedListeners(checked)...)

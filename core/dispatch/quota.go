@@ -42,7 +42,7 @@ func (d *Dispatcher) openAccount(from *Caller, r *route) {
 		return
 	}
 	from.account = account{}
-	if r.spec.Unmetered || from.Session != nil && !from.Session.LoggedIn() { // Unmetered: the API is exempt from quotas
+	if r.spec.Unmetered || from.Listener.Internal || from.Session != nil && !from.Session.LoggedIn() { // Unmetered: the API is exempt from quotas
 		return
 	}
 	from.account.quotas, from.account.who = d.quotas, from.requester()

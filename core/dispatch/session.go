@@ -155,9 +155,9 @@ func (a *access) AuthorizeAny(ctx context.Context, op kmsg.ACLOperation, on kmsg
 }
 
 // accessOf returns the handler.Access for the caller's current request, or nil if there is no
-// authorizer.
+// authorizer or the gateway itself is the caller.
 func (d *Dispatcher) accessOf(from *Caller, key int16) handler.Access {
-	if d.authorizer == nil {
+	if d.authorizer == nil || from.Listener.Internal {
 		return nil
 	}
 	from.access = access{authorizer: d.authorizer, audit: d.audit, who: from.requester(), key: kmsg.Key(key)}

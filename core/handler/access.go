@@ -17,6 +17,9 @@ type Listener struct {
 	// Host and Port are the address that is advertised to the listener's clients.
 	Host string
 	Port int32
+	// Internal marks a request that the gateway makes itself, as a replica. Neither the authorizer
+	// nor quotas apply to it. No client can reach such a listener.
+	Internal bool
 }
 
 // Access authorizes the operations of one caller.

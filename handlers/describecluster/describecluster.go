@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/common/topology"
 )
 
@@ -28,8 +29,10 @@ const (
 )
 
 // New returns the handler for a cluster.
-func New(c *cluster.Cluster) handler.Handler {
-	return handler.New(0, 2, guard.SchemaOf(new(kmsg.DescribeClusterRequest)), handler.InvalidRequest(refuse), describer{c}.describe,
+func New(c *cluster.Cluster) handler.Handler { return describer{cluster: c}.handler() }
+
+func (d describer) handler() handler.Handler {
+	return handler.New(0, 2, guard.SchemaOf(new(kmsg.DescribeClusterRequest)), handler.InvalidRequest(refuse), d.describe,
 		handler.Authorizes(checks...))
 }
 
@@ -42,13 +45,16 @@ func refuse(resp *kmsg.DescribeClusterResponse, code int16) {
 }
 
 // checks lists the authorization checks. A client needs DESCRIBE on the cluster only to get the
-// response's list of authorized operations. Any client may read the rest of the response.
+// response's list of authorized operations, or a replica's status. Any client may read the rest.
 var checks = []handler.Check{
 	{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster, When: "authorized operations are asked for"},
 	handler.AsksOperations(kmsg.ACLResourceTypeCluster, ""),
 }
 
-type describer struct{ cluster *cluster.Cluster }
+type describer struct {
+	cluster *cluster.Cluster
+	replica replicastatus.Reporter // may be nil
+}
 
 func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
 	resp := kmsg.NewPtrDescribeClusterResponse()
@@ -79,7 +85,23 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = operations(ctx, call)
 	}
+	if d.replica != nil && replicastatus.Asked(req) {
+		return resp, d.addReplica(ctx, call, resp)
+	}
 	return resp, nil
+}
+
+// addReplica adds the status of the gateway's replica, if it is one.
+func (d describer) addReplica(ctx context.Context, call handler.Call, resp *kmsg.DescribeClusterResponse) error {
+	status := d.replica.Status(ctx)
+	switch {
+	case status == nil:
+		return nil
+	case !call.AllowedCluster(ctx, kmsg.ACLOperationDescribe):
+		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+		return nil
+	}
+	return status.AddTo(resp)
 }
 
 // operations returns the caller's authorized operations on the cluster. It returns none if the

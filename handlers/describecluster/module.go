@@ -7,9 +7,17 @@ import (
 	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
 )
 
 // Module serves DescribeCluster.
-var Module = fx.Module("describecluster", fx.Provide(func(b backend.Backend, node *settings.Node) handler.Out {
-	return handler.Out{Handler: New(cluster.New(b, node))}
+var Module = fx.Module("describecluster", fx.Provide(func(p params) handler.Out {
+	return handler.Out{Handler: describer{cluster.New(p.Backend, p.Node), p.Replica}.handler()}
 }))
+
+type params struct {
+	fx.In
+	Backend backend.Backend
+	Node    *settings.Node
+	Replica replicastatus.Reporter `optional:"true"`
+}

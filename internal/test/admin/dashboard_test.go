@@ -50,7 +50,7 @@ var (
 
 // Every metric and every label that the dashboard asks for is one that a gateway
 // shows: one with the embedded store, one that has rejected clients, one with
-// standbys, an Iggy cluster and an open transaction, or a controller.
+// standbys, an Iggy cluster and an open transaction, a controller, or a replica.
 func TestDashboard(t *testing.T) {
 	t.Parallel()
 	raw, err := os.ReadFile("../../../docs/grafana/kafka-gateway.json")
@@ -117,7 +117,7 @@ func checkExpr(t *testing.T, panel, expr, text string, shown map[string]map[stri
 // known returns the names that gateways show, with the labels of each.
 func known(t *testing.T) map[string]map[string]bool {
 	out := map[string]map[string]bool{}
-	var url, controller string
+	var url, controller, replica string
 	gatewaytest.Start(t, gatewaytest.Admin(&controller), gatewaytest.Iggy(iggytest.StandIn(t).Address(), "orders"), scaleOut(t))
 	addr := gatewaytest.Start(t, gatewaytest.Admin(&url), gatewaytest.Iggy(iggytest.FakeCluster(t).Address(), "orders"),
 		gatewaytest.Config(func(c *app.Config) { c.Iggy.Standby, c.Iggy.LeaseTime = true, time.Hour }))
@@ -126,7 +126,9 @@ func known(t *testing.T) map[string]map[string]bool {
 	defer client.Close()
 	require.NoError(t, client.BeginTransaction())
 	require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("one")}).FirstErr())
-	for _, url := range []string{busy(t), guarded(t), url, controller} {
+	gatewaytest.Start(t, gatewaytest.Admin(&replica), replicaOf(addr))
+	require.Eventually(t, func() bool { return scrape(t, replica)["kafka_gateway_migrate_lag_seconds"] != nil }, time.Minute, 50*time.Millisecond)
+	for _, url := range []string{busy(t), guarded(t), url, controller, replica} {
 		for name, f := range scrape(t, url) {
 			for _, sample := range samplesOf(name, f) {
 				if out[sample] == nil {
@@ -152,6 +154,10 @@ func samplesOf(name string, f *dto.MetricFamily) []string {
 		return []string{name + "_bucket", name + "_sum", name + "_count"}
 	}
 	return []string{name}
+}
+
+func replicaOf(source string) fx.Option {
+	return gatewaytest.Config(func(c *app.Config) { c.Replica.Source = []string{source} })
 }
 
 func scaleOut(t *testing.T) fx.Option {

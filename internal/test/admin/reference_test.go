@@ -71,7 +71,7 @@ type metric struct {
 // registries starts gateways that together have every collector. A feature that registers
 // metrics only when it is enabled must be enabled in one of them.
 func registries(t *testing.T) []*prometheus.Registry {
-	var secured, onIggy, scaledOut *prometheus.Registry
+	var secured, onIggy, scaledOut, replica *prometheus.Registry
 	pass := func(context.Context, handler.Call, *plugin.Record) error { return nil }
 	own := ssltest.NewAuthority(t).Issue(t, ssltest.Server()).Write(t, t.TempDir())
 	gatewaytest.Start(t, fx.Populate(&secured), gatewaytest.Admin(new(string)), gatewaytest.ACLs(),
@@ -86,7 +86,8 @@ func registries(t *testing.T) []*prometheus.Registry {
 	defer client.Close()
 	require.NoError(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(), "the store is open")
 	gatewaytest.Start(t, fx.Populate(&scaledOut), gatewaytest.Iggy(iggytest.StandIn(t).Address(), "orders"), scaleOut(t))
-	return []*prometheus.Registry{secured, onIggy, scaledOut}
+	gatewaytest.Start(t, fx.Populate(&replica), replicaOf(addr))
+	return []*prometheus.Registry{secured, onIggy, scaledOut, replica}
 }
 
 func descriptions(registry *prometheus.Registry) (all []*prometheus.Desc) {

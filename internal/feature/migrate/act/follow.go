@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
 	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
@@ -75,29 +76,20 @@ func (r *Run) untilSuperseded(ctx context.Context, work func(context.Context) er
 	return r.pair.Log.Refresh(ctx)
 }
 
-// allPromoted reports whether finish or promote came last, and has left no mirror.
-func (r *Run) allPromoted(ctx context.Context) (bool, error) {
-	target, err := r.pair.Target.Metadata(ctx)
-	if err == nil {
-		err = r.pair.ReadState(ctx, target)
-	}
-	claim := r.pair.State().Claim
-	return err == nil && claim.Same && claim.Finishing && !r.pair.Unfinished(target), err
-}
-
 // awaitSource returns once the source responds, or the run has ended: because finish or promote was
 // started meanwhile, or because the source is unreachable and no mirror is left.
 func (r *Run) awaitSource(ctx context.Context) (ended bool, err error) {
-	if _, err := r.allPromoted(ctx); err != nil {
+	if _, err := r.pair.ReadTarget(ctx); err != nil {
 		return false, err
 	}
 	began := r.pair.State().Generation()
 	var failed error // of the target
 	err = r.pair.Source.Retry(ctx, func() error {
 		unreachable := r.pair.Source.Client.Ping(ctx)
-		ended, failed = r.allPromoted(ctx)
+		var target cluster.Metadata
+		target, failed = r.pair.ReadTarget(ctx)
 		s := r.pair.State()
-		ended = ended && unreachable != nil || s.Generation() > began && s.Claim.Same && s.Claim.Finishing
+		ended = failed == nil && r.pair.AllPromoted(target) && unreachable != nil || s.Generation() > began && s.Claim.Same && s.Claim.Finishing
 		if ended || failed != nil {
 			return nil
 		}

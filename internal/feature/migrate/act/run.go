@@ -90,6 +90,8 @@ type Run struct {
 	settings settingsSync
 	keys     keyComparer
 	workers  []*worker
+	// generation is the one that the caller of New had read.
+	generation int64
 
 	jobs    []*job         // of the last review
 	missing cluster.Outage // of topics that the target does not show yet
@@ -108,7 +110,7 @@ func New(p *pair.Pair, o Options) *Run {
 	if o.Interval <= 0 {
 		o.Interval = 2 * time.Second
 	}
-	r := &Run{Options: o, Observer: observe.New(p, objectRetries), Target: provision.Target{Pair: p}, pair: p, began: time.Now()}
+	r := &Run{Options: o, Observer: observe.New(p, objectRetries), Target: provision.Target{Pair: p}, pair: p, began: time.Now(), generation: p.State().Generation()}
 	if r.Findings.Added = o.Found; !o.Finishing {
 		r.Observer.ConfigsEvery = settingsEvery * o.Interval
 	}
@@ -144,7 +146,9 @@ func (r *Run) Start(ctx context.Context, scope pair.Scope, selection pair.Select
 		w.log = r.pair.Log
 	}
 	claim := state.Claim{Source: source.ID, Selection: selection, Finishing: r.Finishing, Same: r.workers[0].same}
-	claim.Host, _ = os.Hostname()
+	if claim.Host, _ = os.Hostname(); r.pair.Options.Replica != nil {
+		return r.pair.Log.ClaimForGateway(ctx, claim, r.generation)
+	}
 	return r.pair.Log.Claim(ctx, claim)
 }
 
@@ -233,7 +237,10 @@ func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 	}
 	r.Snapshot, r.Verdict = s, v
 	r.Progress.Verdict.Store(v)
-	return r.store(ctx, s, v)
+	if err := r.store(ctx, s, v); err != nil {
+		return err
+	}
+	return r.pair.Log.KeepAlive(ctx)
 }
 
 func (r *Run) assess(s, earlier *observe.Snapshot) *assess.Verdict {

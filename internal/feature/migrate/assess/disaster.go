@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
 )
 
 // withoutSource says what the target and the state tell of the copies. Nothing can be waited for or
@@ -37,7 +38,7 @@ func (a *assessor) withoutSource() {
 	}
 	a.extraACLs(a.State.Source.DeletedACLs)
 	for _, subject := range slices.Sorted(maps.Keys(a.State.Problems)) {
-		if p := a.State.Problems[subject]; !p.Temporary || mirrorsLeft && subject != QuotaSubject {
+		if p := a.State.Problems[subject]; !p.Temporary || mirrorsLeft && subject != QuotaSubject && subject != state.EndSubject {
 			a.notice(Warning, subject, "%s", reported(p))
 		}
 	}

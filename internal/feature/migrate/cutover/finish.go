@@ -9,8 +9,8 @@
 //     change is refused.
 //  3. Neither lets the target's retention delete records that the source keeps. Finish refuses,
 //     and Promote raises the limit.
-//  4. Both begin with a claim that ends any run, and both can be repeated. A Finish that leaves a
-//     topic unfinished after its claim says that nothing is being copied.
+//  4. Both begin with a claim that ends any run, and both can be repeated. A gateway's own run
+//     resumes for the mirrors that they leave. Otherwise they say that nothing is being copied.
 package cutover
 
 import (
@@ -69,7 +69,7 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 	}
 	o.Follow, o.Finishing = false, true
 	f := &finisher{Run: act.New(p, o.Options), pair: p, options: o, refusals: map[string]error{}, announced: map[string]assess.Problem{}}
-	scope, generation := p.RunsScope(), p.State().Generation()
+	scope, generation, previous := p.RunsScope(), p.State().Generation(), p.State().Claim
 	if o.Wait {
 		if err := f.measureGaps(ctx, scope); err != nil {
 			return nil, err
@@ -80,7 +80,10 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 	} else if err != nil {
 		return f.result(source, err)
 	}
-	return f.result(source, f.finish(ctx))
+	if err = f.finish(ctx); err == nil && p.Same() {
+		err = conclude(ctx, p, previous, &f.Findings)
+	}
+	return f.result(source, err)
 }
 
 func (f *finisher) measureGaps(ctx context.Context, scope pair.Scope) error {
@@ -98,7 +101,7 @@ func (f *finisher) finish(ctx context.Context) error {
 			return err
 		}
 		earlier := f.Snapshot
-		if err := backoff.Sleep(ctx, f.options.Observe); err != nil {
+		if err := f.pair.Log.Sleep(ctx, f.options.Observe); err != nil {
 			return err
 		}
 		if err := f.Review(ctx, earlier); err != nil {
@@ -252,7 +255,7 @@ func (f *finisher) result(source cluster.Metadata, err error) (*act.Summary, err
 			f.Findings.Add(assess.Error, name, "%v", f.refusals[name])
 		}
 	}
-	if (len(f.refusals) > 0 || f.pair.Unfinished(source)) && !errors.Is(err, state.ErrSuperseded) {
+	if (len(f.refusals) > 0 || f.pair.Unfinished(source)) && !errors.Is(err, state.ErrSuperseded) && !f.pair.State().Claim.ByGateway() {
 		f.Findings.Add(assess.Warning, "run", "finish has ended any run that was going, so the unfinished topics are not being copied; finish them, or start run --follow again")
 	}
 	summary, failure := f.Result(err)

@@ -61,9 +61,15 @@ type promoter struct {
 }
 
 // Promote makes the selected mirrors ordinary topics, whatever they lack. It needs only the target,
-// and ends any run. The promotion is nil if nothing was changed.
+// and ends any run. Without a selection, it ends a gateway's replica for good. The promotion is nil
+// if nothing was changed.
 func Promote(ctx context.Context, p *pair.Pair) (*Promotion, error) {
+	all := len(p.Options.Selection.Topics)+len(p.Options.Selection.ExcludeTopics) == 0
 	target, err := p.OpenTarget(ctx)
+	if all && errors.Is(err, pair.ErrNotStarted) && isReplica(ctx, p) { // its source may yet appear
+		p.Options.Offsets = pair.Same
+		err = provision.Target{Pair: p}.CreateState(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -82,21 +88,36 @@ func Promote(ctx context.Context, p *pair.Pair) (*Promotion, error) {
 	if patterns := pair.Unmatched(p.Options.Selection.Topics, names); len(patterns) > 0 {
 		return nil, fmt.Errorf("%q matches no topic of the migration", patterns[0])
 	}
-	if len(names) == 0 {
+	if len(names) == 0 && !(all && isReplica(ctx, p)) {
 		return nil, errors.New("no topic of the migration is selected")
 	}
-	claim := p.State().Claim
+	previous, claim := p.State().Claim, p.State().Claim
 	claim.Host, _ = os.Hostname()
-	claim.Finishing = true
+	claim.Finishing, claim.Same = true, true
 	if err := p.Log.Claim(ctx, claim); err != nil {
 		return nil, err
 	}
 	r := &promoter{pair: p, snapshot: s, result: Promotion{Topics: []PromotedTopic{}}}
-	if err = observer.Positions(ctx, s); err == nil {
+	if len(names) == 0 {
+		r.findings.Add(assess.Warning, assess.TopicsSubject, "the replica has copied none")
+	}
+	if all { // first, so that the gateway does not resume after an interrupted promotion
+		err = p.Log.StoreEnd(ctx)
+	}
+	if err == nil {
+		err = observer.Positions(ctx, s)
+	}
+	if err == nil {
 		err = observer.Usage(ctx, s)
 	}
 	if err == nil {
 		err = r.promoteAll(ctx, assess.Assess(assess.Input{Snapshot: s, Options: p.Options}))
+	}
+	if err == nil {
+		err = conclude(ctx, p, previous, &r.findings)
+	}
+	if !all && !p.State().Claim.ByGateway() && p.Unfinished(target) {
+		r.findings.Add(assess.Warning, "run", "promote has ended any run that was going, so the other mirrors are not being copied; promote them, or start run --follow again")
 	}
 	slices.SortFunc(r.result.Topics, func(a, b PromotedTopic) int { return strings.Compare(a.Name, b.Name) })
 	if r.result.Findings = r.findings.Sorted(); err == nil && assess.HasErrors(r.result.Findings) {

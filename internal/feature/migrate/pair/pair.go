@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -161,12 +162,17 @@ func (p *Pair) Open(ctx context.Context) (source, target cluster.Metadata, err e
 	return source, target, nil
 }
 
-// OpenTarget reads the state of a migration that has been started.
-func (p *Pair) OpenTarget(ctx context.Context) (target cluster.Metadata, err error) {
+// ReadTarget reads the target's metadata and the state.
+func (p *Pair) ReadTarget(ctx context.Context) (target cluster.Metadata, err error) {
 	if target, err = p.Target.Metadata(ctx); err != nil {
 		return target, err
 	}
-	if err := p.ReadState(ctx, target); err != nil {
+	return target, p.ReadState(ctx, target)
+}
+
+// OpenTarget is ReadTarget for a migration that has been started.
+func (p *Pair) OpenTarget(ctx context.Context) (target cluster.Metadata, err error) {
+	if target, err = p.ReadTarget(ctx); err != nil {
 		return target, err
 	}
 	return target, p.RequireStarted()
@@ -242,11 +248,21 @@ func (p *Pair) NotePromotion(ctx context.Context, topic string, ends map[cluster
 }
 
 // Unfinished reports whether a topic that a cluster may have is still being copied.
-func (p *Pair) Unfinished(on cluster.Metadata) bool {
+func (p *Pair) Unfinished(on cluster.Metadata) bool { return len(p.UnfinishedTopics(on)) > 0 }
+
+// UnfinishedTopics returns the names of such topics, in order.
+func (p *Pair) UnfinishedTopics(on cluster.Metadata) (names []string) {
 	for name, t := range p.State().Topics {
 		if on.MayHave(name) && !t.Applied {
-			return true
+			names = append(names, name)
 		}
 	}
-	return false
+	slices.Sort(names)
+	return names
+}
+
+// AllPromoted reports whether finish or promote came last, and has left no mirror.
+func (p *Pair) AllPromoted(target cluster.Metadata) bool {
+	claim := p.State().Claim
+	return claim.Same && claim.Finishing && !p.Unfinished(target)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,7 +33,8 @@ type Log struct {
 	own      position
 	producer int64
 	appended int64
-	failed   error // an append has failed, and its record may still arrive
+	written  time.Time // the last record
+	failed   error     // an append has failed, and its record may still arrive
 }
 
 // Open reads a state topic. The Log uses target from then on.
@@ -151,13 +153,21 @@ func (l *Log) copies(ctx context.Context, name cluster.Partition, at position, v
 }
 
 // Claim makes this the only run whose entries count.
-func (l *Log) Claim(ctx context.Context, claim Claim) (err error) {
+func (l *Log) Claim(ctx context.Context, claim Claim) error {
+	return l.claim(ctx, claim, math.MaxInt64)
+}
+
+// claim returns ErrSuperseded instead of taking over from a generation above the latest.
+func (l *Log) claim(ctx context.Context, claim Claim, latest int64) (err error) {
 	if l.producer, err = l.target.NewProducer(ctx); err != nil {
 		return err
 	}
 	for { // until no other claim of the same generation comes first
 		if l.State.Started() && l.State.Claim.Same != claim.Same {
 			return fmt.Errorf("%w with other --offsets, on %s", ErrSuperseded, l.State.Claim.Host)
+		}
+		if l.State.Generation() > latest {
+			return fmt.Errorf("%w, on %s", ErrSuperseded, l.State.Claim.Host)
 		}
 		generation := l.State.claimed.generation + 1
 		value, _ := encode(generation, []Entry{&claim}, maxRecord)
@@ -220,7 +230,7 @@ func (l *Log) write(ctx context.Context, value []byte) (offset int64, err error)
 	}); err != nil {
 		return 0, fmt.Errorf("writing to the state topic %s: %w", l.ref.Topic, err)
 	}
-	l.appended++
+	l.appended, l.written = l.appended+1, time.Now()
 	if err := l.readTo(ctx, offset); err != nil {
 		return 0, err
 	}

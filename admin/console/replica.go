@@ -1,0 +1,47 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/iggykafka/gateway/admin/internal/viewer"
+	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
+)
+
+type replicaPage struct {
+	list[replicastatus.Mirror]
+	Status *replicastatus.Status
+	// Problems are the first of the status's.
+	Problems []replicastatus.Problem
+}
+
+var mirrorColumns = columns[replicastatus.Mirror]{
+	"topic":    by(func(m replicastatus.Mirror) string { return m.Topic }),
+	"lag":      by(func(m replicastatus.Mirror) int64 { return m.Records }),
+	"complete": by(func(m replicastatus.Mirror) int64 { return m.Complete.UnixMilli() }),
+}
+
+// replicaStatus returns nil if the gateway is no replica, or the user may not describe the cluster.
+func (c *Console) replicaStatus(ctx context.Context) *replicastatus.Status {
+	if c.replicas == nil || !mayDescribeCluster(ctx) {
+		return nil
+	}
+	return c.replicas.Status(ctx)
+}
+
+func (c *Console) replica(ctx context.Context, r *http.Request) (any, error) {
+	status := c.replicaStatus(ctx)
+	if status == nil {
+		return nil, &missing{"This gateway is no replica. Set replica.source to make it one."}
+	}
+	if c.Sensitive.Off == nil || len(c.Sensitive.Off()) > 0 {
+		status.Redact()
+	}
+	mirrors := viewer.Filter(ctx, slices.Clone(status.Mirrors), func(m replicastatus.Mirror) security.Resource { return viewer.Topic(m.Topic) })
+	return replicaPage{
+		newList(r, "mirrors", mirrors, mirrorColumns, "topic", func(m replicastatus.Mirror) string { return m.Topic }),
+		status, status.Problems[:min(len(status.Problems), longPageSize)],
+	}, nil
+}

@@ -1,0 +1,125 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/common/expiry"
+	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/feature/replica"
+	"github.com/iggykafka/gateway/internal/util/parse"
+)
+
+// Replica is the section "replica".
+type Replica struct {
+	// Source lists the brokers of the Kafka cluster or gateway that this gateway copies, until
+	// "migrate promote" (default "": it is no replica, and the other replica keys have no effect).
+	Source []string `koanf:"source"`
+	// TLS encrypts the connections to the source (default false). replica.ca and replica.certificate imply it.
+	TLS bool `koanf:"tls"`
+	// CA is the PEM file with the CA certificates to trust for the source (default "": the system's).
+	CA string `koanf:"ca,path"`
+	// Certificate is the PEM file with a client certificate for the source (default "": none).
+	Certificate string `koanf:"certificate,path"`
+	// Key is the PEM file with that certificate's private key (default "": it is in replica.certificate).
+	Key string `koanf:"key,path"`
+	// User is the SASL user on the source (default "": none).
+	User string `koanf:"user"`
+	// PasswordFile is the file with that user's password (default "": none).
+	PasswordFile string `koanf:"password_file,path"`
+	// Mechanism is PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512 (default "": the last).
+	Mechanism string `koanf:"mechanism"`
+	// TokenFile is the file with an OAUTHBEARER token for the source (default "": none).
+	TokenFile string `koanf:"token_file,path"`
+	// Topics lists the topics to copy, as patterns in which * stands for any characters (default "": all).
+	Topics []string `koanf:"topics"`
+	// ExcludeTopics lists patterns of topics to leave out (default "": none).
+	ExcludeTopics []string `koanf:"exclude_topics"`
+	// Groups lists patterns of the groups whose commits are copied (default "": all).
+	Groups []string `koanf:"groups"`
+	// ExcludeGroups lists patterns of groups to leave out (default "": none).
+	ExcludeGroups []string `koanf:"exclude_groups"`
+	// SkipACLs leaves the source's ACLs out (default false).
+	SkipACLs bool `koanf:"skip_acls"`
+	// SkipQuotas leaves the source's quotas out (default false).
+	SkipQuotas bool `koanf:"skip_quotas"`
+	// Rate is the maximum number of bytes copied per second (default 0: unlimited).
+	Rate int64 `koanf:"rate_bytes,zero"`
+	// StateTopic is the topic that holds the progress (default __kafka_gateway_migration). The
+	// migrate commands need another name as --state-topic.
+	StateTopic string `koanf:"state_topic"`
+}
+
+func (r Replica) enabled() bool { return len(r.Source) > 0 }
+
+func (r Replica) encrypted() bool { return r.TLS || r.CA+r.Certificate != "" }
+
+// Validate reports every value that cannot work, one line each. It does not contact the source.
+func (r Replica) Validate() error {
+	if !r.enabled() {
+		return nil
+	}
+	client, err := r.connect(context.Background())
+	if err == nil {
+		client.Close()
+	}
+	if invalid := topicname.Check(r.StateTopic); invalid != nil {
+		err = errors.Join(err, fmt.Errorf("replica.state_topic: %w", invalid))
+	}
+	return err
+}
+
+var (
+	flagsAsKeys = strings.NewReplacer("--bootstrap", "replica.source", "--cert", "replica.certificate", "-file", "_file", "--", "replica.")
+	flagName    = regexp.MustCompile(`--[a-z-]+`)
+	leadingKey  = regexp.MustCompile(`^replica\.[a-z_]+: `)
+)
+
+// connect returns a client of the source. Its errors name keys, where the command line's name flags.
+func (r Replica) connect(ctx context.Context) (*kgo.Client, error) {
+	client, err := cli.Connection{
+		TLS: r.TLS, CA: r.CA, Certificate: r.Certificate, Key: r.Key,
+		User: r.User, PasswordFile: r.PasswordFile, Mechanism: r.Mechanism, TokenFile: r.TokenFile,
+	}.ReplicaClient(ctx, r.Source)
+	if err == nil {
+		return client, nil
+	}
+	var errs []error
+	for line := range strings.SplitSeq(flagName.ReplaceAllStringFunc(err.Error(), flagsAsKeys.Replace), "\n") {
+		if !leadingKey.MatchString(line) {
+			line = "replica.source: " + line
+		}
+		errs = append(errs, errors.New(line))
+	}
+	return nil, errors.Join(errs...)
+}
+
+func (r Replica) settings() replica.Settings {
+	return replica.Settings{Source: strings.Join(r.Source, ","), Connect: r.connect, Rate: r.Rate, Options: pair.Options{
+		StateTopic: r.StateTopic, SkipACLs: r.SkipACLs, SkipQuotas: r.SkipQuotas,
+		Selection: pair.Selection{Topics: r.Topics, ExcludeTopics: r.ExcludeTopics, Groups: r.Groups, ExcludeGroups: r.ExcludeGroups},
+	}}
+}
+
+// expiryCheck reads the files each time, as the source's client does.
+func (r Replica) expiryCheck() expiry.Check {
+	s := expiry.Service{Key: "replica", CA: r.CA, Certificate: r.Certificate, TokenFile: r.TokenFile}
+	for _, text := range r.Source {
+		_, address, _ := parse.Address(text)
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			address = net.JoinHostPort(strings.Trim(address, "[]"), "9092") // as the client does
+		}
+		if r.encrypted() {
+			s.Addresses = append(s.Addresses, "tls://"+address)
+		}
+	}
+	return expiry.Check{Key: s.Key, Read: func(ctx context.Context) (expiry.Times, error) { return s.Check().Read(ctx) }}
+}

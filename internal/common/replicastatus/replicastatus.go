@@ -1,0 +1,137 @@
+// Package replicastatus is what a gateway with replica.source reports about its copy, and how a
+// Kafka client asks for that.
+//
+// The status travels as JSON in a tagged field of DescribeCluster, which Kafka and earlier releases
+// ignore. The client needs DESCRIBE on the cluster.
+package replicastatus
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dustin/go-humanize/english"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// State says whether a replica follows its source.
+type State string
+
+// The states.
+const (
+	Following State = "following" // it copies, or tries to
+	Waiting   State = "waiting"   // a migrate command has taken over for now
+	Promoted  State = "promoted"  // it follows nothing any more
+	Unknown   State = "unknown"   // the gateway that should follow does not say
+)
+
+// Status presents the verdict on a replica.
+type Status struct {
+	State State `json:"state"`
+	// Source is replica.source. SourceID is the ID of the cluster whose topics the mirrors copy, if any.
+	Source   string `json:"source"`
+	SourceID string `json:"source_cluster_id"`
+	// Commits is when the source had only the commits that the replica has. It is zero if that is unknown.
+	Commits time.Time `json:"commits_as_of,omitzero"`
+	Mirrors []Mirror  `json:"mirrors"`
+	// Problems begin with the errors. Their messages include the remedies.
+	Problems []Problem `json:"problems"`
+}
+
+// Mirror is a topic that is being copied.
+type Mirror struct {
+	Topic string `json:"topic"`
+	// Records is the number of offsets that are known to be left to copy.
+	Records int64 `json:"lag_records"`
+	// Complete is when the source had only records that the mirror has. It is zero if that is unknown.
+	Complete time.Time `json:"complete_until,omitzero"`
+}
+
+// Problem is a warning, or an error that makes the replica unhealthy.
+type Problem struct {
+	Error   bool   `json:"error"`
+	Subject string `json:"subject"`
+	Message string `json:"message"`
+	// Sensitive says that the message may name ACLs, quotas or users.
+	Sensitive bool `json:"sensitive,omitempty"`
+}
+
+// Reporter is a gateway's replica.
+type Reporter interface {
+	// Status returns nil if replica.source is not set.
+	Status(context.Context) *Status
+}
+
+// Healthy reports whether no problem is an error.
+func (s *Status) Healthy() bool {
+	return !slices.ContainsFunc(s.Problems, func(p Problem) bool { return p.Error })
+}
+
+// Summary describes the state and the lag in one line.
+func (s *Status) Summary() string {
+	if s.State == Promoted {
+		return "it was promoted, and no longer follows " + s.Source
+	}
+	oldest, lag := s.Commits, "its lag is unknown"
+	for _, m := range s.Mirrors {
+		if m.Complete.Before(oldest) {
+			oldest = m.Complete
+		}
+	}
+	if !oldest.IsZero() {
+		lag = "it has the records and commits of " + oldest.UTC().Format(time.RFC3339)
+	}
+	return fmt.Sprintf("it is a replica of %s with %s, and %s", s.Source, english.Plural(len(s.Mirrors), "mirror", ""), lag)
+}
+
+// Redact removes the sensitive messages, for a reader who is not authenticated.
+func (s *Status) Redact() {
+	for i, p := range s.Problems {
+		if p.Sensitive {
+			s.Problems[i].Message = "the details are in the gateway's log, and doctor shows them to a user with DESCRIBE on the cluster"
+		}
+	}
+}
+
+// tag is the tagged field that asks for the status, and that has it in the response. Kafka numbers its own from 0.
+const tag = 20000
+
+func tagged(tags *kmsg.Tags) (value []byte, found bool) {
+	tags.Each(func(key uint32, v []byte) {
+		if key == tag {
+			value, found = v, true
+		}
+	})
+	return value, found
+}
+
+// Asked reports whether a request comes from [Ask].
+func Asked(req *kmsg.DescribeClusterRequest) bool {
+	_, found := tagged(&req.UnknownTags)
+	return found
+}
+
+// AddTo puts the status into the response to such a request.
+func (s *Status) AddTo(resp *kmsg.DescribeClusterResponse) error {
+	value, err := json.Marshal(s)
+	resp.UnknownTags.Set(tag, value)
+	return err
+}
+
+// Ask returns the status of a cluster, or nil if it has no replica.source.
+func Ask(ctx context.Context, cluster kmsg.Requestor) (s *Status, err error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(tag, []byte{0})
+	resp, err := req.RequestWith(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+	if value, found := tagged(&resp.UnknownTags); found {
+		err = json.Unmarshal(value, &s)
+		return s, err
+	}
+	return nil, kerr.ErrorForCode(resp.ErrorCode)
+}

@@ -1,0 +1,66 @@
+package state
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+// This file lets a gateway with replica.source share the state with commands. It adds no kind of
+// entry, so the commands of earlier releases can still promote such a replica.
+
+// gatewayPrefix begins the Host of a gateway's claim. No host name has a space.
+const gatewayPrefix = "the gateway "
+
+// ByGateway reports whether the run is inside the target, which may resume it at any time.
+func (e Claim) ByGateway() bool { return strings.HasPrefix(e.Host, gatewayPrefix) }
+
+// ClaimForGateway is Claim for a run inside the target. It returns ErrSuperseded if there has been
+// a claim since the given generation, so that it never interrupts a command that it has not seen.
+func (l *Log) ClaimForGateway(ctx context.Context, claim Claim, generation int64) error {
+	if !claim.ByGateway() {
+		claim.Host = gatewayPrefix + claim.Host
+	}
+	return l.claim(ctx, claim, generation)
+}
+
+// EndSubject is that of the Problem which says that the replica was promoted. It is like a partition
+// of the state topic, so no run withdraws it.
+const EndSubject = "__kafka_gateway_migration/end"
+
+// Ended reports whether the target must no longer follow its replica.source.
+func (s *State) Ended() bool { return s.Problems[EndSubject].Message != "" }
+
+// StoreEnd makes Ended true for good.
+func (l *Log) StoreEnd(ctx context.Context) error {
+	if l.State.Ended() {
+		return nil
+	}
+	return l.Append(ctx, &Problem{Subject: EndSubject, Message: "the replica was promoted", Temporary: true})
+}
+
+// KeepAliveInterval is how long a command with the same offsets may store nothing while it works.
+const KeepAliveInterval = 10 * time.Second
+
+// KeepAlive stores an entry without an effect if that is due, because a gateway takes over from a command that is silent.
+func (l *Log) KeepAlive(ctx context.Context) error {
+	if claim := l.State.Claim; !claim.Same || claim.ByGateway() || time.Since(l.written) < KeepAliveInterval {
+		return nil
+	}
+	return l.Append(ctx, &Problem{})
+}
+
+// Sleep waits for a time, and calls KeepAlive meanwhile.
+func (l *Log) Sleep(ctx context.Context, d time.Duration) (err error) {
+	for ; d > 0 && err == nil; d -= KeepAliveInterval {
+		if err = backoff.Sleep(ctx, min(d, KeepAliveInterval)); err == nil {
+			err = l.KeepAlive(ctx)
+		}
+	}
+	return err
+}
+
+// End returns the offset up to which the state topic has been read.
+func (l *Log) End() int64 { return l.end }

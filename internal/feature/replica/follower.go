@@ -1,0 +1,192 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
+	"github.com/iggykafka/gateway/internal/feature/migrate/act"
+	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/feature/migrate/monitor"
+	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+const (
+	// pollInterval is the time between reads of the state while the gateway does not copy.
+	pollInterval = time.Second
+	// retryInterval is the time between two runs.
+	retryInterval = 3 * time.Second
+	// abandonedAfter is how long a command must have stored nothing before the gateway takes over from it.
+	abandonedAfter = 3 * state.KeepAliveInterval
+	// subject is that of the findings about the replica as a whole.
+	subject = "replica"
+)
+
+// follower starts one run after another, until the replica is promoted.
+type follower struct {
+	Settings
+	target *connector
+	log    *zap.Logger
+
+	// progress has no verdict before the start and after a complete promotion.
+	progress monitor.Progress
+	phase    atomic.Pointer[phase]
+	// outage is the last temporary error that has lasted. A run publishes no verdict while it waits for a side.
+	outage    atomic.Pointer[outage]
+	logOutage rate.Sometimes
+
+	// Only the goroutine of follow uses the fields below.
+	mirrors  []string
+	stateEnd int64     // the log end offset of the state topic
+	grown    time.Time // when that last changed
+}
+
+// phase is what the follower does, and the ID of the cluster that it has copied from.
+type phase struct {
+	state    replicastatus.State
+	sourceID string
+}
+
+type outage struct {
+	at  time.Time
+	err error
+}
+
+var errPromoted = errors.New("the replica was promoted")
+
+// follow returns when the replica is promoted or ctx ends.
+func (f *follower) follow(ctx context.Context) {
+	f.publish()
+	for {
+		err := f.attempt(ctx)
+		if ctx.Err() != nil || errors.Is(err, errPromoted) {
+			return
+		}
+		pause := pollInterval
+		if err != nil && !errors.Is(err, state.ErrSuperseded) {
+			f.publish(assess.Finding{Severity: assess.Error, Subject: subject, Message: err.Error()})
+			pause = retryInterval
+		}
+		_ = backoff.Sleep(ctx, pause)
+	}
+}
+
+// attempt makes one run with new clients, which read the credentials again.
+func (f *follower) attempt(ctx context.Context) error {
+	source, err := f.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer source.Close()
+	p, err := f.pair(source, f.noteOutage)
+	if err != nil {
+		return err
+	}
+	defer p.Close()
+	own, err := f.awaitTurn(ctx, p)
+	if err != nil {
+		return err
+	}
+	id, err := checkSource(ctx, p, own)
+	if err != nil {
+		return err
+	}
+	f.phase.Store(&phase{replicastatus.Following, id})
+	f.log.Debug("starting to copy", zap.String("source", f.Source), zap.String("cluster", id))
+	_, err = act.Copy(ctx, p, act.Options{Follow: true, Rate: f.Rate, Progress: &f.progress, Found: f.logFinding})
+	return err
+}
+
+func (f *follower) pair(source *kgo.Client, waiting func(error)) (*pair.Pair, error) {
+	target, err := f.target.client()
+	if err != nil {
+		return nil, err
+	}
+	defer target.Close()
+	o := f.Options
+	o.Offsets, o.TargetUser, o.Waiting = pair.Same, principal.Name, waiting
+	return pair.New(source, target, o)
+}
+
+// awaitTurn returns the gateway's own metadata once no command works on the mirrors, or errPromoted.
+func (f *follower) awaitTurn(ctx context.Context, p *pair.Pair) (own cluster.Metadata, err error) {
+	for ; err == nil; err = backoff.Sleep(ctx, pollInterval) {
+		if own, err = p.ReadTarget(ctx); err != nil {
+			break
+		}
+		s, last := p.State(), f.phase.Load().state
+		switch f.mirrors = p.UnfinishedTopics(own); {
+		case s.Ended() && len(f.mirrors) > 0:
+			f.phase.Store(&phase{state: replicastatus.Promoted})
+			f.publish(assess.Finding{Severity: assess.Error, Subject: subject, Message: "the promotion has yet to open some mirrors, which nothing copies; if migrate promote has failed, repeat it"})
+		case !s.Ended() && f.commandActive(p):
+			f.phase.Store(&phase{replicastatus.Waiting, s.Claim.Source})
+			f.publish(assess.Finding{Severity: assess.Warning, Subject: subject, Message: fmt.Sprintf(
+				"a migrate command on %s is in charge; the gateway takes over %v after that has stopped", s.Claim.Host, abandonedAfter)})
+		case s.Ended() || p.AllPromoted(own):
+			f.phase.Store(&phase{state: replicastatus.Promoted})
+			f.progress.Verdict.Store(nil)
+			f.log.Warn("this gateway was promoted, so it follows nothing; remove replica.source, or empty its storage to make it a replica again", zap.String("source", f.Source))
+			return own, errPromoted
+		default:
+			if f.phase.Store(&phase{replicastatus.Following, s.Claim.Source}); last != replicastatus.Following {
+				f.log.Info("this gateway is a replica", zap.String("source", f.Source))
+				f.publish()
+			}
+			return own, nil
+		}
+	}
+	return own, err
+}
+
+// commandActive reports whether the last claim is that of a command, which may still be running.
+func (f *follower) commandActive(p *pair.Pair) bool {
+	if s := p.State(); !s.Started() || s.Claim.ByGateway() {
+		return false
+	}
+	if end := p.Log.End(); end != f.stateEnd {
+		f.stateEnd, f.grown = end, time.Now()
+	}
+	return time.Since(f.grown) < abandonedAfter
+}
+
+// publish replaces the verdict while no run makes one. It keeps the last verdict's times, so the lag grows.
+func (f *follower) publish(findings ...assess.Finding) {
+	last := cmp.Or(f.progress.Verdict.Load(), &assess.Verdict{})
+	known := map[string]assess.Topic{}
+	for _, t := range last.Topics {
+		known[t.Name] = t
+	}
+	v := &assess.Verdict{Time: last.Time, Commits: last.Commits, Findings: findings}
+	for _, name := range f.mirrors {
+		v.Topics = append(v.Topics, assess.Topic{Name: name, Lag: known[name].Lag, Complete: known[name].Complete})
+	}
+	f.progress.Verdict.Store(v)
+	for _, finding := range findings {
+		if !slices.Contains(last.Findings, finding) {
+			f.logFinding(finding)
+		}
+	}
+}
+
+// logFinding logs even an error as a warning, because the gateway itself works.
+func (f *follower) logFinding(found assess.Finding) {
+	f.log.Warn(found.Subject+": "+found.Message, zap.String("severity", string(found.Severity)))
+}
+
+func (f *follower) noteOutage(err error) {
+	f.outage.Store(&outage{time.Now(), err})
+	f.logOutage.Do(func() { f.log.Warn("the copy is waiting", zap.Error(err)) })
+}

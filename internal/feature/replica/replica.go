@@ -1,0 +1,136 @@
+// Package replica makes a gateway follow the cluster that replica.source names. It runs the engine
+// of `migrate run --offsets same --follow`, on the same state.
+//
+// These invariants hold:
+//
+//  1. One gateway of a deployment follows: the active one, or the controller. The state's claims
+//     fence one that has lost that role.
+//  2. The engine is an ordinary client of its own deployment, so middleware, import guards and the
+//     audit log apply. Its connections are in the process, and pass no authorizer and no quota.
+//  3. A command goes first. The gateway claims the state only after another gateway, or after a
+//     command that has fallen silent.
+//  4. A promotion is in the state, and is never undone.
+//  5. Nothing here delays the start or changes the gateway's readiness. Whatever keeps it from
+//     following is an error in its verdict.
+package replica
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/internal/common/peer"
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
+	"github.com/iggykafka/gateway/internal/common/router"
+	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
+	"github.com/iggykafka/gateway/internal/feature/migrate/monitor"
+	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+)
+
+// Settings say what to follow.
+type Settings struct {
+	// Source has the source's addresses. It is empty if the gateway is no replica.
+	Source string
+	// Connect returns a client of the source that has not connected yet.
+	Connect func(context.Context) (*kgo.Client, error)
+	// Rate limits the bytes per second. Zero is no limit.
+	Rate    int64
+	Options pair.Options
+}
+
+// Service is a gateway's part in a replica.
+type Service struct{ follower follower }
+
+// askTimeout bounds a call for the controller's status.
+const askTimeout = 2 * time.Second
+
+// askStatus returns the zero status from a gateway that does not follow.
+const askStatus peer.Method[peer.Empty, replicastatus.Status] = "replica.Status"
+
+// Following reports whether the gateway has a source, and has not been promoted. It reads the state,
+// and retries until ctx ends.
+func (s *Service) Following(ctx context.Context) (bool, error) {
+	if s.follower.Source == "" {
+		return false, nil
+	}
+	p, err := s.follower.pair(nil, nil)
+	if err != nil {
+		return false, err
+	}
+	defer p.Close()
+	own, err := p.ReadTarget(ctx)
+	return err == nil && !p.State().Ended() && !p.AllPromoted(own), err
+}
+
+// Status implements replicastatus.Reporter. With several gateways, it asks the controller.
+func (s *Service) Status(ctx context.Context) *replicastatus.Status {
+	if s.follower.Source == "" {
+		return nil
+	}
+	status, why := s.ownStatus(), "the gateway is starting"
+	if r := s.follower.target.router; status.State == "" && r.Roles != nil {
+		var err error
+		why = "the controller is starting, or has no replica.source; give all gateways the same replica section"
+		if status, err = router.ToController(ctx, r, askStatus, peer.Empty{}); err != nil {
+			why = "the controller, which does the copying, cannot be asked: " + err.Error()
+		}
+	}
+	if status.State == "" {
+		return &replicastatus.Status{State: replicastatus.Unknown, Source: s.follower.Source, Problems: []replicastatus.Problem{{Error: true, Subject: subject, Message: why}}}
+	}
+	return &status
+}
+
+// ownStatus presents the verdict. It is zero unless this gateway is the one that follows.
+func (s *Service) ownStatus() (status replicastatus.Status) {
+	f := &s.follower
+	phase, v := f.phase.Load(), f.progress.Verdict.Load()
+	status = replicastatus.Status{State: phase.state, Source: f.Source, SourceID: phase.sourceID}
+	if v == nil {
+		return status
+	}
+	status.Commits = v.Commits
+	for _, t := range v.Topics {
+		if !t.Finished {
+			status.Mirrors = append(status.Mirrors, replicastatus.Mirror{Topic: t.Name, Records: t.Lag, Complete: t.Complete})
+		}
+	}
+	if lag := (assess.Verdict{Topics: v.Topics, Commits: v.Commits}); phase.state != replicastatus.Promoted && lag.Healthy(time.Now()) != nil {
+		status.Problems = append(status.Problems, replicastatus.Problem{Error: true, Subject: subject,
+			Message: "it is not known to have all records and commits of a minute ago; resolve any other problem, or wait until it has caught up"})
+	}
+	for _, found := range v.Findings {
+		status.Problems = append(status.Problems, replicastatus.Problem{
+			Error: found.Severity == assess.Error, Subject: found.Subject, Message: found.Message, Sensitive: sensitive(found.Subject),
+		})
+	}
+	if o := f.outage.Load(); o != nil && o.at.After(v.Time) && time.Since(o.at) < assess.MaxLag {
+		status.Problems = append(status.Problems, replicastatus.Problem{Subject: subject, Message: "it is retrying: " + o.err.Error() + "; if the source is lost, run migrate promote"})
+	}
+	return status
+}
+
+func sensitive(subject string) bool {
+	return subject == assess.ACLSubject || subject == assess.QuotaSubject
+}
+
+func (s *Service) collectState(out chan<- prometheus.Metric) {
+	state := cmp.Or(s.follower.phase.Load().state, "standby")
+	out <- prometheus.MustNewConstMetric(prometheus.NewDesc("kafka_gateway_replica_state",
+		"1 for the state of a gateway with replica.source: following, waiting for a migrate command, promoted, or standby if it leaves that to another gateway.",
+		[]string{"state"}, nil), prometheus.GaugeValue, 1, string(state))
+}
+
+// runMetrics are those of migrate. Only the gateway that follows has them, and only until its promotion.
+type runMetrics struct{ progress *monitor.Progress }
+
+func (runMetrics) Describe(chan<- *prometheus.Desc) {}
+
+func (m runMetrics) Collect(out chan<- prometheus.Metric) {
+	if m.progress.Verdict.Load() != nil {
+		m.progress.Collect(out)
+	}
+}
