@@ -46,7 +46,7 @@ func migration() *cobra.Command {
 	// family returns a command that only holds subcommands.
 	c := family("migrate", "Copy a Kafka cluster or a gateway to another",
 		migratePlan(o), migrateRun(o), migrateStatus(o), migrateVerify(o), migrateFinish(o), migratePromote(o), migrateTranslate(o))
-	c.AddCommand(migrateAdopt(o), migrateDiscard(o))
+	c.AddCommand(migrateAdopt(o), migrateDiscard(o), migrateSave(o))
 	c.Long = "Copy topics, records, committed offsets, ACLs and quotas from one cluster to another.\n" +
 		"Either can be Kafka or a gateway. The source is only read. The progress is stored on the\n" +
 		"target, so a run can be killed, and resumed from any machine."
@@ -73,7 +73,7 @@ func (o *migrateOptions) addSelection(c *cobra.Command, byDefault string) {
 	s, flags := &o.Selection, c.Flags()
 	flags.StringSliceVar(&s.Topics, "topics", nil, "topic `patterns`, in which * stands for any characters (default: "+byDefault+")")
 	flags.StringSliceVar(&s.ExcludeTopics, "exclude-topics", nil, "`patterns` of topics to leave out")
-	if c.Name() != "verify" && c.Name() != "promote" {
+	if c.Name() != "verify" && c.Name() != "promote" && c.Name() != "save" {
 		flags.StringSliceVar(&s.Groups, "groups", nil, "group `patterns` (default: "+byDefault+")")
 		flags.StringSliceVar(&s.ExcludeGroups, "exclude-groups", nil, "`patterns` of groups to leave out")
 	}

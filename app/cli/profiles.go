@@ -182,7 +182,7 @@ func (o *options) addProfiles(c *cobra.Command, flags *pflag.FlagSet, sides ...s
 }
 
 // readOnly lists the subcommands that change nothing. Any other says which profile it uses.
-var readOnly = []string{"list", "describe", "configs", "health", "plan", "status", "verify", "translate"}
+var readOnly = []string{"list", "describe", "configs", "health", "plan", "status", "verify", "translate", "save"}
 
 // useProfiles makes c and its subcommands apply a profile before they run, to each of the sides. A
 // command that changes nothing names the profiles only if it fails.

@@ -45,6 +45,7 @@ var requiredPermissions = map[string]string{
 	"users delete":      "ALTER on the cluster",
 	"migrate adopt":     "DESCRIBE on the cluster, and READ and WRITE on the state topic",
 	"migrate discard":   "DESCRIBE_CONFIGS and DELETE on the topics, and READ on the state topic",
+	"migrate save":      migrateReads,
 	"migrate plan":      migrateReads,
 	"migrate run":       migrateWrites,
 	"migrate finish":    migrateWrites,

@@ -7,6 +7,7 @@
 //   - [assess] turns the facts and the state into one verdict, in a pure function.
 //   - [act] copies, each partition by itself, and changes topics and access through package provision.
 //   - [cutover] has the steps that cannot be undone.
+//   - [salvage] finds the records that a promoted replica never got.
 //   - [monitor], [plan], [verify] and [Migration.Status] present the verdict.
 //   - [pair] holds the clients of package cluster and the stored state of package state.
 //
@@ -26,6 +27,7 @@ import (
 	"github.com/iggykafka/gateway/internal/feature/migrate/monitor"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
 	"github.com/iggykafka/gateway/internal/feature/migrate/plan"
+	"github.com/iggykafka/gateway/internal/feature/migrate/salvage"
 	"github.com/iggykafka/gateway/internal/feature/migrate/verify"
 )
 
@@ -129,6 +131,11 @@ func (m *Migration) Adopt(ctx context.Context, users []string) ([]string, error)
 // Discard calls [cutover.Discard].
 func (m *Migration) Discard(ctx context.Context, topics []string) ([]string, error) {
 	return cutover.Discard(ctx, m.pair, topics)
+}
+
+// Save calls [salvage.Save].
+func (m *Migration) Save(ctx context.Context, write salvage.Writer) (*salvage.Result, error) {
+	return salvage.Save(ctx, m.pair, write)
 }
 
 // HasReplica reports whether the target is known to have a migration with the same offsets. It needs only the target.

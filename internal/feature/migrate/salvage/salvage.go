@@ -1,0 +1,173 @@
+// Package salvage finds the records of a former source that its replica never got.
+//
+// These invariants hold:
+//
+//  1. It changes neither side.
+//  2. It passes on every committed record of the selected topics that is not known to have been
+//     copied, also of topics that no run has selected. In doubt, it passes on too many.
+//  3. Whatever it cannot read is an error, and so is a source that still gets records. Without an
+//     error, the source has no record that would be lost with it.
+package salvage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
+	"github.com/iggykafka/gateway/internal/feature/migrate/cluster"
+	"github.com/iggykafka/gateway/internal/feature/migrate/observe"
+	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
+	"github.com/iggykafka/gateway/internal/feature/migrate/state"
+)
+
+// Result is what Save has found.
+type Result struct {
+	Topics   []Topic          `json:"topics"`
+	Findings []assess.Finding `json:"findings"`
+}
+
+// Topic counts the records of a topic that the target never got.
+type Topic struct {
+	Name    string `json:"name"`
+	Records int64  `json:"records"`
+}
+
+// Writer stores a record, whose bytes are valid only during the call. The topics come one after another.
+type Writer func(cluster.Partition, *cluster.Record) error
+
+// ErrIncomplete says that the findings of a Result include errors.
+var ErrIncomplete = errors.New("not everything was saved, so do not empty the source")
+
+// saver is one call of Save.
+type saver struct {
+	observe.Comparer
+	write    Writer
+	findings assess.Findings
+	records  int64 // of the current topic
+	failed   error // of write
+}
+
+// Save passes the records to write. The result is nil if it could not start.
+func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
+	source, _, err := p.Open(ctx)
+	if err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source)); err != nil {
+		return nil, err
+	}
+	if !p.Same() {
+		return nil, errors.New("this migration translates offsets, so the target is no replica; use finish")
+	}
+	observer := observe.New(p, observe.CommandRetries)
+	before, err := observer.Snapshot(ctx, p.GivenScope())
+	if err != nil {
+		return nil, err
+	}
+	if before.Hidden != nil {
+		return nil, pair.ErrNoTopics
+	}
+	s := &saver{write: write, Comparer: observe.Comparer{Source: p.Source.Within(observe.CommandRetries), Target: p.Target.Within(observe.CommandRetries)}}
+	result := &Result{Topics: []Topic{}}
+	for _, t := range before.Topics {
+		if err := s.topic(ctx, t); err != nil {
+			return nil, err
+		}
+		result.Topics = append(result.Topics, Topic{t.Name, s.records})
+	}
+	after, err := observer.Snapshot(ctx, p.GivenScope())
+	if err != nil {
+		return nil, err
+	}
+	s.reportWrites(before, after)
+	if result.Findings = s.findings.Sorted(); assess.HasErrors(result.Findings) {
+		err = ErrIncomplete
+	}
+	return result, err
+}
+
+// topic returns only an error that ends the operation.
+func (s *saver) topic(ctx context.Context, t *observe.Topic) error {
+	if s.records = 0; !t.Identified() {
+		s.findings.Add(assess.Error, t.Name, "it is unknown: %v", cmp.Or(t.Source.Reason, t.Target.Reason, t.MirrorOf.Reason))
+		return nil
+	}
+	for _, p := range t.Partitions {
+		switch err := s.partition(ctx, p); {
+		case s.failed != nil, cluster.Fatal(ctx, err):
+			return cmp.Or(s.failed, err)
+		case err != nil:
+			s.findings.Add(assess.Error, p.Name.String(), "%v", err)
+		}
+	}
+	return nil
+}
+
+func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
+	if !p.Source.Present() || !p.Target.Known() {
+		return fmt.Errorf("its offsets cannot be listed: %w", cmp.Or(p.Source.Reason, p.Target.Reason, cluster.ErrNoTopic))
+	}
+	bounds, from := p.Source.Value, p.Source.Value.Start
+	if p.InTransaction() { // it hides later records, even of others
+		return fmt.Errorf("a transaction is open at offset %d; repeat this when it has timed out", bounds.Stable)
+	}
+	if copied := p.Copy(); copied != nil {
+		match, err := s.Ends(ctx, observe.Copy{Source: p.SourceRef(), Target: p.TargetRef(), State: copied, Mirror: true, Compacts: p.Topic.MayCompact()}, bounds)
+		switch {
+		case err != nil:
+			return err
+		case match.Fault != nil || match.Unsure || copied.Stopped != "":
+			s.findings.Add(assess.Warning, p.Name.String(), "the copy does not end as the source's log does there, so all records were compared; those that the target has deleted are saved too")
+			if err := s.differing(ctx, p, min(copied.End, bounds.End)); err != nil {
+				return err
+			}
+		case from > copied.End:
+			s.findings.Add(assess.Warning, p.Name.String(), "the source has deleted the offsets %d to %d, which were not copied", copied.End, from-1)
+		}
+		from = max(from, copied.End)
+	}
+	return s.missing(ctx, p, from, bounds.End, nil)
+}
+
+// window is the number of the target's records that are compared at a time.
+const window = 100_000
+
+// differing saves the source's records below an offset that the target does not have at the same offset.
+func (s *saver) differing(ctx context.Context, p *observe.Partition, end int64) error {
+	for from := p.Source.Value.Start; from < end && s.failed == nil; {
+		copies, to := map[int64]state.Hash{}, end
+		if err := s.Target.Scan(ctx, cluster.Read{Ref: p.TargetRef(), Offset: from}, end, cluster.Uncommitted, func(r *cluster.Record) bool {
+			if copies[r.Offset] = state.Fingerprint(r); len(copies) == window {
+				to = r.Offset + 1
+			}
+			return len(copies) < window
+		}); err != nil {
+			return err
+		}
+		if err := s.missing(ctx, p, from, to, copies); err != nil {
+			return err
+		}
+		from = to
+	}
+	return nil
+}
+
+// missing saves the source's records between two offsets, except those with the given fingerprints.
+func (s *saver) missing(ctx context.Context, p *observe.Partition, from, to int64, copies map[int64]state.Hash) error {
+	return s.Source.Scan(ctx, cluster.Read{Ref: p.SourceRef(), Offset: from}, to, cluster.Committed, func(r *cluster.Record) bool {
+		if hash, exists := copies[r.Offset]; s.failed == nil && (!exists || hash != state.Fingerprint(r)) {
+			s.records, s.failed = s.records+1, s.write(p.Name, r)
+		}
+		return s.failed == nil
+	})
+}
+
+// reportWrites finds the partitions that have received records while they were saved.
+func (s *saver) reportWrites(before, after *observe.Snapshot) {
+	for _, t := range after.Topics {
+		for _, p := range t.Partitions {
+			if earlier := before.Partition(p.Name); earlier == nil || earlier.Source.Value.End < p.Source.Value.End {
+				s.findings.Add(assess.Error, p.Name.String(), "the source still gets records; keep its producers away, and repeat this")
+			}
+		}
+	}
+}
