@@ -66,7 +66,7 @@ func (s Setup) localReplica(ctx context.Context) []Finding {
 func replicaFindings(status *replicastatus.Status) []Finding {
 	summary := ok("replica", "%s", status.Summary())
 	if status.State == replicastatus.Promoted {
-		summary = found("replica", Warn, summary.Text, "remove replica.source, and give this gateway a replica of its own")
+		summary = found("replica", Note, summary.Text, "give this gateway a replica of its own, unless it has one")
 	} else if !status.Healthy() {
 		summary.Status = Note // the problems fail
 	}

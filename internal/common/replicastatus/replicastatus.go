@@ -55,7 +55,7 @@ type Problem struct {
 	Error   bool   `json:"error"`
 	Subject string `json:"subject"`
 	Message string `json:"message"`
-	// Sensitive says that the message may name ACLs, quotas or users.
+	// Sensitive says that the message may name ACLs, quotas, users or configs.
 	Sensitive bool `json:"sensitive,omitempty"`
 }
 

@@ -138,7 +138,7 @@ func (f *follower) awaitTurn(ctx context.Context, p *pair.Pair) (own cluster.Met
 		case s.Ended() || p.AllPromoted(own):
 			f.phase.Store(&phase{state: replicastatus.Promoted})
 			f.progress.Verdict.Store(nil)
-			f.log.Warn("this gateway was promoted, so it follows nothing; remove replica.source, or empty its storage to make it a replica again", zap.String("source", f.Source))
+			f.log.Warn("this gateway was promoted, so it follows nothing; replica.source applies again only once its storage is emptied", zap.String("source", f.Source))
 			return own, errPromoted
 		default:
 			if f.phase.Store(&phase{replicastatus.Following, s.Claim.Source}); last != replicastatus.Following {

@@ -17,6 +17,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -114,7 +115,7 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 }
 
 func sensitive(subject string) bool {
-	return subject == assess.ACLSubject || subject == assess.QuotaSubject
+	return slices.Contains([]string{assess.ACLSubject, assess.QuotaSubject, assess.UserSubject, assess.ConfigSubject}, subject)
 }
 
 func (s *Service) collectState(out chan<- prometheus.Metric) {
