@@ -48,3 +48,18 @@ func writeByte(name string, at int, b byte) error {
 	_, err = f.WriteAt([]byte{b}, int64(at))
 	return errors.Join(err, f.Close())
 }
+
+// LoseOffsets empties the files of all consumer offsets of a server that does not run, as a power failure can.
+func LoseOffsets(server Server) {
+	p, real := server.(*Process)
+	if !real {
+		server.(*Standin).LoseOffsets()
+		return
+	}
+	p.t.Helper()
+	files, err := filepath.Glob(filepath.Join(p.data, "streams/*/topics/*/partitions/*/offsets/consumers/*"))
+	p.must(err)
+	for _, name := range files {
+		p.must(os.Truncate(name, 0))
+	}
+}

@@ -11,7 +11,7 @@ func (d *disk) DeleteExpired() (deleted int) {
 	for _, st := range d.streams.all() {
 		for _, t := range st.topics.all() {
 			for _, p := range t.partitions {
-				for ; len(p.segments) > 1 && p.segments[0].entries > 0 && now-min(now, p.time(p.segments[0].entries-1)) > t.expiry; deleted++ {
+				for ; p.firstIsDeletable() && p.segments[0].entries > 0 && now-min(now, p.time(p.segments[0].entries-1)) > t.expiry; deleted++ {
 					p.deleteSegment()
 				}
 			}

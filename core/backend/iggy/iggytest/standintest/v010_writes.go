@@ -116,13 +116,17 @@ func (l *logs) getConsumerOffset(c *conn, r *request) *vsrtest.Reply {
 	if status != 0 {
 		return refusal(status)
 	}
-	var w writer
+	return &vsrtest.Reply{Body: p.readOffset(o)}
+}
+
+// readOffset returns nothing if the consumer has no offset.
+func (p *partition) readOffset(o offsetRequest) (w writer) {
 	if stored, ok := p.offsets[o.consumer]; ok {
 		w.u32(o.partition)
 		w.u64(p.current())
 		w.u64(stored)
 	}
-	return &vsrtest.Reply{Body: w}
+	return w
 }
 
 // writePartition executes a send, or stores or deletes a consumer offset.
@@ -217,6 +221,7 @@ func (p *partition) writeOffset(code uint32, o offsetRequest) uint32 {
 	default:
 		p.offsets[o.consumer] = o.offset
 	}
+	p.reconcile()
 	return 0
 }
 

@@ -46,7 +46,9 @@ func (s *Server) handlers09() map[uint32]handler {
 	maps.Copy(all, map[uint32]handler{
 		vsrtest.DescribeOptions:      {false, s.catalog.describeOptions},
 		vsrtest.DeleteSegments:       {false, s.logs.deleteSegments},
-		vsrtest.DeleteConsumerOffset: {false, s.logs.deleteConsumerOffset},
+		vsrtest.DeleteConsumerOffset: s.logs.consumerOffset09(vsrtest.DeleteConsumerOffset),
+		vsrtest.StoreConsumerOffset:  s.logs.consumerOffset09(vsrtest.StoreConsumerOffset),
+		vsrtest.GetConsumerOffset:    s.logs.consumerOffset09(vsrtest.GetConsumerOffset),
 		wiretest.CreateTopic:         {false, s.catalog.createTopic09},
 		wiretest.UpdateTopic:         {false, s.catalog.updateTopic09},
 		wiretest.PollMessages:        {false, s.logs.poll09},
@@ -116,7 +118,7 @@ func (i *Injected) encode(reply vsrtest.Reply, r *request) []byte {
 func checkedBeforeCommit(status uint32) bool {
 	switch status {
 	case errInvalidCommand, errInvalidTopicSize, errTooManyPartitions, errUnsupportedOption, errInvalidOption, errConsumerOffsetNotFound,
-		errInvalidReplication, errNotUpdatable, errNotResettable:
+		errInvalidOffset, errInvalidReplication, errNotUpdatable, errNotResettable:
 		return true
 	}
 	return false

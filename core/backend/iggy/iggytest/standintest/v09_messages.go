@@ -25,6 +25,9 @@ type state09 struct {
 	hasRemains     bool
 	// corrupt holds the offsets of the batches whose checksum is wrong.
 	corrupt map[uint64]bool
+	// deleteUpTo is the last offset that a request has asked to delete, or 0. It is metadata, so it
+	// survives every restart.
+	deleteUpTo uint64
 	// lastRequest is each client's highest request number.
 	lastRequest map[[16]byte]uint64
 }
@@ -103,6 +106,7 @@ func (l *logs) appendBatch(t *topic, p *partition, messages [][]byte) (base uint
 	}
 	if full {
 		p.segments = append(p.segments, segment{start: p.next})
+		p.reconcile()
 	}
 	return base, false
 }
@@ -138,6 +142,11 @@ func (p *partition) ended09(killed bool) {
 		p.resumeAt = p.reserved
 	}
 	p.unsaved = 0
+	for c, offset := range p.offsets {
+		if c.kind != externalGroup {
+			p.offsets[c] = min(offset, p.current())
+		}
+	}
 }
 
 func (l *logs) poll09(_ *conn, body *reader) (uint32, []byte) {
@@ -211,28 +220,4 @@ func (p *partition) setCorrupt(offsets []uint64, corrupt bool) {
 	for _, offset := range offsets {
 		p.corrupt[offset] = corrupt
 	}
-}
-
-func (l *logs) deleteSegments(_ *conn, body *reader) (uint32, []byte) {
-	streamID, topicID, id, count := body.identifier(), body.identifier(), body.u32(), body.u32()
-	_, t, status := l.disk.find(streamID, topicID)
-	if status != 0 {
-		return status, nil
-	}
-	p := t.partition(id)
-	if p == nil {
-		return errPartitionNotFound, nil
-	}
-	if n := min(int(count), len(p.segments)-1); p.segments[n].start <= 1 {
-		return 0, nil // the server reads "up to offset 0" as "nothing"
-	}
-	for ; count > 0 && len(p.segments) > 1; count-- {
-		p.deleteSegment()
-	}
-	return 0, nil
-}
-
-// deleteConsumerOffset finds none, because the fake has no request that stores one.
-func (l *logs) deleteConsumerOffset(*conn, *reader) (uint32, []byte) {
-	return errConsumerOffsetNotFound, nil
 }

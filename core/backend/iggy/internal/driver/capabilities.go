@@ -141,8 +141,14 @@ type SendGate interface {
 
 // Segments frees disk space on a server that can do so without harming the log.
 type Segments interface {
-	// DeleteSegments deletes up to count of a partition's oldest sealed segments.
+	// DeleteSegments deletes up to count of a partition's oldest sealed segments. The server keeps
+	// those with a message after any stored consumer offset, and deletes them once no offset does so.
 	DeleteSegments(ctx context.Context, t Topic, partition, count uint32) error
+	// Pin stores the gateway's own consumer offset. The server refuses one beyond the last message,
+	// and any in a log that has never had a message (code 4100).
+	Pin(ctx context.Context, t Topic, partition uint32, offset uint64) error
+	// Pinned returns that offset. A node of a cluster may show an earlier state.
+	Pinned(ctx context.Context, t Topic, partition uint32) (offset uint64, stored bool, err error)
 }
 
 // TornWrites is for a server that, after being killed during a write, acknowledges a

@@ -186,3 +186,7 @@ func (g guardedSegments) DeleteSegments(ctx context.Context, t driver.Topic, par
 		return driver.Settled(ctx, g.Segments.DeleteSegments(ctx, t, partition, count))
 	})
 }
+
+func (g guardedSegments) Pin(ctx context.Context, t driver.Topic, partition uint32, offset uint64) error {
+	return g.guard.exclusive(ctx, func(ctx context.Context) error { return g.Segments.Pin(ctx, t, partition, offset) })
+}

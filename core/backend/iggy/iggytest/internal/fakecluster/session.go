@@ -162,7 +162,7 @@ func (s *session) writePartition(r vsrtest.Request) *vsrtest.Reply {
 		if ends := c.history.ends[p]; len(ends) > 0 {
 			c.history.ends[p] = ends.with(ends.latest(), n)
 		}
-		return &vsrtest.Reply{}
+		return s.forward(r)
 	}
 	if d := c.delayed; d != nil && d.topic == p.topic {
 		c.delayed, d.request, d.storage, s.storage = nil, r, s.storage, nil

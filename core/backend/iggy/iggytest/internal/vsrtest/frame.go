@@ -20,6 +20,7 @@ var le = binary.LittleEndian
 const (
 	DescribeOptions      = 13
 	Register             = 40
+	GetConsumerOffset    = 120
 	StoreConsumerOffset  = 121
 	DeleteConsumerOffset = 122
 	DeleteSegments       = 503
@@ -27,15 +28,14 @@ const (
 
 // Codes of the requests of server 0.10.
 const (
-	BindSession       = 15
-	UpdateResource    = 16
-	GetRoute          = 105
-	WaitingPoll       = 106
-	CancelWait        = 108
-	Fetch             = 109
-	GetConsumerOffset = 120
-	GetGroups         = 601
-	CreateGroup       = 602
+	BindSession    = 15
+	UpdateResource = 16
+	GetRoute       = 105
+	WaitingPoll    = 106
+	CancelWait     = 108
+	Fetch          = 109
+	GetGroups      = 601
+	CreateGroup    = 602
 )
 
 // Protocol versions.

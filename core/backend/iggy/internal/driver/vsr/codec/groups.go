@@ -22,7 +22,16 @@ func DecodeGroupNames(body []byte) ([]string, error) {
 // GetExternalOffset asks for what StoreExternalOffset has stored. The response is empty if there
 // is nothing, and may be if the node does not know the group.
 func GetExternalOffset(group, stream, topic string, partition uint32) Request {
-	return read(codeGetConsumerOffset, newWriter().u8(externalGroup).id(group).id(stream).id(topic).u8(1).u32(partition))
+	return getOffset(externalGroup, group, stream, topic, partition)
+}
+
+// GetConsumerOffset asks for what StoreConsumerOffset has stored. The response is empty if there is nothing.
+func GetConsumerOffset(consumer, stream, topic string, partition uint32) Request {
+	return getOffset(singleConsumer, consumer, stream, topic, partition)
+}
+
+func getOffset(kind uint8, consumer, stream, topic string, partition uint32) Request {
+	return read(codeGetConsumerOffset, newWriter().u8(kind).id(consumer).id(stream).id(topic).u8(1).u32(partition))
 }
 
 // DecodeOffset returns the stored offset in a response for a partition.

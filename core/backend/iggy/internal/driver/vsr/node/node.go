@@ -21,6 +21,7 @@ import (
 const (
 	NameDescribeOptions pool.Name = "describe_options"
 	NameDeleteSegments  pool.Name = "delete_segments"
+	NamePin             pool.Name = "pin"
 	NameBarrier         pool.Name = "barrier"
 	NameGetCluster      pool.Name = "get_cluster_metadata"
 	NameGetRoute        pool.Name = "get_route"
@@ -28,7 +29,7 @@ const (
 
 // NewMetrics is pool.NewMetrics with those kinds.
 func NewMetrics(up func() bool) *pool.Metrics {
-	return pool.NewMetrics(up, NameDescribeOptions, NameDeleteSegments, NameBarrier, NameGetCluster, NameGetRoute)
+	return pool.NewMetrics(up, NameDescribeOptions, NameDeleteSegments, NamePin, NameBarrier, NameGetCluster, NameGetRoute)
 }
 
 // Pool is the connections to one server.

@@ -1,0 +1,91 @@
+package standintest
+
+import (
+	"bytes"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
+)
+
+// writeBack is how long the operating system may keep written bytes only in memory.
+const writeBack = 30 * time.Second
+
+// PowerFail is Kill for server 0.9 or 0.10, and also cuts the logs of the topics that are not synced.
+// For each such partition, lose chooses how many of its recent sends go. Metadata survives, and so do
+// consumer offsets, unless LoseOffsets follows.
+func (s *Server) PowerFail(lose func(stream, topic string, recent int) int) {
+	s.Kill()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	since := uint64(time.Now().Add(s.disk.skew - writeBack).UnixMicro())
+	for _, st := range s.disk.streams.all() {
+		for _, t := range st.topics.all() {
+			if t.option(vsrtest.Fsync) == vsrtest.Bool(true) || t.option(vsrtest.Durability).Bytes == "persisted" {
+				continue
+			}
+			for _, p := range t.partitions {
+				var sends []int // the index of each one's first message
+				for i := sort.Search(len(p.messages), func(i int) bool { return p.time(i) >= since }); i < len(p.messages); i++ {
+					if i == 0 || p.time(i) != p.time(i-1) {
+						sends = append(sends, i)
+					}
+				}
+				if n := min(lose(st.name, t.name, len(sends)), len(sends)); n > 0 {
+					p.cut(len(p.messages) - sends[len(sends)-n])
+				}
+			}
+		}
+	}
+}
+
+// cut takes the last n messages out of the files.
+func (p *partition) cut(n int) {
+	p.unsaved = n
+	p.ended09(true)
+	last := p.last()
+	last.bytes = 0
+	for _, m := range p.messages[len(p.messages)-last.entries:] {
+		last.bytes += sizeInBatch(m)
+	}
+}
+
+// LoseOffsets empties the files of all consumer offsets, as a power failure can. Deletions that
+// they have held back take effect.
+func (d *disk) LoseOffsets() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for p := range d.partitions {
+		clear(p.offsets)
+		p.reconcile()
+	}
+}
+
+// Stored returns the bytes of the messages in the topics that are selected by name.
+func (d *disk) Stored(selected func(stream, topic string) bool) (size uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, st := range d.streams.all() {
+		for _, t := range st.topics.all() {
+			if selected(st.name, t.name) {
+				n, _ := t.totals()
+				size += n
+			}
+		}
+	}
+	return size
+}
+
+// Contains reports whether any stored message has a text.
+func (d *disk) Contains(text string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	wanted := []byte(text)
+	for p := range d.partitions {
+		if slices.ContainsFunc(p.messages, func(m []byte) bool { return bytes.Contains(m, wanted) }) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,63 @@
+package standintest
+
+import "github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
+
+// Server 0.9 turns the count of a deletion into an offset, and remembers the highest. It deletes
+// the sealed segments up to there whenever no consumer offset holds them back.
+
+func (l *logs) deleteSegments(_ *conn, body *reader) (uint32, []byte) {
+	streamID, topicID, id, count := body.identifier(), body.identifier(), body.u32(), body.u32()
+	_, t, status := l.disk.find(streamID, topicID)
+	if status != 0 {
+		return status, nil
+	}
+	p := t.partition(id)
+	if p == nil {
+		return errPartitionNotFound, nil
+	}
+	if n := min(int(count), len(p.segments)-1); n > 0 {
+		p.deleteUpTo = max(p.deleteUpTo, p.segments[n].start-1)
+	}
+	p.reconcile()
+	return 0, nil
+}
+
+// reconcile deletes what the requests so far allow. "Up to offset 0" means nothing.
+func (p *partition) reconcile() {
+	for p.deleteUpTo > 0 && p.firstIsDeletable() && p.segments[1].start-1 <= p.deleteUpTo {
+		p.deleteSegment()
+	}
+}
+
+// firstIsDeletable reports whether the first segment is sealed, and every consumer is past it.
+func (p *partition) firstIsDeletable() bool {
+	if len(p.segments) < 2 {
+		return false
+	}
+	for c, offset := range p.offsets {
+		if c.kind != externalGroup && offset+1 < p.segments[1].start {
+			return false
+		}
+	}
+	return true
+}
+
+// consumerOffset09 returns the handler that gets, stores or deletes a consumer offset.
+func (l *logs) consumerOffset09(code uint32) handler {
+	return handler{answer: func(_ *conn, body *reader) (uint32, []byte) {
+		r := &request{code: code, body: body.rest}
+		o, status := parseOffsetRequest(r)
+		if status != 0 {
+			return status, nil
+		}
+		_, t, status := l.disk.find(r.identifiers())
+		if status != 0 || t.partition(o.partition) == nil {
+			return errResourceNotFound, nil
+		}
+		p := t.partition(o.partition)
+		if code == vsrtest.GetConsumerOffset {
+			return 0, p.readOffset(o)
+		}
+		return p.writeOffset(code, o), nil
+	}}
+}
