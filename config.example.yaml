@@ -357,6 +357,12 @@ iggy:
     # (default 64MiB; 0: unlimited).
     rate_bytes: 64MiB
 
+    # Says whether new compacted topics in the batch format get
+    # iggy.rewrite=true, which frees their disk space: auto, always or never
+    # (default auto: unless release 0.5.0 or an earlier one has created the
+    # internal stream). The first such topic ends rollback to 0.5.0.
+    rewrite: auto
+
 scale_out:
   # Makes this one of several active gateways that share the partitions of the
   # same Iggy streams (default false). Each needs its own node_id and advertised

@@ -31,6 +31,7 @@ var spellings = map[string][]string{
 	"iggy.protocol":               {"auto"},
 	"iggy.durability":             {"write", "fsync"},
 	"iggy.format":                 {"record", "batch"},
+	"iggy.compaction.rewrite":     {"auto", "always", "never"},
 	"iggy.accept_changes":         {"iggy.stream", "iggy.sole_writer", "groups.coordinator", "authorization.authorizer"},
 	"groups.consumer_assignor":    {"uniform", "range"},
 	"tls.client_auth":             {"none", "requested", "required"},

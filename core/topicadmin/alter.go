@@ -237,7 +237,13 @@ func (a Alterer) apply(present map[string]string, changes []topicconfig.Change) 
 	case !a.Replace && after[topicconfig.Format] == "":
 		after[topicconfig.Format] = topicconfig.FormatRecord // deleting a config asks for its default
 	}
+	if !a.Replace && topicconfig.Rewrites(present) && after[topicconfig.Rewrite] == "" {
+		after[topicconfig.Rewrite] = "false"
+	}
 	if after, err = topicconfig.KeepFormat(present, after); err != nil {
+		return nil, err
+	}
+	if after, err = topicconfig.KeepRewrite(present, after); err != nil {
 		return nil, err
 	}
 	return after, topicconfig.CheckMirrorChange(present, after)

@@ -44,7 +44,7 @@ func NewCatalog(defaults map[string]string) (*Catalog, error) {
 	if err := errors.Join(faults...); err != nil {
 		return nil, fmt.Errorf("defaults of topic configs: %w", err)
 	}
-	c.byName[MirrorSource], c.byName[Format] = &mirrorSource, &iggyFormat
+	c.byName[MirrorSource], c.byName[Format], c.byName[Rewrite] = &mirrorSource, &iggyFormat, &iggyRewrite
 	c.static, c.plain, c.entries = c.defs, c.resolve(nil), plainEntries(c.defs)
 	return c, nil
 }
@@ -179,6 +179,7 @@ func (c *Catalog) resolve(overrides map[string]string) Config {
 		Codec:                codec,
 		MirrorSource:         overrides[MirrorSource],
 		BatchFormat:          FormatOf(overrides) == FormatBatch,
+		Rewrite:              slices.Contains(policy, "compact") && Rewrites(overrides),
 	}
 }
 

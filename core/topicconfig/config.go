@@ -35,6 +35,8 @@ type Config struct {
 	MirrorSource string
 	// BatchFormat is true if iggy.format is batch. It never changes for a topic.
 	BatchFormat bool
+	// Rewrite is true if the topic is compacted and iggy.rewrite is true.
+	Rewrite bool
 }
 
 // Flushes reports whether flush.messages or flush.ms asks for any flush.

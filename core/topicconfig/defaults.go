@@ -64,7 +64,7 @@ func (c *Catalog) With(defaults Defaults) (*Catalog, error) {
 			}
 		}
 	}
-	next := &Catalog{defs: slices.Clone(c.static), static: c.static, defaults: defaults, byName: map[string]*Definition{MirrorSource: &mirrorSource, Format: &iggyFormat}}
+	next := &Catalog{defs: slices.Clone(c.static), static: c.static, defaults: defaults, byName: map[string]*Definition{MirrorSource: &mirrorSource, Format: &iggyFormat, Rewrite: &iggyRewrite}}
 	for i := range next.defs {
 		d := &next.defs[i]
 		next.byName[d.Name] = d

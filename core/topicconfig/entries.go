@@ -50,7 +50,7 @@ func (c *Catalog) Entries(overrides map[string]string) []Entry {
 		own := Synonym{e.Name, e.Value, e.Source}
 		e.Synonyms = append([]Synonym{own}, e.Synonyms...)
 	}
-	for _, d := range []*Definition{&iggyFormat, &mirrorSource} {
+	for _, d := range []*Definition{&iggyFormat, &iggyRewrite, &mirrorSource} {
 		if value, ok := overrides[d.Name]; ok {
 			own := Synonym{d.Name, d.canonical(value), kmsg.ConfigSourceDynamicTopicConfig}
 			at := slices.IndexFunc(entries, func(e Entry) bool { return e.Name > d.Name })

@@ -133,9 +133,9 @@ func (s server) describeTopic(ctx context.Context, req *kmsg.DescribeConfigsRequ
 	}
 	configs := configsOf(req, s.Catalog.Entries(topic.Overrides))
 	for i := range configs {
-		// Only this gateway has the config iggy.format (topicconfig.Format). Marking it read-only
-		// keeps tools such as MirrorMaker 2 from copying it to Kafka, which would reject it.
-		configs[i].ReadOnly = topic.Internal || configs[i].Name == topicconfig.Format
+		// Only this gateway has the configs iggy.format and iggy.rewrite. Marking them read-only
+		// keeps tools such as MirrorMaker 2 from copying them to Kafka, which would reject them.
+		configs[i].ReadOnly = topic.Internal || topicconfig.IggyOnly(configs[i].Name)
 	}
 	return resource{configs: configs}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/clock"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
@@ -25,11 +26,18 @@ type Compaction struct {
 	// Rate is the maximum number of bytes per second that compaction reads from Iggy
 	// (default 64MiB; 0: unlimited).
 	Rate int64 `koanf:"rate_bytes,zero"`
+	// Rewrite says whether new compacted topics in the batch format get iggy.rewrite=true, which
+	// frees their disk space: auto, always or never (default auto: unless release 0.5.0 or an
+	// earlier one has created the internal stream). The first such topic ends rollback to 0.5.0.
+	Rewrite string `koanf:"rewrite"`
 }
 
 func defaultCompaction() Compaction {
-	return Compaction{Interval: 15 * time.Second, Memory: 128 << 20, Rate: 64 << 20}
+	return Compaction{Interval: 15 * time.Second, Memory: 128 << 20, Rate: 64 << 20, Rewrite: rewritings[0]}
 }
+
+// rewritings are the values of iggy.compaction.rewrite. An empty value means the first.
+var rewritings = []string{string(catalog.RewriteAuto), string(catalog.RewriteAlways), string(catalog.RewriteNever)}
 
 // startCleanup runs compaction and retention until the store closes. Each has its own
 // goroutine, because a compaction pass can take much longer than retention may wait.

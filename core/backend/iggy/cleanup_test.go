@@ -213,8 +213,8 @@ func TestSegmentsWithoutVisibleRecordsAreDeleted(t *testing.T) {
 		if b.store.server.Capabilities().Segments == nil {
 			require.Zero(t, stored())
 		} else { // a segment has 12 records
-			require.Eventually(t, func() bool { b.compact(); return stored() >= 24 }, time.Minute, time.Millisecond)
-			require.EqualValues(t, 24, stored())
+			require.Eventually(t, func() bool { b.compact(); return stored() >= 36 }, time.Minute, time.Millisecond)
+			require.EqualValues(t, 36, stored())
 		}
 		for range 2 {
 			require.Zero(t, b.start(p), "a consumer in the deleted part must not be reset")

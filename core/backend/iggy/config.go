@@ -182,5 +182,6 @@ func (c Config) Validate() error {
 	fault(c.Compaction.Interval == 0 || c.Compaction.Interval >= 100*time.Millisecond, "compaction.interval", "must be at least 100ms")
 	fault(c.Compaction.Memory == 0 || c.Compaction.Memory >= 64<<10, "compaction.memory", "must be at least 65536")
 	fault(c.Compaction.Rate >= 0, "compaction.rate_bytes", "must not be negative; 0 means unlimited")
+	fault(c.Compaction.Rewrite == "" || slices.Contains(rewritings, c.Compaction.Rewrite), "compaction.rewrite", "%q is none of %s", c.Compaction.Rewrite, strings.Join(rewritings, ", "))
 	return errors.Join(faults...)
 }

@@ -161,6 +161,7 @@ func (e *environment) newOwner(held fence.Lease, meta *metastore.Store, configs 
 		Server: fence.Guard(e.server, held), Meta: meta, Names: e.names, Configs: configs,
 		Guard: e.guard, Tasks: e.tasks, Log: e.log, Durability: e.cfg.durability(), NewEpoch: newEpoch,
 		Connections: connections.Send + connections.Poll + connections.Admin, BatchByDefault: e.cfg.Format == topicconfig.FormatBatch,
+		Rewriting: catalog.Rewriting(e.cfg.Compaction.Rewrite),
 	})
 	return &owner{
 		meta: meta, catalog: topics,

@@ -35,6 +35,6 @@ func TestInspectNamesGrowingTopics(t *testing.T) {
 		}
 	})
 	t.Run("cluster", func(t *testing.T) {
-		require.Contains(t, newBox(t, seeds{address: iggytest.FakeCluster(t).Address()}).growing(), named)
+		require.Empty(t, newBox(t, seeds{address: iggytest.FakeCluster(t).Address()}).growing())
 	})
 }

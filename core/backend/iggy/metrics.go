@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -62,13 +63,17 @@ func perTopic(name, help string) *prometheus.Desc {
 }
 
 var (
-	hiddenRecords   = perTopic("hidden_records", "Records that compaction, retention or DeleteRecords hide from Kafka clients, and that Iggy still stores and shows to native clients.")
-	hiddenBytes     = perTopic("hidden_bytes", "Estimated disk space of the hidden records.")
-	nativeMessages  = perTopic("native_messages", "Messages that native clients have written to a topic with iggy.format=batch. Kafka clients do not get them.")
+	hiddenRecords    = perTopic("hidden_records", "Records that compaction, retention or DeleteRecords hide from Kafka clients, and that Iggy still stores and shows to native clients.")
+	hiddenBytes      = perTopic("hidden_bytes", "Estimated disk space of the hidden records.")
+	nativeMessages   = perTopic("native_messages", "Messages that native clients have written to a topic with iggy.format=batch. Kafka clients do not get them.")
+	evictedKeys      = perTopic("evicted_keys_total", "Live keys of a compacted topic that retention.bytes has removed, although overwritten values count towards it. Set iggy.rewrite to prevent that.")
+	overrun          = perTopic("overrun_partitions", "Partitions in which Iggy has deleted needed segments in the last 7 days, because a late request met a lost consumer offset.")
+	compactionBehind = prometheus.NewDesc("kafka_gateway_iggy_compaction_behind_seconds",
+		"Time for which the compaction of a partition has been stopped or behind. The problem is list_full, backlog, blocked or failing.", []string{"topic", "problem"}, nil)
 	envelopeRecords = perTopic("envelope_records_total", "Records stored in a binary envelope, because their key or headers do not fit Iggy's user headers. Native clients do not get their value as the payload.")
 )
 
-// topicCollector reports the topics that have hidden records, unexpected native messages, or envelopes.
+// topicCollector reports the topics that have hidden records, unexpected native messages, envelopes, or trouble with compaction.
 type topicCollector struct{ logs *partition.Logs }
 
 func (topicCollector) Describe(descs chan<- *prometheus.Desc) {
@@ -76,6 +81,9 @@ func (topicCollector) Describe(descs chan<- *prometheus.Desc) {
 	descs <- hiddenBytes
 	descs <- nativeMessages
 	descs <- envelopeRecords
+	descs <- evictedKeys
+	descs <- overrun
+	descs <- compactionBehind
 }
 
 func (c topicCollector) Collect(metrics chan<- prometheus.Metric) {
@@ -97,5 +105,28 @@ func (c topicCollector) Collect(metrics chan<- prometheus.Metric) {
 		if n := t.Envelopes(); n > 0 {
 			metrics <- prometheus.MustNewConstMetric(envelopeRecords, prometheus.CounterValue, float64(n), t.Info.Name)
 		}
+		collectCleanup(metrics, t)
+	}
+}
+
+func collectCleanup(metrics chan<- prometheus.Metric, t *partition.Topic) {
+	now, overruns, behind := time.Now(), 0.0, map[string]float64{}
+	for _, p := range t.Partitions {
+		status := p.Cleanup()
+		if status.RecentlyOverrun(now) {
+			overruns++
+		}
+		if status.Problem != "" {
+			behind[status.Problem] = max(behind[status.Problem], now.Sub(status.Since).Seconds())
+		}
+	}
+	for problem, seconds := range behind {
+		metrics <- prometheus.MustNewConstMetric(compactionBehind, prometheus.GaugeValue, seconds, t.Info.Name, problem)
+	}
+	if overruns > 0 {
+		metrics <- prometheus.MustNewConstMetric(overrun, prometheus.GaugeValue, overruns, t.Info.Name)
+	}
+	if config := t.Info.Config; config.Compact && !config.Rewrite && t.Limits().Bytes >= 0 { // also 0, so that the first increase shows
+		metrics <- prometheus.MustNewConstMetric(evictedKeys, prometheus.CounterValue, float64(t.EvictedKeys()), t.Info.Name)
 	}
 }

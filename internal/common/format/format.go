@@ -31,7 +31,7 @@ var (
 	EmbeddedLayout   = Format{"embedded layout", 3, nil}
 	EmbeddedValue    = Format{"embedded value", 1, firstByte}
 	EmbeddedTopic    = Format{"topic entry", 2, textPrefix}
-	JournalRecord    = Format{"journal record", 4, nil}
+	JournalRecord    = Format{"journal record", 5, nil}
 	Offset           = Format{"committed offset", 1, firstByte}
 	GroupSnapshot    = Format{"group snapshot", 3, firstByte}
 	TopicEntry       = Format{"topic entry", 1, textPrefix}

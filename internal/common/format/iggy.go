@@ -38,3 +38,6 @@ var (
 	Holes         = Format{"unreadable messages", 1, textPrefix}
 	SavedProducer = Format{"saved producer", 1, textPrefix}
 )
+
+// Cleanup is the format of a partition's pin and compaction status. Releases up to 0.5.0 ignore it.
+var Cleanup = Format{"cleanup status", 1, textPrefix}

@@ -205,7 +205,7 @@ func TestBrokenLog(t *testing.T) {
 		change func(payload []byte) []byte
 		says   string
 	}{
-		"newer":   {func(p []byte) []byte { p[3] = BatchVersion + 1; return p }, "written by a newer version"},
+		"newer":   {func(p []byte) []byte { p[3] = RewriteVersion + 1; return p }, "written by a newer version"},
 		"damaged": {func(p []byte) []byte { p[len(p)-1]++; return p }, "damaged"},
 		"cut":     {func(p []byte) []byte { return p[:len(p)-1] }, "damaged"},
 	} {

@@ -25,6 +25,9 @@ const (
 	// BatchVersion is for the records that set KeyBatchTopics. Gateways that would skip the
 	// messages of such topics refuse it.
 	BatchVersion = 4
+	// RewriteVersion is for the records that set KeyRewrittenTopics. Gateways that would serve such
+	// topics without the records in their bases refuse it.
+	RewriteVersion = 5
 	// headerSize: magic 3, version 1, CRC 4, kind 1, owner 16, seq 8, acked 8.
 	headerSize = 41
 	crcAt      = 4
@@ -34,6 +37,9 @@ const (
 // KeyBatchTopics is set before the first topic in the batch format is created, and is never
 // deleted. Every generation therefore has a record of BatchVersion from then on.
 const KeyBatchTopics = "t/batch topics: upgrade the gateway"
+
+// KeyRewrittenTopics is the same for the first topic with iggy.rewrite, and RewriteVersion.
+const KeyRewrittenTopics = "t/rewritten topics: upgrade the gateway"
 
 // MaxCommit limits the encoded changes of one Commit, in bytes. They form one
 // message, and Iggy's limit is 64,000,000 bytes.
@@ -120,13 +126,16 @@ func (r *record) appendBody(b []byte) []byte {
 
 // version returns the lowest version that can hold the record.
 func (r *record) version() byte {
-	d := decoder{left: r.changes}
+	d, version := decoder{left: r.changes}, max(recordVersion, min(r.lease.version, peerVersion))
 	for range d.count(2) {
-		if key, _ := d.change(); string(key) == KeyBatchTopics {
-			return BatchVersion
+		switch key, _ := d.change(); string(key) {
+		case KeyRewrittenTopics:
+			return RewriteVersion
+		case KeyBatchTopics:
+			version = BatchVersion
 		}
 	}
-	return max(recordVersion, min(r.lease.version, peerVersion))
+	return version
 }
 
 // encode returns the payload.

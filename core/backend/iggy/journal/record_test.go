@@ -116,10 +116,14 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-func TestOnlyTheKeyOfBatchTopicsRaisesTheVersion(t *testing.T) {
+func TestOnlyTwoKeysRaiseTheVersion(t *testing.T) {
 	t.Parallel()
-	for version, change := range map[byte]Change{BatchVersion: {KeyBatchTopics, []byte{1}}, recordVersion: {"o/" + KeyBatchTopics, []byte(KeyBatchTopics)}} {
-		r := record{kind: kindChanges, changes: appendChanges(nil, []Change{{"k", nil}, change})}
+	for version, change := range map[byte][]Change{
+		recordVersion:  {{"o/" + KeyBatchTopics, []byte(KeyBatchTopics)}},
+		BatchVersion:   {{KeyBatchTopics, []byte{1}}},
+		RewriteVersion: {{KeyBatchTopics, []byte{1}}, {KeyRewrittenTopics, []byte{1}}},
+	} {
+		r := record{kind: kindChanges, changes: appendChanges(nil, append([]Change{{"k", nil}}, change...))}
 		payload := r.encode()
 		require.Equal(t, version, payload[len(magic)])
 		decoded, err := decode(payload)

@@ -118,5 +118,5 @@ func Setting(configs cluster.Configs) (changes []kadm.AlterConfig) {
 
 // local reports whether a config belongs to one cluster.
 func local(config string) bool {
-	return strings.HasSuffix(config, ".replication.throttled.replicas") || config == mirror.SourceConfig || config == topicconfig.Format
+	return strings.HasSuffix(config, ".replication.throttled.replicas") || config == mirror.SourceConfig || topicconfig.IggyOnly(config)
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
-	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
@@ -68,8 +67,9 @@ func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.
 	if err != nil {
 		return none, err
 	}
-	pending := metastore.SetPending(at, topicconfig.WithFormat(n.Overrides, format))
-	announcement := append(c.deps.Meta.RaiseVersion(format), pending)
+	n.Overrides = c.withDefaultRewrite(topicconfig.WithFormat(n.Overrides, format))
+	pending := metastore.SetPending(at, n.Overrides)
+	announcement := append(c.deps.Meta.RaiseVersion(n.Overrides), pending)
 	if c.deps.NewEpoch != nil {
 		epoch, err := c.deps.NewEpoch(ctx)
 		if err != nil {
@@ -128,7 +128,9 @@ func (c *Catalog) settingsOf(n backend.NewTopic) driver.TopicSettings {
 	if config.Flushes() {
 		settings.Durability = driver.DurabilitySynced
 	}
-	if _, set := n.Overrides[segmentBytes]; set {
+	if _, set := n.Overrides[segmentBytes]; config.Rewrite {
+		settings.SegmentSize = uint64(min(config.SegmentBytes, rewrittenSegmentSize))
+	} else if set {
 		settings.SegmentSize = uint64(config.SegmentBytes)
 	} else if (config.Compact || config.MirrorSource != "") && settings.MaxSize == driver.Unlimited {
 		settings.SegmentSize = uint64(min(config.SegmentBytes, compactedSegmentSize))
@@ -270,6 +272,12 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 	if overrides, err = topicconfig.KeepFormat(t.Info.Overrides, overrides); err != nil {
 		return &backend.ConfigError{Name: topicconfig.Format, Reason: err.Error()}
 	}
+	if overrides, err = topicconfig.KeepRewrite(t.Info.Overrides, overrides); err != nil {
+		return &backend.ConfigError{Name: topicconfig.Rewrite, Reason: err.Error()}
+	}
+	if err := c.checkRewriteConfig(overrides); err != nil {
+		return err
+	}
 	if maps.Equal(overrides, t.Info.Overrides) && managed == t.Managed && !c.entries[t.Slot].inDoubt {
 		return nil
 	}
@@ -281,7 +289,7 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 			return err
 		}
 	}
-	changes := []journal.Change{metastore.SetOverrides(id, topicconfig.WithFormat(overrides, ""))}
+	changes := append(c.deps.Meta.RaiseVersion(overrides), metastore.SetOverrides(id, topicconfig.WithFormat(overrides, "")))
 	if managed {
 		changes = append(changes, metastore.SetManaged(id))
 	}

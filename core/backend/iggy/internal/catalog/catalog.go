@@ -45,6 +45,8 @@ type Deps struct {
 	Durability driver.Durability
 	// BatchByDefault gives topicconfig.FormatBatch to new topics that name no format.
 	BatchByDefault bool
+	// Rewriting says whether new topics that are compacted and have the batch format are rewritten.
+	Rewriting Rewriting
 	// NewEpoch, if set, returns a writer epoch above all earlier ones. It fences a new topic against
 	// the late writes of deleted ones.
 	NewEpoch func(context.Context) (fence.Epoch, error)

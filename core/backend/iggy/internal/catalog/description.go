@@ -28,7 +28,8 @@ type description struct {
 	Stream      string            `json:"stream"`
 	Topic       string            `json:"topic"`
 	Number      uint32            `json:"number"`
-	Created     uint64            `json:"created,omitempty"` // that of driver.Topic
+	Created     uint64            `json:"created,omitempty"`    // that of driver.Topic
+	CreatedAt   uint64            `json:"created_at,omitempty"` // for the name of a rewritten topic's stream
 	Expiry      iggcon.Duration   `json:"expiry"`
 	MaxSize     uint64            `json:"max_size"`
 	SegmentSize uint64            `json:"segment_size,omitempty"`
@@ -39,7 +40,7 @@ type description struct {
 func encodeDescription(t *Topic, deleting bool) []byte {
 	b, _ := json.Marshal(description{ // strings and integers always encode
 		Name: t.Info.Name, Partitions: t.Info.Partitions, Overrides: t.Info.Overrides, Managed: t.Managed, Deleting: deleting,
-		Stream: t.At.Stream, Topic: t.At.Name, Number: t.Slot.Number, Created: t.At.Created,
+		Stream: t.At.Stream, Topic: t.At.Name, Number: t.Slot.Number, Created: t.At.Created, CreatedAt: t.created,
 		Expiry: t.Retention.Expiry, MaxSize: t.Retention.MaxSize, SegmentSize: t.segmentSize, Durability: t.Durability, Replicas: t.replicas,
 	})
 	return b
@@ -58,7 +59,7 @@ func decodeDescription(id uuid.UUID, value []byte, configs Resolver) (*Topic, er
 		Listing: Listing{
 			At: driver.Topic{Stream: d.Stream, Name: d.Topic, Created: d.Created}, Slot: metastore.Slot{Stream: d.Stream, Number: d.Number},
 			Retention: driver.Retention{Expiry: d.Expiry, MaxSize: d.MaxSize}, Durability: d.Durability,
-			name: d.Name, partitions: d.Partitions, segmentSize: d.SegmentSize, replicas: d.Replicas,
+			name: d.Name, created: d.CreatedAt, partitions: d.Partitions, segmentSize: d.SegmentSize, replicas: d.Replicas,
 		},
 		Managed: d.Managed, Deleting: d.Deleting, sizes: &sizeCache{}, totals: &latestTotals{},
 	}, nil

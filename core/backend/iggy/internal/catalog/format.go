@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -25,6 +26,9 @@ import (
 
 // NewTopicFormat implements backend.TopicFormats.
 func (c *Catalog) NewTopicFormat(overrides map[string]string) (string, error) {
+	if err := c.checkRewriteConfig(overrides); err != nil {
+		return "", err
+	}
 	_, set := overrides[topicconfig.Format]
 	mirror := overrides[topicconfig.MirrorSource] != ""
 	switch {
@@ -59,7 +63,7 @@ func (c *Catalog) recoverFormat(ctx context.Context, at driver.Topic, id uuid.UU
 	if err := c.checkBatchFormat(); err != nil {
 		return nil, fmt.Errorf("it has the batch format, and %w", err)
 	}
-	return append(c.deps.Meta.RaiseVersion(topicconfig.FormatBatch), metastore.SetFormat(id, topicconfig.FormatBatch)), nil
+	return append(c.deps.Meta.RaiseVersion(topicconfig.WithFormat(nil, topicconfig.FormatBatch)), metastore.SetFormat(id, topicconfig.FormatBatch)), nil
 }
 
 // finishSampling names the topics whose format a refresh has recovered, before they are published.
@@ -77,15 +81,17 @@ func (c *Catalog) finishSampling(topics []*Topic) {
 	}
 }
 
-// checkBatchFormat returns why no topic can be created in the batch format now. Standbys write
-// nothing, so their releases are unknown.
+// checkBatchFormat returns why no topic can be created in the batch format now.
 func (c *Catalog) checkBatchFormat() error {
-	if err := CheckBatchServer(c.caps); err != nil {
-		return err
-	}
+	return cmp.Or(CheckBatchServer(c.caps), c.checkMembers(journal.BatchVersion, "the batch format"))
+}
+
+// checkMembers returns an error if an active gateway cannot read the journal version of a feature.
+// Standbys write nothing, so their releases are unknown.
+func (c *Catalog) checkMembers(version int, feature string) error {
 	for _, m := range protocol.ReadMembers(c.deps.Meta) {
-		if !m.Promoted && m.JournalVersion < journal.BatchVersion {
-			return fmt.Errorf("gateway %d at %s runs a release without the batch format; upgrade all gateways, including standbys, first", m.Node, m.Address)
+		if !m.Promoted && m.JournalVersion < version {
+			return fmt.Errorf("gateway %d at %s runs a release without %s; upgrade all gateways, including standbys, first", m.Node, m.Address, feature)
 		}
 	}
 	return nil

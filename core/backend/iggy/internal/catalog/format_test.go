@@ -82,7 +82,7 @@ func TestCrashDuringTheCreationOfABatchTopic(t *testing.T) {
 	t.Parallel()
 	crash := func(f *fakes) {
 		pending := metastore.SetPending(driver.Topic{Stream: "kafka", Name: "t"}, batchOverrides)
-		require.NoError(t, f.journal.Commit(t.Context(), append(f.deps.Meta.RaiseVersion(topicconfig.FormatBatch), pending)))
+		require.NoError(t, f.journal.Commit(t.Context(), append(f.deps.Meta.RaiseVersion(batchOverrides), pending)))
 	}
 	create := func(f *fakes) { f.server.Native(t, "kafka", "t", 1, iggcon.IggyExpiryNeverExpire, driver.Unlimited) }
 
@@ -137,4 +137,19 @@ func TestBatchFormatIsRefused(t *testing.T) {
 	member.JournalVersion = journal.BatchVersion
 	require.NoError(t, f.journal.Commit(t.Context(), []journal.Change{member.Set()}))
 	require.True(t, f.create("t", 1, topicconfig.MirrorSource, "a").Config.BatchFormat)
+}
+
+func TestRewritingWaitsForAllGateways(t *testing.T) {
+	t.Parallel()
+	f := newFakes(t, withBatches)
+	f.caps.Segments, f.Catalog.deps.Rewriting = struct{ driver.Segments }{}, RewriteAlways
+	member := protocol.Member{Node: 2, Incarnation: uuid.New(), Address: "b:9094", Lease: time.Second, JournalVersion: journal.BatchVersion}
+	require.NoError(t, f.journal.Commit(t.Context(), []journal.Change{member.Set()}))
+	compacted := map[string]string{topicconfig.Format: topicconfig.FormatBatch, cleanupPolicy: "compact"}
+	require.Equal(t, compacted, f.withDefaultRewrite(compacted), "a rolling upgrade must not refuse a topic")
+	require.ErrorContains(t, f.checkRewriteConfig(topicconfig.WithRewrite(compacted)), "gateway 2 at b:9094")
+
+	member.JournalVersion = journal.RewriteVersion
+	require.NoError(t, f.journal.Commit(t.Context(), []journal.Change{member.Set()}))
+	require.True(t, topicconfig.Rewrites(f.withDefaultRewrite(compacted)))
 }

@@ -44,6 +44,8 @@ type entry struct {
 	// deleted is true if the topic is certainly gone or its state is discarded, although the journal
 	// still has it. Any later topic in the slot is another one, even after a restart of the server.
 	deleted bool
+	// discarded is true if an operator has given the state up. The topic may still exist.
+	discarded bool
 	// reported is true if the log says that the topic's state is kept.
 	reported bool
 	// altered is true if the stored overrides have changed since the topic was published.

@@ -75,6 +75,7 @@ func (c *Catalog) review(ctx context.Context) {
 		return
 	}
 	c.reviewAt = time.Now().Add(maxAge)
+	c.createBaseStreams(ctx)
 	generation := c.deps.Server.Generation()
 	streams, complete := c.takeCensuses(ctx)
 	m, next := newMatcher(ctx, c.deps.Server, c.entries), make(map[metastore.Slot]entry, len(c.entries))
@@ -171,6 +172,9 @@ func (c *Catalog) removeDeleted(ctx context.Context) error {
 	var slots []metastore.Slot
 	for slot, e := range c.entries {
 		if e.deleted && c.cache.get(e.ID) == nil {
+			if err := c.deleteBases(ctx, slot, e); err != nil {
+				return err
+			}
 			ids[e.ID], slots = true, append(slots, slot)
 		}
 	}
@@ -199,7 +203,7 @@ func (c *Catalog) Discard(ctx context.Context, id uuid.UUID, principal string) e
 	for slot, e := range c.entries {
 		if e.ID == id {
 			c.deps.Log.Warn("an operator discards the kept state of a topic", zap.String("topic", e.describe(slot)), zap.String("principal", principal))
-			c.changeEntry(slot, func(e *entry) { e.deleted = true })
+			c.changeEntry(slot, func(e *entry) { e.deleted, e.discarded = true, true })
 		}
 	}
 	return c.removeDeleted(ctx)

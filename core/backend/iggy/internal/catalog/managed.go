@@ -9,13 +9,14 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/retention"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // A topic is managed if the gateway applies its cleanup.policy. It becomes so when the
 // gateway creates it, or when a Kafka client sets one of cleanupConfigs. Other topics are
 // left to Iggy, so that an upgrade or a first start hides no readable record.
 
-var cleanupConfigs = []string{cleanupPolicy, retentionMs, retentionBytes}
+var cleanupConfigs = []string{cleanupPolicy, retentionMs, retentionBytes, topicconfig.Rewrite}
 
 // compactedSegmentSize is the segment size of a compacted topic or a mirror without segment.bytes.
 // Disk space is freed by the segment, and Iggy's default is 1 GiB.
@@ -66,16 +67,11 @@ func (t *Topic) Limits() retention.Limits {
 // segments, and 0 otherwise. Segments are deleted by count, which is not safe while the
 // server's cleaner deletes them too.
 func (c *Reader) DeletableSegmentSize(t *Topic) int64 {
-	if !t.Managed || !DeletesSegments(c.caps) || !Unlimited(t.Retention) {
+	if !t.Managed || c.caps.Segments == nil || !Unlimited(t.Retention) {
 		return 0
 	}
 	return signed(t.segmentSize)
 }
-
-// DeletesSegments reports whether the gateway deletes any segments of a server. On a cluster, the
-// count would mean the segments of whichever node gets the request, which may not be those that
-// the gateway has read.
-func DeletesSegments(caps driver.Capabilities) bool { return caps.Segments != nil && !caps.StaleReads }
 
 // Unlimited reports whether the server's cleaner leaves a topic alone.
 func Unlimited(r driver.Retention) bool { return sameRetention(r, driver.KeepAll) }

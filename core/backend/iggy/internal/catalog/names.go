@@ -110,6 +110,8 @@ func (n Names) checkTarget(at driver.Topic) error {
 	switch {
 	case len(at.Stream) > MaxName || len(at.Name) > MaxName:
 		return fmt.Errorf("names in Iggy have at most %d bytes", MaxName)
+	case IsBaseStream(at.Stream):
+		return fmt.Errorf("stream %q has a name that the gateway keeps for rewritten topics", at.Stream)
 	case at.Stream == n.internalStream:
 		return fmt.Errorf("stream %q is iggy.internal_stream, which is the gateway's own", at.Stream)
 	}

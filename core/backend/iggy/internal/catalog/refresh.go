@@ -55,6 +55,9 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 		}
 	}
 	c.entries = s.entries
+	if err := c.recoverRewrites(ctx, s.found); err != nil {
+		return err
+	}
 	c.warnOfHidden(s.hidden)
 	topics := make([]*Topic, len(s.found))
 	changes := Changes{}
@@ -74,7 +77,7 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 	c.finishSampling(topics)
 	for i, t := range topics {
 		t.totals.Store(new(s.found[i].totals))
-		c.changeEntry(t.Slot, func(e *entry) { e.deleted, e.altered, e.reported = false, false, false })
+		c.changeEntry(t.Slot, func(e *entry) { e.deleted, e.discarded, e.altered, e.reported = false, false, false, false })
 	}
 	if len(changes) > 0 {
 		c.warnOfFlushSettings(topics)

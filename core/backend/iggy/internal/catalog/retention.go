@@ -28,11 +28,11 @@ const (
 )
 
 // retentionOf translates a topic's effective config. Nothing is deleted unless its
-// cleanup.policy includes "delete", and it is not a mirror, which follows its source. Neither value
-// is ever 0, which Iggy reads as its default or, for the size in an update, as keeping nothing.
+// cleanup.policy includes "delete", and it is not a mirror, which follows its source, or rewritten. Neither
+// value is ever 0, which Iggy reads as its default or, for the size in an update, as keeping nothing.
 func retentionOf(c topicconfig.Config, partitions int32) driver.Retention {
 	r := driver.KeepAll
-	if !c.Delete || c.MirrorSource != "" {
+	if !c.Delete || c.MirrorSource != "" || c.Rewrite {
 		return r
 	}
 	if ms := c.RetentionMs; ms >= 0 && ms <= maxExpiryMs {

@@ -42,6 +42,8 @@ type Extent struct {
 	End int64
 	// Stored is the first offset that the server has.
 	Stored int64
+	// Cut is the offset before which a base replaces the stored messages, or 0.
+	Cut int64
 	// MeanSize is the size of a recent record in bytes, and at least 1. It may be that of a transaction
 	// marker, so it only shapes reads. Log.Size decides what is due.
 	MeanSize int64
@@ -74,11 +76,13 @@ type Log interface {
 	// old is no longer current.
 	SaveState(ctx context.Context, old, next *State) error
 
-	// StoredStart asks the server for its first offset.
-	StoredStart(ctx context.Context) (int64, error)
-	// DeleteSegment asks the server to delete its oldest sealed segment. The server
-	// may do so after it has responded.
-	DeleteSegment(ctx context.Context) error
+	// DeleteSegments deletes a number of sealed segments, which end before an offset, if the server
+	// still begins at stored and state is still current. It returns ErrBlocked if nothing happens.
+	DeleteSegments(ctx context.Context, state *State, stored, before int64, count uint32) error
+	// TendPin keeps up the consumer offset that limits such deletions. It usually sends no request.
+	TendPin(ctx context.Context) error
+	// Report stores why compaction is stopped or behind, or that it is not if cause is nil.
+	Report(ctx context.Context, problem Problem, cause error)
 }
 
 // ErrStale means that a log was truncated, deleted or reconfigured during a pass.
@@ -137,10 +141,12 @@ type Cleaner struct {
 
 // notes is what the cleaner remembers of a partition between rounds, to avoid I/O.
 type notes struct {
-	log     Log // it is another one if the partition has been with another gateway
-	dirty   dirtyPart
-	retryAt time.Time // of a pass whose state was too large
-	reclaim reclaim
+	log      Log // it is another one if the partition has been with another gateway
+	dirty    dirtyPart
+	retryAt  time.Time // of a pass whose state was too large
+	reclaim  reclaim
+	backlog  bool // the last pass had no memory for all dirty keys
+	troubled int  // rounds in a row with a Problem
 }
 
 // New returns a cleaner.
@@ -159,7 +165,11 @@ func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
 	c.notes = make(map[backend.Partition]*notes, len(known))
 	for _, p := range partitions {
 		before := p.Log.State()
+		if err := p.Log.TendPin(ctx); err != nil {
+			c.logFailure(ctx, p, err)
+		}
 		if s := p.Settings(); !s.Config.Compact && s.SegmentSize == 0 && before.End() == 0 {
+			p.Log.Report(ctx, "", nil)
 			continue
 		}
 		n := known[p.ID]
@@ -168,7 +178,7 @@ func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
 		}
 		c.notes[p.ID] = n
 		limit := min(max(free+stateSize(before), stateSize(before), minStateBytes), maxStateBytes)
-		c.report(ctx, p, c.clean(ctx, p, n, limit))
+		c.report(ctx, p, n, c.clean(ctx, p, n, limit))
 		free -= stateSize(p.Log.State()) - stateSize(before)
 	}
 }
@@ -192,21 +202,6 @@ func (c *Cleaner) clean(ctx context.Context, p Partition, n *notes, stateLimit i
 		err = p.Log.SaveState(ctx, state, nil) // the topic was compacted once
 	}
 	return errors.Join(deleteErr, err)
-}
-
-func (c *Cleaner) report(ctx context.Context, p Partition, err error) {
-	if err == nil || ctx.Err() != nil {
-		return
-	}
-	fields := []zap.Field{zap.String("topic", p.Topic), zap.Int32("partition", p.ID.Index), zap.Error(err)}
-	switch {
-	case errors.Is(err, errStateTooLarge):
-		c.opts.Log.Warn("compaction is paused for a partition; reads continue. Raise iggy.compaction.memory, or use more partitions", fields...)
-	case errors.Is(err, ErrStale), errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnavailable),
-		errors.Is(err, backend.ErrOffsetOutOfRange):
-	default:
-		c.failures.Do(func() { c.opts.Log.Warn("compaction failed; will retry", fields...) })
-	}
 }
 
 // scan is Log.Scan within a rate.

@@ -173,13 +173,16 @@ func TestDeletesLeadingSegments(t *testing.T) {
 		r.after(time.Minute)
 		require.Zero(r, r.calls, "a blocked deletion is not repeated at once")
 		require.Zero(r, r.stored())
+		r.after(time.Minute)
+		require.Equal(r, Blocked, r.problem)
 
 		r.blocked = false
 		r.after(longBackoff)
 		r.after(time.Minute)
 		r.after(time.Minute)
 		require.Equal(r, []int64{native, r.end - 1}, r.offsets())
-		require.InDelta(r, native-15, r.stored(), 10)
+		require.InDelta(r, native-5, r.stored(), 5)
+		require.Empty(r, r.problem)
 		r.restart()
 		require.Zero(r, r.start(), "compaction does not move the log start")
 	})

@@ -38,6 +38,7 @@ type fakeLog struct {
 	segmentSize int64
 	state       *State
 	journal     []byte
+	problem     Problem
 
 	calls, read int
 	// before runs at the start of each request, and may fail it.
@@ -162,20 +163,26 @@ func (l *fakeLog) SaveState(_ context.Context, old, next *State) error {
 	return nil
 }
 
-func (l *fakeLog) StoredStart(context.Context) (int64, error) {
-	err := l.request()
-	return l.stored(), err
-}
-
-func (l *fakeLog) DeleteSegment(context.Context) error {
+// DeleteSegments has no pin: the count alone has to be right.
+func (l *fakeLog) DeleteSegments(_ context.Context, state *State, stored, before int64, count uint32) error {
 	if err := l.request(); err != nil {
 		return err
 	}
-	if len(l.segments) > 1 {
-		l.watermark = max(l.watermark, l.segments[1])
+	if state != l.state || stored != l.stored() {
+		return ErrStale
+	}
+	if l.watermark = max(l.watermark, l.segments[count]); l.segments[count] > before {
+		panic("the segments end after the pin")
+	}
+	if l.blocked {
+		return ErrBlocked
 	}
 	return l.before()
 }
+
+func (l *fakeLog) TendPin(context.Context) error { return nil }
+
+func (l *fakeLog) Report(_ context.Context, problem Problem, _ error) { l.problem = problem }
 
 // rig is a cleaner with one partition. It needs a synctest bubble.
 type rig struct {

@@ -38,6 +38,7 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 	}
 	expired, pending := done.horizons.expire(now.UnixMilli())
 	if end == from && len(pending) == len(done.horizons) {
+		n.backlog = false
 		return nil
 	}
 	run := pass{
@@ -69,6 +70,7 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 	if err := p.Log.SaveState(ctx, old, next); err != nil {
 		return err
 	}
+	n.backlog = run.keys.End() < end
 	n.dirty = dirtyPart{from: run.keys.End(), keptSize: run.keptBytes / max(run.kept, 1)}
 	c.opts.Log.Debug("compacted", zap.String("topic", p.Topic), zap.Int32("partition", p.ID.Index),
 		zap.Int64("to", run.keys.End()), zap.Int64("of", end), zap.Int64("kept", run.kept), zap.Int64("state_bytes", stateSize(next)))

@@ -9,7 +9,7 @@ import (
 
 // CheckGrowth names the topics of which neither the server nor the gateway deletes anything.
 func (i Inspector) CheckGrowth(ctx context.Context) {
-	if catalog.DeletesSegments(i.Server.Capabilities()) {
+	if i.Server.Capabilities().Segments != nil {
 		return
 	}
 	var growing []string
@@ -23,7 +23,7 @@ func (i Inspector) CheckGrowth(ctx context.Context) {
 		}
 	}
 	if growing != nil {
-		i.note("some topics grow without limit, even if compaction or DeleteRecords hides their records, because the gateway deletes no segments on a cluster or on Iggy 0.8; give them a retention limit, or watch Iggy's disks and copy them to new topics in time",
+		i.note("some topics grow without limit, even if compaction or DeleteRecords hides their records, because the gateway deletes no segments on Iggy 0.8; give them a retention limit, or watch Iggy's disks and copy them to new topics in time",
 			named(growing)...)
 	}
 }

@@ -40,6 +40,7 @@ type Inspector struct {
 	InternalStream string
 	// Durability is what the configuration asks for.
 	Durability driver.Durability
+	Rewriting  catalog.Rewriting
 	Report     func(Finding)
 }
 

@@ -60,7 +60,7 @@ func (i Inspector) checkOtherStreams(ctx context.Context) error {
 		return nil
 	}
 	used := append(i.Names.Streams(), i.InternalStream)
-	if streams = slices.DeleteFunc(streams, func(s string) bool { return slices.Contains(used, s) }); len(streams) > 0 {
+	if streams = slices.DeleteFunc(streams, func(s string) bool { return slices.Contains(used, s) || catalog.IsBaseStream(s) }); len(streams) > 0 {
 		i.note("some Iggy streams are not exposed to Kafka clients; to expose the topics of one, add an entry such as shop.*=shop/* to iggy.topic_map", list("streams", streams))
 	}
 	return err

@@ -19,7 +19,10 @@ import (
 )
 
 // survey holds the topics that CheckTopics names.
-type survey struct{ unmanaged, hidden, enveloped, native, misread, lost, unreadable []string }
+type survey struct {
+	unmanaged, hidden, enveloped, native, misread, lost, unreadable []string
+	compaction                                                      compactionSurvey
+}
 
 // CheckTopics names the topics whose retention and compaction the gateway does not apply, and
 // those that look different to native clients: Iggy stores records that Kafka clients do not
@@ -32,6 +35,8 @@ func (i Inspector) CheckTopics(ctx context.Context) {
 	case errors.Is(err, journal.ErrNoJournal):
 	case err != nil:
 		i.note("the retention, compaction and envelopes of topics could not be checked; check again", zap.Error(err))
+	default:
+		i.reportCompaction(ctx, found.compaction)
 	}
 	i.warnOfDamage(found)
 	i.noteUnmanaged(found.unmanaged)
@@ -72,6 +77,7 @@ func (i Inspector) surveyTopics(ctx context.Context) (found survey, err error) {
 	if err := i.reportKept(ctx, view); err != nil {
 		return survey{}, err
 	}
+	found.compaction.offByDefault = i.Rewriting != catalog.RewriteNever && !i.Rewriting.Enabled(view)
 	for _, stream := range i.Names.Streams() {
 		topics, err := i.Server.Topics(ctx, stream)
 		if err != nil && !driver.IsMissing(err) {
@@ -86,6 +92,7 @@ func (i Inspector) surveyTopics(ctx context.Context) (found survey, err error) {
 			// A topic without an entry has the zero id, under which nothing is stored.
 			id := entries[metastore.Slot{Stream: stream, Number: t.Id}].ID
 			found.addDamage(view, topic{name, at, id}, t.PartitionsCount)
+			found.compaction.add(view, topic{name, at, id}, t)
 			if err := i.surveyTopic(ctx, view, &found, topic{name, at, id}); err != nil {
 				return survey{}, err
 			}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/internal/common/format"
 )
 
@@ -35,7 +34,7 @@ var formats = map[string]format.Format{
 // suffixFormats has those whose keys continue a partition's key of KeyIncarnation.
 var suffixFormats = map[string]format.Format{
 	suffixLineage: format.Lineage, suffixMarker: format.DeferredMarker, suffixBatchEnd: format.BatchEnd, suffixLost: format.LostMarkers,
-	suffixHoles: format.Holes, suffixProducer: format.SavedProducer,
+	suffixHoles: format.Holes, suffixProducer: format.SavedProducer, suffixCleanup: format.Cleanup,
 }
 
 // CheckFormat returns an error that names the value if a newer version has written it.
@@ -50,7 +49,7 @@ func CheckFormat(key string, value []byte) error {
 	if at := len(uuid.UUID{}) + 4; kind+"/" == KeyIncarnation && len(rest) > at {
 		f, ok = suffixFormats[rest[at:at+1]]
 	}
-	if ok && key != journal.KeyBatchTopics {
+	if ok && !raisesVersion(key) {
 		if err := f.Check(value); err != nil {
 			return fmt.Errorf("%s: %w", describe(key), err)
 		}

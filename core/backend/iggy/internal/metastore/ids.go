@@ -15,14 +15,14 @@ import (
 // idBlock is the number of producer ids that one commit reserves.
 const idBlock = 1000
 
-// ClusterID returns the cluster id. It creates one if the journal has none.
+// ClusterID returns the cluster id. It creates one if the journal has none, which means that it is new.
 func (s *Store) ClusterID(ctx context.Context) (string, error) {
 	if v, ok := s.Get(KeyCluster); ok {
 		return string(v), nil
 	}
 	random := uuid.New()
 	id := base64.RawURLEncoding.EncodeToString(random[:])
-	return id, s.Set(ctx, KeyCluster, []byte(id))
+	return id, s.Commit(ctx, []journal.Change{{Key: KeyCluster, Value: []byte(id)}, {Key: KeyRewriting, Value: []byte{1}}})
 }
 
 // ProducerIDs allocates producer ids. It is safe for concurrent use.

@@ -16,6 +16,7 @@ import (
 // The journal's keys and key prefixes. Each comment has the rest of the key, and the value.
 const (
 	KeyCluster   = "cluster"   // → cluster id
+	KeyRewriting = "rewriting" // → the byte 1; a release that can rewrite topics has created the journal
 	KeyProducers = "producers" // → first producer id that is not reserved
 	KeyEpoch     = "epoch"     // → highest leader epoch, as a history of one entry
 	KeyTerm      = "term"      // → number of the latest owner that set writer fences
@@ -77,6 +78,7 @@ const (
 	suffixMarker   = "m" // producer id → a transaction marker that waits for the topic to return
 	suffixLost     = "t" // → the outcomes of transactions whose markers an accepted loss may include
 	suffixHoles    = "d" // → the runs of messages that Iggy cannot read
+	suffixCleanup  = "c" // → its pin, and what keeps compaction from freeing its disk space
 	suffixProducer = "p" // producer id → its last batches, which retention may have deleted
 )
 

@@ -58,7 +58,7 @@ type TopicEntry struct {
 func ReadTopicEntries(view journal.View) (map[Slot]TopicEntry, error) {
 	all := map[Slot]TopicEntry{}
 	for key, value := range view.Scan(KeyTopic) {
-		if key == keyNeedsTransactions || key == journal.KeyBatchTopics {
+		if key == keyNeedsTransactions || raisesVersion(key) {
 			continue
 		}
 		stream, number, ok := strings.Cut(key[len(KeyTopic):], "\x00")
@@ -104,8 +104,11 @@ func SetTopicEntry(slot Slot, e TopicEntry) journal.Change {
 func DeleteTopicEntry(slot Slot) journal.Change { return journal.Change{Key: slot.key()} }
 
 // Overrides returns the topic config overrides under a key.
-func (s *Store) Overrides(key string) (map[string]string, error) {
-	b, ok := s.Get(key)
+func (s *Store) Overrides(key string) (map[string]string, error) { return ReadOverrides(s, key) }
+
+// ReadOverrides is Store.Overrides for any view of the journal.
+func ReadOverrides(view journal.View, key string) (map[string]string, error) {
+	b, ok := view.Get(key)
 	if !ok {
 		return nil, nil
 	}
@@ -159,14 +162,23 @@ func ReadFormat(view journal.View, id uuid.UUID) (string, error) {
 	return "", Corrupt(key)
 }
 
-// RaiseVersion returns the changes that must be stored before a topic has a topicconfig.Format.
-func (s *Store) RaiseVersion(format string) []journal.Change {
-	if _, raised := s.Get(journal.KeyBatchTopics); raised || format != topicconfig.FormatBatch {
-		return nil
+// RaiseVersion returns the changes that must be stored before a topic has these overrides, which
+// include its topicconfig.Format.
+func (s *Store) RaiseVersion(overrides map[string]string) (changes []journal.Change) {
+	raise := func(key string, needed bool) {
+		if _, raised := s.Get(key); needed && !raised {
+			// A member gets values from its controller, perhaps before it reads the journal's record. To an
+			// older release, this one is a topic entry of a newer version, so its cache stops here.
+			changes = append(changes, journal.Change{Key: key, Value: []byte("v2:")})
+		}
 	}
-	// A member gets values from its controller, perhaps before it reads the journal's record. To an
-	// older release, this one is a topic entry of a newer version, so its cache stops here.
-	return []journal.Change{{Key: journal.KeyBatchTopics, Value: []byte("v2:")}}
+	raise(journal.KeyBatchTopics, topicconfig.FormatOf(overrides) == topicconfig.FormatBatch)
+	raise(journal.KeyRewrittenTopics, topicconfig.Rewrites(overrides))
+	return changes
+}
+
+func raisesVersion(key string) bool {
+	return key == journal.KeyBatchTopics || key == journal.KeyRewrittenTopics
 }
 
 // RemoveTopics removes everything that is stored under the ids of deleted topics, and then

@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reclaim"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -43,7 +44,7 @@ func TestCompactionFiltersBatches(t *testing.T) {
 		found, err := f.FindTime(t.Context(), f.id(0), 0)
 		require.NoError(t, err)
 		require.EqualValues(t, 2, found.Offset)
-		require.ErrorIs(t, f.part(0).ForCleaner().DeleteSegment(t.Context()), errNativeMessages)
+		require.ErrorIs(t, f.part(0).segments.Delete(t.Context(), cleaner.Sample{Count: 1}, nil), reclaim.ErrNativeMessages)
 	}, configured("cleanup.policy", "compact", "segment.ms", "1000"))
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reclaim"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -142,7 +143,7 @@ func TestCleanerKeepsUncountedNativeMessages(t *testing.T) {
 				log := f.part(0).ForCleaner()
 				require.NoError(t, log.Scan(t.Context(), 0, 6, func(cleaner.Record) bool { return true }))
 				require.EqualValues(t, 1, f.part(0).bounds.Marks.NativeMessages())
-				require.ErrorIs(t, log.DeleteSegment(t.Context()), errNativeMessages)
+				require.ErrorIs(t, f.part(0).segments.Delete(t.Context(), cleaner.Sample{Count: 1}, nil), reclaim.ErrNativeMessages)
 			})
 		})
 	}

@@ -3,7 +3,6 @@ package partition
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -118,40 +117,6 @@ func (l cleanerLog) SaveState(ctx context.Context, old, next *cleaner.State) err
 	return nil
 }
 
-func (l cleanerLog) StoredStart(ctx context.Context) (int64, error) {
-	_, err := l.p.log.Probe(ctx)
-	if err == nil {
-		err = l.p.format.Refresh(ctx)
-	}
-	s := l.p.bounds.Snapshot()
-	if h, ok := l.p.hidden.Holes.At(s.Start); ok && err == nil { // the start is only the last known one
-		err = l.p.log.HoleError(h)
-	}
-	return s.Head.Offset, err
-}
-
-// errNativeMessages keeps the messages that the cleaner does not see.
-var errNativeMessages = errors.New("no segment is deleted, because native Iggy clients have written to a partition in the batch format")
-
-func (l cleanerLog) DeleteSegment(ctx context.Context) error {
-	p := l.p
-	if p.bounds.Marks.NativeMessages() > 0 {
-		return errNativeMessages
-	}
-	if err := p.Meta.Current(ctx); err != nil {
-		return err
-	}
-	// The request names the topic, which must not be recreated meanwhile.
-	if err := p.gate.Attempt.Lock(ctx); err != nil {
-		return err
-	}
-	defer p.gate.Attempt.Unlock()
-	if err := p.NotServed(); err != nil {
-		return err
-	}
-	return p.env.caps.Segments.DeleteSegments(ctx, p.At, p.Index, 1)
-}
-
 // outcomes returns a function that tells compaction how the transactions of batches ended.
 // The offsets of successive calls must ascend.
 //
@@ -178,8 +143,10 @@ func (p *Partition) ForRetention() retention.Log { return &retentionLog{p: p} }
 
 // retentionLog shows retention positions in place of offsets, because Iggy's statistics count those.
 type retentionLog struct {
-	p           *Partition
-	truncations int // when Bounds was called
+	p *Partition
+	// These are from when Bounds was called.
+	truncations int
+	start       int64 // an offset
 }
 
 func extent(from, to int64) bounds.Extent {
@@ -192,6 +159,7 @@ func (l *retentionLog) Bounds(ctx context.Context) (backend.Bounds, error) {
 	if err != nil {
 		return b, err
 	}
+	l.start = b.Start
 	span, err := format.Span(ctx, l.p.format, b.Start, b.End)
 	return backend.Bounds{Start: int64(span.Start), End: int64(span.End)}, err
 }

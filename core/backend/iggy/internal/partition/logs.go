@@ -97,6 +97,7 @@ type topicStats struct {
 	*bounds.Stats
 	kind      format.Kind
 	envelopes writer.Envelopes
+	evicted   atomic.Int64 // see Topic.EvictedKeys
 }
 
 // Topic is a topic with its partitions. It is immutable; a change replaces it.

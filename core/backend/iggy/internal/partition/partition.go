@@ -11,6 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reader"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/reclaim"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/txn"
@@ -25,17 +26,18 @@ type Partition struct {
 	*writer.Writer
 	env *shared
 
-	bounds  *bounds.Tracker
-	hidden  *bounds.Hidden
-	txns    *txn.Index
-	loss    *recovery.Loss
-	log     *stored.Log
-	scanner *stored.Scanner
-	format  format.Format
-	fencer  *fencer
-	gate    *recovery.Gate
-	cache   *batchcache.Partition
-	stats   *topicStats
+	bounds   *bounds.Tracker
+	hidden   *bounds.Hidden
+	txns     *txn.Index
+	loss     *recovery.Loss
+	log      *stored.Log
+	scanner  *stored.Scanner
+	format   format.Format
+	fencer   *fencer
+	gate     *recovery.Gate
+	cache    *batchcache.Partition
+	stats    *topicStats
+	segments *reclaim.Segments
 
 	trimming part.Mutex // held while DeleteRecords moves the log start offset
 	checking part.Mutex // held while holes are checked or accepted
@@ -83,6 +85,10 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		Stored: p.log, Scanner: p.scanner, Layout: caps.Layout, Stamps: t.term.Stamps(),
 	})
 	p.loss.Offsets = p.format
+	p.segments = &reclaim.Segments{
+		Partition: who, Server: env.Server, Caps: *caps, Bounds: b.Marks, Hidden: b.Hidden, Stored: p.log, Offsets: p.format, Gate: p.gate,
+		Generation: env.Generation, Now: env.Now,
+	}
 	suspension := &recovery.Suspension{Partition: who, Holds: b.Holds, FailedWrites: remedy.failedWrites, Guard: env.Guard, Tasks: env.Tasks}
 	p.fencer = &fencer{
 		who: who, bounds: b.View, holds: b.Holds, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,

@@ -58,7 +58,7 @@ func (p *partition) enforce(ctx context.Context, log Log, limits Limits, now int
 			return err
 		}
 	}
-	oldest, found := int64(0), false
+	oldest, found, bySize := int64(0), false, start
 	checkAge := p.mayHaveExpired(limits, now)
 	if checkAge {
 		if start, oldest, found, err = firstRetained(ctx, log, backend.Bounds{Start: start, End: bounds.End}, now-limits.Ms); err != nil {
@@ -69,6 +69,9 @@ func (p *partition) enforce(ctx context.Context, log Log, limits Limits, now int
 		if err := log.DeleteBefore(ctx, start); err != nil {
 			return err
 		}
+	}
+	if bySize > bounds.Start {
+		log.Evicted(ctx, bySize)
 	}
 	p.oversized = !settled
 	if checkAge {

@@ -39,6 +39,8 @@ type Log interface {
 	// DeleteBefore moves the log start offset durably. It fails if the log has been
 	// truncated since Bounds was called.
 	DeleteBefore(ctx context.Context, offset int64) error
+	// Evicted follows DeleteBefore if retention.bytes has removed the messages before an offset.
+	Evicted(ctx context.Context, before int64)
 }
 
 // Usage is what the server stores of a partition. The zero value is an empty log.

@@ -208,7 +208,9 @@ func (r *Loss) CheckLoss(ctx context.Context, at message.Mark, length message.Po
 	r.Checkpoint.MarkSaved(end)
 	// Nothing that hides offsets may apply to the records that will get them.
 	changes := slices.Concat(r.Hidden.Truncate(at, length), r.Txns.LossChanges(loss), r.Checkpoint.TailChanges(at),
-		metastore.Deletions(r.Partition.Meta, metastore.ProducerPrefix(r.Partition.ID)))
+		metastore.Deletions(r.Partition.Meta, metastore.ProducerPrefix(r.Partition.ID)),
+		// A past request to delete segments still applies, and the records that are left are shown again.
+		metastore.CleanupChanges(r.Partition.Meta, r.Partition.ID, func(c *metastore.Cleanup) { c.Keep = min(c.Keep, end, r.Bounds.Stored().Start) }))
 	return r.Partition.Meta.Commit(ctx, append(changes, r.Checkpoint.LineageChange(r.Bounds.Lineage().Truncated(end)), r.Checkpoint.EndChange(end)))
 }
 

@@ -1,0 +1,67 @@
+package cleaner
+
+import (
+	"context"
+	"errors"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+)
+
+// Problem is why the compaction of a partition is stopped or behind.
+type Problem string
+
+// The problems. They are stored, and are the values of a metric's label.
+const (
+	// ListFull means that the hidden offsets exceed their memory limit.
+	ListFull Problem = "list_full"
+	// Backlog means that passes do not reach the end of the log, because its keys do not fit in memory.
+	Backlog Problem = "backlog"
+	// Blocked means that the server does not delete segments.
+	Blocked Problem = "blocked"
+	// Failing stands for any other error.
+	Failing Problem = "failing"
+)
+
+// troubledRounds is how many rounds in a row must have a problem before operators learn of it.
+const troubledRounds = 3
+
+var errBacklog = errors.New("new keys arrive faster than passes cover them; raise iggy.compaction.memory")
+
+// report logs the error of a partition's round, and stores its status.
+func (c *Cleaner) report(ctx context.Context, p Partition, n *notes, err error) {
+	if err != nil {
+		c.logFailure(ctx, p, err)
+	}
+	problem := Failing
+	switch now := c.opts.Now(); {
+	case now.Before(n.retryAt):
+		problem, err = ListFull, errStateTooLarge
+	case now.Before(n.reclaim.blockedUntil), errors.Is(err, ErrBlocked):
+		problem, err = Blocked, ErrBlocked
+	case err != nil:
+	case n.backlog:
+		problem, err = Backlog, errBacklog
+	default:
+		n.troubled = 0
+		p.Log.Report(ctx, "", nil)
+		return
+	}
+	if n.troubled++; n.troubled >= troubledRounds {
+		p.Log.Report(ctx, problem, err)
+	}
+}
+
+func (c *Cleaner) logFailure(ctx context.Context, p Partition, err error) {
+	fields := []zap.Field{zap.String("topic", p.Topic), zap.Int32("partition", p.ID.Index), zap.Error(err)}
+	switch {
+	case ctx.Err() != nil:
+	case errors.Is(err, errStateTooLarge):
+		c.opts.Log.Warn("compaction is paused for a partition; reads continue. Set iggy.rewrite, raise iggy.compaction.memory, or use more partitions", fields...)
+	case errors.Is(err, ErrStale), errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnavailable),
+		errors.Is(err, backend.ErrOffsetOutOfRange):
+	default:
+		c.failures.Do(func() { c.opts.Log.Warn("compaction failed; will retry", fields...) })
+	}
+}

@@ -1,0 +1,106 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/topicconfig"
+)
+
+// evictionReported is how long doctor warns after retention.bytes has last removed live keys.
+const evictionReported = 24 * time.Hour
+
+// compactionSurvey holds what CheckTopics says about compaction.
+type compactionSurvey struct {
+	behind, overrun, evicting, hiding []string
+	// baseStreams has the name of each topic's stream of bases, whether or not that exists.
+	baseStreams []string
+	// offByDefault is true if an earlier release has created the journal, and the operator has not decided.
+	offByDefault bool
+}
+
+func (s *compactionSurvey) add(view journal.View, t topic, info driver.TopicInfo) {
+	s.baseStreams = append(s.baseStreams, catalog.BaseStreamOf(info.CreatedAt, info.Id))
+	overrides, _ := metastore.ReadOverrides(view, metastore.TopicKey(metastore.KeyConfigs, t.id))
+	compacted := strings.Contains(overrides["cleanup.policy"], "compact") || hasKeys(view, metastore.TopicKey(metastore.KeyCompacted, t.id))
+	if compacted && !topicconfig.Rewrites(overrides) {
+		s.hiding = append(s.hiding, t.name)
+	}
+	for index := range int32(info.PartitionsCount) { // #nosec G115 -- Iggy allows 100,000
+		status, name := metastore.ReadCleanup(view, backend.Partition{Topic: t.id, Index: index}), fmt.Sprintf("%s/%d", t.name, index)
+		if status.Problem != "" {
+			s.behind = append(s.behind, fmt.Sprintf("%s since %s: %s", name, status.Since.UTC().Format(time.RFC3339), status.Detail))
+		}
+		if status.RecentlyOverrun(time.Now()) {
+			s.overrun = append(s.overrun, name)
+		}
+		if time.Since(status.Evicted) < evictionReported && !topicconfig.Rewrites(overrides) {
+			s.evicting = append(s.evicting, name)
+		}
+	}
+}
+
+func (i Inspector) reportCompaction(ctx context.Context, s compactionSurvey) {
+	if s.overrun != nil {
+		i.warn("Iggy has deleted segments that were still needed, because a late request met a lost consumer offset; restore a backup, or produce the lost records again",
+			list("overrun", s.overrun))
+	}
+	if s.behind != nil {
+		i.warn("the compaction of some partitions is stopped or behind, so they grow and erase nothing; remove the cause", list("behind", s.behind))
+	}
+	if s.evicting != nil {
+		i.warn("retention.bytes removes live keys of compacted topics, because it counts their overwritten values; set iggy.rewrite=true on Iggy 0.9 or later, or raise the limit",
+			list("evicting", s.evicting))
+	}
+	if i.Server.Capabilities().Segments == nil {
+		return
+	}
+	if s.hiding != nil {
+		i.note("the compaction of some topics only hides records, which frees little disk space and erases nothing; run `kafka-gateway topics alter TOPIC --set iggy.rewrite=true`, which ends rollback to release 0.5.0",
+			list("not_rewritten", s.hiding))
+	}
+	if s.offByDefault {
+		i.note("new compacted topics in the batch format are not rewritten, so that you can still roll back to release 0.5.0; set iggy.compaction.rewrite to always to enable it, or to never",
+			zap.String("rewrite", string(catalog.RewriteAuto)))
+	}
+	i.checkBaseStreams(ctx, s.baseStreams)
+}
+
+// checkBaseStreams names the streams of bases that have no topic, and those that users can reach directly.
+func (i Inspector) checkBaseStreams(ctx context.Context, known []string) {
+	names, _ := i.Server.StreamNames(ctx) // CheckStreams reports an error
+	names = slices.DeleteFunc(names, func(name string) bool { return !catalog.IsBaseStream(name) })
+	if len(names) == 0 {
+		return
+	}
+	granted, err := catalog.GrantedStreams(ctx, i.Server)
+	if err != nil {
+		i.note("the gateway cannot see whether a stream of bases has inherited the permissions on a deleted stream; give its user the permission read_users", zap.Error(err))
+	}
+	var orphans, exposed []string
+	for _, name := range names {
+		if !slices.Contains(known, name) {
+			orphans = append(orphans, name)
+		}
+		if stream, err := i.Server.Stream(ctx, name); err == nil && granted[stream.Id] != "" {
+			exposed = append(exposed, fmt.Sprintf("%s (stream %d, user %s)", name, stream.Id, granted[stream.Id]))
+		}
+	}
+	if exposed != nil {
+		i.warn("some Iggy users have permissions on streams that hold the records of rewritten topics; revoke them", list("exposed", exposed))
+	}
+	if orphans != nil {
+		i.note("some streams hold the records of rewritten topics that this gateway does not serve; delete such a stream only if its topic is deleted, and not just renamed or another deployment's",
+			list("bases_without_topic", orphans))
+	}
+}

@@ -1,0 +1,64 @@
+package partition
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+)
+
+func (l cleanerLog) DeleteSegments(ctx context.Context, state *cleaner.State, stored, before int64, count uint32) error {
+	p := l.p
+	s := p.bounds.Snapshot()
+	end, err := p.format.Locate(ctx, before)
+	if err != nil || !s.Numbered() || s.Head.Offset != stored {
+		return cmp.Or(err, cleaner.ErrStale)
+	}
+	return p.segments.Delete(ctx, cleaner.Sample{First: s.Start, End: end.Position, Count: count}, func() bool { return l.State() == state })
+}
+
+func (l cleanerLog) TendPin(ctx context.Context) error { return l.p.segments.Tend(ctx) }
+
+func (l cleanerLog) Report(ctx context.Context, problem cleaner.Problem, cause error) {
+	p, now := l.p, l.p.env.Now()
+	_ = p.Meta.ChangeCleanup(ctx, p.ID, func(c *metastore.Cleanup) { // after an error, the next round reports again
+		switch {
+		case p.Deleted(), c.Problem == string(problem):
+		case cause == nil:
+			c.Problem, c.Detail, c.Since = "", "", time.Time{}
+		default:
+			c.Problem, c.Detail, c.Since = string(problem), cause.Error(), cmp.Or(c.Since, now)
+		}
+	})
+}
+
+// Cleanup returns the stored status of compaction. It sends no request.
+func (p *Partition) Cleanup() metastore.Cleanup { return metastore.ReadCleanup(p.Meta, p.ID) }
+
+// EvictedKeys returns how many records that compaction had kept this process has removed for retention.bytes.
+func (t *Topic) EvictedKeys() int64 { return t.stats.evicted.Load() }
+
+// Evicted counts the live keys from the former log start up to a position. Iggy's size includes the hidden records, so
+// consumers had less than the limit.
+func (l *retentionLog) Evicted(ctx context.Context, before int64) {
+	p, from, now := l.p, l.start, l.p.env.Now()
+	state, t := p.hidden.Compacted.Load(), p.Topic()
+	if t == nil || !t.Info.Config.Compact || state.End() == 0 {
+		return
+	}
+	next, err := p.format.OffsetAt(ctx, message.Position(before))
+	next = min(next, state.Covers())
+	live := next - from - (state.Count(from) - state.Count(next))
+	if err != nil || live <= 0 {
+		return
+	}
+	p.stats.evicted.Add(live)
+	_ = p.Meta.ChangeCleanup(ctx, p.ID, func(c *metastore.Cleanup) { // after an error, the next eviction stores it
+		if now.Sub(c.Evicted) > time.Hour && !p.Deleted() {
+			c.Evicted = now
+		}
+	})
+}

@@ -1,0 +1,206 @@
+// Package reclaim deletes a partition's leading segments, so that no late request can delete more.
+//
+// Iggy deletes segments by count, from whichever is first when the request arrives. It remembers the
+// highest offset that any request has reached, and deletes up to there in the background. It never
+// deletes a segment that ends after a stored consumer offset. The gateway's own offset, the pin, is
+// therefore a second limit.
+//
+// Invariants:
+//
+//  1. Every request has a count that is right without the pin, for the first position that a poll
+//     has just shown. A power failure can empty the pin's file, and Iggy then executes what it has
+//     remembered. So records are lost only if a request was late and the pin is lost too.
+//  2. The pin is stored before the request, and nothing before it is needed.
+//  3. The pin is never removed, because that would execute a late request. It is lowered only by an
+//     accepted loss, and follows the log start offset if Iggy itself deletes segments of the topic.
+package reclaim
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/recovery"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
+	"github.com/iggykafka/gateway/internal/util/backoff"
+)
+
+const (
+	// A deletion that has not begun after so many checks, so far apart, is blocked.
+	deletionChecks   = 30
+	deletionInterval = 100 * time.Millisecond
+	// segmentsPerSecond is how fast the server deletes.
+	segmentsPerSecond = 16
+)
+
+var (
+	// ErrNativeMessages keeps the messages that the cleaner does not see.
+	ErrNativeMessages = errors.New("no segment is deleted, because native Iggy clients have written to a partition in the batch format")
+
+	errLimited   = errors.New("no segment is deleted, because a native Iggy client has given the topic a retention limit in Iggy")
+	errUnsettled = fmt.Errorf("%w: the partition's segments are changing", backend.ErrUnavailable)
+)
+
+// Segments are those of one partition. Only the cleaner's goroutine uses them, except for ReportOverrun.
+type Segments struct {
+	Partition *part.Identity
+	Server    driver.Storage
+	Caps      driver.Capabilities
+	Bounds    bounds.Marks
+	Hidden    *bounds.Hidden
+	Stored    *stored.Log
+	Offsets   format.Locator
+	Gate      *recovery.Gate
+	// Generation is driver.Driver.Generation.
+	Generation func() uint64
+	Now        func() time.Time
+
+	confirmed pin
+}
+
+// pin is a pin that the server was known to have. It may have restarted in any later generation.
+type pin struct {
+	keep       message.Position
+	generation uint64
+}
+
+// Sample describes the sealed segments. After backend.ErrUnavailable, a later call may succeed.
+func (s *Segments) Sample(ctx context.Context) (cleaner.Sample, error) {
+	before, err := s.probe(ctx)
+	if err != nil || before.End == 0 {
+		return cleaner.Sample{}, err
+	}
+	if s.Caps.StaleReads && !s.status().Pinned {
+		// A node that lags may apply a deletion before the pin that precedes it, but has an earlier pin.
+		return cleaner.Sample{}, errors.Join(s.raise(ctx, before.Start, always), errUnsettled)
+	}
+	details, err := s.Server.Topic(ctx, s.Partition.At)
+	if err != nil {
+		return cleaner.Sample{}, s.Stored.PollError(err)
+	}
+	after, err := s.probe(ctx) // the statistics can count a segment before they show its last offset
+	if err != nil {
+		return cleaner.Sample{}, err
+	}
+	i := slices.IndexFunc(details.Partitions, func(d iggcon.PartitionContract) bool { return d.Id == s.Partition.Index })
+	if i < 0 || after.Start != before.Start {
+		return cleaner.Sample{}, errUnsettled
+	}
+	d := details.Partitions[i]
+	if s.Caps.StaleReads && d.CurrentOffset+1 < d.MessagesCount+uint64(after.Start) { // that node still counts deleted segments
+		return cleaner.Sample{}, errUnsettled
+	}
+	return cleaner.Sample{First: after.Start, End: after.End, Count: max(d.SegmentsCount, 1) - 1}, nil
+}
+
+// Delete deletes the segments of a sample, and waits for that. No message before its end may be
+// needed while valid returns true. It can be repeated: once the log begins elsewhere, it deletes only if
+// nothing has been appended.
+func (s *Segments) Delete(ctx context.Context, sample cleaner.Sample, valid func() bool) error {
+	if sample.Count == 0 {
+		return nil
+	}
+	if s.Bounds.NativeMessages() > 0 {
+		return ErrNativeMessages
+	}
+	if now, err := s.probe(ctx); err != nil || now.End < sample.End {
+		return cmp.Or(err, cleaner.ErrStale)
+	}
+	if err := s.raise(ctx, sample.End, valid); err != nil {
+		return err
+	}
+	now, err := s.Sample(ctx) // after the pin, which may have released an earlier request
+	if err != nil {
+		return err
+	}
+	if now.End == sample.End {
+		sample = now
+	}
+	count := min(sample.Count, now.Count)
+	if now.First != sample.First || count == 0 {
+		return nil
+	}
+	if s.limited() { // Iggy's cleaner could change what the count means
+		return errLimited
+	}
+	err = s.request(ctx, valid, func() error { return s.Caps.Segments.DeleteSegments(ctx, s.Partition.At, s.Partition.Index, count) })
+	if err != nil {
+		return err
+	}
+	return s.await(ctx, now.First, count)
+}
+
+// await returns when the server has had the time to delete some segments, from a first position on.
+func (s *Segments) await(ctx context.Context, first message.Position, count uint32) error {
+	for range deletionChecks {
+		now, err := s.probe(ctx)
+		if err != nil {
+			return err
+		}
+		if now.Start != first {
+			if err := backoff.Sleep(ctx, deletionInterval+time.Duration((count-1)/segmentsPerSecond)*time.Second); err != nil {
+				return err
+			}
+			_, err := s.probe(ctx)
+			return err
+		}
+		if err := backoff.Sleep(ctx, deletionInterval); err != nil {
+			return err
+		}
+	}
+	return cleaner.ErrBlocked
+}
+
+// limited reports whether Iggy itself deletes segments of the topic.
+func (s *Segments) limited() bool {
+	t := s.Partition.Topic()
+	return t != nil && !catalog.Unlimited(t.Retention)
+}
+
+// probe returns the bounds in Iggy, if the server has just shown both.
+func (s *Segments) probe(ctx context.Context) (bounds.Extent, error) {
+	_, err := s.Stored.Probe(ctx)
+	if err == nil {
+		err = s.Offsets.Refresh(ctx)
+	}
+	state := s.Bounds.Snapshot()
+	switch hole, unreadable := s.Hidden.Holes.At(state.Start); {
+	case err != nil:
+	case unreadable:
+		err = s.Stored.HoleError(hole)
+	case state.Frozen || state.Fencing || state.Loss != nil:
+		err = errUnsettled
+	}
+	return bounds.Extent{Start: state.Start, End: state.End}, err
+}
+
+// request sends one that names the topic, which must not be recreated meanwhile.
+func (s *Segments) request(ctx context.Context, valid func() bool, send func() error) error {
+	if err := s.Partition.Meta.Current(ctx); err != nil {
+		return err
+	}
+	if err := s.Gate.Attempt.Lock(ctx); err != nil {
+		return err
+	}
+	defer s.Gate.Attempt.Unlock()
+	if err := s.Partition.NotServed(); err != nil {
+		return err
+	}
+	if !valid() {
+		return cleaner.ErrStale
+	}
+	return send()
+}
