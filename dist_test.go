@@ -39,7 +39,7 @@ func TestPackagesHaveWhatTheirPagesLinkTo(t *testing.T) {
 		}
 		run(t, "dpkg-deb", "--extract", dir+"/kafka-gateway_1.2.3_amd64.deb", dir+"/root")
 		checkManual(t, dir+"/root/usr/share/doc/kafka-gateway")
-		require.FileExists(t, dir+"/root/usr/share/kafka-gateway/deploy/production/primary.yaml")
+		require.FileExists(t, dir+"/root/usr/share/kafka-gateway/deploy/production/pair.yaml")
 	})
 }
 
@@ -52,7 +52,7 @@ func checkManual(t *testing.T, root string) {
 	}))
 	require.Equal(t, read(t, "docs/deployment.md"), read(t, root+"/docs/deployment.md"), "a page without links to code is unchanged")
 	require.Contains(t, read(t, root+"/docs/architecture.md"), "modules. plugins.go lists them")
-	require.Contains(t, read(t, root+"/docs/production.md"), "](../deploy/production/primary.yaml)")
+	require.Contains(t, read(t, root+"/docs/production.md"), "](../deploy/production/pair.yaml)")
 	require.FileExists(t, root+"/handlers/produce/README.md")
 	script, err := os.Stat(root + "/deploy/production/credentials.sh")
 	require.NoError(t, err)

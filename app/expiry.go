@@ -18,12 +18,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/internal/common/expiry"
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// expiryChecks returns a check for each server that the gateway is configured to use.
-func (l loaded) expiryChecks() (checks []expiry.Check) {
+// expiryChecks returns a check for each server that the gateway is configured to use. running is nil
+// outside a gateway.
+func (l loaded) expiryChecks(running replicastatus.Reporter) (checks []expiry.Check) {
 	if l.Storage.Backend == string(chosen.Iggy) {
 		checks = iggy.ExpiryChecks(l.Iggy)
 	}
@@ -47,7 +49,7 @@ func (l loaded) expiryChecks() (checks []expiry.Check) {
 		}
 	}
 	if l.Replica.enabled() {
-		checks = append(checks, l.Replica.expiryCheck())
+		checks = append(checks, l.Replica.expiryCheck(running))
 	}
 	return checks
 }
@@ -55,11 +57,11 @@ func (l loaded) expiryChecks() (checks []expiry.Check) {
 // watchExpiries repeats the checks while the gateway runs. As the first module, it starts before the
 // store, so a standby watches too. The checks would bypass a simulated network, and are left out there.
 func (l loaded) watchExpiries() fx.Option {
-	return fx.Module("expiry", fx.Invoke(fx.Annotate(func(simulated network.Network, lc fx.Lifecycle, r prometheus.Registerer, log *zap.Logger) error {
+	return fx.Module("expiry", fx.Invoke(fx.Annotate(func(simulated network.Network, lc fx.Lifecycle, r prometheus.Registerer, replica replicastatus.Reporter, log *zap.Logger) error {
 		watcher, running := expiry.NewWatcher(l.TLS.ExpiryWarning, log.Named("expiry")), tasks.New()
 		if simulated == nil {
 			lc.Append(fx.StartStopHook(func() {
-				for _, check := range l.expiryChecks() {
+				for _, check := range l.expiryChecks(replica) {
 					running.Go(func(ctx context.Context) { watcher.Watch(ctx, check) })
 				}
 			}, running.Stop))
@@ -73,7 +75,7 @@ func (l loaded) diagnoseExpiries(ctx context.Context) (findings doctor.Report) {
 	add := func(status doctor.Status, text, remedy string) {
 		findings = append(findings, doctor.Finding{Check: "expiry", Status: status, Text: text, Remedy: remedy})
 	}
-	for _, check := range l.expiryChecks() {
+	for _, check := range l.expiryChecks(nil) {
 		found, err := check.Run(ctx)
 		if err != nil {
 			add(doctor.Warn, check.Key+" cannot be checked: "+strings.ReplaceAll(err.Error(), "\n", "; "), "start the server, or correct "+check.Key)

@@ -71,6 +71,23 @@ func TestHelmEmbeddedStore(t *testing.T) {
 	require.YAMLEq(t, "2", renderedField(t, mustRender(t, helmIggy), "Deployment/kafka", "spec.replicas"))
 }
 
+func TestHelmReplica(t *testing.T) {
+	t.Parallel()
+	objects := renderObjects(t, regexp.MustCompile("(?s)```yaml\n(embedded: .*?)```").FindStringSubmatch(deployFile(t, "../docs/deployment.md"))[1])
+	// The files exist only where the pod mounts a Secret.
+	s, config := newSite(t), objects["ConfigMap"].Data["config.yaml"]
+	s.write("password", "secret")
+	for _, mount := range objects["StatefulSet"].Spec.Template.Spec.Containers[0].VolumeMounts {
+		if strings.HasPrefix(mount.MountPath, "/run/secrets/") {
+			config = strings.ReplaceAll(config, mount.MountPath+"/", s.dir+"/")
+		}
+	}
+	l := loadDeployed(t, config, nil)
+	require.Equal(t, "embedded", l.Storage.Backend)
+	require.Equal(t, []string{"kafka.example.com:9093"}, l.Replica.Source)
+	require.Equal(t, []string{s.path("ca.crt"), s.path("password")}, []string{l.Replica.CA, l.Replica.PasswordFile})
+}
+
 func TestHelmPlacement(t *testing.T) {
 	t.Parallel()
 	for values, workload := range map[string]string{helmIggy: "Deployment/kafka", helmScaleOut: "StatefulSet/kafka", helmEmbedded: "StatefulSet/kafka"} {

@@ -69,7 +69,7 @@ func (s site) write(name, content string) {
 
 func (s site) run(input string, args ...string) outcome {
 	var out, errs strings.Builder
-	code := program{args: args, in: strings.NewReader(input), out: &out, err: &errs, modules: []fx.Option{gateway.Plugins()}}.run(s.t.Context())
+	code := program{args: args, environ: []string{"XDG_CONFIG_HOME=" + s.dir}, in: strings.NewReader(input), out: &out, err: &errs, modules: []fx.Option{gateway.Plugins()}}.run(s.t.Context())
 	return outcome{code, out.String(), errs.String()}
 }
 
@@ -179,36 +179,6 @@ func (g shippedGateway) passesChecklist() {
 	require.Equal(g.t, want, code)
 }
 
-func TestProductionWithAReplica(t *testing.T) {
-	t.Parallel()
-	s := newSite(t)
-	primary, replica := s.configure("primary.yaml"), s.configure("replica.yaml")
-	stopPrimary := primary.start()
-	replica.start()
-	primary.serveAlice()
-	replica.must("admin", "alice-secret\n", "users create alice")
-	grants := regexp.MustCompile(`kafka-gateway (acls create --allow-principal replicator .*) \$admin`).FindAllStringSubmatch(productionPage(t), -1)
-	require.NotEmpty(t, grants)
-	for _, grant := range grants {
-		primary.must("admin", "", strings.ReplaceAll(grant[1], "'", ""))
-	}
-
-	_, options, _ := strings.Cut(deployFile(t, "production/replica.env"), "OPTIONS=")
-	options = strings.NewReplacer("\\\n", "", "/etc/kafka-gateway", s.dir, "kafka-1.example.com:9093", primary.address,
-		"kafka-2.example.com:9093", replica.address, "0.0.0.0:9095", porttest.Address(t)).Replace(options)
-	command := regexp.MustCompile(`ExecStart=\S+ (.*)\$OPTIONS`).FindStringSubmatch(deployFile(t, "debian/kafka-gateway-replica.service"))[1]
-	s.background(strings.Fields(command + options)...)
-	replica.await("alice", "consume orders -o :end", "hello")
-	primary.passesChecklist()
-	replica.passesChecklist()
-
-	stopPrimary()
-	got := s.run("", "migrate", "promote", "--to", replica.address, "--to-ca", s.path("ca.crt"), "--to-user", "admin", "--to-password-file", s.path("admin.password"))
-	require.Equal(t, exitOK, got.code, got.err)
-	replica.must("alice", "again\n", "produce orders")
-	replica.await("alice", "consume orders -o :end", "again")
-}
-
 func TestProductionWithAStandby(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -283,19 +253,20 @@ func TestChecklistFindsEachMistake(t *testing.T) {
 		second + "SASL_PLAINTEXT":                                                  "encryption",
 		"iggy.tls.enabled=false iggy.tls.ca_file=":                                 "encryption",
 		"protocol=SSL tls.client_auth=requested tls.client_ca=" + s.path("ca.crt"): "authentication",
-		second + "SSL":                           "authentication",
-		"sasl.max_reauth=0s":                     "authentication",
-		"authorization.allow_if_no_acl=true":     "authorization",
-		oauth + "allow_unverified_audience=true": "authentication",
-		"log.level=warn":                         "authorization",
-		"audit.enabled=false":                    "authorization",
-		"admin.basic_auth=false":                 "admin port",
-		"iggy.token_file=":                       "secrets",
-		"iggy.token_file= iggy.token=token":      "secrets",
-		"iggy.durability=write":                  "durability",
-		"iggy.accept_truncation=true":            "durability",
-		"groups.coordinator=memory":              "durability",
-		"iggy.standby=false":                     "redundancy",
+		"replica.source=127.0.0.1:1":                                               "encryption",
+		second + "SSL":                                                             "authentication",
+		"sasl.max_reauth=0s":                                                       "authentication",
+		"authorization.allow_if_no_acl=true":                                       "authorization",
+		oauth + "allow_unverified_audience=true":                                   "authentication",
+		"log.level=warn":                                                           "authorization",
+		"audit.enabled=false":                                                      "authorization",
+		"admin.basic_auth=false":                                                   "admin port",
+		"iggy.token_file=":                                                         "secrets",
+		"iggy.token_file= iggy.token=token":                                        "secrets",
+		"iggy.durability=write":                                                    "durability",
+		"iggy.accept_truncation=true":                                              "durability",
+		"groups.coordinator=memory":                                                "durability",
+		"iggy.standby=false":                                                       "redundancy",
 	} {
 		assert.Equal(t, []string{want}, failedChecks(checklist("standby.yaml", settings)), settings)
 	}
@@ -318,7 +289,7 @@ func TestChecklistFindsEachMistake(t *testing.T) {
 		require.Equal(t, doctor.Note, items[name].Status, name)
 		require.Contains(t, items[name].Text, "not checked")
 	}
-	require.LessOrEqual(t, len(strings.Fields(productionPage(t))), 1200, "words in docs/production.md")
+	require.LessOrEqual(t, len(strings.Fields(productionPage(t))), 1650, "words in docs/production.md")
 }
 
 func TestIggyTokenFileMistakes(t *testing.T) {

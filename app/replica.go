@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/core/topicname"
 	"github.com/iggykafka/gateway/internal/common/expiry"
+	"github.com/iggykafka/gateway/internal/common/replicastatus"
 	"github.com/iggykafka/gateway/internal/feature/migrate/pair"
 	"github.com/iggykafka/gateway/internal/feature/replica"
 	"github.com/iggykafka/gateway/internal/util/parse"
@@ -109,8 +110,9 @@ func (r Replica) settings() replica.Settings {
 	}}
 }
 
-// expiryCheck reads the files each time, as the source's client does.
-func (r Replica) expiryCheck() expiry.Check {
+// expiryCheck reads the files each time, as the source's client does. It finds nothing once a running
+// replica is promoted, because that no longer needs its source.
+func (r Replica) expiryCheck(running replicastatus.Reporter) expiry.Check {
 	s := expiry.Service{Key: "replica", CA: r.CA, Certificate: r.Certificate, TokenFile: r.TokenFile}
 	for _, text := range r.Source {
 		_, address, _ := parse.Address(text)
@@ -121,5 +123,10 @@ func (r Replica) expiryCheck() expiry.Check {
 			s.Addresses = append(s.Addresses, "tls://"+address)
 		}
 	}
-	return expiry.Check{Key: s.Key, Read: func(ctx context.Context) (expiry.Times, error) { return s.Check().Read(ctx) }}
+	return expiry.Check{Key: s.Key, Read: func(ctx context.Context) (expiry.Times, error) {
+		if running != nil && running.Status(ctx).State == replicastatus.Promoted {
+			return nil, nil
+		}
+		return s.Check().Read(ctx)
+	}}
 }

@@ -1,6 +1,5 @@
 # For a primary and its replica. See docs/production.md.
-# On Iggy, list all gateways, and remove the service labels and the second job.
-# After a promotion, remove the primary and the second job.
+# On Iggy, list all gateways, and remove the service labels.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s
@@ -16,9 +15,6 @@ scrape_configs:
       # Gateways with the same service label count as one deployment, so a ready replica would
       # hide a primary that does not serve. Standbys and active gateways on Iggy must share it.
       - targets: ["kafka-1.example.com:9644"]
-        labels: {service: primary}
+        labels: {service: kafka-1}
       - targets: ["kafka-2.example.com:9644"]
-        labels: {service: replica}
-  - job_name: kafka-gateway-replica
-    static_configs:
-      - targets: ["kafka-2.example.com:9095"]
+        labels: {service: kafka-2}

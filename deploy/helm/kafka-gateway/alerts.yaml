@@ -1,5 +1,5 @@
 # Alerts for Prometheus; each summary explains its alert. Scrape the gateways of a deployment as the
-# job kafka-gateway, and a replica's `migrate run --admin-listen` as kafka-gateway-replica.
+# job kafka-gateway, and any separate `migrate run --admin-listen` as kafka-gateway-replica.
 # Deployments that share a Prometheus must differ in the label namespace or service.
 groups:
   - name: kafka-gateway
@@ -75,13 +75,19 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "The replica is more than a minute behind its source."
+          summary: "The replica is more than a minute behind its source. If the source is lost, run migrate promote."
       - alert: KafkaGatewayReplicaFailing
         expr: kafka_gateway_migrate_errors > 0 or up{job="kafka-gateway-replica"} == 0
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Replication has stopped, or cannot copy something. Its /readyz and its log give the reason."
+          summary: "Replication has stopped, or cannot copy something. Its log, and doctor or the /readyz of a separate run, give the reason."
+      - alert: KafkaGatewayReplicaIdle
+        expr: group by (job, namespace, service) (kafka_gateway_replica_state) unless group by (job, namespace, service) (kafka_gateway_replica_state{state!="standby"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "No gateway follows replica.source. Give the active gateway or the controller that setting too."
       - alert: KafkaGatewayReplicaStale
         expr: kafka_gateway_migrate_stale_topics > 0
         for: 2m
@@ -93,7 +99,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The replica cannot tell whether some topics or groups are copied. Its /readyz names them, and the reason."
+          summary: "The replica cannot tell whether some topics or groups are copied. Its log, and doctor or the /readyz of a separate run, name them and the reason."
       - alert: KafkaGatewayReplicaTopicVanished
         expr: kafka_gateway_migrate_vanished_topics > 0
         for: 2m
@@ -111,7 +117,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "The commits of some groups are not copied, usually because they have consumed from the replica. The run's log names them."
+          summary: "The commits of some groups are not copied, usually because they have consumed from the replica. The replica's log names them."
       - alert: KafkaGatewayRequestsSlow
         expr: histogram_quantile(0.99, rate(kafka_gateway_request_processing_seconds_bucket{api=~"Produce|Fetch|OffsetCommit"}[5m])) > 0.5
         for: 10m

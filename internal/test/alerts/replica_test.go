@@ -3,14 +3,21 @@
 package alerts
 
 import (
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/app/cli"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/feature/migrate"
 	"github.com/iggykafka/gateway/internal/feature/migrate/assess"
 	"github.com/iggykafka/gateway/internal/test/sim"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // Each kind of problem in a run's verdict reaches its alert through the metrics.
@@ -46,5 +53,54 @@ func TestAlertsOfAReplicasVerdict(t *testing.T) {
 			*c.problems = nil
 			s.expect(time.Minute)
 		}
+	})
+}
+
+// The scrape targets stay the same through two failovers.
+func TestAlertsOfAPair(t *testing.T) {
+	evaluate(t, func(t *testing.T, s *scraper) {
+		d := sim.New(t, embedded())
+		primary, replica := d.Add(), d.Add()
+		replica.Config.Replica.Source = []string{primary.Address()}
+		primary.Start()
+		replica.Start()
+		d.Await("both gateways", func() bool { return primary.Backend() != nil && replica.Backend() != nil })
+		s.watch(d)
+		load(t, d, kgo.SeedBrokers(primary.Address()))
+		s.expectNoneSoFar(3 * time.Minute)
+		for round := range 2 {
+			primary.Kill()
+			s.expect(4*time.Minute, "Down", "ReplicaLagging")
+			if round == 1 {
+				replica.Stop()
+				replica.Start()
+				s.expect(4*time.Minute, "Down", "ReplicaLagging", "ReplicaFailing")
+			}
+			require.NoError(t, cli.Run(network.With(t.Context(), d.Clients), []string{"migrate", "promote", "--to", replica.Address()}, nil, io.Discard, io.Discard))
+			s.expect(time.Minute, "Down")
+			primary, replica = replica, primary
+			replica.Config.Storage.Dir, replica.Config.Replica.Source = "/emptied", []string{primary.Address()}
+			replica.Start()
+			s.expect(11 * time.Minute)
+		}
+	})
+}
+
+func TestAlertIfOnlyAStandbyHasTheSource(t *testing.T) {
+	evaluate(t, func(t *testing.T, s *scraper) {
+		spec := specOf(sim.Standby)
+		spec.Gateways, spec.Iggy = 1, iggytest.V09
+		d := sim.Start(t, spec)
+		standby, source := d.Add(), d.Add()
+		source.Config.Storage.Backend, source.Config.Storage.Dir, source.Config.Iggy.Standby = "embedded", "/data", false
+		standby.Config.Replica.Source = []string{source.Address()}
+		standby.Start()
+		source.Start()
+		s.watch(d)
+		s.expect(3*time.Minute, "ReplicaIdle")
+		d.Gateways[0].Stop()
+		d.Gateways[0].Config.Replica = standby.Config.Replica
+		d.Gateways[0].Start()
+		s.expect(3 * time.Minute)
 	})
 }
