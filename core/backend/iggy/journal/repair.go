@@ -47,7 +47,9 @@ func (j *Journal) repairFailed(ctx context.Context, err error) {
 // claims that log again if the server has lost our claim.
 func (j *Journal) reopen(ctx context.Context, es []*entry) (*topicLog, error) {
 	l, err := j.reread(ctx, j.log.number(), es)
+	var sealed []*topicLog
 	for err == nil && l.state.sealed != 0 && l.state.owns(j.holder.id) {
+		sealed = append(sealed, l)
 		l, err = j.reread(ctx, l.state.sealed, es)
 	}
 	switch {
@@ -62,10 +64,15 @@ func (j *Journal) reopen(ctx context.Context, es []*entry) (*topicLog, error) {
 		e.payload = nil // it needs a new sequence number
 	}
 	l.state.content, l.state.owners = j.content, j.log.state.owners
-	if l.state.owns(j.holder.id) {
-		return l, nil
+	if !l.state.owns(j.holder.id) {
+		if err := j.holder.claim(ctx, l); err != nil {
+			return nil, err
+		}
 	}
-	return l, j.holder.claim(ctx, l)
+	for _, replaced := range sealed {
+		j.stream.discard(replaced) // nothing is deleted until l has been repaired
+	}
+	return l, nil
 }
 
 // reread replays one of our generations. It applies the entries that it finds, and marks them as stored.

@@ -34,15 +34,12 @@ func TestRepairAtEverySend(t *testing.T) {
 				s, sends := newFakeServer(), -1 // the claim does not count as a send
 				core, logged := logs.New(zapcore.InfoLevel)
 				repairs := func() int { return logged.FilterMessageSnippet("rewriting it from memory").Len() }
-				var finder kind // of the record that finds the log short
-				j := open(t, interceptor{s.connect(), func(first record, send func()) {
+				j := open(t, interceptor{s.connect(), func(_ record, send func()) {
 					time.Sleep(time.Millisecond) // the next commit is queued meanwhile
 					if sends == restart {
 						s.dropLast(1)
 					}
-					if sends++; repairs() == 0 {
-						finder = first.kind
-					}
+					sends++
 					send()
 				}}, func(o *Options) { o.FloorRecords, o.Renew, o.Log = 2, 10*time.Second, zap.New(core) })
 				for i := range 40 {
@@ -52,11 +49,7 @@ func TestRepairAtEverySend(t *testing.T) {
 				time.Sleep(7 * time.Second) // for the deletions; a renewal could start another compaction
 				require.NoError(t, j.Close())
 				require.Equal(t, 1, repairs(), "send %d", restart)
-				generations := 1
-				if finder == kindSeal {
-					generations++ // the repair follows that seal, and only the next Open deletes the sealed generation
-				}
-				require.Len(t, s.names(), generations, "send %d", restart)
+				require.Len(t, s.names(), 1, "send %d", restart)
 				require.Equal(t, map[string]string{"0": "38", "1": "39"}, reopen(t, s), "send %d", restart)
 			})
 		}
